@@ -54,6 +54,7 @@
     X(ERR_SESSION_EXPIRED, -24, "the session has expired")                                         \
     X(ERR_NOT_BEGUN, -25, "the cluster has not begun: not all of its members have met")            \
     X(ERR_CONTESTED, -26, "another node has another state, and no majority has decided yet")       \
+    X(ERR_SUPERSEDED, -27, "another change of the configuration came first")                       \
     X(ERR_KEY_EMPTY, -100, "the key is not provided")                                              \
     X(ERR_KEY_NOT_FOUND, -101, "the key does not exist")                                           \
     X(ERR_VALUE_PROVIDED, -102, "a value is provided where none is allowed")                       \
@@ -71,7 +72,8 @@
     X(ERR_VERSION, -1004, "the on-disk format is newer or unknown")                                \
     X(ERR_DIVERGED, -1005, "the state differs from that of the other nodes")                       \
     X(ERR_STALE, -1006, "the data directory is stale: it lacks writes that other nodes saw")       \
-    X(ERR_EMPTY, -1007, "this node comes empty to a cluster that has data")
+    X(ERR_EMPTY, -1007, "this node comes empty to a cluster that has data")                        \
+    X(ERR_FORKED, -1008, "another node has another configuration of the same number")
 
 #define ERR_ENUMERATOR(name, value, text) name = (value),
 

@@ -15,7 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/engine.h"
+#include "consensus/consensus_internal.h"
 #include "consensus/timer_policy.h"
 
 /* What else names an engine: docs/engines.md, "Adding an engine". */
@@ -23,61 +23,6 @@ static const struct engine_ops *const engines[] = {
     &engine_paxos_ops,
     &engine_multipaxos_ops,
     &engine_raft_ops,
-};
-
-/* The highest epoch that is ever believed, and how far one may lie above those before: 2^24
- * ballots, which Basic Paxos uses up in days of the worst contention, and elections in years. */
-#define EPOCH_MAX (UINT64_MAX / 2)
-#define EPOCH_LEAP (UINT64_C(1) << 40)
-
-/* A write that was handed out and is not yet known to be durable. */
-struct outstanding {
-    struct list_node node;
-    struct log_write *write; /* one reference */
-    uint64_t since_us;       /* when its first part was asked for */
-    uint64_t below;          /* lowest later cut; UINT64_MAX: none */
-};
-
-/* Grow-only arrays, two of each kind: one is filled while the caller of take reads the other. */
-struct reads {
-    struct read_state *items;
-    uint32_t count;
-    uint32_t capacity;
-};
-
-struct loads {
-    struct load *items;
-    uint32_t count;
-    uint32_t capacity;
-};
-
-struct output {
-    struct log_write *write; /* collected in this turn; NULL: nothing yet */
-    uint64_t write_since_us;
-    uint64_t write_id; /* of the newest write handed out */
-    struct list outstanding;
-    struct hard_state hard; /* newest that the engine set */
-    bool hard_fresh;        /* it differs from what the last write holds */
-    bool hard_due;          /* and in more than the commit hint */
-    uint64_t hard_since_us; /* when that became so */
-    struct list after;
-    struct list now;
-    struct reads reads[2];
-    struct loads loads[2];
-    uint32_t filling; /* index of the arrays being filled */
-    uint64_t load_id;
-    uint64_t commit_given;
-};
-
-struct consensus {
-    struct engine *engine;
-    struct output out;
-    struct hard_state hard;  /* found at recovery; for start */
-    uint64_t epoch_limit;    /* up to here epochs of others are believed */
-    uint64_t epoch_limit_us; /* not raised again before */
-    bool busy;               /* a call is running */
-    bool started;
-    uint64_t messages_dropped;
 };
 
 /* The table. */
@@ -119,14 +64,14 @@ uint8_t engine_number(const struct engine_ops *ops)
     return ops->id;
 }
 
-uint32_t engine_capabilities(const struct engine_ops *ops)
+bool engine_has_leader(const struct engine_ops *ops)
 {
-    return ops->capabilities;
+    return ops->leader;
 }
 
 const char *consensus_role_name(uint8_t role)
 {
-    static const char *const names[] = {"follower", "candidate", "leader", "learner", "proposer"};
+    static const char *const names[] = {"follower", "candidate", "leader", "proposer"};
     return role < ARRAY_SIZE(names) ? names[role] : "unknown";
 }
 
@@ -165,28 +110,58 @@ static bool options_valid(const struct consensus_options *o)
 
 /* Life cycle. */
 
+static uint64_t epoch_max(const struct consensus *c)
+{
+    return epoch_first(c->border.count) + EPOCH_LOCAL_MAX;
+}
+
+struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops *ops,
+                                    const struct consensus_options *options, struct log *log)
+{
+    const struct border *b = &c->border;
+    struct engine *e = ops->create();
+    e->ops = ops;
+    e->options = *options;
+    e->log = log;
+    e->stamp = border_stamp(b, b->count);
+    e->begin = b->count == 0 ? 0 : b->signs[b->count - 1].index;
+    e->self_rank = membership_rank(&options->members, options->self);
+    e->out = &c->out;
+    c->engine = e;
+    c->epoch_limit = u64_min(c->out.hard.epoch + EPOCH_LEAP, epoch_max(c));
+    return e;
+}
+
+void consensus_engine_start(struct consensus *c)
+{
+    const struct hard_state hard = c->out.hard;
+    c->phase = PHASE_RUNNING;
+    c->engine->heard_start_us = c->engine->now_us;
+    c->engine->ops->start(c->engine, &hard);
+}
+
 int consensus_new(const struct engine_ops *engine, const struct consensus_options *options,
                   const struct hard_state *hard, struct log *log, struct consensus **ret_consensus)
 {
-    if (!options_valid(options) || hard->epoch > EPOCH_MAX) {
+    const struct lineage *lineage = &options->lineage;
+    const struct engine_ops *ops = engine;
+    if (lineage->count > 0) {
+        struct configuration now;
+        stop_sign_configuration(&lineage->signs[lineage->count - 1], &now);
+        ops = engine_by_id(now.engine);
+    }
+    if (!options_valid(options) || ops == NULL ||
+        epoch_configuration(hard->epoch) != lineage->count) {
         return ERR_INVALID;
     }
     struct consensus *c = xcalloc(1, sizeof *c);
-    c->hard = *hard;
-    c->epoch_limit = u64_min(hard->epoch + EPOCH_LEAP, EPOCH_MAX);
+    c->past.epoch = hard->epoch;
     c->out.hard = *hard;
     list_init(&c->out.outstanding);
     list_init(&c->out.after);
     list_init(&c->out.now);
-    struct engine *e = engine->create();
-    e->ops = engine;
-    e->options = *options;
-    e->log = log;
-    rng_init(&e->rng, options->seed);
-    e->self_rank = membership_rank(&options->members, options->self);
-    e->deadline_us = 0;
-    e->out = &c->out;
-    c->engine = e;
+    border_init(&c->border, engine, options);
+    rng_init(&consensus_engine_new(c, ops, options, log)->rng, options->seed);
     *ret_consensus = c;
     return OK;
 }
@@ -204,6 +179,7 @@ void consensus_free(struct consensus *c)
     }
     ASSERT(!c->busy);
     c->engine->ops->destroy(c->engine);
+    border_release(&c->border);
     struct list_node *node;
     while ((node = list_pop_front(&c->out.outstanding)) != NULL) {
         outstanding_free(list_entry(node, struct outstanding, node));
@@ -232,12 +208,42 @@ static void leave(struct consensus *c)
     c->busy = false;
 }
 
+static bool running(const struct consensus *c)
+{
+    return c->phase == PHASE_RUNNING;
+}
+
+static void flush(struct engine *e)
+{
+    bool wanted = e->flush_wanted;
+    e->flush_wanted = false;
+    if (wanted && e->ops->flush != NULL) {
+        e->ops->flush(e);
+        e->ops->settle(e);
+    }
+}
+
+/* What follows from an input. */
+static void conclude(struct consensus *c)
+{
+    struct engine *e = c->engine;
+    struct entry stop;
+    if (!running(c)) {
+        return;
+    }
+    e->ops->settle(e);
+    if (log_stopped(e->log, &stop)) {
+        flush(e); /* its commit notices let the others end at the same time */
+        border_end(c, &stop, 0);
+    } else {
+        border_pull(c);
+    }
+}
+
 /* The end of every input. */
 static void settle(struct consensus *c)
 {
-    if (c->started) {
-        c->engine->ops->settle(c->engine);
-    }
+    conclude(c);
     leave(c);
 }
 
@@ -248,65 +254,117 @@ void consensus_tick(struct consensus *c, uint64_t now_us)
     struct engine *e = enter(c);
     ASSERT(now_us >= e->now_us);
     e->now_us = now_us;
-    if (!c->started) {
-        c->started = true;
-        e->heard_start_us = now_us;
-        e->ops->start(e, &c->hard);
+    if (c->phase == PHASE_NEW) {
+        const struct configuration *founders = e->options.lineage.founders;
+        if (founders != NULL) {
+            c->border.founders.cluster_id = founders->cluster_id;
+            memcpy(c->border.founders.keys, founders->keys, sizeof founders->keys);
+        }
+        consensus_engine_start(c);
     }
-    e->ops->tick(e);
+    if (running(c)) {
+        e->ops->tick(e);
+        border_tick(c);
+    }
     settle(c);
 }
 
 uint64_t consensus_deadline(const struct consensus *c)
 {
     ASSERT(!c->busy);
-    return c->started ? c->engine->deadline_us : 0;
+    return c->phase == PHASE_ENDED ? UINT64_MAX : c->engine->deadline_us;
 }
 
 /*
  * A node can never take back an epoch that it has taken over, and above the last one of all nobody
  * can be elected. So an absurd one must not get in. It is refused, but it raises the limit, by one
  * leap in an election time-out: a node that was away for years catches up within a minute or two,
- * and a member that lies on purpose needs weeks to use up all numbers.
+ * and a member that lies on purpose needs weeks to use up all configurations.
  */
 static bool epoch_believed(struct consensus *c, uint64_t epoch)
 {
     const struct engine *e = c->engine;
-    if (epoch > c->epoch_limit && epoch <= EPOCH_MAX && e->now_us >= c->epoch_limit_us) {
-        c->epoch_limit = u64_min(c->epoch_limit + EPOCH_LEAP, EPOCH_MAX);
+    if (epoch > c->epoch_limit && epoch <= epoch_max(c) && e->now_us >= c->epoch_limit_us) {
+        c->epoch_limit = u64_min(c->epoch_limit + EPOCH_LEAP, epoch_max(c));
         c->epoch_limit_us = e->now_us + e->options.election_us;
     }
     return epoch <= c->epoch_limit;
 }
 
-/* Are these numbers that any correct member could send? What they mean together the engine knows.
- */
-static bool numbers_valid(struct consensus *c, const struct message *m)
+bool consensus_numbers_valid(struct consensus *c, const struct message *m)
 {
     const struct engine *e = c->engine;
     uint64_t epoch = u64_max(m->epoch, u64_max(m->pos.epoch, m->hint.epoch));
     for (uint32_t i = 0; i < m->entries_count; i++) {
-        if (m->entries[i].epoch == 0) {
+        const struct entry *entry = &m->entries[i];
+        if (entry->epoch <= epoch_first(e->stamp.number) ||
+            (entry->value->kind == VALUE_CONFIG && !border_may_follow(c, entry->value))) {
             return false;
         }
-        epoch = u64_max(epoch, m->entries[i].epoch);
+        epoch = u64_max(epoch, entry->epoch);
     }
     return epoch_believed(c, epoch) && (e->ops->valid == NULL || e->ops->valid(e, m));
 }
 
+static int step(struct consensus *c, const struct message *m)
+{
+    struct engine *e = c->engine;
+    int rank = membership_rank(&e->options.members, m->from);
+    if (rank < 0 || m->to != e->options.self || c->phase == PHASE_NEW) {
+        return ERR_INVALID;
+    }
+    int err = border_hear(c, (uint32_t) rank, m);
+    if (err != OK) {
+        return err == ERR_MISMATCH ? OK : err;
+    }
+    if (!running(c) || m->type >= MSG_STOP_SIGN) {
+        return OK; /* it comes too late */
+    }
+    if (m->engine != e->ops->id || (rank != e->self_rank && !consensus_numbers_valid(c, m))) {
+        return ERR_INVALID;
+    }
+    e->heard_us[rank] = u64_max(e->now_us, 1);
+    e->ops->step(e, m);
+    return OK;
+}
+
 int consensus_step(struct consensus *c, const struct message *m)
 {
-    struct engine *e = enter(c);
-    int rank = membership_rank(&e->options.members, m->from);
-    int err = OK;
-    if (m->engine != e->ops->id || rank < 0 || m->to != e->options.self || !c->started ||
-        (rank != e->self_rank && !numbers_valid(c, m))) {
-        c->messages_dropped++;
-        err = ERR_INVALID;
-    } else {
-        e->heard_us[rank] = u64_max(e->now_us, 1);
-        e->ops->step(e, m);
+    (void) enter(c);
+    int err = step(c, m);
+    c->messages_dropped += err != OK ? 1 : 0;
+    settle(c);
+    return err;
+}
+
+static void stamp(const struct engine *e, struct message *m)
+{
+    m->from = e->options.self;
+    m->engine = e->ops->id;
+    m->stamp = e->stamp;
+}
+
+void consensus_stamp(const struct consensus *c, struct message *m)
+{
+    stamp(c->engine, m);
+}
+
+int consensus_hear(struct consensus *c, const struct message *m)
+{
+    int rank = membership_rank(&enter(c)->options.members, m->from);
+    ASSERT(rank >= 0);
+    int err = border_hear(c, (uint32_t) rank, m);
+    if (err == ERR_MISMATCH) {
+        conclude(c);
     }
+    leave(c);
+    return err;
+}
+
+int consensus_propose_change(struct consensus *c, const struct change *change)
+{
+    (void) enter(c);
+    int err = running(c) ? border_propose(c, change) : ERR_NO_LEADER;
     settle(c);
     return err;
 }
@@ -314,7 +372,8 @@ int consensus_step(struct consensus *c, const struct message *m)
 int consensus_propose(struct consensus *c, struct value *value)
 {
     struct engine *e = enter(c);
-    int err = c->started ? e->ops->propose(e, value) : ERR_NO_LEADER;
+    ASSERT(value->kind != VALUE_CONFIG);
+    int err = running(c) ? e->ops->propose(e, value) : ERR_NO_LEADER;
     settle(c);
     return err;
 }
@@ -322,15 +381,30 @@ int consensus_propose(struct consensus *c, struct value *value)
 bool consensus_can_propose(const struct consensus *c)
 {
     ASSERT(!c->busy);
-    return c->started && c->engine->ops->can_propose(c->engine);
+    return running(c) && c->engine->ops->can_propose(c->engine);
 }
 
 int consensus_read(struct consensus *c, uint64_t ctx)
 {
     struct engine *e = enter(c);
-    int err = c->started ? e->ops->read(e, ctx) : ERR_NO_LEADER;
+    int err = running(c) ? e->ops->read(e, ctx) : ERR_NO_LEADER;
     settle(c);
     return err;
+}
+
+/* C3: gives the new engine the messages that waited for it. */
+static void step_early(struct consensus *c)
+{
+    struct list_node *node;
+    while ((node = list_pop_front(&c->border.early)) != NULL) {
+        struct message *m = list_entry(node, struct message, node);
+        engine_mark(c->engine, MARK_BORDER_EARLY);
+        conclude(c);
+        ERR_IGNORE(step(c, m)); /* a fork shows again with the sender's next message */
+        message_free(m);
+    }
+    c->border.early_count = 0;
+    c->border.early_bytes = 0;
 }
 
 void consensus_stored(struct consensus *c, uint64_t write_id)
@@ -344,12 +418,16 @@ void consensus_stored(struct consensus *c, uint64_t write_id)
             break;
         }
         list_remove(node);
-        if (o->below != UINT64_MAX) {
+        if (o->below != UINT64_MAX && running(c)) {
             engine_mark(e, MARK_RAFT_STORED_AFTER_CUT);
         }
         log_mark_stable(e->log, o->write, o->below);
         engine_trace(e, (struct trace_event){.kind = TRACE_DURABLE, .ctx = o->write->id});
-        if (e->ops->stored != NULL) {
+        if (o->write->stop_sign != NULL) {
+            border_begin(c, o->write->stop_sign);
+            e = c->engine;
+            step_early(c);
+        } else if (running(c) && e->ops->stored != NULL) {
             e->ops->stored(e, o->write);
         }
         outstanding_free(o);
@@ -363,7 +441,7 @@ void consensus_applied(struct consensus *c, uint64_t index)
     struct engine *e = enter(c);
     log_apply_to(e->log, index);
     log_evict(e->log);
-    if (c->started && e->ops->applied != NULL) {
+    if (running(c) && e->ops->applied != NULL) {
         e->ops->applied(e);
     }
     settle(c);
@@ -373,8 +451,9 @@ void consensus_loaded(struct consensus *c, uint64_t load_id, int err, const stru
                       uint32_t count)
 {
     struct engine *e = enter(c);
-    ASSERT(c->started);
-    e->ops->loaded(e, load_id, err, entries, count);
+    if (!border_loaded(c, load_id, entries, err == OK ? count : 0) && running(c)) {
+        e->ops->loaded(e, load_id, err, entries, count);
+    }
     settle(c);
 }
 
@@ -385,7 +464,7 @@ int consensus_transfer(struct consensus *c, uint32_t to)
     if (e->ops->transfer != NULL) {
         err = ERR_NOT_FOUND;
         if (membership_rank(&e->options.members, to) >= 0) {
-            err = c->started ? e->ops->transfer(e, to) : ERR_NOT_LEADER;
+            err = running(c) ? e->ops->transfer(e, to) : ERR_NOT_LEADER;
         }
     }
     settle(c);
@@ -452,13 +531,7 @@ void consensus_take(struct consensus *c, struct ready *ret_ready)
 {
     struct engine *e = enter(c);
     struct output *o = &c->out;
-    if (e->flush_wanted) {
-        e->flush_wanted = false;
-        if (c->started && e->ops->flush != NULL) {
-            e->ops->flush(e);
-            e->ops->settle(e);
-        }
-    }
+    flush(e);
     ret_ready->write = take_write(e);
     ret_ready->after_write = list_empty(&o->outstanding) ? 0 : o->write_id;
     list_init(&ret_ready->after);
@@ -467,6 +540,8 @@ void consensus_take(struct consensus *c, struct ready *ret_ready)
     list_splice_back(&ret_ready->now, &o->now);
     ret_ready->commit = log_commit(e->log);
     o->commit_given = ret_ready->commit;
+    ret_ready->ended = o->ended;
+    o->ended = 0;
     const struct reads *reads = &o->reads[o->filling];
     const struct loads *loads = &o->loads[o->filling];
     ret_ready->reads = reads->items;
@@ -479,15 +554,15 @@ void consensus_take(struct consensus *c, struct ready *ret_ready)
     leave(c);
 }
 
-void consensus_status(const struct consensus *c, struct consensus_status *ret_status)
+void consensus_status_of(const struct consensus *c, struct consensus_status *ret_status)
 {
-    ASSERT(!c->busy);
     const struct engine *e = c->engine;
     *ret_status = (struct consensus_status){
+        .configuration = e->stamp.number,
         .engine = e->ops->id,
         .self = e->options.self,
         .proposer = e->options.self,
-        .epoch = c->hard.epoch,
+        .epoch = c->past.epoch,
         .commit = log_commit(e->log),
         .applied = log_applied(e->log),
         .last = log_last(e->log),
@@ -496,20 +571,30 @@ void consensus_status(const struct consensus *c, struct consensus_status *ret_st
         .messages_dropped = c->messages_dropped,
         .writes = c->out.write_id,
     };
-    if (c->started) {
+    if (running(c)) {
         e->ops->status(e, ret_status);
     }
-    if ((e->ops->capabilities & CAP_LEADER) != 0) {
+    if (e->ops->leader || c->phase == PHASE_ENDED) {
         ret_status->proposer = ret_status->leader;
     }
+    ret_status->changing = ret_status->proposer == 0 && e->now_us < c->border.changing_us;
+    ret_status->elections += c->past.elections;
+    ret_status->leader_changes += c->past.leader_changes;
+    ret_status->proposals_dropped += c->past.proposals_dropped;
+    ret_status->displaced += c->past.displaced;
+}
+
+void consensus_status(const struct consensus *c, struct consensus_status *ret_status)
+{
+    ASSERT(!c->busy);
+    consensus_status_of(c, ret_status);
 }
 
 /* For engines. */
 
 static void send(struct engine *e, struct message *m, struct list *list)
 {
-    m->from = e->options.self;
-    m->engine = e->ops->id;
+    stamp(e, m);
     list_push_back(list, &m->node);
 }
 
@@ -636,6 +721,7 @@ void engine_trace(const struct engine *e, struct trace_event event)
     }
     event.time_us = e->now_us;
     event.node = e->options.self;
+    event.configuration = e->stamp.number;
     event.engine = e->ops->id;
     sink->emit(sink->ctx, &event);
 }

@@ -11,6 +11,9 @@
  * `ready.now`. Messages to the node itself are legal in both lists and must be given back through
  * consensus_step() at the time they could have been sent: that is how a node's own vote, promise,
  * accept or append is counted, by the same rule as everybody else's.
+ *
+ * An instance outlives its engines: at a chosen stop-sign it stops one and starts the next
+ * (docs/configurations.md). Its caller only has to heed `ready.ended`.
  */
 #ifndef SYNOD_CONSENSUS_CONSENSUS_H
 #define SYNOD_CONSENSUS_CONSENSUS_H
@@ -23,6 +26,7 @@
 #include "consensus/log.h"
 #include "consensus/message.h"
 #include "consensus/quorum.h"
+#include "consensus/stop_sign.h"
 #include "consensus/trace.h"
 
 /* Stored on disk and sent to peers: numbers never change. */
@@ -30,12 +34,6 @@ enum engine_id {
     ENGINE_PAXOS = 1,
     ENGINE_MULTIPAXOS = 2,
     ENGINE_RAFT = 3,
-};
-
-/* What an engine can do beyond the common contract. */
-enum engine_capability {
-    CAP_LEADER = 1 << 0,   /* has a distinguished leader: commands are proposed there */
-    CAP_TRANSFER = 1 << 1, /* consensus_transfer works */
 };
 
 struct engine_ops; /* consensus/engine.h */
@@ -46,7 +44,18 @@ const struct engine_ops *engine_by_id(uint8_t id);
 const struct engine_ops *engine_at(uint32_t i);
 const char *engine_name(const struct engine_ops *ops);
 uint8_t engine_number(const struct engine_ops *ops);
-uint32_t engine_capabilities(const struct engine_ops *ops);
+
+/* Whether the engine has a leader, who proposes all commands and can hand over. */
+bool engine_has_leader(const struct engine_ops *ops);
+
+/* The configurations that a node has been through; all zero for a new cluster without keys. */
+struct lineage {
+    /* Cluster id and keys of configuration 0. Read at the first tick, borrowed until then. */
+    const struct configuration *founders;
+    const struct stop_sign *signs; /* signs[n] ended configuration n; copied */
+    uint32_t count;
+    uint32_t forgotten; /* the node may have forgotten its votes up to this configuration (D9) */
+};
 
 struct consensus_options {
     uint32_t self;
@@ -82,6 +91,8 @@ struct consensus_options {
     /* leader-based engines: only nodes that hear a quorum stand for election */
     bool quorum_connected;
 
+    struct lineage lineage;
+    struct signer signer;
     struct trace_sink trace;
 };
 
@@ -92,8 +103,7 @@ enum consensus_role {
     ROLE_FOLLOWER = 0,
     ROLE_CANDIDATE = 1,
     ROLE_LEADER = 2,
-    ROLE_LEARNER = 3,
-    ROLE_PROPOSER = 4, /* leaderless: every node */
+    ROLE_PROPOSER = 3, /* leaderless: every node */
 };
 
 const char *consensus_role_name(uint8_t role);
@@ -128,6 +138,10 @@ struct ready {
     struct list after; /* of struct message */
     struct list now;   /* of struct message */
     uint64_t commit;   /* contiguous chosen prefix: [applied + 1, commit] may be applied */
+    /* Not 0: the configuration ended at this slot, and its engine has forgotten all proposals and
+     * reads. The caller drops the `after` messages that it still holds, proposes again what is not
+     * committed (C1), and asks again for open reads and for read points from here on (C5). */
+    uint64_t ended;
     const struct read_state *reads;
     uint32_t reads_count;
     const struct load *loads;
@@ -135,6 +149,10 @@ struct ready {
 };
 
 struct consensus_status {
+    uint32_t configuration; /* the durable one */
+    /* A configuration ended less than an election time-out ago, and no proposer of the next is
+     * known yet. That is no outage: calls should wait. */
+    bool changing;
     uint8_t engine;
     uint8_t role;
     uint32_t self;
@@ -161,9 +179,10 @@ struct consensus;
 
 /*
  * Makes an instance over a recovered log (borrowed: it must outlive the instance; the engine fills
- * it, the replica reads it). `hard` is what the log store found, all zero for a new node. Messages
- * and entries of other engines are refused. Errors: ERR_INVALID (self not a member, time-outs out
- * of order, zero limits, an epoch that no election reaches).
+ * it, the replica reads it). `hard` is what the log store found, all zero for a new node. `engine`
+ * is that of configuration 0; the last stop-sign of the lineage says which one runs. Errors:
+ * ERR_INVALID (self not a member, time-outs out of order, zero limits, an epoch of another
+ * configuration, an unknown engine).
  */
 MUST_USE int consensus_new(const struct engine_ops *engine, const struct consensus_options *options,
                            const struct hard_state *hard, struct log *log,
@@ -179,13 +198,39 @@ uint64_t consensus_deadline(const struct consensus *c);
 /* A message for this node. Borrowed. Its indexes are at most LOG_INDEX_MAX, its entries ascend from
  * index 1 and have values (proto/wire_peer sees to it); every other number may be anything. Errors:
  * ERR_INVALID (other engine, not a member, not for us, numbers that no correct member sends):
- * dropped, counted. */
+ * dropped, counted; ERR_FORKED (fatal: the sender has another configuration of the same number). */
 MUST_USE int consensus_step(struct consensus *c, const struct message *m);
 
+/* Fills in sender, engine and stamp of a message that the caller sends in its own name. */
+void consensus_stamp(const struct consensus *c, struct message *m);
+
+/* Such a message of another member came: tells it of a newer configuration, or pulls from it.
+ * Errors: ERR_MISMATCH (it is of another configuration), ERR_FORKED (as consensus_step). */
+MUST_USE int consensus_hear(struct consensus *c, const struct message *m);
+
+/* A change of the configuration. The members stay. */
+struct change {
+    uint64_t id;    /* of the caller's choice; the next configuration keeps it (C8) */
+    uint32_t from;  /* the configuration that it ends */
+    uint8_t engine; /* of the next one; enum engine_id */
+};
+
 /*
- * Proposes a value (a reference is taken on success). "OK" promises nothing: only the appearance in
- * the committed range does. Errors: ERR_NO_LEADER, ERR_NOT_LEADER (ask status().proposer), ERR_BUSY
- * (in-flight limit or window full: again after the next commit), ERR_UNSUPPORTED.
+ * Proposes the stop-sign, with this node as the first leader. Only consensus_configuration tells
+ * which change won. Errors: those of consensus_propose; ERR_MISMATCH (`from` is not this node's
+ * configuration), ERR_EXISTS (the engine still holds a stop-sign of this node), ERR_INVALID (no
+ * such engine), ERR_LIMIT (CONFIGURATION_NUMBER_MAX).
+ */
+MUST_USE int consensus_propose_change(struct consensus *c, const struct change *change);
+
+/* A configuration up to the present one (asserted). Returns the slot behind which it began. */
+uint64_t consensus_configuration(const struct consensus *c, uint32_t number,
+                                 struct configuration *ret_configuration);
+
+/*
+ * Proposes a value that is no stop-sign (a reference is taken on success). "OK" promises nothing:
+ * only the appearance in the committed range does. Errors: ERR_NO_LEADER, ERR_NOT_LEADER (ask
+ * status().proposer), ERR_BUSY (in-flight limit or window full: again after the next commit).
  */
 MUST_USE int consensus_propose(struct consensus *c, struct value *value);
 

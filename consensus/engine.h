@@ -13,13 +13,15 @@
 #include "consensus/consensus.h"
 #include "consensus/mark.h"
 
-struct output; /* what take() will hand over; private to consensus.c */
+struct output; /* what take() will hand over; private to the facade */
 
 /* The part of an instance that all engines have. Read freely; write only what a comment allows. */
 struct engine {
     const struct engine_ops *ops;
     struct consensus_options options;
     struct log *log;
+    struct stamp stamp; /* of the configuration that it runs */
+    uint64_t begin;     /* that began behind this slot: all who speak to the engine hold it */
     struct rng rng;
     uint64_t now_us; /* time of the current call */
     int self_rank;
@@ -33,17 +35,21 @@ struct engine {
 
 struct engine_ops {
     const char *name;
-    uint8_t id; /* enum engine_id */
-    uint32_t capabilities;
+    uint8_t id;  /* enum engine_id */
+    bool leader; /* it has one, and so `lead` and `transfer` */
     /* zeroed object of the engine's size; the facade fills struct engine */
     struct engine *(*create)(void);
     /* after the first tick's time is known */
     void (*start)(struct engine *e, const struct hard_state *hard);
+    /* C4: right after start, this node leads in the epoch of its hard state, without an election.
+     */
+    void (*lead)(struct engine *e);
     void (*destroy)(struct engine *e);
     void (*tick)(struct engine *e);
     /* Could a correct member have sent this? Asked before step, for messages of others; epochs are
      * not absurd and entries have one, see consensus_step. NULL: yes */
     bool (*valid)(const struct engine *e, const struct message *m);
+    /* Beside its own messages it gets MSG_PULL_REPLY: it takes those entries as chosen. */
     void (*step)(struct engine *e, const struct message *m);
     int (*propose)(struct engine *e, struct value *value);
     bool (*can_propose)(const struct engine *e);
@@ -59,7 +65,7 @@ struct engine_ops {
     void (*status)(const struct engine *e, struct consensus_status *status);
     /* Optional (NULL). Called by consensus_take() before the output is collected, when flush_wanted
      * is set: what an engine coalesces over a turn (batches of accepts, commit notices) goes out
-     * here. consensus_has_ready is true while flush_wanted. */
+     * here. It must not move commit. consensus_has_ready is true while flush_wanted. */
     void (*flush)(struct engine *e);
     /* After each of the calls above but create, start, destroy and status: sets deadline_us, and
      * does whatever any input may give reason for. */
@@ -71,7 +77,7 @@ extern const struct engine_ops engine_paxos_ops;
 extern const struct engine_ops engine_multipaxos_ops;
 extern const struct engine_ops engine_raft_ops;
 
-/* Output. Each sets `from` and `engine` in messages and takes them over. */
+/* Output. Each sets `from`, `engine` and `stamp` in messages and takes them over. */
 
 /* The default: leaves when everything written so far, and in this turn, is durable. For all that
  * promises something. */
@@ -87,9 +93,10 @@ void engine_broadcast_now(struct engine *e, const struct message *m);
 
 /*
  * Parts of this turn's atomic write. A later entry for a slot replaces an earlier one. A cut
- * forgets the entries of this turn at or above it, so cut first, then put what stands there
- * instead; several cuts keep the lowest. A hard state of which only the commit hint is new causes
- * no write of its own: it rides along with the next one, so it may be called on every commit.
+ * forgets the entries and promises of this turn at or above it, so cut first, then put what stands
+ * there instead; several cuts keep the lowest. A hard state of which only the commit hint is new
+ * causes no write of its own: it rides along with the next one, so it may be called on every
+ * commit.
  */
 void engine_write_hard(struct engine *e, const struct hard_state *hard);
 void engine_write_entry(struct engine *e, const struct entry *entry);

@@ -286,12 +286,6 @@ static void stable_advance(struct log *l)
     }
 }
 
-static bool value_same(const struct value *a, const struct value *b)
-{
-    return a == b || (a->kind == b->kind && a->crc == b->crc && a->count == b->count &&
-                      bytes_equal(a->bytes, b->bytes));
-}
-
 int log_append(struct log *l, const struct entry *entry)
 {
     ASSERT(entry->index == l->last + 1);
@@ -354,9 +348,34 @@ int log_promise(struct log *l, struct slot_promise promise)
     return OK;
 }
 
+/* C1. A stop-sign that the log has gone on from stands under the first epoch of a configuration. */
+static bool stopped(const struct log *l)
+{
+    const struct slot *s = log_slot(l, l->commit);
+    return s != NULL && s->value->kind == VALUE_CONFIG && epoch_local(s->epoch) != 0;
+}
+
+bool log_stopped(const struct log *l, struct entry *ret_entry)
+{
+    return stopped(l) && log_entry(l, l->commit, ret_entry) == OK;
+}
+
+void log_continue(struct log *l, const struct entry *entry)
+{
+    ASSERT(entry->index == l->commit + (stopped(l) ? 0 : 1));
+    ASSERT(epoch_local(entry->epoch) == 0);
+    log_truncate(l, entry->index + 1);
+    struct slot *s = window_extend(l, entry->index);
+    slot_set(l, s, entry);
+    s->state = SLOT_CHOSEN;
+    l->last = entry->index;
+    l->commit = entry->index;
+    l->stable = u64_min(l->stable, entry->index - 1);
+}
+
 static void commit_advance(struct log *l)
 {
-    while (l->commit < l->last && ring_at(l, l->commit + 1)->state == SLOT_CHOSEN) {
+    while (l->commit < l->last && ring_at(l, l->commit + 1)->state == SLOT_CHOSEN && !stopped(l)) {
         l->commit++;
     }
 }
@@ -392,7 +411,7 @@ int log_choose(struct log *l, const struct entry *entry)
 void log_commit_to(struct log *l, uint64_t index)
 {
     ASSERT(index <= l->last);
-    while (l->commit < index) {
+    while (l->commit < index && !stopped(l)) {
         l->commit++;
         if (l->commit > l->before.index) {
             ASSERT(ring_at(l, l->commit)->state != SLOT_EMPTY);

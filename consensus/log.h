@@ -100,6 +100,15 @@ MUST_USE int log_choose(struct log *l, const struct entry *entry);
 /* Raft: all up to index are chosen. Never moves back; index <= last is asserted. */
 void log_commit_to(struct log *l, uint64_t index);
 
+/* C1: no function moves commit beyond a stop-sign. Whether it stands at one; the value is borrowed.
+ */
+bool log_stopped(const struct log *l, struct entry *ret_entry);
+
+/* C2: lets the log go on behind a stop-sign. Puts `entry` as chosen and not stable, and drops all
+ * above it. Its epoch is the first of the next configuration; its slot is the one where the log has
+ * stopped, or the one behind commit (both asserted). There is always room. */
+void log_continue(struct log *l, const struct entry *entry);
+
 /* This write became durable: marks each slot below `below` that still has what was written, epoch
  * and value. (The value alone would not do, not even of a chosen slot: accepted, replaced by
  * another one and then chosen after all, it is in the store only when the third write is.) `below`

@@ -109,6 +109,23 @@
     X(MULTIPAXOS_READ_FORWARDED, "multipaxos_read_forwarded", MARK_MULTIPAXOS)                     \
     /* Leaders. A member with more working links gets the lead */                                  \
     X(HUB_TRANSFER, "hub_transfer", MARK_LEADERS)                                                  \
+    /* Configurations. Entries above the stop-sign are void (C1) */                                \
+    X(BORDER_CUT, "border_cut", MARK_ANY)                                                          \
+    /* the first leader leads without an election; or it has restarted, and must not (C4) */       \
+    X(BORDER_APPOINTED, "border_appointed", MARK_LEADERS)                                          \
+    X(BORDER_APPOINTMENT_LOST, "border_appointment_lost", MARK_LEADERS)                            \
+    /* a message has waited for the write of C2 */                                                 \
+    X(BORDER_EARLY, "border_early", MARK_ANY)                                                      \
+    /* from a peer under the next configuration; under a later one; out of its store */            \
+    X(BORDER_PULLED, "border_pulled", MARK_ANY)                                                    \
+    X(BORDER_PULLED_FROM_AFAR, "border_pulled_from_afar", MARK_ANY)                                \
+    X(BORDER_PULL_LOADED, "border_pull_loaded", MARK_ANY)                                          \
+    /* a peer's stop-sign is believed; or its signature is wrong */                                \
+    X(BORDER_TOLD, "border_told", MARK_ANY)                                                        \
+    X(BORDER_FORGED, "border_forged", MARK_ANY)                                                    \
+    /* a read point that is not below the stop-sign (C5) */                                        \
+    X(REPLICA_READ_POINT_VOID, "replica_read_point_void", MARK_BOTH_PAXOS)                         \
+    X(REPLICA_CHANGE_SUPERSEDED, "replica_change_superseded", MARK_ANY)                            \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \
     X(REPLICA_RETRY_ANSWERED, "replica_retry_answered", MARK_ANY)                                  \

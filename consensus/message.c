@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "consensus/stop_sign.h"
 
 /* Entries and promises are kept ascending; nearly always the new one goes to the end. */
 
@@ -38,6 +39,10 @@ void log_write_free(struct log_write *w)
     }
     for (uint32_t i = 0; i < w->entries_count; i++) {
         value_unref(w->entries[i].value);
+    }
+    if (w->stop_sign != NULL) {
+        value_unref(w->stop_sign->value);
+        free(w->stop_sign);
     }
     free(w->entries);
     free(w->promises);
@@ -92,6 +97,9 @@ void log_write_truncate(struct log_write *w, uint64_t from)
         struct value *value = w->entries[w->entries_count].value;
         w->bytes -= value->bytes.size;
         value_unref(value);
+    }
+    while (w->promises_count > 0 && w->promises[w->promises_count - 1].index >= from) {
+        w->promises_count--;
     }
     if (w->truncate_from == 0 || from < w->truncate_from) {
         w->truncate_from = from;
@@ -187,4 +195,19 @@ uint64_t ballot_round(uint64_t ballot)
 uint32_t ballot_node(uint64_t ballot)
 {
     return (uint32_t) (ballot & NODE_ID_MAX);
+}
+
+uint64_t epoch_first(uint32_t configuration)
+{
+    return (uint64_t) configuration << EPOCH_LOCAL_BITS;
+}
+
+uint32_t epoch_configuration(uint64_t epoch)
+{
+    return (uint32_t) (epoch >> EPOCH_LOCAL_BITS);
+}
+
+uint64_t epoch_local(uint64_t epoch)
+{
+    return epoch & (epoch_first(1) - 1);
 }

@@ -19,11 +19,15 @@ enum {
     NODES_MAX = 64,        /* members of a cluster; sets of nodes are bitmaps of their rank */
     BALLOT_NODE_BITS = 16, /* a ballot is round << BALLOT_NODE_BITS | node id */
     NODE_ID_MAX = (1 << BALLOT_NODE_BITS) - 1,
+    EPOCH_LOCAL_BITS = 48, /* the bits above hold the number of the epoch's configuration (C3) */
 };
 
 /* No log ever gets there. Indexes from outside are refused above it (proto/wire_peer), so that sums
  * of an index and a count never overflow. */
 #define LOG_INDEX_MAX (UINT64_MAX / 4)
+
+/* D9: more elections or duels than there can have been since any copy of a disk was made. */
+#define EPOCH_FORGOTTEN (UINT64_C(1) << (16 + BALLOT_NODE_BITS))
 
 /* A place in the log with the epoch (term, ballot) of the entry there. index 0 is "before the first
  * entry". */
@@ -54,10 +58,12 @@ struct hard_state {
     uint64_t commit; /* highest index known chosen; a hint, may lag, never ahead of the truth */
 };
 
+struct stop_sign; /* consensus/stop_sign.h */
+
 /*
- * One atomic, durable step of the log: all of it or nothing. In order: cut the suffix from
- * truncate_from on (0: no cut), put the entries (an entry replaces what stands in its slot), put
- * the slot promises, set the hard state.
+ * One atomic, durable step of the log: all of it or nothing. In order: cut entries and promises
+ * from truncate_from on (0: no cut), put the entries (an entry replaces what stands in its slot),
+ * put the slot promises, set the hard state, keep the stop-sign.
  *
  * Heap object with a reference count, because the facade must remember what a write held until it
  * is durable while the pump owns it: log_write_free drops one reference. Loop thread only, like the
@@ -66,7 +72,7 @@ struct hard_state {
 struct log_write {
     struct list_node node; /* for the queue of whoever took it */
     uint32_t refs;
-    uint64_t id; /* rises by one per write of an engine instance, from 1 */
+    uint64_t id; /* rises by one per write of a consensus instance, from 1 */
     bool hard_set;
     struct hard_state hard;
     uint64_t truncate_from;
@@ -76,7 +82,8 @@ struct log_write {
     struct slot_promise *promises; /* ascending by index */
     uint32_t promises_count;
     uint32_t promises_capacity;
-    uint64_t bytes; /* payload bytes of all entries, for limits and figures */
+    uint64_t bytes;              /* payload bytes of all entries, for limits and figures */
+    struct stop_sign *stop_sign; /* owned; not NULL: this write begins a configuration (C2) */
 };
 
 struct log_write *log_write_new(void);
@@ -93,13 +100,15 @@ void log_write_add(struct log_write *w, const struct entry *entry);
 /* Puts a slot promise, replacing an earlier one of the same slot. */
 void log_write_promise(struct log_write *w, struct slot_promise promise);
 
-/* Cuts from `from` on: forgets the entries put so far at or above it, and lowers truncate_from. */
+/* Cuts from `from` on: forgets the entries and promises put so far at or above it, and lowers
+ * truncate_from. */
 void log_write_truncate(struct log_write *w, uint64_t from);
 
 /* Nothing in it: no entry, no promise, no cut, no hard state. */
 bool log_write_empty(const struct log_write *w);
 
-/* Written in traces and sent to peers: numbers never change. */
+/* Written in traces and sent to peers: numbers never change. Those below STOP_SIGN are the
+ * engines'. */
 #define MESSAGE_MAP(X)                                                                             \
     X(1, RAFT_PREVOTE, "prevote")                                                                  \
     X(2, RAFT_PREVOTE_REPLY, "prevote_reply")                                                      \
@@ -131,9 +140,13 @@ bool log_write_empty(const struct log_write *w);
     X(44, PAXOS_PREPREPARE, "preprepare")                                                          \
     X(45, PAXOS_PREPREPARE_REPLY, "preprepare_reply")                                              \
     X(46, PAXOS_TIMEOUT_NOW, "paxos_timeout_now")                                                  \
+    X(56, STOP_SIGN, "stop_sign")                                                                  \
+    X(57, PULL, "pull")                                                                            \
+    X(58, PULL_REPLY, "pull_reply")                                                                \
     X(64, REPLICA_FORWARD, "forward")                                                              \
     X(65, REPLICA_FORWARD_REPLY, "forward_reply")                                                  \
-    X(66, REPLICA_GOSSIP, "gossip")
+    X(66, REPLICA_GOSSIP, "gossip")                                                                \
+    X(67, REPLICA_CHANGE, "change")
 
 enum message_type {
 #define X(number, name, text) MSG_##name = (number),
@@ -143,6 +156,12 @@ enum message_type {
 
 /* Stable name for traces; "unknown" for a number that is not in the map. */
 const char *message_name(uint8_t type);
+
+/* Names a configuration (C3). Both are 0 for the founders', whose equality the hellos prove. */
+struct stamp {
+    uint32_t number;
+    uint32_t checksum;
+};
 
 /*
  * Heap object. Fields a type does not use are 0. `entries` holds references to values.
@@ -156,7 +175,8 @@ struct message {
     uint32_t from;
     /* from == to is legal: "tell me when this is durable"; the replica loops it back */
     uint32_t to;
-    uint64_t epoch; /* sender's term, or the ballot the message speaks of */
+    struct stamp stamp; /* the sender's configuration when it made the message */
+    uint64_t epoch;     /* sender's term, or the ballot the message speaks of */
     /* entry before `entries`, last entry of a candidate, slot, first slot asked for */
     struct log_pos pos;
     uint64_t last;       /* end of a range of slots, match index */
@@ -196,5 +216,12 @@ void message_list_free(struct list *messages);
 uint64_t ballot_make(uint64_t round, uint32_t node);
 uint64_t ballot_round(uint64_t ballot);
 uint32_t ballot_node(uint64_t ballot);
+
+/* The lowest epoch of a configuration. Only the stop-sign that began it stands under this one. */
+uint64_t epoch_first(uint32_t configuration);
+
+/* The two parts of an epoch: its configuration, and the term or ballot within that. */
+uint32_t epoch_configuration(uint64_t epoch);
+uint64_t epoch_local(uint64_t epoch);
 
 #endif

@@ -38,7 +38,10 @@
     X(FAULT, "fault")           /* note = what was broken or healed */                             \
     X(START, "start")           /* epoch, index = last */                                          \
     X(STOP, "stop")             /* note = why */                                                   \
-    X(MARK, "mark")             /* index = enum mark, note = its name: a rare branch was taken */
+    X(END, "end")       /* index = slot of the stop-sign, hash = its crc; epoch = last known */    \
+    X(BEGIN, "begin")   /* of the next configuration: index, hash as above; to = first leader */   \
+    X(PULLED, "pulled") /* from, index, last: chosen entries for the engine; epoch = giver's */    \
+    X(MARK, "mark")     /* index = enum mark, note = its name: a rare branch was taken */
 
 enum trace_kind {
 #define X(name, text) TRACE_##name,
@@ -50,6 +53,7 @@ enum trace_kind {
 struct trace_event {
     uint64_t time_us;
     uint32_t node;
+    uint32_t configuration; /* the node's durable one */
     uint8_t engine;
     uint8_t kind;    /* enum trace_kind */
     uint8_t message; /* enum message_type for SEND, RECEIVE, DROP; else 0 */

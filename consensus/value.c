@@ -41,6 +41,13 @@ struct value *value_new_noop(void)
     return value_make(&head, none, NULL);
 }
 
+struct value *value_new_config(struct bytes bytes)
+{
+    const struct value_head head = {.kind = VALUE_CONFIG, .crc = value_crc(VALUE_CONFIG, 0, bytes)};
+    struct blob *owner = blob_copy(bytes);
+    return value_make(&head, blob_bytes(owner), owner);
+}
+
 /* Parses one command at *cursor. False: the bytes do not hold a whole one. */
 static bool command_parse(struct bytes bytes, size_t *cursor, struct command *ret_command)
 {
@@ -95,7 +102,7 @@ int value_new_adopt(const struct value_head *head, struct bytes bytes, struct bl
             return ERR_MALFORMED;
         }
         break;
-    case VALUE_CONFIG: /* reserved: opaque bytes, no commands */
+    case VALUE_CONFIG: /* no commands; the facade checks the bytes */
         if (head->count != 0) {
             return ERR_MALFORMED;
         }
@@ -126,6 +133,12 @@ void value_unref(struct value *v)
         blob_unref(v->owner);
         free(v);
     }
+}
+
+bool value_same(const struct value *a, const struct value *b)
+{
+    return a == b || (a->kind == b->kind && a->crc == b->crc && a->count == b->count &&
+                      bytes_equal(a->bytes, b->bytes));
 }
 
 bool value_next(const struct value *v, size_t *cursor, struct command *ret_command)

@@ -27,7 +27,7 @@
 enum value_kind {
     VALUE_NOOP = 0,     /* fills a gap or opens a term; no commands */
     VALUE_COMMANDS = 1, /* commands for the state machine */
-    VALUE_CONFIG = 2,   /* membership; reserved */
+    VALUE_CONFIG = 2,   /* a stop-sign: the next configuration */
 };
 
 enum {
@@ -63,6 +63,9 @@ struct command {
 /* A fresh no-op value with one reference. */
 struct value *value_new_noop(void);
 
+/* A fresh value of kind VALUE_CONFIG with one reference; copies the bytes. */
+struct value *value_new_config(struct bytes bytes);
+
 /*
  * A value over bytes that live inside `owner` (one reference to owner is taken over; NULL only when
  * bytes is empty). Used by the borders that read from the network or the disk: checks kind,
@@ -78,6 +81,9 @@ struct value *value_ref(struct value *v);
 
 /* Drops a reference and frees with the last one. NULL is legal. */
 void value_unref(struct value *v);
+
+/* Whether both have the same content. */
+bool value_same(const struct value *a, const struct value *b);
 
 /* The checksum that a value with this head and these bytes must carry. */
 uint32_t value_crc(uint8_t kind, uint32_t count, struct bytes bytes);

@@ -21,7 +21,8 @@
 #include "base/err.h"
 
 enum {
-    TLS_KEY_SIZE = 32,             /* a public key */
+    TLS_KEY_SIZE = 32, /* a public key */
+    TLS_SIGNATURE_SIZE = 64,
     TLS_RECORD_SIZE = 16 * 1024,   /* bytes of the owner's in one record, at most */
     TLS_KEY_RECORDS_MAX = 1 << 23, /* then the stream's key is renewed; AES-GCM bears 2^24.5 */
     TLS_REASON_SIZE = 160,
@@ -52,6 +53,14 @@ void tls_identity_free(struct tls_identity *identity);
 
 /* The public key, TLS_KEY_SIZE bytes, borrowed. */
 const uint8_t *tls_identity_key(const struct tls_identity *identity);
+
+/* Signs `text` with the private key (Ed25519, RFC 8032). Any thread. */
+void tls_identity_sign(const struct tls_identity *identity, struct bytes text,
+                       uint8_t ret_signature[TLS_SIGNATURE_SIZE]);
+
+/* Whether the owner of this public key has signed `text`. Any thread. */
+bool tls_verify(const uint8_t key[TLS_KEY_SIZE], struct bytes text,
+                const uint8_t signature[TLS_SIGNATURE_SIZE]);
 
 /* ---- Stream */
 

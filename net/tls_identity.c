@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -248,4 +249,32 @@ void tls_identity_free(struct tls_identity *identity)
 const uint8_t *tls_identity_key(const struct tls_identity *identity)
 {
     return identity->key;
+}
+
+/* ---- Signatures */
+
+void tls_identity_sign(const struct tls_identity *identity, struct bytes text,
+                       uint8_t ret_signature[TLS_SIGNATURE_SIZE])
+{
+    EVP_PKEY *key = SSL_CTX_get0_privatekey(identity->context);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    size_t size = TLS_SIGNATURE_SIZE;
+    bool good = ctx != NULL && EVP_DigestSignInit(ctx, NULL, NULL, NULL, key) == 1 &&
+                EVP_DigestSign(ctx, ret_signature, &size, text.data, text.size) == 1;
+    ASSERT(good); /* these fail only without memory */
+    EVP_MD_CTX_free(ctx);
+}
+
+bool tls_verify(const uint8_t key[TLS_KEY_SIZE], struct bytes text,
+                const uint8_t signature[TLS_SIGNATURE_SIZE])
+{
+    EVP_PKEY *owner = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, key, TLS_KEY_SIZE);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    bool good = owner != NULL && ctx != NULL &&
+                EVP_DigestVerifyInit(ctx, NULL, NULL, NULL, owner) == 1 &&
+                EVP_DigestVerify(ctx, signature, TLS_SIGNATURE_SIZE, text.data, text.size) == 1;
+    EVP_MD_CTX_free(ctx);
+    EVP_PKEY_free(owner);
+    ERR_clear_error(); /* else the next stream would take it for its own */
+    return good;
 }

@@ -92,6 +92,8 @@ static void message_dump(const struct message *m, const struct envelope *env,
     pb->to_incarnation = env->to_incarnation;
     pb->from_written = env->from_written;
     pb->to_seen = env->to_seen;
+    pb->configuration = m->stamp.number;
+    pb->configuration_checksum = m->stamp.checksum;
     pb->epoch = m->epoch;
     pb->pos_index = m->pos.index;
     pb->pos_epoch = m->pos.epoch;
@@ -210,6 +212,7 @@ static struct message *message_load(const Synod__Peer__PeerMessage *pb)
     struct message *m = message_new((enum message_type) pb->type, pb->to);
     m->engine = (uint8_t) pb->engine;
     m->from = pb->from;
+    m->stamp = (struct stamp){pb->configuration, pb->configuration_checksum};
     m->epoch = pb->epoch;
     m->pos.index = pb->pos_index;
     m->pos.epoch = pb->pos_epoch;

@@ -40,8 +40,8 @@ struct peer_hello {
     uint32_t from;
     uint32_t to; /* whose address was dialled; 0: an answer */
     uint64_t incarnation;
-    uint64_t start; /* differs between two processes that share a key and an incarnation */
-    uint8_t engine;
+    uint64_t start;        /* differs between two processes that share a key and an incarnation */
+    uint8_t engine;        /* that the cluster was founded with */
     uint32_t sessions_max; /* what the state machine depends on must be equal on all nodes */
     uint64_t applied;
     uint64_t hash;                      /* of the state there */
@@ -51,7 +51,7 @@ struct peer_hello {
 };
 
 enum {
-    PEER_VERSION = 2,
+    PEER_VERSION = 3,
     PEER_ENTRIES_MAX = 1 << 16, /* entries of one message */
 };
 

@@ -396,6 +396,17 @@ static void multipaxos_start(struct engine *e, const struct hard_state *hard)
                                          .index = log_last(e->log)});
 }
 
+/* All have promised the first ballot and accepted nothing, so its phase 1 is complete. */
+static void multipaxos_lead(struct engine *e)
+{
+    struct multipaxos *mp = mp_of(e);
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        mp->reach.seen[r] = UINT64_C(1) << e->self_rank; /* until their first heartbeats */
+    }
+    mp->candidate.ballot = mp->acceptor.promised_all;
+    mp_lead(mp);
+}
+
 static void multipaxos_destroy(struct engine *e)
 {
     struct multipaxos *mp = mp_of(e);
@@ -451,6 +462,7 @@ static void multipaxos_step(struct engine *e, const struct message *m)
         break;
     case MSG_PAXOS_CHOSEN:
     case MSG_PAXOS_LEARN_REPLY:
+    case MSG_PULL_REPLY:
         on_chosen(mp, m);
         break;
     case MSG_PAXOS_LEARN:
@@ -557,9 +569,10 @@ static void multipaxos_flush(struct engine *e)
 const struct engine_ops engine_multipaxos_ops = {
     .name = "multipaxos",
     .id = ENGINE_MULTIPAXOS,
-    .capabilities = CAP_LEADER | CAP_TRANSFER,
+    .leader = true,
     .create = multipaxos_create,
     .start = multipaxos_start,
+    .lead = multipaxos_lead,
     .destroy = multipaxos_destroy,
     .tick = multipaxos_tick,
     .valid = acceptor_message_valid,

@@ -220,6 +220,7 @@ static void paxos_step(struct engine *e, const struct message *m)
         px_on_nack(px, m);
         break;
     case MSG_PAXOS_CHOSEN:
+    case MSG_PULL_REPLY:
         learner_on_chosen(&px->learner, e, m);
         break;
     case MSG_PAXOS_LEARN:
@@ -308,7 +309,6 @@ static void paxos_flush(struct engine *e)
 const struct engine_ops engine_paxos_ops = {
     .name = "paxos",
     .id = ENGINE_PAXOS,
-    .capabilities = 0,
     .create = paxos_create,
     .start = paxos_start,
     .destroy = paxos_destroy,

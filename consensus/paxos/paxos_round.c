@@ -39,12 +39,6 @@ static uint64_t rank_bit(const struct paxos *px, const struct message *m)
     return UINT64_C(1) << rank;
 }
 
-static bool value_same(const struct value *a, const struct value *b)
-{
-    return a == b || (a->kind == b->kind && a->crc == b->crc && a->count == b->count &&
-                      bytes_equal(a->bytes, b->bytes));
-}
-
 static bool slot_chosen(const struct paxos *px, uint64_t index)
 {
     const struct slot *s = log_slot(px->e.log, index);

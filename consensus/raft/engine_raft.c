@@ -46,7 +46,8 @@ void raft_commit_to(struct raft *r, uint64_t index)
     }
     log_commit_to(r->base.log, index);
     raft_write_hard(r);
-    engine_trace(&r->base, (struct trace_event){.kind = TRACE_COMMIT, .index = index});
+    engine_trace(&r->base,
+                 (struct trace_event){.kind = TRACE_COMMIT, .index = log_commit(r->base.log)});
 }
 
 void raft_become_follower(struct raft *r, uint64_t term, uint32_t leader)
@@ -231,6 +232,12 @@ static void start(struct engine *e, const struct hard_state *hard)
     }
 }
 
+static void lead(struct engine *e)
+{
+    raft_of(e)->role = ROLE_CANDIDATE; /* with the votes of all */
+    raft_become_leader(raft_of(e));
+}
+
 static void destroy(struct engine *e)
 {
     struct raft *r = raft_of(e);
@@ -254,6 +261,10 @@ static void tick(struct engine *e)
 static void step(struct engine *e, const struct message *m)
 {
     struct raft *r = raft_of(e);
+    if (m->type == MSG_PULL_REPLY) {
+        raft_on_pulled(r, m);
+        return;
+    }
     if (m->from != e->options.self) {
         reach_note(&r->reach, e, m);
     }
@@ -337,9 +348,10 @@ static void flush(struct engine *e)
 const struct engine_ops engine_raft_ops = {
     .name = "raft",
     .id = ENGINE_RAFT,
-    .capabilities = CAP_LEADER | CAP_TRANSFER,
+    .leader = true,
     .create = create,
     .start = start,
+    .lead = lead,
     .destroy = destroy,
     .tick = tick,
     .valid = raft_message_valid,

@@ -251,6 +251,7 @@ bool raft_message_valid(const struct engine *e, const struct message *m);
 uint64_t raft_merge(struct raft *r, const struct message *m);
 
 void raft_on_append(struct raft *r, const struct message *m);
+void raft_on_pulled(struct raft *r, const struct message *m);
 void raft_on_heartbeat(struct raft *r, const struct message *m);
 void raft_on_commit(struct raft *r, const struct message *m);
 void raft_ack_flush(struct raft *r);

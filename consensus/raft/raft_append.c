@@ -147,6 +147,16 @@ void raft_on_append(struct raft *r, const struct message *m)
     r->base.flush_wanted = true;
 }
 
+/* The entries were committed in the giver's term or before. A leader of an older term may hold
+ * others in their slots, and raft_on_append would acknowledge those: so that term comes along. */
+void raft_on_pulled(struct raft *r, const struct message *m)
+{
+    if (m->epoch > r->term || r->role != ROLE_FOLLOWER) {
+        raft_become_follower(r, u64_max(m->epoch, r->term), 0);
+    }
+    raft_commit_to(r, raft_merge(r, m));
+}
+
 /* Commit by position: having the entry there, we have all the leader has before it (Raft 5.3). */
 static void commit_at(struct raft *r, struct log_pos pos)
 {

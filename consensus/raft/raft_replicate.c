@@ -25,6 +25,7 @@ void raft_peer_reset(struct raft *r, uint32_t rank)
      * index just after the last one in its log." */
     *peer = (struct raft_peer){
         .state = RAFT_PROBE,
+        .match = r->base.begin,
         .next = log_last(r->base.log) + 1,
         .acked_us = r->base.now_us, /* one election time-out of grace */
         .progress_us = r->base.now_us,

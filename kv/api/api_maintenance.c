@@ -30,7 +30,6 @@ static int maintenance_status(struct api_call *call, struct bytes in)
     response.errors = no_leader;
     response.n_errors = c->leader == 0 && c->role != ROLE_PROPOSER ? 1 : 0;
     response.storageversion = SYNOD_API_VERSION;
-    response.islearner = c->role == ROLE_LEARNER;
     response.synod_engine = (char *) (uintptr_t) engine_name(engine_by_id(c->engine));
     response.synod_role = (char *) (uintptr_t) consensus_role_name(c->role);
     response.synod_state_hash = status.hash;

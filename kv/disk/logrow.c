@@ -15,8 +15,10 @@ static const uint8_t identity_magic[8] = {'S', 'Y', 'N', 'O', 'D', 'L', 'O', 'G'
 const char *logrow_name(enum logrow_tag tag)
 {
     static const char *const names[] = {
+        [LOGROW_STOP_SIGN] = "stop-sign",
         [LOGROW_CONFIGURATION] = "the configuration row",
         [LOGROW_ENTRY] = "entry",
+        [LOGROW_FORGOTTEN] = "the row of what was forgotten",
         [LOGROW_HARD] = "the hard state row",
         [LOGROW_IDENTITY] = "the identity row",
         [LOGROW_INCARNATION] = "the incarnation row",
@@ -32,7 +34,7 @@ struct logrow_key logrow_key(enum logrow_tag tag, uint64_t index)
 {
     struct logrow_key key = {.size = 1};
     enc_put_u8(key.data, (uint8_t) tag);
-    if (tag == LOGROW_ENTRY || tag == LOGROW_PROMISE) {
+    if (tag == LOGROW_ENTRY || tag == LOGROW_PROMISE || tag == LOGROW_STOP_SIGN) {
         enc_put_be64(key.data + 1, index);
         key.size = LOGROW_KEY_SIZE_MAX;
     }
@@ -193,44 +195,36 @@ int logrow_get_identity(struct bytes row, struct identity *ret_identity)
 size_t logrow_put_configuration(uint8_t row[LOGROW_CONFIGURATION_SIZE_MAX],
                                 const struct configuration *configuration)
 {
-    const struct membership *members = &configuration->members;
-    ASSERT(members->count == 0 || membership_valid(members));
-    enc_put_u64(row + 4, configuration->cluster_id);
-    enc_put_u8(row + 12, configuration->begun ? 1 : 0);
-    enc_put_u32(row + 13, members->count);
-    uint8_t *at = row + LOGROW_CONFIGURATION_HEAD_SIZE;
-    for (uint32_t i = 0; i < members->count; i++, at += LOGROW_MEMBER_SIZE) {
-        enc_put_u32(at, members->ids[i]);
-        memcpy(at + 4, configuration->keys[i].bytes, NODE_KEY_SIZE);
+    size_t size = LOGROW_CRC_SIZE + configuration_encode(configuration, row + LOGROW_CRC_SIZE);
+    row_seal(LOGROW_CONFIGURATION, 0, row, size);
+    return size;
+}
+
+/* What follows the checksum; nothing when the row is not sound. */
+static struct bytes row_body(enum logrow_tag tag, uint64_t index, struct bytes row)
+{
+    if (row.size < LOGROW_CRC_SIZE || !row_sound(tag, index, row, row.size)) {
+        return bytes_of(NULL, 0);
     }
-    row_seal(LOGROW_CONFIGURATION, 0, row, (size_t) (at - row));
-    return (size_t) (at - row);
+    return bytes_of(row.data + LOGROW_CRC_SIZE, row.size - LOGROW_CRC_SIZE);
 }
 
 int logrow_get_configuration(struct bytes row, struct configuration *ret_configuration)
 {
-    if (row.size < LOGROW_CONFIGURATION_HEAD_SIZE ||
-        !row_sound(LOGROW_CONFIGURATION, 0, row, row.size)) {
-        return ERR_CORRUPT;
-    }
-    struct configuration c = {
-        .cluster_id = enc_get_u64(row.data + 4),
-        .begun = enc_get_u8(row.data + 12) != 0,
-        .members = {.count = enc_get_u32(row.data + 13)},
-    };
-    if (c.members.count > NODES_MAX ||
-        row.size !=
-            LOGROW_CONFIGURATION_HEAD_SIZE + (size_t) c.members.count * LOGROW_MEMBER_SIZE) {
-        return ERR_CORRUPT;
-    }
-    const uint8_t *at = row.data + LOGROW_CONFIGURATION_HEAD_SIZE;
-    for (uint32_t i = 0; i < c.members.count; i++, at += LOGROW_MEMBER_SIZE) {
-        c.members.ids[i] = enc_get_u32(at);
-        memcpy(c.keys[i].bytes, at + 4, NODE_KEY_SIZE);
-    }
-    if (c.members.count > 0 && !membership_valid(&c.members)) {
-        return ERR_CORRUPT;
-    }
-    *ret_configuration = c;
-    return OK;
+    int err = configuration_decode(row_body(LOGROW_CONFIGURATION, 0, row), ret_configuration);
+    return err == OK ? OK : ERR_CORRUPT;
+}
+
+size_t logrow_put_stop_sign(uint8_t row[LOGROW_STOP_SIGN_SIZE_MAX], uint32_t number,
+                            const struct stop_sign *sign)
+{
+    size_t size = LOGROW_CRC_SIZE + stop_sign_encode(sign, row + LOGROW_CRC_SIZE);
+    row_seal(LOGROW_STOP_SIGN, number, row, size);
+    return size;
+}
+
+int logrow_get_stop_sign(uint64_t number, struct bytes row, struct stop_sign *ret_sign)
+{
+    int err = stop_sign_decode(row_body(LOGROW_STOP_SIGN, number, row), ret_sign);
+    return err == OK ? OK : ERR_CORRUPT;
 }

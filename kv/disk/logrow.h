@@ -15,7 +15,7 @@
 #include "kv/disk/logstore.h"
 
 enum {
-    LOGROW_VERSION = 2,     /* of the whole layout; in the identity row */
+    LOGROW_VERSION = 3,     /* of the whole layout; in the identity row */
     LOGROW_VERSION_AT = 12, /* in every version */
 
     LOGROW_CRC_SIZE = 4,
@@ -26,15 +26,16 @@ enum {
     LOGROW_NUMBER_SIZE = LOGROW_CRC_SIZE + 8,
     LOGROW_IDENTITY_HEAD_SIZE = LOGROW_CRC_SIZE + 8 + 4 + 4 + 1,
     LOGROW_IDENTITY_SIZE_MAX = LOGROW_IDENTITY_HEAD_SIZE + CLUSTER_NAME_SIZE - 1,
-    LOGROW_CONFIGURATION_HEAD_SIZE = LOGROW_CRC_SIZE + 8 + 1 + 4,
-    LOGROW_MEMBER_SIZE = 4 + NODE_KEY_SIZE,
-    LOGROW_CONFIGURATION_SIZE_MAX = LOGROW_CONFIGURATION_HEAD_SIZE + LOGROW_MEMBER_SIZE * NODES_MAX,
+    LOGROW_CONFIGURATION_SIZE_MAX = LOGROW_CRC_SIZE + CONFIGURATION_SIZE_MAX,
+    LOGROW_STOP_SIGN_SIZE_MAX = LOGROW_CRC_SIZE + STOP_SIGN_SIZE_MAX,
 };
 
-/* First byte of a key. Entries and promises go on with their index, big-endian. */
+/* First byte of a key. Entries, promises and stop-signs go on with their index, big-endian. */
 enum logrow_tag {
+    LOGROW_STOP_SIGN = 'b', /* its index is the number of the configuration that it begins */
     LOGROW_CONFIGURATION = 'c',
     LOGROW_ENTRY = 'e',
+    LOGROW_FORGOTTEN = 'f', /* a number */
     LOGROW_HARD = 'h',
     LOGROW_IDENTITY = 'i',
     LOGROW_INCARNATION = 'n', /* a number */
@@ -78,6 +79,8 @@ void logrow_put_trimmed(uint8_t row[LOGROW_TRIMMED_SIZE], const struct logrow_tr
 size_t logrow_put_identity(uint8_t row[LOGROW_IDENTITY_SIZE_MAX], const struct identity *identity);
 size_t logrow_put_configuration(uint8_t row[LOGROW_CONFIGURATION_SIZE_MAX],
                                 const struct configuration *configuration);
+size_t logrow_put_stop_sign(uint8_t row[LOGROW_STOP_SIGN_SIZE_MAX], uint32_t number,
+                            const struct stop_sign *sign);
 
 /* The row of a tag that is a number; `index` counts for promises only. */
 void logrow_put_number(uint8_t row[LOGROW_NUMBER_SIZE], enum logrow_tag tag, uint64_t index,
@@ -93,6 +96,7 @@ MUST_USE int logrow_get_hard(struct bytes row, struct hard_state *ret_hard);
 MUST_USE int logrow_get_trimmed(struct bytes row, struct logrow_trimmed *ret_trimmed);
 MUST_USE int logrow_get_identity(struct bytes row, struct identity *ret_identity);
 MUST_USE int logrow_get_configuration(struct bytes row, struct configuration *ret_configuration);
+MUST_USE int logrow_get_stop_sign(uint64_t number, struct bytes row, struct stop_sign *ret_sign);
 MUST_USE int logrow_get_number(enum logrow_tag tag, uint64_t index, struct bytes row,
                                uint64_t *ret_number);
 

@@ -24,10 +24,9 @@ enum {
     /* More than a log can have written or a node can have started since any copy of it was made. */
     WRITTEN_LEAP_BITS = 40,
     STARTS_LEAP_BITS = 24,
-    ROUNDS_LEAP_BITS = 16, /* nor can so many elections or duels have been since */
-    SWEEP_TRIM = 1024,     /* indexes whose rows a trim deletes at once */
-    SWEEP_WRITE = 16,      /* and a write: this many, and two per entry it adds, so that deleting
-                              keeps ahead of adding */
+    SWEEP_TRIM = 1024, /* indexes whose rows a trim deletes at once */
+    SWEEP_WRITE = 16,  /* and a write: this many, and two per entry it adds, so that deleting
+                          keeps ahead of adding */
 };
 
 /* ---- rows ---- */
@@ -87,6 +86,7 @@ static void put_initial(struct store_batch *batch, const struct identity *identi
     put_hard(batch, &hard);
     put_trimmed(batch, &trimmed);
     put_number(batch, LOGROW_WRITTEN, 0, 0);
+    put_number(batch, LOGROW_FORGOTTEN, 0, 0);
     put_configuration(batch, &configuration);
 }
 
@@ -172,6 +172,19 @@ static void add_truncate(struct store_batch *batch, struct log_cursors *at, uint
         delete_row(batch, LOGROW_ENTRY, index);
     }
     at->last = u64_min(at->last, from - 1);
+    for (; at->promise_last >= from; at->promise_last--) {
+        delete_row(batch, LOGROW_PROMISE, at->promise_last);
+    }
+}
+
+static void add_stop_sign(struct logstore *s, const struct stop_sign *sign)
+{
+    struct configuration next;
+    uint8_t row[LOGROW_STOP_SIGN_SIZE_MAX];
+    stop_sign_configuration(sign, &next);
+    size_t size = logrow_put_stop_sign(row, next.number, sign);
+    put_row(s->batch, LOGROW_STOP_SIGN, next.number, row, size);
+    s->contiguous = next.engine == ENGINE_RAFT;
 }
 
 static void add_entries(struct logstore *s, struct log_cursors *at, const struct log_write *w)
@@ -232,6 +245,9 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
         }
         add_entries(s, &at, w);
         add_promises(s->batch, &at, w);
+        if (w->stop_sign != NULL) {
+            add_stop_sign(s, w->stop_sign);
+        }
         hard = w->hard_set ? &w->hard : hard;
         entries += w->entries_count;
     }
@@ -297,19 +313,12 @@ int logstore_configure(struct logstore *s, const struct configuration *configura
     return store_write(s->store, s->batch, true);
 }
 
-int logstore_condemn(struct logstore *s, uint64_t seen)
+int logstore_condemn(struct logstore *s, uint64_t seen, uint32_t configuration)
 {
     store_batch_clear(s->batch);
     put_number(s->batch, LOGROW_STALE, 0, seen);
+    put_number(s->batch, LOGROW_FORGOTTEN, 0, configuration);
     return store_write(s->store, s->batch, true);
-}
-
-/* Beyond all epochs of which the log may have forgotten something. In one of them the node has
- * voted (R1), or proposed a value under its ballot (P5), and a leader counts what it has lost. */
-static uint64_t epoch_leap(uint8_t engine)
-{
-    return UINT64_C(1) << (engine == ENGINE_MULTIPAXOS ? ROUNDS_LEAP_BITS + BALLOT_NODE_BITS
-                                                       : ROUNDS_LEAP_BITS);
 }
 
 int logstore_release(struct logstore *s)
@@ -319,7 +328,10 @@ int logstore_release(struct logstore *s)
     if (rc != OK) {
         return rc;
     }
-    hard.epoch += epoch_leap(s->identity.engine);
+    /* Beyond all epochs of which the log may have forgotten something. In one of them the node has
+     * voted (R1), or proposed a value under its ballot (P5), and a leader counts what it has lost.
+     */
+    hard.epoch += EPOCH_FORGOTTEN;
     hard.vote = 0;
     struct log_cursors at = s->at;
     uint64_t incarnation = s->incarnation + (UINT64_C(1) << STARTS_LEAP_BITS);

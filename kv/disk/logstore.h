@@ -24,6 +24,7 @@
 #include "base/err.h"
 #include "consensus/configuration.h"
 #include "consensus/message.h"
+#include "consensus/stop_sign.h"
 #include "kv/disk/store.h"
 
 struct logstore;
@@ -31,7 +32,7 @@ struct logstore;
 /* Who this data directory belongs to; written once, when the node is created. */
 struct identity {
     uint32_t node;
-    uint8_t engine; /* enum engine_id; a log of raft has no holes, and that is checked */
+    uint8_t engine;               /* enum engine_id, of configuration 0 */
     char name[CLUSTER_NAME_SIZE]; /* of the cluster */
 };
 
@@ -46,6 +47,9 @@ struct logstore_options {
 /* What recovery finds. Owned by the caller: logstore_recovery_release. */
 struct logstore_recovery {
     struct configuration configuration; /* as logstore_configure left it; of a new log empty */
+    struct stop_sign *signs;            /* signs[n] ended configuration n */
+    uint32_t signs_count;
+    uint32_t forgotten; /* the configuration that logstore_condemn was given; 0 when never */
     struct hard_state hard;
     struct log_pos trimmed; /* last position dropped by trim; {0,0} when none */
     uint64_t written;       /* log_writes made durable, over all lives: only rises (D9) */
@@ -92,7 +96,7 @@ MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarna
 
 /*
  * Reads everything needed to go on; entries from max(from, trimmed + 1). Checks the checksums of
- * all entries and promises that are kept, also of those below `from`, and in a log of raft that no
+ * all entries and promises that are kept, also of those below `from`, and under raft that no
  * entry is missing. `error` (NULL is legal) names directory, index and what is wrong. Errors:
  * ERR_CORRUPT, ERR_IO.
  */
@@ -116,14 +120,15 @@ MUST_USE int logstore_write(struct logstore *s, const struct log_write *const *w
  */
 MUST_USE int logstore_trim(struct logstore *s, struct log_pos pos);
 
-/* Replaces the configuration. Durable on return. Errors: as logstore_write. */
+/* Replaces the founders' table. Durable on return. Errors: as logstore_write. */
 MUST_USE int logstore_configure(struct logstore *s, const struct configuration *configuration);
 
 /*
  * Others have seen `seen` writes of this log, which has fewer (D9): it is not opened again, however
- * many writes it would make until then. Durable on return. Errors: as logstore_write.
+ * many writes it would make until then. The lost writes may reach into `configuration`. Durable on
+ * return. Errors: as logstore_write.
  */
-MUST_USE int logstore_condemn(struct logstore *s, uint64_t seen);
+MUST_USE int logstore_condemn(struct logstore *s, uint64_t seen, uint32_t configuration);
 
 /*
  * Takes logstore_condemn back, for an operator who knows what may be lost: the writes between

@@ -21,7 +21,7 @@ struct logstore {
     struct store *store;
     char *path;
     struct identity identity;
-    bool contiguous; /* holes are damage: Raft's log has none */
+    _Atomic bool contiguous; /* Raft runs, so holes are damage; readers look at it too */
     uint64_t incarnation;
     bool condemned; /* this and `seen`: see struct logstore_recovery */
     uint64_t seen;

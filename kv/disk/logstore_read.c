@@ -4,7 +4,7 @@
  * Every row is checked when it is read, and damage is reported with the row it is in (D5).
  *
  * A reader works on one iterator, a consistent view with the trimmed row of the same moment, and
- * touches nothing that the writer changes.
+ * of what the writer changes it reads only `contiguous`.
  */
 
 #include <inttypes.h>
@@ -52,6 +52,10 @@ void logstore_recovery_release(struct logstore_recovery *r)
 {
     struct entry_list list = {.entries = r->entries, .count = r->entries_count};
     entry_list_release(&list);
+    for (uint32_t i = 0; i < r->signs_count; i++) {
+        value_unref(r->signs[i].value);
+    }
+    free(r->signs);
     free(r->promises);
     memset(r, 0, sizeof *r);
 }
@@ -174,15 +178,19 @@ int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct b
     return rc;
 }
 
-static int load_configuration(struct logstore *s, struct configuration *ret_configuration,
-                              struct buf *error)
+static int load_configuration(struct logstore *s, struct logstore_recovery *r, struct buf *error)
 {
+    uint64_t forgotten = 0;
     struct buf row;
     buf_init(&row, ROW_SIZE_MAX);
     int rc = get_row(s, LOGROW_CONFIGURATION, &row, error);
     if (rc == OK) {
         rc = decoded(s, error, LOGROW_CONFIGURATION, 0,
-                     logrow_get_configuration(buf_bytes(&row), ret_configuration));
+                     logrow_get_configuration(buf_bytes(&row), &r->configuration));
+    }
+    if (rc == OK) {
+        rc = load_number(s, LOGROW_FORGOTTEN, &forgotten, &row, error);
+        r->forgotten = (uint32_t) forgotten;
     }
     buf_release(&row);
     return rc;
@@ -269,6 +277,31 @@ static int find_last(struct logstore *s, struct store_iter *it, enum logrow_tag 
     return OK;
 }
 
+/* Collects all stop-signs. The last one says which engine runs. */
+static int scan_signs(struct logstore *s, struct store_iter *it, struct logstore_recovery *r,
+                      struct buf *error)
+{
+    uint32_t capacity = 0;
+    for (scan_seek(it, LOGROW_STOP_SIGN, 1);; store_iter_next(it)) {
+        uint64_t number = 0;
+        int rc = scan_index(s, it, LOGROW_STOP_SIGN, &number, error);
+        if (rc != OK || (number == 0 && epoch_configuration(r->hard.epoch) <= r->signs_count)) {
+            return rc;
+        }
+        if (number != r->signs_count + 1) {
+            return corrupt(s, error, LOGROW_STOP_SIGN, r->signs_count + 1, "is missing");
+        }
+        ARRAY_GROW(r->signs, r->signs_count, capacity);
+        rc = logrow_get_stop_sign(number, store_iter_value(it), &r->signs[r->signs_count]);
+        if (rc != OK) {
+            return decoded(s, error, LOGROW_STOP_SIGN, number, rc);
+        }
+        struct configuration next;
+        stop_sign_configuration(&r->signs[r->signs_count++], &next);
+        s->contiguous = next.engine == ENGINE_RAFT;
+    }
+}
+
 static int load_cursors(struct logstore *s, struct buf *error)
 {
     struct store_iter *it = NULL;
@@ -283,6 +316,11 @@ static int load_cursors(struct logstore *s, struct buf *error)
     }
     if (rc == OK) {
         rc = find_last(s, it, LOGROW_PROMISE, floor, &s->at.promise_last, error);
+    }
+    if (rc == OK) {
+        struct logstore_recovery signs = {0};
+        rc = scan_signs(s, it, &signs, error);
+        logstore_recovery_release(&signs);
     }
     store_iter_free(it);
     return rc;
@@ -410,9 +448,12 @@ int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery
     if (rc != OK) {
         return failed(s, error, rc);
     }
-    rc = load_configuration(s, &r.configuration, error);
+    rc = load_configuration(s, &r, error);
     if (rc == OK) {
         rc = logstore_load_hard(s, &r.hard, error);
+    }
+    if (rc == OK) {
+        rc = scan_signs(s, it, &r, error);
     }
     if (rc == OK) {
         rc = scan_trimmed(s, it, &trimmed, error);

@@ -51,7 +51,8 @@ static bool options_valid(const struct replica_options *o)
            o->calls_max > 0 && o->call_bytes_max > 0 && o->apply_lag_max > 0 &&
            o->unwritten_max > 0 && o->fetch_rows_max > 0 && o->retry_us > 0 &&
            o->read_retry_us > 0 && o->gossip_us > 0 && o->flush_operations > 0 &&
-           o->flush_bytes > 0;
+           o->flush_bytes > 0 && o->consensus.signer.sign != NULL &&
+           o->consensus.signer.verify != NULL;
 }
 
 /* Is this node, as the options describe it, the one that has agreed on this configuration? */
@@ -95,8 +96,14 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
         return ERR_CORRUPT;
     }
     log_apply_to(r->log, applied);
-    return consensus_new(r->options.engine, &r->options.consensus, &recovery->hard, r->log,
-                         &r->consensus);
+    struct consensus_options options = r->options.consensus;
+    options.lineage = (struct lineage){
+        .founders = &r->formation.table,
+        .signs = recovery->signs,
+        .count = recovery->signs_count,
+        .forgotten = recovery->forgotten,
+    };
+    return consensus_new(r->options.engine, &options, &recovery->hard, r->log, &r->consensus);
 }
 
 static void lists_init(struct replica *r)
@@ -107,6 +114,7 @@ static void lists_init(struct replica *r)
     list_init(&r->due);
     list_init(&r->batches_free);
     list_init(&r->forwards);
+    list_init(&r->changes);
     list_init(&r->releases);
     list_init(&r->fetches_waiting);
     list_init(&r->held);
@@ -121,7 +129,7 @@ static struct replica *replica_alloc(const struct replica_options *options, stru
     r->options = *options;
     r->state = state;
     r->self = options->consensus.self;
-    r->capabilities = engine_capabilities(options->engine);
+    r->engine = options->engine;
     r->session = session_of_node(r->self, options->incarnation);
     r->sequence_next = 1;
     r->flush_at_us = UINT64_MAX;
@@ -135,6 +143,28 @@ static struct replica *replica_alloc(const struct replica_options *options, stru
     value_builder_init(&r->builder, options->batch_bytes_max, options->batch_commands_max);
     replica_reads_init(r);
     return r;
+}
+
+/* Who leads, as far as the engine knows, or stands in for a leader. A change is the moment to send
+ * everything again that may have been lost with the old one. */
+static void leader_refresh(struct replica *r)
+{
+    struct consensus_status status;
+    consensus_status(r->consensus, &status);
+    if (status.configuration != r->configuration) {
+        r->configuration = status.configuration;
+        r->engine = engine_by_id(status.engine);
+    }
+    bool leaders = engine_has_leader(r->engine); /* else an epoch is no change */
+    bool changed = status.proposer != r->leader || (leaders && status.epoch != r->epoch);
+    r->role = status.role;
+    r->leader = status.proposer;
+    r->epoch = status.epoch;
+    if (changed && r->leader != 0) {
+        replica_batches_hurry(r);
+        replica_reads_hurry(r, UINT64_MAX);
+        r->changes_retry_us = 0;
+    }
 }
 
 int replica_new(const struct replica_options *options, struct logstore_recovery *recovery,
@@ -154,6 +184,7 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
         replica_free(r);
         return err;
     }
+    leader_refresh(r);
     r->written = recovery->written;
     r->dirty = true;
     formation_init(&r->formation, options->name, r->self, &options->key,
@@ -223,23 +254,6 @@ static void timer_fire(struct replica *r, struct timer *t)
     }
 }
 
-/* Who leads, as far as the engine knows, or stands in for a leader. A change is the moment to send
- * everything again that may have been lost with the old one. */
-static void leader_refresh(struct replica *r)
-{
-    struct consensus_status status;
-    consensus_status(r->consensus, &status);
-    bool leaders = (r->capabilities & CAP_LEADER) != 0; /* else an epoch is no change */
-    bool changed = status.proposer != r->leader || (leaders && status.epoch != r->epoch);
-    r->role = status.role;
-    r->leader = status.proposer;
-    r->epoch = status.epoch;
-    if (changed && r->leader != 0) {
-        replica_batches_hurry(r);
-        replica_reads_hurry(r);
-    }
-}
-
 void replica_tick(struct replica *r, uint64_t now_us)
 {
     ASSERT(now_us >= r->now_us);
@@ -267,7 +281,8 @@ void replica_tick(struct replica *r, uint64_t now_us)
         r->gossip_at_us = now_us + r->options.gossip_us;
         replica_gossip_send(r);
     }
-    if (now_us >= r->flush_at_us || (!list_empty(&r->reads_new) && now_us >= r->reads_retry_us)) {
+    if (now_us >= r->flush_at_us || (!list_empty(&r->reads_new) && now_us >= r->reads_retry_us) ||
+        (!list_empty(&r->changes) && now_us >= r->changes_retry_us)) {
         r->dirty = true;
     }
 }
@@ -285,7 +300,7 @@ uint64_t replica_deadline(const struct replica *r)
     if (!list_empty(&r->reads_new) && r->reads_retry_us > r->now_us) {
         at = u64_min(at, r->reads_retry_us);
     }
-    return at;
+    return list_empty(&r->changes) ? at : u64_min(at, r->changes_retry_us);
 }
 
 /* The engine. */
@@ -327,6 +342,12 @@ static void collect(struct replica *r)
     for (uint32_t i = 0; i < ready.reads_count; i++) {
         replica_read_answer(r, &ready.reads[i]);
     }
+    if (ready.ended != 0) {
+        message_list_free(&r->held);
+        r->holds_count = 0;
+        replica_batches_again(r);            /* C1 */
+        replica_reads_hurry(r, ready.ended); /* C5 */
+    }
     send_all(r, &ready.now);
     if (ready.after_write <= r->stored) {
         ASSERT(r->holds_count == 0); /* an older ready cannot wait for a newer write */
@@ -344,6 +365,7 @@ void replica_log_stored(struct replica *r, uint64_t write_id)
     }
     r->stored = write_id;
     consensus_stored(r->consensus, write_id);
+    leader_refresh(r); /* a configuration may have begun */
     replica_hold_release(r);
     r->dirty = true;
 }
@@ -395,6 +417,7 @@ static int settle(struct replica *r)
             break;
         }
         progress = loop_step(r);
+        progress |= replica_changes_run(r); /* before writes fill the window again */
         progress |= replica_writes_send(r);
         progress |= replica_reads_start(r);
         if (consensus_has_ready(r->consensus)) {
@@ -480,7 +503,7 @@ void replica_stop(struct replica *r)
         return;
     }
     r->stopping = true;
-    if (r->leader != r->self || (r->capabilities & CAP_TRANSFER) == 0) {
+    if (r->leader != r->self || !engine_has_leader(r->engine)) {
         return;
     }
     /* To the peer whose log is most complete among those heard from. */

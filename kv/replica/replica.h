@@ -38,10 +38,10 @@
 struct replica;
 
 struct replica_options {
-    const struct engine_ops *engine;
-    struct consensus_options consensus;
-    const char *name;    /* of the cluster; borrowed for the replica's life */
-    struct node_key key; /* this node's */
+    const struct engine_ops *engine;    /* that the cluster was founded with */
+    struct consensus_options consensus; /* must have a signer; the replica fills in the lineage */
+    const char *name;                   /* of the cluster; borrowed for the replica's life */
+    struct node_key key;                /* this node's */
     uint64_t incarnation;
 
     size_t log_memory_max;    /* bytes of recent values kept */
@@ -83,6 +83,7 @@ uint64_t replica_deadline(const struct replica *r);
 /* A decoded message and its envelope. Borrowed. A stray is dropped and counted; before anything
  * else, one that did not come from the key that its sender has in the cluster.
  * Errors: ERR_DIVERGED (fatal: a majority of the members has another state at the same index),
+ * ERR_FORKED (fatal: the peer has another configuration of the same number),
  * ERR_STALE (fatal: the peer has seen writes that this node's disk no longer has: it is an older
  * copy. Nothing of the message was looked at, and nothing but gossip was sent to that peer in this
  * life). */
@@ -144,6 +145,21 @@ struct replica_read_args {
 };
 MUST_USE int replica_read(struct replica *r, const struct replica_read_args *args);
 
+/*
+ * Ends configuration `change.from`: the same members go on under the next number, with
+ * `change.engine`. The answer comes when a quorum runs that or a later configuration. It is OK, or
+ * ERR_SUPERSEDED (another change won, C8), or one that leaves the outcome unknown (ERR_TIMEOUT).
+ * The same call may be repeated at any node, and changes nothing twice.
+ * With engine 0 the call only reads, linearizably, which configuration runs.
+ * More errors: ERR_INVALID (no such engine, id 0), ERR_LIMIT (CONFIGURATION_NUMBER_MAX).
+ */
+struct replica_change_args {
+    uint64_t call;
+    uint64_t deadline_us;
+    struct change change;
+};
+MUST_USE int replica_change(struct replica *r, const struct replica_change_args *args);
+
 /* The client is gone: no answer wanted. The command may still be applied. */
 void replica_cancel(struct replica *r, uint64_t call);
 
@@ -182,6 +198,13 @@ struct replica_reply {
     uint64_t call;
     int err;
     struct state_result *result;
+    /* In place of a result, for replica_change with OK or ERR_SUPERSEDED: the configuration that
+     * followed `change.from`, or the one that was read. */
+    struct {
+        uint64_t index; /* it began behind this slot */
+        uint32_t number;
+        uint8_t engine;
+    } configuration;
 };
 
 /* Everything to be done since the last take. Arrays are borrowed until the next one, the objects in

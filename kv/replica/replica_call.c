@@ -97,7 +97,8 @@ static void call_close(struct replica *r, struct call *call)
     list_push_front(&r->calls_free, &call->node);
 }
 
-void replica_reply(struct replica *r, struct call *call, int err, struct state_result *result)
+struct replica_reply *replica_reply(struct replica *r, struct call *call, int err,
+                                    struct state_result *result)
 {
     struct out_arrays *out = &r->out[r->out_now];
     ARRAY_GROW(out->replies, out->replies_count, out->replies_capacity);
@@ -107,6 +108,7 @@ void replica_reply(struct replica *r, struct call *call, int err, struct state_r
                                           .ctx = call->id,
                                           .note = err_name(err)});
     call_close(r, call);
+    return &out->replies[out->replies_count - 1];
 }
 
 void replica_cancel(struct replica *r, uint64_t id)
@@ -120,7 +122,7 @@ void replica_cancel(struct replica *r, uint64_t id)
 
 void replica_call_expire(struct replica *r, struct call *call)
 {
-    bool leaderless = (r->capabilities & CAP_LEADER) != 0 && r->leader == 0;
+    bool leaderless = engine_has_leader(r->engine) && r->leader == 0;
     int err = ERR_TIMEOUT;
     if (call->batch != NULL && call->batch->state != BATCH_SENT) {
         /* It never left this node and now never will (K3). */
@@ -140,7 +142,7 @@ void replica_calls_refuse(struct replica *r)
     for (uint32_t i = 0; i < r->call_chunks_count * CALL_CHUNK; i++) {
         struct call *call = &r->call_chunks[i / CALL_CHUNK][i % CALL_CHUNK];
         bool sent =
-            call->kind == CALL_WRITE && (call->batch == NULL || call->batch->state == BATCH_SENT);
+            call->kind != CALL_READ && (call->batch == NULL || call->batch->state == BATCH_SENT);
         if (call->kind != 0) {
             replica_reply(r, call, sent ? ERR_TIMEOUT : ERR_CONTESTED, NULL);
         }

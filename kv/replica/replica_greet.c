@@ -83,7 +83,9 @@ static int check_files(const struct replica *r, const struct peer_hello *h, stru
     } else if (membership_rank(members, h->from) < 0) {
         ERR_IGNORE(buf_printf(why, "node %u is not among the members %s", h->from,
                               membership_text(members, ours)));
-    } else if (h->engine != engine_number(r->options.engine)) {
+    } else if (h->engine != engine_number(r->options.engine) &&
+               h->configuration.begun == r->formation.table.begun) {
+        /* Else one of the two has lost its data, and must be told that. */
         ERR_IGNORE(buf_printf(why,
                               "node %u runs engine %s, this node %s; give all nodes the same "
                               "configuration",
@@ -182,7 +184,7 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
     if (err != OK) {
         return err;
     }
-    struct peer *peer = &r->peers[membership_rank(&r->options.consensus.members, hello->from)];
+    struct peer *peer = replica_peer(r, hello->from);
     if (dialled != 0) {
         peer->start = hello->start;
         peer->resident = hello->incarnation;
@@ -216,8 +218,8 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
 
 bool replica_resides(const struct replica *r, uint32_t peer, uint64_t incarnation)
 {
-    int rank = membership_rank(&r->options.consensus.members, peer);
-    return rank >= 0 && r->peers[rank].resident == incarnation;
+    const struct peer *p = replica_peer(r, peer);
+    return p != NULL && p->resident == incarnation;
 }
 
 void replica_configured(struct replica *r)

@@ -6,6 +6,7 @@
  *     replica_call.c    client calls: let in, timed, answered
  *     replica_write.c   batches: built, proposed, forwarded, tried again
  *     replica_read.c    read rounds and the evaluation of reads
+ *     replica_change.c  calls that change the configuration
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_gossip.c  what peers tell about themselves: trimming, divergence
@@ -47,7 +48,7 @@ STATIC_ASSERT((HASH_RING_SIZE & (HASH_RING_SIZE - 1)) == 0, "the ring is indexed
 
 enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3 };
 
-enum call_kind { CALL_WRITE = 1, CALL_READ = 2 };
+enum call_kind { CALL_WRITE = 1, CALL_READ = 2, CALL_CHANGE = 3 };
 
 /* A client call under way. From a pool; named by `id` towards the pump. */
 struct call {
@@ -59,6 +60,7 @@ struct call {
     uint32_t position;           /* write: in its batch */
     struct batch *batch;         /* write: not yet applied */
     struct blob *request;        /* read */
+    struct change change;        /* change */
     struct fetch *fetch;         /* its result waits for rows */
     struct state_result *result; /* write: waits until the space is released */
 };
@@ -168,13 +170,15 @@ struct replica {
     struct state *state;
     uint64_t now_us;
     uint32_t self;
-    uint32_t capabilities;
     bool started; /* the cluster has begun, and time came: the engine runs */
     bool stopping;
     bool dirty; /* input came since the last take */
     bool busy;  /* a limit of the last turn was reached */
     int fatal;  /* what take returns from now on */
 
+    /* As consensus_status said last. */
+    uint32_t configuration;
+    const struct engine_ops *engine;
     uint8_t role;
     uint32_t leader; /* consensus_status.proposer: with a leaderless engine mostly ourselves */
     uint64_t epoch;
@@ -214,6 +218,11 @@ struct replica {
     uint32_t reads_failed;   /* rounds in a row */
     uint32_t reads_budget;
 
+    /* Changes of the configuration. */
+    struct list changes;       /* calls whose configuration has not ended here */
+    uint64_t changes_retry_us; /* when to ask for them again */
+    struct change change;      /* of any node, until the engine has room for it; engine 0: none */
+
     /* Applying. */
     struct entry_list loaded; /* entries brought from the store, next one at loaded_at */
     uint32_t loaded_at;
@@ -248,7 +257,7 @@ struct replica {
 
     /* Hellos and gossip. */
     struct formation formation;
-    struct peer peers[NODES_MAX]; /* by rank */
+    struct peer peers[NODES_MAX]; /* this node too; replica_peer finds one by its id */
     uint32_t contested;           /* for how many rounds of gossip; 0: it is not */
     uint64_t gossip_at_us;
     uint64_t hash_first; /* lowest index in the ring */
@@ -277,10 +286,11 @@ void replica_push_fetch(struct replica *r, const struct fetch *fetch);
 bool replica_overloaded(const struct replica *r); /* state rows pile up: nothing new is sent */
 
 /* replica_message.c */
-void replica_send(struct replica *r, struct message *m); /* takes m over */
+struct peer *replica_peer(const struct replica *r, uint32_t id); /* NULL: unknown */
+void replica_send(struct replica *r, struct message *m);         /* takes m over */
 void replica_trace(const struct replica *r, struct trace_event event);
 void replica_mark(const struct replica *r, enum mark mark); /* a rare branch was taken */
-/* For our own messages: fills in who and which engine. */
+/* For our own messages: fills in who, and which engine and configuration. */
 struct message *replica_message(const struct replica *r, enum message_type type, uint32_t to);
 
 void replica_stray(struct replica *r, const struct message *m, const char *why);
@@ -292,8 +302,9 @@ void replica_hold_release(struct replica *r); /* after `stored` moved */
 MUST_USE int replica_call_admit(struct replica *r, uint64_t id, size_t bytes);
 struct call *replica_call_open(struct replica *r, uint64_t id, uint64_t deadline_us);
 void replica_call_expire(struct replica *r, struct call *call);
-/* Answers and forgets the call; the result is handed over. */
-void replica_reply(struct replica *r, struct call *call, int err, struct state_result *result);
+/* Answers and forgets the call; the result is handed over. The reply is valid until the next. */
+struct replica_reply *replica_reply(struct replica *r, struct call *call, int err,
+                                    struct state_result *result);
 void replica_calls_refuse(struct replica *r); /* ends all: the state is contested */
 void replica_calls_close(struct replica *r);
 void replica_calls_release(struct replica *r);
@@ -303,6 +314,7 @@ void replica_batch_forget(struct batch *b, uint32_t position); /* nobody waits f
 bool replica_writes_send(struct replica *r); /* true when the engine was given something */
 void replica_batch_retry(struct replica *r, struct batch *b); /* its timer fired */
 void replica_batches_hurry(struct replica *r); /* the leader changed: what was sent, again */
+void replica_batches_again(struct replica *r); /* the configuration ended: all that was sent */
 struct batch *replica_batch_find(struct replica *r, const struct value *value);
 void replica_batch_done(struct replica *r, struct batch *b);
 /* session: under which the sender names its own commands. */
@@ -315,8 +327,14 @@ void replica_reads_init(struct replica *r);
 bool replica_reads_start(struct replica *r);
 void replica_read_answer(struct replica *r, const struct read_state *state);
 void replica_round_retry(struct replica *r, struct read_round *round); /* its timer fired */
-void replica_reads_hurry(struct replica *r);
+/* Asks again for the read points that have not come, and for those from this index on. */
+void replica_reads_hurry(struct replica *r, uint64_t void_from);
 MUST_USE int replica_reads_run(struct replica *r);
+
+/* replica_change.c */
+void replica_change_receive(struct replica *r, const struct message *m);
+bool replica_changes_run(struct replica *r); /* true when the engine was given something */
+void replica_change_answer(struct replica *r, struct call *call); /* its read point is applied */
 
 /* replica_apply.c */
 MUST_USE int replica_apply(struct replica *r, bool *ret_progress);

@@ -17,7 +17,8 @@ void replica_trace(const struct replica *r, struct trace_event event)
     }
     event.time_us = r->now_us;
     event.node = r->self;
-    event.engine = engine_number(r->options.engine);
+    event.configuration = r->configuration;
+    event.engine = engine_number(r->engine);
     sink->emit(sink->ctx, &event);
 }
 
@@ -48,17 +49,26 @@ static void trace_message(const struct replica *r, uint8_t kind, const struct me
 struct message *replica_message(const struct replica *r, enum message_type type, uint32_t to)
 {
     struct message *m = message_new(type, to);
-    m->from = r->self;
-    m->engine = engine_number(r->options.engine);
+    consensus_stamp(r->consensus, m);
     return m;
+}
+
+struct peer *replica_peer(const struct replica *r, uint32_t id)
+{
+    for (uint32_t i = 0; i < NODES_MAX && r->peers[i].id != 0; i++) {
+        if (r->peers[i].id == id) {
+            return (struct peer *) &r->peers[i];
+        }
+    }
+    return NULL;
 }
 
 /* D9: before a peer was heard in this life it may know of a vote, promise or name that this node's
  * disk has forgotten, so nothing that could contradict it goes there. Gossip makes it speak. */
-static bool acquainted(const struct replica *r, uint32_t peer)
+static bool acquainted(const struct replica *r, uint32_t id)
 {
-    int rank = membership_rank(&r->options.consensus.members, peer);
-    return rank >= 0 && r->peers[rank].heard_us != 0;
+    const struct peer *peer = replica_peer(r, id);
+    return peer != NULL && peer->heard_us != 0;
 }
 
 void replica_send(struct replica *r, struct message *m)
@@ -135,7 +145,7 @@ static const char *foreign(const struct replica *r, const struct message *m,
     if (m->to != r->self) {
         return "another receiver";
     }
-    if (m->engine != engine_number(r->options.engine)) {
+    if (m->stamp.number == 0 && m->engine != engine_number(r->options.engine)) {
         return "another engine";
     }
     return NULL;
@@ -176,6 +186,29 @@ void replica_stray(struct replica *r, const struct message *m, const char *why)
     trace_message(r, TRACE_DROP, m, 0, why);
 }
 
+/* A message of the peer's replica. Errors: the fatal ones of replica_receive. */
+static int dispatch(struct replica *r, struct peer *peer, const struct message *m)
+{
+    int err = consensus_hear(r->consensus, m);
+    if (err_is_fatal(err)) {
+        return err;
+    }
+    if (m->type == MSG_REPLICA_GOSSIP) {
+        return replica_gossip_receive(r, peer, m); /* the state is one over all configurations */
+    }
+    if (err != OK) {
+        return OK; /* the sender asks again under the next configuration */
+    }
+    if (m->type == MSG_REPLICA_FORWARD) {
+        replica_forward_receive(r, m, session_of_node(m->from, peer->incarnation));
+    } else if (m->type == MSG_REPLICA_FORWARD_REPLY) {
+        replica_forward_reply_receive(r, m);
+    } else {
+        replica_change_receive(r, m);
+    }
+    return OK;
+}
+
 int replica_receive(struct replica *r, const struct message *m, const struct envelope *envelope)
 {
     if (r->fatal != OK) {
@@ -186,7 +219,7 @@ int replica_receive(struct replica *r, const struct message *m, const struct env
         replica_stray(r, m, why);
         return OK;
     }
-    struct peer *peer = &r->peers[membership_rank(&r->options.consensus.members, m->from)];
+    struct peer *peer = replica_peer(r, m->from);
     if (stale(r, peer, envelope)) {
         replica_mark(r, MARK_REPLICA_STALE);
         r->fatal = ERR_STALE;
@@ -202,34 +235,26 @@ int replica_receive(struct replica *r, const struct message *m, const struct env
     peer->incarnation = envelope->from_incarnation;
     peer->heard_us = u64_max(r->now_us, 1);
     r->dirty = true;
-    switch (m->type) {
-    case MSG_REPLICA_FORWARD:
-        replica_forward_receive(r, m, session_of_node(m->from, peer->incarnation));
-        break;
-    case MSG_REPLICA_FORWARD_REPLY:
-        replica_forward_reply_receive(r, m);
-        break;
-    case MSG_REPLICA_GOSSIP:
-        return replica_gossip_receive(r, peer, m);
-    default:
-        if (consensus_step(r->consensus, m) != OK) {
-            replica_stray(r, m, "refused by the engine");
-        }
-        break;
+    int err =
+        m->type < MSG_REPLICA_FORWARD ? consensus_step(r->consensus, m) : dispatch(r, peer, m);
+    if (err_is_fatal(err)) {
+        r->fatal = err;
+    } else if (err != OK) {
+        replica_stray(r, m, "refused by the engine");
     }
-    return OK;
+    return r->fatal;
 }
 
 struct envelope replica_envelope(const struct replica *r, uint32_t to)
 {
-    int rank = membership_rank(&r->options.consensus.members, to);
+    const struct peer *peer = replica_peer(r, to);
     struct envelope envelope = {
         .from_incarnation = r->options.incarnation,
     };
-    if (rank >= 0) {
-        envelope.to_incarnation = r->peers[rank].incarnation;
-        envelope.from_written = told(r, &r->peers[rank]);
-        envelope.to_seen = r->peers[rank].seen;
+    if (peer != NULL) {
+        envelope.to_incarnation = peer->incarnation;
+        envelope.from_written = told(r, peer);
+        envelope.to_seen = peer->seen;
     }
     return envelope;
 }

@@ -90,13 +90,16 @@ void replica_round_retry(struct replica *r, struct read_round *round)
     round_fail(r, round); /* it had its time: the next one starts at once */
 }
 
-void replica_reads_hurry(struct replica *r)
+void replica_reads_hurry(struct replica *r, uint64_t void_from)
 {
     r->reads_retry_us = 0;
-    r->reads_failed = 0;
     for (uint32_t i = 0; i < READ_ROUNDS_MAX; i++) {
-        if (r->rounds[i].state == ROUND_ASKED) {
-            round_fail(r, &r->rounds[i]);
+        struct read_round *round = &r->rounds[i];
+        if (round->state == ROUND_ASKED) {
+            round_fail(r, round);
+        } else if (round->state == ROUND_READY && round->index >= void_from) {
+            replica_mark(r, MARK_REPLICA_READ_POINT_VOID);
+            round_fail(r, round);
         }
     }
     r->reads_failed = 0;
@@ -151,6 +154,10 @@ int replica_reads_run(struct replica *r)
             break;
         }
         struct call *call = list_entry(node, struct call, node);
+        if (call->kind == CALL_CHANGE) {
+            replica_change_answer(r, call);
+            continue;
+        }
         struct state_result *result = NULL;
         int err = state_read(r->state, call->tag, blob_bytes(call->request), &result);
         if (err_is_fatal(err)) {

@@ -95,18 +95,12 @@ static uint64_t content_key(const struct value *v)
     return (uint64_t) v->count << 32 | v->crc;
 }
 
-static bool same_content(const struct value *a, const struct value *b)
-{
-    return a == b || (a->kind == b->kind && a->crc == b->crc && a->count == b->count &&
-                      bytes_equal(a->bytes, b->bytes));
-}
-
 /* By content, not by object: a forwarded value comes back as another object, and commands carry
  * their session and sequence, so equal bytes are the same commands. */
 struct batch *replica_batch_find(struct replica *r, const struct value *value)
 {
     struct batch *b = map_get(&r->batches_index, content_key(value));
-    while (b != NULL && !same_content(b->value, value)) {
+    while (b != NULL && !value_same(b->value, value)) {
         b = b->same;
     }
     return b;
@@ -284,7 +278,7 @@ static bool batch_send_first(struct replica *r, struct batch *b)
 /* A leader's log holds what it proposed as long as it leads: sending again would only add to it. */
 static bool batch_is_safe(const struct replica *r, const struct batch *b)
 {
-    return (r->capabilities & CAP_LEADER) != 0 && r->role == ROLE_LEADER && r->leader == r->self &&
+    return engine_has_leader(r->engine) && r->role == ROLE_LEADER && r->leader == r->self &&
            b->sent_to == r->self && b->sent_epoch == r->epoch;
 }
 
@@ -311,7 +305,7 @@ void replica_batch_retry(struct replica *r, struct batch *b)
 /* A leaderless engine keeps what it was given, and proposes it when it can. */
 static bool batch_is_kept(const struct replica *r, const struct batch *b)
 {
-    return (r->capabilities & CAP_LEADER) == 0 && r->leader == r->self && b->sent_to == r->self;
+    return !engine_has_leader(r->engine) && r->leader == r->self && b->sent_to == r->self;
 }
 
 void replica_batches_hurry(struct replica *r)
@@ -322,6 +316,13 @@ void replica_batches_hurry(struct replica *r)
             b->tries = 0;
             batch_due(r, b);
         }
+    }
+}
+
+void replica_batches_again(struct replica *r)
+{
+    LIST_FOR_EACH(&r->sent, node) {
+        batch_due(r, list_entry(node, struct batch, node));
     }
 }
 
@@ -381,7 +382,7 @@ static void forward_drop(struct replica *r, struct forward *f)
 /* May others leave their commands here? What was forwarded once is never forwarded again. */
 static bool leading(const struct replica *r)
 {
-    bool leaders = (r->capabilities & CAP_LEADER) != 0;
+    bool leaders = engine_has_leader(r->engine);
     return leaders ? r->role == ROLE_LEADER : r->leader == r->self;
 }
 

@@ -391,12 +391,26 @@ static int start_handles(struct server *s, struct buf *error)
     return OK;
 }
 
+STATIC_ASSERT((int) SIGNATURE_SIZE == (int) TLS_SIGNATURE_SIZE, "a node signs with its TLS key");
+
+static void sign(void *identity, struct bytes text, uint8_t ret_signature[SIGNATURE_SIZE])
+{
+    tls_identity_sign(identity, text, ret_signature);
+}
+
+static bool verify(const struct node_key *key, struct bytes text,
+                   const uint8_t signature[SIGNATURE_SIZE])
+{
+    return tls_verify(key->bytes, text, signature);
+}
+
 static int make_replica(struct server *s, struct buf *error)
 {
     struct replica_options options = s->options->replica;
     int err;
     options.name = s->options->identity.name;
     options.key = s->data.key;
+    options.consensus.signer = (struct signer){.sign = sign, .verify = verify, .ctx = s->key};
     options.incarnation = s->data.incarnation;
     if (s->options->trace_path != NULL) {
         err = trace_json_new(s->options->trace_path, &s->trace, error);
@@ -555,7 +569,7 @@ static void release(struct server *s)
     if (s->fatal == ERR_STALE) {
         /* Else it would come nearer to what it forgot with each start, and pass at last. If this
          * fails, a peer detects it again at the next start, as a rule. */
-        ERR_IGNORE(logstore_condemn(s->data.log, s->stale_seen));
+        ERR_IGNORE(logstore_condemn(s->data.log, s->stale_seen, s->stale_configuration));
     }
     trace_json_free(s->trace);
     node_data_close(&s->data);

@@ -162,13 +162,15 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
 /* ---- Frames */
 
 /* D9. */
-static void fail_stale(struct server *s, uint32_t peer, const struct envelope *envelope)
+static void fail_stale(struct server *s, const struct message *m, const struct envelope *envelope)
 {
+    uint32_t peer = m->from;
     const struct envelope ours = replica_envelope(s->replica, peer);
     if (s->fatal != OK) {
         return; /* this peer may have seen less than the one that showed it */
     }
     s->stale_seen = envelope->to_seen;
+    s->stale_configuration = m->stamp.number;
     server_fail(s, ERR_STALE,
                 "data directory %s is stale: node %u has seen start %" PRIu64 " and write %" PRIu64
                 " of this node, and the directory ends at start %" PRIu64 " and write %" PRIu64
@@ -210,12 +212,12 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
     }
     memcpy(envelope.from_key.bytes, key, NODE_KEY_SIZE);
     err = replica_receive(s->replica, m, &envelope);
-    message_free(m);
     if (err == ERR_STALE) {
-        fail_stale(s, peer, &envelope);
+        fail_stale(s, m, &envelope);
     } else if (err_is_fatal(err)) {
         server_fail_replica(s, err);
     }
+    message_free(m);
     return OK;
 }
 

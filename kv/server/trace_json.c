@@ -97,6 +97,7 @@ int trace_json_format(const struct trace_event *event, struct buf *out)
         const char *name;
         uint64_t number;
     } fields[] = {
+        {"configuration", event->configuration},
         {"epoch", event->epoch},
         {"index", event->kind == TRACE_MARK ? 0 : event->index}, /* its name says it */
         {"last", event->last},
@@ -107,8 +108,8 @@ int trace_json_format(const struct trace_event *event, struct buf *out)
     const struct engine_ops *engine = engine_by_id(event->engine);
 
     int err = buf_printf(out, "{\"t\":%" PRIu64 ",\"node\":%u,\"engine\":\"%s\",\"event\":\"%s\"",
-                     event->time_us, event->node, engine == NULL ? "" : engine_name(engine),
-                     trace_kind_name(event->kind));
+                         event->time_us, event->node, engine == NULL ? "" : engine_name(engine),
+                         trace_kind_name(event->kind));
     if (err == OK && event->message != 0) {
         err = buf_printf(out, ",\"message\":\"%s\"", message_name(event->message));
     }

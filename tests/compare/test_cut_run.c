@@ -58,7 +58,7 @@ TEST(test_cut_run_without_cuts_everybody_answers)
 TEST(test_cut_run_isolated_leader_is_replaced)
 {
     for (uint32_t e = 0; e < 3; e++) {
-        bool leads = (engine_capabilities(engine_by_name(engines[e])) & CAP_LEADER) != 0;
+        bool leads = engine_has_leader(engine_by_name(engines[e]));
         struct result r = run(engines[e], 3, isolated(3, 1));
         assert_true(r.v[CUT_CORE_DOWN] == 0 && r.v[CUT_CORE_PART] == 0);
         assert_true(leads ? r.v[CUT_LEADER_UP] == 0 && r.v[CUT_OTHER_UP] == 1

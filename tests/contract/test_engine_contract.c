@@ -28,11 +28,6 @@ static const char *choose_engine(uint32_t i)
 }
 TEST_VARIANTS(choose_engine)
 
-static bool can(enum engine_capability capability)
-{
-    return (engine_capabilities(ops) & (uint32_t) capability) != 0;
-}
-
 static void hold_disks(bool held)
 {
     for (uint32_t i = 1; i <= t->options.nodes; i++) {
@@ -183,10 +178,10 @@ TEST(test_engine_limits_give_busy)
 }
 
 /* What an engine cannot do is a clear error. */
-TEST(test_engine_missing_capability_is_unsupported)
+TEST(test_engine_transfer_without_a_leader_is_unsupported)
 {
     uint32_t first = start_led(engine, 3, 6);
-    int err = can(CAP_TRANSFER) ? OK : ERR_UNSUPPORTED;
+    int err = engine_has_leader(ops) ? OK : ERR_UNSUPPORTED;
     assert_int_equal(test_cluster_transfer(t, first, next(first)), err);
     assert_ptr_equal(engine_by_id(engine_number(ops)), ops);
     assert_ptr_equal(engine_by_name(engine), ops);
@@ -316,7 +311,7 @@ TEST(test_engine_restarts_in_turn_lose_nothing)
  * it is away it tries once at most; then it knows that it is alone. */
 TEST(test_engine_returner_does_not_depose_the_leader)
 {
-    for (uint64_t seed = 1; seed <= 10 && can(CAP_LEADER); seed++) {
+    for (uint64_t seed = 1; seed <= 10 && engine_has_leader(ops); seed++) {
         uint32_t first = start_serving(engine, 5, seed);
         uint64_t epoch = status(first).epoch;
         const struct test_traffic *asked = &t->traffic[MSG_PAXOS_PREPREPARE];
@@ -339,7 +334,7 @@ TEST(test_engine_returner_does_not_depose_the_leader)
 /* Thesis 3.10: leadership moves at once, and nothing that was in flight is lost. */
 TEST(test_engine_transfer_moves_leadership)
 {
-    for (uint64_t seed = 1; seed <= 10 && can(CAP_TRANSFER); seed++) {
+    for (uint64_t seed = 1; seed <= 10 && engine_has_leader(ops); seed++) {
         uint32_t first = start_serving(engine, seed % 2 == 0 ? 3 : 5, seed);
         uint32_t to = next(first);
         assert_ok(propose(first, 2));
@@ -358,7 +353,7 @@ TEST(test_engine_transfer_moves_leadership)
  * it. */
 TEST(test_engine_leader_with_a_stuck_disk_steps_aside)
 {
-    for (uint64_t seed = 1; seed <= 10 && can(CAP_LEADER); seed++) {
+    for (uint64_t seed = 1; seed <= 10 && engine_has_leader(ops); seed++) {
         uint32_t stuck = start_serving(engine, 3, seed);
         t->nodes[stuck].engine.held = true;
         assert_ok(propose(stuck, 2)); /* two followers commit it */

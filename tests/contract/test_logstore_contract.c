@@ -177,7 +177,7 @@ TEST(test_logstore_condemned_is_not_opened_again)
     struct test_logstore *t = *state;
     test_logstore_open(t, true);
     test_logstore_append(t, 1, 1, 3);
-    assert_int_equal(logstore_condemn(t->log, 1234), OK);
+    assert_int_equal(logstore_condemn(t->log, 1234, 0), OK);
     sim_disk_crash(t->rows->disk);
     test_logstore_close(t);
     assert_int_equal(test_logstore_try_open(t, false), ERR_STALE);
@@ -216,7 +216,7 @@ TEST(test_logstore_released_counts_from_above_what_was_seen)
     uint64_t starts = 0;
     test_logstore_append(t, 1, 1, 3);
     assert_int_equal(logstore_bump_incarnation(t->log, &starts), OK);
-    assert_int_equal(logstore_condemn(t->log, 1234), OK);
+    assert_int_equal(logstore_condemn(t->log, 1234, 5), OK);
     test_logstore_close(t);
     assert_int_equal(logstore_open(t->rows->ops, t->rows->path, &options, &t->log, NULL), OK);
     test_logstore_recover(t, 0);
@@ -229,6 +229,7 @@ TEST(test_logstore_released_counts_from_above_what_was_seen)
     test_logstore_open(t, false);
     test_logstore_recover(t, 0);
     assert_false(t->found.condemned);
+    assert_int_equal(t->found.forgotten, 5);
     assert_true(t->found.written > 1234 + UINT32_MAX);
     assert_int_equal(t->found.last, 3);
     assert_int_equal(logstore_bump_incarnation(t->log, &starts), OK);
@@ -356,13 +357,14 @@ TEST(test_logstore_promises_come_back)
     test_logstore_open(t, false);
     assert_string_equal(test_logstore_contents(t, 0), "1@4 |p3=11 |p10=10485760 |p11=11534336");
     struct log_write *w = log_write_new();
-    w->truncate_from = 1; /* cuts entries, not promises */
+    w->truncate_from = 10;
+    log_write_promise(w, (struct slot_promise){.index = 11, .ballot = 7});
     assert_int_equal(test_logstore_write(t, w), OK);
-    assert_string_equal(test_logstore_contents(t, 0), " |p3=11 |p10=10485760 |p11=11534336");
+    assert_string_equal(test_logstore_contents(t, 0), "1@4 |p3=11 |p11=7");
     test_logstore_append(t, 4, 1, 12);
     assert_int_equal(logstore_trim(t->log, pos_of(10, 4)), OK);
     test_logstore_open(t, false);
-    assert_string_equal(test_logstore_contents(t, 0), "11@4 12@4 |p11=11534336");
+    assert_string_equal(test_logstore_contents(t, 0), "11@4 12@4 |p11=7");
     assert_int_equal(rows_on_disk(t), 3);
 }
 
@@ -428,11 +430,11 @@ TEST(test_logstore_write_below_trimmed_is_left_out)
     write_entry(w, pos_of(3, 9), 9000003, 60);
     write_entry(w, pos_of(5, 9), 9000005, 60);
     log_write_promise(w, (struct slot_promise){.index = 4, .ballot = 99});
-    log_write_promise(w, (struct slot_promise){.index = 5, .ballot = 99});
     assert_int_equal(test_logstore_write(t, w), OK);
     w = log_write_new();
     w->truncate_from = 2; /* cuts what is above the trimmed position */
     write_entry(w, pos_of(2, 9), 9000002, 60);
+    log_write_promise(w, (struct slot_promise){.index = 5, .ballot = 99});
     assert_int_equal(test_logstore_write(t, w), OK);
     test_logstore_open(t, false);
     assert_string_equal(test_logstore_contents(t, 0), " |p5=99");

@@ -143,7 +143,8 @@ TEST(test_logstore_missing_single_row_is_corrupt)
 {
     static const enum logrow_tag tags[] = {LOGROW_IDENTITY, LOGROW_INCARNATION,
                                            LOGROW_HARD,     LOGROW_TRIMMED,
-                                           LOGROW_WRITTEN,  LOGROW_CONFIGURATION};
+                                           LOGROW_WRITTEN,  LOGROW_CONFIGURATION,
+                                           LOGROW_FORGOTTEN};
     struct test_logstore *t = *state;
     test_logstore_open(t, true);
     test_logstore_append(t, 1, 1, 3);
@@ -196,6 +197,38 @@ TEST(test_logstore_read_of_flipped_bit_is_corrupt)
     }
 }
 
+/* Begins configuration `number` behind the slot of the same number. */
+static void write_stop_sign(struct test_logstore *t, uint32_t number, enum engine_id engine)
+{
+    const struct configuration next = {.number = number, .engine = (uint8_t) engine};
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    struct log_write *w = log_write_new();
+    w->stop_sign = xcalloc(1, sizeof *w->stop_sign);
+    w->stop_sign->index = number;
+    w->stop_sign->epoch = epoch_first(number - 1);
+    w->stop_sign->value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
+    w->hard_set = true;
+    w->hard.epoch = epoch_first(number);
+    assert_ok(test_logstore_write(t, w));
+}
+
+/* Without the last one the node would run an engine of the past. */
+TEST(test_logstore_damaged_or_missing_stop_sign_is_corrupt)
+{
+    struct test_logstore *t = *state;
+    const struct logrow_key last = logrow_key(LOGROW_STOP_SIGN, 2);
+    test_logstore_open(t, true);
+    write_stop_sign(t, 1, ENGINE_RAFT);
+    write_stop_sign(t, 2, ENGINE_PAXOS);
+    test_logstore_append(t, 1, 5, 5); /* a hole is no damage any more */
+    assert_ok(open_and_recover(t));
+    assert_true(flip_row(t, last, 20));
+    assert_int_equal(open_and_recover(t), ERR_CORRUPT);
+    delete_row(t, last);
+    assert_int_equal(open_and_recover(t), ERR_CORRUPT);
+    assert_true(test_logstore_says(t, "stop-sign 2 is missing"));
+}
+
 TEST(test_logstore_other_format_is_refused)
 {
     struct test_logstore *t = *state;
@@ -209,7 +242,7 @@ TEST(test_logstore_other_format_is_refused)
     assert_int_equal(open_and_recover(t), ERR_VERSION);
     assert_true(test_logstore_says(t, t->rows->path));
     assert_true(test_logstore_says(t, "format 77"));
-    assert_true(test_logstore_says(t, "format 2"));
+    assert_true(test_logstore_says(t, "format 3"));
 }
 
 /* Damage in a table of LevelDB: entries that are in it are not given, and none is left out. */

@@ -97,7 +97,7 @@ static uint64_t elections(void)
 static void run_topology(const struct topology *p, uint64_t seed)
 {
     uint32_t first = start_led(engine, p->nodes, seed);
-    bool leaders = (engine_capabilities(t->options.engine) & CAP_LEADER) != 0;
+    bool leaders = engine_has_leader(t->options.engine);
     break_links(p, first);
     uint64_t down_us = down_time(100);
     if (down_us > 4 * ELECTION_US) {

@@ -106,7 +106,7 @@ static int log_apply(const struct crash_target *t, struct logstore *log, uint32_
     case CRASH_OP_CONFIGURE:
         return logstore_configure(log, &configuration);
     case CRASH_OP_CONDEMN:
-        return logstore_condemn(log, 1000);
+        return logstore_condemn(log, 1000, 0);
     case CRASH_OP_TRIM:
         return trim_to(log, at->trimmed + (entries > 0 ? (entries + 1) / 2 : 2), at);
     case CRASH_OP_JUMP:

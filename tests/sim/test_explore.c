@@ -89,7 +89,7 @@ TEST(test_explore_small_clusters_break_nothing)
         assert_int_equal(ex_text_parse(code, &o, &choices, NULL), OK);
         o.states_max = cases[k].states_max;
         struct explore_result r = explored(&o);
-        bool leads = (engine_capabilities(engine) & CAP_LEADER) != 0;
+        bool leads = engine_has_leader(engine);
         if (r.depth_complete < cases[k].depth || r.chosen_max < cases[k].chosen ||
             (leads && r.led_max < cases[k].led) || r.crashed < cases[k].crashed ||
             r.complete < cases[k].complete || r.observed == 0) {

@@ -183,9 +183,8 @@ static void check_send(struct test_cluster *t, const struct test_node *n, const 
         good = m->last <= e->whole;
         break;
     case MSG_PAXOS_PROMISE:
-        good = engine_number(e->ops) == ENGINE_PAXOS
-                   ? slot.promised >= m->epoch || slot.entry.epoch >= m->epoch
-                   : e->hard.epoch >= m->epoch;
+        good = m->engine == ENGINE_PAXOS ? slot.promised >= m->epoch || slot.entry.epoch >= m->epoch
+                                         : e->hard.epoch >= m->epoch;
         good = good || m->pos.index <= n->applied; /* chosen: nothing is promised */
         break;
     case MSG_PAXOS_ACCEPTED:
@@ -678,6 +677,17 @@ int test_cluster_read_result(const struct test_cluster *t, uint64_t ctx, uint64_
     ASSERT(ctx <= t->reads_count);
     *ret_index = t->reads[ctx - 1].index;
     return t->reads[ctx - 1].err;
+}
+
+int test_cluster_change(struct test_cluster *t, uint32_t node, const struct change *change)
+{
+    struct test_node *n = awake(t, node);
+    if (n == NULL) {
+        return ERR_CLOSED;
+    }
+    int err = consensus_propose_change(n->engine.consensus, change);
+    pump(t, n);
+    return err;
 }
 
 int test_cluster_transfer(struct test_cluster *t, uint32_t node, uint32_t to)

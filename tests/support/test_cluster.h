@@ -142,6 +142,8 @@ struct test_written test_cluster_written(const struct test_cluster *t);
 /* Inputs. Errors: ERR_CLOSED when the node is down, else those of consensus.h. */
 MUST_USE int test_cluster_propose(struct test_cluster *t, uint32_t node, uint64_t command);
 MUST_USE int test_cluster_read(struct test_cluster *t, uint32_t node, uint64_t *ret_ctx);
+MUST_USE int test_cluster_change(struct test_cluster *t, uint32_t node,
+                                 const struct change *change);
 MUST_USE int test_cluster_transfer(struct test_cluster *t, uint32_t node, uint32_t to);
 /* Proposes through whichever node takes it (the leader first), waiting up to `us` for one. */
 MUST_USE int test_cluster_submit(struct test_cluster *t, uint64_t us, uint64_t command);

@@ -93,6 +93,9 @@ void test_engine_release(struct test_engine *e)
     for (uint64_t i = 0; i < e->slots_count; i++) {
         value_unref(e->slots[i].entry.value);
     }
+    for (uint32_t i = 0; i < e->signs_count; i++) {
+        value_unref(e->signs[i].value);
+    }
     free(e->slots);
     *e = (struct test_engine){0};
 }
@@ -134,9 +137,9 @@ void test_engine_put(struct test_engine *e, const struct entry *entry)
 
 static void cut(struct test_engine *e, uint64_t from)
 {
-    for (uint64_t i = from; i <= e->last; i++) {
+    for (uint64_t i = from; i < e->slots_count; i++) {
         value_unref(e->slots[i].entry.value);
-        e->slots[i].entry = (struct entry){0};
+        e->slots[i] = (struct test_slot){0};
     }
     e->last = u64_min(e->last, from - 1);
     e->whole = u64_min(e->whole, from - 1);
@@ -153,6 +156,11 @@ static void write_down(struct test_engine *e, const struct log_write *w)
     }
     for (uint32_t i = 0; i < w->promises_count; i++) {
         slot_at(e, w->promises[i].index)->promised = w->promises[i].ballot;
+    }
+    if (w->stop_sign != NULL) {
+        ASSERT(e->signs_count < ARRAY_SIZE(e->signs));
+        e->signs[e->signs_count] = *w->stop_sign;
+        (void) value_ref(e->signs[e->signs_count++].value);
     }
     if (w->hard_set) {
         e->hard = w->hard;
@@ -251,6 +259,8 @@ void test_engine_start(struct test_engine *e)
     ASSERT(err == OK);
     free(entries);
     free(promises);
+    e->options.lineage.signs = e->signs;
+    e->options.lineage.count = e->signs_count;
     err = consensus_new(e->ops, &e->options, &e->hard, e->log, &e->consensus);
     ASSERT(err == OK);
     consensus_tick(e->consensus, e->now_us);

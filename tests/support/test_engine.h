@@ -45,6 +45,8 @@ struct test_engine {
 
     /* The disk. */
     struct hard_state hard;
+    struct stop_sign signs[4];
+    uint32_t signs_count;
     struct test_slot *slots; /* by index */
     uint64_t slots_count;
     uint64_t last;  /* highest entry */

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tests/support/test_signer.h"
 #include "kv/disk/store.h"
 #include "tests/lab/sim/disk.h"
 #include "proto/rpc.pb-c.h"
@@ -52,7 +53,7 @@ static void engine_step(struct engine *e, const struct message *m)
 
 static bool engine_can_propose(const struct engine *e)
 {
-    bool leaders = (e->ops->capabilities & CAP_LEADER) != 0;
+    bool leaders = e->ops->leader;
     return !node.engine.full && node.engine.leader == (leaders ? NODE_SELF : 0);
 }
 
@@ -94,7 +95,7 @@ static int engine_transfer(struct engine *e, uint32_t to)
 static void engine_status(const struct engine *e, struct consensus_status *status)
 {
     uint32_t leader = node.engine.leader;
-    if ((e->ops->capabilities & CAP_LEADER) != 0) {
+    if (e->ops->leader) {
         status->role = leader == NODE_SELF ? ROLE_LEADER : ROLE_FOLLOWER;
         status->leader = leader;
     } else {
@@ -106,19 +107,18 @@ static void engine_status(const struct engine *e, struct consensus_status *statu
     status->match[2] = 1;
 }
 
-#define SCRIPTED_ENGINE(text, number, caps)                                                        \
+#define SCRIPTED_ENGINE(text, number, leads)                                                       \
     {                                                                                              \
-        .name = (text), .id = (number), .capabilities = (caps), .create = engine_create,           \
+        .name = (text), .id = (number), .leader = (leads), .create = engine_create,                \
         .start = engine_start, .destroy = engine_destroy, .tick = engine_tick,                     \
         .step = engine_step, .propose = engine_propose, .can_propose = engine_can_propose,         \
         .read = engine_read, .settle = engine_tick, .loaded = engine_loaded,                       \
         .transfer = engine_transfer, .status = engine_status,                                      \
     }
 
-const struct engine_ops scripted_leader_ops =
-    SCRIPTED_ENGINE("scripted", ENGINE_RAFT, CAP_LEADER | CAP_TRANSFER);
+const struct engine_ops scripted_leader_ops = SCRIPTED_ENGINE("scripted", ENGINE_RAFT, true);
 const struct engine_ops scripted_leaderless_ops =
-    SCRIPTED_ENGINE("scripted-leaderless", ENGINE_PAXOS, 0);
+    SCRIPTED_ENGINE("scripted-leaderless", ENGINE_PAXOS, false);
 
 /* Life. */
 
@@ -149,6 +149,7 @@ void node_make(const struct engine_ops *ops, uint32_t nodes)
     list_init(&node.seen);
     arena_init(&node.arena, 65536, SIZE_MAX);
     replica_options_init(&node.options);
+    node.options.consensus.signer = test_signer(&node.options.key);
     struct replica_options *o = &node.options;
     o->engine = ops;
     o->name = NODE_CLUSTER;

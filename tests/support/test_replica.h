@@ -80,7 +80,7 @@ struct test_replica {
 
 extern struct test_replica node;
 
-/* CAP_LEADER (and CAP_TRANSFER), or a leaderless engine. */
+/* An engine with a leader, and one without. */
 extern const struct engine_ops scripted_leader_ops;
 extern const struct engine_ops scripted_leaderless_ops;
 

@@ -37,6 +37,19 @@ static struct tls_identity *identity_new(const char *name)
     return identity;
 }
 
+TEST(test_tls_signature_fits_one_key_and_one_text)
+{
+    struct tls_identity *a = identity_new("a");
+    struct tls_identity *b = identity_new("b");
+    uint8_t signature[TLS_SIGNATURE_SIZE];
+    tls_identity_sign(a, bytes_str("stop"), signature);
+    assert_true(tls_verify(tls_identity_key(a), bytes_str("stop"), signature));
+    assert_false(tls_verify(tls_identity_key(a), bytes_str("step"), signature));
+    assert_false(tls_verify(tls_identity_key(b), bytes_str("stop"), signature));
+    tls_identity_free(a);
+    tls_identity_free(b);
+}
+
 /* ---- Key files */
 
 static char *read_text(const char *path)

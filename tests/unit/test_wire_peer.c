@@ -118,6 +118,8 @@ static int refused_hex(struct wire_fixture *f, const char *head)
         assert_same(a, b, hint.epoch);                                                             \
         assert_same(a, b, ctx);                                                                    \
         assert_same(a, b, seen);                                                                   \
+        assert_same(a, b, stamp.number);                                                           \
+        assert_same(a, b, stamp.checksum);                                                         \
         assert_same(a, b, write_age_us);                                                           \
         assert_same(a, b, applied);                                                                \
         assert_same(a, b, durable);                                                                \
@@ -158,6 +160,7 @@ TEST(test_wire_peer_every_field_comes_back)
     m->ctx = 108;
     m->seen = 109;
     m->write_age_us = 110;
+    m->stamp = (struct stamp){201, 202};
     m->applied = 111;
     m->durable = 112;
     m->hash_index = 113;
@@ -701,7 +704,7 @@ TEST(test_wire_hello_comes_back)
     struct wire_fixture *f = *state;
     assert_int_equal(wire_hello_encode(&HELLO, &f->out), OK);
     struct bytes want = hex_parse(
-        "08 02  18 01  20 ff ff 03  28 09  30 02  38 80 80 04  41 88 77 66 55 44 33 22 11  48 ac 06"
+        "08 03  18 01  20 ff ff 03  28 09  30 02  38 80 80 04  41 88 77 66 55 44 33 22 11  48 ac 06"
         "52 02 61 62  5a 04 01 ff ff 03"
         "62 51 09 07 00 00 00 00 00 00 00  10 01  1a 02 01 02  22 40"
         "aa00000000000000000000000000000000000000000000000000000000000000"

@@ -40,12 +40,11 @@ static const char *total_name(uint32_t total)
 /* Whether the engine can have this at all: a leaderless one has no leader changes. */
 static bool applies(const struct engine_ops *engine, uint32_t total)
 {
-    uint32_t can = engine_capabilities(engine);
     if (total >= TOTAL_MARKS) {
         return (mark_engines(total - TOTAL_MARKS) >> engine_number(engine) & 1) != 0;
     }
-    return !(total == TOTAL_COUNTS + COUNT_TRANSFERS && (can & CAP_TRANSFER) == 0) &&
-           !(total == TOTAL_COUNTS + COUNT_LEADERS && (can & CAP_LEADER) == 0);
+    return engine_has_leader(engine) ||
+           (total != TOTAL_COUNTS + COUNT_TRANSFERS && total != TOTAL_COUNTS + COUNT_LEADERS);
 }
 
 /* A row, with a dash where the engine cannot have a value; none where no engine can. */

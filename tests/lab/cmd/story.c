@@ -67,7 +67,7 @@ static void print_leaders(const struct story *story, const struct run_result *r,
 {
     char gap[REPORT_TIME_MAX];
     report_time(r->gap_us, gap);
-    if ((engine_capabilities(story->scenario->engine) & CAP_LEADER) == 0) {
+    if (!engine_has_leader(story->scenario->engine)) {
         (void) fprintf(out, "  leaders    none needed");
     } else {
         (void) fprintf(out, "  leaders    %" PRIu64 " elected", r->counts[COUNT_LEADERS]);

@@ -101,7 +101,7 @@ static void close_write(struct meter *m)
 
 static void on_request(struct meter *m, const struct trace_event *e)
 {
-    bool leads = (engine_capabilities(m->cost->engine) & CAP_LEADER) != 0;
+    bool leads = engine_has_leader(m->cost->engine);
     close_write(m);
     m->counts = e->time_us >= BEGIN_US && (!leads || m->leader != 0) &&
                 m->cost->leader == (leads && e->node == m->leader);

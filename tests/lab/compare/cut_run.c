@@ -58,7 +58,7 @@ static bool make_scenario(const void *input, const struct outcome *o, struct sce
     s->mix[SCENARIO_OP_PUT] = 3;
     s->mix[SCENARIO_OP_GET] = 2;
     s->mix[SCENARIO_OP_APPEND] = 1;
-    if ((engine_capabilities(run->engine) & CAP_TRANSFER) != 0) {
+    if (engine_has_leader(run->engine)) {
         add(s, 3, (struct scenario_step){.kind = STEP_TRANSFER, .a = 1});
         add(s, 4, (struct scenario_step){.kind = STEP_TRANSFER, .a = 1});
     }
@@ -136,7 +136,7 @@ static void judge(const struct cut_run *run, const struct watch *w, double first
     double *v = w->values;
     const uint32_t nodes = run->nodes;
     const uint32_t cuts = run->class.cuts;
-    bool leads = (engine_capabilities(run->engine) & CAP_LEADER) != 0;
+    bool leads = engine_has_leader(run->engine);
     uint32_t core = cut_space_core(nodes, cuts);
     uint32_t others = w->answered & ~(leads ? 1u : 0u);
     v[CUT_UP] = isnan(first_us) ? 0 : 1;
@@ -160,7 +160,7 @@ static void run_cluster(const struct cut_run *run, struct outcome *o)
     o->values[CUT_LEADERS] = 0;
     (void) make_scenario(run, o, &s);
     sim_execute(&s, &hooks, &sim);
-    o->misplaced = (engine_capabilities(run->engine) & CAP_LEADER) != 0 && w.leader != 1;
+    o->misplaced = engine_has_leader(run->engine) && w.leader != 1;
     judge(run, &w, first_write(hooks.history, (uint64_t) CUT_AT * T, (uint64_t) HEAL_AT * T));
     o->values[CUT_HEAL] = first_write(hooks.history, (uint64_t) HEAL_AT * T, s.length_us);
     o->values[CUT_UNDECIDED] = sim.counts[COUNT_UNDECIDED] > 0 ? 1 : 0;

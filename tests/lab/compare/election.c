@@ -456,7 +456,7 @@ static void serve(struct trial *t)
 static bool attempt(struct trial *t)
 {
     const struct election_options *o = t->o;
-    bool leaderless = (engine_capabilities(o->engine) & CAP_LEADER) == 0;
+    bool leaderless = !engine_has_leader(o->engine);
     uint64_t beat_us = o->consensus.heartbeat_us;
     uint64_t beats = o->unequal_terms ? 4 : WARM_HEARTBEATS; /* then 2 time-outs, see start_us */
     if (leaderless) {

@@ -19,7 +19,7 @@ static const char HUB[] = "any: a node reaches a majority both ways";
 static void add(struct experiment *e, struct cut_run run, uint32_t most, const char *row)
 {
     struct cut_class *classes;
-    bool leads = run.engine != NULL && (engine_capabilities(run.engine) & CAP_LEADER) != 0;
+    bool leads = run.engine != NULL && engine_has_leader(run.engine);
     uint32_t count = cut_space_classes(run.nodes, leads, &classes);
     uint32_t trials = run.nodes < CUT_NODES_MAX || most == 0 || most > count ? count : most;
     struct cut_run *runs = xcalloc(trials, sizeof *runs);

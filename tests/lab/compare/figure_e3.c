@@ -51,7 +51,7 @@ static const struct {
 /* What long tails show does not depend on chance; 0: skipped. */
 static uint32_t trials_of(const struct experiment *e, const struct election_options *o)
 {
-    bool leaderless = (engine_capabilities(o->engine) & CAP_LEADER) == 0;
+    bool leaderless = !engine_has_leader(o->engine);
     uint64_t bytes = o->tail * o->tail_bytes;
     uint64_t most = experiment_trials(e, 64, 1) * (TAIL_BYTES_MAX / 64);
     if (bytes > most || (leaderless && o->tail > LEADERLESS_MAX)) {

@@ -30,7 +30,7 @@ static const struct {
 
 static void add_engine(struct experiment *e, const struct engine_ops *engine)
 {
-    bool leads = (engine_capabilities(engine) & CAP_LEADER) != 0;
+    bool leads = engine_has_leader(engine);
     for (uint32_t nodes = 3; nodes <= 5; nodes += 2) {
         struct cost c = {.engine = engine, .nodes = nodes};
         experiment_add(e, &c, 1, engine_name(engine), "%u nodes, asked %s", nodes,

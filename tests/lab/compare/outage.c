@@ -153,7 +153,7 @@ static bool make_scenario(const void *input, const struct outcome *outcome, stru
     s->retry_percent = 0;
     memset(s->mix, 0, sizeof s->mix);
     s->mix[SCENARIO_OP_PUT] = 1;
-    for (uint64_t i = 8; i <= 9 && (engine_capabilities(engine) & CAP_TRANSFER) != 0; i++) {
+    for (uint64_t i = 8; i <= 9 && engine_has_leader(engine); i++) {
         add(s, (struct scenario_step){.kind = STEP_TRANSFER, .a = GRAPHS[o->graph].leader}, i * t);
     }
     break_links(o, s);
@@ -257,7 +257,7 @@ static void run(const void *input, struct outcome *outcome)
                               .history = history_new(),
                               .stop_us = s.length_us - 1};
     sim_execute(&s, &hooks, &sim);
-    bool leads = (engine_capabilities(s.engine) & CAP_LEADER) != 0;
+    bool leads = engine_has_leader(s.engine);
     outcome->misplaced = leads && w.leader != GRAPHS[o->graph].leader;
     if (sim.red) {
         (void) snprintf(outcome->failure, sizeof outcome->failure, "%s at %.3f s: %.100s",

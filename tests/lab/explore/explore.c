@@ -345,7 +345,7 @@ static struct ex_state begin(struct explorer *x)
 {
     static const struct ex_net empty;
     const struct explore_options *o = &x->options;
-    bool leaders = (engine_capabilities(o->engine) & CAP_LEADER) != 0;
+    bool leaders = engine_has_leader(o->engine);
     struct ex_state s = {
         .net = net_put(x, &empty),
         .monitor = ex_monitor_new(x),

@@ -181,7 +181,7 @@ static void find_gaps(const struct record *r, struct measured *m, const struct c
 
 static bool leads(const struct record *r)
 {
-    return (engine_capabilities(r->scenario->engine) & CAP_LEADER) != 0;
+    return engine_has_leader(r->scenario->engine);
 }
 
 static void note_fault(struct measured *m, const struct trace_event *e, uint64_t from_us)

@@ -205,7 +205,7 @@ void run_note(struct run *r, uint32_t node, const char *note)
 
 uint32_t run_leader(const struct run *r)
 {
-    if ((engine_capabilities(r->scenario->engine) & CAP_LEADER) != 0) {
+    if (engine_has_leader(r->scenario->engine)) {
         return trigger_leader(&r->trigger);
     }
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "tests/lab/sim/sim_internal.h"
+#include "tests/support/test_signer.h"
 
 #define CLUSTER_NAME "simulated"
 #define DISK "disk"
@@ -249,6 +250,7 @@ static int make_replica(struct node *n, struct replica_options *options, struct 
 {
     options->incarnation = data->incarnation;
     options->key = data->key;
+    options->consensus.signer = test_signer(&n->key);
     int err = replica_new(options, &data->recovery, data->machine, &n->replica);
     if (err == OK) {
         data->machine = NULL; /* the replica's now */

@@ -1,0 +1,213 @@
+/*
+ * border.c - one configuration ends and the next begins (docs/configurations.md: C1 to C4).
+ *
+ *                commit reaches a stop-sign              the write of C2 is durable
+ *     RUNNING n ----------------------------> ENDED n ------------------------------> RUNNING n+1
+ *
+ * While ENDED the old engine gets no calls. It stays only to hold the time, options and log.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "consensus/consensus_internal.h"
+
+static void keep(struct border *b, const struct stop_sign *sign)
+{
+    ARRAY_GROW(b->signs, b->count, b->capacity);
+    b->signs[b->count] = *sign;
+    b->signs[b->count++].value = value_ref(sign->value);
+}
+
+void border_init(struct border *b, const struct engine_ops *founded,
+                 const struct consensus_options *options)
+{
+    b->founders = (struct configuration){
+        .members = options->members,
+        .begun = true,
+        .engine = founded->id,
+    };
+    list_init(&b->early);
+    for (uint32_t i = 0; i < options->lineage.count; i++) {
+        keep(b, &options->lineage.signs[i]);
+    }
+}
+
+void border_release(struct border *b)
+{
+    for (uint32_t i = 0; i < b->count; i++) {
+        value_unref(b->signs[i].value);
+    }
+    free(b->signs);
+    message_list_free(&b->early);
+}
+
+struct stamp border_stamp(const struct border *b, uint32_t number)
+{
+    if (number == 0) {
+        return (struct stamp){0};
+    }
+    const struct stop_sign *sign = &b->signs[number - 1];
+    return (struct stamp){number, (uint32_t) hash64_mix(sign->value->crc, sign->index)};
+}
+
+uint64_t consensus_configuration(const struct consensus *c, uint32_t number,
+                                 struct configuration *ret_configuration)
+{
+    ASSERT(number <= c->border.count);
+    if (number == 0) {
+        *ret_configuration = c->border.founders;
+        return 0;
+    }
+    stop_sign_configuration(&c->border.signs[number - 1], ret_configuration);
+    return c->border.signs[number - 1].index;
+}
+
+bool border_may_follow(const struct consensus *c, const struct value *value)
+{
+    struct configuration now;
+    struct configuration next;
+    (void) consensus_configuration(c, c->border.count, &now);
+    return configuration_decode(value->bytes, &next) == OK && next.number == now.number + 1 &&
+           next.cluster_id == now.cluster_id && next.begun && configuration_equal(&next, &now) &&
+           engine_by_id(next.engine) != NULL &&
+           membership_rank(&next.members, next.first_leader) >= 0;
+}
+
+int border_propose(struct consensus *c, const struct change *change)
+{
+    struct engine *e = c->engine;
+    struct border *b = &c->border;
+    if (change->from != b->count) {
+        return ERR_MISMATCH;
+    }
+    if (engine_by_id(change->engine) == NULL) {
+        return ERR_INVALID;
+    }
+    if (b->count == CONFIGURATION_NUMBER_MAX) {
+        return ERR_LIMIT;
+    }
+    /* A leader holds its proposal for as long as its epoch lasts, a leaderless engine for ever. */
+    if (b->proposed && (!e->ops->leader || b->proposed_epoch == c->out.hard.epoch)) {
+        return ERR_EXISTS;
+    }
+    struct configuration next;
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    (void) consensus_configuration(c, b->count, &next);
+    next.number++;
+    next.engine = change->engine;
+    next.first_leader = e->options.self;
+    next.change = change->id;
+    struct value *value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
+    int err = e->ops->propose(e, value);
+    value_unref(value);
+    if (err == OK) {
+        b->proposed = true;
+        b->proposed_epoch = c->out.hard.epoch;
+    }
+    return err;
+}
+
+void border_tick(struct consensus *c)
+{
+    const struct engine *e = c->engine;
+    if (epoch_local(c->out.hard.epoch) >= EPOCH_LOCAL_RENEW && e->ops->can_propose(e)) {
+        const struct change renew = {.from = c->border.count, .engine = e->ops->id};
+        ERR_IGNORE(border_propose(c, &renew)); /* the next tick tries again */
+    }
+}
+
+/* C4: every node begins with its promise, or its vote, for the first leader. */
+static struct hard_state first_hard_state(const struct engine *e, const struct stop_sign *sign)
+{
+    struct configuration next;
+    stop_sign_configuration(sign, &next);
+    struct hard_state hard = {
+        .epoch = epoch_first(next.number) | next.first_leader,
+        .vote = next.engine == ENGINE_RAFT ? next.first_leader : 0,
+        .commit = sign->index,
+    };
+    if (next.number <= e->options.lineage.forgotten) {
+        hard.epoch += EPOCH_FORGOTTEN; /* D9: this node has been here before */
+        hard.vote = 0;
+    }
+    return hard;
+}
+
+void border_end(struct consensus *c, const struct entry *stop, uint32_t from)
+{
+    struct engine *e = c->engine;
+    struct output *o = &c->out;
+    ASSERT(c->phase == PHASE_RUNNING);
+    struct stop_sign *sign = xcalloc(1, sizeof *sign);
+    sign->index = stop->index;
+    sign->epoch = u64_max(o->hard.epoch, stop->epoch);
+    sign->value = value_ref(stop->value);
+    sign->signer = e->options.self;
+    stop_sign_sign(sign, &e->options.signer);
+    engine_trace(e, (struct trace_event){.kind = TRACE_END,
+                                         .from = from,
+                                         .epoch = sign->epoch,
+                                         .index = sign->index,
+                                         .hash = sign->value->crc});
+    if (log_last(e->log) > sign->index) {
+        engine_mark(e, MARK_BORDER_CUT);
+    }
+    struct consensus_status last;
+    consensus_status_of(c, &last);
+    c->past = last;
+    c->phase = PHASE_ENDED;
+    c->border.changing_us = e->now_us + e->options.election_us;
+    e->flush_wanted = false;
+    message_list_free(&o->after); /* they may promise what is cut now */
+    o->ended = sign->index;
+
+    /* C2: all in one write. No earlier one has a commit hint that reaches the stop-sign. */
+    const struct entry again = {sign->index, epoch_first(c->border.count + 1), sign->value};
+    const struct hard_state hard = first_hard_state(e, sign);
+    log_continue(e->log, &again);
+    engine_write_truncate(e, sign->index + 1);
+    engine_write_entry(e, &again);
+    engine_write_hard(e, &hard);
+    o->write->stop_sign = sign;
+}
+
+/* C4. A process that has proposed under the old configuration has never led under the new one. */
+static bool appointed(const struct consensus *c, const struct configuration *next)
+{
+    const struct engine *e = c->engine;
+    if (e->ops->lead == NULL || next->first_leader != e->options.self) {
+        return false;
+    }
+    bool leads = c->border.proposed && next->number > e->options.lineage.forgotten;
+    engine_mark(e, leads ? MARK_BORDER_APPOINTED : MARK_BORDER_APPOINTMENT_LOST);
+    return leads;
+}
+
+void border_begin(struct consensus *c, const struct stop_sign *sign)
+{
+    struct border *b = &c->border;
+    struct engine *old = c->engine;
+    struct configuration next;
+    ASSERT(c->phase == PHASE_ENDED);
+    stop_sign_configuration(sign, &next);
+    keep(b, sign);
+    struct engine *e = consensus_engine_new(c, engine_by_id(next.engine), &old->options, old->log);
+    e->now_us = old->now_us;
+    e->rng = old->rng;
+    memcpy(e->heard_us, old->heard_us, sizeof e->heard_us); /* the ranks stay with the members */
+    old->ops->destroy(old);
+    engine_trace(e, (struct trace_event){.kind = TRACE_BEGIN,
+                                         .to = next.first_leader,
+                                         .index = sign->index,
+                                         .hash = sign->value->crc});
+    border_announce(c);
+    consensus_engine_start(c);
+    if (appointed(c, &next)) {
+        ASSERT(log_last(e->log) == sign->index);
+        e->ops->lead(e);
+    }
+    b->proposed = false;
+    e->ops->tick(e);
+}

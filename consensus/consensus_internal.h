@@ -1,0 +1,148 @@
+/*
+ * consensus_internal.h - what the files of the facade share.
+ *
+ *     consensus.c     the calls of consensus.h, and the output of engines
+ *     border.c        one configuration ends and the next begins
+ *     border_pull.c   what nodes of different configurations say to each other
+ */
+#ifndef SYNOD_CONSENSUS_CONSENSUS_INTERNAL_H
+#define SYNOD_CONSENSUS_CONSENSUS_INTERNAL_H
+
+#include "consensus/engine.h"
+
+/* Within a configuration: the epoch from which it is renewed (C3), the highest that is believed,
+ * and how far one may lie above those before: 2^24 ballots, which Basic Paxos uses up in days of
+ * the worst contention, and elections in years. */
+#define EPOCH_LOCAL_RENEW (UINT64_C(1) << (EPOCH_LOCAL_BITS - 1))
+#define EPOCH_LOCAL_MAX (UINT64_C(3) << (EPOCH_LOCAL_BITS - 2))
+#define EPOCH_LEAP (UINT64_C(1) << 40)
+
+/* A write that was handed out and is not yet known to be durable. */
+struct outstanding {
+    struct list_node node;
+    struct log_write *write; /* one reference */
+    uint64_t since_us;       /* when its first part was asked for */
+    uint64_t below;          /* lowest later cut; UINT64_MAX: none */
+};
+
+/* Grow-only arrays, two of each kind: one is filled while the caller of take reads the other. */
+struct reads {
+    struct read_state *items;
+    uint32_t count;
+    uint32_t capacity;
+};
+
+struct loads {
+    struct load *items;
+    uint32_t count;
+    uint32_t capacity;
+};
+
+struct output {
+    struct log_write *write; /* collected in this turn; NULL: nothing yet */
+    uint64_t write_since_us;
+    uint64_t write_id; /* of the newest write handed out */
+    struct list outstanding;
+    struct hard_state hard; /* newest that the engine set */
+    bool hard_fresh;        /* it differs from what the last write holds */
+    bool hard_due;          /* and in more than the commit hint */
+    uint64_t hard_since_us; /* when that became so */
+    struct list after;
+    struct list now;
+    struct reads reads[2];
+    struct loads loads[2];
+    uint32_t filling; /* index of the arrays being filled */
+    uint64_t load_id;
+    uint64_t commit_given;
+    uint64_t ended; /* as in struct ready */
+};
+
+/* A member that may be under another configuration. */
+struct border_peer {
+    uint32_t number;  /* it is behind: its configuration */
+    uint64_t tell_us; /* it is not told of the end again before */
+    uint64_t load_id; /* entries for it are being read back; 0: no */
+    uint64_t pull_us; /* it is ahead: it is not asked again before */
+};
+
+struct border {
+    struct configuration founders;
+    struct stop_sign *signs; /* the durable ones; signs[n] ended configuration n */
+    uint32_t count;          /* and so the number of this node's configuration */
+    uint32_t capacity;
+    bool proposed; /* this process has proposed a stop-sign under this configuration */
+    uint64_t proposed_epoch;
+    uint64_t changing_us; /* until then a missing proposer is no outage */
+    uint32_t giver;       /* whom to pull from when the log has room; 0: nobody */
+    struct list early;    /* of struct message: for the engine of the next configuration */
+    uint32_t early_count;
+    uint64_t early_bytes;
+    struct border_peer peers[NODES_MAX]; /* by rank */
+};
+
+enum consensus_phase {
+    PHASE_NEW,     /* before the first tick */
+    PHASE_RUNNING, /* only now the engine gets calls */
+    PHASE_ENDED,   /* the write of C2 is not durable yet */
+};
+
+struct consensus {
+    struct engine *engine;
+    struct output out;
+    struct border border;
+    struct consensus_status past; /* when the last engine stopped: its counters go on */
+    uint64_t epoch_limit;         /* up to here epochs of others are believed */
+    uint64_t epoch_limit_us;      /* not raised again before */
+    bool busy;                    /* a call is running */
+    uint8_t phase;                /* enum consensus_phase */
+    uint64_t messages_dropped;
+};
+
+/* consensus.c */
+
+/* Makes c->engine for the present configuration, and returns it. */
+struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops *ops,
+                                    const struct consensus_options *options, struct log *log);
+void consensus_engine_start(struct consensus *c);
+
+/* Could a correct member send these numbers under this configuration? */
+bool consensus_numbers_valid(struct consensus *c, const struct message *m);
+
+/* consensus_status, also within a call. */
+void consensus_status_of(const struct consensus *c, struct consensus_status *ret_status);
+
+/* border.c */
+void border_init(struct border *b, const struct engine_ops *founded,
+                 const struct consensus_options *options);
+void border_release(struct border *b);
+struct stamp border_stamp(const struct border *b, uint32_t number);
+
+/* Does the value hold a configuration that may follow the present one? */
+bool border_may_follow(const struct consensus *c, const struct value *value);
+
+MUST_USE int border_propose(struct consensus *c, const struct change *change);
+void border_tick(struct consensus *c);
+
+/* `stop` and all below it are chosen, by stop->epoch or this node's own. Stops the engine and asks
+ * for the write of C2. `from`: the peer that said so; 0: the engine. */
+void border_end(struct consensus *c, const struct entry *stop, uint32_t from);
+
+/* That write is durable: starts the next engine. */
+void border_begin(struct consensus *c, const struct stop_sign *sign);
+
+/* border_pull.c */
+
+/* C3. OK: the message is of this configuration. Errors: as consensus_hear. */
+MUST_USE int border_hear(struct consensus *c, uint32_t rank, const struct message *m);
+
+/* C4: tells all members of the newest stop-sign. */
+void border_announce(struct consensus *c);
+
+/* Sends the pull that is due, if any. */
+void border_pull(struct consensus *c);
+
+/* False: the load was the engine's. */
+bool border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
+                   uint32_t count);
+
+#endif
