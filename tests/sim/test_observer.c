@@ -24,6 +24,14 @@
     "promises 2 1@1.2; accepts 2 1@1.2=7; accepts 2 2@1.2=8; promises 12 1@2.1 silently;"          \
     "send 2 promise to=1 1@2.1 next=2 1@1.2=7; send 2 promise to=1 2@2.1 2@1.2=8;"                 \
     "became_leader 1 epoch=2.1; propose 1 1@2.1=7;"
+/* Raft: slot 2 ends configuration 0; a quorum holds slot 3 too. Then node 1 knows of the end. */
+#define STOP ONE "write 12 2@1=raft1 3@1=8;"
+#define ENDED STOP "commit 1 2; end 1 2=raft1;"
+/* The write that begins configuration 1; nodes 1 and 2 have made it. */
+#define BEGIN " sign cut=3 epoch=1:1 vote=1 commit=2 2@1:0=raft1;"
+#define BEGUN ENDED "commit 2 1; end 2 2=raft1 from=1; write 12" BEGIN
+/* Basic Paxos: slots 2 and 3 hold chosen stop-signs. */
+#define STOPS SEVEN "accepts 12 3@1.2=raft1; accepts 12 2@1.1=multipaxos1; commit 1 2;"
 
 static const struct observer_case cases[] = {
     /* Elections. */
@@ -295,6 +303,63 @@ static const struct observer_case cases[] = {
     {"ballot sent before it is reserved", PAXOS, "P7",
      "write 1 epoch=9.1; send 1 prepare to=2 1@9.1", "send 1 prepare to=2 1@10.1"},
     {"reserved rounds that fall", PAXOS, "P7", "write 1 epoch=2.1", "write 1 epoch=1.1"},
+
+    /* The end of a configuration. */
+    {"commit beyond the stop-sign", RAFT, "C1", STOP, "commit 1 3"},
+    {"message that says a void slot is committed", RAFT, "C1", STOP,
+     "send 1 heartbeat to=3 commit=3"},
+    {"apply of what is void", RAFT, "R8", ENDED "apply 1 1; apply 1 2", "apply 1 3"},
+    {"end at the second stop-sign", PAXOS, "C1", STOPS "end 1 2=multipaxos1", "end 2 3=raft1"},
+    {"end that no quorum holds", PAXOS, "R8", STOPS "accepts 2 2@2.2=9", "end 1 2=multipaxos1"},
+    {"stop-sign proposed again", RAFT, "C1", BEGUN, "write 1 3@1:1=raft1"},
+    {"old stop-sign committed by an entry of the own term", RAFT, NULL,
+     ONE "write 12 2@1=raft1; elect 2 epoch=2 by=12; write 12 3@2=0; commit 2 2", NULL},
+    {"old stop-sign committed by counting", RAFT, "R7",
+     ONE "write 12 2@1=raft1; elect 2 epoch=2 by=12; write 2 3@2=0", "commit 2 2"},
+    {"forged stop-sign believed", RAFT, "C10", ONE, "end 1 2=raft1 from=3"},
+    {"stop-sign taken over a gap", RAFT, "C2", ENDED, "end 3 2=raft1 from=1"},
+
+    /* The beginning of the next. */
+    {"void slot used again, while a node is behind", RAFT, NULL,
+     BEGUN "changed 1; became_leader 1 epoch=1:1; write 12 3@1:1=9; commit 1 3;"
+           "write 3 epoch=1 1@1=7 2@1=raft1 3@1=8",
+     NULL},
+    {"next engine is judged by its own rules", PAXOS, "P8",
+     STOPS "end 1 2=multipaxos1; write 1 sign cut=3 epoch=1:1 commit=2 2@1:0=multipaxos1;"
+           "became_leader 1 epoch=1:1; propose 1 3@1:1=9",
+     "propose 1 5@1:1=8"},
+    {"beginning without the cut", RAFT, "C2", ENDED,
+     "hand 1 sign epoch=1:1 vote=1 commit=2 2@1:0=raft1"},
+    {"beginning with the stop-sign under its old epoch", RAFT, "C2", ENDED,
+     "hand 1 sign cut=3 epoch=1:1 vote=1 commit=2 2@1=raft1"},
+    {"beginning without the commit", RAFT, "C2", ENDED,
+     "hand 1 sign cut=3 epoch=1:1 vote=1 2@1:0=raft1"},
+    {"beginning without the vote", RAFT, "C4", ENDED,
+     "hand 1 sign cut=3 epoch=1:1 commit=2 2@1:0=raft1"},
+    {"beginning of another successor", RAFT, "C8", ENDED,
+     "hand 1 sign cut=3 epoch=1:1 commit=2 2@1:0=paxos1"},
+    {"beginning written twice", RAFT, "C2", BEGUN, "hand 1" BEGIN},
+    {"engine started before the beginning is durable", RAFT, "C2", ENDED "hand 1" BEGIN, "start 1"},
+    {"message sent before the beginning is durable", RAFT, "C2",
+     ENDED "hand 1" BEGIN "send 1 heartbeat to=2 epoch=1", "send 1 heartbeat to=2 epoch=1:1"},
+    {"state flushed before the beginning is durable", RAFT, "C2", ENDED "hand 1" BEGIN "flush 1 1",
+     "flush 1 2"},
+    {"entry of the old configuration written", RAFT, "C3", BEGUN, "hand 2 3@1=8"},
+    {"message of the old engine sent", RAFT, "C3", BEGUN, "send 1 heartbeat to=3 epoch=1"},
+    {"first leader after a restart", RAFT, "C4", BEGUN "restart 1 1@1=7" BEGIN,
+     "became_leader 1 epoch=1:1"},
+    {"entries pulled without the term of their giver", RAFT, "C11", BEGUN "pulled 3 from=1 epoch=1",
+     "hand 3 1@1=7"},
+    {"entries given without the last term", RAFT, "C11",
+     BEGUN "send 1 pull_reply to=3 epoch=1 1@1=7", "send 1 pull_reply to=3 1@1=7"},
+
+    /* Clients at the border. */
+    {"read by a void read point", RAFT, "C5",
+     STOP "read_ready 1 1 time=5; read_ready 1 2 time=7; commit 1 2; end 1 2=raft1; read 1 time=4",
+     "read 1 time=6"},
+    {"change answered before a quorum runs it", RAFT, "C8", ENDED "write 1" BEGIN, "changed 1"},
+    {"change that takes effect twice", RAFT, "C8", BEGUN "write 1 3@1:1=raft2",
+     "write 2 3@1:1=raft2"},
 };
 
 static const struct observer_case *now;

@@ -40,13 +40,15 @@ enum key {
     LEADERS,
     DEPOSED,
     COMMITTED,
+    TIME,
     KEYS
 };
 
-static const char *const key_names[KEYS] = {"epoch",   "vote",     "commit",  "cut",      "applied",
-                                            "trimmed", "restored", "floor",   "write",    "from",
-                                            "to",      "last",     "next",    "hash",     "ctx",
-                                            "by",      "leaders",  "deposed", "committed"};
+static const char *const key_names[KEYS] = {"epoch",   "vote",    "commit",    "cut",
+                                            "applied", "trimmed", "restored",  "floor",
+                                            "write",   "from",    "to",        "last",
+                                            "next",    "hash",    "ctx",       "by",
+                                            "leaders", "deposed", "committed", "time"};
 
 /* An index, maybe of an epoch, maybe with a value. */
 struct item {
@@ -73,6 +75,7 @@ struct run {
     uint64_t ids[NODES_MAX];                           /* of the newest write, by node */
     struct log_write *pending[NODES_MAX][PENDING_MAX]; /* handed out, by node */
     uint32_t pending_count[NODES_MAX];
+    struct configuration runs[NODES_MAX]; /* by node */
 };
 
 static void on_fail(void *ctx, const char *property, const char *text)
@@ -84,16 +87,35 @@ static void on_fail(void *ctx, const char *property, const char *text)
 
 /* ---- Words ---- */
 
-/* 7, or a ballot as round.node. */
+/* 7, or a ballot as round.node; before either may stand configuration and colon. */
 static uint64_t parse_number(const char **at)
 {
     char *end;
     uint64_t number = strtoull(*at, &end, 10);
+    uint64_t first = 0;
+    if (*end == ':') {
+        first = epoch_first((uint32_t) number);
+        number = strtoull(end + 1, &end, 10);
+    }
     if (*end == '.') {
         number = ballot_make(number, (uint32_t) strtoul(end + 1, &end, 10));
     }
     *at = end;
-    return number;
+    return first | number;
+}
+
+static struct value *parse_stop_sign(const char **at)
+{
+    char engine[16];
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    struct configuration c = {.members = {.count = 1, .ids = {1}},
+                              .begun = true,
+                              .first_leader = 1,
+                              .change = 1};
+    assert_int_equal(sscanf(*at, "%15[a-z]%u", engine, &c.number), 2);
+    *at += strlen(*at);
+    c.engine = engine_number(engine_by_name(engine));
+    return value_new_config(bytes_of(bytes, configuration_encode(&c, bytes)));
 }
 
 static void parse_item(struct run *r, struct step *s, const char *at)
@@ -104,7 +126,10 @@ static void parse_item(struct run *r, struct step *s, const char *at)
         at++;
         item->epoch = parse_number(&at);
     }
-    if (*at == '=') {
+    if (*at == '=' && at[1] > '9') {
+        at++;
+        item->value = parse_stop_sign(&at);
+    } else if (*at == '=') {
         struct command command;
         size_t cursor = 0;
         at++;
@@ -149,7 +174,10 @@ static void trace(struct run *r, const struct step *s, uint8_t kind)
     const struct item *at = &s->items[0];
     const struct trace_event event = {
         .kind = kind,
+        .time_us = s->numbers[TIME],
         .node = s->node,
+        .configuration = r->runs[s->node].number,
+        .engine = r->runs[s->node].engine,
         .from = (uint32_t) s->numbers[FROM],
         .epoch = at->epoch != 0 ? at->epoch : s->numbers[EPOCH],
         .index = at->index,
@@ -158,6 +186,16 @@ static void trace(struct run *r, const struct step *s, uint8_t kind)
         .note = s->word,
     };
     observer_trace(r->o, &event);
+}
+
+static bool find_sign(const struct step *s, struct stop_sign *ret_sign)
+{
+    if (s->word == NULL || strcmp(s->word, "sign") != 0) {
+        return false;
+    }
+    const struct item *last = &s->items[s->items_count - 1];
+    *ret_sign = (struct stop_sign){.index = last->index, .value = last->value};
+    return true;
 }
 
 static void hand(struct run *r, const struct step *s)
@@ -179,6 +217,11 @@ static void hand(struct run *r, const struct step *s)
             log_write_add(w, &(struct entry){item->index, item->epoch, item->value});
         }
     }
+    struct stop_sign sign;
+    if (find_sign(s, &sign)) {
+        sign.value = value_ref(sign.value);
+        w->stop_sign = xmemdup(&sign, sizeof sign);
+    }
     r->pending[s->node][r->pending_count[s->node]++] = w;
     observer_handed(r->o, s->node, w);
 }
@@ -188,6 +231,9 @@ static void sync_oldest(struct run *r, uint32_t node)
     struct log_write **pending = r->pending[node];
     struct log_write *w = pending[0];
     observer_synced(r->o, node, w);
+    if (w->stop_sign != NULL) {
+        stop_sign_configuration(w->stop_sign, &r->runs[node]);
+    }
     r->pending_count[node]--;
     memmove(pending, pending + 1, r->pending_count[node] * sizeof *pending);
     log_write_free(w);
@@ -205,7 +251,8 @@ static void restart(struct run *r, const struct step *s)
     struct entry entries[ITEMS_MAX];
     struct slot_promise promises[ITEMS_MAX];
     struct logstore_recovery found = {.hard = {.epoch = s->numbers[EPOCH],
-                                               .vote = (uint32_t) s->numbers[VOTE]},
+                                               .vote = (uint32_t) s->numbers[VOTE],
+                                               .commit = s->numbers[COMMIT]},
                                       .trimmed = {.index = s->numbers[TRIMMED]},
                                       .last = s->numbers[TRIMMED],
                                       .entries = entries,
@@ -218,6 +265,14 @@ static void restart(struct run *r, const struct step *s)
             entries[found.entries_count++] = (struct entry){item->index, item->epoch, item->value};
             found.last = item->index;
         }
+    }
+    struct stop_sign sign;
+    r->runs[s->node] =
+        (struct configuration){.engine = engine_number(engine_by_name(r->c->engine))};
+    if (find_sign(s, &sign)) {
+        found.signs = &sign;
+        found.signs_count = 1;
+        stop_sign_configuration(&sign, &r->runs[s->node]);
     }
     observer_crashed(r->o, s->node);
     observer_recovered(r->o, s->node, &found, s->numbers[APPLIED], s->given[RESTORED]);
@@ -243,6 +298,8 @@ static void say(struct run *r, const struct step *s, uint32_t to, enum message_t
             m->epoch = item->epoch;
         }
     }
+    m->ctx = s->numbers[CTX];
+    m->stamp.number = epoch_configuration(m->epoch);
     observer_send(r->o, s->node, m);
     message_free(m);
 }
@@ -329,7 +386,8 @@ static enum message_type type_of(const struct run *r, const char *name)
     };
     bool raft = strcmp(r->c->engine, "raft") == 0;
     for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
-        if (raft == (types[i] < MSG_PAXOS_PREPARE) && strcmp(message_name(types[i]), name) == 0) {
+        bool ours = types[i] >= MSG_STOP_SIGN || raft == (types[i] < MSG_PAXOS_PREPARE);
+        if (ours && strcmp(message_name(types[i]), name) == 0) {
             return types[i];
         }
     }
@@ -366,6 +424,13 @@ static void do_step(struct run *r, const struct step *s)
         observer_trimmed(r->o, s->node, (struct log_pos){s->items[0].index, s->items[0].epoch});
     } else if (strcmp(verb, "answer") == 0) {
         observer_answered(r->o, s->node, s->numbers[FLOOR], s->numbers[APPLIED], s->given[WRITE]);
+    } else if (strcmp(verb, "read") == 0) {
+        observer_read(r->o, s->node, s->numbers[TIME]);
+    } else if (strcmp(verb, "changed") == 0) {
+        const struct change change = {.from = (uint32_t) s->numbers[FROM]};
+        observer_changed(r->o, s->node, &change);
+    } else if (strcmp(verb, "flush") == 0) {
+        observer_flushing(r->o, s->node, s->items[0].index);
     } else if (strcmp(verb, "send") == 0) {
         say(r, s, (uint32_t) s->numbers[TO], type_of(r, s->word));
     } else if (strcmp(verb, "elect") == 0) {

@@ -7,19 +7,25 @@
  *     3             index 3
  *     3@2           index 3 of epoch 2; a ballot is written as round.node: 3@1.2
  *     3@2=7         an entry there with value 7; 0 is the no-op, 99 one that no client submitted
+ *     3@1:2         index 3 of epoch 2 of configuration 1
+ *     3@2=raft1     a stop-sign: configuration 1 runs raft, node 1 leads first, the change has id 1
  *     epoch=2       a number by its name, see the table in observer_steps.c
  *     transfer      a note, or the type of a message
  *
  * Verbs that do one thing:
  *
- *     hand          a write: epoch and vote (hard state), cut, entries, indexes as promises
+ *     hand          a write: epoch and vote (hard state), cut, entries, indexes as promises;
+ *                   with `sign`, its last entry begins a configuration (also for restart)
  *     sync          the oldest write handed out becomes durable
  *     write         both
  *     restart       a crash, and a start from what the words say
  *     lose          the disk is gone for good
  *     trim          the log up to an index is dropped
  *     answer        a client gets its answer: applied, floor, write=1
- *     send          a message: type, to, epoch, index, last, next, commit, entries
+ *     read          a read that came at `time` is answered
+ *     changed       a change of configuration `from` is answered
+ *     flush         the state up to an index is written
+ *     send          a message: type, to, epoch, index, last, next, commit, ctx, entries
  *     TRACE         any kind of trace event by its name: "commit 1 3" is node 1 committing index 3
  *     expect        what the observer counted: leaders, deposed, epoch, committed
  *

@@ -22,8 +22,8 @@ struct observer *observer_new(const struct observer_options *options)
     ASSERT(options->nodes <= OBSERVER_NODES_MAX);
     struct observer *o = xcalloc(1, sizeof *o);
     o->options = *options;
-    o->engine = engine_number(options->engine);
-    o->protocol = is_raft(o) ? &observer_raft : &observer_paxos;
+    const struct configuration founders = {.engine = engine_number(options->engine)};
+    o->founders = observer_era_new(NULL, &founders);
     o->quorum = options->nodes / 2 + 1;
     struct value *noop = value_new_noop();
     o->noop_crc = noop->crc;
@@ -34,6 +34,7 @@ struct observer *observer_new(const struct observer_options *options)
     map_init(&o->ballots, OBSERVER_MAP_MAX);
     for (uint32_t i = 1; i <= options->nodes; i++) {
         o->nodes[i].id = i;
+        o->nodes[i].era = o->founders;
         map_init(&o->nodes[i].votes, OBSERVER_MAP_MAX);
         map_init(&o->nodes[i].granted, OBSERVER_MAP_MAX);
     }
@@ -70,7 +71,12 @@ void observer_free(struct observer *o)
     map_release(&o->leaders);
     map_release(&o->commands);
     arena_release(&o->arena);
-    free(o->places);
+    while (o->founders != NULL) {
+        struct obs_era *era = o->founders;
+        o->founders = era->next;
+        free(era->places);
+        free(era);
+    }
     free(o);
 }
 
@@ -83,7 +89,10 @@ static void put_pos(const struct observer *o, struct buf *text, struct log_pos p
     }
     if (pos.epoch != 0) {
         ERR_IGNORE(buf_printf(text, is_raft(o) ? "%s term %" PRIu64 : "%s ballot %" PRIx64,
-                              pos.index != 0 ? "," : "", pos.epoch));
+                              pos.index != 0 ? "," : "", epoch_local(pos.epoch)));
+    }
+    if (epoch_configuration(pos.epoch) != 0) {
+        ERR_IGNORE(buf_printf(text, " of configuration %u", epoch_configuration(pos.epoch)));
     }
 }
 
@@ -114,6 +123,13 @@ struct obs_node *observer_node(struct observer *o, uint32_t node)
     ASSERT(node >= 1);
     ASSERT(node <= o->options.nodes);
     return &o->nodes[node];
+}
+
+struct obs_node *observer_enter(struct observer *o, uint32_t node)
+{
+    struct obs_node *n = observer_node(o, node);
+    o->era = n->era;
+    return n;
 }
 
 static const char *either(const struct observer *o, const char *raft, const char *paxos)
@@ -147,8 +163,7 @@ static void check_commit(struct observer *o, struct obs_node *n)
     if (n->commit_checked >= n->commit || !n->up) {
         return;
     }
-    /* In Raft the hash speaks for all before it. */
-    for (uint64_t i = is_raft(o) ? n->commit : n->commit_checked + 1; i <= n->commit; i++) {
+    for (uint64_t i = n->commit_checked + 1; i <= n->commit; i++) {
         if (!RULE(o, observer_holds(o, &n->handed, i), either(o, "R7", "P3"), n, at(i, 0),
                   "committed another value than was chosen, or none", at(0, 0))) {
             return;
@@ -161,8 +176,9 @@ static void check_commit(struct observer *o, struct obs_node *n)
 static bool check_known(struct observer *o, const struct obs_node *n, uint64_t commit,
                         const char *what)
 {
-    return RULE(o, commit <= o->chosen_prefix, either(o, "R7", "P3"), n, at(commit, 0), what,
-                at(o->chosen_prefix, 0));
+    return RULE(o, commit <= o->era->chosen_prefix, either(o, "R7", "P3"), n, at(commit, 0), what,
+                at(o->era->chosen_prefix, 0)) &&
+           RULE(o, commit <= o->era->end, "C1", n, at(commit, 0), what, at(o->era->end, 0));
 }
 
 /* R5, R7, P3, P9, D1. */
@@ -171,10 +187,12 @@ static void on_apply(struct observer *o, struct obs_node *n, const struct trace_
     struct log_pos where = at(e->index, 0);
     if (RULE(o, e->index == n->applied + 1, either(o, "R7", "P8"), n, where, "applied it after",
              at(n->applied, 0)) &&
+        RULE(o, e->index <= o->era->end, "R8", n, where, "applied what is void behind",
+             at(o->era->end, 0)) &&
         RULE(o, e->index <= n->commit, either(o, "R5", "P3"), n, where,
              "applied what it does not know to be committed; it knows", at(n->commit, 0)) &&
-        RULE(o, e->index <= o->chosen_prefix, either(o, "R5", "P3"), n, where,
-             "applied what is not chosen; chosen is", at(o->chosen_prefix, 0))) {
+        RULE(o, e->index <= o->era->chosen_prefix, either(o, "R5", "P3"), n, where,
+             "applied what is not chosen; chosen is", at(o->era->chosen_prefix, 0))) {
         struct obs_place *p = observer_place(o, e->index);
         if (RULE(o, !p->applied || p->state_hash == e->hash, either(o, "R5", "P9"), n, where,
                  "has another state than some node had", at(0, 0))) {
@@ -201,7 +219,7 @@ void observer_trace(struct observer *o, const struct trace_event *event)
     if (o->failed || event->node == 0 || event->node > o->options.nodes) {
         return;
     }
-    struct obs_node *n = &o->nodes[event->node];
+    struct obs_node *n = observer_enter(o, event->node);
     switch (event->kind) {
     case TRACE_APPLY:
         on_apply(o, n, event);
@@ -218,10 +236,13 @@ void observer_trace(struct observer *o, const struct trace_event *event)
     case TRACE_REQUEST:
     case TRACE_REPLY:
     case TRACE_FAULT:
+    case TRACE_STOP:
     case TRACE_MARK:
         break;
     default:
-        o->protocol->trace(o, n, event);
+        if (observer_border_trace(o, n, event)) {
+            o->era->protocol->trace(o, n, event);
+        }
         break;
     }
 }
@@ -230,7 +251,7 @@ void observer_trace(struct observer *o, const struct trace_event *event)
 
 void observer_handed(struct observer *o, uint32_t node, const struct log_write *w)
 {
-    struct obs_node *n = observer_node(o, node);
+    struct obs_node *n = observer_enter(o, node);
     uint64_t top = w->entries_count > 0 ? w->entries[w->entries_count - 1].index : 0;
     if (w->promises_count > 0) {
         top = u64_max(top, w->promises[w->promises_count - 1].index);
@@ -247,25 +268,29 @@ void observer_handed(struct observer *o, uint32_t node, const struct log_write *
     }
     /* Only the count of references changes, and the caller sees to it that nothing else does. */
     n->pending[n->pending_count++] = log_write_ref((struct log_write *) w);
-    o->protocol->handed(o, n, w);
+    observer_border_handed(o, n, w);
 }
 
 void observer_synced(struct observer *o, uint32_t node, const struct log_write *w)
 {
-    struct obs_node *n = observer_node(o, node);
+    struct obs_node *n = observer_enter(o, node);
     if (o->failed) {
         return;
     }
     check_commit(o, n);
     ASSERT(n->pending_count > 0);
     ASSERT(n->pending[0]->id == w->id); /* writes become durable in their order */
-    o->protocol->synced(o, n, w);
+    if (w->stop_sign != NULL) {
+        observer_border_synced(o, n, w);
+    } else {
+        o->era->protocol->synced(o, n, w);
+    }
     drop_pending(n, 1);
 }
 
 void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos)
 {
-    struct obs_node *n = observer_node(o, node);
+    struct obs_node *n = observer_enter(o, node);
     if (o->failed || pos.index <= n->synced.trimmed) {
         return;
     }
@@ -273,7 +298,7 @@ void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos)
     uint64_t epoch = observer_slot(&n->synced, pos.index)->epoch;
     if (RULE(o, pos.index <= n->applied, either(o, "R10", "P10"), n, pos,
              "trimmed its log, and has applied", at(n->applied, 0)) &&
-        RULE(o, !is_raft(o) || epoch == pos.epoch, "R3", n, pos,
+        RULE(o, !is_raft(o) || pos.index < o->era->base || epoch == pos.epoch, "R3", n, pos,
              "trimmed its log, which has another", at(0, epoch))) {
         struct obs_image *const images[] = {&n->synced, &n->handed};
         for (size_t i = 0; i < ARRAY_SIZE(images); i++) {
@@ -286,7 +311,7 @@ void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos)
 void observer_recovered(struct observer *o, uint32_t node, const struct logstore_recovery *recovery,
                         uint64_t applied, bool restored)
 {
-    struct obs_node *n = observer_node(o, node);
+    struct obs_node *n = observer_enter(o, node);
     struct obs_image found = {0};
     if (o->failed) {
         return;
@@ -307,10 +332,9 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     n->leader = false;
     n->told = 0;
     memset(n->heard, 0, sizeof n->heard);
-    n->epoch = recovery->hard.epoch;
     n->applied = applied;
     if (!o->failed) {
-        o->protocol->recovered(o, n, recovery);
+        observer_border_recovered(o, n, recovery);
     }
     n->handed = n->synced;
     n->handed.slots = xmemdup(n->synced.slots, n->synced.size * sizeof n->synced.slots[0]);
@@ -328,14 +352,14 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
 
 void observer_crashed(struct observer *o, uint32_t node)
 {
-    struct obs_node *n = observer_node(o, node);
+    struct obs_node *n = observer_enter(o, node);
     n->up = false;
     n->leader = false;
 }
 
 void observer_lost(struct observer *o, uint32_t node)
 {
-    struct obs_node *n = observer_node(o, node);
+    struct obs_node *n = observer_enter(o, node);
     observer_crashed(o, node);
     n->lost = true;
     o->damaged = true;
@@ -346,13 +370,13 @@ void observer_lost(struct observer *o, uint32_t node)
 
 void observer_send(struct observer *o, uint32_t node, const struct message *m)
 {
-    struct obs_node *n = observer_node(o, node);
-    if (o->failed || m->type >= MSG_REPLICA_FORWARD) {
+    struct obs_node *n = observer_enter(o, node);
+    if (o->failed || !observer_border_send(o, n, m)) {
         return;
     }
     check_commit(o, n);
     if (check_known(o, n, m->commit, "sends as committed; chosen is")) {
-        o->protocol->send(o, n, m);
+        o->era->protocol->send(o, n, m);
     }
 }
 
@@ -372,11 +396,11 @@ uint64_t observer_invoked(struct observer *o)
 void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64_t applied,
                        bool write)
 {
-    const struct obs_node *n = observer_node(o, node);
+    const struct obs_node *n = observer_enter(o, node);
     if (!o->failed &&
         RULE(o, applied >= floor, "R9", n, at(applied, 0),
              "answered a client, which asked when this was committed:", at(floor, 0))) {
-        bool held = !write || (applied <= o->chosen_prefix && observer_on_quorum(o, applied));
+        bool held = !write || (applied <= o->era->chosen_prefix && observer_on_quorum(o, applied));
         (void) RULE(o, held, "D1", n, at(applied, 0), "answered a write, which no quorum holds",
                     at(0, 0));
     }

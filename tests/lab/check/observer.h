@@ -9,7 +9,10 @@
  *     R1-R7 R12                   elections, log, commit
  *     P1-P9 P12 P14, P10 (slots)  acceptors, proposers, learners
  *     R9 D1                       reads and answers
+ *     R8 C1-C5 C8 C10 C11         the end of a configuration and the beginning of the next
  *     D4 D8 D9                    what is recovered, and what a node with an old image says
+ *
+ * Each node is judged by the engine of the configuration that its disk holds.
  *
  * Two images of a node's log: `handed` (all that its engine decided to write) and `synced` (what a
  * power loss leaves). A restart resets both to what was recovered, after comparing: everything that
@@ -32,7 +35,7 @@
 struct observer;
 
 struct observer_options {
-    const struct engine_ops *engine;
+    const struct engine_ops *engine; /* of configuration 0 */
     uint32_t nodes;
     /* once, at the first violation: property is "R6", text one line naming node, index, epoch */
     void (*fail)(void *ctx, const char *property, const char *text);
@@ -49,6 +52,9 @@ void observer_trace(struct observer *o, const struct trace_event *event);
 void observer_handed(struct observer *o, uint32_t node, const struct log_write *w);
 void observer_synced(struct observer *o, uint32_t node, const struct log_write *w);
 void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos);
+
+/* The node begins to write its state as of this index (C2). */
+void observer_flushing(struct observer *o, uint32_t node, uint64_t index);
 
 /* The node starts (again) from this; all kept entries are in it (recovered from index 1). `applied`
  * is what its state database holds. restored: an old image was put back, nothing is compared with
@@ -74,6 +80,12 @@ void observer_submit(struct observer *o, uint8_t tag, struct bytes request);
 uint64_t observer_invoked(struct observer *o); /* a floor, to be given back */
 void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64_t applied,
                        bool write);
+
+/* A node answers a linearizable read that it got at asked_us: by a read point since then (C5). */
+void observer_read(struct observer *o, uint32_t node, uint64_t asked_us);
+
+/* A node answers that this change won, or that another one did: a quorum has moved on (C8). */
+void observer_changed(struct observer *o, uint32_t node, const struct change *change);
 
 /* The highest index that any node knew to be committed so far, verified. */
 uint64_t observer_committed(const struct observer *o);

@@ -6,6 +6,11 @@
  *     observer_raft.c    R1-R7: votes, logs, commit
  *     observer_paxos.c   P1-P10, P12, P14: acceptors and learners
  *     observer_phase1.c  P6-P8: what promises said, and which values they leave free
+ *     observer_border.c  R8, C1-C11: from one configuration to the next
+ *
+ * An *era* is what happened under one configuration. It has places of its own for all slots above
+ * its base, void ones too, because nodes that miss its end go on using them. For the slots below,
+ * it looks into the eras before it.
  *
  * A *record* is one content that a slot was ever given anywhere: it is named by (index, epoch),
  * because a term or ballot puts one value into a slot at most (R3, P5), and remembers on which
@@ -38,8 +43,9 @@ struct obs_report {
 };
 
 struct obs_record {
-    struct obs_record *next;    /* of the same slot */
-    struct obs_report *reports; /* by node - 1; NULL: none */
+    struct obs_record *next;               /* of the same slot */
+    struct obs_report *reports;            /* by node - 1; NULL: none */
+    const struct configuration *successor; /* of a stop-sign; else NULL */
     uint64_t epoch;
     uint64_t hash; /* raft: of the log up to here */
     uint32_t crc;
@@ -77,16 +83,39 @@ struct obs_image {
     struct hard_state hard;
 };
 
-/* Paxos: what is remembered of a node's slot beside its content. */
+/* What is remembered of a node's slot beside its content. */
 struct obs_mark {
     uint64_t accept;        /* highest ballot accepted here, by trace; or recovered */
     uint64_t accept_before; /* the one before it, of this life */
     uint64_t promise;       /* by trace, in this life */
     uint64_t sent;          /* highest ballot that others were told promised or accepted; ever */
+    uint64_t read_us;       /* when the slot was last the node's read point */
 };
+
+struct obs_era {
+    struct configuration configuration;
+    const struct obs_protocol *protocol;
+    struct obs_era *before;
+    struct obs_era *next;     /* NULL: no stop-sign is chosen */
+    uint64_t base;            /* the end of the one before */
+    uint64_t end;             /* its lowest chosen stop-sign; UINT64_MAX: none */
+    uint64_t chosen_prefix;   /* all from 1 to here are chosen; may pass the end */
+    struct obs_place *places; /* by index - base */
+    uint64_t places_size;
+    uint64_t last_epochs[OBSERVER_NODES_MAX + 1]; /* raft, by node: its term at the end */
+};
+
+/* How far a node has left its era: it traced the end, it handed out the write of C2. */
+enum obs_crossing { CROSSING_NONE, CROSSING_ENDED, CROSSING_HANDED };
 
 struct obs_node {
     uint32_t id;
+    struct obs_era *era; /* that its disk holds */
+    enum obs_crossing crossing;
+    bool appointed;         /* this life began the era, as its first leader */
+    uint64_t read_us;       /* of its newest read point that is not void */
+    struct obs_mark *marks; /* by index */
+    uint64_t marks_size;
     bool up;
     bool lost;
     bool restored; /* an old image was put back once: its word may be broken (D9) */
@@ -109,10 +138,9 @@ struct obs_node {
     bool cut_ok;        /* a cut was traced while it was no leader, and is not yet handed */
     uint64_t cut_from;  /* lowest cut that answers of before it may still be under way */
     uint64_t cut_write;
+    uint64_t pulled_epoch; /* highest term of a node that gave it entries */
 
     /* Paxos. */
-    struct obs_mark *marks; /* by index */
-    uint64_t marks_size;
     uint64_t promised;    /* multipaxos: for all slots, by trace or write, in this life */
     uint64_t sent;        /* multipaxos: highest ballot that others were told; ever */
     uint64_t used;        /* highest ballot in a prepare of this life */
@@ -153,20 +181,17 @@ struct obs_protocol {
 
 struct observer {
     struct observer_options options;
-    const struct obs_protocol *protocol;
-    uint8_t engine; /* enum engine_id */
+    struct obs_era *founders;
+    struct obs_era *era; /* of the node that is being judged: observer_enter */
     uint32_t quorum;
     bool failed;
     bool damaged; /* some node lost durable data: what was on a majority may not be any more */
     uint32_t noop_crc;
-    struct arena arena; /* of records and reports */
-    struct obs_place *places;
-    uint64_t places_size;
-    uint64_t chosen_prefix; /* all from 1 to here are chosen */
-    uint64_t committed;     /* highest that a node knew to be committed */
-    struct map leaders;     /* epoch -> node */
-    struct map commands;    /* hashes of what clients submitted */
-    struct map ballots;     /* ballot -> struct obs_ballot, owned */
+    struct arena arena;  /* of records and reports */
+    uint64_t committed;  /* highest that a node knew to be committed */
+    struct map leaders;  /* epoch -> node */
+    struct map commands; /* hashes of what clients submitted */
+    struct map ballots;  /* ballot -> struct obs_ballot, owned */
     uint64_t epoch;
     uint64_t leader_changes;
     uint64_t deposed;
@@ -175,12 +200,12 @@ struct observer {
 
 static inline bool is_raft(const struct observer *o)
 {
-    return o->engine == ENGINE_RAFT;
+    return o->era->configuration.engine == ENGINE_RAFT;
 }
 
 static inline bool is_multi(const struct observer *o)
 {
-    return o->engine == ENGINE_MULTIPAXOS;
+    return o->era->configuration.engine == ENGINE_MULTIPAXOS;
 }
 
 /* A position for a report; 0: not said. */
@@ -205,6 +230,8 @@ bool observer_fail(struct observer *o, const char *property, const struct obs_no
 #define RULE(o, holds, ...) ((holds) || observer_fail((o), __VA_ARGS__))
 
 struct obs_node *observer_node(struct observer *o, uint32_t node);
+/* The same at the start of a call: all that follows is judged under the era of this node. */
+struct obs_node *observer_enter(struct observer *o, uint32_t node);
 /* Notes who leads an epoch; false (R1): another one does. */
 bool observer_note_leader(struct observer *o, struct obs_node *n, uint64_t epoch);
 /* The node knows that all up to index is committed; it is chosen. */
@@ -215,6 +242,8 @@ void observer_note_commit(struct observer *o, struct obs_node *n, uint64_t index
 /* The array with room for rows[index]; new rows are zero. */
 void *observer_grow(void *rows, uint64_t *rows_count, size_t row_size, uint64_t index);
 struct obs_place *observer_place(struct observer *o, uint64_t index);
+/* An empty one if the slot was never used. */
+const struct obs_place *observer_place_find(const struct observer *o, uint64_t index);
 bool observer_is_chosen(const struct observer *o, uint64_t index);
 struct obs_record *observer_record(struct observer *o, struct log_pos pos);
 struct obs_record *observer_record_find(const struct observer *o, struct log_pos pos);
@@ -254,5 +283,25 @@ void observer_promise_sent(struct observer *o, struct obs_node *n, const struct 
 void observer_led(struct observer *o, struct obs_node *n, const struct trace_event *e);
 void observer_proposed(struct observer *o, struct obs_node *n, struct log_pos pos, uint32_t crc);
 void observer_ballots_release(struct observer *o);
+
+/* observer_border.c */
+struct obs_era *observer_era_new(struct obs_era *before, const struct configuration *c);
+uint64_t observer_appointed_epoch(const struct obs_era *era);
+/* Notes in its record which configuration a stop-sign holds. */
+void observer_stop_sign(struct observer *o, struct obs_record *r, const struct obs_node *n,
+                        const struct entry *entry);
+/* More places are chosen, by a write of this node: moves the prefix on, and finds the end. */
+void observer_extend_prefix(struct observer *o, const struct obs_node *n);
+/* The node leads this epoch: is that the one without an election? Then C4 was checked. */
+bool observer_by_appointment(struct observer *o, const struct obs_node *n, uint64_t epoch);
+/* These two return whether the protocol has to judge it too. */
+bool observer_border_trace(struct observer *o, struct obs_node *n, const struct trace_event *e);
+bool observer_border_send(struct observer *o, const struct obs_node *n, const struct message *m);
+/* These two give the protocol its part. */
+void observer_border_handed(struct observer *o, struct obs_node *n, const struct log_write *w);
+void observer_border_recovered(struct observer *o, struct obs_node *n,
+                               const struct logstore_recovery *r);
+/* The write of C2 is durable: the node enters the next era. */
+void observer_border_synced(struct observer *o, struct obs_node *n, const struct log_write *w);
 
 #endif

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "tests/lab/check/observer_internal.h"
@@ -27,20 +26,39 @@ void *observer_grow(void *rows, uint64_t *rows_count, size_t row_size, uint64_t 
     return grown;
 }
 
+/* The era that a slot belongs to, for the node that is being judged. */
+static struct obs_era *era_at(const struct observer *o, uint64_t index)
+{
+    struct obs_era *era = o->era;
+    while (index <= era->base && era->before != NULL) {
+        era = era->before;
+    }
+    return era;
+}
+
 struct obs_place *observer_place(struct observer *o, uint64_t index)
 {
-    o->places = observer_grow(o->places, &o->places_size, sizeof *o->places, index);
-    return &o->places[index];
+    struct obs_era *era = era_at(o, index);
+    uint64_t row = index - era->base;
+    era->places = observer_grow(era->places, &era->places_size, sizeof *era->places, row);
+    return &era->places[row];
+}
+
+const struct obs_place *observer_place_find(const struct observer *o, uint64_t index)
+{
+    static const struct obs_place none;
+    const struct obs_era *era = era_at(o, index);
+    return index - era->base < era->places_size ? &era->places[index - era->base] : &none;
 }
 
 bool observer_is_chosen(const struct observer *o, uint64_t index)
 {
-    return index < o->places_size && o->places[index].chosen;
+    return observer_place_find(o, index)->chosen;
 }
 
 struct obs_record *observer_record_find(const struct observer *o, struct log_pos pos)
 {
-    struct obs_record *r = pos.index < o->places_size ? o->places[pos.index].records : NULL;
+    struct obs_record *r = observer_place_find(o, pos.index)->records;
     while (r != NULL && r->epoch != pos.epoch) {
         r = r->next;
     }
@@ -84,6 +102,10 @@ void observer_walk(struct observer *o, struct obs_record *r, const struct obs_no
         return;
     }
     r->walked = true;
+    if (entry->value->kind == VALUE_CONFIG) {
+        observer_stop_sign(o, r, n, entry);
+        return;
+    }
     while (value_next(entry->value, &cursor, &command)) {
         uint64_t hash = hash64_bytes(command.tag, command.payload);
         if (!RULE(o, map_get(&o->commands, hash) != NULL, "P2", n, at(entry->index, entry->epoch),
@@ -118,9 +140,8 @@ static void image_cut(struct obs_image *image, uint64_t from)
     if (from <= image->trimmed) {
         from = image->trimmed + 1;
     }
-    for (uint64_t i = from; i <= image->last; i++) {
-        struct obs_slot *s = observer_slot_at(image, i);
-        *s = (struct obs_slot){.promise = s->promise};
+    for (uint64_t i = from; i < image->size; i++) {
+        image->slots[i] = (struct obs_slot){0};
     }
     image->last = u64_min(image->last, from - 1);
 }
@@ -173,11 +194,11 @@ bool observer_holds(const struct observer *o, const struct obs_image *image, uin
     if (index <= image->trimmed) {
         return true; /* applied, and durable in the state database */
     }
-    ASSERT(index < o->places_size);
-    const struct obs_place *p = &o->places[index];
+    const struct obs_place *p = observer_place_find(o, index);
     const struct obs_slot *s = observer_slot(image, index);
-    bool same = is_raft(o) ? s->hash == p->chosen_hash : s->crc == p->chosen_crc;
-    return s->epoch != 0 && p->chosen && same;
+    bool same = s->crc == p->chosen_crc && s->hash == p->chosen_hash; /* Paxos has no hashes */
+    bool is_void = epoch_configuration(s->epoch) < epoch_configuration(p->chosen_epoch);
+    return s->epoch != 0 && p->chosen && same && !is_void;
 }
 
 bool observer_on_quorum(const struct observer *o, uint64_t index)

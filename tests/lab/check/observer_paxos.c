@@ -62,9 +62,7 @@ static void choose(struct observer *o, const struct obs_node *n, uint64_t index,
     p->chosen_epoch = p->chosen ? u64_min(p->chosen_epoch, r->epoch) : r->epoch;
     p->chosen_crc = r->crc;
     p->chosen = true;
-    while (observer_is_chosen(o, o->chosen_prefix + 1)) {
-        o->chosen_prefix++;
-    }
+    observer_extend_prefix(o, n);
 }
 
 /* What the node accepted under this ballot became durable. */
@@ -79,7 +77,7 @@ static void durable(struct observer *o, const struct obs_node *n, struct log_pos
 
 static bool has_chosen(const struct observer *o, uint64_t index, uint32_t crc)
 {
-    return observer_is_chosen(o, index) && o->places[index].chosen_crc == crc;
+    return observer_is_chosen(o, index) && observer_place_find(o, index)->chosen_crc == crc;
 }
 
 /* P3. */
@@ -126,8 +124,8 @@ static void on_promise(struct observer *o, struct obs_node *n, const struct trac
 static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
 {
     if (RULE(o, index > n->commit, "P8", n, at(index, 0), "commits after", at(n->commit, 0)) &&
-        RULE(o, index <= o->chosen_prefix, "P3", n, at(index, 0),
-             "commits; chosen without a gap is", at(o->chosen_prefix, 0))) {
+        RULE(o, index <= o->era->chosen_prefix, "P3", n, at(index, 0),
+             "commits; chosen without a gap is", at(o->era->chosen_prefix, 0))) {
         observer_note_commit(o, n, index);
     }
 }
@@ -258,7 +256,8 @@ static void on_recovered(struct observer *o, struct obs_node *n, const struct lo
      * counts as accepted, learned or not: a node that has forgotten that it is chosen says so. */
     for (uint64_t i = 0; i < n->marks_size; i++) {
         n->marks[i] = (struct obs_mark){.accept = observer_slot(&n->synced, i)->epoch,
-                                        .sent = n->marks[i].sent};
+                                        .sent = n->marks[i].sent,
+                                        .read_us = n->marks[i].read_us};
     }
     n->promised = r->hard.epoch;
     n->used_before = u64_max(n->used_before, n->used);

@@ -280,7 +280,7 @@ static void check_safe(struct observer *o, struct obs_node *n, struct log_pos po
 static void check_no_gap(struct observer *o, struct obs_node *n, struct log_pos pos)
 {
     bool good = true;
-    for (uint64_t i = u64_max(n->proposed, o->chosen_prefix) + 1; good && i < pos.index; i++) {
+    for (uint64_t i = u64_max(n->proposed, o->era->chosen_prefix) + 1; good && i < pos.index; i++) {
         good = RULE(o, observer_is_chosen(o, i), "P8", n, pos,
                     "proposes, and this is neither chosen nor proposed:", at(i, 0));
     }
@@ -303,7 +303,8 @@ void observer_proposed(struct observer *o, struct obs_node *n, struct log_pos po
                             "proposes, and does not lead", at(0, 0))) {
         check_no_gap(o, n, pos);
     }
-    if (!o->failed) {
+    /* C4: no ballot of the era lies below that of its first leader, so every value is safe. */
+    if (!o->failed && !(is_multi(o) && pos.epoch == observer_appointed_epoch(o->era))) {
         check_safe(o, n, pos, crc);
     }
 }
@@ -342,7 +343,9 @@ void observer_led(struct observer *o, struct obs_node *n, const struct trace_eve
               at(0, promised))) {
         return;
     }
-    n->barrier = barrier(o, n, ballot_at(o, e->epoch), e->index);
+    n->barrier = observer_by_appointment(o, n, e->epoch)
+                     ? o->era->base
+                     : barrier(o, n, ballot_at(o, e->epoch), e->index);
     n->proposed = 0;
     if (RULE(o, n->barrier != UINT64_MAX, "P6", n, where, "leads without a quorum of promises",
              at(0, 0))) {

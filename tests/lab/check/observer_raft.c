@@ -39,12 +39,12 @@ static void note_vote(struct observer *o, struct obs_node *n, uint64_t term, uin
 /* R4: the new leader has all that was chosen in terms before its own. */
 static void check_complete(struct observer *o, const struct obs_node *n)
 {
-    uint64_t i = o->chosen_prefix;
-    while (i > 0 && o->places[i].chosen_by >= n->lead_epoch) {
+    uint64_t i = o->era->chosen_prefix;
+    while (i > 0 && observer_place_find(o, i)->chosen_by >= n->lead_epoch) {
         i--; /* a late winner of an old term need not know what came after */
     }
     (void) RULE(o, i == 0 || observer_holds(o, &n->handed, i), "R4", n, at(0, n->lead_epoch),
-                "leads without what was chosen at", at(i, o->places[i].chosen_by));
+                "leads without what was chosen at", at(i, observer_place_find(o, i)->chosen_by));
 }
 
 static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
@@ -56,8 +56,8 @@ static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
     }
     if (RULE(o, own->epoch > term || (own->epoch == term && own->vote == n->id), "R6", n,
              at(0, term), "became leader before its own vote is durable", at(0, 0)) &&
-        RULE(o, votes >= o->quorum, "R1", n, at(0, term), "became leader without enough votes",
-             at(0, 0)) &&
+        RULE(o, observer_by_appointment(o, n, term) || votes >= o->quorum, "R1", n, at(0, term),
+             "became leader without enough votes", at(0, 0)) &&
         observer_note_leader(o, n, term)) {
         check_complete(o, n);
     }
@@ -65,16 +65,29 @@ static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
 
 /* Commit. */
 
+/* The entry whose replicas a leader counted. Commit stops at the end of the era (C1), so there it
+ * may be a later one. */
+static uint64_t counted(const struct obs_node *n, uint64_t commit)
+{
+    uint64_t i = commit;
+    while (commit == n->era->end && i < n->handed.last &&
+           observer_slot(&n->handed, i)->epoch < n->lead_epoch) {
+        i++;
+    }
+    return i;
+}
+
 static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
 {
     const struct log_pos where = at(index, observer_slot(&n->handed, index)->epoch);
     bool good = RULE(o, index > n->commit, "R7", n, where, "commits after", at(n->commit, 0));
     if (good && n->leader) {
         /* "Only log entries from the leader's current term are committed by counting replicas". */
-        good = RULE(o, where.epoch == n->lead_epoch, "R7", n, where, "commits as leader of",
-                    at(0, n->lead_epoch)) &&
+        uint64_t by = counted(n, index);
+        good = RULE(o, observer_slot(&n->handed, by)->epoch == n->lead_epoch, "R7", n, where,
+                    "commits as leader of", at(0, n->lead_epoch)) &&
                RULE(o,
-                    index <= o->chosen_prefix && observer_holds(o, &n->handed, index) &&
+                    by <= o->era->chosen_prefix && observer_holds(o, &n->handed, by) &&
                         observer_on_quorum(o, index),
                     "R7", n, where, "commits what is not durable on a quorum", at(0, 0));
     } else if (good) {
@@ -127,7 +140,7 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
 static void check_cut(struct observer *o, const struct obs_node *n, const struct obs_image *image,
                       uint64_t from)
 {
-    bool chosen = from <= o->chosen_prefix && observer_holds(o, image, from);
+    bool chosen = from <= o->era->chosen_prefix && observer_holds(o, image, from);
     (void) RULE(o, !chosen, word_of(n, "R4"), n, at(from, 0),
                 "cuts its log, which holds there what is chosen", at(0, 0));
 }
@@ -139,8 +152,7 @@ static uint64_t chain(const struct observer *o, const struct obs_image *image,
     uint64_t before = 0;
     uint64_t index = entry->index - 1;
     if (index > 0 && index == image->trimmed) {
-        ASSERT(index < o->places_size);
-        before = o->places[index].chosen_hash;
+        before = observer_place_find(o, index)->chosen_hash;
     } else if (index > 0) {
         const struct obs_slot *s = observer_slot(image, index);
         if (s->epoch == 0) {
@@ -219,7 +231,7 @@ static void on_handed(struct observer *o, struct obs_node *n, const struct log_w
 static void choose(struct observer *o, const struct obs_node *n, struct log_pos pos)
 {
     uint64_t i = pos.index;
-    for (; i > o->chosen_prefix; i--) {
+    for (; i > o->era->chosen_prefix; i--) {
         const struct obs_slot *s = observer_slot(&n->synced, i);
         struct obs_place *p = observer_place(o, i);
         p->chosen = true;
@@ -230,7 +242,7 @@ static void choose(struct observer *o, const struct obs_node *n, struct log_pos 
     }
     if (RULE(o, i == 0 || observer_holds(o, &n->synced, i), "R5", n, pos,
              "is the last of a quorum; another entry was chosen before at", at(i, 0))) {
-        o->chosen_prefix = u64_max(o->chosen_prefix, pos.index);
+        observer_extend_prefix(o, n);
     }
 }
 
@@ -248,10 +260,10 @@ static void durable(struct observer *o, const struct obs_node *n, const struct e
         if (observer_count_durable(r, n) < o->quorum) {
             continue;
         }
-        if (pos.index > o->chosen_prefix) {
+        if (pos.index > o->era->chosen_prefix) {
             choose(o, n, pos);
         } else {
-            const struct obs_place *p = &o->places[pos.index];
+            const struct obs_place *p = observer_place_find(o, pos.index);
             (void) RULE(o, p->chosen_hash == r->hash, "R5", n, pos,
                         "is the last of a quorum; another entry was chosen of",
                         at(0, p->chosen_epoch));
@@ -285,7 +297,7 @@ static void on_recovered(struct observer *o, struct obs_node *n, const struct lo
 {
     n->cut_ok = false;
     n->cut_from = 0;
-    if (r->trimmed.index > o->chosen_prefix) {
+    if (r->trimmed.index > o->era->chosen_prefix) {
         return; /* observer_recovered reports it */
     }
     for (uint32_t i = 0; i < r->entries_count && !o->failed; i++) {
@@ -310,11 +322,13 @@ static void vote_sent(struct observer *o, struct obs_node *n, const struct messa
     }
 }
 
-/* Will a write under way cut the log at or below this index? */
+/* Will a write under way cut the log at or below this index? What is void does not count. */
 static bool cut_pending(const struct obs_node *n, uint64_t index)
 {
     for (uint32_t i = 0; i < n->pending_count; i++) {
-        if (n->pending[i]->truncate_from != 0 && n->pending[i]->truncate_from <= index) {
+        const struct log_write *w = n->pending[i];
+        bool voids = w->stop_sign != NULL && w->truncate_from > w->stop_sign->index;
+        if (w->truncate_from != 0 && w->truncate_from <= index && !voids) {
             return true;
         }
     }

@@ -200,6 +200,7 @@ void sim_io_flush(struct sim *sim, struct node *n, struct state_flush *flush)
 {
     ASSERT(n->flush == NULL);
     n->flush = flush;
+    observer_flushing(sim->observer, n->id, state_flush_index(flush));
     push(sim, n, EVENT_STATE, sim->scenario->state_disk, NULL);
 }
 
