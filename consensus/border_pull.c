@@ -138,14 +138,25 @@ void border_pull(struct consensus *c)
     c->border.giver = 0;
 }
 
+/* Do the entries follow m->pos without a gap? A stop-sign comes only with its signature. */
+static bool entries_follow(const struct message *m)
+{
+    for (uint32_t i = 0; i < m->entries_count; i++) {
+        if (m->entries[i].index != m->pos.index + 1 + i ||
+            m->entries[i].value->kind == VALUE_CONFIG) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void on_pull_reply(struct consensus *c, const struct message *m)
 {
     struct engine *e = c->engine;
     uint64_t commit = log_commit(e->log);
     uint64_t last = m->pos.index + m->entries_count;
     if (m->ctx != c->border.count || m->pos.index > commit || last <= commit ||
-        m->entries[0].index != m->pos.index + 1 || m->entries[m->entries_count - 1].index != last ||
-        !consensus_numbers_valid(c, m)) {
+        !entries_follow(m) || !consensus_numbers_valid(c, m)) {
         return;
     }
     engine_mark(e, m->stamp.number > c->border.count + 1 ? MARK_BORDER_PULLED_FROM_AFAR

@@ -140,6 +140,23 @@ TEST(test_border_stop_sign_of_a_foreign_key_is_not_believed)
     }
 }
 
+TEST(test_border_stop_sign_among_pulled_entries_is_not_believed)
+{
+    (void) start_serving(old, 3, 1);
+    uint32_t away = miss_changes(1);
+    const struct test_engine *giver = &t->nodes[next(away)].engine;
+    struct entry stop = {status(away).commit + 1, giver->signs[0].epoch + 1, giver->signs[0].value};
+    struct message m = {.type = MSG_PULL_REPLY,
+                        .to = away,
+                        .epoch = stop.epoch,
+                        .pos.index = stop.index - 1,
+                        .entries = &stop,
+                        .entries_count = 1};
+    consensus_stamp(giver->consensus, &m);
+    assert_ok(consensus_step(t->nodes[away].engine.consensus, &m));
+    assert_int_equal(status(away).commit, m.pos.index);
+}
+
 /* D9. */
 TEST(test_border_released_node_leaps_over_the_epochs_that_it_forgot)
 {

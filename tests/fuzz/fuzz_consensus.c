@@ -4,8 +4,8 @@
  * The first byte chooses the engine, its options, the size of the group and its history. The rest
  * is a program: messages in the name of the other members, with numbers that are right, nearly
  * right or absurd, as far as proto/wire_peer lets them through; time, proposals, reads, restarts, a
- * stuck disk. No assertion may fail meanwhile. Then the other members run and send what their
- * engines do, and the group must serve again, the node under test included.
+ * stuck disk, a new configuration. No assertion may fail meanwhile. Then the other members run and
+ * send what their engines do, and the group must serve again, the node under test included.
  */
 
 #include "tests/fuzz/fuzz.h"
@@ -104,8 +104,8 @@ static void add_entries(struct forge *f, struct message *m)
     }
 }
 
-/* The message as it comes out of the other end; NULL when the border refuses it. Takes m. */
-static struct message *through_border(struct forge *f, struct message *m)
+/* The message as it comes out of the other end; NULL when proto/wire_peer refuses it. Takes m. */
+static struct message *through_wire(struct forge *f, struct message *m)
 {
     const struct envelope envelope = {.from_incarnation = 1};
     struct envelope same;
@@ -127,8 +127,9 @@ static struct message *through_border(struct forge *f, struct message *m)
     return err == OK ? out : NULL;
 }
 
-/* A message in the name of another member. */
-static void forge(struct forge *f)
+/* A message in the name of another member; `across`: of one under the other of two configurations.
+ */
+static void forge(struct forge *f, bool across)
 {
     uint32_t drawn = fuzz_next(&f->in);
     uint8_t who = fuzz_next(&f->in);
@@ -136,13 +137,17 @@ static void forge(struct forge *f)
     uint32_t first = raft ? MSG_RAFT_PREVOTE : MSG_PAXOS_PREPARE;
     uint32_t last = raft ? MSG_RAFT_COMMIT : MSG_PAXOS_TIMEOUT_NOW;
     uint32_t from = TESTED + 1 + who % (f->nodes - 1);
-    uint8_t type = (uint8_t) (first + drawn % (last + 1 - first));
+    uint8_t type =
+        (uint8_t) (across ? MSG_STOP_SIGN + drawn % 3 : first + drawn % (last + 1 - first));
     if (strcmp(message_name(type), "unknown") == 0) {
         return; /* the numbers have gaps; proto/wire_peer refuses what is in them */
     }
     struct message *m = message_new((enum message_type) type, TESTED);
+    consensus_stamp(f->net->nodes[TESTED].engine.consensus, m);
+    if (across) {
+        m->stamp = (struct stamp){.number = m->stamp.number == 0 ? 1 : 0};
+    }
     m->from = from;
-    m->engine = engine_number(f->engine);
     m->reject = (who & 128) != 0;
     m->epoch = epoch_of(f, from);
     m->pos.index = index_of(f, from);
@@ -157,7 +162,7 @@ static void forge(struct forge *f)
     m->seen = seen < 128 ? seen : UINT64_MAX << (seen & 7);
     m->write_age_us = (who & 64) != 0 ? UINT64_MAX : 0;
     add_entries(f, m);
-    m = through_border(f, m);
+    m = through_wire(f, m);
     if (m != NULL) {
         test_cluster_inject(f->net, m);
         test_cluster_run(f->net, 1000); /* it arrives */
@@ -219,6 +224,10 @@ static void step(struct forge *f)
         test_cluster_restart(f->net, TESTED);
         break;
     case 5:
+        if (op >= 128) {
+            const struct change renew = {.engine = engine_number(f->engine)};
+            ERR_IGNORE(test_cluster_change(f->net, TESTED, &renew)); /* once at most */
+        }
         consensus_loaded(f->net->nodes[TESTED].engine.consensus, op / 16, ERR_COMPACTED, NULL, 0);
         break;
     case 6:
@@ -226,7 +235,7 @@ static void step(struct forge *f)
         others_run(f, (uint64_t) (op / 16 + 1) * ELECTION_US / 4, op % 16 == 7);
         break;
     default:
-        forge(f);
+        forge(f, op >= 224);
         break;
     }
 }
