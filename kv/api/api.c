@@ -20,10 +20,8 @@ enum {
 };
 
 static const struct api_method *const services[] = {
-    api_kv_methods,
-    api_maintenance_methods,
-    api_cluster_methods,
-    api_health_methods,
+    api_kv_methods,     api_maintenance_methods,   api_cluster_methods,
+    api_health_methods, api_configuration_methods,
 };
 
 struct api *api_new(const struct api_options *options, struct replica *replica)
@@ -153,10 +151,12 @@ void api_reply(struct api *a, const struct replica_reply *reply)
     struct api_call *call = map_get(&a->calls, reply->call);
     if (call != NULL) {
         api_returned(call);
-        if (reply->err == OK) {
-            api_answer(call, reply->result->header, reply->result->response);
-        } else {
+        if (reply->err != OK && reply->err != ERR_SUPERSEDED) {
             api_fail(call, reply->err);
+        } else if (reply->result == NULL) {
+            api_answer_configuration(call, reply);
+        } else {
+            api_answer(call, reply->result->header, reply->result->response);
         }
     }
     state_result_free(reply->result);

@@ -2,7 +2,7 @@
  * api.h - the client API, etcd's v3: gRPC calls in, replica requests out; answers back. Without
  * I/O.
  *
- * One file per etcd service (api_kv, api_maintenance, api_cluster, api_health) fills a table of
+ * One file per service (etcd's api_kv and so on, and our own api_configuration) fills a table of
  * methods; this module finds the method, keeps the call while the replica works on it and writes
  * the answer into the connection it came from (api_connection). What is asked by HTTP/1.1
  * (api_http) is answered at once. A call is known to the replica by a number, never by a pointer:

@@ -20,7 +20,7 @@ bool api_serving(const struct api *a)
         leads = leads || (status.peers[i].present && status.peers[i].id == c->proposer);
     }
     return !status.refusing &&
-           (c->proposer == c->self ? present > a->options.members_count / 2 : leads);
+           (c->proposer == c->self || c->changing ? present > a->options.members_count / 2 : leads);
 }
 
 static int health_check(struct api_call *call, struct bytes in)

@@ -57,6 +57,7 @@ extern const struct api_method api_kv_methods[];
 extern const struct api_method api_maintenance_methods[];
 extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
+extern const struct api_method api_configuration_methods[];
 
 /* api.c: makes the gRPC connection of c. Errors: those of grpc_new_server. */
 MUST_USE int api_grpc_new(struct api_connection *c);
@@ -92,7 +93,7 @@ void api_answered(struct api_connection *c);
 void api_http(struct api *a, const struct http1_request *request, struct http1 *h);
 
 /* Whether reads and writes can be served here: by this node, which hears a quorum, or by the one
- * that it gives them to. */
+ * that it gives them to. A change of the configuration only makes them wait. */
 bool api_serving(const struct api *a);
 
 /* Appends the metrics of this node as Prometheus reads them. */
@@ -102,6 +103,9 @@ void api_metrics(struct api *a, struct buf *out);
  * this fills in; NULL: it has none. */
 void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
                 const struct ProtobufCMessage *response);
+
+/* The same for what replica_change has answered with OK or ERR_SUPERSEDED. */
+void api_answer_configuration(struct api_call *call, const struct replica_reply *reply);
 
 /* Ends the call with this status; the call is gone. */
 void api_finish(struct api_call *call, int status, const char *text);

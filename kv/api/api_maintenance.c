@@ -28,7 +28,7 @@ static int maintenance_status(struct api_call *call, struct bytes in)
     response.raftterm = c->epoch;
     response.raftappliedindex = status.applied;
     response.errors = no_leader;
-    response.n_errors = c->leader == 0 && c->role != ROLE_PROPOSER ? 1 : 0;
+    response.n_errors = c->leader == 0 && c->role != ROLE_PROPOSER && !c->changing ? 1 : 0;
     response.storageversion = SYNOD_API_VERSION;
     response.synod_engine = (char *) (uintptr_t) engine_name(engine_by_id(c->engine));
     response.synod_role = (char *) (uintptr_t) consensus_role_name(c->role);
@@ -36,6 +36,7 @@ static int maintenance_status(struct api_call *call, struct bytes in)
     response.synod_last_index = c->last;
     response.synod_durable_index = status.durable_applied;
     response.synod_incarnation = status.incarnation;
+    response.synod_configuration = c->configuration;
     api_answer(call, &header, &response.base);
     return OK;
 }

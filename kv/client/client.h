@@ -41,6 +41,8 @@ struct client;
 #define CLIENT_COMPACT "/etcdserverpb.KV/Compact"
 #define CLIENT_STATUS "/etcdserverpb.Maintenance/Status"
 #define CLIENT_MEMBERS "/etcdserverpb.Cluster/MemberList"
+#define CLIENT_CONFIGURATION "/synod.Configuration/Get"
+#define CLIENT_CHANGE "/synod.Configuration/Change" /* a write */
 
 enum { CLIENT_ENDPOINTS_MAX = 32, CLIENT_ANY = -1 };
 
