@@ -10,7 +10,7 @@
 BUILD ?= release
 PREFIX ?= /usr/local
 NODES ?= 3
-ENGINE ?= raft
+ENGINE ?=
 DIR ?= synod-data
 DETACH ?=
 BASE_PORT ?=
@@ -158,8 +158,8 @@ mutants:
 cluster:
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) all
-	@$(BIN)/synod cluster up --nodes '$(NODES)' --engine '$(ENGINE)' --dir '$(DIR)' $(if $(DETACH),--detach) \
-	  $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
+	@$(BIN)/synod cluster up --nodes '$(NODES)' --dir '$(DIR)' $(if $(DETACH),--detach) \
+	  $(if $(ENGINE),--engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
 
 cluster-down:
 	@$(BIN)/synod cluster down --dir '$(DIR)'
@@ -188,7 +188,7 @@ help:
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each (a minute or two)'
 	@echo 'make figures            reproduces published experiments: build/figures.html'
 	@echo 'make mutants            one broken rule at a time: does the simulator find it?'
-	@echo 'make cluster            a local cluster; NODES=$(NODES) ENGINE=$(ENGINE) DIR=$(DIR) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT)'
+	@echo 'make cluster            a local cluster; NODES=$(NODES) ENGINE=$(or $(ENGINE),raft) DIR=$(DIR) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT)'
 	@echo 'make cluster-down       stop it'
 	@echo 'make install            to DESTDIR and PREFIX=$(PREFIX)'
 	@echo 'make compile_commands.json   for editors'

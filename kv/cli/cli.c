@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/suggest.h"
+#include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
 
@@ -28,10 +29,23 @@ enum {
 #define ARENA_LIMIT ((size_t) 2 * 1024 * 1024 * 1024)
 
 static const struct cli_command *const commands[] = {
-    &cli_put,     &cli_get,        &cli_del,          &cli_txn,
-    &cli_compact, &cli_cluster_up, &cli_cluster_down, &cli_cluster_status,
-    &cli_serve,   &cli_status,     &cli_members,      &cli_release,
-    &cli_help,    &cli_version,    &cli_completion,
+    &cli_put,
+    &cli_get,
+    &cli_del,
+    &cli_txn,
+    &cli_compact,
+    &cli_cluster_up,
+    &cli_cluster_down,
+    &cli_cluster_status,
+    &cli_cluster_engine,
+    &cli_cluster_renew,
+    &cli_serve,
+    &cli_status,
+    &cli_members,
+    &cli_release,
+    &cli_help,
+    &cli_version,
+    &cli_completion,
 };
 
 const struct cli_command *cli_command_at(uint32_t i)
@@ -118,6 +132,19 @@ char *cli_address(struct cli *cli, const char *scheme, const struct config_addre
     (void) snprintf(text, size, "%s%s%s%s:%u", scheme, v6 ? "[" : "", a->host, v6 ? "]" : "",
                     a->port); /* it fits */
     return text;
+}
+
+int cli_check_engine(struct cli *cli, const char *name)
+{
+    if (engine_by_name(name) != NULL) {
+        return CLI_OK;
+    }
+    /* All of this fits. */
+    ERR_IGNORE(buf_printf(&cli->error, "there is no engine '%.60s'; choose one of", name));
+    for (uint32_t i = 0; engine_at(i) != NULL; i++) {
+        ERR_IGNORE(buf_printf(&cli->error, "%s %s", i == 0 ? "" : ",", engine_name(engine_at(i))));
+    }
+    return cli_fail_error(cli, CLI_USAGE);
 }
 
 int cli_read_stdin(size_t size_max, struct buf *ret_data)

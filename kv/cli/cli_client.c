@@ -61,8 +61,8 @@ static const char *where(const struct cli *cli, const struct client_result *resu
 }
 
 /* What to say about a result that is not OK. */
-static void describe(const struct cli *cli, const struct client_result *result, bool write,
-                     struct buf *ret_text)
+static void describe(const struct cli *cli, const struct client_result *result,
+                     const struct cli_question *question, struct buf *ret_text)
 {
     char list[LIST_MAX];
 
@@ -87,45 +87,71 @@ static void describe(const struct cli *cli, const struct client_result *result, 
         break;
     }
     if (result->unknown) {
-        ERR_IGNORE(buf_printf(ret_text,
-                              "; the outcome is unknown: the cluster may have applied it, or "
-                              "may still do so, even if 'synod get' does not show it yet"));
-    } else if (write && result->outcome == CLIENT_TIMED_OUT) {
-        ERR_IGNORE(buf_printf(ret_text, "; nothing was done"));
+        ERR_IGNORE(buf_printf(ret_text, "; the outcome is unknown: %s", question->if_unknown));
+    } else if (result->outcome == CLIENT_TIMED_OUT && question->if_timed_out != NULL) {
+        ERR_IGNORE(buf_printf(ret_text, "; %s", question->if_timed_out));
+    } else if (result->status == GRPC_UNIMPLEMENTED) {
+        ERR_IGNORE(buf_printf(ret_text, "; this server does not know the call; name the nodes of a "
+                                        "Synod cluster with --endpoints"));
     }
 }
 
-int cli_call(struct cli *cli, const char *path, bool write, const struct ProtobufCMessage *request,
-             const struct ProtobufCMessageDescriptor *answer, struct ProtobufCMessage **ret_answer)
+int cli_ask(struct cli *cli, const struct cli_question *question,
+            struct ProtobufCMessage **ret_answer)
 {
     struct client_request call = {
-        .path = path,
-        .write = write,
+        .path = question->path,
+        .write = question->write,
         .timeout_ms = cli->timeout_ms,
         .endpoint = CLIENT_ANY,
     };
     struct client_result result;
-    struct ProtobufCMessage *message;
     int code = cli_connect(cli);
 
     if (code != CLI_OK) {
         return code;
     }
-    call.message = pb_blob(request);
+    call.message = pb_blob(question->request);
     client_blocking_call(cli->client, &call, 1, &result);
     blob_unref(call.message);
     if (result.outcome != CLIENT_OK) {
-        describe(cli, &result, write, &cli->error);
+        describe(cli, &result, question, &cli->error);
         return cli_fail_error(cli, exit_of(&result));
     }
-    if (pb_unpack(answer, blob_bytes(result.message), &cli->arena, &message) != OK) {
+    if (pb_unpack(question->answer, blob_bytes(result.message), &cli->arena, ret_answer) != OK) {
         return cli_fail(cli, CLI_REFUSED,
                         "the server's answer does not decode; is it an etcd v3 server?");
     }
+    return CLI_OK;
+}
+
+void cli_print_json(struct cli *cli, const struct ProtobufCMessage *message)
+{
+    struct json j = {.out = &cli->out};
+    pb_json_write(&j, NULL, message);
+    cli_print(cli, "\n");
+}
+
+int cli_call(struct cli *cli, const char *path, bool write, const struct ProtobufCMessage *request,
+             const struct ProtobufCMessageDescriptor *answer, struct ProtobufCMessage **ret_answer)
+{
+    const struct cli_question question = {
+        .path = path,
+        .write = write,
+        .request = request,
+        .answer = answer,
+        .if_timed_out = write ? "nothing was done" : NULL,
+        .if_unknown = "the cluster may have applied it, or may still do so, even if 'synod get' "
+                      "does not show it yet",
+    };
+    struct ProtobufCMessage *message = NULL;
+    int code = cli_ask(cli, &question, &message);
+
+    if (code != CLI_OK) {
+        return code;
+    }
     if (cli->json) {
-        struct json j = {.out = &cli->out};
-        pb_json_write(&j, NULL, message);
-        cli_print(cli, "\n");
+        cli_print_json(cli, message);
     } else {
         *ret_answer = message;
     }

@@ -12,7 +12,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/consensus.h"
 #include "kv/server/node_data.h"
 
 enum {
@@ -47,6 +46,16 @@ int64_t cluster_pid(const struct cluster *c, const char *name)
         return 0;
     }
     return lock.l_pid > 0 ? lock.l_pid : -1;
+}
+
+bool cluster_is_new(const struct cluster *c)
+{
+    for (uint32_t i = 0; c->config != NULL && i < c->config->cluster.members_count; i++) {
+        if (access(cluster_path(c, c->config->cluster.members[i].name, "/log"), F_OK) == 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 const char *cluster_last_log(const struct cluster *c, const char *name)
@@ -149,7 +158,8 @@ enum {
 static const struct cli_flag up_flags[] = {
     [UP_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "use this configuration", NULL},
     [UP_NODES] = {"nodes", 'n', FLAG_NUMBER, "N", "how many nodes (default 3)", NULL},
-    [UP_ENGINE] = {"engine", 'e', FLAG_TEXT, "ENGINE", "raft (default), multipaxos or paxos", NULL},
+    [UP_ENGINE] = {"engine", 'e', FLAG_TEXT, "ENGINE",
+                   "of a new cluster: raft (default), multipaxos or paxos", NULL},
     [UP_DIR] = {"dir", 0, FLAG_TEXT, "DIR", "directory of data and logs (default ./synod-data)",
                 NULL},
     [UP_BASE_PORT] = {"base-port", 0, FLAG_NUMBER, "PORT",
@@ -176,28 +186,27 @@ static uint32_t client_port(const struct cli_value *base, uint32_t i)
 }
 
 /* The configuration of N nodes on this machine. */
-static int make_text(struct cli *cli, const struct cli_args *args, struct buf *text)
+static int make_text(const struct cluster *c, const struct cli_args *args, struct buf *text)
 {
+    struct cli *cli = c->cli;
     const struct cli_value *v = args->values;
     int64_t nodes = v[UP_NODES].set ? v[UP_NODES].number : NODES_DEFAULT;
-    const char *engine = v[UP_ENGINE].set ? v[UP_ENGINE].text : engine_name(engine_by_name("raft"));
+    const char *engine = c->engine != NULL ? c->engine : "raft";
     if (nodes < 1 || nodes > CLIENT_ENDPOINTS_MAX) {
         return cli_fail(cli, CLI_USAGE, "--nodes %lld: give a number from 1 to %d",
                         (long long) nodes, (int) CLIENT_ENDPOINTS_MAX);
     }
-    if (engine_by_name(engine) == NULL) {
-        ERR_IGNORE(buf_printf(&cli->error, "--engine %.60s: choose one of", engine)); /* it fits */
-        for (uint32_t i = 0; engine_at(i) != NULL; i++) {
-            ERR_IGNORE(buf_printf(&cli->error, "%s %s", i == 0 ? "" : ",",
-                                  engine_name(engine_at(i)))); /* it fits */
-        }
-        return cli_fail_error(cli, CLI_USAGE);
+    if (cli_check_engine(cli, engine) != CLI_OK) {
+        return CLI_USAGE;
+    }
+    if (!v[UP_FRESH].set && !cluster_is_new(c)) {
+        engine = c->config->cluster.engine; /* the file only says what the cluster began with */
     }
     int err = buf_printf(text,
                          "# Written by 'synod cluster up'; 'synod serve --help-config' lists what "
                          "else can be set.\n"
-                         "cluster:\n  name: local-%s-%d\n  engine: %s\n  members:\n",
-                         engine, (int) nodes, engine);
+                         "cluster:\n  name: local-%d\n  engine: %s\n  members:\n",
+                         (int) nodes, engine);
     ASSERT(err == OK); /* TEXT_MAX is enough for all members */
     for (uint32_t i = 0; i < (uint32_t) nodes; i++) {
         uint32_t port = client_port(&v[UP_BASE_PORT], i);
@@ -218,11 +227,10 @@ static int make_text(struct cli *cli, const struct cli_args *args, struct buf *t
     return CLI_OK;
 }
 
-/* Whether nodes of `b` can open the data of `a`. Addresses may change. */
+/* Whether nodes of `b` can open the data of `a`. Addresses and engine may change. */
 static bool same_cluster(const struct config *a, const struct config *b)
 {
     bool same = strcmp(a->cluster.name, b->cluster.name) == 0 &&
-                strcmp(a->cluster.engine, b->cluster.engine) == 0 &&
                 a->cluster.members_count == b->cluster.members_count;
     for (uint32_t i = 0; same && i < a->cluster.members_count; i++) {
         same = a->cluster.members[i].id == b->cluster.members[i].id &&
@@ -251,11 +259,10 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
     if (c->config != NULL && !fresh && !same_cluster(c->config, wanted)) {
         config_free(wanted);
         return cli_fail(cli, CLI_LOCAL,
-                        "%s has the data of another cluster, '%s' (engine %s, %u nodes): start "
+                        "%s has the data of another cluster, '%s' (%u nodes): start "
                         "that one with 'synod cluster up --dir %s', or choose another directory "
                         "with --dir",
-                        c->dir, c->config->cluster.name, c->config->cluster.engine,
-                        c->config->cluster.members_count, c->dir);
+                        c->dir, c->config->cluster.name, c->config->cluster.members_count, c->dir);
     }
     config_free(c->config);
     c->config = wanted;
@@ -283,7 +290,7 @@ static int configure(struct cluster *c, const struct cli_args *args)
         !made) {
         ERR_IGNORE(buf_append_bytes(&text, buf_bytes(&old))); /* as large */
     } else if (given == NULL) {
-        code = make_text(c->cli, args, &text);
+        code = make_text(c, args, &text);
     } else if (config_read(given, &text, &c->cli->error) != OK) {
         code = cli_fail_error(c->cli, CLI_LOCAL);
     }
@@ -312,6 +319,7 @@ static int run_up(struct cli *cli, const struct cli_args *args)
         ERR_IGNORE(buf_printf(&cli->error, "; give a directory this user can write to (--dir)"));
         return cli_fail_error(cli, CLI_LOCAL);
     }
+    c.engine = v[UP_ENGINE].set ? v[UP_ENGINE].text : NULL;
     cli->timeout_ms = STATUS_TIMEOUT_MS;
     int code = load(&c);
     if (code == CLI_OK) {
@@ -333,7 +341,8 @@ const struct cli_command cli_cluster_up = {
     .description =
         "Starts each node that does not run as a process of its own, waits until all serve, and\n"
         "shows them. Then it watches the nodes it started: it reports one that ends, and Ctrl-C\n"
-        "stops them. Without --config, --nodes and --engine it starts the cluster in DIR.\n",
+        "stops them. Without --config, --nodes and --engine it starts the cluster in DIR.\n"
+        "A cluster with data keeps the engine it ran last; 'synod cluster engine' changes it.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
                 "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",

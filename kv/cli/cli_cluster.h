@@ -23,6 +23,7 @@ struct cluster {
     struct cli *cli;
     const char *dir;       /* as the user wrote it */
     struct config *config; /* NULL: there is none yet */
+    const char *engine;    /* that --engine asked for; NULL: none */
 };
 
 /* DIR/NAME + suffix; lives as long as the command. */
@@ -30,6 +31,9 @@ const char *cluster_path(const struct cluster *c, const char *name, const char *
 
 /* Sets cli->endpoints to those of the members. Gives an enum cli_exit. */
 int cluster_use_endpoints(struct cluster *c);
+
+/* Whether no node has data yet. */
+bool cluster_is_new(const struct cluster *c);
 
 /* The last line of a node's log; "" when there is none. Lives as long as the command. */
 const char *cluster_last_log(const struct cluster *c, const char *name);

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "kv/cli/cli_cluster.h"
 #include "proto/pb.h"
@@ -265,15 +266,6 @@ static bool ask(struct run *r, struct blob *question)
     return ready == count;
 }
 
-static bool is_new(const struct run *r)
-{
-    bool empty = true;
-    for (uint32_t i = 0; i < r->count; i++) {
-        empty = empty && access(cluster_path(r->cluster, r->nodes[i].name, "/log"), F_OK) != 0;
-    }
-    return empty;
-}
-
 /* Waits until all nodes serve. One that ends instead is reported; a majority goes on without it,
  * unless the cluster is new, which begins with all its members. Gives an enum cli_exit.
  *
@@ -319,6 +311,20 @@ static const char *dir_flag(const struct cluster *c)
     return flag;
 }
 
+/* The engine of the newest configuration that a node shows. */
+static const char *running_engine(const struct cli *cli, const struct cli_node_status *rows)
+{
+    const char *engine = "unknown";
+    uint32_t newest = 0;
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        if (rows[i].outcome == CLIENT_OK && rows[i].status->synod_configuration >= newest) {
+            newest = rows[i].status->synod_configuration;
+            engine = rows[i].status->synod_engine;
+        }
+    }
+    return engine;
+}
+
 /* What the user can do now. */
 static void tell_ready(struct run *r, uint32_t running)
 {
@@ -327,10 +333,18 @@ static void tell_ready(struct run *r, uint32_t running)
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
     const char *program = cli->env->name;
     const char *dir = dir_flag(c);
-    cli_print(cli, "\n%u node%s ready, engine %s; data and logs are in %s\n\n", running,
-              running == 1 ? " is" : "s are", c->config->cluster.engine, c->dir);
-    if (cli_ask_status(cli, rows) == CLI_OK) {
-        cli_print_status(cli, rows);
+    int code = cli_ask_status(cli, rows);
+    ASSERT(code == CLI_OK); /* wait_ready has made the client */
+    const char *engine = running_engine(cli, rows);
+    const char *other = strcmp(engine, "raft") == 0 ? "multipaxos" : "raft";
+    cli_print(cli, "\n%u node%s ready, engine %.60s; data and logs are in %s\n\n", running,
+              running == 1 ? " is" : "s are", engine, c->dir);
+    cli_print_status(cli, rows);
+    if (c->engine != NULL && strcmp(c->engine, engine) != 0) {
+        other = c->engine;
+        cli_print(cli,
+                  "\nThe engine is not %s: a cluster that has data keeps the one it ran last.\n",
+                  other);
     }
     cli_print(cli, "\nNext, in any terminal:\n  export SYNOD_ENDPOINTS=");
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
@@ -339,11 +353,12 @@ static void tell_ready(struct run *r, uint32_t running)
     cli_print(cli,
               "\n  %s put greeting hello\n  %s get greeting\n  %s status\n"
               "  etcdctl --endpoints $SYNOD_ENDPOINTS get greeting\n"
+              "  %s cluster engine %s    # changes the engine while the cluster serves\n"
               "  kill -9 %" PRId64 "    # %s dies; now put, get and status again\n"
               "  %s cluster up --detach%s    # starts it again\n"
               "  %s cluster down%s    # stops all nodes\n",
-              program, program, program, r->nodes[0].pid, r->nodes[0].name, program, dir, program,
-              dir);
+              program, program, program, program, other, r->nodes[0].pid, r->nodes[0].name, program,
+              dir, program, dir);
 }
 
 /* Nodes that another command started, also in place of one of ours. */
@@ -385,7 +400,7 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
     if (code != CLI_OK) {
         return code;
     }
-    bool is_new_cluster = is_new(&r);
+    bool is_new_cluster = cluster_is_new(c);
     uint32_t started = 0;
     for (uint32_t i = 0; i < r.count && code == CLI_OK; i++) {
         code = r.nodes[i].pid == 0 ? check_addresses(&r, &r.nodes[i]) : CLI_OK;

@@ -189,7 +189,7 @@ static const char bash_head[] =
     "    --config | --trace) COMPREPLY=($(compgen -f -- \"$current\")); return ;;\n"
     "    --dir | --data-dir) COMPREPLY=($(compgen -d -- \"$current\")); return ;;\n"
     "    -w | --write-out) words='simple json' ;;\n"
-    "    --engine) words='";
+    "    --engine | engine) words='";
 
 static const char bash_synod[] = "' ;;\n"
                                  "    synod) words='";

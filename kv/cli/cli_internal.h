@@ -63,6 +63,7 @@ struct cli {
 
 extern const struct cli_command cli_serve, cli_release, cli_status, cli_members;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
+extern const struct cli_command cli_cluster_engine, cli_cluster_renew;
 extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_compact;
 
 /* All commands; NULL past the end. */
@@ -90,6 +91,9 @@ void cli_flush(struct cli *cli);
 /* SCHEMEhost:port, with brackets around an IPv6 address; lives as long as the command. */
 char *cli_address(struct cli *cli, const char *scheme, const struct config_address *a);
 
+/* Gives CLI_OK if an engine has this name; else lists the engines and gives the exit code. */
+int cli_check_engine(struct cli *cli, const char *name);
+
 /* Reads stdin to its end, at most `size_max` bytes. Errors: ERR_TOO_LARGE, ERR_IO. */
 MUST_USE int cli_read_stdin(size_t size_max, struct buf *ret_data);
 
@@ -112,8 +116,24 @@ uint32_t cli_common_count(const struct cli_command *command);
 /* Makes cli->client. Gives CLI_OK or says what is wrong and gives the exit code. */
 int cli_connect(struct cli *cli);
 
-/* One call. With -w json it prints the answer; otherwise *ret_answer is it, of type `answer`, for
- * the command to print. Gives CLI_OK or says what happened and gives the exit code. */
+struct cli_question {
+    const char *path;
+    bool write;
+    const struct ProtobufCMessage *request;
+    const struct ProtobufCMessageDescriptor *answer; /* its type */
+    const char *if_timed_out; /* advice after a time-out that left nothing open; NULL: none */
+    const char *if_unknown;   /* advice for a write whose outcome is unknown */
+};
+
+/* One call. Gives CLI_OK or says what happened and gives the exit code. */
+int cli_ask(struct cli *cli, const struct cli_question *question,
+            struct ProtobufCMessage **ret_answer);
+
+/* Prints a message as one line of JSON. */
+void cli_print_json(struct cli *cli, const struct ProtobufCMessage *message);
+
+/* As cli_ask, with the advice for keys. With -w json it prints the answer; otherwise *ret_answer is
+ * it, for the command to print. */
 int cli_call(struct cli *cli, const char *path, bool write, const struct ProtobufCMessage *request,
              const struct ProtobufCMessageDescriptor *answer, struct ProtobufCMessage **ret_answer);
 

@@ -14,7 +14,7 @@
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 
-enum { STATUS_COLUMNS = 12, MEMBER_COLUMNS = 5 };
+enum { STATUS_COLUMNS = 13, MEMBER_COLUMNS = 5 };
 
 /* ---- Asking ---- */
 
@@ -111,6 +111,7 @@ static void add_row(struct cli_table *t, const char *endpoint, const struct Api_
                     uint64_t commit_max)
 {
     bool synod = s->synod_engine[0] != '\0';
+    uint64_t epoch = epoch_local(s->raftterm);
     char size[32];
     char errors[256];
     format_size(s->dbsize, size, sizeof size);
@@ -118,17 +119,18 @@ static void add_row(struct cli_table *t, const char *endpoint, const struct Api_
     cli_table_add(t, "%s", endpoint);
     cli_table_add(t, "%" PRIx64, s->header->member_id);
     if (synod) {
+        cli_table_add(t, "%" PRIu32, s->synod_configuration);
         cli_table_add(t, "%s", s->synod_engine);
         cli_table_add(t, "%s", s->synod_role);
     } else {
+        cli_table_add(t, "-");
         cli_table_add(t, "etcd %s", s->version);
         cli_table_add(t, "%s", role_of(s));
     }
     if (strstr(s->synod_engine, "paxos") != NULL) {
-        cli_table_add(t, "%" PRIu64 ".%" PRIu32, ballot_round(s->raftterm),
-                      ballot_node(s->raftterm));
+        cli_table_add(t, "%" PRIu64 ".%" PRIu32, ballot_round(epoch), ballot_node(epoch));
     } else {
-        cli_table_add(t, "%" PRIu64, s->raftterm);
+        cli_table_add(t, "%" PRIu64, epoch);
     }
     if (s->leader == 0) {
         cli_table_add(t, "none");
@@ -150,7 +152,7 @@ static void add_row(struct cli_table *t, const char *endpoint, const struct Api_
 void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
 {
     static const char *const heads[STATUS_COLUMNS] = {
-        "ENDPOINT", "NODE",    "ENGINE",   "ROLE",       "TERM", "LEADER",
+        "ENDPOINT", "NODE",    "CONFIG",   "ENGINE",     "ROLE", "TERM",    "LEADER",
         "COMMIT",   "APPLIED", "REVISION", "STATE HASH", "LAG",  "DB SIZE",
     };
     struct cli_table t;
@@ -234,11 +236,11 @@ const struct cli_command cli_status = {
     .arguments = "",
     .summary = "show the state of every node as a table",
     .description =
-        "Asks each of --endpoints and prints a row for it. TERM is the term, or the highest\n"
-        "ballot (round.node). LEADER is the id of the node that it follows. LAG counts the\n"
-        "committed entries that it has not applied yet. Nodes that have applied the same index\n"
-        "have the same STATE HASH. If an endpoint does not answer, its row shows the error, and\n"
-        "the exit code is not 0.\n",
+        "Asks each of --endpoints and prints a row for it. CONFIG is the number of the node's\n"
+        "configuration, and TERM the term or highest ballot (round.node) within it. LEADER is the\n"
+        "id of the node that it follows. LAG counts the committed entries that it has not applied\n"
+        "yet. Nodes that have applied the same index have the same STATE HASH. If an endpoint\n"
+        "does not answer, its row shows the error, and the exit code is not 0.\n",
     .examples = "  synod status --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379\n"
                 "  synod status -w json | jq '.[].Status.leader'\n",
     .client = true,

@@ -19,7 +19,7 @@ from synod_cluster import (Cluster, Skip, run_cases, synod, wait_for, free_ports
                            REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
 
 COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
-            "serve", "status", "members", "help", "version", "completion"]
+            "cluster engine", "cluster renew", "serve", "status", "members", "help", "version", "completion"]
 
 shared = None  # one node for the cases that only need a server
 
@@ -309,7 +309,7 @@ def test_status_shows_a_dead_endpoint_as_a_row():
     r = run("status", endpoints=[server()[1].endpoint, dead])
     lines = r.stdout.decode().splitlines()
     assert r.returncode == REFUSED and len(lines) == 3, r
-    assert lines[0].split()[:4] == ["ENDPOINT", "NODE", "ENGINE", "ROLE"], lines
+    assert lines[0].split()[:4] == ["ENDPOINT", "NODE", "CONFIG", "ENGINE"], lines
     assert "leader" in lines[1] and "raft" in lines[1], lines
     assert lines[2].endswith("connection refused"), lines
     assert run("status").returncode == OK
@@ -394,7 +394,7 @@ def local_cluster(engine):
         expect(synod("get", "a", "--endpoints", l.endpoints), OK, "a\n1\n")
         expect(l.up("--engine", engine), OK)  # starts what is missing, and only that
         assert l.pid("n2") and others == (l.pid("n1"), l.pid("n3"))
-        expect(l.up(), LOCAL if engine != "raft" else OK)  # another cluster while this one runs
+        expect(l.up("--nodes", "1"), LOCAL, "", "stop it first")  # another cluster while this one runs
         assert expect(l.down(), OK).stderr.count(b"stopped") == 3
         expect(l.down(), OK)  # idempotent
 
@@ -417,12 +417,24 @@ def test_cluster_up_keeps_the_data_of_another_cluster():
         expect(synod("put", "a", "1", "--endpoints", l.endpoints), OK)
         expect(l.up("--fresh"), LOCAL, "", "stop it first")
         expect(l.down(), OK)
-        expect(l.up("--engine", "paxos"), LOCAL, "", "has the data of another cluster")
+        expect(l.up("--nodes", "1"), LOCAL, "", "has the data of another cluster")
         expect(synod("cluster", "up", "--detach", "--dir", l.dir), OK)  # as it was
         expect(synod("get", "a", "--endpoints", l.endpoints), OK, "a\n1\n")
         expect(l.down(), OK)
-        expect(l.up("--engine", "paxos", "--fresh"), OK)
+        assert b"ready, engine paxos" in expect(l.up("--engine", "paxos", "--fresh"), OK).stdout
         expect(synod("get", "a", "--endpoints", l.endpoints), OK, "")
+
+
+def test_cluster_up_keeps_the_engine_that_ran_last():
+    with Local() as l:
+        expect(l.up("--engine", "paxos"), OK)
+        expect(synod("cluster", "engine", "multipaxos", env={"SYNOD_ENDPOINTS": l.endpoints}), OK)
+        expect(l.down(), OK)
+        for flags in ([], ["--engine", "multipaxos"], ["--engine", "paxos"]):
+            up = expect(l.up(*flags), OK).stdout.decode()
+            assert "ready, engine multipaxos" in up, up
+            for advice in ("The engine is not", "cluster engine paxos"):
+                assert (advice in up) == ("paxos" in flags), up
 
 
 def test_cluster_up_keeps_the_data_of_nodes_in_another_container():

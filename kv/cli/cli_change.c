@@ -1,0 +1,138 @@
+/*
+ * cli_change.c - cluster engine, cluster renew: the log goes on under the next configuration.
+ *
+ * Both read which configuration runs, and then ask to end exactly that one. So a request that comes
+ * late or twice cannot undo what another caller did meanwhile (C8).
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "kv/cli/cli_internal.h"
+#include "proto/configuration.pb-c.h"
+
+#define NEEDS_MAJORITY "a majority of the nodes must run and reach each other"
+#define UNCHANGED "nothing was changed; " NEEDS_MAJORITY ": see 'synod status'"
+
+static int read_running(struct cli *cli, const Api__ConfigurationResponse **ret_running)
+{
+    const Api__ConfigurationRequest request = API__CONFIGURATION_REQUEST__INIT;
+    const struct cli_question question = {
+        .path = CLIENT_CONFIGURATION,
+        .request = &request.base,
+        .answer = &api__configuration_response__descriptor,
+        .if_timed_out = UNCHANGED,
+    };
+    struct ProtobufCMessage *answer;
+    int code = cli_ask(cli, &question, &answer);
+
+    if (code == CLI_OK) {
+        *ret_running = (const Api__ConfigurationResponse *) answer;
+    }
+    return code;
+}
+
+/* A caller whose change lost has what it wanted if the winner asked for the same engine. */
+static int tell_next(struct cli *cli, const Api__ConfigurationResponse *next, const char *wanted)
+{
+    if (cli->json) {
+        cli_print_json(cli, &next->base);
+    }
+    if (strcmp(next->engine, wanted) != 0) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "another change came first: configuration %u runs %.60s; this command "
+                        "changed nothing; repeat it if you still want it",
+                        next->number, next->engine);
+    }
+    if (!cli->json) {
+        cli_print(cli, "%sconfiguration %u runs %.60s, from log entry %" PRIu64 " on\n",
+                  next->superseded ? "an equal change came first: " : "", next->number,
+                  next->engine, next->index + 1);
+    }
+    return CLI_OK;
+}
+
+static int change(struct cli *cli, uint32_t from, char *engine)
+{
+    Api__ChangeRequest request = API__CHANGE_REQUEST__INIT;
+    const struct cli_question question = {
+        .path = CLIENT_CHANGE,
+        .write = true,
+        .request = &request.base,
+        .answer = &api__configuration_response__descriptor,
+        .if_timed_out = UNCHANGED,
+        .if_unknown = "the cluster may have changed, or may still do so; " NEEDS_MAJORITY
+                      "; then 'synod cluster engine' shows what runs, and you can safely repeat "
+                      "this command",
+    };
+    struct ProtobufCMessage *answer;
+
+    request.id = cli->env->seed | 1;
+    request.from = from;
+    request.engine = engine;
+    int code = cli_ask(cli, &question, &answer);
+    return code == CLI_OK ? tell_next(cli, (Api__ConfigurationResponse *) answer, engine) : code;
+}
+
+static int run_engine(struct cli *cli, const struct cli_args *args)
+{
+    char *wanted = args->words_count > 0 ? args->words[0] : NULL;
+    const Api__ConfigurationResponse *running = NULL;
+    int code = wanted == NULL ? CLI_OK : cli_check_engine(cli, wanted);
+    if (code == CLI_OK) {
+        code = read_running(cli, &running);
+    }
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (wanted != NULL && strcmp(running->engine, wanted) != 0) {
+        return change(cli, running->number, wanted);
+    }
+    if (cli->json) {
+        cli_print_json(cli, &running->base);
+    } else {
+        cli_print(cli, "configuration %u runs %.60s%s\n", running->number, running->engine,
+                  wanted == NULL ? "" : " already; nothing was changed");
+    }
+    return CLI_OK;
+}
+
+const struct cli_command cli_cluster_engine = {
+    .group = "Nodes and clusters",
+    .name = "cluster engine",
+    .arguments = "[raft|multipaxos|paxos]",
+    .summary = "change the engine of a cluster while it serves, or show it",
+    .description =
+        "The cluster goes on under its next configuration, with this engine. Requests wait for a\n"
+        "moment and do not fail. A majority of the nodes must run; the others follow when they\n"
+        "are back. The nodes keep the engine on disk, so you need not edit their files. Of two\n"
+        "changes at the same time one wins, and the other command says what came instead.\n"
+        "Without an argument, the command shows which configuration and engine run.\n",
+    .examples = "  synod cluster engine multipaxos\n"
+                "  synod cluster engine raft --endpoints 10.0.0.1:2379,10.0.0.2:2379\n"
+                "  synod cluster engine\n",
+    .words_max = 1,
+    .client = true,
+    .run = run_engine,
+};
+
+static int run_renew(struct cli *cli, const struct cli_args *args)
+{
+    const Api__ConfigurationResponse *running = NULL;
+    int code = read_running(cli, &running);
+    (void) args;
+    return code == CLI_OK ? change(cli, running->number, running->engine) : code;
+}
+
+const struct cli_command cli_cluster_renew = {
+    .group = "Nodes and clusters",
+    .name = "cluster renew",
+    .arguments = "",
+    .summary = "go on under the next configuration, with the same engine",
+    .description =
+        "Takes the same steps as 'synod cluster engine', and keeps members and engine. Terms and\n"
+        "ballots begin anew. Use it to rehearse a change; a cluster that runs out of terms or\n"
+        "ballots renews itself.\n",
+    .examples = "  synod cluster renew\n",
+    .client = true,
+    .run = run_renew,
+};
