@@ -154,14 +154,9 @@ static int map_identity(struct cli *cli, struct serve *s)
     struct server_options *o = &s->options;
     uint32_t count = c->cluster.members_count;
     uint32_t ids[NODES_MAX];
-    o->replica.engine = engine_by_name(c->cluster.engine);
-    if (o->replica.engine == NULL) {
-        return cli_fail(cli, CLI_LOCAL, "%s: cluster.engine: there is no engine '%s'", c->file,
-                        c->cluster.engine);
-    }
     o->identity = (struct identity){
         .node = c->self->id,
-        .engine = engine_number(o->replica.engine),
+        .engine = engine_number(engine_by_name(c->cluster.engine)), /* config_check knew it */
     };
     (void) snprintf(o->identity.name, sizeof o->identity.name, "%s", c->cluster.name); /* it fits */
     for (uint32_t i = 0; i < count; i++) {

@@ -15,6 +15,10 @@
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
 
+#define UNUSED_REMEDY                                                                              \
+    "this directory is unused, as its cluster has never begun: if the configuration is right "     \
+    "now, delete the directory and start the node with --init"
+
 static char *join(const char *dir, const char *name)
 {
     size_t size = strlen(dir) + 1 + strlen(name) + 1;
@@ -96,13 +100,15 @@ static int open_log(const struct node_data_options *o, bool create, struct node_
     return err;
 }
 
-static const char *engine_text(uint8_t id)
+/* A first start with a wrong file leaves a directory that fits no other file. As long as it holds
+ * no table of the members (formation.h) no cluster can have begun with its key, and it is worth
+ * nothing. */
+static bool is_unused(const struct logstore_recovery *recovery)
 {
-    const struct engine_ops *engine = engine_by_id(id);
-    return engine == NULL ? "unknown" : engine_name(engine);
+    return recovery->configuration.members.count == 0 && recovery->written == 0;
 }
 
-/* The directory must be that of this node of this cluster with this engine. */
+/* The directory must be that of this node of this cluster. */
 static int check_identity(const struct node_data_options *o, const struct node_data *data,
                           struct buf *error)
 {
@@ -122,13 +128,28 @@ static int check_identity(const struct node_data_options *o, const struct node_d
                               o->dir, have->node, want->node));
         return ERR_MISMATCH;
     }
-    if (have->engine != want->engine) {
+    return OK;
+}
+
+/* Once the members have agreed, others may have begun, and the file's engine no longer counts.
+ * Before that, somebody has corrected the file and does not want the old engine. */
+static int check_engine(const struct node_data_options *o, const struct node_data *data,
+                        struct buf *error)
+{
+    const struct engine_ops *have = engine_by_id(logstore_identity(data->log)->engine);
+    const struct engine_ops *want = engine_by_id(o->identity->engine);
+    if (have == NULL) {
+        ERR_IGNORE(buf_printf(error,
+                              "data directory %s was created with an engine that this version of "
+                              "synod lacks; run the version that wrote it",
+                              o->dir));
+        return ERR_VERSION;
+    }
+    if (have != want && is_unused(&data->recovery)) {
         ERR_IGNORE(buf_printf(error,
                               "data directory %s was created with engine %s, the configuration "
-                              "says %s; an engine is chosen when a cluster is created and stays: "
-                              "set engine: %s, or start a new cluster in an empty directory",
-                              o->dir, engine_text(have->engine), engine_text(want->engine),
-                              engine_text(have->engine)));
+                              "says %s; " UNUSED_REMEDY,
+                              o->dir, engine_name(have), engine_name(want)));
         return ERR_MISMATCH;
     }
     return OK;
@@ -263,18 +284,11 @@ static int create(const struct node_data_options *o, struct node_data *data, str
     return open_log(o, true, data, error);
 }
 
-/* A first start with a wrong file leaves a directory that fits no other file. As long as it holds
- * no table of the members (formation.h) no cluster can have begun with its key, and it is worth
- * nothing. */
 static void tell_unused(const struct node_data *data, struct buf *error)
 {
     struct logstore_recovery recovery = {0};
-    if (logstore_recover(data->log, 1, &recovery, NULL) == OK &&
-        recovery.configuration.members.count == 0 && recovery.written == 0) {
-        ERR_IGNORE(buf_printf(error,
-                              "; this directory is unused, as its cluster has never begun: if "
-                              "the configuration is right now, delete the directory and "
-                              "start the node with --init"));
+    if (logstore_recover(data->log, 1, &recovery, NULL) == OK && is_unused(&recovery)) {
+        ERR_IGNORE(buf_printf(error, "; " UNUSED_REMEDY));
     }
     logstore_recovery_release(&recovery);
 }
@@ -328,6 +342,10 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     }
     uint64_t applied = state_applied(data.machine);
     err = logstore_recover(data.log, applied == 0 ? 1 : applied, &data.recovery, error);
+    if (err != OK) {
+        goto out;
+    }
+    err = check_engine(o, &data, error);
     if (err != OK) {
         goto out;
     }

@@ -63,8 +63,9 @@ struct node_data {
 /*
  * Creates the directory for a new node, or opens an existing one, and counts this start. `error`
  * gets one line. Errors: ERR_NOT_FOUND (there is none and !create), ERR_MISMATCH (data of another
- * cluster, node or engine, or of one that began with other members), ERR_LOCKED, ERR_CORRUPT (also:
- * a store or the key is missing), ERR_VERSION, ERR_NO_SPACE, ERR_IO, and those of open_key.
+ * cluster or node, of one that began with other members, or an unused directory of another engine),
+ * ERR_LOCKED, ERR_CORRUPT (also: a store or the key is missing), ERR_VERSION, ERR_NO_SPACE, ERR_IO,
+ * and those of open_key.
  */
 MUST_USE int node_data_open(const struct node_data_options *options, struct node_data *ret_data,
                             struct buf *error);

@@ -46,7 +46,8 @@ struct server_loop {
     bool closed;
     uint64_t grace_end_us;
     uint64_t goodbye_end_us;
-    uint32_t leader; /* as last logged */
+    uint32_t configuration; /* as last logged, like the next two */
+    uint32_t leader;
     uint64_t epoch;
     uint64_t left_behind; /* bitmap by peer: logged as such */
     uint64_t odd;         /* the same: has a wrong state */
@@ -79,6 +80,13 @@ void server_fail_replica(struct server *s, int err)
         server_fail(s, err,
                     "state database in %s: a majority of the members has another state, so this "
                     "node stops; " REMEDY,
+                    s->options->data_dir);
+    } else if (err == ERR_FORKED) {
+        server_fail(s, err,
+                    "data directory %s: another member has another configuration of the same "
+                    "number, so the cluster has two histories; this happens when nodes run from "
+                    "old copies of their data; keep all directories, and start only the nodes "
+                    "of one history: their logs show each configuration",
                     s->options->data_dir);
     } else {
         server_fail(s, err,
@@ -175,10 +183,23 @@ static void log_states(struct server *s, const struct replica_status *status)
     h->refusing = status->refusing;
 }
 
+static void log_configuration(struct server *s, const struct consensus_status *c)
+{
+    if (c->configuration != s->handles->configuration) {
+        s->handles->configuration = c->configuration;
+        DIAG_INFO("configuration %u has begun, engine %s", c->configuration,
+                  engine_name(engine_by_id(c->engine)));
+    }
+}
+
 /* One line for each change of the leader or its epoch. */
 static void log_leader(struct server *s, const struct consensus_status *c)
 {
     struct server_loop *h = s->handles;
+    uint64_t epoch = epoch_local(c->epoch);
+    if (c->changing || !engine_has_leader(engine_by_id(c->engine))) {
+        return; /* nobody waits for an election */
+    }
     if (c->leader == h->leader && (c->epoch == h->epoch || c->leader == 0)) {
         return;
     }
@@ -188,10 +209,10 @@ static void log_leader(struct server *s, const struct consensus_status *c)
         DIAG_INFO("no leader; waiting for an election");
     } else if (c->engine == ENGINE_RAFT) {
         DIAG_INFO("node %u (%s) leads, term %" PRIu64, c->leader, server_node_name(s, c->leader),
-                  c->epoch);
+                  epoch);
     } else {
         DIAG_INFO("node %u (%s) leads, ballot %" PRIu64 ".%u", c->leader,
-                  server_node_name(s, c->leader), ballot_round(c->epoch), ballot_node(c->epoch));
+                  server_node_name(s, c->leader), ballot_round(epoch), ballot_node(epoch));
     }
 }
 
@@ -202,6 +223,7 @@ static void log_changes(struct server *s)
     log_left_behind(s, &status);
     server_peer_await(s, &status);
     log_states(s, &status);
+    log_configuration(s, &status.consensus);
     log_leader(s, &status.consensus);
 }
 
@@ -409,6 +431,7 @@ static int make_replica(struct server *s, struct buf *error)
     struct replica_options options = s->options->replica;
     int err;
     options.name = s->options->identity.name;
+    options.engine = engine_by_id(logstore_identity(s->data.log)->engine);
     options.key = s->data.key;
     options.consensus.signer = (struct signer){.sign = sign, .verify = verify, .ctx = s->key};
     options.incarnation = s->data.incarnation;
@@ -547,16 +570,23 @@ static int start(struct server *s, struct buf *error)
     return server_clients_start(s, error);
 }
 
-static void log_start(const struct server *s)
+static void log_start(struct server *s)
 {
     const struct server_options *o = s->options;
     struct replica_status status;
     replica_status(s->replica, &status);
-    DIAG_INFO("node %u (%s), engine %s, start %" PRIu64 ": %s %s with %" PRIu64
+    const char *engine = engine_name(engine_by_id(status.consensus.engine));
+    s->handles->configuration = status.consensus.configuration;
+    DIAG_INFO("node %u (%s), configuration %u, engine %s, start %" PRIu64 ": %s %s with %" PRIu64
               " keys at revision %" PRId64 ", log up to entry %" PRIu64 ", applied up to %" PRIu64,
-              o->identity.node, o->node_name, engine_name(o->replica.engine), s->data.incarnation,
-              s->data.created ? "created" : "opened", o->data_dir, status.keys, status.revision,
-              status.consensus.last, status.applied);
+              o->identity.node, o->node_name, status.consensus.configuration, engine,
+              s->data.incarnation, s->data.created ? "created" : "opened", o->data_dir, status.keys,
+              status.revision, status.consensus.last, status.applied);
+    if (status.consensus.engine != o->identity.engine) {
+        DIAG_INFO("the file names engine %s, which counts only for a new cluster; this node goes "
+                  "on with %s, as its data says; 'synod cluster engine' changes the engine",
+                  engine_name(engine_by_id(o->identity.engine)), engine);
+    }
     DIAG_INFO("serving clients on %s:%u, peers on %s:%u", o->client_host, o->client_port,
               o->transport.listen_host, o->transport.listen_port);
 }

@@ -35,7 +35,7 @@ struct server_options {
     uint32_t connections_max;
 
     struct transport_options transport; /* identity, callbacks, ctx are filled in by the server */
-    struct replica_options replica;     /* incarnation and trace are filled in by the server */
+    struct replica_options replica;     /* the server fills in engine, incarnation and trace */
     struct api_options api;             /* figures and ctx are filled in by the server */
 
     uint64_t grace_us;      /* a graceful stop waits this long for open calls */

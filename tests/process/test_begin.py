@@ -97,8 +97,9 @@ def test_first_start_with_a_wrong_engine_is_corrected():
         c.put("k", "v")
         c.kill(3)
         c[3].start(config=wrong)  # now it is worth something
-        assert c[3].wait() == LOCAL
-        assert "unused" not in c[3].log().splitlines()[-1]
+        says(c[3], "the file names engine paxos", "goes on with raft")
+        c.wait_ready(3)
+        assert c.get("k", node=3) == "v"
 
 
 def test_begins_whoever_is_restarted_meanwhile():
