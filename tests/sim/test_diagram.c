@@ -54,6 +54,7 @@ static void show(void)
 static void happens(struct trace_event event)
 {
     struct run_hooks hooks = diagram_hooks(history);
+    event.engine = ENGINE_RAFT;
     hooks.trace.emit(hooks.trace.ctx, &event);
 }
 
@@ -67,6 +68,7 @@ static void sends(enum message_type type, uint32_t from, uint32_t to, uint64_t s
     struct run_hooks hooks = diagram_hooks(history);
     struct message *m = message_new(type, to);
     m->from = from;
+    m->engine = ENGINE_RAFT;
     m->epoch = 1;
     m->pos.index = 7;
     hooks.message(hooks.message_ctx, m, send_us, arrive_us);
@@ -196,9 +198,9 @@ TEST(test_diagram_heartbeats_are_hidden_unless_all)
 TEST(test_diagram_spans_follow_leader_and_crash)
 {
     static const struct diagram_span expected[] = {
-        {.kind = SPAN_LEADER, .lane = 1, .epoch = 1, .from_us = 1 * MS, .to_us = 500 * MS},
+        {.kind = SPAN_LEADER, .lane = 1, .from_us = 1 * MS, .to_us = 500 * MS},
         {.kind = SPAN_DOWN, .lane = 1, .from_us = 500 * MS, .to_us = 1000 * MS},
-        {.kind = SPAN_LEADER, .lane = 2, .epoch = 2, .from_us = 600 * MS, .to_us = 1000 * MS}};
+        {.kind = SPAN_LEADER, .lane = 2, .from_us = 600 * MS, .to_us = 1000 * MS}};
     change_of_leader();
     HAPPENS(1000, 1, TRACE_START);
     options.max = EVENTS / 2;
@@ -207,7 +209,9 @@ TEST(test_diagram_spans_follow_leader_and_crash)
     for (size_t i = 0; i < d->spans_count; i++) {
         assert_int_equal(d->spans[i].kind, expected[i].kind);
         assert_int_equal(d->spans[i].lane, expected[i].lane);
-        assert_int_equal(d->spans[i].epoch, expected[i].epoch);
+        /* Node n leads in epoch n. */
+        assert_int_equal(d->spans[i].cause->epoch,
+                         expected[i].kind == SPAN_LEADER ? expected[i].lane : 0);
         assert_int_equal(d->spans[i].from_us, expected[i].from_us);
         assert_int_equal(d->spans[i].to_us, expected[i].to_us);
     }
@@ -308,13 +312,15 @@ TEST(test_diagram_full_log_is_told)
 TEST(test_diagram_epochs_are_terms_or_ballots)
 {
     char text[32];
-    show();
-    diagram_epoch(d, 7, text);
+    struct diagram_event e = {.engine = ENGINE_RAFT, .epoch = 7};
+    diagram_epoch(&e, text);
     assert_string_equal(text, "7");
-    scenario.engine = engine_by_name("paxos");
-    show();
-    diagram_epoch(d, ballot_make(3, 2), text);
+    e = (struct diagram_event){.engine = ENGINE_PAXOS, .epoch = ballot_make(3, 2)};
+    diagram_epoch(&e, text);
     assert_string_equal(text, "3.2");
+    e.epoch += epoch_first(4);
+    diagram_epoch(&e, text);
+    assert_string_equal(text, "4/3.2");
 }
 
 TEST(test_diagram_durable_tells_what_was_written)

@@ -24,9 +24,10 @@ struct fake_world {
     uint64_t wake_us;
     int script[SCRIPT_MAX]; /* ends of the first calls; then OK */
     uint32_t calls;
-    int64_t revision; /* of the next answer to a write */
-    bool stuck;       /* the revision does not rise */
-    char faults[256]; /* what the world was told to break */
+    int64_t revision;              /* of the next answer to a write */
+    bool stuck;                    /* the revision does not rise */
+    const struct run_answer *told; /* to the next call of an operator */
+    char faults[256];              /* what the world was told to break */
 };
 
 static struct fake_world *of(struct world *w)
@@ -47,6 +48,10 @@ static void wake(struct world *w, uint64_t at_us)
 static void call(struct world *w, const struct run_call *call)
 {
     struct fake_world *f = of(w);
+    if (call->change != NULL) {
+        run_answered(f->run, call->client, f->told++);
+        return;
+    }
     int err = f->calls < SCRIPT_MAX ? f->script[f->calls] : OK;
     f->calls++;
     f->now_us++;
@@ -280,4 +285,65 @@ TEST(test_run_node_that_ends_needs_a_reason)
     assert_int_equal(run_node_ended(f.run, 2, REASON_DISK_FAILS), REASON_DISK_FAILS);
     assert_int_equal(run_node_ended(f.run, 2, REASON_DISK_FAILS), 0);
     end(&f);
+}
+
+TEST(test_run_failed_call_is_red_if_answers_are_expected)
+{
+    for (uint32_t late = 0; late < 2; late++) {
+        struct fake_world f = {.script = {ERR_NO_LEADER, late == 1 ? ERR_NO_LEADER : OK}};
+        begin(&f, SCENARIO_OP_GET, "expect answers from 15ms\n");
+        run_calls(&f, UINT32_MAX);
+        assert_string_equal(f.result.property, late == 1 ? "R11" : "");
+        end(&f);
+    }
+}
+
+#define TOLD(how, number, engine, index)                                                           \
+    {                                                                                              \
+        .err = (how), .configuration = {(number), ENGINE_##engine, (index), 0 }                    \
+    }
+#define READ TOLD(OK, 0, RAFT, 0)
+#define WON TOLD(OK, 1, PAXOS, 7)
+#define LOST TOLD(ERR_SUPERSEDED, 1, PAXOS, 7)
+
+/* C8. An operator reads, changes, and asks again. In truth paxos begins behind slot 7. */
+TEST(test_run_answers_to_a_change_must_be_true)
+{
+    static const char one[] = "at 1s change 1 to next\n";
+    static const char two[] = "at 1s change 1 2 to paxos\n";
+    static const struct {
+        const char *lines;
+        uint32_t begun; /* nodes */
+        const char *property;
+        struct run_answer told[SCRIPT_MAX];
+    } cases[] = {
+        {one, 3, "", {READ, {.err = ERR_TIMEOUT}, WON, WON}},
+        {two, 3, "", {READ, READ, LOST, WON, LOST, WON}},
+        {two, 3, "C8", {READ, READ, WON, WON, WON, WON}},
+        {one, 3, "C8", {READ, WON, LOST}},
+        {one, 3, "C8", {READ, LOST, WON}},
+        {one, 3, "C8", {READ, TOLD(OK, 1, PAXOS, 8), WON}},
+        {one, 3, "C8", {READ, TOLD(OK, 2, PAXOS, 7), WON}},
+        {one, 3, "C8", {READ, TOLD(ERR_SUPERSEDED, 1, RAFT, 7), LOST}},
+        {"at 1s change 1 to same\n", 3, "C8", {READ, WON, WON}},
+        {"at 1s change 1 to next\nat 2s change 1 to next\n", 3, "R9", {READ, WON, WON, READ}},
+        {one, 2, "R11", {READ, WON, WON}},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fake_world f = {.told = cases[i].told};
+        struct trace_event e = {.kind = TRACE_BEGIN,
+                                .configuration = 1,
+                                .engine = ENGINE_PAXOS,
+                                .index = 7};
+        begin(&f, SCENARIO_OP_GET, cases[i].lines);
+        for (e.node = 1; e.node <= cases[i].begun; e.node++) {
+            run_take_event(f.run, &e);
+        }
+        assert_int_equal(run_leader(f.run), 1); /* as paxos has it */
+        run_calls(&f, UINT32_MAX);
+        if (strcmp(f.result.property, cases[i].property) != 0) {
+            fail_msg("case %zu: %s %s", i, f.result.property, f.result.text);
+        }
+        end(&f);
+    }
 }

@@ -158,7 +158,7 @@ static void any_scenario(struct rng *rng, struct scenario *s)
     }
     s->hub = s->mode == SCENARIO_LIVENESS ? s->hub : 0;
     any_about(rng, s->about);
-    s->expect_red = s->gap_elections == 0 && rng_chance(rng, 1, 2);
+    s->expect_red = s->gap_elections == 0 && s->answers_us == 0 && rng_chance(rng, 1, 2);
     if (s->expect_red && rng_chance(rng, 1, 2)) {
         (void) snprintf(s->expect_property, sizeof s->expect_property, "%c%u",
                         (char) rng_between(rng, 'A', 'Z'), (unsigned) rng_below(rng, 1000000));

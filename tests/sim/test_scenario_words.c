@@ -90,14 +90,14 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nat 1s craash 1",
          "line 2: `craash`: unknown fault; one of power-loss, crash, restart, pause, "
-         "slow, transfer, cut, join, clog, link, isolate, rejoin, partition, heal, disk, "
+         "slow, transfer, change, cut, join, clog, link, isolate, rejoin, partition, heal, disk, "
          "clock"},
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, lie, eio, enospc, "
          "flip, lose, wipe, save, restore"},
         {"scenario 2\nat 1s clock 1 hang", "line 2: `hang`: unknown fault; one of jump, drift"},
         {"scenario 2\nat 1s power-loss 8",
-         "line 2: `8`: a node is expected: 1 to 7, leader or all"},
+         "line 2: `8`: a node is expected: 1 to 7, leader, all or it"},
         {"scenario 2\nat 1s power-loss 2 3 2", "line 2: `2`: each node is named once"},
         {"scenario 2\nat 1s restart 1 for 2s",
          "line 2: `for`: not expected here; the line is complete without it"},
@@ -140,7 +140,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 2: `after`: it is said a second time"},
         {"scenario 2\nwhen no leader times 3", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nexpect green",
-         "line 2: `green`: unknown expectation; one of safe, available, gap, red"},
+         "line 2: `green`: unknown expectation; one of safe, available, gap, answers, red"},
         {"scenario 2\nexpect red stale",
          "line 2: `stale`: a property such as K1 is expected, or nothing for any"},
         {"scenario 2\nexpect available for 3", "line 2: `for`: `within` is expected here"},
@@ -176,7 +176,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 5\nmix put 0",
          "mix: the clients have nothing to do; one weight at least is above 0"},
         {"scenario 2\nnodes 5\nexpect red K99",
-         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9"},
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C8"},
         {"scenario 2\nnodes 5\nat 1s power-loss 6",
          "`at 1s power-loss 6`: node 6 is not there; nodes 1 to 5 are"},
         {"scenario 2\nnodes 5\nat 21s power-loss 1",

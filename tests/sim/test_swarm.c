@@ -192,7 +192,7 @@ TEST(test_swarm_domains_are_independent)
  * acknowledged, and no run could be judged. */
 static bool is_drawn(uint32_t kind)
 {
-    return kind != STEP_DISK_DELAY && kind != STEP_DISK_LIE;
+    return kind != STEP_DISK_DELAY && kind != STEP_DISK_LIE && kind != STEP_CHANGE;
 }
 
 /* S4: every kind of step comes up, every engine-wide flag in both positions, and what makes the

@@ -238,3 +238,21 @@ TEST(test_trigger_pending_is_ordered_and_bounded)
     assert_int_equal(count, TRIGGER_PENDING_MAX);
     end();
 }
+
+TEST(test_trigger_change_strikes_the_node_that_ends_or_begins)
+{
+    begin("when configuration ends times 2 crash it\nwhen configuration begins isolate it\n");
+    leads(1, (struct node_epoch){1, 5});
+    event(SECOND, TRACE_END, (struct node_epoch){4, 5});
+    event(SECOND, TRACE_END, (struct node_epoch){2, 5});
+    event(SECOND, TRACE_END, (struct node_epoch){3, 5});
+    assert_due(SECOND, "1s crash 4; 1s crash 2");
+    trigger_event(&trigger, &(struct trace_event){.time_us = 2 * SECOND,
+                                                  .kind = TRACE_BEGIN,
+                                                  .node = 3,
+                                                  .configuration = 1});
+    assert_due(2 * SECOND, "2s isolate 3");
+    leads(3 * SECOND, (struct node_epoch){5, 6});
+    assert_int_equal(trigger_leader(&trigger), 0); /* nobody of the old configuration counts */
+    end();
+}

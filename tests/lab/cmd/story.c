@@ -67,10 +67,11 @@ static void print_leaders(const struct story *story, const struct run_result *r,
 {
     char gap[REPORT_TIME_MAX];
     report_time(r->gap_us, gap);
-    if (!engine_has_leader(story->scenario->engine)) {
+    if (!engine_has_leader(story->scenario->engine) && r->counts[COUNT_LEADERS] == 0) {
         (void) fprintf(out, "  leaders    none needed");
     } else {
-        (void) fprintf(out, "  leaders    %" PRIu64 " elected", r->counts[COUNT_LEADERS]);
+        (void) fprintf(out, "  leaders    %" PRIu64 " elected%s", r->counts[COUNT_LEADERS],
+                       r->counts[COUNT_CHANGES] > 0 ? " or appointed" : "");
     }
     (void) fprintf(out, "; longest time without an answered write: %s\n",
                    r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
@@ -161,6 +162,11 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     }
     print_clients(r, out);
     print_broken(r, out);
+    if (r->counts[COUNT_CHANGES] > 0) {
+        (void) fprintf(out, "  changes    %" PRIu64 " made, %" PRIu64 " superseded; %s ran last\n",
+                       r->counts[COUNT_CHANGES], r->counts[COUNT_SUPERSEDED],
+                       engine_name(engine_by_id(r->engine)));
+    }
     print_leaders(story, r, out);
     if (!r->red) {
         print_end(story, r, out);

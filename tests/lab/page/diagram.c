@@ -97,6 +97,8 @@ static void record_trace(void *ctx, const struct trace_event *e)
         .note = e->note,
         .node = is_link_fault(e) ? 0 : e->node,
         .to = e->to,
+        .configuration = e->configuration,
+        .engine = e->engine,
         .kind = e->kind,
         .message = e->message,
     };
@@ -122,6 +124,7 @@ static void record_message(void *ctx, const struct message *m, uint64_t send_us,
         .node = m->from,
         .to = m->to,
         .entries = m->entries_count,
+        .engine = m->engine,
         .kind = DIAGRAM_MESSAGE,
         .message = m->type,
         .reject = m->reject,
@@ -202,7 +205,7 @@ static size_t count_until(const struct choice *c, uint64_t us)
 /*
  * Where to begin: shortly before the last commit ahead of a change of leader by a fault, the first
  * that fits into the window, else the shortest. Without one, before the first fault that hits work,
- * or the first leader.
+ * the first end of a configuration, or the first leader.
  */
 static size_t find_interesting(const struct choice *c, uint32_t max, const char **why)
 {
@@ -210,6 +213,7 @@ static size_t find_interesting(const struct choice *c, uint32_t max, const char 
     size_t commit = SIZE_MAX; /* the last one */
     size_t first_fault = SIZE_MAX;
     size_t first_leader = SIZE_MAX;
+    size_t first_end = SIZE_MAX;
     size_t begin = SIZE_MAX;
     size_t shortest = SIZE_MAX;
     size_t fault = SIZE_MAX; /* the last one */
@@ -221,6 +225,8 @@ static size_t find_interesting(const struct choice *c, uint32_t max, const char 
                    scenario_note_harms(c->events[i]->note)) {
             first_fault = first_fault == SIZE_MAX ? i : first_fault;
             fault = i;
+        } else if (kind == TRACE_END) {
+            first_end = first_end == SIZE_MAX ? i : first_end;
         } else if (kind == TRACE_BECAME_LEADER) {
             if (fault != SIZE_MAX && fault + before > commit && i - commit < shortest) {
                 begin = commit;
@@ -234,6 +240,9 @@ static size_t find_interesting(const struct choice *c, uint32_t max, const char 
     } else if (first_fault != SIZE_MAX) {
         *why = "around the first fault";
         begin = first_fault;
+    } else if (first_end != SIZE_MAX) {
+        *why = "around the first change of the configuration";
+        begin = first_end;
     } else {
         *why = first_leader == SIZE_MAX ? "the beginning" : "around the first leader";
         begin = first_leader == SIZE_MAX ? 0 : first_leader;
@@ -292,7 +301,7 @@ static void add_span(struct diagram *d, const struct diagram_event *e, uint8_t k
     d->spans[d->spans_count++] = (struct diagram_span){
         .from_us = e->time_us,
         .to_us = lasts_us == UNTIL_ENDED ? UINT64_MAX : e->time_us + lasts_us,
-        .epoch = e->epoch,
+        .cause = e,
         .lane = diagram_lane(e),
         .kind = kind,
     };
@@ -355,6 +364,7 @@ static void find_spans(struct diagram *d, const struct diagram_log *log)
             end_spans(d, e, 1u << SPAN_LEADER);
             add_span(d, e, SPAN_LEADER, UNTIL_ENDED);
             break;
+        case TRACE_END:
         case TRACE_STEP_DOWN:
         case TRACE_BECAME_FOLLOWER:
         case TRACE_BECAME_CANDIDATE:

@@ -36,6 +36,8 @@ struct diagram_event {
     uint32_t node; /* MESSAGE: sender */
     uint32_t to;   /* MESSAGE: receiver */
     uint32_t entries;
+    uint32_t configuration; /* of the node; not of a MESSAGE */
+    uint8_t engine;
     uint8_t kind;
     uint8_t message; /* enum message_type */
     bool reject;
@@ -72,7 +74,7 @@ enum diagram_span_kind { SPAN_LEADER, SPAN_DOWN, SPAN_PAUSED, SPAN_DISK };
 struct diagram_span {
     uint64_t from_us;
     uint64_t to_us;
-    uint64_t epoch; /* LEADER */
+    const struct diagram_event *cause;
     uint32_t lane;
     uint8_t kind; /* enum diagram_span_kind */
 };
@@ -100,8 +102,8 @@ void diagram_free(struct diagram *d);
 void diagram_label(const struct diagram *d, const struct diagram_event *e,
                    char text[DIAGRAM_TEXT_MAX]);
 
-/* "7", or of a ballot "3.2": round and node. */
-void diagram_epoch(const struct diagram *d, uint64_t epoch, char text[32]);
+/* The event's term "7" or ballot "3.2" (round and node); in configuration 1 "1/7" or "1/3.2". */
+void diagram_epoch(const struct diagram_event *e, char text[32]);
 
 /* Whether nodes send this all the time, without any client: heartbeats and gossip. */
 bool diagram_is_background(uint8_t message);

@@ -36,6 +36,8 @@ static const char *message_kind(const struct diagram_event *e)
     case MSG_PAXOS_HEARTBEAT_REPLY:
     case MSG_REPLICA_GOSSIP:
         return "back";
+    case MSG_PULL:
+    case MSG_REPLICA_CHANGE:
     case MSG_REPLICA_FORWARD:
     case MSG_RAFT_READ_INDEX:
     case MSG_PAXOS_READ:
@@ -71,6 +73,8 @@ static const char *event_kind(const struct diagram_event *e)
     case TRACE_TRUNCATE:
     case TRACE_STEP_DOWN:
         return "fault";
+    case TRACE_END:
+    case TRACE_BEGIN:
     case TRACE_START:
         return "start";
     case TRACE_DURABLE:
@@ -90,7 +94,7 @@ static void put_event(struct json *j, const struct diagram *d, const struct diag
     char epoch[32];
     bool call = e->kind == TRACE_REQUEST || e->kind == TRACE_REPLY;
     diagram_label(d, e, label);
-    diagram_epoch(d, e->epoch, epoch);
+    diagram_epoch(e, epoch);
     json_begin_object(j, NULL);
     json_u64(j, "at", e->time_us);
     json_u64(j, "node", call ? 0 : diagram_lane(e));
@@ -117,14 +121,14 @@ static void put_event(struct json *j, const struct diagram *d, const struct diag
     json_end_object(j);
 }
 
-static void put_span(struct json *j, const struct diagram *d, const struct diagram_span *s)
+static void put_span(struct json *j, const struct diagram_span *s)
 {
     static const char *const kinds[] = {"leader", "down", "paused", "disk"};
     static const char *const words[] = {"leader of ", "down", "paused", "its disk hangs"};
     char epoch[32] = "";
     char text[64];
     if (s->kind == SPAN_LEADER) {
-        diagram_epoch(d, s->epoch, epoch);
+        diagram_epoch(s->cause, epoch);
     }
     (void) snprintf(text, sizeof text, "node %u: %s%s", s->lane, words[s->kind], epoch);
     json_begin_object(j, NULL);
@@ -163,7 +167,7 @@ static void put_figure(const struct diagram *d, FILE *out)
     json_end_array(&j);
     json_begin_array(&j, "spans");
     for (size_t i = 0; i < d->spans_count; i++) {
-        put_span(&j, d, &d->spans[i]);
+        put_span(&j, &d->spans[i]);
     }
     json_end_array(&j);
     if (d->red) {

@@ -37,12 +37,17 @@ static void say_range(struct words *w, uint64_t first, uint64_t last)
     }
 }
 
-void diagram_epoch(const struct diagram *d, uint64_t epoch, char text[32])
+void diagram_epoch(const struct diagram_event *e, char text[32])
 {
-    if (engine_number(d->options->scenario->engine) == ENGINE_RAFT) {
-        (void) snprintf(text, 32, "%" PRIu64, epoch);
+    struct words w = {text, 0, 32};
+    uint64_t local = epoch_local(e->epoch);
+    if (epoch_configuration(e->epoch) != 0) {
+        say(&w, "%u/", epoch_configuration(e->epoch));
+    }
+    if (e->engine == ENGINE_RAFT) {
+        say(&w, "%" PRIu64, local);
     } else {
-        (void) snprintf(text, 32, "%" PRIu64 ".%u", ballot_round(epoch), ballot_node(epoch));
+        say(&w, "%" PRIu64 ".%u", ballot_round(local), ballot_node(local));
     }
 }
 
@@ -119,7 +124,7 @@ void diagram_label(const struct diagram *d, const struct diagram_event *e,
     struct words w = {text, 0, DIAGRAM_TEXT_MAX};
     char epoch[32];
     text[0] = '\0';
-    diagram_epoch(d, e->epoch, epoch);
+    diagram_epoch(e, epoch);
     switch (e->kind) {
     case DIAGRAM_MESSAGE:
         say_message(e, &w);
@@ -167,6 +172,12 @@ void diagram_label(const struct diagram *d, const struct diagram_event *e,
     case TRACE_DROP:
         say(&w, "drops %s%s%s", message_name(e->message), e->note == NULL ? "" : ": ",
             e->note == NULL ? "" : e->note);
+        break;
+    case TRACE_END:
+        say(&w, "ends #%u at %" PRIu64, e->configuration, e->index);
+        break;
+    case TRACE_BEGIN:
+        say(&w, "begins #%u: %s", e->configuration, engine_name(engine_by_id(e->engine)));
         break;
     case TRACE_START:
         say(&w, "starts at %" PRIu64, e->index);

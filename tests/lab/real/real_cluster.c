@@ -87,7 +87,7 @@ static void on_exit_of_node(void *ctx, uint32_t node, int status, const char *sa
     real_events(r); /* its last ones come first */
     run_take_event(r->run, &(struct trace_event){.time_us = real_now_us(r),
                                                  .node = node,
-                                                 .engine = engine_number(r->scenario->engine),
+                                                 .engine = engine_number(run_engine(r->run)),
                                                  .kind = TRACE_STOP,
                                                  .note = "the process ended"});
     node_gone(r, node);

@@ -104,8 +104,7 @@ static bool message_of(const char *name, uint8_t engine, uint8_t *ret_type)
     };
     for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
         bool raft = types[i] < MSG_PAXOS_PREPARE;
-        bool possible =
-            engine == 0 || types[i] >= MSG_REPLICA_FORWARD || raft == (engine == ENGINE_RAFT);
+        bool possible = engine == 0 || types[i] >= MSG_STOP_SIGN || raft == (engine == ENGINE_RAFT);
         if (possible && strcmp(message_name(types[i]), name) == 0) {
             *ret_type = types[i];
             return true;
@@ -149,9 +148,15 @@ static bool take_number_field(struct cursor *c, const char *field, struct trace_
         uint64_t *wide;
         uint32_t *narrow;
     } fields[] = {
-        {"t", &e->time_us, NULL},   {"node", NULL, &e->node}, {"epoch", &e->epoch, NULL},
-        {"index", &e->index, NULL}, {"last", &e->last, NULL}, {"from", NULL, &e->from},
-        {"to", NULL, &e->to},       {"ctx", &e->ctx, NULL},
+        {"t", &e->time_us, NULL},
+        {"node", NULL, &e->node},
+        {"epoch", &e->epoch, NULL},
+        {"index", &e->index, NULL},
+        {"last", &e->last, NULL},
+        {"from", NULL, &e->from},
+        {"to", NULL, &e->to},
+        {"ctx", &e->ctx, NULL},
+        {"configuration", NULL, &e->configuration},
     };
     size_t i = 0;
     while (i < ARRAY_SIZE(fields) && strcmp(fields[i].name, field) != 0) {

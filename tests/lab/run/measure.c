@@ -179,9 +179,10 @@ static void find_gaps(const struct record *r, struct measured *m, const struct c
 
 /* What the trace shows. */
 
+/* At any time of the run. */
 static bool leads(const struct record *r)
 {
-    return engine_has_leader(r->scenario->engine);
+    return engine_has_leader(r->scenario->engine) || r->result.length_counts[COUNT_LEADERS] > 0;
 }
 
 static void note_fault(struct measured *m, const struct trace_event *e, uint64_t from_us)

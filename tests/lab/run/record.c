@@ -65,6 +65,7 @@ static bool is_kept(uint8_t kind)
     case TRACE_FAULT:
     case TRACE_START:
     case TRACE_STOP:
+    case TRACE_BEGIN:
         return true;
     default:
         return false;

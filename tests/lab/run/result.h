@@ -47,6 +47,8 @@
     X(REFUSALS, "nodes that refused to start on a damaged disk")                                   \
     X(STALE, "nodes that found their image to be old")                                             \
     X(LEADERS, "leader changes")                                                                   \
+    X(CHANGES, "changes of the configuration")                                                     \
+    X(SUPERSEDED, "changes that lost to another")                                                  \
     X(COMMITS, "slots committed")                                                                  \
     X(CALLS, "client calls")                                                                       \
     X(MISSED, "calls not begun, as every client had one open") /* with a rate */                   \
@@ -80,6 +82,7 @@ struct run_result {
                          ... */
     char text[768];   /* one line */
     uint64_t at_us;   /* of the violation */
+    uint8_t engine;   /* enum engine_id, of the last configuration */
     uint64_t trace_hash;
     uint64_t virtual_us; /* how long it took; real time on processes */
     uint64_t gap_us;     /* longest time without an answered write, from the first one to the end of

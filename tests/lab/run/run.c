@@ -87,7 +87,7 @@ static void restart_nodes(struct run *r, uint64_t now)
 
 static uint64_t next_due(const struct run *r)
 {
-    uint64_t due_us = u64_min(run_clients_due(r), r->deadline_us);
+    uint64_t due_us = u64_min(u64_min(run_clients_due(r), run_operators_due(r)), r->deadline_us);
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         due_us = u64_min(due_us, r->nodes[i].restart_us);
     }
@@ -106,6 +106,7 @@ void run_turn(struct run *r)
         take_steps(r, u64_min(now, r->scenario->length_us));
     }
     restart_nodes(r, now);
+    run_operators_turn(r, now);
     if (!run_over(r)) {
         run_clients_turn(r, now);
     }
@@ -174,6 +175,16 @@ static void take_leader(struct run *r, const struct trace_event *event)
     }
 }
 
+/* A node that dies in the write of C2 may start in a configuration that it never began. */
+static void take_configuration(struct run *r, const struct trace_event *event)
+{
+    const struct run_configuration told = {.number = event->configuration,
+                                           .engine = event->engine,
+                                           .index = event->kind == TRACE_BEGIN ? event->index : 0};
+    r->nodes[event->node].configuration = event->configuration;
+    run_configuration(r, event->node, &told);
+}
+
 void run_take_event(struct run *r, const struct trace_event *event)
 {
     uint32_t pending = r->trigger.pending_count;
@@ -182,6 +193,8 @@ void run_take_event(struct run *r, const struct trace_event *event)
         r->result->marks[event->index]++;
     } else if (event->kind == TRACE_BECAME_LEADER) {
         take_leader(r, event);
+    } else if (event->kind == TRACE_BEGIN || event->kind == TRACE_START) {
+        take_configuration(r, event);
     }
     trigger_event(&r->trigger, event);
     if (r->trigger.pending_count != pending) {
@@ -196,7 +209,7 @@ void run_note(struct run *r, uint32_t node, const char *note)
 {
     run_take_event(r, &(struct trace_event){.time_us = run_now(r),
                                             .node = node,
-                                            .engine = engine_number(r->scenario->engine),
+                                            .engine = engine_number(run_engine(r)),
                                             .kind = TRACE_FAULT,
                                             .note = note});
 }
@@ -205,7 +218,7 @@ void run_note(struct run *r, uint32_t node, const char *note)
 
 uint32_t run_leader(const struct run *r)
 {
-    if (engine_has_leader(r->scenario->engine)) {
+    if (engine_has_leader(run_engine(r))) {
         return trigger_leader(&r->trigger);
     }
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
@@ -295,6 +308,8 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->result = ret_result;
     r->due_us = UINT64_MAX;
     r->deadline_us = UINT64_MAX;
+    r->configurations = xcalloc(1, sizeof *r->configurations);
+    r->configurations[0].engine = engine_number(scenario->engine);
     trigger_init(&r->trigger, scenario);
     rng_init(&r->rate_rng, scenario->seed ^ UINT64_C(0x72617465));
     map_init(&r->seen, SEEN_MAX);
@@ -325,6 +340,7 @@ void run_count_world(struct run *r, uint64_t counts[RUN_COUNTS])
 {
     memmove(counts, r->result->counts, sizeof r->result->counts);
     counts[COUNT_LEADERS] = r->leaders;
+    counts[COUNT_CHANGES] = r->newest;
     r->world->ops->count(r->world, counts);
 }
 
@@ -338,6 +354,8 @@ void run_free(struct run *r)
     }
     run_count_world(r, r->result->counts);
     r->result->virtual_us = run_now(r);
+    r->result->engine = engine_number(run_engine(r));
+    free(r->configurations);
     run_clients_release(r);
     trigger_release(&r->trigger);
     map_release(&r->seen);

@@ -35,6 +35,17 @@ struct link_state {
     uint64_t clog_until_us; /* what is sent before then arrives after it */
 };
 
+/* Operators change the configuration. To a world they are clients, numbered behind the others. */
+enum { RUN_OPERATORS_MAX = 8, RUN_CALLERS_MAX = SCENARIO_CLIENTS_MAX + RUN_OPERATORS_MAX };
+
+/* What a node says of a configuration. */
+struct run_configuration {
+    uint32_t number;
+    uint8_t engine;  /* enum engine_id */
+    uint64_t index;  /* it began behind this slot; 0: not said */
+    uint64_t change; /* the id of the change that made it; 0: not said */
+};
+
 /* A client's call. Each client has one at a time. */
 struct run_call {
     uint32_t client; /* from 0 */
@@ -46,6 +57,7 @@ struct run_call {
     bool current; /* the answer must show all that was answered before the call */
     uint8_t tag;  /* enum request_tag */
     struct bytes request;
+    const struct change *change; /* not NULL: in place of a request, as for replica_change */
     uint64_t timeout_us;
     uint64_t session; /* 0: none; see struct world */
     uint64_t sequence;
@@ -57,6 +69,7 @@ struct run_answer {
     int err;
     const char *text;                        /* what else was said; NULL: nothing */
     const struct ProtobufCMessage *response; /* OK: the message that answers `tag`; borrowed */
+    struct run_configuration configuration;  /* answers `change`, also with ERR_SUPERSEDED */
 };
 
 /* What a node says of itself. */
@@ -122,6 +135,8 @@ void run_take_event(struct run *r, const struct trace_event *event);
 void run_note(struct run *r, uint32_t node, const char *note); /* TRACE_FAULT; static */
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer);
 void run_status(struct run *r, uint32_t node, const struct run_status *status);
+/* Fails the run if anybody has said something else of that number (C8). */
+void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told);
 void run_node_up(struct run *r, uint32_t node);
 void run_node_down(struct run *r, uint32_t node);
 void run_begun(struct run *r); /* the cluster has: until then nobody promises anything */
@@ -144,6 +159,9 @@ void run_reason_gone(struct run *r, uint32_t node, enum run_reason reason);
 /* A violation, of a property of docs/properties.md or ""; the first one stays. */
 void run_fail(struct run *r, const char *property, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* The engine of the newest configuration. */
+const struct engine_ops *run_engine(const struct run *r);
 
 /* Who leads as the traces show it; without leaders the first node that is up; 0: none. */
 uint32_t run_leader(const struct run *r);

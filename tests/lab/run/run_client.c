@@ -17,7 +17,6 @@
 
 enum {
     ATTEMPTS_MAX = 12,
-    PATIENCE_US = 200000, /* beyond the deadline: the node is gone */
     RETRY_MIN_US = 1000,
     RETRY_SPREAD_US = 50000,
     ABANDONED_PERMILLE = 20,
@@ -226,7 +225,8 @@ static void call(struct run *r, struct run_client *c)
     c->node = call.node;
     c->life = r->nodes[call.node].life;
     c->strict = r->phase == PHASE_STRICT;
-    c->abandoned = !ending && rng_chance(&c->rng, ABANDONED_PERMILLE, 1000);
+    c->abandoned =
+        !ending && r->scenario->answers_us == 0 && rng_chance(&c->rng, ABANDONED_PERMILLE, 1000);
     c->state = CLIENT_WAITS;
     sleep_us(r, c,
              c->abandoned ? rng_between(&c->rng, 0, call.timeout_us / 4)
@@ -308,8 +308,7 @@ static bool may_retry(const struct run *r, struct run_client *c)
     return rng_chance(&c->rng, r->scenario->retry_percent, 100);
 }
 
-/* What a call may be answered with besides OK. */
-static bool legal(const struct run *r, const struct run_client *c, int err)
+bool run_unavailable(int err)
 {
     switch (err) {
     case ERR_NOT_BEGUN:
@@ -318,13 +317,22 @@ static bool legal(const struct run *r, const struct run_client *c, int err)
     case ERR_TOO_MANY_REQUESTS:
     case ERR_UNREACHABLE: /* the world's own: the node is down */
         return true;
+    default:
+        return false;
+    }
+}
+
+/* What a call may be answered with besides OK. */
+static bool legal(const struct run *r, const struct run_client *c, int err)
+{
+    switch (err) {
     case ERR_SESSION_EXPIRED:
         return run_op_writes(&c->op) && (c->session != 0 || !r->world->names);
     case ERR_COMPACTED:
     case ERR_FUTURE_REVISION:
         return c->op.kind == SCENARIO_OP_COMPACT;
     default:
-        return false;
+        return run_unavailable(err);
     }
 }
 
@@ -357,6 +365,13 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
                  c->node, c->last);
         return;
     }
+    if (r->scenario->answers_us != 0 && run_now(r) >= r->scenario->answers_us &&
+        r->phase != PHASE_GRACE) { /* at its end the run itself gives up the open calls */
+        run_fail(r, "R11",
+                 "the script expects answers, but a call of client %u to node %u failed: %s", c->id,
+                 c->node, c->last);
+        return;
+    }
     /* Of a session that expired: a second copy of its batch may find the session known again. */
     c->op.unknown = c->op.unknown ||
                     (run_op_writes(&c->op) && (err == ERR_TIMEOUT || err == ERR_SESSION_EXPIRED));
@@ -383,6 +398,10 @@ static void leave(struct run *r, struct run_client *c)
 
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer)
 {
+    if (client >= SCENARIO_CLIENTS_MAX) {
+        run_operator_answered(r, &r->operators[client - SCENARIO_CLIENTS_MAX], answer);
+        return;
+    }
     struct run_client *c = &r->clients[client];
     ASSERT(c->state == CLIENT_WAITS);
     c->node = answer->node;
@@ -508,7 +527,7 @@ bool run_clients_idle(const struct run *r)
             return false;
         }
     }
-    return true;
+    return run_operators_idle(r);
 }
 
 void run_clients_final(struct run *r)

@@ -5,7 +5,8 @@
  * began, and in bounded time all nodes have applied the same (P9, R11); then every key is read once
  * more. Liveness mode: the core heals, everything else stays as broken as it is; after some time
  * every call to a core node is answered, without a new leader every other moment (R11). Both: the
- * history of the clients is linearizable (K1, K2, K3, D1).
+ * history of the clients is linearizable (K1, K2, K3, D1), every operator has its answer, and the
+ * nodes that healed run the newest configuration.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +20,7 @@ enum {
     LINCHECK_STEPS_MAX = 2 * 1000 * 1000,
 };
 
-static uint64_t elections(const struct run *r, uint64_t count)
+uint64_t run_elections(const struct run *r, uint64_t count)
 {
     static const enum scenario_option waits[] = {OPTION_RETRY, OPTION_ELECTION_SPREAD,
                                                  OPTION_CANDIDATE, OPTION_CANDIDATE_SPREAD};
@@ -32,7 +33,7 @@ static uint64_t elections(const struct run *r, uint64_t count)
 
 static uint64_t patience(const struct run *r)
 {
-    return elections(r, r->world->settle) + 4 * r->scenario->timeout_us + r->world->slack_us;
+    return run_elections(r, r->world->settle) + 4 * r->scenario->timeout_us + r->world->slack_us;
 }
 
 /* Without a majority, "safely unavailable" is the right answer: nothing is waited for. A node that
@@ -88,7 +89,7 @@ static void heal(struct run *r)
     }
     run_count_world(r, r->result->length_counts);
     if (r->scenario->mode == SCENARIO_LIVENESS) {
-        run_phase(r, PHASE_GRACE, elections(r, r->world->grace));
+        run_phase(r, PHASE_GRACE, run_elections(r, r->world->grace));
         run_clients_think(r);
         run_note(r, 0, "core heals");
         run_heal(r, false);
@@ -113,7 +114,8 @@ static bool agree(const struct run *r)
         }
         first = first == NULL ? s : first;
         if (!r->nodes[i].known || s->busy || s->applied != s->commit || s->durable != s->applied ||
-            s->applied != first->applied || s->hash != first->hash) {
+            s->applied != first->applied || s->hash != first->hash ||
+            r->nodes[i].configuration != r->newest) {
             return false;
         }
     }
@@ -144,14 +146,17 @@ static void fail_unsettled(struct run *r, const char *what)
                                       : n->out ? "out"
                                                : "down");
         } else {
-            used += (size_t) snprintf(text + used, sizeof text - used,
-                                      " %u:%" PRIu64 "/%" PRIu64 "/%" PRIu64 " %016" PRIx64 "%s", i,
-                                      s->durable, s->applied, s->commit, s->hash,
-                                      s->busy ? " busy" : "");
+            used +=
+                (size_t) snprintf(text + used, sizeof text - used,
+                                  " %u:%" PRIu64 "/%" PRIu64 "/%" PRIu64 " %016" PRIx64 " #%u%s", i,
+                                  s->durable, s->applied, s->commit, s->hash, n->configuration,
+                                  s->busy ? " busy" : "");
         }
     }
-    run_fail(r, "R11", "%s; durable/applied/commit and state:%s; clients idle %d", what, text,
-             run_clients_idle(r));
+    run_fail(r, "R11",
+             "%s; durable/applied/commit, state and configuration:%s; newest #%u; "
+             "clients idle %d, operators %d",
+             what, text, r->newest, run_clients_idle(r), run_operators_idle(r));
 }
 
 static void settle(struct run *r, uint64_t now)
@@ -161,7 +166,7 @@ static void settle(struct run *r, uint64_t now)
         ask_all(r, now);
     }
     if (idle && agree(r)) {
-        r->result->settle_us = now - r->scenario->length_us;
+        r->result->settle_us = u64_max(now - r->scenario->length_us, 1); /* 0: it never did */
         run_phase(r, PHASE_READ_BACK, patience(r));
         run_clients_final(r);
     } else if (now >= r->deadline_us) {
@@ -183,9 +188,9 @@ static void read_back(struct run *r, uint64_t now)
 static void watch(struct run *r)
 {
     r->strict_timeout_us =
-        u64_max(elections(r, r->world->strict) / 2, r->world->strict_timeout_min_us);
+        u64_max(run_elections(r, r->world->strict) / 2, r->world->strict_timeout_min_us);
     run_clients_leave(r); /* those of nodes that nobody promises anything of */
-    run_phase(r, PHASE_STRICT, elections(r, r->world->strict) + r->strict_timeout_us);
+    run_phase(r, PHASE_STRICT, run_elections(r, r->world->strict) + r->strict_timeout_us);
     r->strict_leaders = r->leaders;
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         r->clients[i].strict_base = r->clients[i].answered;
@@ -202,8 +207,17 @@ static void end_watch(struct run *r, uint64_t now)
             run_fail(r, "R11",
                      "client %u had no call answered for %" PRIu64
                      " us; the last one, to node %u: %s",
-                     i, elections(r, r->world->strict), c->node, c->last);
+                     i, run_elections(r, r->world->strict), c->node, c->last);
         }
+    }
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        if (r->scenario->core[i] && r->nodes[i].configuration != r->newest) {
+            run_fail(r, "R11", "node %u stays in configuration %u; the newest is %u", i,
+                     r->nodes[i].configuration, r->newest);
+        }
+    }
+    if (!run_operators_idle(r)) {
+        run_fail(r, "R11", "the core does not answer a change of the configuration");
     }
     if (leaders > LEADERS_MAX) {
         run_fail(r, "R11", "the leader changed %" PRIu64 " times in %u election time-outs", leaders,
@@ -218,7 +232,7 @@ void run_end_turn(struct run *r, uint64_t now)
 {
     bool late = now >= r->deadline_us;
     if ((r->phase == PHASE_SETTLE || r->phase == PHASE_READ_BACK) && !majority(r)) {
-        run_phase(r, PHASE_QUIET, elections(r, r->world->quiet));
+        run_phase(r, PHASE_QUIET, run_elections(r, r->world->quiet));
     } else if (r->phase == PHASE_SETTLE) {
         settle(r, now);
     } else if (r->phase == PHASE_READ_BACK) {

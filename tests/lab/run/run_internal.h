@@ -5,6 +5,7 @@
  *     run_step.c    steps of the scenario
  *     run_end.c     how a run ends, and what must be true then
  *     run_client.c  clients: when they call, whom, what, and what they do without an answer
+ *     run_change.c  operators, who change the configuration
  *     run_call.c    keys, values, requests, and the begin of an operation in the history
  *     run_answer.c  what an answer means, and the end of an operation in the history
  */
@@ -22,6 +23,7 @@ enum {
     KEY_SIZE = 16,
     LIST_MAX = 300, /* bytes; the client that would extend a longer list deletes it */
     LIST_SIZE = LIST_MAX + 32,
+    PATIENCE_US = 200000, /* beyond the deadline of a call: the node is gone */
     NEVER_RECORDED = UINT32_MAX,
 };
 
@@ -39,11 +41,12 @@ enum run_phase {
 
 struct run_node {
     bool up;
-    bool out;            /* for good */
-    uint8_t reasons;     /* enum run_reason */
-    uint64_t life;       /* counts starts */
-    uint64_t restart_us; /* UINT64_MAX: not planned */
-    bool known;          /* status is of now */
+    bool out;               /* for good */
+    uint8_t reasons;        /* enum run_reason */
+    uint64_t life;          /* counts starts */
+    uint64_t restart_us;    /* UINT64_MAX: not planned */
+    uint32_t configuration; /* as its trace shows */
+    bool known;             /* status is of now */
     struct run_status status;
 };
 
@@ -102,6 +105,19 @@ struct run_client {
     uint64_t strict_base; /* `answered` when PHASE_STRICT began */
 };
 
+enum operator_state { OPERATOR_FREE, OPERATOR_READS, OPERATOR_CHANGES, OPERATOR_CONFIRMS };
+
+struct run_operator {
+    uint8_t state;  /* enum operator_state */
+    uint8_t to;     /* enum scenario_engine */
+    bool waits;     /* a call is open */
+    bool won;       /* CONFIRMS: the first answer was OK */
+    uint32_t node;  /* that it asks */
+    uint32_t floor; /* run.told when the call began */
+    uint64_t wake_us;
+    struct change change; /* READS: zero */
+};
+
 struct run {
     const struct scenario *scenario;
     struct world *world;
@@ -121,6 +137,12 @@ struct run {
     uint32_t leader;                                             /* in it */
     uint64_t leaders;        /* how often one became leader in a higher one */
     uint64_t strict_leaders; /* of these before PHASE_STRICT */
+
+    struct run_operator operators[RUN_OPERATORS_MAX];
+    struct run_configuration *configurations; /* by number, up to `newest` */
+    uint32_t newest;
+    uint32_t told;    /* the newest one that an operator was told of */
+    uint64_t changes; /* the last id given to one */
 
     struct run_client clients[SCENARIO_CLIENTS_MAX];
     bool stopping;              /* no new operations */
@@ -156,9 +178,19 @@ void run_heal(struct run *r, bool all);
 void run_start_node(struct run *r, uint32_t node); /* unless it is up or out */
 
 /* run_end.c */
+uint64_t run_elections(const struct run *r, uint64_t count); /* the longest time-outs, in us */
 void run_end_turn(struct run *r, uint64_t now);
 
+/* run_change.c */
+/* An operator begins the step, at this node. False: all of them are busy. */
+bool run_change(struct run *r, uint32_t node, const struct scenario_step *step);
+void run_operators_turn(struct run *r, uint64_t now);
+uint64_t run_operators_due(const struct run *r);
+bool run_operators_idle(const struct run *r);
+void run_operator_answered(struct run *r, struct run_operator *o, const struct run_answer *answer);
+
 /* run_client.c */
+bool run_unavailable(int err); /* may any call end so, while something is broken? */
 void run_clients_begin(struct run *r);
 void run_clients_release(struct run *r);
 void run_clients_turn(struct run *r, uint64_t now);
@@ -166,9 +198,9 @@ uint64_t run_clients_due(const struct run *r);
 void run_clients_stop(struct run *r); /* no new operations; what is under way is finished */
 /* With a rate: from now on each client decides itself when it calls. */
 void run_clients_think(struct run *r);
-void run_clients_leave(struct run *r); /* gives up all open calls */
-bool run_clients_idle(const struct run *r);
-void run_clients_final(struct run *r); /* one reads every key once more */
+void run_clients_leave(struct run *r);      /* gives up all open calls */
+bool run_clients_idle(const struct run *r); /* the operators, too */
+void run_clients_final(struct run *r);      /* one reads every key once more */
 bool run_op_writes(const struct run_op *op);
 
 /* run_call.c */

@@ -153,6 +153,11 @@ static void step_node(struct run *r, const struct scenario_step *step, uint32_t 
     case STEP_CRASH:
         stop_node(r, step, node);
         break;
+    case STEP_CHANGE:
+        if (run_change(r, node, step)) {
+            note(r, node, step, 0);
+        }
+        break;
     case STEP_RESTART:
         run_start_node(r, node);
         break;

@@ -34,6 +34,7 @@ enum {
     SCENARIO_CLIENTS_MAX = 64,
     SCENARIO_KEYS_MAX = 64,
     SCENARIO_STEPS_MAX = 4096,
+    SCENARIO_NODE_IT = 0xfffd,     /* the node that made the step's condition true */
     SCENARIO_NODE_ALL = 0xfffe,    /* in scenario_step.a */
     SCENARIO_NODE_LEADER = 0xffff, /* the leader at that time; without one nothing happens */
 };
@@ -52,7 +53,8 @@ struct scenario_span {
  *   note    what the trace says when the step is carried out (TRACE_FAULT)
  *   end     the step that ends this one, which `for 3s` behind it adds; NONE: nothing ends it
  *   traits  HARMS: it breaks something; the others mend or move. LEADER: NODE may also be `leader`
- *           or `all`. ALL: NODE may be `all`. DOWN: the node must be down
+ *           or `all`. ALL: NODE may be `all`. DOWN: the node must be down.
+ *           With LEADER or ALL it may be `it`, too
  */
 #define SCENARIO_STEP_MAP(X)                                                                       \
     X(POWER_LOSS, "power-loss NODE", "power loss", RESTART, HARMS | LEADER)                        \
@@ -61,9 +63,10 @@ struct scenario_span {
     X(PAUSE, "pause NODE FOR", "pause", NONE, HARMS | LEADER)                                      \
     X(SLOW, "slow NODE turn TIME FOR", "slow", NONE, HARMS | LEADER)                               \
     X(TRANSFER, "transfer NODE", "transfer", NONE, 0) /* the leader is asked to hand over */       \
-    X(CUT, "cut LINK", "cut", JOIN, HARMS)            /* what is sent is lost */                   \
-    X(JOIN, "join LINK", "join", NONE, 0)             /* ends CUT, CLOG and QUALITY */             \
-    X(CLOG, "clog LINK FOR", "clog", NONE, HARMS)     /* what is sent arrives after its end */     \
+    X(CHANGE, "change NODE to ENGINE", "change", NONE, LEADER) /* NODE is asked first */           \
+    X(CUT, "cut LINK", "cut", JOIN, HARMS)                     /* what is sent is lost */          \
+    X(JOIN, "join LINK", "join", NONE, 0)                      /* ends CUT, CLOG and QUALITY */    \
+    X(CLOG, "clog LINK FOR", "clog", NONE, HARMS) /* what is sent arrives after its end */         \
     X(QUALITY, "link LINK QUALITY", "link", JOIN, HARMS)                                           \
     X(ISOLATE, "isolate NODE", "isolate", REJOIN, HARMS | LEADER)                                  \
     X(REJOIN, "rejoin NODE", "rejoin", NONE, ALL)                                                  \
@@ -94,6 +97,9 @@ enum scenario_step_kind {
 enum scenario_file { SCENARIO_FILE_LOG = 1, SCENARIO_FILE_STATE = 2 };
 enum scenario_disk_call { SCENARIO_CALL_WRITE = 1, SCENARIO_CALL_SYNC = 2 };
 
+/* ENGINE is an enum engine_id, or the engine that runs, or the one after that, in a circle. */
+enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_RAFT + 1 };
+
 /* When a step is due. X(name, form): the form as in SCENARIO_STEP_MAP. trigger.h has the details.
  */
 #define SCENARIO_WHEN_MAP(X)                                                                       \
@@ -103,6 +109,8 @@ enum scenario_disk_call { SCENARIO_CALL_WRITE = 1, SCENARIO_CALL_SYNC = 2 };
     X(NO_LEADER, "no leader")                                                                      \
     X(ELECTION, "election starts")                                                                 \
     X(STOPS, "stops PEER")                                                                         \
+    X(ENDS, "configuration ends")                                                                  \
+    X(BEGINS, "configuration begins")                                                              \
     X(COMMIT, "commit COUNT")                                                                      \
     X(WRITES, "writes COUNT")
 
@@ -126,9 +134,9 @@ struct scenario_step {
     uint64_t at_us; /* unless when is TIME: what happens before is not looked at (`from 2s`) */
     struct scenario_when when;
     uint8_t kind; /* enum scenario_step_kind */
-    uint8_t what; /* enum scenario_file or scenario_disk_call, for the forms that name one */
+    uint8_t what; /* FILE, CALL, ENGINE: enum scenario_file, _disk_call, _engine */
     bool both;    /* LINK: the other direction too */
-    uint32_t a;   /* node from 1, SCENARIO_NODE_ALL, SCENARIO_NODE_LEADER; 0: not used */
+    uint32_t a;   /* node from 1, or SCENARIO_NODE_...; 0: not used */
     uint32_t b;
     uint64_t for_us;                       /* 0: for good, where that is possible */
     int64_t amount;                        /* FACTOR, TIME (microseconds), PPM */
@@ -218,7 +226,7 @@ enum { SCENARIO_ABOUT_MAX = 512, SCENARIO_PROPERTY_MAX = 8 };
 
 struct scenario {
     char about[SCENARIO_ABOUT_MAX];  /* the comment above the first line, as one line; may be cut */
-    const struct engine_ops *engine; /* NULL: any */
+    const struct engine_ops *engine; /* of configuration 0; NULL: any */
     uint32_t nodes;
     uint64_t seed;
     uint64_t length_us;
@@ -249,6 +257,7 @@ struct scenario {
     uint32_t steps_count;
     uint32_t steps_capacity;
     uint32_t gap_elections; /* expect gap, available: after scenario_start_us; 0: none */
+    uint64_t answers_us;    /* expect answers: from then on no call may fail; 0: not expected */
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
 };

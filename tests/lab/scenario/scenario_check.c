@@ -38,7 +38,7 @@ static bool is_known_property(const char *name)
     static const struct {
         char family;
         uint64_t last;
-    } families[] = {{'R', 12}, {'P', 14}, {'K', 7}, {'D', 9}};
+    } families[] = {{'R', 12}, {'P', 14}, {'K', 7}, {'D', 9}, {'C', 8}};
     struct bytes digits = bytes_str(name + 1);
     uint64_t number = 0;
     for (uint32_t i = 0; i < ARRAY_SIZE(families); i++) {
@@ -100,11 +100,12 @@ static int check_pairs(const struct scenario *s, struct buf *error)
          "reads local: there are no gets in the mix"},
         {weights == 0 && s->clients > 0,
          "mix: the clients have nothing to do; one weight at least is above 0"},
-        {s->expect_red && s->gap_elections != 0,
+        {s->expect_red && (s->gap_elections != 0 || s->answers_us != 0),
          "expect red: a run that is to be red cannot be expected to be available as well"},
+        {s->answers_us >= s->length_us, "expect answers: the time must lie before `length`"},
         {!s->expect_red && s->expect_property[0] != '\0', "expect: a property is for `expect red`"},
         {s->expect_property[0] != '\0' && !is_known_property(s->expect_property),
-         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9"},
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C8"},
     };
     for (uint32_t i = 0; i < ARRAY_SIZE(pairs); i++) {
         if (pairs[i].wrong) {

@@ -45,6 +45,7 @@ const struct field scenario_fields[] = {
     {"disk", "read", UNIT_TIME, IN(reads), 0, SCENARIO_HOUR_US, false},
     {"mode", "hub", UNIT_COUNT, IN(hub), 1, SCENARIO_NODES_MAX, true},
     {"expect", "gap", UNIT_COUNT, IN(gap_elections), 1, 1000, true},
+    {"expect", "answers", UNIT_TIME, IN(answers_us), 1, 24 * SCENARIO_HOUR_US, true},
     {.line = NULL},
 };
 STATIC_ASSERT(ARRAY_SIZE(scenario_fields) <= 64, "reader_fields has a bit for each");
@@ -65,6 +66,7 @@ const struct field step_fields[] = {
     {"", "PPM", UNIT_PPM, STEP(amount), 0, 500000, false},
     {"", "FILE", UNIT_FILE, STEP(what), SCENARIO_FILE_LOG, SCENARIO_FILE_STATE, false},
     {"", "CALL", UNIT_CALL, STEP(what), SCENARIO_CALL_WRITE, SCENARIO_CALL_SYNC, false},
+    {"", "ENGINE", UNIT_ENGINE, STEP(what), SCENARIO_ENGINE_SAME, SCENARIO_ENGINE_NEXT, false},
     {.line = NULL},
 };
 
@@ -75,7 +77,7 @@ static const struct notation {
         const char *text;
         uint64_t unit; /* 0: there are no more */
     } suffixes[5];
-    const char *names[3];
+    const char *names[SCENARIO_ENGINE_NEXT + 1];
 } NOTATIONS[] = {
     [UNIT_COUNT] = {"a whole number", {{"", 1}}, {NULL}},
     [UNIT_TIME] = {"a duration such as 250us, 50ms, 1.5s, 0 or 2 election-timeouts",
@@ -91,6 +93,9 @@ static const struct notation {
     [UNIT_READS] = {"`local`", {{NULL, 0}}, {NULL, "local"}},
     [UNIT_FILE] = {"`log` or `state`", {{NULL, 0}}, {NULL, "log", "state"}},
     [UNIT_CALL] = {"`write` or `sync`", {{NULL, 0}}, {NULL, "write", "sync"}},
+    [UNIT_ENGINE] = {"`paxos`, `multipaxos`, `raft`, `same` or `next`",
+                     {{NULL, 0}},
+                     {"same", "paxos", "multipaxos", "raft", "next"}},
 };
 
 const struct field *field_find(const struct field *table, const char *line, struct bytes word)

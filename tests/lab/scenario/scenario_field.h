@@ -23,9 +23,10 @@ enum unit {
     UNIT_PERCENT,
     UNIT_PPM, /* signed */
     UNIT_FLAG,
-    UNIT_READS, /* 1: `local` */
-    UNIT_FILE,  /* enum scenario_file */
-    UNIT_CALL,  /* enum scenario_disk_call */
+    UNIT_READS,  /* 1: `local` */
+    UNIT_FILE,   /* enum scenario_file */
+    UNIT_CALL,   /* enum scenario_disk_call */
+    UNIT_ENGINE, /* enum scenario_engine */
 };
 
 struct field {

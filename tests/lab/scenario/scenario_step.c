@@ -102,7 +102,7 @@ static bool is_operand(struct bytes word)
 struct draft {
     struct scenario *scenario;
     struct scenario_step step;
-    uint32_t nodes[SCENARIO_NODES_MAX + 2]; /* `leader` and `all` are two more */
+    uint32_t nodes[SCENARIO_NODES_MAX + 3]; /* `leader`, `all` and `it` are three more */
     uint32_t nodes_count;
 };
 
@@ -110,6 +110,7 @@ static bool node_of(struct bytes word, uint32_t *ret_node)
 {
     uint64_t node = word_is(word, "leader") ? SCENARIO_NODE_LEADER
                     : word_is(word, "all")  ? SCENARIO_NODE_ALL
+                    : word_is(word, "it")   ? SCENARIO_NODE_IT
                                             : 0;
     bool good = node != 0 || (word_digits(&word, &node) && word.size == 0 && node >= 1 &&
                               node <= SCENARIO_NODES_MAX);
@@ -124,7 +125,7 @@ static int read_nodes(struct reader *r, struct draft *d)
     do {
         int err = reader_next(r, "a node", &word);
         if (err == OK && !node_of(word, &node)) {
-            err = reader_bad(r, word, "a node is expected: 1 to %d, leader or all",
+            err = reader_bad(r, word, "a node is expected: 1 to %d, leader, all or it",
                              SCENARIO_NODES_MAX);
         }
         for (uint32_t i = 0; i < d->nodes_count && err == OK; i++) {
@@ -348,7 +349,9 @@ void printer_fields(struct printer *p, const struct field *table, const char *li
 static void put_node(struct printer *p, uint32_t node)
 {
     if (node > SCENARIO_NODES_MAX) {
-        printer_put(p, node == SCENARIO_NODE_ALL ? "all" : "leader");
+        printer_put(p, node == SCENARIO_NODE_ALL  ? "all"
+                       : node == SCENARIO_NODE_IT ? "it"
+                                                  : "leader");
     } else {
         printer_put(p, "%u", node);
     }
@@ -431,11 +434,15 @@ static int check_peer(const struct scenario *s, uint32_t node, struct buf *error
 static int check_node(const struct scenario *s, const struct scenario_step *step, struct buf *error)
 {
     uint8_t traits = STEPS[step->kind].traits;
+    bool it = step->a == SCENARIO_NODE_IT;
+    if (it && (step->when.kind == WHEN_TIME || step->when.kind == WHEN_WRITES)) {
+        return scenario_error(error, "`it` needs a condition that a node makes true");
+    }
     if ((step->a == SCENARIO_NODE_LEADER && (traits & LEADER) != 0) ||
-        (step->a == SCENARIO_NODE_ALL && (traits & (LEADER | ALL)) != 0)) {
+        ((it || step->a == SCENARIO_NODE_ALL) && (traits & (LEADER | ALL)) != 0)) {
         return OK;
     }
-    return step->a == SCENARIO_NODE_LEADER || step->a == SCENARIO_NODE_ALL
+    return step->a >= SCENARIO_NODE_IT
                ? scenario_error(error, "this one takes a node's number, 1 to %u", s->nodes)
                : check_peer(s, step->a, error);
 }

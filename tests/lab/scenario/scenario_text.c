@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "tests/lab/scenario/scenario_step.h"
 
-enum { ABOUT_COLUMNS = 98, EXPECT_SAFE = 1, EXPECT_GAP = 2, EXPECT_RED = 4 };
+enum { ABOUT_COLUMNS = 98, EXPECT_SAFE = 1, EXPECT_GAP = 2, EXPECT_RED = 4, EXPECT_ANSWERS = 8 };
 
 struct parser {
     struct reader r;
@@ -94,7 +94,7 @@ static int parse_expect(struct parser *p)
     struct reader *r = &p->r;
     struct bytes word;
     uint32_t what = EXPECT_GAP;
-    int err = reader_next(r, "safe, available, gap or red", &word);
+    int err = reader_next(r, "safe, available, gap, answers or red", &word);
     if (err != OK) {
         return err;
     }
@@ -103,6 +103,10 @@ static int parse_expect(struct parser *p)
     } else if (word_is(word, "red")) {
         what = EXPECT_RED;
         err = parse_red(p);
+    } else if (word_is(word, "answers")) { /* `from 2s` */
+        what = EXPECT_ANSWERS;
+        err = reader_keyword(r, "from");
+        err = err == OK ? reader_field(r, field_find(scenario_fields, "expect", word), p->s) : err;
     } else if (word_is(word, "gap")) {
         err = reader_field(r, gap, p->s);
     } else if (word_is(word, "available")) { /* `within 4 election-timeouts` */
@@ -112,7 +116,8 @@ static int parse_expect(struct parser *p)
             err = reader_keyword(r, "election-timeouts");
         }
     } else {
-        return reader_bad(r, word, "unknown expectation; one of safe, available, gap, red");
+        return reader_bad(r, word,
+                          "unknown expectation; one of safe, available, gap, answers, red");
     }
     if (err == OK && (p->expects & what) != 0) {
         err = reader_bad(r, word, "it is said a second time");
@@ -356,6 +361,11 @@ int scenario_print(const struct scenario *s, struct buf *out)
     }
     if (s->gap_elections != 0) {
         printer_put(&p, "expect available within %u election-timeouts\n", s->gap_elections);
+    }
+    if (s->answers_us != 0) {
+        char from[FIELD_TEXT_MAX];
+        field_number_text(UNIT_TIME, s->answers_us, from);
+        printer_put(&p, "expect answers from %s\n", from);
     }
     if (s->expect_red) {
         printer_put(&p, "expect red%s%s\n", s->expect_property[0] == '\0' ? "" : " ",

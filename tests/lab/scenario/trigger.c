@@ -115,8 +115,10 @@ static void fire(struct trigger *t, uint8_t kind, const struct happened *h)
         const struct scenario_step *step = &s->steps[i];
         if (step->when.kind == kind && t->fired[i] < u64_max(step->when.times, 1) &&
             holds(&step->when, h, t->fired[i])) {
+            struct scenario_step due = *step;
+            due.a = step->a == SCENARIO_NODE_IT ? h->node : step->a;
             t->fired[i]++;
-            add(t, step, h->now_us + step->when.after_us);
+            add(t, &due, h->now_us + step->when.after_us);
         }
     }
 }
@@ -166,7 +168,19 @@ static void leads_no_more(struct trigger *t, uint32_t node, uint64_t now_us)
 
 void trigger_event(struct trigger *t, const struct trace_event *event)
 {
+    struct happened h = {.now_us = event->time_us, .node = event->node};
+    if (epoch_first(event->configuration) > t->epoch) { /* the old leader may not know yet */
+        t->epoch = epoch_first(event->configuration);
+        leads_no_more(t, t->leader, event->time_us);
+    }
     switch (event->kind) {
+    case TRACE_END:
+        leads_no_more(t, event->node, event->time_us);
+        fire(t, WHEN_ENDS, &h);
+        break;
+    case TRACE_BEGIN:
+        fire(t, WHEN_BEGINS, &h);
+        break;
     case TRACE_BECAME_LEADER:
         on_leader(t, event);
         break;
@@ -185,7 +199,8 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
         if (event->index > t->commit) {
             t->commit = event->index;
         }
-        fire(t, WHEN_COMMIT, &(struct happened){.now_us = event->time_us, .count = t->commit});
+        h.count = t->commit;
+        fire(t, WHEN_COMMIT, &h);
         break;
     default:
         break;

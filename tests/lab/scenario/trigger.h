@@ -16,15 +16,19 @@
  *     leader changes   a node becomes leader in a higher epoch than any leader before; not the
  *                      first leader there is, as nothing changes then
  *     leader is N      the same of node N, also as the first
- *     no leader        the leader of the highest epoch steps down, or its process ends
+ *     no leader        the leader of the highest epoch steps down, or its process or its
+ *                      configuration ends
  *     election starts  a node becomes a candidate that was none, or in a new epoch: a pre-vote and
  *                      the election that follows it are one
  *     stops N          its process ends
+ *     configuration ends, configuration begins
+ *                      at a node: it hands out the write of C2, or that write is durable. So one
+ *                      change makes each of them true once for every node
  *     commit C         an index of C or more is committed somewhere; the k-th time: k * C
  *     writes C         that many writes have been answered; the k-th time: k * C
  *
- * Epochs, commits and writes before at_us are known all the same. Without leaders (paxos) the
- * conditions about them never become true. Pure: no clock, no I/O. One thread.
+ * Epochs, commits and writes before at_us are known all the same. While paxos runs, the
+ * conditions about leaders do not become true. Pure: no clock, no I/O. One thread.
  */
 #ifndef SYNOD_TESTS_LAB_SCENARIO_TRIGGER_H
 #define SYNOD_TESTS_LAB_SCENARIO_TRIGGER_H
@@ -37,7 +41,7 @@ enum { TRIGGER_PENDING_MAX = 4096 };
 /* due by time: later ones are dropped beyond TRIGGER_PENDING_MAX, and counted */
 struct trigger_due {
     uint64_t at_us;
-    struct scenario_step step; /* a copy */
+    struct scenario_step step; /* a copy, with a node's number in place of `it` */
 };
 
 struct trigger {
@@ -50,7 +54,7 @@ struct trigger {
     uint32_t *fired;                 /* by step: how often its condition became true */
     uint64_t writes;
     uint64_t commit;
-    uint64_t epoch;                        /* highest that had a leader */
+    uint64_t epoch;                        /* highest that had a leader, or began a configuration */
     uint32_t leader;                       /* who leads in it, 0: it stepped down or went down */
     bool standing[SCENARIO_NODES_MAX + 1]; /* for election, by node; and in which epoch */
     uint64_t stands_for[SCENARIO_NODES_MAX + 1];

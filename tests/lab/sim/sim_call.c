@@ -11,8 +11,9 @@ static struct sim *sim_of(struct world *w)
     return (struct sim *) w;
 }
 
-static void answer(struct sim *sim, uint32_t client, int err, const struct state_result *result)
+static void answer(struct sim *sim, uint32_t client, const struct replica_reply *reply)
 {
+    int err = reply->err;
     struct call *call = &sim->calls[client];
     const struct node *n = &sim->nodes[call->node];
     if (err == ERR_NOT_BEGUN && n->table.begun) {
@@ -27,12 +28,21 @@ static void answer(struct sim *sim, uint32_t client, int err, const struct state
     run_answered(sim->run, client,
                  &(struct run_answer){.node = n->id,
                                       .err = err,
-                                      .response = err == OK ? result->response : NULL});
+                                      .response =
+                                          reply->result != NULL ? reply->result->response : NULL,
+                                      .configuration = {.number = reply->configuration.number,
+                                                        .engine = reply->configuration.engine,
+                                                        .index = reply->configuration.index}});
 }
 
 static int submit(struct sim *sim, struct node *n, const struct run_call *call, uint64_t id)
 {
     uint64_t deadline = sim_node_local(sim, n) + call->timeout_us;
+    if (call->change != NULL) {
+        return replica_change(n->replica, &(struct replica_change_args){.call = id,
+                                                                        .deadline_us = deadline,
+                                                                        .change = *call->change});
+    }
     if (!call->writes) {
         return replica_read(n->replica, &(struct replica_read_args){.call = id,
                                                                     .deadline_us = deadline,
@@ -59,13 +69,13 @@ void sim_call(struct world *w, const struct run_call *call)
     uint64_t floor = call->again ? own->floor : observer_invoked(sim->observer);
     *own = (struct call){id, n->id, n->life, floor, call->writes, call->current};
     if (n->replica == NULL) {
-        answer(sim, call->client, ERR_UNREACHABLE, NULL);
+        answer(sim, call->client, &(struct replica_reply){.err = ERR_UNREACHABLE});
         return;
     }
     sim_node_enter(sim, n);
     int err = submit(sim, n, call, id);
     if (err != OK) {
-        answer(sim, call->client, err, NULL);
+        answer(sim, call->client, &(struct replica_reply){.err = err});
     }
     sim_node_leave(sim, n);
 }
@@ -86,14 +96,14 @@ void sim_call_reply(struct sim *sim, struct node *n, const struct replica_reply 
     uint32_t client = (uint32_t) (reply->call >> 40);
     if (sim->calls[client].id == reply->call) {
         ASSERT(sim->calls[client].node == n->id);
-        answer(sim, client, reply->err, reply->result);
+        answer(sim, client, reply);
     }
     state_result_free(reply->result);
 }
 
 void sim_calls_break(struct sim *sim, const struct node *n)
 {
-    for (uint32_t i = 0; i < sim->scenario->clients; i++) {
+    for (uint32_t i = 0; i < RUN_CALLERS_MAX; i++) {
         const struct call *call = &sim->calls[i];
         if (call->id != 0 && call->node == n->id) {
             sim_push(sim, (struct event){.time_us = sim->now_us + rng_between(&sim->network_rng, 1,
@@ -108,7 +118,7 @@ void sim_calls_break(struct sim *sim, const struct node *n)
 void sim_call_broken(struct sim *sim, uint32_t client, uint64_t id)
 {
     if (sim->calls[client].id == id) {
-        answer(sim, client, ERR_TIMEOUT, NULL);
+        answer(sim, client, &(struct replica_reply){.err = ERR_TIMEOUT});
     }
 }
 

@@ -148,7 +148,7 @@ struct sim {
     uint64_t event_number;
     struct node nodes[SCENARIO_NODES_MAX + 1];                         /* by id */
     struct link links[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
-    struct call calls[SCENARIO_CLIENTS_MAX];                           /* by client */
+    struct call calls[RUN_CALLERS_MAX];                                /* by client */
     uint64_t call_number;
     struct rng network_rng;
     struct rng fault_rng;

@@ -68,6 +68,16 @@ void sim_node_clock(struct sim *sim, struct node *n, uint64_t jump_us, int64_t p
 
 /* The turn. */
 
+/* Only the stop-sign says whose change has won. */
+static void tell_winner(struct sim *sim, const struct node *n, const struct stop_sign *sign)
+{
+    struct configuration next;
+    stop_sign_configuration(sign, &next);
+    run_configuration(sim->run, n->id,
+                      &(struct run_configuration){next.number, next.engine, sign->index,
+                                                  next.change});
+}
+
 static void carry_out(struct sim *sim, struct node *n, struct replica_output *out)
 {
     struct list_node *node;
@@ -84,6 +94,9 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     while ((node = list_pop_front(&out->writes)) != NULL) {
         struct log_write *w = list_entry(node, struct log_write, node);
         observer_handed(sim->observer, n->id, w);
+        if (w->stop_sign != NULL) {
+            tell_winner(sim, n, w->stop_sign);
+        }
         sim_io_write(n, w);
     }
     if (out->trim.index != 0) {

@@ -1,0 +1,207 @@
+/*
+ * run_change.c - operators, who change the configuration, and what they may be told (C8).
+ *
+ * An operator does what `synod cluster` does. It reads which configuration runs, and asks to end
+ * that one. Without an answer it repeats its call at the next node, and it never gives up. At last
+ * it asks one more node, which must give the same answer.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "tests/lab/run/run_internal.h"
+
+enum {
+    TIMEOUT_ELECTIONS = 4,
+    REPEAT_US = 20000,
+};
+
+/* Configurations. */
+
+/* Keeps what was not known yet. False: something else is known. */
+static bool merge(uint64_t *known, uint64_t told)
+{
+    *known = *known == 0 ? told : *known;
+    return told == 0 || *known == told;
+}
+
+/* Traces of processes may come later than answers, so whoever tells first is believed. */
+void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told)
+{
+    ASSERT(told->number <= CONFIGURATION_NUMBER_MAX);
+    if (told->number > r->newest) {
+        size_t size = sizeof *r->configurations;
+        r->configurations = xrealloc(r->configurations, (told->number + 1) * size);
+        memset(&r->configurations[r->newest + 1], 0, (told->number - r->newest) * size);
+        r->newest = told->number;
+    }
+    struct run_configuration *known = &r->configurations[told->number];
+    known->engine = known->engine == 0 ? told->engine : known->engine;
+    if (known->engine != told->engine || !merge(&known->index, told->index) ||
+        !merge(&known->change, told->change)) {
+        run_fail(r, "C8",
+                 "node %u says that configuration %u runs %s behind slot %" PRIu64
+                 " by change %" PRIu64 "; it runs %s behind slot %" PRIu64 " by change %" PRIu64,
+                 node, told->number, engine_name(engine_by_id(told->engine)), told->index,
+                 told->change, engine_name(engine_by_id(known->engine)), known->index,
+                 known->change);
+    }
+}
+
+const struct engine_ops *run_engine(const struct run *r)
+{
+    return engine_by_id(r->configurations[r->newest].engine);
+}
+
+/* Calls. */
+
+static void sleep_us(struct run *r, struct run_operator *o, uint64_t us)
+{
+    o->wake_us = run_now(r) + us;
+    run_wake(r, o->wake_us);
+}
+
+static uint32_t client_of(const struct run *r, const struct run_operator *o)
+{
+    return SCENARIO_CLIENTS_MAX + (uint32_t) (o - r->operators);
+}
+
+static void call(struct run *r, struct run_operator *o)
+{
+    const struct run_call call = {.client = client_of(r, o),
+                                  .node = o->node,
+                                  .bound = true,
+                                  .change = &o->change,
+                                  .timeout_us = run_elections(r, TIMEOUT_ELECTIONS)};
+    o->waits = true;
+    o->floor = r->told;
+    sleep_us(r, o, call.timeout_us + PATIENCE_US);
+    r->world->ops->call(r->world, &call);
+}
+
+/* When the faults are over, only nodes that heal have to answer. */
+static void ask_next_node(struct run *r, struct run_operator *o)
+{
+    const struct scenario *s = r->scenario;
+    do {
+        o->node = o->node % s->nodes + 1;
+    } while (r->phase > PHASE_FAULTS && s->mode == SCENARIO_LIVENESS && !s->core[o->node]);
+    sleep_us(r, o, REPEAT_US);
+}
+
+bool run_change(struct run *r, uint32_t node, const struct scenario_step *step)
+{
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
+        struct run_operator *o = &r->operators[i];
+        if (o->state == OPERATOR_FREE) {
+            *o = (struct run_operator){.state = OPERATOR_READS, .to = step->what, .node = node};
+            sleep_us(r, o, 0);
+            return true;
+        }
+    }
+    return false;
+}
+
+void run_operators_turn(struct run *r, uint64_t now)
+{
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX && !run_over(r); i++) {
+        struct run_operator *o = &r->operators[i];
+        if (o->state == OPERATOR_FREE || o->wake_us > now) {
+            continue;
+        }
+        if (o->waits) {
+            r->world->ops->cancel(r->world, client_of(r, o));
+            o->waits = false;
+            ask_next_node(r, o);
+        } else {
+            call(r, o);
+        }
+    }
+}
+
+uint64_t run_operators_due(const struct run *r)
+{
+    uint64_t due_us = UINT64_MAX;
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
+        if (r->operators[i].state != OPERATOR_FREE) {
+            due_us = u64_min(due_us, r->operators[i].wake_us);
+        }
+    }
+    return due_us;
+}
+
+bool run_operators_idle(const struct run *r)
+{
+    return run_operators_due(r) == UINT64_MAX;
+}
+
+/* Answers. */
+
+static void take_read(struct run *r, struct run_operator *o, const struct run_configuration *told)
+{
+    run_configuration(r, o->node, told);
+    if (told->number < o->floor) {
+        run_fail(r, "R9", "node %u says that configuration %u runs; before the call, %u was known",
+                 o->node, told->number, o->floor);
+    }
+    uint8_t next = (uint8_t) (told->engine % (SCENARIO_ENGINE_NEXT - 1) + 1);
+    o->change = (struct change){.id = ++r->changes,
+                                .from = told->number,
+                                .engine = o->to == SCENARIO_ENGINE_SAME   ? told->engine
+                                          : o->to == SCENARIO_ENGINE_NEXT ? next
+                                                                          : o->to};
+    o->state = OPERATOR_CHANGES;
+    sleep_us(r, o, 0);
+}
+
+static void take_outcome(struct run *r, struct run_operator *o, const struct run_answer *answer)
+{
+    struct run_configuration told = answer->configuration;
+    bool won = answer->err == OK;
+    told.change = won ? o->change.id : 0;
+    run_configuration(r, o->node, &told);
+    const char *wrong =
+        told.number != o->change.from + 1        ? "that is not the next number"
+        : won && told.engine != o->change.engine ? "it asked for another engine"
+        : !won && r->configurations[told.number].change == o->change.id ? "it has won"
+        : o->state == OPERATOR_CONFIRMS && won != o->won ? "it was told otherwise before"
+                                                         : NULL;
+    if (wrong != NULL) {
+        run_fail(r, "C8",
+                 "node %u answers change %" PRIu64
+                 " of configuration %u with %s and configuration %u, but %s",
+                 o->node, o->change.id, o->change.from, err_name(answer->err), told.number, wrong);
+    } else if (o->state == OPERATOR_CHANGES) {
+        r->result->counts[COUNT_SUPERSEDED] += won ? 0 : 1;
+        o->won = won;
+        o->state = OPERATOR_CONFIRMS;
+        ask_next_node(r, o);
+    } else {
+        o->state = OPERATOR_FREE;
+        run_wake(r, run_now(r)); /* the end of the run may wait for it */
+    }
+}
+
+void run_operator_answered(struct run *r, struct run_operator *o, const struct run_answer *answer)
+{
+    const struct run_configuration *told = &answer->configuration;
+    bool reads = o->state == OPERATOR_READS;
+    ASSERT(o->waits);
+    o->waits = false;
+    if (run_unavailable(answer->err)) {
+        ask_next_node(r, o);
+        return;
+    }
+    if ((answer->err != OK && (reads || answer->err != ERR_SUPERSEDED)) ||
+        engine_by_id(told->engine) == NULL || told->number > CONFIGURATION_NUMBER_MAX) {
+        run_fail(r, "C8", "node %u answers an operator with %s and names no configuration. %s",
+                 o->node, err_name(answer->err), answer->text == NULL ? "" : answer->text);
+        return;
+    }
+    r->told = (uint32_t) u64_max(r->told, told->number);
+    if (reads) {
+        take_read(r, o, told);
+    } else {
+        take_outcome(r, o, answer);
+    }
+}
