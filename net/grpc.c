@@ -253,6 +253,12 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
 {
     (void) session;
     struct grpc *g = user;
+    if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.last_stream_id == INT32_MAX &&
+        g->shutting_down) {
+        /* Only now, because nghttp2 lets a PING overtake. Its answer must show that the client has
+         * read this GOAWAY (RFC 9113, 6.8). */
+        grpc_expect(g, nghttp2_submit_ping(g->session, NGHTTP2_FLAG_NONE, NULL));
+    }
     if (frame->hd.type != NGHTTP2_HEADERS) {
         return 0;
     }
@@ -267,7 +273,8 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
     return 0;
 }
 
-/* A request that could not be sent, because of a GOAWAY, has no stream that could be closed. */
+/* A request that could not be sent, because of a GOAWAY or a protocol error, has no stream that
+ * could be closed. */
 static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *frame, int error,
                              void *user)
 {
@@ -279,7 +286,9 @@ static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *fram
     }
     struct grpc_call *call = find(g, (uint32_t) frame->hd.stream_id);
     if (call != NULL && !call->sent) {
-        grpc_call_end(g, call, GRPC_UNAVAILABLE, bytes_str("the connection is going away"), true);
+        const char *text = g->going_away ? "the connection is going away"
+                                         : "the server there does not speak gRPC (HTTP/2)";
+        grpc_call_end(g, call, GRPC_UNAVAILABLE, bytes_str(text), true);
         call_remove(g, call);
     }
     return 0;

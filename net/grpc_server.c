@@ -386,8 +386,7 @@ void grpc_shutdown(struct grpc *g)
         return;
     }
     g->shutting_down = true;
-    grpc_expect(g, nghttp2_submit_shutdown_notice(g->session));
-    grpc_expect(g, nghttp2_submit_ping(g->session, NGHTTP2_FLAG_NONE, NULL));
+    grpc_expect(g, nghttp2_submit_shutdown_notice(g->session)); /* on_frame_send adds the PING */
 }
 
 void grpc_goodbye(struct grpc *g)

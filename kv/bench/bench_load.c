@@ -4,6 +4,7 @@
  */
 #include "kv/bench/bench_load.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,7 @@ enum { KEY_SIZE_MAX = 1024 };
 struct caller {
     struct load *load;
     struct client *connection;
+    int32_t endpoint; /* the connection's own */
     uint64_t due_us;
     bool measured;
     struct list_node node; /* free: open loop */
@@ -35,6 +37,8 @@ struct load {
     uv_loop_t loop;
     uv_prepare_t prepare;
     uv_timer_t timer;
+    uv_signal_t signal;
+    bool interrupted;
     struct client **connections;
     struct caller *callers;
     struct list free;
@@ -73,8 +77,9 @@ static struct blob *make_request(struct load *l)
 static bool load_over(const struct load *l, uint64_t now)
 {
     const struct bench_options *o = l->options;
-    return l->err != OK || (o->total > 0 ? l->begun >= o->total
-                                         : now >= l->start_us + o->warmup_us + o->duration_us);
+    return l->err != OK || l->interrupted ||
+           (o->total > 0 ? l->begun >= o->total
+                         : now >= l->start_us + o->warmup_us + o->duration_us);
 }
 
 static void begin_call(struct caller *c, uint64_t due_us);
@@ -84,6 +89,7 @@ static void count(struct load *l, const struct caller *c, const struct client_re
 {
     if (r->outcome == CLIENT_OK) {
         l->result->done++;
+        l->result->moved += r->endpoint != c->endpoint;
         histogram_add(&l->result->latency_us, now - c->due_us);
     } else if (l->result->failed++ == 0) {
         (void) snprintf(l->result->first_error, sizeof l->result->first_error, "%s: %s",
@@ -101,7 +107,7 @@ static void on_done(void *ctx, const struct client_result *r)
     if (r->outcome == CLIENT_UNREACHABLE && l->err == OK) {
         l->err = ERR_UNREACHABLE;
         ERR_IGNORE(buf_printf(l->error, "cannot reach %s: %s; choose servers with --endpoints",
-                              client_endpoint(c->connection, 0), r->text));
+                              client_endpoint(c->connection, (uint32_t) c->endpoint), r->text));
     } else if (c->measured) {
         count(l, c, r, now);
     }
@@ -123,7 +129,8 @@ static void begin_call(struct caller *c, uint64_t due_us)
         .path = l->path,
         .message = make_request(l),
         .timeout_ms = l->options->timeout_ms,
-        .endpoint = 0,
+        /* The first call of each connection finds a wrong address. */
+        .endpoint = l->begun < l->options->connections ? c->endpoint : CLIENT_ANY,
         .on_done = on_done,
         .ctx = c,
     };
@@ -143,6 +150,13 @@ static void begin_call(struct caller *c, uint64_t due_us)
 static void on_timer(uv_timer_t *timer)
 {
     (void) timer; /* wakes the loop; the turn does the work */
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct load *l = handle->data;
+    (void) number;
+    l->interrupted = true;
 }
 
 /* Open loop: begins every call that is due. Runs before the clients send what was begun. */
@@ -201,10 +215,11 @@ static int connect_all(struct load *l)
     struct client_options options;
     int err = OK;
     client_options_init(&options);
-    options.endpoints_count = 1;
+    options.endpoints = o->endpoints;
+    options.endpoints_count = o->endpoints_count;
     options.retry = false;
     for (uint32_t i = 0; i < o->connections && err == OK; i++) {
-        options.endpoints = &o->endpoints[i % o->endpoints_count];
+        options.first = i % o->endpoints_count;
         options.seed = o->seed + i;
         err = client_new(&l->loop, &options, &l->connections[i], l->error);
     }
@@ -219,11 +234,16 @@ static void run(struct load *l)
     l->prepare.data = l;
     ERR_IGNORE(uv_prepare_start(&l->prepare, turn)); /* the last one that is started runs first */
     ERR_IGNORE(uv_timer_start(&l->timer, on_timer, 1, o->rate > 0 ? 1 : 100));
+    ERR_IGNORE(uv_signal_init(&l->loop, &l->signal)); /* the loop has made what it needs */
+    l->signal.data = l;
+    ERR_IGNORE(uv_signal_start_oneshot(&l->signal, on_signal, SIGINT)); /* the second one kills */
     l->start_us = now_us();
     l->next_due_us = l->start_us;
     for (uint32_t i = 0; i < o->clients; i++) {
         struct caller *c = &l->callers[i];
-        *c = (struct caller){.load = l, .connection = l->connections[i % o->connections]};
+        *c = (struct caller){.load = l,
+                             .connection = l->connections[i % o->connections],
+                             .endpoint = (int32_t) (i % o->connections % o->endpoints_count)};
         if (o->rate > 0) {
             list_push_back(&l->free, &c->node);
         } else if (!load_over(l, l->start_us)) {
@@ -233,6 +253,7 @@ static void run(struct load *l)
     ERR_IGNORE(uv_run(&l->loop, UV_RUN_DEFAULT)); /* until the load is over */
     uv_close((uv_handle_t *) &l->prepare, NULL);
     uv_close((uv_handle_t *) &l->timer, NULL);
+    uv_close((uv_handle_t *) &l->signal, NULL);
 }
 
 int bench_run(const struct bench_options *options, struct bench_result *ret_result,

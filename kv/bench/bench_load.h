@@ -6,6 +6,9 @@
  * Open loop (rate > 0): calls begin at fixed moments whatever the answers do, and latency counts
  * from the moment a call was due, so a stall is not hidden; a call that cannot begin because
  * `clients` calls are under way counts as late, and is not dropped.
+ *
+ * No server sees a call twice. Every endpoint must answer at the start. While one is away later,
+ * its connections use the next. SIGINT ends the load after the calls that are under way.
  */
 #ifndef SYNOD_KV_BENCH_BENCH_LOAD_H
 #define SYNOD_KV_BENCH_BENCH_LOAD_H
@@ -44,7 +47,8 @@ struct bench_options {
 struct bench_result {
     uint64_t done; /* measured, answered OK */
     uint64_t failed;
-    uint64_t late; /* open loop: begun after their moment for want of a free client */
+    uint64_t moved; /* of done: answered by another endpoint than the connection's own */
+    uint64_t late;  /* open loop: begun after their moment for want of a free client */
     uint64_t elapsed_us;
     struct histogram latency_us;
     char first_error[256];

@@ -22,6 +22,8 @@ static const char usage[] =
     "\n"
     "Puts load on a Synod or etcd cluster; reports throughput, latency and the servers' CPU time.\n"
     "With --rate, latency counts from the moment a call was due, so stalls are not hidden.\n"
+    "It repeats no call. While an endpoint is away, its calls go to the next one.\n"
+    "Ctrl-C ends the load early and prints the report.\n"
     "\n"
     "Flags:\n";
 
@@ -215,11 +217,11 @@ static void print_json(const struct bench_setup *b, const struct bench_result *r
 {
     const struct histogram *h = &r->latency_us;
     json_t *out =
-        json_pack("{s:s, s:I, s:I, s:I, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:f, s:f}", "op",
-                  b->options.kind == BENCH_GET ? "get" : "put", "done", (json_int_t) r->done,
-                  "failed", (json_int_t) r->failed, "late", (json_int_t) r->late, "seconds",
-                  (double) r->elapsed_us / 1e6, "ops_per_second", rate, "mean_us",
-                  (json_int_t) histogram_mean(h), "p50_us",
+        json_pack("{s:s, s:I, s:I, s:I, s:I, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:f, s:f}",
+                  "op", b->options.kind == BENCH_GET ? "get" : "put", "done", (json_int_t) r->done,
+                  "failed", (json_int_t) r->failed, "moved", (json_int_t) r->moved, "late",
+                  (json_int_t) r->late, "seconds", (double) r->elapsed_us / 1e6, "ops_per_second",
+                  rate, "mean_us", (json_int_t) histogram_mean(h), "p50_us",
                   (json_int_t) histogram_quantile(h, 500000), "p99_us",
                   (json_int_t) histogram_quantile(h, 990000), "p999_us",
                   (json_int_t) histogram_quantile(h, 999000), "max_us", (json_int_t) h->max,
@@ -246,8 +248,12 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
         (void) printf("CPU per operation: %.1f us in %u server processes, %.1f us in this client\n",
                       per_op(b->servers_us, r->done), b->pids.count, per_op(b->self_us, r->done));
     } else {
-        (void) printf("CPU per operation: %.1f us in this client; no server process found here\n",
-                      per_op(b->self_us, r->done));
+        (void) printf("CPU per operation: %.1f us in this client%s\n", per_op(b->self_us, r->done),
+                      r->moved > 0 ? "" : "; no server process found here");
+    }
+    if (r->moved > 0) {
+        (void) printf("%" PRIu64 " calls went to another endpoint while theirs was away\n",
+                      r->moved);
     }
     if (r->late > 0) {
         (void) printf("%" PRIu64
@@ -286,6 +292,10 @@ int main(int argc, char **argv)
         return err == ERR_INVALID ? EXIT_USAGE : EXIT_UNREACHABLE;
     }
     setup.servers_us = bench_cpu_us(&setup.pids) - setup.servers_us;
+    if (result.moved > 0) { /* a process that has ended took its CPU time with it */
+        setup.pids.count = 0;
+        setup.servers_us = 0;
+    }
     setup.self_us = bench_cpu_self_us() - setup.self_us;
     double rate =
         result.elapsed_us == 0 ? 0 : (double) result.done * 1e6 / (double) result.elapsed_us;

@@ -61,11 +61,7 @@ const char *client_endpoint(const struct client *c, uint32_t index)
 static void fire(struct timer *t)
 {
     if (t->kind == TIMER_SERVER) {
-        struct client_server *e = container_of(t, struct client_server, retry);
-        if (!list_empty(&e->waiting)) {
-            client_conn_connect(e->conn);
-        }
-        return;
+        return; /* client_server_send connects if a call waits */
     }
     if (t->kind == TIMER_OP) {
         client_op_timed_out(container_of(t, struct client_op, timer));

@@ -16,6 +16,10 @@
  * session has one write under way; writes side by side take one each. A session whose last write
  * did not end well is not used again.
  *
+ * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
+ * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint
+ * as soon as it is back, so that a restart does not change how a load is spread.
+ *
  * Loop thread only. The process ignores SIGPIPE.
  */
 #ifndef SYNOD_KV_CLIENT_CLIENT_H

@@ -29,6 +29,7 @@ struct conn_socket {
     struct client_conn *conn;
     struct grpc *grpc; /* NULL until connected */
     size_t writing;    /* bytes of the write under way */
+    bool held;         /* calls stay here until the server has said something */
     bool closing;
     char buffer[READ_SIZE];
 };
@@ -251,6 +252,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
         socket_broke(s, "connection lost: %s", uv_strerror((int) size));
         return;
     }
+    s->held = false;
     int err = grpc_feed(s->grpc, bytes_of(read->base, (size_t) size));
     if (err != OK) {
         socket_flush(s); /* what the server should hear about it */
@@ -277,7 +279,7 @@ static void on_written(uv_write_t *write, int status)
 /* Writes at once what the socket takes, and leaves the rest to libuv. */
 static void socket_flush(struct conn_socket *s)
 {
-    while (!s->closing && s->grpc != NULL && s->writing == 0) {
+    while (!s->closing && !s->held && s->grpc != NULL && s->writing == 0) {
         struct bytes out = grpc_output(s->grpc);
         uv_buf_t b = uv_buf_init((char *) (uintptr_t) out.data, (unsigned) out.size);
         if (out.size == 0) {
@@ -369,6 +371,13 @@ static void connected(struct conn_socket *s)
         go_down(c, "cannot read: %s", uv_strerror(err));
         return;
     }
+    /* Only the preface leaves. So far just the kernel has accepted the connection: a server that
+     * stops now resets it, and nobody could tell what became of a write. */
+    socket_flush(s);
+    if (s->closing) {
+        return;
+    }
+    s->held = true;
     ERR_IGNORE(uv_timer_stop(&c->timer));
     c->state = CONN_UP;
     c->options.on_up(c->options.ctx);

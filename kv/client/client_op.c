@@ -243,8 +243,19 @@ static void send_or_wait(struct client_op *op, struct client_server *e)
     }
 }
 
+/* Connects, unless there is a connection or the last attempt has only just failed. */
+static void dial(struct client_server *e)
+{
+    if (!timer_is_set(&e->retry)) {
+        client_conn_connect(e->conn);
+    }
+}
+
 void client_server_send(struct client_server *e)
 {
+    if (!list_empty(&e->waiting)) {
+        dial(e); /* the pause is over, or a GOAWAY took the connection that they waited for */
+    }
     LIST_FOR_EACH_SAFE(&e->waiting, node, after) {
         struct client_op *op = list_entry(node, struct client_op, node);
         send_or_wait(op, e);
@@ -318,6 +329,13 @@ static void ask_kind(struct client_op *op, struct client_server *e)
 void client_op_submit(struct client_op *op)
 {
     struct client *c = op->client;
+    if (!c->options.retry && op->request.endpoint < 0) {
+        struct client_server *first = &c->servers[c->options.first % c->servers_count];
+        dial(first);
+        if (client_conn_grpc(first->conn) != NULL) {
+            c->current = first->index;
+        }
+    }
     int32_t index = pick(op);
     if (index < 0) {
         op->tried = 0;
@@ -334,7 +352,7 @@ void client_op_submit(struct client_op *op)
             ask_kind(op, e);
         }
         send_or_wait(op, e);
-    } else if (!timer_is_set(&e->retry)) {
-        client_conn_connect(e->conn);
+    } else {
+        dial(e);
     }
 }

@@ -9,30 +9,30 @@
 
 /* ---- Failures ---- */
 
-/* Synod says these before a write was handed on (K3); etcd also says the first
- * two, and also later. */
+/* Synod says these before a write was handed on (K3); etcd says "no leader" later, too. */
 static bool certainly_not_applied(const struct client_op *op, bool refused)
 {
     const struct client_server *e = &op->client->servers[op->endpoint];
     return refused || strncmp(op->text, "synod: ", 7) == 0 ||
-           (e->kind == SERVER_SYNOD && (strcmp(op->text, "etcdserver: no leader") == 0 ||
-                                        strcmp(op->text, "etcdserver: server stopped") == 0));
+           (e->kind == SERVER_SYNOD && strcmp(op->text, "etcdserver: no leader") == 0);
 }
 
-/* The attempt ended without an answer that settles it. The text is set. */
-static void attempt_failed(struct client_op *op, bool certain)
+/* The attempt ended without an answer that settles it. The text is set. refused: the server never
+ * saw the call. */
+static void attempt_failed(struct client_op *op, bool refused)
 {
     struct client *c = op->client;
     const struct client_server *e = &c->servers[op->endpoint];
     timer_clear(&c->wheel, &op->step);
-    if (op->request.write && !certain) {
+    if (op->request.write && !certainly_not_applied(op, refused)) {
         op->maybe = true;
     }
     if (op->late) {
         client_op_finish(op, CLIENT_TIMED_OUT, op->maybe);
         return;
     }
-    if (!c->options.retry || op->probe || (op->maybe && e->kind == SERVER_ETCD)) {
+    bool again = c->options.retry || (refused && op->request.endpoint < 0);
+    if (!again || op->probe || (op->maybe && e->kind == SERVER_ETCD)) {
         client_op_finish(op, CLIENT_REFUSED, op->maybe);
         return;
     }
@@ -130,7 +130,7 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
         client_op_text(op, bytes_str("the answer has no message"));
         client_op_finish(op, CLIENT_REFUSED, op->request.write);
     } else if (status == GRPC_UNAVAILABLE || refused) {
-        attempt_failed(op, certainly_not_applied(op, refused));
+        attempt_failed(op, refused);
     } else {
         answered_no(op);
     }

@@ -37,6 +37,7 @@ struct fake_etcd {
     struct list connections;
     char endpoint[32];
     bool synod;
+    bool drops_unread;
     bool status_hangs;
     uint32_t handles;
     struct fake_answer script[SCRIPT_MAX];
@@ -177,7 +178,7 @@ static void on_written(uv_write_t *write, int status)
 static void connection_flush(struct connection *c)
 {
     uv_buf_t b;
-    if (c->writing > 0 || uv_is_closing((uv_handle_t *) &c->tcp)) {
+    if (c->drop || c->writing > 0 || uv_is_closing((uv_handle_t *) &c->tcp)) {
         return;
     }
     struct bytes out = grpc_output(c->grpc);
@@ -235,6 +236,7 @@ static void on_connection(uv_stream_t *listener, int status)
     err = uv_tcp_init(f->loop, &c->tcp);
     ASSERT(err == 0);
     c->fake = f;
+    c->drop = f->drops_unread;
     c->tcp.data = c;
     list_push_back(&f->connections, &c->node);
     f->handles++;
@@ -246,6 +248,11 @@ static void on_connection(uv_stream_t *listener, int status)
 }
 
 /* ---- For tests ---- */
+
+void fake_etcd_drop_unread(struct fake_etcd *f)
+{
+    f->drops_unread = true;
+}
 
 void fake_etcd_hang_status(struct fake_etcd *f)
 {

@@ -69,7 +69,7 @@ static void stop_server(uint32_t i)
     servers[i] = NULL;
 }
 
-static void start_client(void)
+static void start_client_with(bool retry)
 {
     const char *endpoints[SERVERS_MAX];
     struct client_options options;
@@ -80,11 +80,17 @@ static void start_client(void)
     options.endpoints = endpoints;
     options.endpoints_count = servers_count;
     options.seed = 1;
+    options.retry = retry;
     options.connect_ms = UINT32_MAX; /* the sockets' time is real */
     options.attempt_ms = ATTEMPT_MS;
     options.backoff_min_ms = options.backoff_max_ms = 0;
     options.now_us = now_us;
     assert_int_equal(client_new(&loop, &options, &client, NULL), OK);
+}
+
+static void start_client(void)
+{
+    start_client_with(true);
 }
 
 /* Closes everything that is left; nothing may stay in the loop. */
@@ -292,7 +298,7 @@ TEST(test_client_write_leaves_a_server_that_hangs_altogether)
 
 TEST(test_client_write_refused_by_synod_before_handed_on_is_not_unknown)
 {
-    static const char *const texts[] = {"etcdserver: no leader", "etcdserver: server stopped",
+    static const char *const texts[] = {"etcdserver: no leader",
                                         "synod: the state of this node differs"};
 
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
@@ -437,6 +443,30 @@ TEST(test_client_makes_a_new_connection_after_goaway)
     assert_int_equal(fake_etcd_calls(servers[0]), 3);
     assert_int_equal(fake_etcd_accepted(servers[0]), 2);
     assert_int_equal(fake_etcd_open(servers[0]), 1); /* the old one was closed */
+}
+
+TEST(test_client_without_retry_repeats_nothing_and_returns_to_its_endpoint)
+{
+    start_servers(2, true);
+    start_client_with(false);
+    fake_etcd_then(servers[0], (struct fake_answer){.action = FAKE_DROP});
+    assert_true(call(true)->unknown);
+    assert_int_equal(fake_etcd_calls(servers[1]), 0);
+    assert_int_equal(call(true)->endpoint, 1);
+    while (call(true)->endpoint != 0) {
+        results_count--;
+    }
+}
+
+/* As when a listener closes while the connection waits in its backlog. */
+TEST(test_client_write_to_a_server_that_never_spoke_goes_to_the_next)
+{
+    start_servers(2, true);
+    start_client_with(false);
+    fake_etcd_drop_unread(servers[0]);
+    const struct client_result *r = call(true);
+    assert_int_equal(r->outcome, CLIENT_OK);
+    assert_int_equal(r->endpoint, 1);
 }
 
 TEST(test_client_canceled_call_has_no_result)
