@@ -44,7 +44,6 @@
     X(ERR_TIMEOUT, -14, "timed out")                                                               \
     X(ERR_CANCELED, -15, "canceled")                                                               \
     X(ERR_CLOSED, -16, "closed")                                                                   \
-    X(ERR_STOPPING, -17, "the node is stopping")                                                   \
     X(ERR_UNREACHABLE, -18, "the peer cannot be reached")                                          \
     X(ERR_ADDRESS_IN_USE, -19, "the address is already in use")                                    \
     X(ERR_LOCKED, -20, "the data directory is used by a running process")                          \

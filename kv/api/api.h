@@ -96,6 +96,9 @@ void api_connection_goodbye(struct api_connection *c);
 /* Connections finish when their open calls are answered. */
 void api_shutdown(struct api *a);
 
+/* Whether a client is in the middle of a call: from its first byte in to its last byte out. */
+bool api_calls_open(const struct api *a);
+
 /* Any connection, or NULL. */
 struct api_connection *api_first_connection(const struct api *a);
 

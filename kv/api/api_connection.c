@@ -268,6 +268,18 @@ void api_connection_goodbye(struct api_connection *c)
     }
 }
 
+bool api_calls_open(const struct api *a)
+{
+    LIST_FOR_EACH(&a->connections, node) {
+        const struct api_connection *c = container_of(node, struct api_connection, node);
+        if (c->protocol == HTTP_2 && !grpc_finished(c->grpc) &&
+            (grpc_calls(c->grpc) > 0 || grpc_queued(c->grpc) > 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void api_shutdown(struct api *a)
 {
     LIST_FOR_EACH(&a->connections, node) {

@@ -34,7 +34,6 @@ static const struct {
      {GRPC_UNAVAILABLE,
       "synod: the cluster has not begun: not all of its members have met; the log of this node "
       "names the missing ones"}},
-    {ERR_STOPPING, {GRPC_UNAVAILABLE, "etcdserver: server stopped"}},
     {ERR_CONTESTED,
      {GRPC_UNAVAILABLE,
       "synod: the state of this node differs from that of another, and no majority has decided yet "

@@ -47,9 +47,16 @@ static int livez(struct api *a, struct bytes query, struct buf *out)
 
 static int readyz(struct api *a, struct bytes query, struct buf *out)
 {
+    struct replica_status status;
     (void) query;
-    return api_serving(a) ? answer(out, 200, "ok\n")
-                          : answer(out, 503, "[-]linearizable_read failed: " NO_QUORUM "\n");
+    if (!api_serving(a)) {
+        return answer(out, 503, "[-]linearizable_read failed: " NO_QUORUM "\n");
+    }
+    api_status(a, &status);
+    if (!status.caught_up) { /* a rolling restart must not go on to the next node yet */
+        return answer(out, 503, "[-]linearizable_read failed: this node is still catching up\n");
+    }
+    return answer(out, 200, "ok\n");
 }
 
 static int version(struct api *a, struct bytes query, struct buf *out)

@@ -364,9 +364,9 @@ const struct cli_command cli_serve = {
     .arguments = "",
     .summary = "run one node of a cluster",
     .description =
-        "Runs until SIGINT or SIGTERM, then finishes open requests and stops; a second "
-        "signal stops\nat once. One configuration file describes the whole cluster and "
-        "is the same on all nodes.\nThe log goes to stderr.\n\n"
+        "Runs until SIGINT or SIGTERM, then hands over, finishes open requests and stops; a "
+        "second\nsignal stops at once. One configuration file describes the whole cluster and "
+        "is the same on\nall nodes. The log goes to stderr.\n\n"
         "A new cluster begins when all its members are up and list the same members; "
         "from then on a\nmajority is enough. --init may stay in the command of a cluster of "
         "several: the others refuse a\nnode that comes back empty, because it has forgotten its "

@@ -63,7 +63,7 @@
     N(timing, handshake_timeout_ms, CONFIG_DURATION, 10, 600000, 5000,                             \
       "a peer that connected must say who it is within this")                                      \
     N(timing, grace_ms, CONFIG_DURATION, 0, 3600000, 5000,                                         \
-      "a node that is asked to stop waits this long for open requests")
+      "a node that is asked to stop waits this long for open requests and a new leader")
 
 #define CONFIG_CONSENSUS_KEYS(N, B, T)                                                             \
     B(consensus, pre_vote, true, "raft: ask before starting an election (thesis 9.6)")             \

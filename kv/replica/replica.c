@@ -417,6 +417,7 @@ static int settle(struct replica *r)
             break;
         }
         progress = loop_step(r);
+        replica_resign(r);
         progress |= replica_changes_run(r); /* before writes fill the window again */
         progress |= replica_writes_send(r);
         progress |= replica_reads_start(r);
@@ -485,48 +486,17 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     }
     replica_flush(r);
     replica_trim(r);
+    r->caught_up = r->caught_up || replica_level_with_peers(r);
     hand_over(r, ret_output);
     return OK;
 }
 
-/* Leadership, stopping, status. */
+/* Leadership, status. */
 
 int replica_transfer(struct replica *r, uint32_t to)
 {
     r->dirty = true;
     return consensus_transfer(r->consensus, to);
-}
-
-void replica_stop(struct replica *r)
-{
-    if (r->stopping) {
-        return;
-    }
-    r->stopping = true;
-    if (r->leader != r->self || !engine_has_leader(r->engine)) {
-        return;
-    }
-    /* To the peer whose log is most complete among those heard from. */
-    const struct membership *members = &r->options.consensus.members;
-    struct consensus_status status;
-    consensus_status(r->consensus, &status);
-    uint32_t best = 0;
-    uint64_t match = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        bool heard = (status.heard >> i & 1) != 0 && members->ids[i] != r->self;
-        if (heard && (best == 0 || status.match[i] > match)) {
-            best = members->ids[i];
-            match = status.match[i];
-        }
-    }
-    if (best != 0) {
-        ERR_IGNORE(replica_transfer(r, best)); /* a courtesy: an election does it otherwise */
-    }
-}
-
-bool replica_idle(const struct replica *r)
-{
-    return map_size(&r->calls) == 0;
 }
 
 void replica_status(const struct replica *r, struct replica_status *ret_status)
@@ -545,6 +515,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .size_in_use = state_size_in_use(r->state),
         .incarnation = r->options.incarnation,
         .calls = (uint32_t) map_size(&r->calls),
+        .caught_up = r->caught_up,
         .contested = r->contested != 0,
         .refusing = r->contested >= CONTEST_PATIENCE,
         .writes = r->writes,

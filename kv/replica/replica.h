@@ -50,7 +50,7 @@ struct replica_options {
     uint32_t batch_commands_max;
     uint32_t calls_max;      /* client calls under way; beyond: ERR_TOO_MANY_REQUESTS */
     uint64_t call_bytes_max; /* bytes of requests not yet answered or not yet applied */
-    uint64_t apply_lag_max;  /* commit - applied; beyond, new requests are refused */
+    uint64_t apply_lag_max;  /* commit - applied; beyond, a node that has caught up refuses */
     size_t unwritten_max;    /* rows not yet durable in state: beyond, new requests wait */
     uint64_t fetch_rows_max; /* rows for reads on their way from the store; or one read with more */
     uint64_t retry_us;       /* a batch not seen applied is sent again after this, doubling */
@@ -121,7 +121,7 @@ void replica_configured(struct replica *r);
  * Client calls. `call` names the call in the answer and is chosen by the caller, unique while open.
  * deadline_us absolute, UINT64_MAX none. Each returns OK when the call was taken; its answer comes
  * in replica_output.replies. Any error: not taken, certainly not applied.
- * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max), ERR_STOPPING,
+ * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max),
  * ERR_NOT_BEGUN (the founding members have not all met),
  * ERR_CONTESTED (another member has another state, and no majority has decided: replica_gossip.c),
  * ERR_EXISTS (the call's name is in use), ERR_INVALID (not a client's session, or sequence 0).
@@ -179,10 +179,12 @@ MUST_USE int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct b
 /* Errors: those of consensus_transfer. */
 MUST_USE int replica_transfer(struct replica *r, uint32_t to);
 
-/* Before a graceful stop: no new calls (ERR_STOPPING); open ones are still answered. A leader hands
- * over if the engine can. */
+/* Begins a graceful stop: from now on the node hands over whenever it leads. It still takes calls,
+ * so the pump sends the clients away. The process may end when it is idle and not needed. */
 void replica_stop(struct replica *r);
 bool replica_idle(const struct replica *r); /* no call is open */
+/* Without this node, the others would now wait for a time-out: for a leader, or for a slot. */
+bool replica_needed(const struct replica *r);
 
 /* Rows wanted from the state store, in this order. Answer with as many blobs (NULL: not found)
  * through replica_rows_fetched. */
@@ -263,6 +265,7 @@ struct replica_status {
     uint64_t size_in_use;
     uint64_t incarnation;
     uint32_t calls;
+    bool caught_up; /* since its start, it has once applied all that its peers told of */
     bool contested; /* a member has another state, and no majority has decided: calls wait */
     bool refusing;  /* for so long that they are refused: ERR_CONTESTED */
     uint64_t writes, reads, retries, forwards, strays, timeouts, refused; /* counters */

@@ -33,9 +33,7 @@ static struct call *call_alloc(struct replica *r)
 int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
 {
     int err = OK;
-    if (r->stopping) {
-        err = ERR_STOPPING;
-    } else if (r->fatal != OK) {
+    if (r->fatal != OK) {
         err = r->fatal;
     } else if (!r->started) {
         err = ERR_NOT_BEGUN;
@@ -50,7 +48,9 @@ int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
     } else if (r->call_bytes > 0 && r->call_bytes + bytes > r->options.call_bytes_max) {
         replica_mark(r, MARK_REPLICA_REFUSED_BYTES);
         err = ERR_TOO_MANY_REQUESTS;
-    } else if (log_commit(r->log) - log_applied(r->log) > r->options.apply_lag_max) {
+    } else if (r->caught_up &&
+               log_commit(r->log) - log_applied(r->log) > r->options.apply_lag_max) {
+        /* Before that, the lag comes from the time that the node was away, not from its load. */
         replica_mark(r, MARK_REPLICA_REFUSED_LAG);
         err = ERR_TOO_MANY_REQUESTS;
     }

@@ -2,8 +2,8 @@
  * replica_gossip.c - what nodes tell each other about their state machines, and what follows: how
  * far the log may be dropped, and whether two states differ.
  *
- * Gossip carries the sender's applied and durable index and a hash of its state. It is not part of
- * any protocol: losing it costs time only.
+ * Gossip carries the sender's applied and durable index, a hash of its state, and in `reject`
+ * whether it is stopping. It is not part of any protocol: losing it costs time only.
  *
  * Whose state is right (R5, P9)? The hash is over all changes since the beginning: two nodes that
  * differ at an index differ from there on, two that agree agreed before. So comparisons of several
@@ -103,6 +103,7 @@ void replica_gossip_send(struct replica *r)
         m->hash_index = hash_index(r, &r->peers[i]);
         m->hash = r->hashes[m->hash_index & HASH_MASK];
         m->last = confirmed_to(r);
+        m->reject = r->stopping;
         replica_send(r, m);
     }
 }
@@ -160,6 +161,19 @@ bool replica_state_confirmed(const struct replica *r)
     return confirmed(r, r->found);
 }
 
+bool replica_level_with_peers(const struct replica *r)
+{
+    uint32_t count = r->options.consensus.members.count;
+    bool told = count == 1;
+    for (uint32_t i = 0; i < count; i++) {
+        if (r->peers[i].applied > state_applied(r->state)) {
+            return false;
+        }
+        told = told || r->peers[i].gossip_life != 0;
+    }
+    return told && replica_state_confirmed(r);
+}
+
 bool replica_contest_waits(const struct replica *r)
 {
     return r->contested != 0 && r->contested < CONTEST_PATIENCE;
@@ -187,6 +201,7 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     peer->applied = m->applied;
     peer->durable = m->durable;
     peer->confirmed = m->last;
+    peer->stopping = m->reject;
     replica_state_compare(r, peer, m->hash_index, m->hash);
     return judge(r);
 }

@@ -10,6 +10,7 @@
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_gossip.c  what peers tell about themselves: trimming, divergence
+ *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
  *     timer_wheel.c     deadlines of calls, retries of batches and rounds
  *
  * Life of a batch: OPEN (commands are added) -> QUEUED (closed, nothing left this node) -> SENT
@@ -143,6 +144,7 @@ struct peer {
     uint64_t confirmed;    /* up to here a majority had its state, it says (gossip_life) */
     uint64_t differs;      /* lowest index at which it had another one since; 0 none */
     uint64_t differs_life; /* its incarnation then */
+    bool stopping;         /* as its last gossip said */
 };
 
 /* Arrays handed out: one is filled while the pump looks at the other. */
@@ -170,11 +172,11 @@ struct replica {
     struct state *state;
     uint64_t now_us;
     uint32_t self;
-    bool started; /* the cluster has begun, and time came: the engine runs */
-    bool stopping;
-    bool dirty; /* input came since the last take */
-    bool busy;  /* a limit of the last turn was reached */
-    int fatal;  /* what take returns from now on */
+    bool started;   /* the cluster has begun, and time came: the engine runs */
+    bool caught_up; /* see replica_status */
+    bool dirty;     /* input came since the last take */
+    bool busy;      /* a limit of the last turn was reached */
+    int fatal;      /* what take returns from now on */
 
     /* As consensus_status said last. */
     uint32_t configuration;
@@ -269,6 +271,12 @@ struct replica {
     uint64_t trim_step;
     uint64_t trim_under_way; /* index; 0 none */
 
+    /* Stopping. */
+    bool stopping;
+    uint32_t successor;       /* whom the lead was handed to last; 0 nobody */
+    uint64_t successor_epoch; /* in which epoch */
+    uint64_t successor_until_us;
+
     /* Output. */
     struct list out_messages;
     struct list out_writes;
@@ -360,6 +368,11 @@ MUST_USE int replica_gossip_applied(struct replica *r, struct log_pos pos);
 bool replica_contest_waits(const struct replica *r);
 /* A majority had the state that was on this node's disk at the start. */
 bool replica_state_confirmed(const struct replica *r);
+/* The state is confirmed, and no peer has told of a later one. */
+bool replica_level_with_peers(const struct replica *r);
 void replica_trim(struct replica *r);
+
+/* replica_stop.c */
+void replica_resign(struct replica *r); /* hands over, if this node stops and leads */
 
 #endif

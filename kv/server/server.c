@@ -5,8 +5,9 @@
  * everything that the iteration's callbacks have caused comes out and is carried out: writes to the
  * log worker, messages to peers, answers to clients, each flushed once.
  *
- * Stopping: SIGINT or SIGTERM closes the listener, sends GOAWAY, lets open calls finish for up to
- * grace_us, then closes everything. A second signal, or a fatal error, closes at once.
+ * Stopping (docs/restarts.md): SIGINT or SIGTERM closes the listener and asks the clients to leave.
+ * The node serves on until they have left and its peers do not need it, for grace_us at most. A
+ * second signal, or a fatal error, closes at once.
  */
 #include "kv/server/server.h"
 
@@ -30,7 +31,7 @@
 enum {
     TURN_ROUNDS_MAX = 16,
     ERROR_MAX = 4096,
-    GOODBYE_US = 500 * 1000, /* connections without calls have this long to leave after GOAWAY */
+    GOODBYE_US = 500 * 1000, /* stopping: clients have this long to leave after the last call */
     FILES_MIN = 128,
     FILES_OWN = 64, /* stores, threads, listeners; about 25 are in use, more while compacting */
 };
@@ -305,14 +306,20 @@ static void carry_out(struct server *s)
     }
 }
 
-/* Stopping: every call is answered, and the connections are gone or had their time. */
+/* Stopping: every call is answered, the others have taken over, and the connections are gone or had
+ * their time. */
 static bool may_close(const struct server *s, uint64_t now)
 {
     const struct server_loop *h = s->handles;
-    if (now >= h->grace_end_us) {
-        return true;
+    bool calls = !replica_idle(s->replica) || api_calls_open(s->api);
+    if (!calls && !replica_needed(s->replica)) {
+        return server_clients_gone(s) || now >= h->goodbye_end_us;
     }
-    return replica_idle(s->replica) && (server_clients_gone(s) || now >= h->goodbye_end_us);
+    if (now >= h->grace_end_us) {
+        DIAG_WARN("timing.grace_ms is over: this node stops although %s",
+                  calls ? "requests are open" : "the others have not taken over");
+    }
+    return now >= h->grace_end_us;
 }
 
 static void turn(uv_prepare_t *prepare)
@@ -332,6 +339,9 @@ static void turn(uv_prepare_t *prepare)
         close_all(s);
         return;
     }
+    if (h->stopping && api_calls_open(s->api)) {
+        h->goodbye_end_us = u64_min(h->grace_end_us, now + GOODBYE_US);
+    }
     transport_flush(s->transport);
     server_clients_flush(s);
     if (s->trace != NULL) {
@@ -339,6 +349,7 @@ static void turn(uv_prepare_t *prepare)
     }
     log_changes(s);
     if (h->stopping && may_close(s, now)) {
+        server_clients_dismiss(s);
         close_all(s);
         return;
     }

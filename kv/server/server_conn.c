@@ -30,8 +30,10 @@ struct client {
     struct server_clients *clients;
     uv_tcp_t tcp;
     uv_write_t write;
+    uv_shutdown_t shutdown;
     size_t writing; /* bytes of the output that `write` has to bring away; 0: none under way */
     bool paused;    /* the last read has filled the buffer */
+    bool lingering; /* all is written; the client has yet to close */
     bool closing;
 };
 
@@ -49,6 +51,19 @@ static void client_close(struct client *c)
     c->clients->server->clients_count--;
     api_connection_release(&c->api);
     uv_close((uv_handle_t *) &c->tcp, on_closed);
+}
+
+/* All is written. A closed socket would answer the client's next frame with a reset, which destroys
+ * answers that are still on their way. So a node that stops lets the client close first. */
+static void client_finish(struct client *c)
+{
+    if (c->lingering) {
+        return;
+    }
+    c->lingering = true;
+    if (c->clients->listening || uv_shutdown(&c->shutdown, (uv_stream_t *) &c->tcp, NULL) != 0) {
+        client_close(c);
+    }
 }
 
 static void client_flush(struct client *c);
@@ -85,7 +100,7 @@ static void client_flush(struct client *c)
         int n = 0;
         if (out.size == 0) {
             if (api_connection_finished(&c->api)) {
-                client_close(c);
+                client_finish(c);
             }
             return;
         }
@@ -147,10 +162,18 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         client_close(c);
         return;
     }
-    if (api_connection_feed(&c->api, bytes_of(buf->base, (size_t) n)) != OK) {
+    if (!c->lingering && api_connection_feed(&c->api, bytes_of(buf->base, (size_t) n)) != OK) {
         ERR_IGNORE(uv_read_stop(stream));
     }
     server_clients_bound(c->clients->server);
+}
+
+/* Closes after a GOAWAY that tells which calls were seen: the client may send the others again. */
+static void client_dismiss(struct client *c)
+{
+    api_connection_goodbye(&c->api);
+    client_flush(c);
+    client_close(c);
 }
 
 /* Makes room for one more connection; false when every one has a call under way. */
@@ -170,10 +193,7 @@ static bool make_room(struct server *s)
         return false;
     }
     s->clients_idle++;
-    struct client *c = container_of(idle, struct client, api);
-    api_connection_goodbye(idle);
-    client_flush(c);
-    client_close(c);
+    client_dismiss(container_of(idle, struct client, api));
     return true;
 }
 
@@ -273,6 +293,14 @@ void server_clients_shutdown(struct server *s)
 {
     stop_listening(s->clients);
     api_shutdown(s->api);
+}
+
+void server_clients_dismiss(struct server *s)
+{
+    struct api_connection *c;
+    while ((c = api_first_connection(s->api)) != NULL) {
+        client_dismiss(container_of(c, struct client, api));
+    }
 }
 
 void server_clients_close(struct server *s)

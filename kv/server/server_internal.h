@@ -89,6 +89,7 @@ MUST_USE int server_clients_start(struct server *s, struct buf *error);
 void server_clients_flush(struct server *s);    /* writes what calls have produced in this turn */
 void server_clients_bound(struct server *s);    /* closes the greediest while all cost too much */
 void server_clients_shutdown(struct server *s); /* no new connections; GOAWAY on the open ones */
+void server_clients_dismiss(struct server *s);  /* closes all, after a last GOAWAY */
 void server_clients_close(struct server *s);    /* closes all at once */
 bool server_clients_gone(const struct server *s);
 void server_clients_free(struct server *s); /* after the loop has run all close callbacks */

@@ -19,6 +19,7 @@ the directories.
 Not here: what is tested.
 """
 
+import http.client
 import json
 import os
 import shutil
@@ -128,6 +129,17 @@ class Node:
     def running(self):
         return self.process is not None and self.process.poll() is None
 
+    def ready(self):
+        """Whether /readyz says so."""
+        connection = http.client.HTTPConnection(self.endpoint, timeout=PATIENCE)
+        try:
+            connection.request("GET", "/readyz")
+            return connection.getresponse().status == 200
+        except ConnectionError:
+            return False
+        finally:
+            connection.close()
+
     def signal(self, number):
         assert self.running(), f"{self.name} does not run"
         self.process.send_signal(number)
@@ -234,6 +246,18 @@ class Cluster:
         """kill -9 and start again."""
         self.kill(*numbers)
         self.start(*(numbers or self.ids), ready=ready)
+
+    def roll(self, between):
+        """A rolling restart as in docs/restarts.md, the leader first; calls between() before each
+        step and after the last."""
+        leader = self.leader()
+        for i in sorted(self.ids, key=lambda i: i != leader):
+            between()
+            assert self.nodes[i].stop() == OK
+            assert "timing.grace_ms" not in self.nodes[i].log(), f"node {i} gave up waiting"
+            self.nodes[i].start()
+            wait_for(self.nodes[i].ready, f"/readyz of node {i}")
+        between()
 
     def running(self):
         return [n.id for n in self.nodes.values() if n.running()]

@@ -629,22 +629,6 @@ TEST(test_replica_session_window_is_never_left)
     assert_ok(node_put(taken, "a", "1"));
 }
 
-/* Stopping. */
-
-TEST(test_replica_stop_refuses_answers_and_hands_over)
-{
-    node_start_leading();
-    put(1);
-    replica_stop(node.replica);
-    assert_int_equal(node.engine.transfer_to, 3); /* the most complete log */
-    assert_int_equal(node_put(2, "a", "1"), ERR_STOPPING);
-    assert_int_equal(node_get(2, "a", true), ERR_STOPPING);
-    assert_false(replica_idle(node.replica));
-    node_choose_next();
-    assert_string_equal(node_answer(1), "put rev=2");
-    assert_true(replica_idle(node.replica));
-}
-
 /* A leaderless engine proposes at every node, also what others forward. */
 TEST(test_replica_leaderless_engine_proposes_here)
 {

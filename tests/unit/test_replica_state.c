@@ -372,12 +372,16 @@ TEST(test_replica_unwritten_rows_hold_new_commands_back)
     assert_int_equal(node.engine.proposed_count, 2);
 }
 
-TEST(test_replica_apply_lag_refuses_calls)
+TEST(test_replica_apply_lag_refuses_calls_once_caught_up)
 {
     node.options.apply_lag_max = 2;
     start_with_values_on_disk();
     choose_call(10, SWAP); /* stalls */
     node_choose_noops(2);
+    assert_false(node_status().caught_up);
+    assert_ok(node_put(12, "c", "1"));
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX)); /* it is not ahead */
+    node_turn();
     assert_int_equal(node_put(11, "c", "1"), ERR_TOO_MANY_REQUESTS);
     node_fetch_done();
     assert_ok(node_put(11, "c", "1"));

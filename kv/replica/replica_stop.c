@@ -1,0 +1,80 @@
+/*
+ * replica_stop.c - a node that is about to stop leaves nothing for the others to wait for.
+ *
+ * It serves as before: a client that does not repeat writes would see a refusal as a failure. Its
+ * gossip says that it stops, so that no other stopping leader picks it. Whenever it leads, by
+ * whatever way, it hands over. It stays until a node that stays leads, because that one may need
+ * its vote. Nothing safe depends on any of this: a node may crash at any moment.
+ */
+#include "kv/replica/replica_internal.h"
+
+void replica_stop(struct replica *r)
+{
+    r->stopping = true;
+    r->gossip_at_us = r->now_us;
+    r->dirty = true;
+}
+
+/* Whether this is a peer that is there and does not stop. */
+static bool stays(const struct replica *r, uint32_t id)
+{
+    int rank = membership_rank(&r->options.consensus.members, id);
+    if (rank < 0) {
+        return false;
+    }
+    const struct peer *peer = &r->peers[rank];
+    return !peer->stopping && peer->heard_us != 0 &&
+           r->now_us <= peer->heard_us + r->options.consensus.election_us;
+}
+
+/* Of the peers that stay, the one with the most complete log. 0: they are no quorum. */
+static uint32_t best_successor(const struct replica *r)
+{
+    const struct membership *members = &r->options.consensus.members;
+    struct consensus_status status;
+    uint64_t staying = 0;
+    uint32_t best = 0;
+    consensus_status(r->consensus, &status);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (stays(r, members->ids[i])) {
+            best = staying == 0 || status.match[i] > status.match[best] ? i : best;
+            staying |= UINT64_C(1) << i;
+        }
+    }
+    return quorum_reached(members, staying) ? members->ids[best] : 0;
+}
+
+void replica_resign(struct replica *r)
+{
+    if (!r->stopping || r->role != ROLE_LEADER) {
+        return;
+    }
+    /* An engine gives up a transfer after an election time-out (Raft thesis 3.10). */
+    if (r->successor_epoch == r->epoch && stays(r, r->successor) &&
+        r->now_us < r->successor_until_us) {
+        return;
+    }
+    uint32_t to = best_successor(r);
+    if (to != 0 && consensus_transfer(r->consensus, to) == OK) {
+        r->successor = to;
+        r->successor_epoch = r->epoch;
+        r->successor_until_us = r->now_us + r->options.consensus.election_us;
+    }
+}
+
+bool replica_idle(const struct replica *r)
+{
+    return map_size(&r->calls) == 0;
+}
+
+bool replica_needed(const struct replica *r)
+{
+    if (best_successor(r) == 0) {
+        return false; /* the cluster stops with this node, however long it waits */
+    }
+    if (r->role == ROLE_PROPOSER) {
+        /* Also batches whose clients have left: an unfinished slot holds up all behind it. */
+        return !list_empty(&r->sent);
+    }
+    return !stays(r, r->leader);
+}
