@@ -99,8 +99,8 @@ ALL_SRC := $(sort $(ALL_SRC))
 # ---------------------------------------------------------------------------------------------
 # Targets for people
 
-.PHONY: all benches deps check test test-unit asan-test fuzz soak mutants compare figures cluster \
-        cluster-down install clean help FORCE
+.PHONY: all benches deps check test test-unit test-clients asan-test fuzz soak mutants compare \
+        figures cluster cluster-down install clean help FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
 .DEFAULT_GOAL := all
@@ -126,6 +126,11 @@ test:
 
 test-unit: check
 	@scripts/run-tests --build $(BUILD) --only unit
+
+# Official client libraries of etcd. Each test builds its client, or says which tool it misses.
+test-clients:
+	@$(SUBMAKE) $(BIN)/synod
+	@scripts/run-tests --build $(BUILD) --only clients
 
 asan-test:
 	@$(SUBMAKE) BUILD=asan check
@@ -181,6 +186,7 @@ help:
 	@echo 'make check              build everything, tests too, and each header alone'
 	@echo 'make test               deps, build, and all tests'
 	@echo 'make test-unit          the C tests of unit, contract, paper, scenario'
+	@echo 'make test-clients       the official Go client of etcd against real nodes; needs Go'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make fuzz [CC=clang]    longer fuzzing; FUZZ_ITERATIONS=$(FUZZ_ITERATIONS)'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'

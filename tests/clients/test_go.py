@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""etcd's official Go client, which does not repeat writes: none fails, is lost or is doubled
+(D1, K2). go/main.go is the load, and checks that."""
+
+import contextlib
+import os
+import shutil
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "process"))
+
+from synod_cluster import OK, PATIENCE, ROOT, Cluster, run_cases
+
+LOAD = os.path.join(ROOT, "build", "clients", "go-load")
+
+
+@contextlib.contextmanager
+def go_load(cluster):
+    """Writes during the block. Gives a function that waits for more writes at every node."""
+    load = subprocess.Popen([LOAD, *cluster.endpoints], stdin=subprocess.PIPE,
+                            stdout=subprocess.PIPE, bufsize=0)
+
+    def more_writes():
+        with contextlib.suppress(BrokenPipeError):
+            load.stdin.write(b"\n")
+        assert load.stdout.readline() == b"ok\n", "the Go client has failed"
+
+    try:
+        yield more_writes
+        print(load.communicate(timeout=PATIENCE)[0].decode(), end="")
+        assert load.returncode == OK, "the Go client has failed"
+    finally:
+        load.kill()
+    cluster.wait_equal()
+
+
+def roll_under_load(engine):
+    for nodes in (3, 5):
+        with Cluster(nodes=nodes, engine=engine) as c:
+            c.start()
+            with go_load(c) as more_writes:
+                c.roll(more_writes)
+
+
+def test_raft_rolls_under_load():
+    roll_under_load("raft")
+
+
+def test_multipaxos_rolls_under_load():
+    roll_under_load("multipaxos")
+
+
+def test_paxos_rolls_under_load():
+    roll_under_load("paxos")
+
+
+if not shutil.which("go"):
+    print("skipped: go is not in PATH; install Go 1.26 or later from https://go.dev/dl")
+    sys.exit(77)
+if subprocess.run(["go", "build", "-buildvcs=false", "-o", LOAD], cwd=f"{HERE}/go").returncode != 0:
+    sys.exit("cannot build tests/clients/go: it needs Go 1.26 or later, and a Go module proxy")
+run_cases(globals())
