@@ -12,8 +12,8 @@ from contextlib import contextmanager
 
 from load import BENCH, Load, check
 from raw_grpc import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Caller, frame
-from synod_cluster import (OK, PATIENCE, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, run_cases, synod,
-                           wait_for)
+from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster,
+                           run_cases, synod, wait_for)
 
 FAST = {"timing": {"election_ms": 300}}
 # From paxos on, each engine follows each.
@@ -75,11 +75,12 @@ def test_changes_under_load_fail_no_write_and_raise_no_alarm():
         c.start()
         load = Load(c)
         load.wait(100)
-        with meanwhile(lambda i: http(c[1 + i % 3], "/health")):
+        with meanwhile(lambda i: http(c[1 + i % 3], "/health")), meanwhile(lambda _: c.status()) as seen:
             for _ in tour(c):
                 load.wait(100)
         load.stop()
         assert check(c, load)[0] == 1 + load.acknowledged
+        assert "no leader" not in str(seen)
         for node in c.nodes.values():
             assert "no leader" not in node.log()
             for number, engine in enumerate(TOUR, 1):
@@ -130,6 +131,23 @@ def test_one_node_keeps_its_engine_whatever_the_file_says():
             said(command(c.endpoints, "engine"), OK, "configuration 10 runs raft\n")
             assert (f"the file names engine {c.engine}" in c[1].log()) == (c.engine != "raft")
         assert len(check(c)[1]) == len(TOUR)
+
+
+def test_nodes_of_two_histories_stop_and_the_advice_works():
+    with Cluster(engine="paxos", sections=FAST) as c:
+        c.start()
+        c.kill()
+        c.save_data(f"{c.dir}/old")
+        for other, engine in ((3, "raft"), (2, "multipaxos")):
+            c.restore_data(f"{c.dir}/old", 1)
+            c.start(1, other)
+            said(command([c[other].endpoint], "engine", engine), OK)
+            c.kill()
+        c.start(2, 3, ready=False)
+        node = wait_for(lambda: [c[i] for i in (2, 3) if not c[i].running()], "a node to stop")[0]
+        assert node.wait() == LOCAL and "two histories" in node.log().splitlines()[-1]
+        c.kill()
+        c.start(1, 2)
 
 
 def test_people_see_the_term_within_the_configuration():
