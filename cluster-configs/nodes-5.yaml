@@ -7,7 +7,7 @@
 # `synod serve --help-config` lists every setting with its default.
 cluster:
   name: nodes-5
-  engine: raft # or multipaxos, or paxos
+  engine: raft # or multipaxos, or paxos; later, `synod cluster engine` changes it
   members:
     - {id: 1, name: n1, peer: "127.0.0.1:2380", client: "127.0.0.1:2379"}
     - {id: 2, name: n2, peer: "127.0.0.1:22380", client: "127.0.0.1:22379"}
