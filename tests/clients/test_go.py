@@ -7,13 +7,16 @@ import os
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "process"))
 
-from synod_cluster import OK, PATIENCE, ROOT, Cluster, run_cases
+from synod_cluster import OK, PATIENCE, ROOT, Cluster, run_cases, synod
 
 LOAD = os.path.join(ROOT, "build", "clients", "go-load")
+# From paxos on, each engine follows each other one once.
+EVERY_CHANGE = ("multipaxos", "raft", "paxos", "raft", "multipaxos", "paxos")
 
 
 @contextlib.contextmanager
@@ -54,6 +57,34 @@ def test_multipaxos_rolls_under_load():
 
 def test_paxos_rolls_under_load():
     roll_under_load("paxos")
+
+
+def change_engine(cluster, engine):
+    result = synod("cluster", "engine", engine, "--endpoints", ",".join(cluster.endpoints))
+    assert result.returncode == OK, result.stderr
+
+
+def test_engine_changes_under_load():
+    for nodes in (3, 5):
+        with Cluster(nodes=nodes, engine="paxos") as c:
+            c.start()
+            with go_load(c) as more_writes:
+                more_writes()
+                for engine in EVERY_CHANGE:
+                    change_engine(c, engine)
+                    more_writes()
+                    assert {s["synod_engine"] for s in c.status().values()} == {engine}
+
+
+def test_engine_changes_all_through_a_rolling_restart():
+    with Cluster(nodes=3, engine="paxos") as c:
+        c.start()
+        with go_load(c) as more_writes, ThreadPoolExecutor() as pool:
+            rolling = pool.submit(c.roll, more_writes)
+            while not rolling.done():
+                for engine in EVERY_CHANGE:
+                    change_engine(c, engine)
+            rolling.result()
 
 
 if not shutil.which("go"):
