@@ -1,6 +1,6 @@
 /*
- * test_explore.c - every engine, all runs of a small cluster within budgets: R1-R7 R9, P1-P7 P14
- * (explore_rules.c); and that the explorer sees broken rules, counts what it claims to, and takes
+ * test_explore.c - every engine, all runs of a small cluster within budgets: R1-R9, P1-P7 P14,
+ * C1-C4; and that the explorer sees broken rules, counts what it claims to, and takes
  * no two states for one that are not.
  *
  * Bounded by numbers of states, so that it is the same everywhere. SYNOD_SEED=s (make soak) draws
@@ -54,6 +54,18 @@ static struct explore_result explored(const struct explore_options *o)
     return r;
 }
 
+/* The options for this engine, from the rest of a path's code. */
+static struct explore_options options_of(const char *rest)
+{
+    char code[TEXT_MAX];
+    const char *choices;
+    struct explore_options o;
+    (void) snprintf(code, sizeof code, "%s-%s", engine_name(engine), rest);
+    assert_int_equal(ex_text_parse(code, &o, &choices, NULL), OK);
+    assert_string_equal(choices, "");
+    return o;
+}
+
 /* ---- The engines ---- */
 
 TEST(test_explore_small_clusters_break_nothing)
@@ -82,20 +94,67 @@ TEST(test_explore_small_clusters_break_nothing)
         {"led-product-n3c1r1t2x1d1", STATES, 0, 0, 0, 1, false},
     };
     for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
-        char code[TEXT_MAX];
-        const char *choices;
-        struct explore_options o;
-        (void) snprintf(code, sizeof code, "%s-%s", engine_name(engine), cases[k].options);
-        assert_int_equal(ex_text_parse(code, &o, &choices, NULL), OK);
+        struct explore_options o = options_of(cases[k].options);
         o.states_max = cases[k].states_max;
         struct explore_result r = explored(&o);
         bool leads = engine_has_leader(engine);
         if (r.depth_complete < cases[k].depth || r.chosen_max < cases[k].chosen ||
             (leads && r.led_max < cases[k].led) || r.crashed < cases[k].crashed ||
             r.complete < cases[k].complete || r.observed == 0) {
-            fail_msg("%s: it saw too little", code);
+            fail_msg("%s: it saw too little", cases[k].options);
         }
         explore_result_release(&r);
+    }
+}
+
+enum when { NEVER, LONG, ALWAYS };
+
+/* What a search must have reached, beside all nodes under the next configuration. */
+enum { SERVED = 1, PULLED = 2, CUT = 4, RESTARTED = 8 };
+
+static uint32_t reached(const struct explore_result *r, const struct engine_ops *next)
+{
+    bool restarted =
+        engine_has_leader(next) ? r->marks[MARK_BORDER_APPOINTMENT_LOST] > 0 : r->crashed > 0;
+    return (r->served > 0 ? SERVED : 0u) | (r->marks[MARK_BORDER_PULLED] > 0 ? PULLED : 0u) |
+           (r->marks[MARK_BORDER_CUT] > 0 ? CUT : 0u) | (restarted ? RESTARTED : 0u);
+}
+
+/* To each engine. docs/testing.md has the sizes. */
+TEST(test_explore_one_change_is_walked_to_the_end)
+{
+    static const struct {
+        const char *options;
+        enum when leader; /* from an engine that has one */
+        enum when leaderless;
+        uint32_t wanted;
+    } cases[] = {
+        {"led-bare-n3c0r0t0x0d0", ALWAYS, ALWAYS, 0},
+        {"led-bare-n3c0r0t0x1d0p1", ALWAYS, LONG, RESTARTED},
+        {"led-bare-n3c1r0t0x0d0p1", LONG, NEVER, SERVED | PULLED | CUT},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1", ALWAYS, LONG, SERVED | PULLED | CUT},
+        {"led-bare+fifo+instant-n3c0r0t0x1d0p1", NEVER, ALWAYS, PULLED},
+        {"led-bare+fifo+instant-n3c1r0t0x1d0p1", LONG, NEVER, SERVED | PULLED | CUT},
+        {"led-bare+fifo+instant-n3c0r0t1x0d0", LONG, LONG, 0},
+        /* Two stop-signs compete. The loop below replaces the engine. */
+        {"led-bare+fifo+instant-n3c0r0t0x0d0p2-paxos2", NEVER, LONG, CUT},
+    };
+    for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
+        enum when when = engine_has_leader(engine) ? cases[k].leader : cases[k].leaderless;
+        /* The long tests have seed 1. The other seeds of a soak would only repeat these searches.
+         */
+        if (when == NEVER || (when == LONG && seed_offset() != 1)) {
+            continue;
+        }
+        struct explore_options o = options_of(cases[k].options);
+        for (uint32_t n = 0; (o.next = engine_at(n)) != NULL; n++) {
+            struct explore_result r = explored(&o);
+            if (!r.complete || r.changed == 0 || r.marks[MARK_BORDER_TOLD] == 0 ||
+                r.marks[MARK_BORDER_EARLY] == 0 || (cases[k].wanted & ~reached(&r, o.next)) != 0) {
+                fail_msg("%s to %s: it saw too little", cases[k].options, engine_name(o.next));
+            }
+            explore_result_release(&r);
+        }
     }
 }
 
@@ -120,6 +179,8 @@ TEST(test_explore_drawn_budgets_break_nothing)
     o.fifo = rng_chance(&rng, 1, 2);
     o.instant_disk = rng_chance(&rng, 1, 2);
     o.small_messages = rng_chance(&rng, 1, 3);
+    o.next = engine_at((uint32_t) rng_below(&rng, 6)); /* half of the time none */
+    o.callers = (uint32_t) rng_between(&rng, 1, 2);
     o.states_max = STATES_SOAK;
     struct explore_result r = explored(&o);
     explore_result_release(&r);
@@ -151,6 +212,37 @@ TEST(test_explore_merged_states_are_the_same)
         assert_int_equal(merged.views_hash, told_apart.views_hash);
         explore_result_release(&merged);
         explore_result_release(&told_apart);
+    }
+}
+
+/* The same across a change, and for the reductions (explore_reduce.c) in searches to the end. */
+TEST(test_explore_reductions_lose_nothing)
+{
+    static const struct {
+        const char *options;
+        uint32_t depth; /* not 0: by histories, which never end so soon */
+    } cases[] = {
+        {"led-bare+fifo-n3c0r0t0x0d0p1-raft1", 0},
+        {"led-bare+fifo-n2c1r0t0x1d0p1-raft1", 0},
+        {"led-bare+fifo-n2c0r0t1x1d0p1-multipaxos1", 0},
+        {"led-bare-n2c0r0t0x1d0p1-paxos1", 14},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1", 9},
+    };
+    for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
+        struct explore_options o = options_of(cases[k].options);
+        o.depth = cases[k].depth;
+        o.count_views = true;
+        o.observe = 0;
+        struct explore_result reduced = explored(&o);
+        o.unreduced = true;
+        o.histories = o.depth != 0;
+        struct explore_result all = explored(&o);
+        assert_true(all.changed > 0);
+        assert_true(reduced.states < all.states);
+        assert_int_equal(reduced.views, all.views);
+        assert_int_equal(reduced.views_hash, all.views_hash);
+        explore_result_release(&reduced);
+        explore_result_release(&all);
     }
 }
 
@@ -277,6 +369,44 @@ TEST(test_explore_broken_rules_are_found)
     }
 }
 
+/* C4: only the process that has proposed the stop-sign leads by it. */
+static void claim_proposal(struct engine *e, const struct hard_state *hard)
+{
+    container_of(e->out, struct consensus, out)->border.proposed = log_last(e->log) > 0;
+    engine->start(e, hard);
+}
+
+/* R8: a configuration ends only where a quorum holds its end. */
+static void end_alone(struct engine *e)
+{
+    engine->settle(e);
+    const struct slot *s = log_slot(e->log, log_commit(e->log) + 1);
+    if (s != NULL && s->value != NULL && s->value->kind == VALUE_CONFIG) {
+        log_commit_to(e->log, log_commit(e->log) + 1);
+    }
+}
+
+static void expect_broken_change(const struct engine_ops *broken, const char *property)
+{
+    struct explore_options o = options_of("led-bare-n3c0r0t0x1d0p1-raft1");
+    struct explore_result r;
+    o.engine = broken;
+    o.observe = 0;
+    explore_run(&o, &r);
+    assert_string_equal(r.property, property);
+    explore_result_release(&r);
+}
+
+TEST(test_explore_broken_changes_are_found)
+{
+    struct engine_ops broken = *engine;
+    broken.start = claim_proposal;
+    expect_broken_change(&broken, "C4");
+    broken = *engine;
+    broken.settle = end_alone;
+    expect_broken_change(&broken, "R8");
+}
+
 /* A path's code leads to the same states again; what is no code is refused in one line. */
 TEST(test_explore_replay_follows_the_code)
 {
@@ -291,6 +421,9 @@ TEST(test_explore_replay_follows_the_code)
     assert_int_equal(r.depth_reached, 3);
     assert_non_null(memmem(r.path.data, r.path.size, "propose c1", strlen("propose c1")));
     explore_result_release(&r);
+    assert_int_equal(explore_replay("raft-led-bare-n3c0r0t0x0d0p1-paxos1.0", &r, &error), OK);
+    assert_non_null(memmem(r.path.data, r.path.size, "propose stop1", strlen("propose stop1")));
+    explore_result_release(&r);
     static const char *const wrong[] = {"",
                                         "raft",
                                         "raft-split-bare-n1c2r0t2x1d0",
@@ -298,6 +431,7 @@ TEST(test_explore_replay_follows_the_code)
                                         "raft-led-bare-n3c2r0t2x1d0.99",
                                         "raft-led-bare-n3c2r0t2x1d0.",
                                         "raft-led-bare-n3c2r0t2x1d0.0x",
+                                        "raft-led-bare-n3c2r0t2x1d0-craft1.0",
                                         "raft-led-bare+flow-n3c2r0t2x1d0.0",
                                         "craft-led-bare-n3c2r0t2x1d0.0"};
     for (uint32_t k = 0; k < ARRAY_SIZE(wrong); k++) {

@@ -17,6 +17,11 @@ static const char *const starts[] = {
 
 static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE", .help = "raft, multipaxos, paxos or all (default)"},
+    {"change", 0, FLAG_TEXT, "ENGINE",
+     .help = "one change of the configuration, at any moment: to raft, multipaxos, paxos or "
+             "all in turn; renew keeps the engine"},
+    CMD_NUMBER("callers", 0, 1, EXPLORE_BUDGET_MAX,
+               "proposals of that change, by any nodes, of which one wins: 1 to 15 (1)"),
     {"start", 0, FLAG_CHOICE, "START",
      .help = "empty; quiet: what the nodes say at the start is delivered; led: a node leads and "
              "nothing is under way (default); split: two nodes stand, or propose, at the same "
@@ -25,6 +30,8 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("nodes", 'n', 1, EXPLORE_NODES_MAX, "1 to 5 nodes (3)"),
     CMD_NUMBER("commands", 0, 0, EXPLORE_COMMANDS_MAX,
                "proposals in all, by any node that takes them: 0 to 4 (2)"),
+    CMD_NUMBER("proposers", 0, 1, EXPLORE_NODES_MAX,
+               "only nodes 1 to N get commands and changes (all): reaches deeper"),
     CMD_NUMBER("reads", 0, 0, EXPLORE_READS_MAX,
                "linearizable reads in all, at any node: 0 to 2 (0)"),
     CMD_NUMBER("timeouts", 0, 0, EXPLORE_BUDGET_MAX,
@@ -43,6 +50,7 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("observe", 0, 0, UINT32_MAX,
                "run N of the paths once more under the simulator's observer (1000)"),
     CMD_NUMBER("seconds", 0, 0, 1u << 30, "at most N seconds an engine"),
+    {"unreduced", .help = "also visit the states that can show nothing new: checks the reductions"},
     {"histories",
      .help = "tell states of a node apart by all it was given: needs no knowledge of the engines, "
              "and reaches less far"},
@@ -77,6 +85,18 @@ static void print_red(const struct explore_result *r)
     printf("\n");
 }
 
+static void print_change(const struct explore_result *r)
+{
+    printf("  all nodes run the next configuration in %llu states, and have committed a "
+           "command there in %llu\n",
+           llu(r->changed), llu(r->served));
+    printf("  single nodes: %llu pulls, %llu stop-signs from peers, %llu cuts, %llu early "
+           "messages, %llu lost appointments\n",
+           llu(r->marks[MARK_BORDER_PULLED]), llu(r->marks[MARK_BORDER_TOLD]),
+           llu(r->marks[MARK_BORDER_CUT]), llu(r->marks[MARK_BORDER_EARLY]),
+           llu(r->marks[MARK_BORDER_APPOINTMENT_LOST]));
+}
+
 /* One engine; true: green. */
 static bool explore_one(struct explore_options o, uint64_t limit_us)
 {
@@ -91,6 +111,12 @@ static bool explore_one(struct explore_options o, uint64_t limit_us)
            o.fifo ? ", fifo" : "", o.instant_disk ? ", instant disk" : "",
            o.small_messages ? ", small messages" : "", o.nodes, o.commands, o.reads, o.timeouts,
            o.crashes, o.duplicates);
+    if (o.next != NULL) {
+        printf("  one change to %s, %u callers\n", engine_name(o.next), o.callers);
+    }
+    if (o.proposers != 0) {
+        printf("  only nodes 1 to %u propose\n", o.proposers);
+    }
     (void) fflush(stdout); /* it takes a while */
     explore_run(&o, &r);
     uint64_t us = u64_max(cmd_now_us() - begin_us, 1);
@@ -103,6 +129,9 @@ static bool explore_one(struct explore_options o, uint64_t limit_us)
     printf("  at most %llu slots chosen and %llu epochs led; %llu states after a crash; %llu "
            "choices beyond the tables; %llu paths observed\n",
            llu(r.chosen_max), llu(r.led_max), llu(r.crashed), llu(r.beyond), llu(r.observed));
+    if (o.next != NULL) {
+        print_change(&r);
+    }
     bool red = r.red;
     if (red) {
         print_red(&r);
@@ -133,6 +162,10 @@ static int run(const struct cmd_args *args, struct buf *error)
 {
     const struct engine_ops *engines[ENGINES_MAX];
     uint32_t count = 0;
+    const struct engine_ops *nexts[ENGINES_MAX] = {NULL};
+    uint32_t nexts_count = 1;
+    const char *change = cmd_text(args, "change");
+    bool renew = change != NULL && strcmp(change, "renew") == 0;
     struct explore_options o;
     const struct {
         const char *flag;
@@ -140,13 +173,17 @@ static int run(const struct cmd_args *args, struct buf *error)
     } numbers[] = {{"nodes", &o.nodes},     {"commands", &o.commands},
                    {"reads", &o.reads},     {"timeouts", &o.timeouts},
                    {"crashes", &o.crashes}, {"duplicates", &o.duplicates},
-                   {"depth", &o.depth},     {"observe", &o.observe}};
+                   {"depth", &o.depth},     {"observe", &o.observe},
+                   {"callers", &o.callers}, {"proposers", &o.proposers}};
     uint64_t limit_us =
         cmd_given(args, "seconds") ? cmd_number(args, "seconds", 0) * MILLION : UINT64_MAX;
     if (cmd_given(args, "replay")) {
         return replay(cmd_text(args, "replay"), error);
     }
     int result = cmd_engines(cmd_text(args, "engine"), engines, ENGINES_MAX, &count, error);
+    if (result == OK && change != NULL && !renew) {
+        result = cmd_engines(change, nexts, ENGINES_MAX, &nexts_count, error);
+    }
     if (result != OK) {
         return result;
     }
@@ -160,13 +197,18 @@ static int run(const struct cmd_args *args, struct buf *error)
     o.fifo = cmd_given(args, "fifo");
     o.instant_disk = cmd_given(args, "instant-disk");
     o.small_messages = cmd_given(args, "small-messages");
+    o.unreduced = cmd_given(args, "unreduced");
     o.histories = cmd_given(args, "histories");
     if (o.nodes < 2 && o.start == EXPLORE_SPLIT) {
         return cmd_wrong(error, "--nodes 1: at least 2 with --start split");
     }
+    if (change == NULL && cmd_given(args, "callers")) {
+        return cmd_wrong(error, "--callers: only with --change");
+    }
     cmd_catch_interrupts();
-    for (uint32_t i = 0; i < count && cmd_interrupts() == 0; i++) {
-        o.engine = engines[i];
+    for (uint32_t i = 0; i < count * nexts_count && cmd_interrupts() == 0; i++) {
+        o.engine = engines[i / nexts_count];
+        o.next = renew ? o.engine : nexts[i % nexts_count];
         result = explore_one(o, limit_us) ? result : CMD_RED;
     }
     return result == CMD_GREEN && cmd_interrupts() > 0 ? CMD_INTERRUPTED : result;

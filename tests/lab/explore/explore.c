@@ -2,7 +2,7 @@
  * explore.c - states of the cluster and the search through them. See explore.h.
  *
  * A state is: the state of each node, the messages in flight, what the properties remember, and
- * what is left of the budgets. It is stored whole (32 bytes, by the numbers of its parts), so equal
+ * what is left of the budgets. It is stored whole (by the numbers of its parts), so equal
  * means equal: nothing rests on a hash of it.
  *
  * Some choices are left out because others cover them:
@@ -14,7 +14,7 @@
  *   with what STORE let go staying in flight.
  * - Delivering equal messages in different orders.
  * In each case the states left out differ from visited ones in messages in flight only, of which
- * the visited one has more.
+ * the visited one has more. explore_reduce.c leaves out more.
  *
  * A crash takes along what is in flight to the node, as its connections end; what it sent stays
  * until the receiver has heard of the new life (kv/replica/replica_message.c: stray).
@@ -27,7 +27,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/mem.h"
 #include "tests/lab/explore/explore_internal.h"
 
@@ -54,6 +53,7 @@ void explore_options_init(struct explore_options *o, const struct engine_ops *en
     *o = (struct explore_options){
         .engine = engine,
         .nodes = 3,
+        .callers = 1,
         .commands = 2,
         .timeouts = 2,
         .crashes = 1,
@@ -64,18 +64,6 @@ void explore_options_init(struct explore_options *o, const struct engine_ops *en
 }
 
 /* Messages in flight. */
-
-static void net_get(const struct explorer *x, uint32_t number, struct ex_net *n)
-{
-    struct bytes bytes = intern_get(&x->tables[EX_ROWS], number);
-    n->count = (uint32_t) (bytes.size / sizeof n->at[0]);
-    memcpy(n->at, bytes.data, bytes.size);
-}
-
-static uint32_t net_put(struct explorer *x, const struct ex_net *n)
-{
-    return intern_put(&x->tables[EX_ROWS], bytes_of(n->at, n->count * sizeof n->at[0]), NULL);
-}
 
 static uint64_t link_of(const struct explorer *x, uint32_t message)
 {
@@ -110,22 +98,19 @@ static bool net_add(const struct explorer *x, struct ex_net *n, uint32_t message
 }
 
 /* With options.fifo what was sent before it on its link is lost. */
-static void net_take(struct explorer *x, struct ex_state *s, uint32_t message)
+static void net_take(const struct explorer *x, struct ex_net *n, uint32_t message)
 {
-    struct ex_net n;
     uint32_t at = 0;
-    net_get(x, s->net, &n);
-    while (n.at[at] != message) {
+    while (n->at[at] != message) {
         at++;
-        ASSERT(at < n.count);
+        ASSERT(at < n->count);
     }
     uint32_t first = at;
-    while (x->options.fifo && first > 0 && link_of(x, n.at[first - 1]) == link_of(x, message)) {
+    while (x->options.fifo && first > 0 && link_of(x, n->at[first - 1]) == link_of(x, message)) {
         first--;
     }
-    n.count -= at + 1 - first;
-    memmove(&n.at[first], &n.at[at + 1], (n.count - first) * sizeof n.at[0]);
-    s->net = net_put(x, &n);
+    n->count -= at + 1 - first;
+    memmove(&n->at[first], &n->at[at + 1], (n->count - first) * sizeof n->at[0]);
 }
 
 /* What will never be taken: for an earlier life of a node that crashed, from an earlier life of a
@@ -146,23 +131,20 @@ static void net_purge(const struct explorer *x, struct ex_net *n, uint32_t node,
 /* Transitions. */
 
 /* False: too many messages. */
-static bool net_after(struct explorer *x, const struct ex_outcome *o, struct ex_state *next)
+static bool net_after(struct explorer *x, const struct ex_outcome *o, struct ex_net *n)
 {
-    struct ex_net n;
     struct ex_net sent;
     uint32_t kind = EX_INPUT_KIND(o->input);
     uint32_t node = EX_INPUT_NODE(o->input);
-    net_get(x, next->net, &n);
     if (kind == EX_CRASH || o->new_life) {
-        net_purge(x, &n, node, kind == EX_CRASH, x->locals[o->to].known);
+        net_purge(x, n, node, kind == EX_CRASH, x->locals[o->to].known);
     }
-    net_get(x, o->sent, &sent);
+    ex_net_fill(&sent, intern_get(&x->tables[EX_ROWS], o->sent));
     for (uint32_t k = 0; k < sent.count; k++) {
-        if (!net_add(x, &n, sent.at[k])) {
+        if (!net_add(x, n, sent.at[k])) {
             return false;
         }
     }
-    next->net = net_put(x, &n);
     return true;
 }
 
@@ -186,17 +168,20 @@ static enum ex_next ex_next(struct explorer *x, const struct ex_state *s, uint32
     struct ex_state next = *s;
     next.local[node - 1] = o.to;
     if (kind == EX_DELIVER) {
-        net_take(x, &next, EX_INPUT_ARG(input));
+        net_take(x, &next.net, EX_INPUT_ARG(input));
     }
-    if (!net_after(x, &o, &next)) {
+    if (!net_after(x, &o, &next.net)) {
         return EX_NEXT_BEYOND;
     }
     next.timeouts = (uint8_t) (next.timeouts - (kind == EX_TIMEOUT ? 1 : 0));
     next.crashes = (uint8_t) (next.crashes - (kind == EX_CRASH ? 1 : 0));
     next.duplicates = (uint8_t) (next.duplicates - (again ? 1 : 0));
-    next.asked = (uint8_t) (next.asked + (kind == EX_PROPOSE ? 1 : 0) + (kind == EX_READ ? 16 : 0));
+    next.callers = (uint8_t) (next.callers - (kind == EX_CHANGE ? 1 : 0));
+    next.commands = (uint8_t) (next.commands + (kind == EX_PROPOSE ? 1 : 0));
+    next.reads = (uint8_t) (next.reads + (kind == EX_READ ? 1 : 0));
     enum ex_next result = ex_rules_outcome(x, local, input, &o, &next.monitor);
     if (result == EX_NEXT_OK) {
+        ex_reduce(x, s, &o, &next);
         *ret_next = next;
     }
     return result;
@@ -207,16 +192,20 @@ static uint32_t choices_of(struct explorer *x, const struct ex_state *s, uint32_
 {
     const struct explore_options *o = &x->options;
     uint32_t count = 0;
-    uint32_t commands = s->asked & 15;
-    uint32_t reads = s->asked >> 4;
-    struct ex_net n;
+    uint32_t commands = s->commands;
+    uint32_t reads = s->reads;
+    const struct ex_net *n = &s->net;
     for (uint32_t node = 1; node <= o->nodes; node++) {
         const struct ex_local *l = &x->locals[s->local[node - 1]];
+        bool proposes = l->proposes && (o->proposers == 0 || node <= o->proposers);
         if (l->writes) {
             choices[count++] = EX_INPUT(EX_STORE, node, 0);
         }
-        if (l->proposes && commands < o->commands) {
+        if (proposes && commands < o->commands) {
             choices[count++] = EX_INPUT(EX_PROPOSE, node, commands + 1);
+        }
+        if (proposes && l->end == 0 && s->callers > 0) {
+            choices[count++] = EX_INPUT(EX_CHANGE, node, 0);
         }
         if (reads < o->reads) {
             choices[count++] = EX_INPUT(EX_READ, node, reads + 1);
@@ -228,19 +217,18 @@ static uint32_t choices_of(struct explorer *x, const struct ex_state *s, uint32_
             choices[count++] = EX_INPUT(EX_CRASH, node, 0);
         }
     }
-    net_get(x, s->net, &n);
-    for (uint32_t k = 0; k < n.count; k++) {
+    for (uint32_t k = 0; k < n->count; k++) {
         uint32_t first = 0; /* of equal ones: with options.fifo the one that loses least */
-        while (n.at[first] != n.at[k]) {
+        while (n->at[first] != n->at[k]) {
             first++;
         }
         if (first < k) {
             continue;
         }
-        uint32_t to = x->messages[n.at[k]].message->to;
-        choices[count++] = EX_INPUT(EX_DELIVER, to, n.at[k]);
+        uint32_t to = x->messages[n->at[k]].message->to;
+        choices[count++] = EX_INPUT(EX_DELIVER, to, n->at[k]);
         if (s->duplicates > 0) {
-            choices[count++] = EX_INPUT(EX_AGAIN, to, n.at[k]);
+            choices[count++] = EX_INPUT(EX_AGAIN, to, n->at[k]);
         }
     }
     ASSERT(count <= EX_CHOICES_MAX);
@@ -262,7 +250,8 @@ static void move(struct explorer *x, struct ex_state *s, uint32_t input)
     }
     x->start_inputs[x->start_count++] = input;
     s->timeouts = budgets.timeouts;
-    s->asked = budgets.asked;
+    s->turn = 0;
+    s->commands = budgets.commands;
 }
 
 /* Delivers and stores until there is nothing left. */
@@ -336,22 +325,21 @@ static void split(struct explorer *x, struct ex_state *s, bool leaders)
     }
     for (uint32_t node = 1; node <= u64_min(2, x->options.commands); node++) {
         move(x, s, EX_INPUT(EX_PROPOSE, u64_min(node, x->options.nodes), node));
-        s->asked++;
+        s->commands++;
     }
 }
 
 /* The first state, after the start asked for; or x->bad. */
 static struct ex_state begin(struct explorer *x)
 {
-    static const struct ex_net empty;
     const struct explore_options *o = &x->options;
     bool leaders = engine_has_leader(o->engine);
     struct ex_state s = {
-        .net = net_put(x, &empty),
         .monitor = ex_monitor_new(x),
         .timeouts = (uint8_t) o->timeouts,
         .crashes = (uint8_t) o->crashes,
         .duplicates = (uint8_t) o->duplicates,
+        .callers = (uint8_t) (o->next == NULL ? 0 : o->callers),
     };
     memset(s.local, 0xff, sizeof s.local); /* EX_NONE */
     for (uint32_t node = 1; node <= o->nodes; node++) {
@@ -374,65 +362,19 @@ static struct ex_state begin(struct explorer *x)
     return s;
 }
 
-/* The states seen. */
-
-static void count_view(struct explorer *x, const struct ex_state *s)
-{
-    uint64_t hash = 0;
-    for (uint32_t node = 1; node <= x->options.nodes; node++) {
-        const struct ex_local *l = &x->locals[s->local[node - 1]];
-        hash = hash64_mix(hash, intern_hash(&x->tables[EX_ROWS], l->view));
-        hash = hash64_mix(hash, intern_hash(&x->tables[EX_ROWS], l->disk));
-        hash = hash64_mix(hash, l->epoch);
-        hash = hash64_mix(hash, (uint64_t) l->role << 16 | (uint64_t) l->life << 8 | l->commit);
-    }
-    bool fresh;
-    (void) intern_put(&x->tables[EX_SEEN], bytes_of(&hash, sizeof hash), &fresh);
-    if (fresh) {
-        x->result->views++;
-        x->result->views_hash += hash;
-    }
-}
-
-/* Counts the state, if it is a new one. */
-static void visit(struct explorer *x, const struct ex_state *s, struct ex_edge edge)
-{
-    struct explore_result *r = x->result;
-    bool fresh;
-    (void) intern_put(&x->tables[EX_STATES], bytes_of(s, sizeof *s), &fresh);
-    if (!fresh) {
-        return;
-    }
-    x->edges = row_grow(x->edges, r->states, sizeof *x->edges);
-    x->edges[r->states++] = edge;
-    r->chosen_max = u64_max(r->chosen_max, ex_monitor_chosen(x, s->monitor));
-    r->led_max = u64_max(r->led_max, ex_monitor_led(x, s->monitor));
-    r->crashed += s->crashes < x->options.crashes ? 1 : 0;
-    if (x->options.count_views) {
-        count_view(x, s);
-    }
-}
-
-static struct ex_state state_at(const struct explorer *x, uint32_t number)
-{
-    struct ex_state s;
-    memcpy(&s, intern_get(&x->tables[EX_STATES], number).data, sizeof s);
-    return s;
-}
-
 /* The search. */
 
 /* The inputs that lead to a state. */
 static uint32_t path_to(const struct explorer *x, uint32_t state, uint32_t path[EX_PATH_MAX])
 {
     uint32_t length = 0;
-    for (uint32_t at = state; at != 0; at = x->edges[at].parent) {
+    for (uint32_t at = state; at != 0; at = x->visits[at].edge.parent) {
         length++;
     }
     ASSERT(length < EX_PATH_MAX);
     uint32_t left = length;
-    for (uint32_t at = state; at != 0; at = x->edges[at].parent) {
-        path[--left] = x->edges[at].input;
+    for (uint32_t at = state; at != 0; at = x->visits[at].edge.parent) {
+        path[--left] = x->visits[at].edge.input;
     }
     return length;
 }
@@ -455,7 +397,7 @@ static void red_at(struct explorer *x, uint32_t state, uint32_t input)
     uint32_t path[EX_PATH_MAX];
     uint32_t choices[EX_CHOICES_MAX];
     uint32_t length = path_to(x, state, path);
-    struct ex_state s = state_at(x, 0);
+    struct ex_state s = ex_state_at(x, 0);
     red(x);
     path[length++] = input;
     for (uint32_t k = 0; k < length; k++) {
@@ -479,11 +421,14 @@ static void red_at(struct explorer *x, uint32_t state, uint32_t input)
 static bool expand(struct explorer *x, uint32_t number)
 {
     uint32_t choices[EX_CHOICES_MAX];
-    const struct ex_state s = state_at(x, number);
+    const struct ex_state s = ex_state_at(x, number);
     uint32_t count = choices_of(x, &s, choices);
     x->trying = number;
     for (uint32_t k = 0; k < count; k++) {
         struct ex_state next;
+        if (s.turn != 0 && s.turn != EX_INPUT_NODE(choices[k])) {
+            continue;
+        }
         x->trying_input = choices[k];
         enum ex_next result = ex_next(x, &s, choices[k], &next);
         if (result == EX_NEXT_BAD) {
@@ -494,7 +439,7 @@ static bool expand(struct explorer *x, uint32_t number)
             x->result->beyond++;
         } else {
             x->result->transitions++;
-            visit(x, &next, (struct ex_edge){number, choices[k]});
+            ex_visit(x, &next, (struct ex_edge){number, choices[k]});
         }
     }
     return true;
@@ -527,7 +472,7 @@ static void observe(struct explorer *x)
         if (state == 0) {
             red(x);
         } else {
-            red_at(x, x->edges[state].parent, x->edges[state].input);
+            red_at(x, x->visits[state].edge.parent, x->visits[state].edge.input);
         }
     }
 }
@@ -535,23 +480,23 @@ static void observe(struct explorer *x)
 static void search(struct explorer *x, const struct ex_state *first)
 {
     struct explore_result *r = x->result;
-    visit(x, first, (struct ex_edge){0, 0});
-    uint64_t level = 1; /* first state of the next depth */
+    ex_visit(x, first, (struct ex_edge){0, 0});
+    x->level = 1;
     const char *bound = NULL;
     for (uint64_t at = 0; at < r->states && bound == NULL; at++) {
-        if (at == level) {
+        if (at == x->level) {
             r->depth_complete++;
-            level = r->states;
+            x->level = r->states;
         }
         bound = bound_of(x, at);
-        if (bound == NULL && !expand(x, (uint32_t) at)) {
+        if (bound == NULL && !x->visits[at].covered && !expand(x, (uint32_t) at)) {
             bound = r->bound;
         }
     }
     if (!r->red) {
         observe(x);
     }
-    r->depth_reached = r->depth_complete + (r->states > level || r->red ? 1 : 0);
+    r->depth_reached = r->depth_complete + (r->states > x->level || r->red ? 1 : 0);
     r->complete = bound == NULL && r->beyond == 0 && !r->red;
     r->bound = r->red          ? r->bound
                : bound != NULL ? bound
@@ -633,10 +578,11 @@ static int run(const struct explore_options *o, const char *choices,
     buf_init(&ret_result->path, TEXT_MAX);
     buf_init(&ret_result->code, TEXT_MAX);
     x->options = *o;
+    x->options.unreduced = o->unreduced || o->histories;
     x->result = ret_result;
     x->trying = EX_NONE;
     ex_nodes_init(x);
-    ex_text_code(o, &ret_result->code);
+    ex_text_code(&x->options, &ret_result->code);
     ERR_IGNORE(buf_printf(&ret_result->path, "start %s\n", explore_start_name(o->start)));
     (void) sigaction(SIGABRT, &action, &before); /* the signal exists */
     if (sigsetjmp(escape, 1) != 0) {
@@ -663,7 +609,8 @@ static int run(const struct explore_options *o, const char *choices,
     ret_result->local_states = x->tables[EX_LOCALS].count;
     ret_result->messages = x->tables[EX_MESSAGES].count;
     ex_nodes_release(x);
-    free(x->edges);
+    free(x->visits);
+    free(x->newest);
     free(x);
     return err;
 }

@@ -13,7 +13,8 @@
  * part of the state); some of the paths are run again under the simulator's observer, which knows
  * more of them but has to see a whole run.
  *
- * Not here: time that passes without a time-out, damaged disks, clients, the replica (sim.h).
+ * Not here: time that passes without a time-out, damaged disks, signatures, a second change of
+ * the configuration, clients, the replica (sim.h).
  */
 #ifndef SYNOD_TESTS_LAB_EXPLORE_EXPLORE_H
 #define SYNOD_TESTS_LAB_EXPLORE_EXPLORE_H
@@ -23,12 +24,13 @@
 
 #include "base/buf.h"
 #include "consensus/consensus.h"
+#include "consensus/mark.h"
 
 enum {
     EXPLORE_NODES_MAX = 5,
     EXPLORE_COMMANDS_MAX = 4,
     EXPLORE_READS_MAX = 2,
-    EXPLORE_BUDGET_MAX = 15, /* of time-outs, crashes, duplicates */
+    EXPLORE_BUDGET_MAX = 15, /* of time-outs, crashes, duplicates, callers */
 };
 
 /* From where. EMPTY: just started. QUIET: and what was said at the start is delivered. LED: a node
@@ -45,7 +47,12 @@ enum explore_start {
 
 struct explore_options {
     const struct engine_ops *engine;
+    /* One change of the configuration, to this engine; NULL: none. It is proposed up to `callers`
+     * times, at any moment and by any node that takes it. One of these stop-signs wins. */
+    const struct engine_ops *next;
+    uint32_t callers;
     uint32_t nodes;
+    uint32_t proposers;  /* only nodes 1 to this get commands and changes; 0: all */
     uint32_t commands;   /* proposed by any node that takes them, in order */
     uint32_t reads;      /* linearizable, by any node */
     uint32_t timeouts;   /* of any nodes together */
@@ -60,8 +67,9 @@ struct explore_options {
     bool fifo;
     bool instant_disk;
     bool small_messages; /* one entry in each at most: more of them, in more orders */
-    /* tell states of a node apart by what it was given instead of by what it is: slower, and needs
-     * no knowledge of the engines; to check the former against it */
+    bool unreduced;      /* without the reductions of explore_reduce.c; to check them against it */
+    /* unreduced, and tell states of a node apart by what it was given instead of by what it is:
+     * slower, and needs no knowledge of the engines; to check the former against it */
     bool histories;
     uint32_t depth; /* choices after the start; 0: until the budgets are used up */
     uint64_t states_max;
@@ -95,7 +103,10 @@ struct explore_result {
     uint64_t chosen_max;   /* slots chosen in a state, the most */
     uint64_t led_max;      /* epochs led in a path, the most */
     uint64_t crashed;      /* states with a crash behind them */
-    uint64_t views;        /* different (role, epoch, commit, log, disk) of all nodes together */
+    uint64_t changed;      /* states in which all nodes run the next configuration */
+    uint64_t served;       /* and all have committed a command behind the stop-sign */
+    uint64_t marks[MARKS]; /* how often the inputs of local_steps took each rare path */
+    uint64_t views;        /* different (a node's role, epoch, log, disk; all commits; monitor) */
     uint64_t views_hash;   /* of the set of them; both if options.count_views */
 };
 

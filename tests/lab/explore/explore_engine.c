@@ -8,11 +8,10 @@
  * equal states look different: slower, not wrong.) test_explore.c compares with options.histories,
  * which looks at nothing.
  *
- * The facade's own state (consensus.c) follows from what is here: after a take nothing is
- * collected; writes under way are ours to see, with the cuts of later ones; the newest hard state
- * is the last one handed out with the log's commit, because all engines write it on each commit.
- * The generator of random numbers is set back before each input (explore_node.c), so it is no
- * state.
+ * Of the facade (consensus_internal.h) the words hold the phase, the hard state and the border.
+ * After a take nothing is collected, and the writes under way and the stop-sign on disk are ours to
+ * see. No epoch comes near epoch_limit, and only a replica asks for status.changing. The generator
+ * of random numbers is set back before each input (explore_node.c), so it is no state.
  */
 #include "base/assert.h"
 #include "consensus/multipaxos/multipaxos.h"
@@ -30,6 +29,7 @@ void ex_message_words(const struct explorer *x, const struct message *m, struct 
     const uint64_t fixed[] = {
         (uint64_t) m->type | (uint64_t) m->reject << 8 | (uint64_t) m->from << 16 |
             (uint64_t) m->to << 32,
+        (uint64_t) m->stamp.number << 32 | m->stamp.checksum,
         m->epoch,
         m->pos.index,
         m->pos.epoch,
@@ -52,6 +52,9 @@ void ex_message_words(const struct explorer *x, const struct message *m, struct 
         ex_word(w, m->entries[k].index);
         ex_word(w, m->entries[k].epoch);
         ex_word(w, ex_value_number(x, m->entries[k].value));
+        if (m->type == MSG_STOP_SIGN) { /* a record, which has no number */
+            ex_words_raw(w, m->entries[k].value->bytes.data, m->entries[k].value->bytes.size);
+        }
     }
 }
 
@@ -62,6 +65,8 @@ static void write_words(const struct ex_instance *i, const struct log_write *lw,
     ex_word(w, lw->hard.vote);
     ex_word(w, lw->hard.commit);
     ex_word(w, lw->truncate_from);
+    ex_word(w, lw->stop_sign == NULL ? 0 : lw->stop_sign->index);
+    ex_word(w, lw->stop_sign == NULL ? 0 : lw->stop_sign->epoch);
     ex_word(w, lw->entries_count);
     for (uint32_t k = 0; k < lw->entries_count; k++) {
         ex_word(w, lw->entries[k].index);
@@ -91,6 +96,31 @@ static void log_words(const struct ex_instance *i, struct ex_words *w)
                        (uint64_t) ex_value_number(i->x, s->value) << 24);
         ex_word(w, s->epoch);
         ex_word(w, s->promised);
+    }
+}
+
+static void facade_words(const struct ex_instance *i, struct ex_words *w)
+{
+    const struct consensus *c = i->c;
+    const struct border *b = &c->border;
+    const uint64_t fixed[] = {
+        c->phase,          c->out.hard.epoch, c->out.hard.vote, c->out.hard.commit,
+        c->out.hard_fresh, b->count,          b->proposed,      b->proposed ? b->proposed_epoch : 0,
+        b->early_count,
+    };
+    ex_words_raw(w, fixed, sizeof fixed);
+    LIST_FOR_EACH(&b->early, node) {
+        message_words(i, list_entry(node, struct message, node), w);
+    }
+    if (c->phase == PHASE_ENDED) {
+        ex_word(w, c->past.epoch);
+        return; /* it pulls no more, and border_announce resets the rest */
+    }
+    ex_word(w, b->giver);
+    for (uint32_t rank = 0; rank < i->x->options.nodes; rank++) {
+        const struct border_peer *p = &b->peers[rank]; /* not whole: its padding is anything */
+        const uint64_t peer[] = {p->number, p->tell_us, p->load_id, p->pull_us};
+        ex_words_raw(w, peer, sizeof peer);
     }
 }
 
@@ -135,7 +165,7 @@ static void raft_words(struct engine *e, struct ex_words *w)
 
 static void paxos_words(const struct ex_instance *i, struct ex_words *w)
 {
-    const struct paxos *px = container_of(i->e, struct paxos, e);
+    const struct paxos *px = container_of(i->c->engine, struct paxos, e);
     struct paxos copy = *px;
     copy.rounds = NULL;
     copy.rounds_capacity = 0;
@@ -175,7 +205,7 @@ static void paxos_words(const struct ex_instance *i, struct ex_words *w)
 
 static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
 {
-    const struct multipaxos *mp = container_of(i->e, struct multipaxos, e);
+    const struct multipaxos *mp = container_of(i->c->engine, struct multipaxos, e);
     struct multipaxos copy = *mp;
     copy.candidate.found = NULL;
     copy.candidate.found_capacity = 0;
@@ -206,6 +236,7 @@ static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
 void ex_instance_words(const struct ex_instance *i, struct ex_words *w)
 {
     ex_word(w, (uint64_t) i->node << 8 | i->life);
+    ex_word(w, i->proposed);
     ex_words_raw(w, i->known, sizeof i->known);
     ex_words_raw(w, &i->disk, sizeof i->disk);
     ex_word(w, i->writes_count);
@@ -220,10 +251,14 @@ void ex_instance_words(const struct ex_instance *i, struct ex_words *w)
         message_words(i, i->waiting[k].message, w);
     }
     log_words(i, w);
-    base_words(i->e, w);
-    switch (engine_number(i->e->ops)) {
+    base_words(i->c->engine, w);
+    facade_words(i, w);
+    if (i->c->phase == PHASE_ENDED) {
+        return; /* the engine gets no more calls */
+    }
+    switch (engine_number(i->c->engine->ops)) {
     case ENGINE_RAFT:
-        raft_words(i->e, w);
+        raft_words(i->c->engine, w);
         break;
     case ENGINE_MULTIPAXOS:
         multipaxos_words(i, w);

@@ -4,24 +4,28 @@
  *     explore_node.c     one node and its disk: instances, inputs, outcomes, each computed once
  *     explore_engine.c   what a state of an instance is made of
  *     explore_rules.c    the properties
+ *     explore_border.c   those that one node can break when its configuration changes
  *     explore.c          states of the cluster and the search
+ *     explore_reduce.c   the states that the search keeps, and why it may leave out the others
  *     explore_observe.c  paths run again under the observer
  *     explore_text.c     choices as text, paths as codes
  */
 #ifndef SYNOD_TESTS_LAB_EXPLORE_EXPLORE_INTERNAL_H
 #define SYNOD_TESTS_LAB_EXPLORE_EXPLORE_INTERNAL_H
 
-#include "consensus/engine.h"
+#include "consensus/consensus_internal.h"
 #include "tests/lab/explore/explore.h"
 #include "tests/lab/explore/explore_intern.h"
 #include "tests/lab/check/observer.h"
 
 enum {
-    EX_SLOTS = 16,       /* slots 1 .. EX_SLOTS - 1; a choice that needs more is not followed */
-    EX_VALUE_NOOP = 1,   /* numbers of values; command k is EX_VALUE_NOOP + k; 0 none */
-    EX_VALUE_OTHER = 15, /* one that nobody proposed */
-    EX_WRITES_MAX = 16,  /* not yet durable, of a node */
-    EX_NET_MAX = 96,     /* messages in flight */
+    EX_SLOTS = 16,     /* slots 1 .. EX_SLOTS - 1; a choice that needs more is not followed */
+    EX_VALUE_NOOP = 1, /* numbers of values; command k is EX_VALUE_NOOP + k; 0 none */
+    EX_VALUE_STOP = EX_VALUE_NOOP + EXPLORE_COMMANDS_MAX + 1, /* + node: its stop-sign */
+    EX_VALUE_OTHER = 15,                                      /* one that nobody proposed */
+    EX_WRITES_MAX = 16,                                       /* not yet durable, of a node */
+    EX_NET_MAX = 96,                                          /* messages in flight */
+    EX_CONFIGURATIONS = 2,
     EX_CHOICES_MAX = 512,
     EX_PATH_MAX = 4096,
     EX_WORDS_MAX = 1 << 14,
@@ -45,6 +49,8 @@ struct ex_disk {
     uint64_t epoch;
     uint64_t vote;
     uint64_t commit;
+    uint64_t end;       /* the record of the stop-sign: its slot; 0: none */
+    uint64_t end_epoch; /* and the last epoch before it */
     uint64_t epochs[EX_SLOTS];
     uint64_t values[EX_SLOTS]; /* numbers; 0: empty */
     uint64_t promises[EX_SLOTS];
@@ -60,6 +66,7 @@ enum ex_kind {
     EX_PROPOSE,   /* command from 1 */
     EX_READ,      /* read from 1 */
     EX_CRASH,     /* power loss, then a start from what is durable */
+    EX_CHANGE,    /* it proposes its stop-sign */
 };
 
 #define EX_INPUT(kind, node, arg) ((uint32_t) (kind) << 28 | (uint32_t) (node) << 24 | (arg))
@@ -79,8 +86,9 @@ struct ex_fact {
     uint8_t kind;
     uint8_t slot;
     uint8_t value;
-    bool counts; /* HELD: towards a quorum under this epoch */
-    bool below;  /* HELD: it had promised more, or held something higher */
+    bool counts;   /* HELD: towards a quorum under this epoch */
+    bool below;    /* HELD: it had promised more, or held something higher */
+    uint32_t disk; /* HELD: row: the struct ex_disk after the write */
     uint64_t epoch;
     uint64_t chain;
 };
@@ -103,7 +111,9 @@ struct ex_local {
     uint8_t life; /* from 1 */
     uint8_t role;
     uint8_t commit;
-    uint8_t known[EXPLORE_NODES_MAX + 1]; /* latest life it heard of each */
+    uint8_t end; /* the slot behind which its durable configuration began */
+    uint8_t known[EXPLORE_NODES_MAX + 1]; /* latest life it heard of each, at least 1 */
+    bool ended;                           /* the first configuration, durably or not */
     bool writes;
     bool proposes;
     struct ex_instance *live; /* an instance in this state, or NULL */
@@ -141,13 +151,17 @@ struct ex_net {
 /* A state of the cluster. Numbers only: no padding. */
 struct ex_state {
     uint32_t local[EXPLORE_NODES_MAX];
-    uint32_t net;     /* row: the messages of an ex_net */
     uint32_t monitor; /* row: what the properties remember */
     /* left of each budget */
-    uint8_t timeouts;
-    uint8_t crashes;
+    uint16_t timeouts;
+    uint16_t crashes;
     uint8_t duplicates;
-    uint8_t asked; /* commands proposed, and reads asked << 4 */
+    uint8_t callers;
+    /* asked for so far */
+    uint8_t commands;
+    uint8_t reads;
+    struct ex_net net; /* the fields before it are the state's core */
+    uint32_t turn;     /* only this node takes the next step; 0: any */
 };
 
 struct ex_edge {
@@ -155,12 +169,23 @@ struct ex_edge {
     uint32_t input;
 };
 
+/* A state that the search has kept. */
+struct ex_visit {
+    struct ex_edge edge;
+    uint32_t core;    /* number in EX_CORES */
+    uint32_t net;     /* number in EX_NETS */
+    uint32_t sibling; /* an earlier state with this core; EX_NONE: none */
+    uint8_t turn;
+    bool covered; /* by a later state of the same depth: it need not be expanded */
+};
+
 enum ex_table {
     EX_ROWS, /* what states and outcomes refer to by number */
     EX_LOCALS,
     EX_OUTCOMES, /* of a local, an input */
     EX_MESSAGES,
-    EX_STATES,
+    EX_CORES,
+    EX_NETS,
     EX_SEEN, /* hashes of views */
     EX_TABLES,
 };
@@ -168,13 +193,15 @@ enum ex_table {
 struct explorer {
     struct explore_options options;
     struct explore_result *result;
-    struct engine_ops spy; /* the engine's, with a start that tells us where it is */
+    struct engine_ops spies[EX_CONFIGURATIONS]; /* the engines, with a step that checks C3 */
     struct value *values[EX_VALUE_OTHER];
     struct intern tables[EX_TABLES];
     struct ex_local *locals; /* by number in EX_LOCALS; so with the next three */
     struct ex_outcome *outcomes;
     struct ex_message *messages;
-    struct ex_edge *edges; /* of states */
+    uint32_t *newest; /* of each core: the state with which its list of siblings begins */
+    struct ex_visit *visits;
+    uint64_t level; /* first state of the depth that is being filled */
     struct ex_words words;
     struct ex_words message_words;
     uint32_t *live; /* ring: locals that have an instance, oldest first */
@@ -208,7 +235,6 @@ struct ex_instance {
     uint32_t node;
     uint32_t life;
     struct consensus *c;
-    struct engine *e;
     struct log *log;
     uint64_t now_us;
     struct log_write *writes[EX_WRITES_MAX];
@@ -217,6 +243,7 @@ struct ex_instance {
     struct ex_waiting *waiting;
     uint32_t waiting_count;
     struct ex_disk disk;
+    bool proposed; /* a stop-sign, in this life and under this configuration */
     uint8_t known[EXPLORE_NODES_MAX + 1];
 };
 
@@ -227,12 +254,17 @@ void ex_nodes_release(struct explorer *x);
  * valid until the next call. */
 const struct ex_outcome *ex_outcome_of(struct explorer *x, uint32_t local, uint32_t input);
 
-/* The hash of a log that ends with this entry. */
+/* The engine of a configuration. */
+const struct engine_ops *ex_engine(const struct explorer *x, uint32_t configuration);
+
+/* The node whose stop-sign has this number; 0: the value is no stop-sign. */
+uint32_t ex_first_leader(uint64_t value);
+
+/* The hash of a log that ends with this entry. It starts anew with each configuration. */
 uint64_t ex_chain(uint64_t before, uint64_t epoch, uint64_t value);
 
 uint8_t ex_value_number(const struct explorer *x, const struct value *v);
 void ex_fact(struct explorer *x, const struct ex_fact *fact);
-uint32_t ex_message_number(struct explorer *x, const struct message *m, uint8_t life);
 
 /* A life begins. NULL: it cannot, see x->bad. */
 struct ex_instance *ex_instance_new(struct explorer *x, uint32_t node, uint32_t life,
@@ -242,6 +274,21 @@ void ex_instance_free(struct ex_instance *i);
 /* Any input but those that begin a life. */
 void ex_instance_give(struct ex_instance *i, uint32_t input);
 
+/* ---- explore_reduce.c ---- */
+
+/* The outcome has led from `before` to `s`: sets whose turn it is, and drops spent messages. */
+void ex_reduce(struct explorer *x, const struct ex_state *before, const struct ex_outcome *o,
+               struct ex_state *s);
+
+/* Keeps and counts the state, unless one that was kept before covers it. */
+void ex_visit(struct explorer *x, const struct ex_state *s, struct ex_edge edge);
+
+/* The state that was kept under this number. */
+struct ex_state ex_state_at(const struct explorer *x, uint32_t number);
+
+/* Fills `n` from a row of message numbers. */
+void ex_net_fill(struct ex_net *n, struct bytes row);
+
 /* ---- explore_observe.c ---- */
 
 /* Runs the start and then these inputs once more, under the observer. False: it objects, see
@@ -249,8 +296,6 @@ void ex_instance_give(struct ex_instance *i, uint32_t input);
 bool ex_observe(struct explorer *x, const uint32_t *path, uint32_t length);
 
 void ex_observe_submitted(struct explorer *x, const struct value *v);
-void ex_observe_recovered(struct ex_instance *i, struct entry *entries, uint32_t entries_count,
-                          struct slot_promise *promises, uint32_t promises_count);
 
 /* ---- explore_engine.c ---- */
 
@@ -283,6 +328,20 @@ uint32_t ex_monitor_new(struct explorer *x);
 /* Slots chosen without a gap; epochs led. */
 uint32_t ex_monitor_chosen(const struct explorer *x, uint32_t monitor);
 uint32_t ex_monitor_led(const struct explorer *x, uint32_t monitor);
+
+/* ---- explore_border.c: each notes the first violation in x->bad ---- */
+
+/* The write has turned `before` into the node's disk. */
+void ex_border_stored(struct ex_instance *i, const struct log_write *w,
+                      const struct ex_disk *before);
+/* The node has traced this. */
+void ex_border_trace(struct ex_instance *i, const struct trace_event *event);
+/* The message leaves the node. */
+void ex_border_send(struct ex_instance *i, const struct message *m);
+/* The node's engine gets the message. */
+void ex_border_step(struct ex_instance *i, const struct message *m);
+/* It has taken it. */
+void ex_border_stepped(struct ex_instance *i, const struct message *m);
 
 /* ---- explore_text.c ---- */
 

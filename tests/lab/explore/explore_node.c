@@ -34,17 +34,23 @@ void ex_word(struct ex_words *w, uint64_t word)
 
 void ex_words_raw(struct ex_words *w, const void *at, size_t size)
 {
-    const uint8_t *bytes = at;
-    for (size_t k = 0; k < size; k += sizeof(uint64_t)) {
-        uint64_t word = 0;
-        memcpy(&word, bytes + k, u64_min(sizeof word, size - k));
-        ex_word(w, word);
+    size_t count = (size + sizeof *w->at - 1) / sizeof *w->at;
+    ASSERT(w->count + count <= EX_WORDS_MAX);
+    if (count > 0) {
+        w->at[w->count + count - 1] = 0;
+        memcpy(&w->at[w->count], at, size);
+        w->count += (uint32_t) count;
     }
 }
 
 struct bytes ex_words_bytes(const struct ex_words *w)
 {
     return bytes_of(w->at, w->count * sizeof *w->at);
+}
+
+const struct engine_ops *ex_engine(const struct explorer *x, uint32_t configuration)
+{
+    return configuration == 0 || x->options.next == NULL ? x->options.engine : x->options.next;
 }
 
 /* Values. */
@@ -54,17 +60,22 @@ uint8_t ex_value_number(const struct explorer *x, const struct value *v)
     if (v == NULL) {
         return 0;
     }
-    for (uint8_t k = EX_VALUE_NOOP; k <= EX_VALUE_NOOP + x->options.commands + 1; k++) {
-        if (v->kind == x->values[k]->kind && v->crc == x->values[k]->crc) {
+    for (uint8_t k = EX_VALUE_NOOP; k < EX_VALUE_OTHER; k++) {
+        if (x->values[k] != NULL && v->kind == x->values[k]->kind && v->crc == x->values[k]->crc) {
             return k;
         }
     }
     return EX_VALUE_OTHER;
 }
 
+uint32_t ex_first_leader(uint64_t value)
+{
+    return value > EX_VALUE_STOP && value < EX_VALUE_OTHER ? (uint32_t) (value - EX_VALUE_STOP) : 0;
+}
+
 uint64_t ex_chain(uint64_t before, uint64_t epoch, uint64_t value)
 {
-    return hash64_mix(hash64_mix(before, epoch), value);
+    return hash64_mix(hash64_mix(epoch_local(epoch) == 0 ? 0 : before, epoch), value);
 }
 
 static struct value *value_of(uint64_t command)
@@ -80,6 +91,28 @@ static struct value *value_of(uint64_t command)
     struct value *v = value_builder_detach(&b);
     value_builder_release(&b);
     return v;
+}
+
+static struct membership members_of(const struct explorer *x)
+{
+    static const uint32_t ids[EXPLORE_NODES_MAX] = {1, 2, 3, 4, 5};
+    struct membership members;
+    int err = membership_init(&members, ids, x->options.nodes);
+    ASSERT(err == OK);
+    return members;
+}
+
+/* What the node must propose when it is asked for the change. */
+static struct value *stop_sign_of(const struct explorer *x, uint32_t node)
+{
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    const struct configuration next = {.members = members_of(x),
+                                       .begun = true,
+                                       .number = 1,
+                                       .engine = x->options.next->id,
+                                       .first_leader = node,
+                                       .change = node};
+    return value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
 }
 
 /* Tables. */
@@ -118,23 +151,41 @@ static void note_sent(struct explorer *x, const struct message *m, uint8_t life)
 
 /* Instances. */
 
+static void spy_step(struct engine *e, const struct message *m)
+{
+    struct ex_instance *i = e->options.trace.ctx;
+    ex_border_step(i, m);
+    if (i->x->bad.text[0] == '\0') {
+        ex_engine(i->x, e->stamp.number)->step(e, m);
+        ex_border_stepped(i, m);
+    }
+}
+
+/* The facade has made an engine, and has not started it yet. */
+static void spy_on(struct ex_instance *i)
+{
+    struct engine *e = i->c->engine;
+    ASSERT(e->stamp.number < EX_CONFIGURATIONS);
+    ASSERT(e->ops->id == i->x->spies[e->stamp.number].id);
+    e->ops = &i->x->spies[e->stamp.number];
+}
+
 static void on_trace(void *ctx, const struct trace_event *event)
 {
     struct ex_instance *i = ctx;
     if (i->x->observer != NULL) {
         observer_trace(i->x->observer, event);
     }
+    ex_border_trace(i, event);
+    if (event->kind == TRACE_BEGIN) {
+        spy_on(i);
+    }
+    if (event->kind == TRACE_MARK && !i->x->repeating) {
+        i->x->result->marks[event->index]++;
+    }
     if (event->kind == TRACE_BECAME_LEADER) {
         ex_fact(i->x, &(struct ex_fact){.kind = FACT_LED, .epoch = event->epoch});
     }
-}
-
-/* In place of the engine's start: tells where the engine is. */
-static void spy_start(struct engine *e, const struct hard_state *hard)
-{
-    struct ex_instance *i = e->options.trace.ctx;
-    i->e = e;
-    i->x->options.engine->start(e, hard);
 }
 
 static uint64_t seed_of(const struct ex_instance *i)
@@ -145,13 +196,8 @@ static uint64_t seed_of(const struct ex_instance *i)
 static struct consensus_options options_of(const struct explorer *x, struct ex_instance *i)
 {
     struct consensus_options o;
-    uint32_t ids[EXPLORE_NODES_MAX];
     consensus_options_init(&o);
-    for (uint32_t k = 0; k < x->options.nodes; k++) {
-        ids[k] = k + 1;
-    }
-    int err = membership_init(&o.members, ids, x->options.nodes);
-    ASSERT(err == OK);
+    o.members = members_of(x);
     o.self = i->node;
     o.seed = seed_of(i);
     o.election_us = 100000;
@@ -175,7 +221,7 @@ static struct consensus_options options_of(const struct explorer *x, struct ex_i
 
 static void pump(struct ex_instance *i);
 
-static void recover(struct ex_instance *i)
+static void recover(struct ex_instance *i, struct stop_sign *sign)
 {
     struct entry entries[EX_SLOTS];
     struct slot_promise promises[EX_SLOTS];
@@ -192,7 +238,17 @@ static void recover(struct ex_instance *i)
         }
     }
     if (i->x->observer != NULL) {
-        ex_observe_recovered(i, entries, count, promises, promises_count);
+        const struct logstore_recovery recovery = {
+            .signs = sign,
+            .signs_count = sign->index == 0 ? 0 : 1,
+            .hard = {i->disk.epoch, (uint32_t) i->disk.vote, i->disk.commit},
+            .last = count == 0 ? 0 : entries[count - 1].index,
+            .entries = entries,
+            .entries_count = count,
+            .promises = promises,
+            .promises_count = promises_count,
+        };
+        observer_recovered(i->x->observer, i->node, &recovery, 0, false);
     }
     int err = log_restore(i->log, entries, count, promises, promises_count, i->disk.commit);
     if (err != OK) {
@@ -209,20 +265,27 @@ struct ex_instance *ex_instance_new(struct explorer *x, uint32_t node, uint32_t 
     i->node = node;
     i->life = life;
     i->disk = *disk;
+    memset(i->known, 1, sizeof i->known);
     i->now_us = LIFE_STARTS_US;
     i->log = log_new(1u << 20, 64, (struct log_pos){0, 0});
-    recover(i);
+    struct stop_sign sign = {.index = disk->end,
+                             .epoch = disk->end_epoch,
+                             .value = x->values[disk->values[disk->end]],
+                             .signer = node};
+    recover(i, &sign);
     if (x->bad.text[0] != '\0') {
         log_free(i->log);
         free(i);
         return NULL;
     }
-    const struct consensus_options o = options_of(x, i);
+    struct consensus_options o = options_of(x, i);
+    o.lineage = (struct lineage){.signs = &sign, .count = disk->end == 0 ? 0 : 1};
     const struct hard_state hard = {.epoch = disk->epoch,
                                     .vote = (uint32_t) disk->vote,
                                     .commit = disk->commit};
-    int err = consensus_new(&x->spy, &o, &hard, i->log, &i->c);
+    int err = consensus_new(x->options.engine, &o, &hard, i->log, &i->c);
     ASSERT(err == OK);
+    spy_on(i);
     consensus_tick(i->c, i->now_us);
     pump(i);
     return i;
@@ -262,6 +325,7 @@ static bool slots_fit(const struct log_write *w)
 /* A message leaves; its list no longer holds it. To the node itself: given back. */
 static void leave(struct ex_instance *i, struct message *m)
 {
+    ex_border_send(i, m);
     ex_rules_send(i, m);
     if (i->x->observer != NULL) {
         observer_send(i->x->observer, i->node, m);
@@ -288,6 +352,9 @@ static void take(struct ex_instance *i)
     struct consensus_status status;
     consensus_status(i->c, &status);
     consensus_take(i->c, &r);
+    while (r.ended != 0 && i->waiting_count > 0) {
+        message_free(i->waiting[--i->waiting_count].message);
+    }
     if (r.write != NULL) {
         ex_rules_write(i, r.write, status.role);
         if (i->x->observer != NULL) {
@@ -330,6 +397,10 @@ static void take(struct ex_instance *i)
 static void disk_write(struct ex_instance *i, const struct log_write *w)
 {
     struct ex_disk *d = &i->disk;
+    if (w->stop_sign != NULL) {
+        d->end = w->stop_sign->index;
+        d->end_epoch = w->stop_sign->epoch;
+    }
     if (w->hard_set) {
         d->epoch = w->hard.epoch;
         d->vote = w->hard.vote;
@@ -339,6 +410,7 @@ static void disk_write(struct ex_instance *i, const struct log_write *w)
          slot++) {
         d->epochs[slot] = 0;
         d->values[slot] = 0;
+        d->promises[slot] = 0;
     }
     for (uint32_t k = 0; k < w->entries_count; k++) {
         uint64_t slot = w->entries[k].index;
@@ -360,11 +432,13 @@ static void store(struct ex_instance *i)
         observer_synced(i->x->observer, i->node, w);
     }
     disk_write(i, w);
+    ex_border_stored(i, w, &before);
     ex_rules_held(i, w, &before);
     i->writes_count--;
     memmove(&i->writes[0], &i->writes[1], i->writes_count * sizeof i->writes[0]);
     memmove(&i->since_us[0], &i->since_us[1], i->writes_count * sizeof i->since_us[0]);
     consensus_stored(i->c, w->id);
+    i->proposed = i->proposed && w->stop_sign == NULL;
     uint32_t due = 0;
     while (due < i->waiting_count && i->waiting[due].write_id <= w->id) {
         due++;
@@ -396,15 +470,17 @@ void ex_instance_give(struct ex_instance *i, uint32_t input)
     const struct ex_message *sent;
     /* The choice of random numbers made here: the same ones for each input. How many were drawn
      * before is then no part of the state. */
-    rng_init(&i->e->rng, seed_of(i));
+    rng_init(&i->c->engine->rng, seed_of(i));
     switch (EX_INPUT_KIND(input)) {
     case EX_DELIVER:
         sent = &i->x->messages[arg];
         if (sent->life > i->known[sent->message->from]) {
-            i->x->outcome.new_life = i->known[sent->message->from] != 0;
+            i->x->outcome.new_life = true;
             i->known[sent->message->from] = sent->life;
         }
-        ERR_IGNORE(consensus_step(i->c, sent->message)); /* refused: dropped and counted */
+        if (consensus_step(i->c, sent->message) == ERR_FORKED) { /* other errors only drop it */
+            ex_bad(i->x, "C3", "node %u meets another configuration of its own number", i->node);
+        }
         break;
     case EX_STORE:
         store(i);
@@ -419,6 +495,11 @@ void ex_instance_give(struct ex_instance *i, uint32_t input)
         }
         ERR_IGNORE(consensus_propose(i->c, i->x->values[EX_VALUE_NOOP + arg])); /* refused: lost */
         break;
+    case EX_CHANGE: {
+        const struct change change = {.id = i->node, .engine = i->x->options.next->id};
+        i->proposed = consensus_propose_change(i->c, &change) == OK || i->proposed;
+        break;
+    }
     case EX_READ:
         ERR_IGNORE(consensus_read(i->c, arg)); /* refused: not answered */
         break;
@@ -500,6 +581,8 @@ static uint32_t local_of(struct explorer *x, const struct ex_instance *i, uint32
                            .life = (uint8_t) i->life,
                            .role = status.role,
                            .commit = (uint8_t) status.commit,
+                           .end = (uint8_t) i->disk.end,
+                           .ended = i->disk.end != 0 || i->c->phase == PHASE_ENDED,
                            .writes = i->writes_count > 0,
                            .deadline_us = consensus_deadline(i->c),
                            .proposes = consensus_can_propose(i->c)};
@@ -606,8 +689,13 @@ void ex_nodes_init(struct explorer *x)
     for (uint32_t k = 1; k <= x->options.commands + 1; k++) { /* one for the start */
         x->values[EX_VALUE_NOOP + k] = value_of(k);
     }
-    x->spy = *x->options.engine;
-    x->spy.start = spy_start;
+    for (uint32_t node = 1; node <= x->options.nodes && x->options.next != NULL; node++) {
+        x->values[EX_VALUE_STOP + node] = stop_sign_of(x, node);
+    }
+    for (uint32_t k = 0; k < EX_CONFIGURATIONS; k++) {
+        x->spies[k] = *ex_engine(x, k);
+        x->spies[k].step = spy_step;
+    }
 }
 
 void ex_nodes_release(struct explorer *x)

@@ -24,20 +24,6 @@ void ex_observe_submitted(struct explorer *x, const struct value *v)
     }
 }
 
-void ex_observe_recovered(struct ex_instance *i, struct entry *entries, uint32_t entries_count,
-                          struct slot_promise *promises, uint32_t promises_count)
-{
-    const struct logstore_recovery recovery = {
-        .hard = {.epoch = i->disk.epoch, .vote = (uint32_t) i->disk.vote, .commit = i->disk.commit},
-        .last = entries_count == 0 ? 0 : entries[entries_count - 1].index,
-        .entries = entries,
-        .entries_count = entries_count,
-        .promises = promises,
-        .promises_count = promises_count,
-    };
-    observer_recovered(i->x->observer, i->node, &recovery, 0, false);
-}
-
 static void step(struct explorer *x, struct ex_instance **nodes, uint32_t input)
 {
     static const struct ex_disk empty;

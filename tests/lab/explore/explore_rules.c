@@ -11,7 +11,10 @@
  * a majority of disks is not yet safe (Raft 5.4.2, figure 8): there a node counts only if it was in
  * the entry's own term when it wrote it, and with the entry all before it are chosen.
  *
- *     R1 R2 R3 R4 R5 R6 R7 R9    P1 P2 P3 P4 P5 P6 P7 P14    D4
+ * Each configuration chooses for itself, by the rules of its engine. The log that nodes may commit
+ * is that of the first up to its lowest chosen stop-sign, and that of the second behind it.
+ *
+ *     R1 R2 R3 R4 R5 R6 R7 R8 R9    P1 P2 P3 P4 P5 P6 P7 P14    D4    C1
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -54,14 +57,20 @@ struct monitor {
      * have been told of (chosen and not yet known to be is not); and that when each was asked. */
     uint64_t known;
     uint64_t floor[EXPLORE_READS_MAX + 1];
-    struct chosen chosen[EX_SLOTS];
+    struct chosen chosen[EX_SLOTS][EX_CONFIGURATIONS];
     struct held held[HELD_MAX];
     struct led led[LED_MAX];
 };
 
-static bool is_raft(const struct explorer *x)
+/* The engine that this epoch belongs to. */
+static uint8_t engine_of(const struct explorer *x, uint64_t epoch)
 {
-    return engine_number(x->options.engine) == ENGINE_RAFT;
+    return ex_engine(x, epoch_configuration(epoch))->id;
+}
+
+static bool is_raft(const struct explorer *x, uint64_t epoch)
+{
+    return engine_of(x, epoch) == ENGINE_RAFT;
 }
 
 static unsigned long long llu(uint64_t v)
@@ -85,7 +94,7 @@ void ex_bad(struct explorer *x, const char *property, const char *format, ...)
 
 void ex_rules_write(struct ex_instance *i, const struct log_write *w, uint8_t role)
 {
-    if (is_raft(i->x) && role == ROLE_LEADER && w->truncate_from != 0) {
+    if (is_raft(i->x, i->disk.epoch) && role == ROLE_LEADER && w->truncate_from != 0) {
         ex_bad(i->x, "R2", "node %u cuts its log at %llu while it leads", i->node,
                llu(w->truncate_from));
     }
@@ -100,7 +109,7 @@ void ex_rules_write(struct ex_instance *i, const struct log_write *w, uint8_t ro
 void ex_rules_store(struct ex_instance *i, const struct log_write *w)
 {
     const struct ex_disk *d = &i->disk;
-    const char *kept = is_raft(i->x) ? "R1" : "P4";
+    const char *kept = is_raft(i->x, i->disk.epoch) ? "R1" : "P4";
     if (w->hard_set) {
         if (w->hard.epoch < d->epoch) {
             ex_bad(i->x, kept, "node %u: epoch on disk falls from %llu to %llu", i->node,
@@ -130,8 +139,9 @@ void ex_rules_store(struct ex_instance *i, const struct log_write *w)
 
 void ex_rules_held(struct ex_instance *i, const struct log_write *w, const struct ex_disk *before)
 {
-    bool raft = is_raft(i->x);
-    bool all_slots = engine_number(i->x->options.engine) == ENGINE_MULTIPAXOS;
+    bool raft = is_raft(i->x, before->epoch);
+    bool all_slots = engine_of(i->x, before->epoch) == ENGINE_MULTIPAXOS;
+    uint32_t disk = intern_put(&i->x->tables[EX_ROWS], bytes_of(&i->disk, sizeof i->disk), NULL);
     uint64_t chain[EX_SLOTS] = {0};
     for (uint64_t slot = 1; slot < EX_SLOTS; slot++) {
         uint64_t value = i->disk.values[slot];
@@ -142,6 +152,9 @@ void ex_rules_held(struct ex_instance *i, const struct log_write *w, const struc
         uint64_t slot = w->entries[k].index;
         uint64_t epoch = w->entries[k].epoch;
         uint64_t promised = u64_max(before->promises[slot], before->epochs[slot]);
+        if (w->stop_sign != NULL && slot == w->stop_sign->index) {
+            continue; /* no vote: the stop-sign once more (C2) */
+        }
         if (all_slots) {
             promised = u64_max(promised, before->epoch);
         }
@@ -151,6 +164,7 @@ void ex_rules_held(struct ex_instance *i, const struct log_write *w, const struc
                           .value = ex_value_number(i->x, w->entries[k].value),
                           .counts = !raft || i->disk.epoch == epoch,
                           .below = !raft && epoch < promised,
+                          .disk = disk,
                           .epoch = epoch,
                           .chain = raft ? chain[slot] : 0,
                       });
@@ -161,8 +175,8 @@ void ex_rules_held(struct ex_instance *i, const struct log_write *w, const struc
 void ex_rules_send(struct ex_instance *i, const struct message *m)
 {
     const struct ex_disk *d = &i->disk;
-    const char *property = is_raft(i->x) ? "R6" : "P14";
-    uint8_t engine = engine_number(i->x->options.engine);
+    const char *property = is_raft(i->x, i->disk.epoch) ? "R6" : "P14";
+    uint8_t engine = engine_of(i->x, d->epoch);
     uint64_t commit = log_commit(i->log);
     uint64_t slot = u64_min(m->pos.index, EX_SLOTS - 1);
     uint64_t last = u64_min(m->last, EX_SLOTS - 1);
@@ -253,10 +267,22 @@ uint32_t ex_monitor_new(struct explorer *x)
     return monitor_put(x, &empty);
 }
 
+/* C1: the slot where the first configuration ends; EX_SLOTS: that is still open. */
+static uint64_t end_of(const struct monitor *m)
+{
+    for (uint64_t slot = 1; slot < EX_SLOTS && m->chosen[slot][0].value != 0; slot++) {
+        if (ex_first_leader(m->chosen[slot][0].value) != 0) {
+            return slot;
+        }
+    }
+    return EX_SLOTS;
+}
+
 static uint64_t chosen_prefix(const struct monitor *m)
 {
+    uint64_t end = end_of(m);
     uint64_t to = 0;
-    while (to + 1 < EX_SLOTS && m->chosen[to + 1].value != 0) {
+    while (to + 1 < EX_SLOTS && m->chosen[to + 1][to < end ? 0 : 1].value != 0) {
         to++;
     }
     return to;
@@ -300,9 +326,9 @@ static struct held *held_at(struct monitor *m, const struct ex_fact *f, bool *re
 
 static void choose(struct explorer *x, struct monitor *m, uint64_t slot, struct chosen c)
 {
-    struct chosen *before = &m->chosen[slot];
+    struct chosen *before = &m->chosen[slot][epoch_configuration(c.epoch)];
     if (before->value != 0 && (before->value != c.value || before->chain != c.chain)) {
-        ex_bad(x, is_raft(x) ? "R5" : "P1",
+        ex_bad(x, is_raft(x, c.epoch) ? "R5" : "P1",
                "slot %llu: value %llu was chosen under %llx, then value %llu under %llx", llu(slot),
                llu(before->value), llu(before->epoch), llu(c.value), llu(c.epoch));
         return;
@@ -318,21 +344,23 @@ static bool quorum(const struct explorer *x, uint64_t nodes)
     return (uint32_t) __builtin_popcountll(nodes) > x->options.nodes / 2;
 }
 
-/* Raft: with this entry all before it, as they stand on this disk. */
+/* Raft: with this entry all before it in its configuration, as they stand on this disk. */
 static void choose_prefix(struct explorer *x, struct monitor *m, const struct ex_local *l,
-                          struct log_pos last)
+                          const struct ex_fact *f)
 {
     struct ex_disk d;
     uint64_t chain = 0;
-    memcpy(&d, intern_get(&x->tables[EX_ROWS], l->disk).data, sizeof d);
-    for (uint64_t slot = 1; slot <= last.index; slot++) {
+    memcpy(&d, intern_get(&x->tables[EX_ROWS], f->disk).data, sizeof d);
+    for (uint64_t slot = 1; slot <= f->slot; slot++) {
         if (d.values[slot] == 0) {
-            ex_bad(x, "R3", "node %u has entry %llu and not %llu", l->node, llu(last.index),
+            ex_bad(x, "R3", "node %u has entry %llu and not %llu", l->node, llu(f->slot),
                    llu(slot));
             return;
         }
         chain = ex_chain(chain, d.epochs[slot], d.values[slot]);
-        choose(x, m, slot, (struct chosen){d.values[slot], last.epoch, chain});
+        if (slot > d.end) {
+            choose(x, m, slot, (struct chosen){d.values[slot], f->epoch, chain});
+        }
     }
 }
 
@@ -345,13 +373,13 @@ static bool on_held(struct explorer *x, struct monitor *m, const struct ex_local
         return false;
     }
     if (h->value != f->value || h->chain != f->chain) {
-        ex_bad(x, is_raft(x) ? "R3" : "P5",
+        ex_bad(x, is_raft(x, f->epoch) ? "R3" : "P5",
                "node %u %s value %u in slot %u under %llx, elsewhere it is value %llu%s", l->node,
                f->kind == FACT_ASKED ? "asks for" : "holds", f->value, f->slot, llu(f->epoch),
                llu(h->value), h->value == f->value ? " behind another log" : "");
         return true;
     }
-    const struct chosen *c = &m->chosen[f->slot];
+    const struct chosen *c = &m->chosen[f->slot][epoch_configuration(f->epoch)];
     if (f->kind == FACT_ASKED) {
         if (c->value != 0 && c->value != f->value && f->epoch > c->epoch) {
             ex_bad(x, "P6", "node %u asks for value %u in slot %u under %llx; %llu is chosen",
@@ -367,14 +395,22 @@ static bool on_held(struct explorer *x, struct monitor *m, const struct ex_local
     if (f->counts) {
         h->nodes |= UINT64_C(1) << l->node;
         if (quorum(x, h->nodes)) {
-            if (is_raft(x)) {
-                choose_prefix(x, m, l, (struct log_pos){f->slot, f->epoch});
+            h->nodes = UINT64_MAX; /* it no longer matters which quorum it was */
+            if (is_raft(x, f->epoch)) {
+                choose_prefix(x, m, l, f);
             } else {
                 choose(x, m, f->slot, (struct chosen){f->value, f->epoch, 0});
             }
         }
     }
     return true;
+}
+
+/* Does a slot hold what is chosen? A stop-sign that C2 has written again has lost its chain. */
+static bool holds(const struct ex_view *s, const struct chosen *c)
+{
+    return s->value == c->value &&
+           (c->chain == 0 || s->chain == c->chain || epoch_local(s->epoch) == 0);
 }
 
 static bool on_led(struct explorer *x, struct monitor *m, const struct ex_local *l, uint64_t epoch)
@@ -396,14 +432,16 @@ static bool on_led(struct explorer *x, struct monitor *m, const struct ex_local 
     memmove(&m->led[at + 1], &m->led[at], (m->led_count - at) * sizeof m->led[0]);
     m->led[at] = (struct led){epoch, l->node};
     m->led_count++;
-    if (!is_raft(x)) {
+    if (!is_raft(x, epoch)) {
         return true;
     }
     const struct ex_view *view = (const void *) intern_get(&x->tables[EX_ROWS], l->view).data;
     /* A leader of an older term may learn of its votes late, and lead nobody. */
-    for (uint64_t slot = 1; slot <= m->chosen_to; slot++) {
-        if (m->chosen[slot].value != 0 && m->chosen[slot].epoch < epoch &&
-            view[slot - 1].chain != m->chosen[slot].chain) {
+    uint32_t number = epoch_configuration(epoch);
+    uint64_t last = number == 0 ? u64_min(m->chosen_to, end_of(m)) : m->chosen_to;
+    for (uint64_t slot = 1; slot <= last; slot++) {
+        const struct chosen *c = &m->chosen[slot][number];
+        if (c->value != 0 && c->epoch < epoch && !holds(&view[slot - 1], c)) {
             ex_bad(x, "R4", "node %u leads term %llu without the committed entry %llu", l->node,
                    llu(epoch), llu(slot));
         }
@@ -415,14 +453,24 @@ static bool on_led(struct explorer *x, struct monitor *m, const struct ex_local 
 static void check_commit(struct explorer *x, const struct monitor *m, const struct ex_local *l)
 {
     const struct ex_view *view = (const void *) intern_get(&x->tables[EX_ROWS], l->view).data;
+    uint64_t end = end_of(m);
+    if (l->commit > end && l->end != end) {
+        ex_bad(x, "C1", "node %u commits slot %u of a log that ends at %llu", l->node, l->commit,
+               llu(end));
+    }
     for (uint64_t slot = 1; slot <= l->commit && slot < EX_SLOTS; slot++) {
         const struct ex_view *s = &view[slot - 1];
-        const struct chosen *c = &m->chosen[slot];
-        if (c->value == 0) {
-            ex_bad(x, is_raft(x) ? "R7" : "P3",
+        const struct chosen *c = &m->chosen[slot][slot <= end ? 0 : 1];
+        if (epoch_local(s->epoch) == 0 && slot != end) {
+            ex_bad(x, "R8", "node %u ends its configuration at slot %llu, where no quorum has",
+                   l->node, llu(slot));
+        } else if (epoch_local(s->epoch) != 0 && slot == end) {
+            ex_bad(x, "C1", "node %u commits slot %llu and does not end there", l->node, llu(slot));
+        } else if (c->value == 0) {
+            ex_bad(x, is_raft(x, s->epoch) ? "R7" : "P3",
                    "node %u commits slot %llu, which no quorum holds durably", l->node, llu(slot));
-        } else if (s->value != c->value || (is_raft(x) && s->chain != c->chain)) {
-            ex_bad(x, is_raft(x) ? "R5" : "P3",
+        } else if (!holds(s, c)) {
+            ex_bad(x, is_raft(x, s->epoch) ? "R5" : "P3",
                    "node %u commits value %llu in slot %llu; chosen is %llu", l->node,
                    llu(s->value), llu(slot), llu(c->value));
         }
@@ -460,7 +508,7 @@ enum ex_next ex_rules_outcome(struct explorer *x, uint32_t before, uint32_t inpu
         return EX_NEXT_BAD;
     }
     struct bytes facts = intern_get(&x->tables[EX_ROWS], o->facts);
-    if (facts.size == 0 && !reads && l->commit == commit) {
+    if (facts.size == 0 && !reads && l->commit == commit && EX_INPUT_KIND(input) != EX_CRASH) {
         return EX_NEXT_OK;
     }
     struct monitor m;

@@ -2,6 +2,7 @@
  * explore_text.c - choices as text for people, paths as codes for --replay.
  *
  *     raft-led-bare-n3c2r0t2x1d0.4.0.17      options, then which of the choices was made each time
+ *     raft-led-bare-n3c2r0t2x1d0p2-paxos1.4  two proposers; a change to paxos with one caller
  */
 #include <stdio.h>
 #include <string.h>
@@ -21,6 +22,8 @@ static void value_text(uint64_t number, struct buf *out)
 {
     if (number == EX_VALUE_NOOP) {
         PUT(out, "noop");
+    } else if (ex_first_leader(number) != 0) {
+        PUT(out, "stop%u", ex_first_leader(number));
     } else if (number == EX_VALUE_OTHER) {
         PUT(out, "?");
     } else {
@@ -30,7 +33,12 @@ static void value_text(uint64_t number, struct buf *out)
 
 static void epoch_text(const struct explorer *x, uint64_t epoch, struct buf *out)
 {
-    if (engine_number(x->options.engine) == ENGINE_RAFT || epoch == 0) {
+    uint32_t configuration = epoch_configuration(epoch);
+    if (configuration != 0) {
+        PUT(out, "%u.", configuration);
+    }
+    epoch = epoch_local(epoch);
+    if (ex_engine(x, configuration)->id == ENGINE_RAFT || epoch == 0) {
         PUT(out, "%llu", llu(epoch));
     } else {
         PUT(out, "%llu/%u", llu(ballot_round(epoch)), ballot_node(epoch));
@@ -60,9 +68,14 @@ static void message_text(const struct explorer *x, const struct ex_message *sent
     for (uint32_t k = 0; k < m->entries_count; k++) {
         PUT(out, " [%llu:", llu(m->entries[k].index));
         epoch_text(x, m->entries[k].epoch, out);
-        PUT(out, "=");
-        value_text(ex_value_number(x, m->entries[k].value), out);
+        if (m->type != MSG_STOP_SIGN) {
+            PUT(out, "=");
+            value_text(ex_value_number(x, m->entries[k].value), out);
+        }
         PUT(out, "]");
+    }
+    if (m->stamp.number != 0) {
+        PUT(out, " (configuration %u)", m->stamp.number);
     }
     if (sent->life > 1) {
         PUT(out, " (life %u)", sent->life);
@@ -90,6 +103,9 @@ void ex_text_input(const struct explorer *x, uint32_t input, struct buf *out)
         break;
     case EX_PROPOSE:
         PUT(out, "node %u: propose c%u", node, arg);
+        break;
+    case EX_CHANGE:
+        PUT(out, "node %u: propose stop%u", node, node);
         break;
     case EX_READ:
         PUT(out, "node %u: read %u", node, arg);
@@ -144,10 +160,17 @@ void ex_text_state(const struct explorer *x, const struct ex_state *s, struct bu
 
 void ex_text_code(const struct explore_options *o, struct buf *out)
 {
-    PUT(out, "%s-%s-%s%s%s%s-n%uc%ur%ut%ux%ud%u", engine_name(o->engine),
+    PUT(out, "%s-%s-%s%s%s%s%s-n%uc%ur%ut%ux%ud%u", engine_name(o->engine),
         explore_start_name(o->start), o->product ? "product" : "bare", o->fifo ? "+fifo" : "",
-        o->instant_disk ? "+instant" : "", o->small_messages ? "+small" : "", o->nodes, o->commands,
-        o->reads, o->timeouts, o->crashes, o->duplicates);
+        o->instant_disk ? "+instant" : "", o->small_messages ? "+small" : "",
+        o->unreduced ? "+unreduced" : "", o->nodes, o->commands, o->reads, o->timeouts, o->crashes,
+        o->duplicates);
+    if (o->proposers != 0) {
+        PUT(out, "p%u", o->proposers);
+    }
+    if (o->next != NULL) {
+        PUT(out, "-%s%u", engine_name(o->next), o->callers);
+    }
 }
 
 static bool within(const struct explore_options *o)
@@ -155,7 +178,7 @@ static bool within(const struct explore_options *o)
     return o->nodes >= (o->start == EXPLORE_SPLIT ? 2 : 1) && o->nodes <= EXPLORE_NODES_MAX &&
            o->commands <= EXPLORE_COMMANDS_MAX && o->reads <= EXPLORE_READS_MAX &&
            o->timeouts <= EXPLORE_BUDGET_MAX && o->crashes <= EXPLORE_BUDGET_MAX &&
-           o->duplicates <= EXPLORE_BUDGET_MAX;
+           o->duplicates <= EXPLORE_BUDGET_MAX && o->callers <= EXPLORE_BUDGET_MAX;
 }
 
 /* Takes a word from the front of the text, if it is there. */
@@ -175,6 +198,7 @@ static bool parse_modes(const char *text, struct explore_options *o)
     o->fifo = skip(&text, "+fifo");
     o->instant_disk = skip(&text, "+instant");
     o->small_messages = skip(&text, "+small");
+    o->unreduced = skip(&text, "+unreduced");
     return *text == '\0';
 }
 
@@ -183,13 +207,13 @@ int ex_text_parse(const char *code, struct explore_options *ret_options, const c
 {
     char engine[16];
     char start[16];
-    char modes[32];
+    char modes[48];
     int used = 0;
     bool good = false;
     struct explore_options o;
     explore_options_init(&o, NULL);
     int found =
-        sscanf(code, "%15[a-z]-%15[a-z]-%31[a-z+]-n%uc%ur%ut%ux%ud%u%n", engine, start, modes,
+        sscanf(code, "%15[a-z]-%15[a-z]-%47[a-z+]-n%uc%ur%ut%ux%ud%u%n", engine, start, modes,
                &o.nodes, &o.commands, &o.reads, &o.timeouts, &o.crashes, &o.duplicates, &used);
     if (found == 9) {
         o.engine = engine_by_name(engine);
@@ -198,6 +222,15 @@ int ex_text_parse(const char *code, struct explore_options *ret_options, const c
         while (o.start < EXPLORE_STARTS && strcmp(explore_start_name(o.start), start) != 0) {
             o.start++;
         }
+    }
+    int more = 0;
+    if (good && sscanf(code + used, "p%u%n", &o.proposers, &more) == 1) {
+        used += more;
+    }
+    if (good && sscanf(code + used, "-%15[a-z]%u%n", engine, &o.callers, &more) == 2) {
+        o.next = engine_by_name(engine);
+        good = o.next != NULL;
+        used += more;
     }
     if (o.engine == NULL || o.start == EXPLORE_STARTS || !within(&o) || !good) {
         PUT(error, "`%.40s` is not a path; one begins like raft-led-bare-n3c2r0t2x1d0.4.0", code);
