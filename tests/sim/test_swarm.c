@@ -192,7 +192,7 @@ TEST(test_swarm_domains_are_independent)
  * acknowledged, and no run could be judged. */
 static bool is_drawn(uint32_t kind)
 {
-    return kind != STEP_DISK_DELAY && kind != STEP_DISK_LIE && kind != STEP_CHANGE;
+    return kind != STEP_DISK_DELAY && kind != STEP_DISK_LIE;
 }
 
 /* S4: every kind of step comes up, every engine-wide flag in both positions, and what makes the
@@ -244,6 +244,7 @@ TEST(test_swarm_draws_every_kind_of_fault)
     for (uint32_t i = OPTION_PRE_VOTE; i <= OPTION_QUORUM_CONNECTED; i++) {
         assert_true(off[i] >= SEEDS / 50);
     }
+    assert_in_range(kinds[STEP_CHANGE], SEEDS / 4, SEEDS / 2); /* most keep their engine */
     assert_true(calm >= SEEDS / 50);
     assert_true(stars >= SEEDS / 50);
     assert_true(even >= SEEDS / 50);

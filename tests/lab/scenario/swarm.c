@@ -11,7 +11,7 @@
 
 #define SWARM_SALT UINT64_C(0x737761726d)
 
-enum { STEPS_BUDGET = 1000, FAULTS_MAX = 64, MILLISECOND = 1000, SECOND = 1000000 };
+enum { STEPS_BUDGET = 1000, MILLISECOND = 1000, SECOND = 1000000 };
 
 /* ---- Draws ---- */
 
@@ -367,6 +367,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     bool storm = draw_take_overs(&w);
     swarm_atlas(&w);
     swarm_beginning(&w);
+    swarm_changes(&w);
     if (storm && w.reserved_us == 0) {
         take_overs(&w);
     } else {

@@ -4,6 +4,7 @@
  *     swarm.c          cluster, time-outs, limits, workload, speeds; when which fault happens
  *     swarm_faults.c   what the faults are
  *     swarm_damage.c   the atlas: who may lose what on disk; the first moments and the last ones
+ *     swarm_change.c   changes of the configuration, and faults at their moment
  *
  * Each domain draws from a generator of its own, so that one more draw in one changes nothing in
  * the others.
@@ -13,6 +14,8 @@
 
 #include "base/rng.h"
 #include "tests/lab/scenario/swarm.h"
+
+enum { FAULTS_MAX = 64 };
 
 enum swarm_domain {
     DOMAIN_CLUSTER,
@@ -27,6 +30,7 @@ enum swarm_domain {
     DOMAIN_CHOICE, /* of faults */
     DOMAIN_END,
     DOMAIN_FAULTS, /* and on: one for each kind of fault */
+    DOMAIN_CHANGES = DOMAIN_FAULTS + FAULTS_MAX,
 };
 
 struct swarm {
@@ -68,6 +72,8 @@ void swarm_fault(struct swarm *w, uint32_t fault, uint64_t at_us);
 void swarm_atlas(struct swarm *w);
 /* What breaks while the cluster begins; often nothing. */
 void swarm_beginning(struct swarm *w);
+/* Changes of the configuration; often none. Comes after the atlas. */
+void swarm_changes(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */
 void swarm_end_liveness(struct swarm *w);
 

@@ -23,6 +23,12 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
         struct replica_status status;
         replica_status(n->replica, &status);
         observer_answered(sim->observer, n->id, call->floor, status.applied, call->writes);
+        if (!call->writes) {
+            observer_read(sim->observer, n->id, call->asked_us);
+        }
+    }
+    if (call->change.engine != 0 && (err == OK || err == ERR_SUPERSEDED)) {
+        observer_changed(sim->observer, n->id, &call->change);
     }
     call->id = 0;
     run_answered(sim->run, client,
@@ -67,7 +73,10 @@ void sim_call(struct world *w, const struct run_call *call)
     uint64_t id = (uint64_t) call->client << 40 | ++sim->call_number;
     /* What answers a repeated write may be the answer to its first attempt. */
     uint64_t floor = call->again ? own->floor : observer_invoked(sim->observer);
-    *own = (struct call){id, n->id, n->life, floor, call->writes, call->current};
+    *own = (struct call){id, n->id, n->life, floor, call->writes, call->current, sim->now_us, {0}};
+    if (call->change != NULL) {
+        own->change = *call->change;
+    }
     if (n->replica == NULL) {
         answer(sim, call->client, &(struct replica_reply){.err = ERR_UNREACHABLE});
         return;

@@ -132,6 +132,8 @@ struct call {
     uint64_t floor; /* of the observer */
     bool writes;
     bool current;
+    uint64_t asked_us;
+    struct change change; /* engine 0: the call is none */
 };
 
 struct sim {

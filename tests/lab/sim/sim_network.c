@@ -11,8 +11,9 @@
 #include "net/frame.h"
 #include "proto/wire_peer.h"
 #include "tests/lab/sim/sim_internal.h"
+#include "tests/support/test_signer.h"
 
-enum { STRAYS_ONE_IN = 5000 };
+enum { STRAYS_ONE_IN = 5000, FORGED_ONE_IN = 4 };
 
 /* As peer_queue_bytes_max of a node's configuration has it. */
 #define QUEUE_BYTES_MAX (UINT64_C(64) << 20)
@@ -117,6 +118,45 @@ static void send_stray(struct sim *sim, const struct message *m, struct envelope
                                    flight_new(sim, m, &envelope)));
 }
 
+enum forgery { SIGNATURE_KEPT, STRANGER_AS_MEMBER, STRANGER_AS_ITSELF, FORGERIES };
+
+/* C10: makes from a true stop-sign one that nobody has proposed, for the slot that its receiver
+ * would take next. It comes over the member's connection, and over that of a stranger. */
+static void send_forged(struct sim *sim, const struct message *m, const struct envelope *envelope)
+{
+    struct node_key stranger = {{UINT8_MAX}};
+    const struct signer signer = test_signer(&stranger);
+    struct replica_status status;
+    struct configuration next;
+    struct stop_sign sign;
+    uint8_t bytes[STOP_SIGN_SIZE_MAX];
+    int err = stop_sign_decode(m->entries[0].value->bytes, &sign);
+    ASSERT(err == OK);
+    replica_status(sim->nodes[m->to].replica, &status);
+    stop_sign_configuration(&sign, &next);
+    if (sign.index == status.consensus.commit + 1) {
+        next.change++;
+    }
+    value_unref(sign.value);
+    sign.value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
+    sign.index = status.consensus.commit + 1;
+    uint64_t forgery = rng_between(&sim->network_rng, 0, FORGERIES - 1);
+    if (forgery != SIGNATURE_KEPT) {
+        sign.signer = forgery == STRANGER_AS_MEMBER ? sign.signer : NODE_ID_MAX;
+        stop_sign_sign(&sign, &signer);
+    }
+    struct message *forged = message_copy(m);
+    struct entry *entry = &forged->entries[0];
+    value_unref(entry->value);
+    entry->value = value_new_config(bytes_of(bytes, stop_sign_encode(&sign, bytes)));
+    entry->index = sign.index;
+    (void) deliver_later(sim, &sim->links[m->from][m->to], m->to,
+                         flight_new(sim, forged, envelope));
+    send_stray(sim, forged, *envelope);
+    message_free(forged);
+    value_unref(sign.value);
+}
+
 void sim_network_post(struct sim *sim, struct node *n, struct message *m)
 {
     struct link *link = &sim->links[n->id][m->to];
@@ -142,6 +182,10 @@ void sim_network_post(struct sim *sim, struct node *n, struct message *m)
         at = deliver_later(sim, link, m->to, flight_new(sim, m, &envelope));
         if (rng_chance(&sim->network_rng, 1, STRAYS_ONE_IN)) {
             send_stray(sim, m, envelope);
+        }
+        if (m->type == MSG_STOP_SIGN && sim->nodes[m->to].replica != NULL &&
+            rng_chance(&sim->network_rng, 1, FORGED_ONE_IN)) {
+            send_forged(sim, m, &envelope);
         }
     }
     if (sim->hooks->message != NULL) {

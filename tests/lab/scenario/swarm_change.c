@@ -1,0 +1,92 @@
+/*
+ * swarm_change.c - changes of the configuration, and faults that are aimed at them.
+ *
+ * They come on top of all other faults of a seed. Most seeds have none, and some only renew, so
+ * that each engine still has long runs of its own.
+ */
+#include "base/mem.h"
+#include "tests/lab/scenario/swarm_internal.h"
+
+enum { CHANGES_PERCENT = 40, OCCASIONS_MAX = 12 };
+
+/* A message and a write: a change takes a few of these. */
+static uint64_t moment(const struct swarm *w)
+{
+    return w->s->delay.max + w->s->log_disk.max;
+}
+
+/* Through one node, or through several at about the same time (C8). */
+static void change(struct swarm *w, uint64_t at_us, bool renews)
+{
+    for (uint64_t i = swarm_chance(w, 33) ? swarm_draw(w, 2, 3) : 1; i > 0; i--) {
+        struct scenario_step step = {.at_us = at_us, .kind = STEP_CHANGE, .a = swarm_node(w)};
+        step.what = renews ? SCENARIO_ENGINE_SAME
+                           : (uint8_t) swarm_draw(w, ENGINE_PAXOS, SCENARIO_ENGINE_NEXT);
+        swarm_emit(w, step);
+        at_us += swarm_draw(w, 0, moment(w));
+    }
+}
+
+static struct scenario_step any_fault(struct swarm *w)
+{
+    static const uint8_t kinds[] = {STEP_POWER_LOSS, STEP_POWER_LOSS, STEP_CRASH, STEP_ISOLATE,
+                                    STEP_ISOLATE,    STEP_DISK_HANG,  STEP_PAUSE};
+    struct scenario_step step = {.kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)]};
+    step.a = swarm_chance(w, 50) ? SCENARIO_NODE_LEADER : swarm_node(w);
+    step.for_us = swarm_draw(w, 1, swarm_chance(w, 50) ? 4 * moment(w) : 4 * w->election_us);
+    return step;
+}
+
+/* While the stop-sign is on its way, or when a node is at either end of the write of C2. */
+static void aim(struct swarm *w, uint64_t at_us)
+{
+    struct scenario_step step = any_fault(w);
+    step.at_us = at_us;
+    /* A condition might become true in the time that is reserved for an old image. */
+    if (w->reserved_us != 0 || swarm_chance(w, 33)) {
+        step.at_us += swarm_draw(w, 0, 4 * moment(w));
+    } else {
+        step.when.kind = swarm_chance(w, 50) ? WHEN_ENDS : WHEN_BEGINS;
+        step.when.after_us = swarm_chance(w, 33) ? 0 : swarm_draw(w, 0, moment(w));
+        step.when.times = swarm_chance(w, 50) ? 0 : swarm_node(w);
+        step.a = swarm_chance(w, 15) ? SCENARIO_NODE_ALL : SCENARIO_NODE_IT;
+    }
+    swarm_emit(w, step);
+}
+
+/* A node misses some changes, and maybe an election before them (C10, C11). */
+static void away(struct swarm *w, uint64_t at_us, bool renews)
+{
+    struct scenario_step step = any_fault(w);
+    step.at_us = at_us;
+    for (uint64_t i = swarm_draw(w, 1, 4); i > 0; i--) {
+        at_us += swarm_draw(w, moment(w), 3 * w->election_us);
+        change(w, at_us, renews);
+    }
+    step.for_us = at_us - step.at_us + swarm_draw(w, 0, 3 * w->election_us);
+    swarm_emit(w, step);
+}
+
+void swarm_changes(struct swarm *w)
+{
+    swarm_domain(w, DOMAIN_CHANGES);
+    if (!swarm_chance(w, CHANGES_PERCENT)) {
+        return;
+    }
+    bool renews = swarm_chance(w, 25);
+    uint64_t aimed_max = swarm_draw(w, 0, 3);
+    for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
+        uint64_t at_us = swarm_draw(w, w->begin_us, w->end_us);
+        if (i == 1 && swarm_chance(w, 33)) { /* those who heal have to finish it (R11) */
+            at_us = w->end_us - swarm_draw(w, 1, 6 * moment(w));
+        }
+        if (swarm_chance(w, 25)) {
+            away(w, at_us, renews);
+        } else {
+            change(w, at_us, renews);
+        }
+        for (uint64_t k = swarm_draw(w, 0, aimed_max); k > 0; k--) {
+            aim(w, at_us);
+        }
+    }
+}
