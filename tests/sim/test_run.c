@@ -289,11 +289,12 @@ TEST(test_run_node_that_ends_needs_a_reason)
 
 TEST(test_run_failed_call_is_red_if_answers_are_expected)
 {
-    for (uint32_t late = 0; late < 2; late++) {
-        struct fake_world f = {.script = {ERR_NO_LEADER, late == 1 ? ERR_NO_LEADER : OK}};
+    for (uint32_t fails = 0; fails < 2; fails++) {
+        struct fake_world f = {.script = {OK, fails == 1 ? ERR_NO_LEADER : OK}};
         begin(&f, SCENARIO_OP_GET, "expect answers from 15ms\n");
         run_calls(&f, UINT32_MAX);
-        assert_string_equal(f.result.property, late == 1 ? "R11" : "");
+        assert_string_equal(f.result.property, fails == 1 ? "R11" : "");
+        assert_int_equal(history_get(f.history, 0)->call_ns, 15000000);
         end(&f);
     }
 }

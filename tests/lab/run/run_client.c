@@ -365,7 +365,7 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
                  c->node, c->last);
         return;
     }
-    if (r->scenario->answers_us != 0 && run_now(r) >= r->scenario->answers_us &&
+    if (r->scenario->answers_us != 0 &&
         r->phase != PHASE_GRACE) { /* at its end the run itself gives up the open calls */
         run_fail(r, "R11",
                  "the script expects answers, but a call of client %u to node %u failed: %s", c->id,
@@ -438,7 +438,7 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
 
 void run_clients_begin(struct run *r)
 {
-    r->moment_us = run_now(r);
+    r->moment_us = u64_max(run_now(r), r->scenario->answers_us);
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         struct run_client *c = &r->clients[i];
         c->id = i;
@@ -448,6 +448,7 @@ void run_clients_begin(struct run *r)
             new_session(c);
         }
         think(r, c);
+        c->wake_us = u64_max(c->wake_us, r->scenario->answers_us);
     }
     if (by_rate(r)) {
         next_moment(r);

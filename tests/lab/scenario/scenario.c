@@ -38,7 +38,7 @@ void scenario_replica_options(const struct scenario *s, struct replica_options *
 
 uint64_t scenario_start_us(const struct scenario *s)
 {
-    return START_ELECTIONS * s->options[OPTION_ELECTION];
+    return u64_max(START_ELECTIONS * s->options[OPTION_ELECTION], s->answers_us);
 }
 
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)

@@ -257,7 +257,7 @@ struct scenario {
     uint32_t steps_count;
     uint32_t steps_capacity;
     uint32_t gap_elections; /* expect gap, available: after scenario_start_us; 0: none */
-    uint64_t answers_us;    /* expect answers: from then on no call may fail; 0: not expected */
+    uint64_t answers_us;    /* expect answers: clients begin then, no call may fail; 0: no */
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
 };
@@ -284,7 +284,7 @@ bool scenario_step_harms(uint8_t kind);
 bool scenario_note_harms(const char *note);
 
 /* Time to get going: a cluster that has answered no write until then is counted as down from then
- * on. Eight election time-outs. */
+ * on. Eight election time-outs, or until the clients begin. */
 uint64_t scenario_start_us(const struct scenario *s);
 
 /* LIVENESS: does the link between the two heal at the end? */
