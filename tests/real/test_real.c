@@ -158,6 +158,25 @@ KEEPS_EVERY_WRITE(multipaxos, 5)
 KEEPS_EVERY_WRITE(paxos, 3)
 KEEPS_EVERY_WRITE(paxos, 5)
 
+/* The script itself checks that no call fails and no pause lasts an election time-out. That is a
+ * long one here, because a busy machine stops processes, too. */
+TEST(test_real_switch_engine_fails_no_call)
+{
+    struct bench b;
+    bench_init(&b, "paxos", "");
+    scenario_release(&b.scenario);
+    assert_int_equal(scenario_load("tests/fault/switch-engine.fault", &b.scenario, NULL), OK);
+    b.scenario.engine = engine_by_name("paxos");
+    b.scenario.options[OPTION_ELECTION] = 2000000;
+    execute(&b);
+    assert_green(&b);
+    assert_int_equal(b.record.result.length_counts[COUNT_CHANGES], 2);
+    assert_int_equal(b.record.result.engine, ENGINE_RAFT);
+    assert_int_equal(events(&b, TRACE_BECAME_CANDIDATE, NULL), 0); /* C4 */
+    assert_true(b.record.result.counts[COUNT_WRITES_OK] > 500);
+    bench_release(&b);
+}
+
 /* K1: the old leader is cut off, and nobody reads from it what is old by then. */
 TEST(test_real_isolated_leader_serves_nothing_old)
 {

@@ -274,3 +274,13 @@ TEST(test_trace_read_poll_an_endless_line_is_an_error)
     free(text);
     bench_release(&b);
 }
+
+TEST(test_trace_read_message_of_the_engine_before_is_known)
+{
+    const char *line = "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"receive\","
+                       "\"message\":\"accepted\",\"configuration\":2}";
+    struct trace_event e;
+    assert_int_equal(trace_read_line(bytes_str(line), &e), OK);
+    assert_int_equal(e.message, MSG_PAXOS_ACCEPTED);
+    assert_int_equal(e.configuration, 2);
+}

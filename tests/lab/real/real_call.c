@@ -12,8 +12,10 @@
 #include "kv/client/client.h"
 #include "kv/state/request.h"
 #include "net/grpc.h"
+#include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
 
 enum { BACKOFF_MIN_MS = 5, BACKOFF_MAX_MS = 50, ANSWER_MAX = 64 << 20 };
 
@@ -24,7 +26,7 @@ struct caller {
     struct client *again; /* repeats it elsewhere; NULL when nobody retries */
     struct client *via;   /* the call under way */
     uint64_t call;
-    uint8_t tag;
+    const ProtobufCMessageDescriptor *response;
     bool writes;
 };
 
@@ -32,7 +34,7 @@ struct real_calls {
     struct real_calls_options options;
     struct rng rng;
     struct arena arena;
-    struct caller callers[SCENARIO_CLIENTS_MAX];
+    struct caller callers[RUN_CALLERS_MAX];
 };
 
 static const struct {
@@ -88,6 +90,17 @@ static int err_of(const struct caller *c, const struct client_result *r)
     }
 }
 
+static void take_configuration(const Api__ConfigurationResponse *told, struct run_answer *answer)
+{
+    const struct engine_ops *engine = engine_by_name(told->engine);
+    answer->err = told->superseded ? ERR_SUPERSEDED : OK;
+    answer->configuration = (struct run_configuration){
+        .number = told->number,
+        .engine = engine == NULL ? 0 : engine_number(engine),
+        .index = told->index,
+    };
+}
+
 static void on_done(void *ctx, const struct client_result *r)
 {
     struct caller *c = ctx;
@@ -97,13 +110,39 @@ static void on_done(void *ctx, const struct client_result *r)
     c->via = NULL;
     if (err == OK) {
         arena_reset(&calls->arena);
-        err = pb_unpack(methods[c->tag].response, blob_bytes(r->message), &calls->arena, &response);
+        err = pb_unpack(c->response, blob_bytes(r->message), &calls->arena, &response);
     }
-    const struct run_answer answer = {.node = (uint32_t) (r->endpoint + 1),
-                                      .err = err,
-                                      .text = r->text,
-                                      .response = response};
+    struct run_answer answer = {.node = (uint32_t) (r->endpoint + 1),
+                                .err = err,
+                                .text = r->text,
+                                .response = response};
+    if (err == OK && c->response == &api__configuration_response__descriptor) {
+        take_configuration((const Api__ConfigurationResponse *) response, &answer);
+    }
     calls->options.on_answer(calls->options.ctx, c->id, &answer);
+}
+
+/* Sets the path and the message, and returns what answers them. */
+static const ProtobufCMessageDescriptor *encode(const struct run_call *call,
+                                                struct client_request *request)
+{
+    const struct change *change = call->change;
+    if (change == NULL) {
+        request->path = methods[call->tag].path;
+        request->message = blob_copy(call->request);
+        return methods[call->tag].response;
+    }
+    if (change->engine == 0) {
+        request->path = CLIENT_CONFIGURATION;
+        request->message = pb_blob(&API_NEW(ConfigurationRequest, configuration_request)->base);
+    } else {
+        char *engine = (char *) engine_name(engine_by_id(change->engine));
+        request->path = CLIENT_CHANGE;
+        request->message = pb_blob(&API_NEW(ChangeRequest, change_request, .id = change->id,
+                                            .from = change->from, .engine = engine)
+                                        ->base);
+    }
+    return &api__configuration_response__descriptor;
 }
 
 void real_calls_begin(struct real_calls *calls, const struct run_call *call)
@@ -111,15 +150,12 @@ void real_calls_begin(struct real_calls *calls, const struct run_call *call)
     struct caller *c = &calls->callers[call->client];
     bool repeats = c->again != NULL && !call->bound &&
                    rng_chance(&calls->rng, calls->options.scenario->retry_percent, 100);
-    const struct client_request request = {.path = methods[call->tag].path,
-                                           .message = blob_copy(call->request),
-                                           .write = call->writes,
-                                           .timeout_ms = u64_max(call->timeout_us / 1000, 1),
-                                           .endpoint =
-                                               repeats ? CLIENT_ANY : (int32_t) call->node - 1,
-                                           .on_done = on_done,
-                                           .ctx = c};
-    c->tag = call->tag;
+    struct client_request request = {.write = call->writes,
+                                     .timeout_ms = u64_max(call->timeout_us / 1000, 1),
+                                     .endpoint = repeats ? CLIENT_ANY : (int32_t) call->node - 1,
+                                     .on_done = on_done,
+                                     .ctx = c};
+    c->response = encode(call, &request);
     c->writes = call->writes;
     c->via = repeats ? c->again : c->once;
     c->call = client_call(c->via, &request);
@@ -165,7 +201,10 @@ int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *opti
     calls->options = *options;
     rng_init(&calls->rng, options->scenario->seed ^ UINT64_C(0x7265747279));
     arena_init(&calls->arena, 1 << 16, SIZE_MAX / 4);
-    for (uint32_t i = 0; i < options->scenario->clients && err == OK; i++) {
+    for (uint32_t i = 0; i < RUN_CALLERS_MAX && err == OK; i++) {
+        if (i >= options->scenario->clients && i < SCENARIO_CLIENTS_MAX) {
+            continue; /* neither a client nor an operator */
+        }
         calls->callers[i].calls = calls;
         calls->callers[i].id = i;
         err = connect_caller(&calls->callers[i], loop, error);
@@ -180,7 +219,7 @@ int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *opti
 
 void real_calls_close(struct real_calls *calls)
 {
-    for (uint32_t i = 0; i < SCENARIO_CLIENTS_MAX; i++) {
+    for (uint32_t i = 0; i < RUN_CALLERS_MAX; i++) {
         struct caller *c = &calls->callers[i];
         if (c->once != NULL) {
             client_close(c->once, NULL, NULL);

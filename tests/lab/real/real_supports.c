@@ -13,8 +13,6 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
     switch (step->kind) {
     case STEP_TRANSFER:
         return "a process cannot be asked to hand over the lead";
-    case STEP_CHANGE:
-        return "a process cannot be asked for a change";
     case STEP_CLOCK_JUMP:
     case STEP_CLOCK_DRIFT:
         return "a process has the clock of the machine";

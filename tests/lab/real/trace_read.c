@@ -129,7 +129,8 @@ static bool set_text(struct trace_event *e, const char *field, const char *text)
         return false;
     }
     if (strcmp(field, "message") == 0) {
-        return message_of(text, e->engine, &e->message); /* the engine stands before */
+        /* The engine stands before. Around a change, a node also gets messages of another one. */
+        return message_of(text, e->engine, &e->message) || message_of(text, 0, &e->message);
     }
     if (strcmp(field, "hash") == 0) {
         char *end;
