@@ -400,3 +400,26 @@ TEST(test_record_events_are_kept_in_the_order_of_time)
     assert_int_equal(r.events[2].node, 1);
     record_release(&r);
 }
+
+TEST(test_measure_change_has_its_pause_and_each_bucket_its_latencies)
+{
+    struct record r;
+    struct trace_event e = {.kind = TRACE_BEGIN, .configuration = 1, .engine = ENGINE_RAFT};
+    begin(&r, "paxos");
+    add_writes(&r, 4000, 4300);
+    (void) add(&r, HIST_PUT, "b", "slow", 4000, 4350);
+    (void) add(&r, HIST_PUT, "c", "fast", 4360, 4362);
+    for (e.node = 1; e.node <= 3; e.node++) {
+        e.time_us = (4000 + e.node) * MS;
+        record_event(&r, &e);
+    }
+    const struct measured *m = measure(&r);
+    assert_int_equal(m->configurations_count, 2);
+    assert_int_equal(m->configurations[1].engine, ENGINE_RAFT);
+    assert_int_equal(m->configurations[1].at_us, 4001 * MS);
+    assert_int_equal(m->configurations[1].pause_us, 400 * MS);
+    assert_true(isnan(m->spreads[42].median_us));
+    assert_near(m->spreads[43].min_us, 2.0 * MS);
+    assert_near(m->spreads[43].median_us, 10.0 * MS);
+    assert_near(m->spreads[43].max_us, 350.0 * MS);
+}

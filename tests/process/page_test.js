@@ -1,38 +1,8 @@
 /*
- * page_test.js - the tests of page.js, chart.js and run.js, for test_page.py. A few elements of a
- * document are enough; the tests look at the markup that comes of them.
+ * page_test.js - the tests of page.js, chart.js and run.js, for test_page.py. They look at the
+ * markup that comes of the elements of document.js.
  */
 "use strict";
-
-/* ---- A document ---- */
-
-function escaped(text) {
-    return String(text).replace(/&/g, "&amp;").replace(/</g, "&lt;").replace(/"/g, "&quot;");
-}
-
-function Element(space, name) {
-    this.namespaceURI = space;
-    this.name = name;
-    this.attributes = "";
-    this.children = [];
-    this.textContent = "";
-}
-Element.prototype.setAttribute = function (name, value) {
-    this.attributes += " " + name + '="' + escaped(value) + '"';
-};
-Element.prototype.appendChild = function (child) {
-    this.children.push(child);
-};
-Element.prototype.addEventListener = function () {};
-Element.prototype.toString = function () {
-    return "<" + this.name + this.attributes + ">" + escaped(this.textContent) +
-        this.children.join("") + "</" + this.name + ">";
-};
-
-var document = {
-    createElement: function (name) { return new Element(null, name); },
-    createElementNS: function (space, name) { return new Element(space, name); }
-};
 
 /* ---- What the tests say ---- */
 

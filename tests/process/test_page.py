@@ -9,15 +9,17 @@ import re
 import shutil
 import subprocess
 import sys
+import xml.etree.ElementTree
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from synod_cluster import ROOT  # noqa: E402
 from synod_sim import SIM, path, write  # noqa: E402
 
-SCRIPTS = ["tests/lab/page/page.js", "tests/lab/page/chart.js", "tests/lab/page/run.js"]
+SCRIPTS = [f"tests/lab/page/{name}.js" for name in ("document", "page", "chart", "run")]
 PAGES = [["run.html", "show", "raft:3", "--max", "1000", "--html"],
          ["compare", "compare", "isolate-leader", "crash-leader", "--trials", "4", "--output"],
+         ["switch", "compare", "switch-engine", "--engine", "paxos", "--trials", "1", "--output"],
          ["figures", "figures", "e4", "--quick", "--output"]]
 VOID = {"meta", "link", "br"}
 
@@ -83,6 +85,13 @@ def check_contrast():
             assert max(a, b) / min(a, b) >= least, f"{one} is hard to see on {two}"
 
 
+def check_picture():
+    """The picture of docs/from-paxos-to-raft.md: two charts, each with the three engines in turn."""
+    svg = subprocess.check_output(["scripts/page-svg", path("switch.html"), "while-serving"], cwd=ROOT)
+    marks = xml.etree.ElementTree.fromstring(svg).findall(".//*[@class='ink halo']")
+    assert [m.text.split(",")[0] for m in marks] == ["paxos", "multipaxos", "raft"] * 2, svg
+
+
 def main():
     check_contrast()
     script = f"var STYLE = {json.dumps(STYLE)};\n" + read("tests/process/page_test.js")
@@ -96,6 +105,7 @@ def main():
         print("duktape is missing, so nothing draws the figures of the pages; run: make deps")
         sys.exit(77)
     subprocess.run(["duk", *SCRIPTS, test], cwd=ROOT, check=True)
+    check_picture()
 
 
 main()

@@ -261,7 +261,8 @@ double compare_spread(const struct comparison *c, uint32_t script, uint32_t meas
         const struct compare_cell *cell = compare_cell(c, script, e);
         double value = experiment_value(&c->e, engine_name(cell->engine), cell->script->name,
                                         (struct number){.measure = measure});
-        if (cell->script->scenario.expect_red || cell->wrong > 0 || isnan(value)) {
+        bool mixed = compare_trial(c, cell, 0)->configurations_count > 1;
+        if (mixed || cell->script->scenario.expect_red || cell->wrong > 0 || isnan(value)) {
             return 0;
         }
         least = fmin(least, value);

@@ -90,7 +90,7 @@ char *compare_trial_command(const struct compare_options *o, const struct compar
                             const struct engine_ops *engine, uint64_t seed);
 
 /* How much the engines differ in the median of a measure: the most less the least. 0 where the
- * script expects red, or not all engines came out as expected. */
+ * script expects red or changes the configuration, or not all engines came out as expected. */
 double compare_spread(const struct comparison *c, uint32_t script, uint32_t measure);
 
 /* Up to three sentences, a line each: where the engines differ most in down-time, in latency and in
@@ -100,6 +100,8 @@ void compare_differences(const struct comparison *c, struct buf *out);
 /* Printing. Errors of writing stay with `out`. */
 void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool colour);
 void compare_page(const struct comparison *c, FILE *out);
+/* A section of the page: the first run of the script switch-engine, if that was run. */
+void compare_switch(const struct comparison *c, FILE *out);
 void compare_json(const struct comparison *c, FILE *out);
 void compare_csv(const struct comparison *c, FILE *out); /* a line a trial */
 

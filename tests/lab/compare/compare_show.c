@@ -496,6 +496,7 @@ void compare_page(const struct comparison *c, FILE *out)
         o->run.real ? "on real processes" : "in the simulator", o->build,
         c->stopped ? " Interrupted: not all trials were run." : "");
     page_begin(out, "Synod: one fault script, every engine, one verdict", lead);
+    compare_switch(c, out);
     print_overview(c, out, true, 0, false);
     for (uint32_t s = 0; s < o->scripts_count; s++) {
         print_script(c, s, out);

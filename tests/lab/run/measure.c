@@ -74,6 +74,7 @@ double measured_latency_us(uint32_t bucket)
 
 struct calls {
     uint64_t *latency_us; /* of OK operations */
+    uint64_t *bucketed;   /* the same: bucket << 32 | latency */
     size_t latencies;
     uint64_t *write_us; /* when a write was answered */
     size_t writes;
@@ -99,6 +100,7 @@ static void count_ok(struct measured *m, struct calls *c, const struct history_o
     uint64_t bucket = return_us / m->bucket_us;
     m->values[MEASURE_OK]++;
     m->latencies[latency_bucket(latency_us)]++;
+    c->bucketed[c->latencies] = bucket << 32 | u64_min(latency_us, UINT32_MAX);
     c->latency_us[c->latencies++] = latency_us;
     if (bucket < m->buckets) {
         m->ok[bucket]++;
@@ -116,6 +118,7 @@ static void count_calls(const struct record *r, struct measured *m, struct calls
 {
     uint32_t count = history_count(r->history);
     c->latency_us = xcalloc(count + 1, sizeof *c->latency_us);
+    c->bucketed = xcalloc(count + 1, sizeof *c->bucketed);
     c->write_us = xcalloc(count + 1, sizeof *c->write_us);
     c->first_call_us = UINT64_MAX;
     for (uint32_t i = 0; i < count; i++) {
@@ -130,6 +133,7 @@ static void count_calls(const struct record *r, struct measured *m, struct calls
         }
     }
     qsort(c->latency_us, c->latencies, sizeof *c->latency_us, compare_u64);
+    qsort(c->bucketed, c->latencies, sizeof *c->bucketed, compare_u64);
     qsort(c->write_us, c->writes, sizeof *c->write_us, compare_u64);
 }
 
@@ -141,10 +145,29 @@ static double latency_at(const struct calls *c, double share)
     return (double) c->latency_us[(size_t) (share * (double) (c->latencies - 1) + 0.5)];
 }
 
+static void find_spreads(struct measured *m, const struct calls *c)
+{
+    const uint64_t *at = c->bucketed;
+    for (uint32_t i = 0; i < m->buckets; at += m->ok[i++]) {
+        m->spreads[i] = (struct measured_spread){NAN, NAN, NAN};
+        if (m->ok[i] > 0) {
+            m->spreads[i].min_us = (float) (uint32_t) at[0];
+            m->spreads[i].median_us = (float) (uint32_t) at[m->ok[i] / 2];
+            m->spreads[i].max_us = (float) (uint32_t) at[m->ok[i] - 1];
+        }
+    }
+}
+
 static void note_gap(const struct record *r, struct measured *m, uint64_t from_us, uint64_t to_us)
 {
     uint64_t gap_us = to_us - from_us;
     m->values[MEASURE_GAP] = fmax(m->values[MEASURE_GAP], (double) gap_us);
+    for (uint32_t i = 1; i < m->configurations_count; i++) {
+        uint64_t at_us = m->configurations[i].at_us;
+        if (to_us >= at_us && from_us <= at_us + r->scenario->options[OPTION_ELECTION]) {
+            m->configurations[i].pause_us = u64_max(m->configurations[i].pause_us, gap_us);
+        }
+    }
     if (gap_us <= DOWN_ELECTIONS * r->scenario->options[OPTION_ELECTION]) {
         return;
     }
@@ -183,6 +206,21 @@ static void find_gaps(const struct record *r, struct measured *m, const struct c
 static bool leads(const struct record *r)
 {
     return engine_has_leader(r->scenario->engine) || r->result.length_counts[COUNT_LEADERS] > 0;
+}
+
+static void find_configurations(const struct record *r, struct measured *m)
+{
+    uint32_t newest = 0;
+    m->configurations[0].at_us = r->scenario->answers_us;
+    m->configurations[m->configurations_count++].engine = engine_number(r->scenario->engine);
+    for (size_t i = 0; i < r->events_count; i++) {
+        const struct trace_event *e = &r->events[i];
+        if (e->configuration > newest && m->configurations_count < MEASURED_CONFIGURATIONS) {
+            newest = e->configuration;
+            m->configurations[m->configurations_count].at_us = e->time_us;
+            m->configurations[m->configurations_count++].engine = e->engine;
+        }
+    }
 }
 
 static void note_fault(struct measured *m, const struct trace_event *e, uint64_t from_us)
@@ -381,6 +419,8 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_ELECT] = NAN;
     find_faults(r, m);
     count_calls(r, m, &calls);
+    find_spreads(m, &calls);
+    find_configurations(r, m);
     find_gaps(r, m, &calls);
     m->values[MEASURE_FIRST_COMMIT] =
         calls.first_call_us == UINT64_MAX ? NAN : (double) (calls.first_call_us - m->fault_us);
@@ -390,7 +430,8 @@ void measure_record(const struct record *r, struct measured *m)
         find_elections(r, m);
     }
     m->values[MEASURE_THROUGHPUT] =
-        share((uint64_t) m->values[MEASURE_OK] * 1000000, (double) record_end_us(r));
+        share((uint64_t) m->values[MEASURE_OK] * 1000000,
+              (double) record_end_us(r) - (double) r->scenario->answers_us);
     m->values[MEASURE_LATENCY_P50] = latency_at(&calls, 0.5);
     m->values[MEASURE_LATENCY_P99] = latency_at(&calls, 0.99);
     m->values[MEASURE_LATENCY_MAX] = latency_at(&calls, 1);
@@ -402,5 +443,6 @@ void measure_record(const struct record *r, struct measured *m)
     }
     m->done = true;
     free(calls.latency_us);
+    free(calls.bucketed);
     free(calls.write_us);
 }

@@ -71,6 +71,12 @@ enum {
     MEASURED_LATENCIES = 480, /* logarithmic, see measured_latency_us */
     MEASURED_WINDOWS = 32,
     MEASURED_FAULTS = 64,
+    MEASURED_CONFIGURATIONS = 8,
+};
+
+/* Latencies of the operations that were answered in a bucket; NAN: none was. */
+struct measured_spread {
+    float min_us, median_us, max_us;
 };
 
 /* Plain data: may lie in memory that processes share. */
@@ -92,7 +98,14 @@ struct measured {
     uint64_t bucket_us;
     uint32_t buckets;              /* used */
     uint32_t ok[MEASURED_BUCKETS]; /* answered writes and reads in each */
-    uint64_t fault_us;             /* UINT64_MAX: none */
+    struct measured_spread spreads[MEASURED_BUCKETS];
+    struct {
+        uint64_t at_us;    /* when the first node began it; of number 0: when the clients began */
+        uint64_t pause_us; /* the longest gap that touches the election time-out from then on */
+        uint8_t engine;
+    } configurations[MEASURED_CONFIGURATIONS]; /* the first ones */
+    uint32_t configurations_count;
+    uint64_t fault_us; /* UINT64_MAX: none */
     struct {
         uint64_t from_us, to_us;
     } windows[MEASURED_WINDOWS]; /* down-time */
