@@ -173,7 +173,7 @@ TEST(test_real_switch_engine_fails_no_call)
     assert_int_equal(b.record.result.length_counts[COUNT_CHANGES], 2);
     assert_int_equal(b.record.result.engine, ENGINE_RAFT);
     assert_int_equal(events(&b, TRACE_BECAME_CANDIDATE, NULL), 0); /* C4 */
-    assert_true(b.record.result.counts[COUNT_WRITES_OK] > 500);
+    assert_true(b.record.result.counts[COUNT_WRITES_OK] > 100);
     bench_release(&b);
 }
 

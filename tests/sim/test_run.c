@@ -299,6 +299,17 @@ TEST(test_run_failed_call_is_red_if_answers_are_expected)
     }
 }
 
+TEST(test_run_revision_without_a_write_is_red_if_answers_are_expected)
+{
+    struct fake_world f = {.revision = 1};
+    begin(&f, SCENARIO_OP_PUT, "expect answers from 1s\n");
+    run_calls(&f, 10);
+    f.revision++;
+    run_calls(&f, UINT32_MAX);
+    assert_string_equal(f.result.property, "K2");
+    end(&f);
+}
+
 #define TOLD(how, number, engine, index)                                                           \
     {                                                                                              \
         .err = (how), .configuration = {(number), ENGINE_##engine, (index), 0 }                    \

@@ -149,6 +149,7 @@ static void check_order(struct run *r, struct run_client *c, int64_t revision, b
                  "; before it asked, %" PRId64 " was known",
                  c->id, c->node, revision, floor);
     }
+    r->revisions += changed ? 1 : 0;
     if (revision > r->revision_floor) {
         r->revision_floor = revision;
     }

@@ -174,9 +174,20 @@ static void settle(struct run *r, uint64_t now)
     }
 }
 
+/* If every write was answered, each revision but the first belongs to one of them. That shows a
+ * lost or doubled write even if nobody read its key before the next one. */
+static void check_revisions(struct run *r)
+{
+    if (r->scenario->answers_us != 0 && r->revisions > 0 && r->revision_floor != r->revisions + 1) {
+        run_fail(r, "K2", "%" PRId64 " writes made %" PRId64 " revisions", r->revisions,
+                 r->revision_floor - 1);
+    }
+}
+
 static void read_back(struct run *r, uint64_t now)
 {
     if (run_clients_idle(r)) {
+        check_revisions(r);
         finish(r);
     } else if (now >= r->deadline_us) {
         fail_unsettled(r, "the keys are not read back");

@@ -155,6 +155,7 @@ struct run {
     bool history_owned;
     uint64_t value_number;
     int64_t revision_floor; /* the highest one answered */
+    int64_t revisions;      /* answered writes that made one */
     uint64_t write_us;      /* when a write was answered last; 0: never */
     struct map seen;        /* key and mod revision -> value, and back */
     struct buf request;     /* scratch */
