@@ -4,7 +4,9 @@
  *                commit reaches a stop-sign              the write of C2 is durable
  *     RUNNING n ----------------------------> ENDED n ------------------------------> RUNNING n+1
  *
- * While ENDED the old engine gets no calls. It stays only to hold the time, options and log.
+ * A snapshot takes the same way, to the same configuration or a later one: the log changes under
+ * the engine, so a new one starts. While ENDED the old engine gets no calls. It stays only to hold
+ * the time, options and log.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -64,15 +66,19 @@ uint64_t consensus_configuration(const struct consensus *c, uint32_t number,
     return c->border.signs[number - 1].index;
 }
 
+static bool follows(const struct configuration *next, const struct configuration *now)
+{
+    return next->number == now->number + 1 && next->cluster_id == now->cluster_id && next->begun &&
+           configuration_equal(next, now) && engine_by_id(next->engine) != NULL &&
+           membership_rank(&next->members, next->first_leader) >= 0;
+}
+
 bool border_may_follow(const struct consensus *c, const struct value *value)
 {
     struct configuration now;
     struct configuration next;
     (void) consensus_configuration(c, c->border.count, &now);
-    return configuration_decode(value->bytes, &next) == OK && next.number == now.number + 1 &&
-           next.cluster_id == now.cluster_id && next.begun && configuration_equal(&next, &now) &&
-           engine_by_id(next.engine) != NULL &&
-           membership_rank(&next.members, next.first_leader) >= 0;
+    return configuration_decode(value->bytes, &next) == OK && follows(&next, &now);
 }
 
 int border_propose(struct consensus *c, const struct change *change)
@@ -135,6 +141,17 @@ static struct hard_state first_hard_state(const struct engine *e, const struct s
     return hard;
 }
 
+static void halt(struct consensus *c, uint64_t index)
+{
+    struct consensus_status last;
+    consensus_status_of(c, &last);
+    c->past = last;
+    c->phase = PHASE_ENDED;
+    c->engine->flush_wanted = false;
+    message_list_free(&c->out.after); /* they may promise what is cut now */
+    c->out.ended = index;
+}
+
 void border_end(struct consensus *c, const struct entry *stop, uint32_t from)
 {
     struct engine *e = c->engine;
@@ -154,14 +171,8 @@ void border_end(struct consensus *c, const struct entry *stop, uint32_t from)
     if (log_last(e->log) > sign->index) {
         engine_mark(e, MARK_BORDER_CUT);
     }
-    struct consensus_status last;
-    consensus_status_of(c, &last);
-    c->past = last;
-    c->phase = PHASE_ENDED;
+    halt(c, sign->index);
     c->border.changing_us = e->now_us + e->options.election_us;
-    e->flush_wanted = false;
-    message_list_free(&o->after); /* they may promise what is cut now */
-    o->ended = sign->index;
 
     /* C2: all in one write. No earlier one has a commit hint that reaches the stop-sign. */
     const struct entry again = {sign->index, epoch_first(c->border.count + 1), sign->value};
@@ -171,6 +182,77 @@ void border_end(struct consensus *c, const struct entry *stop, uint32_t from)
     engine_write_entry(e, &again);
     engine_write_hard(e, &hard);
     o->write->stop_sign = sign;
+}
+
+/* Follows the label's stop-signs from this node's configuration, and adds the new ones to `kept`.
+ * False: they do not lead to the configuration of the snapshot, which *ret_last is otherwise. */
+static bool follow_chain(const struct consensus *c, const struct snapshot_label *label,
+                         struct snapshot_label *kept, struct configuration *ret_last)
+{
+    uint64_t index = log_commit(c->engine->log);
+    (void) consensus_configuration(c, c->border.count, ret_last);
+    for (uint32_t i = 0; i < label->signs_count; i++) {
+        const struct stop_sign *sign = &label->signs[i];
+        struct configuration next;
+        stop_sign_configuration(sign, &next);
+        if (next.number <= c->border.count) {
+            continue; /* pulled while the snapshot came */
+        }
+        if (!follows(&next, ret_last) || sign->index <= index ||
+            !stop_sign_verify(sign, ret_last, &c->engine->options.signer)) {
+            return false;
+        }
+        snapshot_label_add(kept, sign);
+        index = sign->index;
+        *ret_last = next;
+    }
+    return index <= label->pos.index && label->pos.epoch != 0 &&
+           epoch_configuration(label->pos.epoch) == ret_last->number &&
+           epoch_configuration(label->epoch) == ret_last->number &&
+           epoch_local(label->epoch) <= EPOCH_LOCAL_MAX;
+}
+
+int border_install(struct consensus *c, const struct snapshot_label *label)
+{
+    struct engine *e = c->engine;
+    const struct log_pos pos = label->pos;
+    struct snapshot_label kept = {.pos = pos, .epoch = label->epoch};
+    struct configuration last;
+    if (pos.index <= log_commit(e->log)) {
+        return ERR_COMPACTED; /* R10: older never replaces newer */
+    }
+    if (!follow_chain(c, label, &kept, &last)) {
+        snapshot_label_release(&kept);
+        return ERR_INVALID;
+    }
+    bool across = kept.signs_count > 0;
+    bool raft = last.engine == ENGINE_RAFT;
+    engine_mark(e, across ? MARK_SNAPSHOT_ACROSS : MARK_SNAPSHOT_WITHIN);
+    engine_trace(e, (struct trace_event){.kind = TRACE_INSTALL,
+                                         .index = pos.index,
+                                         .epoch = pos.epoch});
+    halt(c, log_commit(e->log) + 1);
+    c->border.proposed = false; /* C4: the first epoch may have been used without this node */
+
+    /* Within a configuration votes, promises and accepted entries stay. Raft's entries stay if they
+     * follow the snapshot (Raft 7), and its term rises as with pulled entries. */
+    struct hard_state hard =
+        across ? first_hard_state(e, &kept.signs[kept.signs_count - 1]) : c->out.hard;
+    if (raft && label->epoch > hard.epoch) {
+        hard = (struct hard_state){.epoch = label->epoch};
+    }
+    hard.commit = pos.index;
+    const struct slot *at = log_slot(e->log, pos.index);
+    if (across || (raft && at != NULL && at->epoch != pos.epoch)) {
+        log_truncate(e->log, pos.index + 1);
+        engine_write_truncate(e, pos.index + 1);
+    } else if (log_last(e->log) > pos.index) {
+        engine_mark(e, MARK_SNAPSHOT_KEEPS_ENTRIES);
+    }
+    log_skip_to(e->log, pos);
+    engine_write_hard(e, &hard);
+    consensus_writing(e)->snapshot = xmemdup(&kept, sizeof kept);
+    return OK;
 }
 
 /* C4. A process that has proposed under the old configuration has never led under the new one. */
@@ -185,27 +267,36 @@ static bool appointed(const struct consensus *c, const struct configuration *nex
     return leads;
 }
 
-void border_begin(struct consensus *c, const struct stop_sign *sign)
+void border_begin(struct consensus *c, const struct log_write *write)
 {
     struct border *b = &c->border;
     struct engine *old = c->engine;
     struct configuration next;
     ASSERT(c->phase == PHASE_ENDED);
-    stop_sign_configuration(sign, &next);
-    keep(b, sign);
-    struct engine *e = consensus_engine_new(c, engine_by_id(next.engine), &old->options, old->log);
+    if (write->stop_sign != NULL) {
+        keep(b, write->stop_sign);
+    }
+    for (uint32_t i = 0; write->snapshot != NULL && i < write->snapshot->signs_count; i++) {
+        keep(b, &write->snapshot->signs[i]);
+    }
+    bool begins = b->count > old->stamp.number;
+    (void) consensus_configuration(c, b->count, &next);
+    const struct engine_ops *ops = begins ? engine_by_id(next.engine) : old->ops;
+    struct engine *e = consensus_engine_new(c, ops, &old->options, old->log);
     e->now_us = old->now_us;
     e->rng = old->rng;
     memcpy(e->heard_us, old->heard_us, sizeof e->heard_us); /* the ranks stay with the members */
     old->ops->destroy(old);
-    engine_trace(e, (struct trace_event){.kind = TRACE_BEGIN,
-                                         .to = next.first_leader,
-                                         .index = sign->index,
-                                         .hash = sign->value->crc});
-    border_announce(c);
+    if (begins) {
+        engine_trace(e, (struct trace_event){.kind = TRACE_BEGIN,
+                                             .to = next.first_leader,
+                                             .index = e->begin,
+                                             .hash = b->signs[b->count - 1].value->crc});
+        border_announce(c);
+    }
     consensus_engine_start(c);
-    if (appointed(c, &next)) {
-        ASSERT(log_last(e->log) == sign->index);
+    if (begins && appointed(c, &next)) {
+        ASSERT(log_last(e->log) == e->begin);
         e->ops->lead(e);
     }
     b->proposed = false;

@@ -1,12 +1,12 @@
 /*
- * border_pull.c - what nodes of different configurations say to each other (docs/configurations.md:
- * C3, and "A node that missed the change").
+ * border_pull.c - how a node gets the chosen entries that no engine sends it: those of a
+ * configuration that has ended (docs/configurations.md), and those that have left memory.
  *
- *     taker, under n                          giver, under a later one
- *                  <---- any message ----
+ *     taker, under n                          giver
+ *                  <---- any message ----     under a later configuration; or an engine's offer
  *                  ---- PULL: commit --->
- *                  <----- PULL_REPLY ----     chosen entries; again until they reach e - 1
- *                  <----- STOP_SIGN -----     the taker makes the write of C2
+ *                  <----- PULL_REPLY ----     chosen entries; again as far as the giver says
+ *                  <----- STOP_SIGN -----     if n has ended: the taker makes the write of C2
  *
  * Nothing here has a timer. Nodes that are ahead keep talking, and that repeats a lost pull.
  */
@@ -21,17 +21,31 @@ enum {
 
 /* The giver. */
 
+void consensus_add_stop_sign(const struct consensus *c, uint32_t number, struct message *m)
+{
+    ASSERT(number < c->border.count);
+    const struct stop_sign *sign = &c->border.signs[number];
+    uint8_t bytes[STOP_SIGN_SIZE_MAX];
+    const struct entry entry = {sign->index, sign->epoch,
+                                value_new_config(bytes_of(bytes, stop_sign_encode(sign, bytes)))};
+    message_add_entry(m, &entry);
+    value_unref(entry.value);
+}
+
+uint64_t consensus_last_epoch(const struct consensus *c, uint32_t number)
+{
+    if (number < c->border.count) {
+        return c->border.signs[number].epoch;
+    }
+    return c->phase == PHASE_RUNNING ? c->out.hard.epoch : UINT64_MAX;
+}
+
 static void tell(struct consensus *c, uint32_t rank)
 {
     struct engine *e = c->engine;
     struct border_peer *peer = &c->border.peers[rank];
-    const struct stop_sign *sign = &c->border.signs[peer->number];
-    uint8_t bytes[STOP_SIGN_SIZE_MAX];
-    const struct entry entry = {sign->index, sign->epoch,
-                                value_new_config(bytes_of(bytes, stop_sign_encode(sign, bytes)))};
     struct message *m = message_new(MSG_STOP_SIGN, e->options.members.ids[rank]);
-    message_add_entry(m, &entry);
-    value_unref(entry.value);
+    consensus_add_stop_sign(c, peer->number, m);
     engine_send_now(e, m);
     peer->tell_us = e->now_us + e->options.resend_us;
 }
@@ -47,51 +61,78 @@ void border_announce(struct consensus *c)
     }
 }
 
+void engine_offer(struct engine *e, uint32_t to)
+{
+    engine_mark(e, MARK_BORDER_OFFERED);
+    engine_send_now(e, message_new(MSG_PULL_OFFER, to));
+}
+
+/* Below this index all entries of the configuration are chosen, and none is its stop-sign. */
+static uint64_t end_of(const struct consensus *c, uint32_t number)
+{
+    return number < c->border.count ? c->border.signs[number].index
+                                    : log_commit(c->engine->log) + 1;
+}
+
 /* Answers a pull with what follows `commit`: the loaded entries, and more from memory. */
 static void give(struct consensus *c, uint32_t rank, uint64_t commit, const struct entry *loaded,
                  uint32_t count)
 {
     struct engine *e = c->engine;
     uint32_t number = c->border.peers[rank].number;
-    const struct stop_sign *sign = &c->border.signs[number];
+    bool ended = number < c->border.count;
+    uint64_t end = end_of(c, number);
+    if (!ended && c->phase != PHASE_RUNNING) {
+        return;
+    }
     struct message *m = message_new(MSG_PULL_REPLY, e->options.members.ids[rank]);
     m->ctx = number;
-    m->epoch = sign->epoch;
+    m->epoch = consensus_last_epoch(c, number);
     m->pos.index = commit;
+    m->last = ended ? end : log_mem_first(e->log); /* from there on the engines take over */
     for (uint32_t i = 0; i < count; i++) {
         message_add_entry(m, &loaded[i]);
     }
     struct entry entry;
     uint64_t next = commit + count + 1;
-    while (next < sign->index && m->entries_count < PULL_ENTRIES_MAX &&
+    while (next < end && m->entries_count < PULL_ENTRIES_MAX &&
            log_entry(e->log, next, &entry) == OK &&
            (m->entries_count == 0 ||
             m->bytes + entry.value->bytes.size <= e->options.message_bytes_max)) {
         message_add_entry(m, &entry);
         next++;
     }
-    engine_send_now(e, m);
-    if (next == sign->index) {
+    if (m->entries_count > 0) {
+        engine_send_now(e, m);
+    } else {
+        message_free(m);
+    }
+    if (ended && next >= end) {
         tell(c, rank);
     }
 }
 
 static void on_pull(struct consensus *c, uint32_t rank, uint64_t commit)
 {
-    struct engine *e = c->engine;
+    const struct engine *e = c->engine;
     struct border_peer *peer = &c->border.peers[rank];
-    uint64_t end = c->border.signs[peer->number].index;
-    if (commit + 1 >= end) {
-        tell(c, rank);
-    } else if (commit + 1 >= log_mem_first(e->log)) {
+    uint64_t stored_below = u64_min(end_of(c, peer->number), log_mem_first(e->log));
+    if (commit + 1 >= stored_below) {
         give(c, rank, commit, NULL, 0);
     } else if (commit + 1 >= log_first(e->log) && peer->load_id == 0) {
-        uint64_t last = u64_min(u64_min(end, log_mem_first(e->log)) - 1, commit + PULL_ENTRIES_MAX);
-        peer->load_id = engine_load(e, commit + 1, last, e->options.message_bytes_max);
+        struct loads *loads = &c->out.loads[c->out.filling];
+        peer->load_id = ++c->out.load_id;
+        ARRAY_GROW(loads->items, loads->count, loads->capacity);
+        loads->items[loads->count++] = (struct load){
+            .id = peer->load_id,
+            .first = commit + 1,
+            .last = u64_min(stored_below - 1, commit + PULL_ENTRIES_MAX),
+            .bytes_max = e->options.message_bytes_max,
+        };
     }
 }
 
-bool border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
+void border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
                    uint32_t count)
 {
     for (uint32_t i = 0; i < c->engine->options.members.count; i++) {
@@ -103,12 +144,10 @@ bool border_loaded(struct consensus *c, uint64_t load_id, const struct entry *en
             engine_mark(c->engine, MARK_BORDER_PULL_LOADED);
             give(c, i, entries[0].index - 1, entries, count);
         }
-        return true;
     }
-    return false;
 }
 
-static void on_older(struct consensus *c, uint32_t rank, const struct message *m)
+static void on_behind(struct consensus *c, uint32_t rank, const struct message *m)
 {
     struct border_peer *peer = &c->border.peers[rank];
     if (m->stamp.checksum != border_stamp(&c->border, m->stamp.number).checksum) {
@@ -125,6 +164,17 @@ static void on_older(struct consensus *c, uint32_t rank, const struct message *m
 }
 
 /* The taker. */
+
+void border_ask(struct consensus *c, uint32_t rank)
+{
+    const struct engine *e = c->engine;
+    struct border *b = &c->border;
+    /* Each peer in its own time: the one that talks most may not hear us. */
+    if (e->now_us >= b->peers[rank].pull_us) {
+        b->peers[rank].pull_us = e->now_us + e->options.resend_us;
+        b->giver = e->options.members.ids[rank];
+    }
+}
 
 void border_pull(struct consensus *c)
 {
@@ -168,7 +218,7 @@ static void on_pull_reply(struct consensus *c, const struct message *m)
                                          .last = last});
     e->ops->step(e, m);
     /* On with this giver, and with no other for as long as it answers. */
-    c->border.giver = m->from;
+    c->border.giver = log_commit(e->log) < m->last ? m->from : 0;
     for (uint32_t i = 0; i < e->options.members.count; i++) {
         c->border.peers[i].pull_us = e->now_us + e->options.resend_us;
     }
@@ -193,7 +243,7 @@ static void on_stop_sign(struct consensus *c, const struct message *m)
     value_unref(sign.value);
 }
 
-static void on_newer(struct consensus *c, uint32_t rank, const struct message *m)
+static void on_ahead(struct consensus *c, uint32_t rank, const struct message *m)
 {
     const struct engine *e = c->engine;
     struct border *b = &c->border;
@@ -211,21 +261,24 @@ static void on_newer(struct consensus *c, uint32_t rank, const struct message *m
     } else if (m->type == MSG_STOP_SIGN) {
         on_stop_sign(c, m);
     }
-    /* Each peer in its own time: the one that talks most may not hear us. */
-    if (e->now_us >= b->peers[rank].pull_us) {
-        b->peers[rank].pull_us = e->now_us + e->options.resend_us;
-        b->giver = m->from;
-    }
+    border_ask(c, rank);
 }
 
 int border_hear(struct consensus *c, uint32_t rank, const struct message *m)
 {
     const struct stamp own = c->engine->stamp;
-    if (m->stamp.number == own.number) {
-        return m->stamp.checksum == own.checksum ? OK : ERR_FORKED;
+    bool same = m->stamp.number == own.number;
+    if (same && m->stamp.checksum != own.checksum) {
+        return ERR_FORKED;
     }
     if ((int) rank != c->engine->self_rank) {
-        (m->stamp.number < own.number ? on_older : on_newer)(c, rank, m);
+        if (m->stamp.number < own.number || (same && m->type == MSG_PULL)) {
+            on_behind(c, rank, m);
+        } else if (!same || m->type == MSG_PULL_OFFER) {
+            on_ahead(c, rank, m);
+        } else if (m->type == MSG_PULL_REPLY && c->phase == PHASE_RUNNING) {
+            on_pull_reply(c, m);
+        }
     }
-    return ERR_MISMATCH;
+    return same ? OK : ERR_MISMATCH;
 }

@@ -297,7 +297,7 @@ bool consensus_numbers_valid(struct consensus *c, const struct message *m)
     uint64_t epoch = u64_max(m->epoch, u64_max(m->pos.epoch, m->hint.epoch));
     for (uint32_t i = 0; i < m->entries_count; i++) {
         const struct entry *entry = &m->entries[i];
-        if (entry->epoch <= epoch_first(e->stamp.number) ||
+        if (entry->epoch <= epoch_first(e->stamp.number) || entry->value->kind == VALUE_CHUNK ||
             (entry->value->kind == VALUE_CONFIG && !border_may_follow(c, entry->value))) {
             return false;
         }
@@ -318,7 +318,7 @@ static int step(struct consensus *c, const struct message *m)
         return err == ERR_MISMATCH ? OK : err;
     }
     if (!running(c) || m->type >= MSG_STOP_SIGN) {
-        return OK; /* it comes too late */
+        return OK; /* it comes too late, or border_hear has dealt with it */
     }
     if (m->engine != e->ops->id || (rank != e->self_rank && !consensus_numbers_valid(c, m))) {
         return ERR_INVALID;
@@ -361,6 +361,22 @@ int consensus_hear(struct consensus *c, const struct message *m)
     return err;
 }
 
+void consensus_pull(struct consensus *c, uint32_t from)
+{
+    int rank = membership_rank(&enter(c)->options.members, from);
+    ASSERT(rank >= 0);
+    border_ask(c, (uint32_t) rank);
+    settle(c);
+}
+
+int consensus_install(struct consensus *c, const struct snapshot_label *label)
+{
+    (void) enter(c);
+    int err = running(c) ? border_install(c, label) : ERR_BUSY;
+    leave(c);
+    return err;
+}
+
 int consensus_propose_change(struct consensus *c, const struct change *change)
 {
     (void) enter(c);
@@ -395,16 +411,19 @@ int consensus_read(struct consensus *c, uint64_t ctx)
 /* C3: gives the new engine the messages that waited for it. */
 static void step_early(struct consensus *c)
 {
+    struct list early; /* after a snapshot they may have to wait again */
     struct list_node *node;
-    while ((node = list_pop_front(&c->border.early)) != NULL) {
+    list_init(&early);
+    list_splice_back(&early, &c->border.early);
+    c->border.early_count = 0;
+    c->border.early_bytes = 0;
+    while ((node = list_pop_front(&early)) != NULL) {
         struct message *m = list_entry(node, struct message, node);
         engine_mark(c->engine, MARK_BORDER_EARLY);
         conclude(c);
         ERR_IGNORE(step(c, m)); /* a fork shows again with the sender's next message */
         message_free(m);
     }
-    c->border.early_count = 0;
-    c->border.early_bytes = 0;
 }
 
 void consensus_stored(struct consensus *c, uint64_t write_id)
@@ -423,8 +442,8 @@ void consensus_stored(struct consensus *c, uint64_t write_id)
         }
         log_mark_stable(e->log, o->write, o->below);
         engine_trace(e, (struct trace_event){.kind = TRACE_DURABLE, .ctx = o->write->id});
-        if (o->write->stop_sign != NULL) {
-            border_begin(c, o->write->stop_sign);
+        if (o->write->stop_sign != NULL || o->write->snapshot != NULL) {
+            border_begin(c, o->write);
             e = c->engine;
             step_early(c);
         } else if (running(c) && e->ops->stored != NULL) {
@@ -450,10 +469,8 @@ void consensus_applied(struct consensus *c, uint64_t index)
 void consensus_loaded(struct consensus *c, uint64_t load_id, int err, const struct entry *entries,
                       uint32_t count)
 {
-    struct engine *e = enter(c);
-    if (!border_loaded(c, load_id, entries, err == OK ? count : 0) && running(c)) {
-        e->ops->loaded(e, load_id, err, entries, count);
-    }
+    (void) enter(c);
+    border_loaded(c, load_id, entries, err == OK ? count : 0);
     settle(c);
 }
 
@@ -482,8 +499,7 @@ bool consensus_has_ready(const struct consensus *c)
            o->loads[o->filling].count > 0 || c->engine->flush_wanted;
 }
 
-/* The write of this turn, made with its first part. */
-static struct log_write *writing(struct engine *e)
+struct log_write *consensus_writing(struct engine *e)
 {
     struct output *o = e->out;
     if (o->write == NULL) {
@@ -498,7 +514,7 @@ static struct log_write *take_write(struct engine *e)
 {
     struct output *o = e->out;
     if (o->hard_due) {
-        (void) writing(e); /* a changed term or vote is a write of its own */
+        (void) consensus_writing(e); /* a changed term or vote is a write of its own */
     }
     struct log_write *w = o->write;
     if (w == NULL) {
@@ -647,17 +663,17 @@ void engine_write_hard(struct engine *e, const struct hard_state *hard)
 
 void engine_write_entry(struct engine *e, const struct entry *entry)
 {
-    log_write_add(writing(e), entry);
+    log_write_add(consensus_writing(e), entry);
 }
 
 void engine_write_promise(struct engine *e, struct slot_promise promise)
 {
-    log_write_promise(writing(e), promise);
+    log_write_promise(consensus_writing(e), promise);
 }
 
 void engine_write_truncate(struct engine *e, uint64_t from)
 {
-    log_write_truncate(writing(e), from);
+    log_write_truncate(consensus_writing(e), from);
     LIST_FOR_EACH(&e->out->outstanding, node) {
         struct outstanding *o = list_entry(node, struct outstanding, node);
         o->below = u64_min(o->below, from);
@@ -674,18 +690,6 @@ void engine_read_done(struct engine *e, struct read_state read)
                                              .ctx = read.ctx,
                                              .index = read.index});
     }
-}
-
-uint64_t engine_load(struct engine *e, uint64_t first, uint64_t last, uint64_t bytes_max)
-{
-    ASSERT(first > 0);
-    ASSERT(first <= last);
-    struct loads *loads = &e->out->loads[e->out->filling];
-    ARRAY_GROW(loads->items, loads->count, loads->capacity);
-    uint64_t id = ++e->out->load_id;
-    loads->items[loads->count++] =
-        (struct load){.id = id, .first = first, .last = last, .bytes_max = bytes_max};
-    return id;
 }
 
 uint64_t engine_write_age(const struct engine *e)

@@ -138,9 +138,10 @@ struct ready {
     struct list after; /* of struct message */
     struct list now;   /* of struct message */
     uint64_t commit;   /* contiguous chosen prefix: [applied + 1, commit] may be applied */
-    /* Not 0: the configuration ended at this slot, and its engine has forgotten all proposals and
-     * reads. The caller drops the `after` messages that it still holds, proposes again what is not
-     * committed (C1), and asks again for open reads and for read points from here on (C5). */
+    /* Not 0: the configuration ended at this slot, or a snapshot replaces the log from here on. The
+     * engine has forgotten all proposals and reads. The caller drops the `after` messages that it
+     * still holds, proposes again what is not committed (C1), and asks again for open reads and for
+     * read points from here on (C5). */
     uint64_t ended;
     const struct read_state *reads;
     uint32_t reads_count;
@@ -207,6 +208,27 @@ void consensus_stamp(const struct consensus *c, struct message *m);
 /* Such a message of another member came: tells it of a newer configuration, or pulls from it.
  * Errors: ERR_MISMATCH (it is of another configuration), ERR_FORKED (as consensus_step). */
 MUST_USE int consensus_hear(struct consensus *c, const struct message *m);
+
+/* State transfer (docs/state-transfer.md). */
+
+/* Pulls the chosen entries above commit from this other member, unless a pull is under way. */
+void consensus_pull(struct consensus *c, uint32_t from);
+
+/* For the label of a snapshot: this node's last epoch under a configuration. UINT64_MAX while no
+ * engine runs: ask again. */
+uint64_t consensus_last_epoch(const struct consensus *c, uint32_t number);
+
+/* Adds, as an entry, the encoded stop-sign that ended this earlier configuration (asserted). */
+void consensus_add_stop_sign(const struct consensus *c, uint32_t number, struct message *m);
+
+/*
+ * The caller has a snapshot on its disk, and no trim is under way. The engine stops (ready.ended),
+ * and the log skips to the label's position, which counts as applied. The next write makes that
+ * durable; then an engine starts, and the caller must use the new state. Errors: ERR_BUSY (no
+ * engine runs: try again), ERR_COMPACTED (commit is there already), ERR_INVALID (the stop-signs are
+ * no signed chain from this node's configuration to that of the position).
+ */
+MUST_USE int consensus_install(struct consensus *c, const struct snapshot_label *label);
 
 /* A change of the configuration. The members stay. */
 struct change {

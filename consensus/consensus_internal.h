@@ -3,7 +3,7 @@
  *
  *     consensus.c     the calls of consensus.h, and the output of engines
  *     border.c        one configuration ends and the next begins
- *     border_pull.c   what nodes of different configurations say to each other
+ *     border_pull.c   how a node gets the entries that no engine sends it
  */
 #ifndef SYNOD_CONSENSUS_CONSENSUS_INTERNAL_H
 #define SYNOD_CONSENSUS_CONSENSUS_INTERNAL_H
@@ -57,7 +57,7 @@ struct output {
     uint64_t ended; /* as in struct ready */
 };
 
-/* A member that may be under another configuration. */
+/* A member that may be far behind, or far ahead. */
 struct border_peer {
     uint32_t number;  /* it is behind: its configuration */
     uint64_t tell_us; /* it is not told of the end again before */
@@ -83,7 +83,7 @@ struct border {
 enum consensus_phase {
     PHASE_NEW,     /* before the first tick */
     PHASE_RUNNING, /* only now the engine gets calls */
-    PHASE_ENDED,   /* the write of C2 is not durable yet */
+    PHASE_ENDED,   /* the write of C2, or of a snapshot, is not durable yet */
 };
 
 struct consensus {
@@ -104,6 +104,9 @@ struct consensus {
 struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops *ops,
                                     const struct consensus_options *options, struct log *log);
 void consensus_engine_start(struct consensus *c);
+
+/* The write of this turn, made with its first part. */
+struct log_write *consensus_writing(struct engine *e);
 
 /* Could a correct member send these numbers under this configuration? */
 bool consensus_numbers_valid(struct consensus *c, const struct message *m);
@@ -127,8 +130,10 @@ void border_tick(struct consensus *c);
  * for the write of C2. `from`: the peer that said so; 0: the engine. */
 void border_end(struct consensus *c, const struct entry *stop, uint32_t from);
 
-/* That write is durable: starts the next engine. */
-void border_begin(struct consensus *c, const struct stop_sign *sign);
+MUST_USE int border_install(struct consensus *c, const struct snapshot_label *label);
+
+/* The write of one of the two is durable: starts the next engine. */
+void border_begin(struct consensus *c, const struct log_write *write);
 
 /* border_pull.c */
 
@@ -141,8 +146,10 @@ void border_announce(struct consensus *c);
 /* Sends the pull that is due, if any. */
 void border_pull(struct consensus *c);
 
-/* False: the load was the engine's. */
-bool border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
+/* Makes a pull from this member due, unless one is under way. */
+void border_ask(struct consensus *c, uint32_t rank);
+
+void border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
                    uint32_t count);
 
 #endif

@@ -58,8 +58,6 @@ struct engine_ops {
      * was applied. NULL: nothing */
     void (*stored)(struct engine *e, const struct log_write *write);
     void (*applied)(struct engine *e);
-    void (*loaded)(struct engine *e, uint64_t load_id, int err, const struct entry *entries,
-                   uint32_t count);
     int (*transfer)(struct engine *e, uint32_t to); /* NULL: unsupported */
     /* adds role, leader (leaderless: proposer, if not itself), epoch, match, counters */
     void (*status)(const struct engine *e, struct consensus_status *status);
@@ -106,8 +104,9 @@ void engine_write_truncate(struct engine *e, uint64_t from);
 /* The read with this ctx is answered. */
 void engine_read_done(struct engine *e, struct read_state read);
 
-/* Asks for entries from the store; returns the load's id. */
-uint64_t engine_load(struct engine *e, uint64_t first, uint64_t last, uint64_t bytes_max);
+/* This member lacks chosen entries that have left memory here: invites it to pull them. An engine
+ * never reads the store. */
+void engine_offer(struct engine *e, uint32_t to);
 
 /* Age of the oldest write that is not yet durable, 0 when none. */
 uint64_t engine_write_age(const struct engine *e);

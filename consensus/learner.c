@@ -116,66 +116,16 @@ static void reply_from_memory(struct engine *e, const struct message *m, struct 
     }
 }
 
-static struct message *learn_reply(const struct engine *e, uint32_t to, uint64_t index)
+void learner_on_learn(struct engine *e, const struct message *m)
 {
-    struct message *reply = message_new(MSG_PAXOS_LEARN_REPLY, to);
-    reply->pos.index = index;
+    if (m->pos.index < log_mem_first(e->log)) {
+        engine_offer(e, m->from);
+        return;
+    }
+    struct message *reply = message_new(MSG_PAXOS_LEARN_REPLY, m->from);
+    reply->pos.index = m->pos.index;
     reply->commit = log_commit(e->log);
-    return reply;
-}
-
-void learner_on_learn(struct learner *n, struct engine *e, const struct message *m)
-{
-    struct log *l = e->log;
-    int rank = membership_rank(&e->options.members, m->from);
-    ASSERT(rank >= 0);
-    struct message *reply = learn_reply(e, m->from, m->pos.index);
-    if (m->pos.index < log_first(l)) {
-        reply->reject = true; /* trimmed: only a snapshot helps */
-        reply->hint.index = log_first(l);
-        engine_send_now(e, reply);
-        return;
-    }
-    if (m->pos.index < log_mem_first(l) && m->pos.index <= log_commit(l)) {
-        message_free(reply);
-        struct learner_load *load = &n->loads[rank];
-        if (load->id != 0) {
-            return; /* one at a time; the asker asks again */
-        }
-        uint64_t last = u64_min(m->last, u64_min(log_commit(l), log_mem_first(l) - 1));
-        load->index = m->pos.index;
-        load->id = engine_load(e, m->pos.index, last, e->options.message_bytes_max);
-        return;
-    }
     reply_from_memory(e, m, reply);
-    engine_send_now(e, reply);
-}
-
-void learner_on_loaded(struct learner *n, struct engine *e, uint64_t load_id, int err,
-                       const struct entry *entries, uint32_t count)
-{
-    uint32_t rank = 0;
-    while (rank < e->options.members.count && n->loads[rank].id != load_id) {
-        rank++;
-    }
-    if (rank == e->options.members.count) {
-        return;
-    }
-    struct message *reply = learn_reply(e, e->options.members.ids[rank], n->loads[rank].index);
-    n->loads[rank] = (struct learner_load){0};
-    engine_mark(e, MARK_LEARN_LOADED);
-    for (uint32_t k = 0; err == OK && k < count; k++) {
-        /* The store may hold a gap below the commit index only if it is damaged: send what is sure.
-         * */
-        if (entries[k].index > log_commit(e->log)) {
-            break;
-        }
-        message_add_entry(reply, &entries[k]);
-    }
-    if (err == ERR_COMPACTED) {
-        reply->reject = true;
-        reply->hint.index = log_first(e->log);
-    }
     engine_send_now(e, reply);
 }
 

@@ -8,7 +8,7 @@
  *   notice   "slots [a, b] are chosen under ballot n". Who accepted under n, or under a higher
  *            ballot, holds the chosen value (P2b: every higher proposal carries it)
  *   entry    the chosen value itself
- *   asking   LEARN for a range; the answer carries values, old ones through the store
+ *   asking   LEARN for a range; the answer carries values; the asker pulls old ones
  *
  * A value learned goes into the log and into the write, under the ballot it was chosen with, unless
  * this node holds it already: a restart finds it again. Such an entry stands in the store like an
@@ -19,22 +19,15 @@
  *     type               fields
  *     PAXOS_CHOSEN       entries: chosen values; or [pos.index, last] chosen under epoch; commit
  *     PAXOS_LEARN        [pos.index, last] slots asked for
- *     PAXOS_LEARN_REPLY  pos.index echoed; entries: chosen ones; commit; when pos.index was
- *                        trimmed: reject, hint.index = first slot still stored
+ *     PAXOS_LEARN_REPLY  pos.index echoed; entries: chosen ones; commit
  */
 #ifndef SYNOD_CONSENSUS_LEARNER_H
 #define SYNOD_CONSENSUS_LEARNER_H
 
 #include "consensus/engine.h"
 
-struct learner_load {
-    uint64_t id; /* 0: none under way */
-    uint64_t index;
-};
-
 struct learner {
     uint64_t peer_commit[NODES_MAX]; /* by rank: highest commit index since its newest heartbeat */
-    struct learner_load loads[NODES_MAX]; /* by rank of the asker: one at a time */
     uint64_t chosen_count; /* slots that became chosen here; lets an engine see that some did */
     uint64_t watch_index;  /* the slot we wait for, known chosen elsewhere; 0: not behind */
     uint64_t ask_us;       /* when to ask (again) */
@@ -61,12 +54,8 @@ uint64_t learner_choose_notice(struct learner *n, struct engine *e, struct notic
 
 /* Messages. */
 void learner_on_chosen(struct learner *n, struct engine *e, const struct message *m);
-void learner_on_learn(struct learner *n, struct engine *e, const struct message *m);
+void learner_on_learn(struct engine *e, const struct message *m);
 void learner_on_learn_reply(struct learner *n, struct engine *e, const struct message *m);
-
-/* Answer to a load asked for by learner_on_learn; ids of others are ignored. */
-void learner_on_loaded(struct learner *n, struct engine *e, uint64_t load_id, int err,
-                       const struct entry *entries, uint32_t count);
 
 /* Asks when it is time. `prefer` is the rank to ask first, -1 none. Returns when to be called
  * again, UINT64_MAX when not behind. */

@@ -46,13 +46,7 @@ struct log *log_new(size_t memory_max, uint64_t slots_max, struct log_pos trimme
     l->mask = RING_MIN - 1;
     l->slots_max = slots_max;
     l->memory_max = memory_max;
-    l->trimmed = trimmed;
-    l->before = trimmed;
-    l->end = trimmed.index + 1;
-    l->last = trimmed.index;
-    l->commit = trimmed.index;
-    l->applied = trimmed.index;
-    l->stable = trimmed.index;
+    log_skip_to(l, trimmed);
     return l;
 }
 
@@ -459,6 +453,27 @@ void log_trim(struct log *l, struct log_pos pos)
         l->before = pos;
     }
     l->trimmed = pos;
+}
+
+void log_skip_to(struct log *l, struct log_pos pos)
+{
+    ASSERT(pos.index >= l->commit);
+    for (uint64_t i = l->before.index + 1; i < l->end; i++) {
+        struct slot *s = ring_at(l, i);
+        if (i <= pos.index) {
+            slot_clear(l, s);
+        } else if (s->state == SLOT_CHOSEN) {
+            s->state = SLOT_ACCEPTED;
+        }
+    }
+    l->trimmed = pos;
+    l->before = pos;
+    l->end = u64_max(l->end, pos.index + 1);
+    l->last = u64_max(l->last, pos.index);
+    l->commit = pos.index;
+    l->applied = pos.index;
+    l->stable = pos.index;
+    stable_advance(l);
 }
 
 static int restore_check(const struct log *l, const struct entry *entries, uint32_t count,

@@ -122,6 +122,10 @@ void log_apply_to(struct log *l, uint64_t index);
 /* The store dropped [.., pos.index]. pos.index <= applied and <= stable is asserted. */
 void log_trim(struct log *l, struct log_pos pos);
 
+/* A snapshot stands for all up to pos, which is not below commit (asserted): every cursor moves
+ * there. Slots above keep their entries and promises; as after a restart, none counts as chosen. */
+void log_skip_to(struct log *l, struct log_pos pos);
+
 /* Drops values from memory that are stable, applied and beyond memory_max, oldest first. Called by
  * the facade after each change of applied or stable. */
 void log_evict(struct log *l);

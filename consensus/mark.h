@@ -35,8 +35,6 @@
     /* given up after resend_us: back to probing */                                                \
     X(RAFT_APPEND_UNANSWERED, "raft_append_unanswered", MARK_RAFT)                                 \
     X(RAFT_PROBE_BACK, "raft_probe_back", MARK_RAFT)                                               \
-    /* what a follower lacks came from the store */                                                \
-    X(RAFT_APPEND_LOADED, "raft_append_loaded", MARK_RAFT)                                         \
     /* Raft 5.4.2: a quorum holds it, but it is of an older term */                                \
     X(RAFT_OLD_TERM_NOT_COMMITTED, "raft_old_term_not_committed", MARK_RAFT)                       \
     X(RAFT_COMMIT_BEFORE_OWN_DISK, "raft_commit_before_own_disk", MARK_RAFT)                       \
@@ -72,7 +70,6 @@
     /* than what was accepted here */                                                              \
     X(CHOSEN_IS_ANOTHER, "chosen_is_another", MARK_BOTH_PAXOS)                                     \
     X(LEARN_ASKED, "learn_asked", MARK_BOTH_PAXOS)                                                 \
-    X(LEARN_LOADED, "learn_loaded", MARK_BOTH_PAXOS)                                               \
     /* Basic Paxos. */                                                                             \
     X(PAXOS_PREPARE_REFUSED, "paxos_prepare_refused", MARK_PAXOS)                                  \
     X(PAXOS_PROMISE_WITH_VALUE, "paxos_promise_with_value", MARK_PAXOS)                            \
@@ -116,7 +113,7 @@
     X(BORDER_APPOINTMENT_LOST, "border_appointment_lost", MARK_LEADERS)                            \
     /* a message has waited for the write of C2 */                                                 \
     X(BORDER_EARLY, "border_early", MARK_ANY)                                                      \
-    /* from a peer under the next configuration; under a later one; out of its store */            \
+    /* from a peer under this or the next configuration; under a later one; out of its store */    \
     X(BORDER_PULLED, "border_pulled", MARK_ANY)                                                    \
     X(BORDER_PULLED_FROM_AFAR, "border_pulled_from_afar", MARK_ANY)                                \
     X(BORDER_PULL_LOADED, "border_pull_loaded", MARK_ANY)                                          \
@@ -126,6 +123,16 @@
     /* a read point that is not below the stop-sign (C5) */                                        \
     X(REPLICA_READ_POINT_VOID, "replica_read_point_void", MARK_BOTH_PAXOS)                         \
     X(REPLICA_CHANGE_SUPERSEDED, "replica_change_superseded", MARK_ANY)                            \
+    /* State transfer. An engine meets a member that is behind its memory */                       \
+    X(BORDER_OFFERED, "border_offered", MARK_ANY)                                                  \
+    /* a snapshot of this node's configuration; with entries above it that stay; of a later one */ \
+    X(SNAPSHOT_WITHIN, "snapshot_within", MARK_ANY)                                                \
+    X(SNAPSHOT_KEEPS_ENTRIES, "snapshot_keeps_entries", MARK_BOTH_PAXOS)                           \
+    X(SNAPSHOT_ACROSS, "snapshot_across", MARK_ANY)                                                \
+    X(SNAPSHOT_CHUNK_AGAIN, "snapshot_chunk_again", MARK_ANY)                                      \
+    /* the sender is silent or has forgotten it; the log got there first */                        \
+    X(SNAPSHOT_SENDER_LOST, "snapshot_sender_lost", MARK_ANY)                                      \
+    X(SNAPSHOT_OVERTAKEN, "snapshot_overtaken", MARK_ANY)                                          \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \
     X(REPLICA_RETRY_ANSWERED, "replica_retry_answered", MARK_ANY)                                  \

@@ -11,6 +11,22 @@
 #include "base/mem.h"
 #include "consensus/stop_sign.h"
 
+void snapshot_label_add(struct snapshot_label *l, const struct stop_sign *sign)
+{
+    ARRAY_GROW(l->signs, l->signs_count, l->signs_capacity);
+    l->signs[l->signs_count] = *sign;
+    l->signs[l->signs_count++].value = value_ref(sign->value);
+}
+
+void snapshot_label_release(struct snapshot_label *l)
+{
+    for (uint32_t i = 0; i < l->signs_count; i++) {
+        value_unref(l->signs[i].value);
+    }
+    free(l->signs);
+    *l = (struct snapshot_label){0};
+}
+
 /* Entries and promises are kept ascending; nearly always the new one goes to the end. */
 
 struct log_write *log_write_new(void)
@@ -43,6 +59,10 @@ void log_write_free(struct log_write *w)
     if (w->stop_sign != NULL) {
         value_unref(w->stop_sign->value);
         free(w->stop_sign);
+    }
+    if (w->snapshot != NULL) {
+        snapshot_label_release(w->snapshot);
+        free(w->snapshot);
     }
     free(w->entries);
     free(w->promises);

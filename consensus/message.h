@@ -60,6 +60,21 @@ struct hard_state {
 
 struct stop_sign; /* consensus/stop_sign.h */
 
+/* What the log must know of a snapshot: a state that stands for all entries up to a position. */
+struct snapshot_label {
+    struct log_pos pos;
+    uint64_t epoch;          /* the sender's last one under the configuration of `pos` */
+    struct stop_sign *signs; /* owned: those up to that configuration that the receiver lacks */
+    uint32_t signs_count;
+    uint32_t signs_capacity;
+};
+
+/* Appends a copy of the stop-sign. */
+void snapshot_label_add(struct snapshot_label *l, const struct stop_sign *sign);
+
+/* Leaves an empty label. */
+void snapshot_label_release(struct snapshot_label *l);
+
 /*
  * One atomic, durable step of the log: all of it or nothing. In order: cut entries and promises
  * from truncate_from on (0: no cut), put the entries (an entry replaces what stands in its slot),
@@ -84,6 +99,9 @@ struct log_write {
     uint32_t promises_capacity;
     uint64_t bytes;              /* payload bytes of all entries, for limits and figures */
     struct stop_sign *stop_sign; /* owned; not NULL: this write begins a configuration (C2) */
+    /* Owned. Not NULL: last of all the log drops everything up to the snapshot, keeps its
+     * stop-signs, and names the other of the two state databases. */
+    struct snapshot_label *snapshot;
 };
 
 struct log_write *log_write_new(void);
@@ -143,10 +161,13 @@ bool log_write_empty(const struct log_write *w);
     X(56, STOP_SIGN, "stop_sign")                                                                  \
     X(57, PULL, "pull")                                                                            \
     X(58, PULL_REPLY, "pull_reply")                                                                \
+    X(59, PULL_OFFER, "pull_offer")                                                                \
     X(64, REPLICA_FORWARD, "forward")                                                              \
     X(65, REPLICA_FORWARD_REPLY, "forward_reply")                                                  \
     X(66, REPLICA_GOSSIP, "gossip")                                                                \
-    X(67, REPLICA_CHANGE, "change")
+    X(67, REPLICA_CHANGE, "change")                                                                \
+    X(68, REPLICA_CHUNK_ASK, "chunk_ask")                                                          \
+    X(69, REPLICA_CHUNK, "chunk")
 
 enum message_type {
 #define X(number, name, text) MSG_##name = (number),

@@ -38,10 +38,12 @@
     X(FAULT, "fault")           /* note = what was broken or healed */                             \
     X(START, "start")           /* epoch, index = last */                                          \
     X(STOP, "stop")             /* note = why */                                                   \
-    X(END, "end")       /* index = slot of the stop-sign, hash = its crc; epoch = last known */    \
-    X(BEGIN, "begin")   /* of the next configuration: index, hash as above; to = first leader */   \
-    X(PULLED, "pulled") /* from, index, last: chosen entries for the engine; epoch = giver's */    \
-    X(MARK, "mark")     /* index = enum mark, note = its name: a rare branch was taken */
+    X(END, "end")         /* index = slot of the stop-sign, hash = its crc; epoch = last known */  \
+    X(BEGIN, "begin")     /* of the next configuration: index, hash as above; to = first leader */ \
+    X(PULLED, "pulled")   /* from, index, last: chosen entries for the engine; epoch = giver's */  \
+    X(INSTALL, "install") /* index, epoch: position of a snapshot; its write is asked for */       \
+    X(RESTORED, "restored") /* index, hash = state hash: the snapshot is the state now */          \
+    X(MARK, "mark")         /* index = enum mark, note = its name: a rare branch was taken */
 
 enum trace_kind {
 #define X(name, text) TRACE_##name,

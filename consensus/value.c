@@ -41,11 +41,21 @@ struct value *value_new_noop(void)
     return value_make(&head, none, NULL);
 }
 
-struct value *value_new_config(struct bytes bytes)
+static struct value *value_copy(uint8_t kind, struct bytes bytes)
 {
-    const struct value_head head = {.kind = VALUE_CONFIG, .crc = value_crc(VALUE_CONFIG, 0, bytes)};
+    const struct value_head head = {.kind = kind, .crc = value_crc(kind, 0, bytes)};
     struct blob *owner = blob_copy(bytes);
     return value_make(&head, blob_bytes(owner), owner);
+}
+
+struct value *value_new_config(struct bytes bytes)
+{
+    return value_copy(VALUE_CONFIG, bytes);
+}
+
+struct value *value_new_chunk(struct bytes bytes)
+{
+    return value_copy(VALUE_CHUNK, bytes);
 }
 
 /* Parses one command at *cursor. False: the bytes do not hold a whole one. */
@@ -102,7 +112,8 @@ int value_new_adopt(const struct value_head *head, struct bytes bytes, struct bl
             return ERR_MALFORMED;
         }
         break;
-    case VALUE_CONFIG: /* no commands; the facade checks the bytes */
+    case VALUE_CHUNK:
+    case VALUE_CONFIG: /* no commands; the reader checks the bytes */
         if (head->count != 0) {
             return ERR_MALFORMED;
         }

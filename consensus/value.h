@@ -28,6 +28,7 @@ enum value_kind {
     VALUE_NOOP = 0,     /* fills a gap or opens a term; no commands */
     VALUE_COMMANDS = 1, /* commands for the state machine */
     VALUE_CONFIG = 2,   /* a stop-sign: the next configuration */
+    VALUE_CHUNK = 3,    /* rows of a snapshot on their way; never in a log */
 };
 
 enum {
@@ -63,8 +64,9 @@ struct command {
 /* A fresh no-op value with one reference. */
 struct value *value_new_noop(void);
 
-/* A fresh value of kind VALUE_CONFIG with one reference; copies the bytes. */
+/* A fresh value of that kind with one reference; copies the bytes. */
 struct value *value_new_config(struct bytes bytes);
+struct value *value_new_chunk(struct bytes bytes);
 
 /*
  * A value over bytes that live inside `owner` (one reference to owner is taken over; NULL only when

@@ -466,7 +466,7 @@ static void multipaxos_step(struct engine *e, const struct message *m)
         on_chosen(mp, m);
         break;
     case MSG_PAXOS_LEARN:
-        learner_on_learn(&mp->learner, e, m);
+        learner_on_learn(e, m);
         break;
     case MSG_PAXOS_HEARTBEAT:
         on_heartbeat(mp, m);
@@ -518,12 +518,6 @@ static void multipaxos_applied(struct engine *e)
     if (mp->role == ROLE_LEADER && mp->lead.next <= mp->lead.barrier) {
         e->flush_wanted = true; /* room for what is still to be adopted */
     }
-}
-
-static void multipaxos_loaded(struct engine *e, uint64_t load_id, int err,
-                              const struct entry *entries, uint32_t count)
-{
-    learner_on_loaded(&mp_of(e)->learner, e, load_id, err, entries, count);
 }
 
 static int multipaxos_transfer(struct engine *e, uint32_t to)
@@ -581,7 +575,6 @@ const struct engine_ops engine_multipaxos_ops = {
     .can_propose = multipaxos_can_propose,
     .read = multipaxos_read,
     .applied = multipaxos_applied,
-    .loaded = multipaxos_loaded,
     .transfer = multipaxos_transfer,
     .status = multipaxos_status,
     .flush = multipaxos_flush,

@@ -174,12 +174,18 @@ static bool paging(const struct multipaxos *mp)
     return false;
 }
 
+/* Such a candidate would hold up everybody until it has a snapshot. */
+static bool far_behind(const struct multipaxos *mp, const struct message *m)
+{
+    return m->commit < log_trimmed(mp->e.log).index;
+}
+
 void mp_on_preprepare(struct multipaxos *mp, const struct message *m)
 {
     struct engine *e = &mp->e;
     struct message *reply = message_new(MSG_PAXOS_PREPREPARE_REPLY, m->from);
     /* Stickiness: who has a leader in touch with a quorum does not help to depose it. */
-    reply->reject = mp_leader_lives(mp, m->from) || paging(mp);
+    reply->reject = mp_leader_lives(mp, m->from) || paging(mp) || far_behind(mp, m);
     if (reply->reject) {
         engine_mark(e, MARK_MULTIPAXOS_PREPREPARE_REFUSED);
     }
@@ -258,6 +264,9 @@ void mp_on_prepare(struct multipaxos *mp, const struct message *m)
     struct engine *e = &mp->e;
     note_round(mp, m->epoch);
     if (m->epoch > mp->acceptor.promised_all) {
+        if (far_behind(mp, m)) {
+            return;
+        }
         /* Not answering is always safe. It keeps a late prepare from deposing a leader that a
          * quorum has meanwhile confirmed; the candidate asks again before it tries again. Without
          * check-quorum a leader might never fall: nobody may be held back. */

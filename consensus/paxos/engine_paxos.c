@@ -224,7 +224,7 @@ static void paxos_step(struct engine *e, const struct message *m)
         learner_on_chosen(&px->learner, e, m);
         break;
     case MSG_PAXOS_LEARN:
-        learner_on_learn(&px->learner, e, m);
+        learner_on_learn(e, m);
         break;
     case MSG_PAXOS_LEARN_REPLY:
         learner_on_learn_reply(&px->learner, e, m);
@@ -282,12 +282,6 @@ static void paxos_applied(struct engine *e)
     }
 }
 
-static void paxos_loaded(struct engine *e, uint64_t load_id, int err, const struct entry *entries,
-                         uint32_t count)
-{
-    learner_on_loaded(&px_of(e)->learner, e, load_id, err, entries, count);
-}
-
 static void paxos_status(const struct engine *e, struct consensus_status *status)
 {
     const struct paxos *px = px_of_const(e);
@@ -320,7 +314,6 @@ const struct engine_ops engine_paxos_ops = {
     .read = paxos_read,
     .stored = paxos_stored,
     .applied = paxos_applied,
-    .loaded = paxos_loaded,
     .status = paxos_status,
     .flush = paxos_flush,
     .settle = paxos_settle,

@@ -307,12 +307,6 @@ static void stored(struct engine *e, const struct log_write *write)
     }
 }
 
-static void loaded(struct engine *e, uint64_t load_id, int err, const struct entry *entries,
-                   uint32_t count)
-{
-    raft_loaded(raft_of(e), load_id, err, entries, count);
-}
-
 static int transfer(struct engine *e, uint32_t to)
 {
     return raft_transfer(raft_of(e), to);
@@ -360,7 +354,6 @@ const struct engine_ops engine_raft_ops = {
     .can_propose = can_propose,
     .read = read_index,
     .stored = stored,
-    .loaded = loaded,
     .transfer = transfer,
     .status = status,
     .flush = flush,

@@ -44,7 +44,6 @@ enum raft_peer_state {
 struct raft_peer {
     uint8_t state;        /* enum raft_peer_state */
     bool paused;          /* probe: unanswered, wait until resend */
-    bool compacted;       /* it needs entries that are trimmed here */
     uint64_t match;       /* highest index known to be durable there and equal to ours */
     uint64_t next;        /* next index to send */
     uint64_t probe_last;  /* probe: last index of the one that is under way */
@@ -53,11 +52,7 @@ struct raft_peer {
     uint64_t progress_us; /* when what is under way was sent, or last shown to move */
     uint64_t asked_us;    /* when it last confirmed something, or was asked for that again */
     uint64_t round;       /* newest heartbeat round it answered */
-    uint64_t load_id;     /* entries for it are being read back; 0: no */
-    uint64_t fetch_id;    /* and answer this fetch of its: we do not lead (raft_fetch.c); 0: none */
-    /* the entry before `next`, when it came back alone because it fills a message by itself */
-    struct log_pos loaded_prev;
-    uint64_t *inflight; /* ring of inflight_max: last index of each unanswered append */
+    uint64_t *inflight;   /* ring of inflight_max: last index of each unanswered append */
     uint32_t inflight_head;
     uint32_t inflight_count;
 };
@@ -205,7 +200,6 @@ void raft_fetch_cancel(struct raft *r);
 void raft_fetch_tick(struct raft *r);
 void raft_on_fetch(struct raft *r, const struct message *m);
 void raft_on_fetch_reply(struct raft *r, const struct message *m);
-void raft_fetch_loaded(struct raft *r, uint32_t rank, const struct entry *entries, uint32_t count);
 
 /* raft_leader.c */
 void raft_become_leader(struct raft *r);
@@ -231,8 +225,6 @@ void raft_peer_acked(struct raft *r, uint32_t rank, uint64_t match);
 void raft_peer_at(struct raft *r, uint32_t rank, struct log_pos last);
 void raft_on_append_reply(struct raft *r, const struct message *m);
 void raft_maybe_commit(struct raft *r);
-void raft_loaded(struct raft *r, uint64_t load_id, int err, const struct entry *entries,
-                 uint32_t count);
 
 /* raft_append.c */
 

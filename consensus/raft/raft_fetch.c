@@ -18,7 +18,7 @@
  *
  * It begins behind the candidate's commit index, and brings the donor's commit index along, as an
  * append would: who lags by more than its window of slots must apply some before there is room for
- * the rest. What the donor has on disk only is read back first.
+ * the rest. What the donor has on disk only, the candidate pulls first.
  *
  * A donor that lacks what the candidate knows to be committed gives nothing (R3): that was
  * committed by an entry of a later term than all in its log (Raft figure 8). The newest log has it
@@ -89,49 +89,23 @@ void raft_fetch_tick(struct raft *r)
     }
 }
 
-/* Donor. The part of the log behind `pos`, without its entries. */
-static struct message *answer(const struct raft *r, uint32_t to, uint64_t id, struct log_pos pos)
-{
-    struct message *m = raft_message(r, MSG_RAFT_FETCH_REPLY, to);
-    m->ctx = id;
-    m->pos = pos;
-    m->commit = log_commit(r->base.log);
-    m->hint = log_last_pos(r->base.log);
-    return m;
-}
-
 void raft_on_fetch(struct raft *r, const struct message *m)
 {
     const struct log *log = r->base.log;
-    struct raft_peer *peer = &r->peers[raft_rank(r, m->from)];
     /* What both know to be committed is equal (R5), whether we still have it in memory or not. */
     bool agree = m->pos.index <= u64_min(m->commit, log_commit(log)) || raft_log_matches(r, m->pos);
-    if (r->role == ROLE_LEADER || raft_sticky(r) || !agree ||
-        m->pos.index < log_trimmed(log).index) {
+    if (r->role == ROLE_LEADER || raft_sticky(r) || !agree) {
         return;
     }
-    if (m->pos.index + 1 >= log_mem_first(log)) {
-        struct message *reply = answer(r, m->from, m->ctx, m->pos);
-        raft_fill(r, reply);
-        engine_send_now(&r->base, reply);
-    } else if (peer->load_id == 0 || peer->fetch_id != m->ctx) {
-        peer->fetch_id = m->ctx;
-        peer->load_id = engine_load(&r->base, m->pos.index + 1, log_mem_first(log) - 1,
-                                    r->base.options.message_bytes_max);
-    }
-}
-
-void raft_fetch_loaded(struct raft *r, uint32_t rank, const struct entry *entries, uint32_t count)
-{
-    uint64_t id = r->peers[rank].fetch_id;
-    if (id == 0 || count == 0 || raft_sticky(r)) {
+    if (m->pos.index + 1 < log_mem_first(log)) {
+        engine_offer(&r->base, m->from);
         return;
     }
-    struct log_pos before = {.index = entries[0].index - 1};
-    struct message *reply = answer(r, raft_id(r, rank), id, before);
-    for (uint32_t i = 0; i < count; i++) {
-        message_add_entry(reply, &entries[i]);
-    }
+    struct message *reply = raft_message(r, MSG_RAFT_FETCH_REPLY, m->from);
+    reply->ctx = m->ctx;
+    reply->pos = m->pos;
+    reply->commit = log_commit(log);
+    reply->hint = log_last_pos(log);
     raft_fill(r, reply);
     engine_send_now(&r->base, reply);
 }

@@ -9,8 +9,8 @@
  *
  * Appends do not wait for the leader's disk (thesis 10.2.1). What is lost is found by the oldest
  * append staying unanswered for resend_us; a follower whose disk is slow says by its heartbeat
- * answers that the entries have arrived, and is not sent them again. Entries that are no longer in
- * memory are read back (engine_load), with the entry before them for its epoch.
+ * answers that the entries have arrived, and is not sent them again. It pulls those that are no
+ * longer in memory (engine_offer).
  */
 
 #include "base/assert.h"
@@ -46,7 +46,6 @@ static void to_replicate(struct raft *r, struct raft_peer *peer, uint64_t next)
 {
     peer->state = RAFT_REPLICATE;
     peer->paused = false;
-    peer->compacted = false;
     peer->inflight_count = 0;
     peer->next = next;
     peer->progress_us = r->base.now_us;
@@ -107,15 +106,12 @@ static void send_append(struct raft *r, uint32_t rank, struct message *m)
     engine_send_now(&r->base, m);
 }
 
-/* Asks for what is missing in memory: the entries from next on, and the one before unless its epoch
- * is known: it may be as large as a whole message, and nothing would come after it. */
-static void load(struct raft *r, struct raft_peer *peer)
+/* The lowest position that an append can follow: its epoch and all behind it are in memory. */
+static uint64_t lowest_prev(const struct log *log)
 {
-    uint64_t trimmed = log_trimmed(r->base.log).index;
-    bool known = peer->next - 1 <= trimmed || peer->next - 1 == peer->loaded_prev.index;
-    uint64_t first = known ? peer->next : peer->next - 1;
-    uint64_t last = u64_max(first, log_mem_first(r->base.log) - 1);
-    peer->load_id = engine_load(&r->base, first, last, r->base.options.message_bytes_max);
+    uint64_t epoch;
+    uint64_t before = log_mem_first(log) - 1;
+    return log_epoch_at(log, before, &epoch) == OK ? before : before + 1; /* see log_restore */
 }
 
 /* Is it known to be there? Else probes carry no entries: nobody might read them. */
@@ -125,37 +121,24 @@ static bool silent(const struct raft *r, uint32_t rank)
     return heard_us == 0 || r->base.now_us - heard_us > r->base.options.election_us;
 }
 
-/* Makes and sends one append from `next` on. False: not now (not in memory, or trimmed). */
-static bool append_next(struct raft *r, uint32_t rank)
+/* Makes and sends one append from `next` on. */
+static void append_next(struct raft *r, uint32_t rank)
 {
     struct raft_peer *peer = &r->peers[rank];
     const struct log *log = r->base.log;
-    if (peer->next <= log_trimmed(log).index) {
-        /* Where we would look is gone, but what is trimmed was durable everywhere: it may well have
-         * all up to there. If not, it says so, and needs a snapshot (on_reject). */
-        to_probe(r, peer, log_trimmed(log).index + 1);
+    if (peer->next <= lowest_prev(log)) {
+        /* It may well have all up to there. If not, it says so (on_reject). */
+        to_probe(r, peer, lowest_prev(log) + 1);
     }
     struct log_pos prev = {.index = peer->next - 1};
     int err = log_epoch_at(log, prev.index, &prev.epoch);
-    bool stored_only =
-        err == ERR_AGAIN || (peer->next <= log_last(log) && peer->next < log_mem_first(log));
-    if (stored_only && !silent(r, rank)) {
-        load(r, peer);
-        return false;
-    }
-    if (err != OK) { /* where to probe is in the store only, and nobody may be there */
-        to_probe(r, peer, peer->next);
-        peer->paused = true;
-        peer->progress_us = r->base.now_us;
-        return false;
-    }
+    ASSERT(err == OK);
     struct message *m = raft_message(r, MSG_RAFT_APPEND, raft_id(r, rank));
     m->pos = prev;
     if (peer->state == RAFT_REPLICATE || !silent(r, rank)) {
         raft_fill(r, m);
     }
     send_append(r, rank, m);
-    return true;
 }
 
 /* Tells a follower of a new commit index when no append is about to. It may answer its own
@@ -178,20 +161,15 @@ static void notify_commit(struct raft *r, uint32_t rank)
 static void replicate(struct raft *r, uint32_t rank)
 {
     struct raft_peer *peer = &r->peers[rank];
-    if (peer->load_id != 0) {
-        return;
-    }
     if (peer->state == RAFT_PROBE) {
         if (!peer->paused) {
-            (void) append_next(r, rank); /* false: a later turn tries again */
+            append_next(r, rank);
         }
         return;
     }
-    while (peer->next <= log_last(r->base.log) &&
+    while (peer->state == RAFT_REPLICATE && peer->next <= log_last(r->base.log) &&
            peer->inflight_count < r->base.options.inflight_max) {
-        if (!append_next(r, rank)) {
-            return;
-        }
+        append_next(r, rank);
     }
     notify_commit(r, rank);
 }
@@ -211,10 +189,7 @@ uint64_t raft_peer_deadline(const struct raft *r, uint32_t rank)
     const struct raft_peer *peer = &r->peers[rank];
     const struct consensus_options *o = &r->base.options;
     bool waits = peer->state == RAFT_PROBE ? peer->paused : peer->inflight_count > 0;
-    if (!waits || peer->load_id != 0) {
-        return UINT64_MAX;
-    }
-    return peer->progress_us + (peer->compacted ? o->election_us : o->resend_us);
+    return waits ? peer->progress_us + o->resend_us : UINT64_MAX;
 }
 
 void raft_peer_tick(struct raft *r, uint32_t rank)
@@ -333,9 +308,10 @@ static void on_reject(struct raft *r, uint32_t rank, const struct message *m)
     /* Below what it once confirmed only if it fetched another log meanwhile (raft_fetch.c). */
     peer->match = u64_min(peer->match, prev);
     to_probe(r, peer, prev + 1);
-    if (m->pos.index <= log_trimmed(r->base.log).index) {
-        /* It lacks what is trimmed here: ask now and then whether it still does. */
-        peer->compacted = true;
+    if (m->pos.index <= lowest_prev(r->base.log)) {
+        /* It lacks what has left our memory: ask now and then whether it still does. */
+        engine_offer(&r->base, m->from);
+        peer->probe_last = m->pos.index;
         peer->paused = true;
         peer->progress_us = r->base.now_us;
     }
@@ -353,56 +329,4 @@ void raft_on_append_reply(struct raft *r, const struct message *m)
     } else {
         raft_peer_acked(r, rank, m->last);
     }
-}
-
-void raft_loaded(struct raft *r, uint64_t load_id, int err, const struct entry *entries,
-                 uint32_t count)
-{
-    uint32_t rank = 0;
-    while (rank < raft_members(r) && r->peers[rank].load_id != load_id) {
-        rank++;
-    }
-    if (rank == raft_members(r)) {
-        return; /* of an earlier term */
-    }
-    struct raft_peer *peer = &r->peers[rank];
-    peer->load_id = 0;
-    if (r->role != ROLE_LEADER) {
-        raft_fetch_loaded(r, rank, entries, err == OK ? count : 0);
-        return;
-    }
-    r->base.flush_wanted = true;
-    if (err != OK || count == 0) {
-        to_probe(r, peer, peer->next);
-        peer->compacted = err == ERR_COMPACTED;
-        peer->paused = true;
-        peer->progress_us = r->base.now_us;
-        return;
-    }
-    struct log_pos prev = log_trimmed(r->base.log);
-    if (peer->loaded_prev.index + 1 == peer->next && peer->loaded_prev.index != 0) {
-        prev = peer->loaded_prev;
-    }
-    if (entries[0].index + 1 == peer->next) {
-        prev = (struct log_pos){.index = entries[0].index, .epoch = entries[0].epoch};
-        peer->loaded_prev = prev; /* committed long ago: this never changes */
-        if (count == 1 && log_mem_first(r->base.log) > peer->next) {
-            return; /* flush asks for what follows */
-        }
-        entries++;
-        count--;
-    } else if (entries[0].index != peer->next || prev.index + 1 != peer->next) {
-        return; /* next has moved meanwhile */
-    }
-    if (peer->state == RAFT_REPLICATE && peer->inflight_count == r->base.options.inflight_max) {
-        return; /* full again; asked for once more when there is room */
-    }
-    engine_mark(&r->base, MARK_RAFT_APPEND_LOADED);
-    struct message *m = raft_message(r, MSG_RAFT_APPEND, raft_id(r, rank));
-    m->pos = prev;
-    for (uint32_t i = 0; i < count; i++) {
-        message_add_entry(m, &entries[i]);
-    }
-    raft_fill(r, m);
-    send_append(r, rank, m);
 }

@@ -35,6 +35,7 @@ void replica_options_init(struct replica_options *o)
         .read_retry_us = 200000,
         .gossip_us = 200000,
         .trim_keep = 10000,
+        .snapshot_rate = 32 * 1024 * 1024,
         .flush_us = 20000,
         .flush_operations = 4000,
         .flush_bytes = 1024 * 1024,
@@ -50,8 +51,8 @@ static bool options_valid(const struct replica_options *o)
            o->batch_commands_max > 0 && o->batch_commands_max <= SEQUENCES_MAX / 2 &&
            o->calls_max > 0 && o->call_bytes_max > 0 && o->apply_lag_max > 0 &&
            o->unwritten_max > 0 && o->fetch_rows_max > 0 && o->retry_us > 0 &&
-           o->read_retry_us > 0 && o->gossip_us > 0 && o->flush_operations > 0 &&
-           o->flush_bytes > 0 && o->consensus.signer.sign != NULL &&
+           o->read_retry_us > 0 && o->gossip_us > 0 && o->snapshot_rate > 0 &&
+           o->flush_operations > 0 && o->flush_bytes > 0 && o->consensus.signer.sign != NULL &&
            o->consensus.signer.verify != NULL;
 }
 
@@ -96,6 +97,8 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
         return ERR_CORRUPT;
     }
     log_apply_to(r->log, applied);
+    ERR_IGNORE(log_epoch_at(r->log, applied, &r->entry_epoch)); /* else the next flush knows it */
+    r->flush_epoch = r->entry_epoch;
     struct consensus_options options = r->options.consensus;
     options.lineage = (struct lineage){
         .founders = &r->formation.table,
@@ -121,6 +124,7 @@ static void lists_init(struct replica *r)
     list_init(&r->loop);
     list_init(&r->out_messages);
     list_init(&r->out_writes);
+    list_init(&r->out_jobs);
 }
 
 static struct replica *replica_alloc(const struct replica_options *options, struct state *state)
@@ -132,6 +136,7 @@ static struct replica *replica_alloc(const struct replica_options *options, stru
     r->engine = options->engine;
     r->session = session_of_node(r->self, options->incarnation);
     r->sequence_next = 1;
+    r->install.id = options->incarnation << 32; /* no chunk for an earlier life fits */
     r->flush_at_us = UINT64_MAX;
     r->flush_index = state_durable(state);
     lists_init(r);
@@ -213,6 +218,12 @@ static void out_release(struct replica *r)
         free(out->fetches);
         free(out->replies);
     }
+    while ((node = list_pop_front(&r->out_jobs)) != NULL) {
+        snapshot_job_free(list_entry(node, struct snapshot_job, node));
+    }
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        message_free(r->peers[i].source.sent);
+    }
     free(r->holds);
 }
 
@@ -232,6 +243,8 @@ void replica_free(struct replica *r)
     consensus_free(r->consensus);
     log_free(r->log);
     state_free(r->state);
+    state_free(r->install.state);
+    snapshot_label_release(&r->install.label);
     free(r);
 }
 
@@ -280,8 +293,11 @@ void replica_tick(struct replica *r, uint64_t now_us)
     if (now_us >= r->gossip_at_us) {
         r->gossip_at_us = now_us + r->options.gossip_us;
         replica_gossip_send(r);
+        replica_install_consider(r);
     }
-    if (now_us >= r->flush_at_us || (!list_empty(&r->reads_new) && now_us >= r->reads_retry_us) ||
+    if (now_us >= r->flush_at_us ||
+        (r->install.stage == INSTALL_ASKING && now_us >= r->install.ask_us) ||
+        (!list_empty(&r->reads_new) && now_us >= r->reads_retry_us) ||
         (!list_empty(&r->changes) && now_us >= r->changes_retry_us)) {
         r->dirty = true;
     }
@@ -299,6 +315,9 @@ uint64_t replica_deadline(const struct replica *r)
     }
     if (!list_empty(&r->reads_new) && r->reads_retry_us > r->now_us) {
         at = u64_min(at, r->reads_retry_us);
+    }
+    if (r->install.stage == INSTALL_ASKING) {
+        at = u64_min(at, r->install.ask_us);
     }
     return list_empty(&r->changes) ? at : u64_min(at, r->changes_retry_us);
 }
@@ -333,6 +352,7 @@ static void collect(struct replica *r)
     consensus_take(r->consensus, &ready);
     if (ready.write != NULL) {
         list_push_back(&r->out_writes, &ready.write->node);
+        r->install.write = ready.write->snapshot != NULL ? ready.write->id : r->install.write;
     }
     for (uint32_t i = 0; i < ready.loads_count; i++) {
         struct load load = ready.loads[i];
@@ -392,9 +412,9 @@ bool replica_has_output(const struct replica *r)
 {
     const struct out_arrays *out = &r->out[r->out_now];
     return r->dirty || r->busy || !list_empty(&r->out_messages) || !list_empty(&r->out_writes) ||
-           !list_empty(&r->loop) || r->out_trim.index != 0 || r->out_flush != NULL ||
-           out->loads_count > 0 || out->fetches_count > 0 || out->replies_count > 0 ||
-           consensus_has_ready(r->consensus);
+           !list_empty(&r->loop) || !list_empty(&r->out_jobs) || r->out_trim.index != 0 ||
+           r->out_flush != NULL || out->loads_count > 0 || out->fetches_count > 0 ||
+           out->replies_count > 0 || consensus_has_ready(r->consensus);
 }
 
 bool replica_busy(const struct replica *r)
@@ -418,6 +438,7 @@ static int settle(struct replica *r)
         }
         progress = loop_step(r);
         replica_resign(r);
+        progress |= replica_install_run(r);
         progress |= replica_changes_run(r); /* before writes fill the window again */
         progress |= replica_writes_send(r);
         progress |= replica_reads_start(r);
@@ -443,6 +464,8 @@ static void hand_over(struct replica *r, struct replica_output *ret)
     list_init(&ret->writes);
     list_splice_back(&ret->messages, &r->out_messages);
     list_splice_back(&ret->writes, &r->out_writes);
+    list_init(&ret->snapshot_jobs);
+    list_splice_back(&ret->snapshot_jobs, &r->out_jobs);
     ret->trim = r->out_trim;
     ret->configuration = formation_write(&r->formation);
     ret->greet = formation_greet(&r->formation);
@@ -475,6 +498,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     }
     r->apply_budget = APPLY_COMMANDS_MAX;
     r->reads_budget = READS_MAX;
+    replica_sources_run(r);
     replica_flush(r); /* before applying runs ahead of our own log again */
     int err = settle(r);
     if (err != OK) {
@@ -526,6 +550,9 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .timeouts = r->timeouts,
         .refused = r->refused,
         .log_first = log_first(r->log),
+        .snapshot_from = r->install.stage != INSTALL_IDLE ? r->install.from : 0,
+        .snapshot_bytes = r->install.bytes,
+        .snapshots = r->install.count,
     };
     consensus_status(r->consensus, &ret_status->consensus);
     for (uint32_t i = 0; i < members->count; i++) {
@@ -538,6 +565,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
                                              .durable = p->durable,
                                              .heard_us = p->gossip_life != 0 ? p->heard_us : 0,
                                              .present = (ret_status->consensus.heard >> i & 1) != 0,
+                                             .snapshot = p->source.open,
                                              .awaited = (awaited >> i & 1) != 0,
                                              .agreed = p->agreed,
                                              .differs = p->differs};

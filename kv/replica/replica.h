@@ -32,6 +32,7 @@
 
 #include "consensus/consensus.h"
 #include "kv/disk/logstore.h"
+#include "kv/replica/snapshot_job.h"
 #include "kv/state/state.h"
 #include "proto/wire_peer.h"
 
@@ -57,6 +58,7 @@ struct replica_options {
     uint64_t read_retry_us;
     uint64_t gossip_us;        /* interval of MSG_REPLICA_GOSSIP */
     uint64_t trim_keep;        /* entries kept behind the trim point */
+    uint64_t snapshot_rate;    /* bytes a second at which this node asks for a snapshot */
     uint64_t flush_us;         /* state is flushed so long after the first unflushed change */
     uint32_t flush_operations; /* or at so many operations */
     size_t flush_bytes;        /* or bytes */
@@ -176,6 +178,9 @@ void replica_state_flushed(struct replica *r, struct state_flush *flush, int err
 MUST_USE int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *const *rows,
                                   uint32_t count);
 
+/* The job is done, and its error is not fatal. Takes it back. */
+void replica_snapshot_done(struct replica *r, struct snapshot_job *job);
+
 /* Errors: those of consensus_transfer. */
 MUST_USE int replica_transfer(struct replica *r, uint32_t to);
 
@@ -212,10 +217,11 @@ struct replica_reply {
 /* Everything to be done since the last take. Arrays are borrowed until the next one, the objects in
  * them are handed over. */
 struct replica_output {
-    struct list messages; /* of struct message: send, then message_free */
-    struct list writes;   /* of struct log_write: make durable in order, report each or the
-                             last, then log_write_free on this thread */
-    struct log_pos trim;  /* index 0: nothing */
+    struct list messages;      /* of struct message: send, then message_free */
+    struct list writes;        /* of struct log_write: make durable in order, report each or the
+                                  last, then log_write_free on this thread */
+    struct list snapshot_jobs; /* of struct snapshot_job: do in order, then replica_snapshot_done */
+    struct log_pos trim;       /* index 0: nothing */
     const struct configuration *configuration; /* to be made durable, then replica_configured, which
                                                   it is valid until; NULL: nothing */
     bool greet; /* close the connections that this node dialled, and dial every peer at once */
@@ -247,6 +253,7 @@ struct replica_peer_status {
     uint64_t durable;
     uint64_t heard_us; /* when it spoke last; 0: it has not told these two yet */
     bool present;      /* heard from within an election time-out */
+    bool snapshot;     /* this node is sending it one */
     bool awaited;      /* the cluster has not begun because of this one's silence */
     uint64_t agreed;   /* highest index at which it had the state of this node; 0 none */
     uint64_t differs;  /* lowest index at which it had another one; 0 none */
@@ -265,11 +272,15 @@ struct replica_status {
     uint64_t size_in_use;
     uint64_t incarnation;
     uint32_t calls;
-    bool caught_up; /* since its start, it has once applied all that its peers told of */
+    bool
+        caught_up; /* since its start or snapshot, it has once applied all that its peers told of */
     bool contested; /* a member has another state, and no majority has decided: calls wait */
     bool refusing;  /* for so long that they are refused: ERR_CONTESTED */
     uint64_t writes, reads, retries, forwards, strays, timeouts, refused; /* counters */
     uint64_t log_first;
+    uint32_t snapshot_from;  /* the peer whose snapshot is on its way here; 0: none */
+    uint64_t snapshot_bytes; /* that have come of it, or of the last one */
+    uint64_t snapshots;      /* installed since the start */
     uint32_t peers_count;
     struct replica_peer_status peers[NODES_MAX];
 };

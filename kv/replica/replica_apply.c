@@ -363,7 +363,7 @@ int replica_apply(struct replica *r, bool *ret_progress)
     int err = OK;
     while (r->entry_open || state_applied(r->state) < log_commit(r->log)) {
         if (r->wanted_by != WANTED_NONE || replica_contest_waits(r) ||
-            (!r->entry_open && flush_waits(r))) {
+            (!r->entry_open && (flush_waits(r) || replica_switching(r)))) {
             break;
         }
         if (r->apply_budget == 0) {
@@ -401,13 +401,15 @@ void replica_flush(struct replica *r)
     if (r->flush_at_us == UINT64_MAX) {
         r->flush_at_us = r->now_us + r->options.flush_us;
     }
-    if (r->flushing || r->entry_open || !flush_due(r) || applied > log_stable(r->log)) {
+    if (r->flushing || r->entry_open || !flush_due(r) || applied > log_stable(r->log) ||
+        r->sources_opening > 0 || replica_switching(r)) {
         return;
     }
     r->flush_at_us = UINT64_MAX;
     r->out_flush = state_flush_begin(r->state);
     if (r->out_flush != NULL) {
         r->flushing = true;
+        r->flush_epoch = r->entry_epoch;
         r->flush_index = state_flush_index(r->out_flush);
     }
 }

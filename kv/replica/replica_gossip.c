@@ -48,6 +48,7 @@ void replica_gossip_init(struct replica *r)
     r->hash_first = applied;
     r->found = applied;
     r->hashes[applied & HASH_MASK] = state_hash(r->state);
+    r->trim_marks_count = 0;
     r->trim_step = r->options.trim_keep / 8 + 1;
 }
 
@@ -104,6 +105,7 @@ void replica_gossip_send(struct replica *r)
         m->hash = r->hashes[m->hash_index & HASH_MASK];
         m->last = confirmed_to(r);
         m->reject = r->stopping;
+        m->pos.index = log_trimmed(r->log).index;
         replica_send(r, m);
     }
 }
@@ -201,6 +203,7 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     peer->applied = m->applied;
     peer->durable = m->durable;
     peer->confirmed = m->last;
+    peer->trimmed = m->pos.index;
     peer->stopping = m->reject;
     replica_state_compare(r, peer, m->hash_index, m->hash);
     return judge(r);
@@ -263,7 +266,7 @@ static uint64_t trim_target(const struct replica *r)
 
 void replica_trim(struct replica *r)
 {
-    if (r->trim_under_way != 0 || r->trim_marks_count == 0) {
+    if (r->trim_under_way != 0 || r->trim_marks_count == 0 || replica_switching(r)) {
         return;
     }
     uint64_t target = trim_target(r);

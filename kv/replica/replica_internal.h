@@ -10,6 +10,8 @@
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_gossip.c  what peers tell about themselves: trimming, divergence
+ *     replica_install.c a snapshot comes: asked for, written, switched to
+ *     replica_source.c  snapshots go to peers
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
  *     timer_wheel.c     deadlines of calls, retries of batches and rounds
  *
@@ -128,6 +130,52 @@ struct hold {
     uint64_t count;
 };
 
+/* A snapshot that this node sends. */
+struct source {
+    uint64_t id;   /* the receiver's name for the transfer; the newest one */
+    uint64_t life; /* the receiver's incarnation */
+    bool open;     /* the disk holds a view of the state for it */
+    bool busy;     /* a job is under way */
+    bool wanted;   /* asked for and not yet opened */
+    uint64_t asked_us;
+    struct log_pos pos; /* of the label, as the next one */
+    uint64_t epoch;
+    uint32_t configuration; /* whose stop-sign goes next */
+    uint64_t chunks;        /* made so far */
+    struct message *sent;   /* the last of them, in case it was lost */
+};
+
+enum install_stage {
+    INSTALL_IDLE,
+    INSTALL_ASKING,   /* for the next chunk */
+    INSTALL_WRITING,  /* a chunk */
+    INSTALL_COMPLETE, /* from here on no new work on the old state begins */
+    INSTALL_LOGGING,  /* the write of the log is under way */
+    INSTALL_SWITCHING,
+};
+
+/* A snapshot that this node receives. */
+struct install {
+    uint8_t stage; /* enum install_stage */
+    uint64_t id;
+    uint32_t from;  /* the sender, or the last one that failed; 0 none */
+    uint64_t life;  /* its incarnation */
+    uint64_t chunk; /* number of the next one */
+    uint64_t bytes;
+    uint64_t ask_us;
+    uint64_t asked_us; /* for this chunk, first */
+    uint32_t asks;
+    uint64_t silent_us; /* since when the sender is silent while another could send */
+    uint32_t failures;  /* of senders, in a row */
+    uint32_t in_a_row;  /* snapshots without catching up in between */
+    uint64_t commit;    /* at the last round of gossip */
+    uint32_t stalls;    /* rounds for which it has not moved */
+    struct snapshot_label label;
+    struct state *state; /* from COMPLETE on */
+    uint64_t write;      /* LOGGING: its id; 0 until the engine hands it over */
+    uint64_t count;
+};
+
 struct peer {
     uint32_t id;
     uint64_t incarnation;
@@ -145,6 +193,8 @@ struct peer {
     uint64_t differs;      /* lowest index at which it had another one since; 0 none */
     uint64_t differs_life; /* its incarnation then */
     bool stopping;         /* as its last gossip said */
+    uint64_t trimmed;      /* the same: its log begins behind this index */
+    struct source source;
 };
 
 /* Arrays handed out: one is filled while the pump looks at the other. */
@@ -247,6 +297,7 @@ struct replica {
     bool flushing;
     uint64_t durable;     /* reached by the last flush that succeeded */
     uint64_t flush_index; /* reached by the last flush begun */
+    uint64_t flush_epoch; /* of the entry there */
     uint64_t flush_at_us; /* when the first unflushed change is old enough; UINT64_MAX none */
 
     /* Messages. */
@@ -271,6 +322,11 @@ struct replica {
     uint64_t trim_step;
     uint64_t trim_under_way; /* index; 0 none */
 
+    /* State transfer. */
+    struct install install;
+    uint32_t snapshot_jobs;   /* under way */
+    uint32_t sources_opening; /* no flush begins meanwhile, so that their labels are true */
+
     /* Stopping. */
     bool stopping;
     uint32_t successor;       /* whom the lead was handed to last; 0 nobody */
@@ -280,6 +336,7 @@ struct replica {
     /* Output. */
     struct list out_messages;
     struct list out_writes;
+    struct list out_jobs;
     struct log_pos out_trim;
     struct state_flush *out_flush;
     struct out_arrays out[2];
@@ -355,7 +412,7 @@ void replica_flush(struct replica *r);
 void replica_apply_release(struct replica *r);
 
 /* replica_gossip.c */
-void replica_gossip_init(struct replica *r);
+void replica_gossip_init(struct replica *r); /* at the start, and with the state of a snapshot */
 /* At state_applied(): the state's own is ahead while part of an entry is applied. */
 uint64_t replica_state_hash(const struct replica *r);
 void replica_gossip_send(struct replica *r);
@@ -371,6 +428,19 @@ bool replica_state_confirmed(const struct replica *r);
 /* The state is confirmed, and no peer has told of a later one. */
 bool replica_level_with_peers(const struct replica *r);
 void replica_trim(struct replica *r);
+
+/* replica_install.c */
+struct snapshot_job *replica_push_job(struct replica *r, enum snapshot_job_kind kind,
+                                      uint32_t peer);
+void replica_install_consider(struct replica *r); /* once in a round of gossip */
+bool replica_install_run(struct replica *r);      /* true when the engine was given something */
+void replica_chunk_receive(struct replica *r, const struct message *m);
+bool replica_switching(const struct replica *r); /* the old state must come to rest */
+
+/* replica_source.c */
+void replica_chunk_ask_receive(struct replica *r, struct peer *peer, const struct message *m);
+void replica_sources_run(struct replica *r);
+void replica_source_done(struct replica *r, const struct snapshot_job *job);
 
 /* replica_stop.c */
 void replica_resign(struct replica *r); /* hands over, if this node stops and leads */

@@ -196,10 +196,13 @@ static int dispatch(struct replica *r, struct peer *peer, const struct message *
     if (m->type == MSG_REPLICA_GOSSIP) {
         return replica_gossip_receive(r, peer, m); /* the state is one over all configurations */
     }
-    if (err != OK) {
+    if (m->type == MSG_REPLICA_CHUNK_ASK) {
+        replica_chunk_ask_receive(r, peer, m);
+    } else if (m->type == MSG_REPLICA_CHUNK) {
+        replica_chunk_receive(r, m);
+    } else if (err != OK) {
         return OK; /* the sender asks again under the next configuration */
-    }
-    if (m->type == MSG_REPLICA_FORWARD) {
+    } else if (m->type == MSG_REPLICA_FORWARD) {
         replica_forward_receive(r, m, session_of_node(m->from, peer->incarnation));
     } else if (m->type == MSG_REPLICA_FORWARD_REPLY) {
         replica_forward_reply_receive(r, m);

@@ -146,7 +146,7 @@ int replica_reads_run(struct replica *r)
 {
     rounds_release(r);
     struct list_node *node;
-    while (r->wanted_by == WANTED_NONE && !replica_contest_waits(r) &&
+    while (r->wanted_by == WANTED_NONE && !replica_contest_waits(r) && !replica_switching(r) &&
            r->fetch_rows_waiting <= ROWS_WAITING * r->options.fetch_rows_max &&
            (node = list_first(&r->reads_ready)) != NULL) {
         if (r->reads_budget == 0) {

@@ -483,7 +483,8 @@ static bool queued_send(struct replica *r)
         replica_mark(r, MARK_REPLICA_UNWRITTEN_WAITS);
         return false;
     }
-    return replica_state_confirmed(r) && batch_send_first(r, b); /* it is answered from the state */
+    /* It is answered from the state, when this node applies it. */
+    return replica_state_confirmed(r) && r->install.stage == INSTALL_IDLE && batch_send_first(r, b);
 }
 
 bool replica_writes_send(struct replica *r)

@@ -75,16 +75,6 @@ static int engine_read(struct engine *e, uint64_t ctx)
     return node.engine.read_err;
 }
 
-static void engine_loaded(struct engine *e, uint64_t load_id, int err, const struct entry *entries,
-                          uint32_t count)
-{
-    (void) e;
-    (void) load_id;
-    (void) err;
-    (void) entries;
-    node.engine.loaded += count;
-}
-
 static int engine_transfer(struct engine *e, uint32_t to)
 {
     (void) e;
@@ -112,8 +102,8 @@ static void engine_status(const struct engine *e, struct consensus_status *statu
         .name = (text), .id = (number), .leader = (leads), .create = engine_create,                \
         .start = engine_start, .destroy = engine_destroy, .tick = engine_tick,                     \
         .step = engine_step, .propose = engine_propose, .can_propose = engine_can_propose,         \
-        .read = engine_read, .settle = engine_tick, .loaded = engine_loaded,                       \
-        .transfer = engine_transfer, .status = engine_status,                                      \
+        .read = engine_read, .settle = engine_tick, .transfer = engine_transfer,                   \
+        .status = engine_status,                                                                   \
     }
 
 const struct engine_ops scripted_leader_ops = SCRIPTED_ENGINE("scripted", ENGINE_RAFT, true);

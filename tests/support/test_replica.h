@@ -38,7 +38,6 @@ struct scripted_engine {
     uint64_t stepped[NODE_MAX]; /* ctx of messages to this node */
     uint32_t stepped_count;
     uint32_t transfer_to;
-    uint32_t loaded;
 };
 
 struct node_fetch {

@@ -479,15 +479,3 @@ TEST(test_replica_new_refuses_state_ahead_of_its_log)
     assert_null(r);
     state_free(machine);
 }
-
-TEST(test_replica_loads_of_the_engine_come_back_to_it)
-{
-    node_start_leading();
-    node_put_now(1, "a", "1");
-    assert_true(node_store_write() != 0);
-    ERR_IGNORE((int) engine_load(&node.engine.engine, 1, 1, 1)); /* its id is not needed */
-    node_turn();
-    assert_int_equal(node.loads_count, 1);
-    assert_ok(node_load_done());
-    assert_int_equal(node.engine.loaded, 1);
-}

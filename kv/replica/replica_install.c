@@ -1,0 +1,282 @@
+/*
+ * replica_install.c - a snapshot that comes to this node (docs/state-transfer.md).
+ *
+ *     IDLE -> ASKING <-> WRITING -> COMPLETE -> LOGGING -> SWITCHING -> IDLE
+ *
+ * The node votes, accepts and applies as before until the snapshot is complete and durable in the
+ * spare database. Then the work on the old state runs out, and one write of the log switches to the
+ * new one. Before that write, the node may give the snapshot up at any moment.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "kv/replica/replica_internal.h"
+
+enum {
+    PULL_PATIENCE = 4,   /* rounds of gossip in which a peer with a longer log may help */
+    SENDER_PATIENCE = 4, /* election time-outs of silence; doubles with each sender that failed */
+    DOUBLINGS_MAX = 4,
+};
+
+static uint64_t doubled(uint64_t number, uint32_t times)
+{
+    return number << u64_min(times, DOUBLINGS_MAX);
+}
+
+struct snapshot_job *replica_push_job(struct replica *r, enum snapshot_job_kind kind, uint32_t peer)
+{
+    struct snapshot_job *job = xcalloc(1, sizeof *job);
+    job->kind = (uint8_t) kind;
+    job->peer = peer;
+    list_push_back(&r->out_jobs, &job->node);
+    r->snapshot_jobs++;
+    return job;
+}
+
+void snapshot_job_free(struct snapshot_job *job)
+{
+    value_unref(job->chunk);
+    state_free(job->state);
+    free(job);
+}
+
+bool replica_switching(const struct replica *r)
+{
+    return r->install.stage >= INSTALL_COMPLETE;
+}
+
+/* Whether to begin, and with whom. */
+
+static bool present(const struct replica *r, const struct peer *peer)
+{
+    return peer->gossip_life != 0 && peer->differs == 0 &&
+           r->now_us <= peer->heard_us + r->options.gossip_us + r->options.consensus.election_us;
+}
+
+/* A peer whose log begins behind our commit; 0 none. At first not the leader, which has the most
+ * to do; then each in turn. */
+static uint32_t next_sender(const struct replica *r)
+{
+    uint32_t count = r->options.consensus.members.count;
+    const struct peer *last = replica_peer(r, r->install.from != 0 ? r->install.from : r->leader);
+    uint32_t first = last == NULL ? 0 : (uint32_t) (last - r->peers) + 1;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct peer *peer = &r->peers[(first + i) % count];
+        if (present(r, peer) && peer->trimmed > log_commit(r->log)) {
+            return peer->id;
+        }
+    }
+    return 0;
+}
+
+/* Asks the peers whose logs still reach back to our commit; false: there is none. */
+static bool pull(struct replica *r)
+{
+    bool asked = false;
+    for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
+        const struct peer *peer = &r->peers[i];
+        uint64_t commit = log_commit(r->log);
+        if (present(r, peer) && peer->trimmed <= commit && peer->applied > commit) {
+            consensus_pull(r->consensus, peer->id);
+            asked = true;
+        }
+    }
+    return asked;
+}
+
+static void give_up(struct replica *r, enum mark why)
+{
+    struct install *in = &r->install;
+    replica_mark(r, why);
+    if (in->bytes > 0) {
+        (void) replica_push_job(r, SNAPSHOT_DISCARD, 0);
+    }
+    snapshot_label_release(&in->label);
+    state_free(in->state);
+    in->state = NULL;
+    in->stage = INSTALL_IDLE;
+    in->failures += why == MARK_SNAPSHOT_SENDER_LOST ? 1 : 0;
+    r->dirty = true;
+}
+
+static void ask_next(struct replica *r)
+{
+    r->install.stage = INSTALL_ASKING;
+    r->install.asks = 0;
+    r->install.silent_us = u64_max(r->now_us, r->install.ask_us);
+    r->dirty = true;
+}
+
+void replica_install_consider(struct replica *r)
+{
+    struct install *in = &r->install;
+    uint32_t sender = next_sender(r);
+    bool moves = in->commit != log_commit(r->log);
+    in->commit = log_commit(r->log);
+    in->stalls = moves || sender == 0 ? 0 : in->stalls + 1;
+    if (in->stage == INSTALL_ASKING) {
+        uint64_t patience_us =
+            doubled(SENDER_PATIENCE * r->options.consensus.election_us, in->failures);
+        if (sender == 0 && moves) {
+            give_up(r, MARK_SNAPSHOT_OVERTAKEN);
+        } else if (sender == 0 || sender == in->from) {
+            in->silent_us =
+                u64_max(in->silent_us, r->now_us); /* after a cut it goes on where it was */
+        } else if (r->now_us > in->silent_us + patience_us) {
+            give_up(r, MARK_SNAPSHOT_SENDER_LOST);
+        }
+    }
+    if (sender == 0 || (pull(r) && in->stalls < PULL_PATIENCE) || moves ||
+        in->stage != INSTALL_IDLE) {
+        return;
+    }
+    in->in_a_row = r->caught_up ? 0 : in->in_a_row;
+    r->caught_up = false;
+    in->id++;
+    in->from = sender;
+    in->chunk = 0;
+    in->bytes = 0;
+    in->ask_us = r->now_us;
+    ask_next(r);
+}
+
+/* Chunks. */
+
+static void ask(struct replica *r)
+{
+    struct install *in = &r->install;
+    struct message *m = replica_message(r, MSG_REPLICA_CHUNK_ASK, in->from);
+    m->ctx = in->id;
+    m->last = in->chunk;
+    replica_send(r, m);
+    in->asked_us = in->asks == 0 ? r->now_us : in->asked_us;
+    in->ask_us = r->now_us + (r->options.consensus.resend_us << u64_min(in->asks++, 2));
+}
+
+static bool signs_take(struct snapshot_label *label, const struct message *m)
+{
+    for (uint32_t i = 0; i < m->entries_count; i++) {
+        struct stop_sign sign;
+        if (label->signs_count == CONFIGURATION_NUMBER_MAX ||
+            stop_sign_decode(m->entries[i].value->bytes, &sign) != OK) {
+            return false;
+        }
+        snapshot_label_add(label, &sign);
+        value_unref(sign.value);
+    }
+    return m->entries_count > 0;
+}
+
+void replica_chunk_receive(struct replica *r, const struct message *m)
+{
+    struct install *in = &r->install;
+    if (in->stage != INSTALL_ASKING || m->from != in->from || m->ctx != in->id ||
+        m->last != in->chunk) {
+        return;
+    }
+    /* A sender that has restarted may answer a late question with a new snapshot. */
+    uint64_t life = replica_peer(r, m->from)->incarnation;
+    if (in->chunk++ == 0) {
+        in->life = life;
+        in->label.pos = m->pos;
+        in->label.epoch = m->epoch;
+    }
+    bool rows = m->entries_count == 1 && m->entries[0].value->kind == VALUE_CHUNK &&
+                m->entries[0].value->bytes.size > 0;
+    if (m->reject || life != in->life || (!rows && !signs_take(&in->label, m))) {
+        give_up(r, MARK_SNAPSHOT_SENDER_LOST);
+        return;
+    }
+    if (in->label.pos.index <= log_commit(r->log)) {
+        give_up(r, MARK_SNAPSHOT_OVERTAKEN);
+        return;
+    }
+    if (!rows) {
+        in->ask_us = r->now_us;
+        ask_next(r);
+        return;
+    }
+    struct snapshot_job *job = replica_push_job(r, SNAPSHOT_WRITE, 0);
+    job->chunk = value_ref(m->entries[0].value);
+    job->last = m->commit != 0;
+    in->stage = INSTALL_WRITING;
+    in->bytes += job->chunk->bytes.size;
+    /* If the logs have outrun the last snapshot, the same rate would fail again. */
+    uint64_t rate = doubled(r->options.snapshot_rate, in->in_a_row);
+    in->ask_us = in->asked_us + job->chunk->bytes.size * 1000000 / rate;
+}
+
+/* The switch. */
+
+static bool at_rest(const struct replica *r)
+{
+    return !r->flushing && !r->entry_open && !r->loading && map_size(&r->fetches) == 0 &&
+           r->trim_under_way == 0 && r->snapshot_jobs == 0;
+}
+
+bool replica_install_run(struct replica *r)
+{
+    struct install *in = &r->install;
+    if (in->stage == INSTALL_ASKING && r->now_us >= in->ask_us) {
+        ask(r);
+    } else if (in->stage == INSTALL_COMPLETE && at_rest(r)) {
+        int err = consensus_install(r->consensus, &in->label);
+        if (err == OK) {
+            in->stage = INSTALL_LOGGING;
+            in->write = 0;
+        } else if (err != ERR_BUSY) {
+            give_up(r, err == ERR_COMPACTED ? MARK_SNAPSHOT_OVERTAKEN : MARK_SNAPSHOT_SENDER_LOST);
+        }
+        return err == OK;
+    } else if (in->stage == INSTALL_LOGGING && in->write != 0 && in->write <= r->stored) {
+        (void) replica_push_job(r, SNAPSHOT_SWITCH, 0);
+        in->stage = INSTALL_SWITCHING;
+    }
+    return false;
+}
+
+static void switched(struct replica *r)
+{
+    struct install *in = &r->install;
+    state_free(r->state);
+    r->state = in->state;
+    r->flush_index = in->label.pos.index;
+    r->flush_epoch = in->label.pos.epoch;
+    r->entry_epoch = in->label.pos.epoch;
+    r->flush_at_us = UINT64_MAX;
+    r->gossip_at_us = r->now_us;
+    replica_gossip_init(r);
+    replica_trace(r, (struct trace_event){.kind = TRACE_RESTORED,
+                                          .from = in->from,
+                                          .index = r->flush_index,
+                                          .hash = state_hash(r->state)});
+    snapshot_label_release(&in->label);
+    *in = (struct install){.id = in->id,
+                           .bytes = in->bytes,
+                           .in_a_row = in->in_a_row + 1,
+                           .count = in->count + 1};
+}
+
+void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
+{
+    struct install *in = &r->install;
+    ASSERT(!err_is_fatal(job->err));
+    r->snapshot_jobs--;
+    r->dirty = true;
+    if (job->peer != 0) {
+        replica_source_done(r, job);
+    } else if (job->kind == SNAPSHOT_SWITCH) {
+        switched(r);
+    } else if (job->kind == SNAPSHOT_WRITE) {
+        if (job->err != OK || (job->last && state_applied(job->state) != in->label.pos.index)) {
+            give_up(r, MARK_SNAPSHOT_SENDER_LOST);
+        } else if (job->last) {
+            in->state = job->state;
+            job->state = NULL;
+            in->stage = INSTALL_COMPLETE;
+        } else {
+            ask_next(r);
+        }
+    }
+    snapshot_job_free(job);
+}

@@ -1,0 +1,40 @@
+/*
+ * snapshot_job.h - what a state transfer asks of the disk (docs/state-transfer.md).
+ *
+ * The replica makes jobs, and the pump does them in order on one thread. To the replica a chunk is
+ * bytes. At most one job for each receiver is under way, and two for a snapshot that comes here.
+ */
+#ifndef SYNOD_KV_REPLICA_SNAPSHOT_JOB_H
+#define SYNOD_KV_REPLICA_SNAPSHOT_JOB_H
+
+#include "base/list.h"
+#include "kv/state/state.h"
+
+enum snapshot_job_kind {
+    /* The sender. */
+    SNAPSHOT_OPEN,  /* takes a view of the state database for `peer`; no flush is under way */
+    SNAPSHOT_READ,  /* gives `chunk` and `last`: the next rows of that view, one at least */
+    SNAPSHOT_CLOSE, /* lets the view go */
+    /* The receiver. */
+    SNAPSHOT_WRITE,   /* adds `chunk` to the spare state database, which the first one makes; with
+                         `last` all is durable, and the job gives `state` */
+    SNAPSHOT_DISCARD, /* deletes the spare database, if there is one */
+    SNAPSHOT_SWITCH,  /* the log names the spare database now: it takes the place of the old one,
+                         which is deleted. No view is open, no flush or fetch under way */
+};
+
+struct snapshot_job {
+    struct list_node node;
+    uint8_t kind;        /* enum snapshot_job_kind */
+    uint32_t peer;       /* OPEN, READ, CLOSE */
+    uint32_t bytes_max;  /* READ */
+    struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
+    bool last;
+    struct state *state; /* owned: restored from all chunks */
+    int err;             /* OK; of a WRITE ERR_MALFORMED: the sender's rows are wrong; else fatal */
+};
+
+/* Frees it with what it holds. The replica's thread. */
+void snapshot_job_free(struct snapshot_job *job);
+
+#endif
