@@ -17,6 +17,7 @@ const char *logrow_name(enum logrow_tag tag)
     static const char *const names[] = {
         [LOGROW_STOP_SIGN] = "stop-sign",
         [LOGROW_CONFIGURATION] = "the configuration row",
+        [LOGROW_SNAPSHOTS] = "the row of snapshots",
         [LOGROW_ENTRY] = "entry",
         [LOGROW_FORGOTTEN] = "the row of what was forgotten",
         [LOGROW_HARD] = "the hard state row",

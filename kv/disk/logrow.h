@@ -34,6 +34,7 @@ enum {
 enum logrow_tag {
     LOGROW_STOP_SIGN = 'b', /* its index is the number of the configuration that it begins */
     LOGROW_CONFIGURATION = 'c',
+    LOGROW_SNAPSHOTS = 'd', /* a number */
     LOGROW_ENTRY = 'e',
     LOGROW_FORGOTTEN = 'f', /* a number */
     LOGROW_HARD = 'h',

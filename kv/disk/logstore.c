@@ -137,6 +137,11 @@ const struct identity *logstore_identity(const struct logstore *s)
     return &s->identity;
 }
 
+uint64_t logstore_snapshots(const struct logstore *s)
+{
+    return s->at.snapshots;
+}
+
 int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarnation)
 {
     store_batch_clear(s->batch);
@@ -218,6 +223,35 @@ static void add_promises(struct store_batch *batch, struct log_cursors *at,
     }
 }
 
+static void add_trim(struct store_batch *batch, struct log_cursors *at, struct log_pos pos)
+{
+    struct logrow_trimmed *t = &at->trimmed;
+    if (t->swept == t->sweep_to) {
+        t->swept = t->pos.index;
+        t->sweep_to = t->pos.index;
+    }
+    t->sweep_to = u64_max(t->sweep_to, u64_min(pos.index, u64_max(at->last, at->promise_last)));
+    t->pos = pos;
+    at->last = u64_max(at->last, pos.index);
+    add_sweep(batch, at, SWEEP_TRIM);
+    put_trimmed(batch, t);
+}
+
+static void add_snapshot(struct logstore *s, struct log_cursors *at,
+                         const struct snapshot_label *label)
+{
+    const struct logrow_trimmed *t = &at->trimmed;
+    ASSERT(label->pos.index > t->pos.index);
+    if (t->sweep_to < t->pos.index) { /* what the snapshot before left: see logstore_trim */
+        add_sweep(s->batch, at, t->sweep_to - t->swept);
+    }
+    add_trim(s->batch, at, label->pos);
+    for (uint32_t i = 0; i < label->signs_count; i++) {
+        add_stop_sign(s, &label->signs[i]);
+    }
+    put_number(s->batch, LOGROW_SNAPSHOTS, 0, ++at->snapshots);
+}
+
 /* Makes the batch durable, and `at` true. */
 static int commit_batch(struct logstore *s, const struct log_cursors *at)
 {
@@ -247,6 +281,9 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
         add_promises(s->batch, &at, w);
         if (w->stop_sign != NULL) {
             add_stop_sign(s, w->stop_sign);
+        }
+        if (w->snapshot != NULL) {
+            add_snapshot(s, &at, w->snapshot);
         }
         hard = w->hard_set ? &w->hard : hard;
         entries += w->entries_count;
@@ -292,17 +329,8 @@ int logstore_trim(struct logstore *s, struct log_pos pos)
         }
     }
     struct log_cursors at = s->at;
-    struct logrow_trimmed *t = &at.trimmed;
-    if (t->swept == t->sweep_to) {
-        t->swept = t->pos.index;
-        t->sweep_to = t->pos.index;
-    }
-    t->sweep_to = u64_max(t->sweep_to, u64_min(pos.index, u64_max(at.last, at.promise_last)));
-    t->pos = pos;
-    at.last = u64_max(at.last, pos.index);
     store_batch_clear(s->batch);
-    add_sweep(s->batch, &at, SWEEP_TRIM);
-    put_trimmed(s->batch, t);
+    add_trim(s->batch, &at, pos);
     return commit_batch(s, &at);
 }
 

@@ -90,6 +90,10 @@ void logstore_close(struct logstore *s);
 /* The identity it was created with; borrowed until close. */
 const struct identity *logstore_identity(const struct logstore *s);
 
+/* How many writes with a snapshot it has made, over all lives. That says which state database
+ * counts (node_data.h). */
+uint64_t logstore_snapshots(const struct logstore *s);
+
 /* Counts this start of the node, durably, and returns the count (from 1). Messages to an earlier
  * life are recognised by it. Errors: ERR_NO_SPACE, ERR_IO (fatal both). */
 MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarnation);

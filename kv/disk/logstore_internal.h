@@ -15,6 +15,7 @@ struct log_cursors {
     uint64_t last;         /* no entry is above; exact in a log without holes */
     uint64_t promise_last; /* no promise is above */
     uint64_t written;      /* see struct logstore_recovery */
+    uint64_t snapshots;    /* see logstore_snapshots */
 };
 
 struct logstore {

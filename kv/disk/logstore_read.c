@@ -142,6 +142,16 @@ static int load_identity(struct logstore *s, struct buf *row, struct buf *error)
     return decoded(s, error, LOGROW_IDENTITY, 0, rc);
 }
 
+/* The first snapshot brings the row. */
+static int load_snapshots(struct logstore *s, struct buf *row, struct buf *error)
+{
+    int rc = find_row(s, LOGROW_SNAPSHOTS, row, error);
+    if (rc != OK) {
+        return rc == ERR_NOT_FOUND ? OK : rc;
+    }
+    return load_number(s, LOGROW_SNAPSHOTS, &s->at.snapshots, row, error);
+}
+
 /* D9: a log that was condemned once is never believed again. */
 static int load_stale(struct logstore *s, bool condemned, struct buf *row, struct buf *error)
 {
@@ -336,6 +346,9 @@ int logstore_load(struct logstore *s, bool condemned, struct buf *error)
     }
     if (rc == OK) {
         rc = load_number(s, LOGROW_WRITTEN, &s->at.written, &row, error);
+    }
+    if (rc == OK) {
+        rc = load_snapshots(s, &row, error);
     }
     if (rc == OK) {
         rc = load_stale(s, condemned, &row, error);

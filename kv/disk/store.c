@@ -74,6 +74,16 @@ void store_close(struct store *s)
     }
 }
 
+bool store_persists(const struct store_ops *ops)
+{
+    return ops->destroy != NULL;
+}
+
+int store_destroy(const struct store_ops *ops, const char *path, void *device, struct buf *error)
+{
+    return store_persists(ops) ? ops->destroy(path, device, error) : OK;
+}
+
 int store_get(struct store *s, struct bytes key, struct buf *ret_value)
 {
     return s->ops->get(s, key, ret_value);
@@ -136,6 +146,14 @@ struct bytes store_iter_value(const struct store_iter *it)
 {
     ASSERT(it->valid);
     return it->value;
+}
+
+void store_iter_pause(struct store_iter *it)
+{
+    it->valid = false;
+    if (it->store->ops->iter_pause != NULL) {
+        it->store->ops->iter_pause(it);
+    }
 }
 
 int store_iter_error(const struct store_iter *it)

@@ -4,7 +4,7 @@
  * An implementation is one file (kv/disk/store_*.c, with store_internal.h) that ends in a `const
  * struct store_ops` listed in store.c; the contract suite runs over each. Calls may block on the
  * disk, so none is made on the event loop. Threads: one writer and any number of readers at the
- * same time; an iterator belongs to the thread that made it.
+ * same time; an iterator is for one thread at a time.
  *
  * Fatal errors (err_is_fatal): the store is finished: free it and stop the process. A failed write
  * may have left anything un-synced, and going on would believe it; so after one, every later write
@@ -54,6 +54,9 @@ struct store_ops {
     void (*iter_free)(struct store_iter *it);
     void (*iter_seek)(struct store_iter *it, struct bytes key);
     void (*iter_next)(struct store_iter *it);
+    void (*iter_pause)(struct store_iter *it); /* NULL: it has nothing to let go */
+    /* NULL: the rows are gone when the store is closed. */
+    int (*destroy)(const char *path, void *device, struct buf *error);
 };
 
 /* Table of implementations; NULL when unknown / past the end. */
@@ -71,6 +74,17 @@ MUST_USE int store_open(const struct store_ops *ops, const char *path,
 
 /* Closes and frees; no iterator of it is left. NULL is legal. */
 void store_close(struct store *s);
+
+/* Whether a store of this kind can be opened again after it was closed. */
+bool store_persists(const struct store_ops *ops);
+
+/*
+ * Deletes the closed store at this path, or what a crash left of one; OK if nothing is there. After
+ * a crash any part of it may be back: call this again. `device` and `error` are as for store_open.
+ * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO.
+ */
+MUST_USE int store_destroy(const struct store_ops *ops, const char *path, void *device,
+                           struct buf *error);
 
 /*
  * Reads one key; ret_value is cleared and filled, and unchanged on failure.
@@ -115,6 +129,10 @@ bool store_iter_valid(
 void store_iter_next(struct store_iter *it); /* only when valid */
 struct bytes store_iter_key(const struct store_iter *it);   /* until the next call on it */
 struct bytes store_iter_value(const struct store_iter *it); /* until the next call on it */
+
+/* For an iterator that lives long: it lets go of the write buffers and files that it would keep
+ * alive. It is not valid until the next seek, and then shows the same rows as before. */
+void store_iter_pause(struct store_iter *it);
 
 /* OK, ERR_CORRUPT, ERR_IO: check when no longer valid, or the end may be damage. */
 MUST_USE int store_iter_error(const struct store_iter *it);

@@ -343,6 +343,34 @@ uint64_t store_dir_size(const struct store_dir *d)
     return size;
 }
 
+static int dir_remove(const char *path, struct buf *error)
+{
+    struct stat st;
+    if (stat(path, &st) != 0 && errno == ENOENT) {
+        return OK;
+    }
+    struct store_dir *d = dir_new(path);
+    int rc = dir_lock(d, path, error);
+    if (rc == OK) {
+        int number = dir_visit(d->fd, visit_unlink, NULL);
+        /* It may be a link to another disk. */
+        if (number == 0 && rmdir(path) != 0 && (errno != ENOTDIR || unlink(path) != 0)) {
+            number = errno;
+        }
+        rc = number == 0 ? OK : dir_fail(error, "delete the unused database", path, number);
+    }
+    store_dir_close(d);
+    return rc;
+}
+
+int store_dir_destroy(const char *path, struct buf *error)
+{
+    char *temporary = path_join(path, ".tmp");
+    int rc = dir_remove(temporary, error);
+    free(temporary);
+    return rc == OK ? dir_remove(path, error) : rc;
+}
+
 void store_dir_close(struct store_dir *d)
 {
     if (d == NULL) {

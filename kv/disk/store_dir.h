@@ -50,6 +50,10 @@ const char *store_dir_path(const struct store_dir *d);
 /* The bytes of all files, by their sizes; 0 when it cannot be read. Any thread. */
 uint64_t store_dir_size(const struct store_dir *d);
 
+/* Deletes `path` and `path.tmp` with their files, if they are there. Not durable.
+ * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO. */
+MUST_USE int store_dir_destroy(const char *path, struct buf *error);
+
 /* Unlocks and frees; deletes nothing. NULL is legal. */
 void store_dir_close(struct store_dir *d);
 

@@ -4,8 +4,8 @@
  * What LevelDB 1.23 does by default and we do not want, and where it is turned off
  * (docs/storage-format.md; tests/unit/test_store_leveldb.c shows that each is still so):
  *
- *  - a damaged record is skipped, a flipped bit in a table is returned as data: db_open and
- *    store_leveldb_open set paranoid_checks and verify_checksums, for every read and iterator;
+ *  - a damaged record is skipped, a flipped bit in a table is returned as data: options_init and
+ *    iter_leveldb_seek set paranoid_checks and verify_checksums, for every read and iterator;
  *  - damage at certain places is dropped even so: leveldb_check runs before every open;
  *  - a missing database is created in silence: create_if_missing only in create_at;
  *  - a failed write may be forgotten by the next one: the facade (store_write) stops at the first;
@@ -38,7 +38,6 @@ struct store_leveldb {
     leveldb_options_t *options;
     leveldb_cache_t *cache;
     leveldb_readoptions_t *get_options;
-    leveldb_readoptions_t *scan_options; /* does not fill the cache */
     leveldb_writeoptions_t *sync_options;
     leveldb_writeoptions_t *async_options;
     leveldb_writebatch_t *batch; /* writer's thread; kept because its memory is reused */
@@ -46,7 +45,8 @@ struct store_leveldb {
 
 struct iter_leveldb {
     struct store_iter base;
-    leveldb_iterator_t *it;
+    const leveldb_snapshot_t *snapshot;
+    leveldb_iterator_t *it; /* NULL before a seek */
 };
 
 static bool contains(const char *text, const char *part)
@@ -122,9 +122,6 @@ static void options_init(struct store_leveldb *s, const struct store_options *op
     leveldb_options_set_create_if_missing(s->options, 0);
     s->get_options = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(s->get_options, 1);
-    s->scan_options = leveldb_readoptions_create();
-    leveldb_readoptions_set_verify_checksums(s->scan_options, 1);
-    leveldb_readoptions_set_fill_cache(s->scan_options, 0);
     s->sync_options = leveldb_writeoptions_create();
     leveldb_writeoptions_set_sync(s->sync_options, 1);
     s->async_options = leveldb_writeoptions_create();
@@ -141,7 +138,6 @@ static void store_leveldb_close(struct store *base)
     leveldb_writebatch_destroy(s->batch);
     leveldb_writeoptions_destroy(s->async_options);
     leveldb_writeoptions_destroy(s->sync_options);
-    leveldb_readoptions_destroy(s->scan_options);
     leveldb_readoptions_destroy(s->get_options);
     leveldb_options_destroy(s->options);
     leveldb_cache_destroy(s->cache);
@@ -285,20 +281,42 @@ static uint64_t store_leveldb_disk_size(struct store *base)
     return store_dir_size(s->dir);
 }
 
-/* An iterator of LevelDB sees the rows of the moment it was made, also without a snapshot. */
+static int store_leveldb_destroy(const char *path, void *device, struct buf *error)
+{
+    (void) device;
+    return store_dir_destroy(path, error);
+}
+
+/* An iterator of LevelDB keeps the write buffers and tables of its moment alive. A snapshot keeps
+ * only rows, on disk. */
 static int iter_leveldb_new(struct store *base, struct store_iter **ret_iter)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
     struct iter_leveldb *it = xcalloc(1, sizeof *it);
-    it->it = leveldb_create_iterator(s->db, s->scan_options);
+    it->snapshot = leveldb_create_snapshot(s->db);
     *ret_iter = &it->base;
     return OK;
+}
+
+static leveldb_t *iter_db(const struct iter_leveldb *it)
+{
+    return container_of(it->base.store, struct store_leveldb, base)->db;
+}
+
+static void iter_leveldb_pause(struct store_iter *base)
+{
+    struct iter_leveldb *it = container_of(base, struct iter_leveldb, base);
+    if (it->it != NULL) {
+        leveldb_iter_destroy(it->it);
+        it->it = NULL;
+    }
 }
 
 static void iter_leveldb_free(struct store_iter *base)
 {
     struct iter_leveldb *it = container_of(base, struct iter_leveldb, base);
-    leveldb_iter_destroy(it->it);
+    iter_leveldb_pause(base);
+    leveldb_release_snapshot(iter_db(it), it->snapshot);
     free(it);
 }
 
@@ -323,6 +341,14 @@ static void iter_leveldb_moved(struct iter_leveldb *it)
 static void iter_leveldb_seek(struct store_iter *base, struct bytes key)
 {
     struct iter_leveldb *it = container_of(base, struct iter_leveldb, base);
+    if (it->it == NULL) {
+        leveldb_readoptions_t *options = leveldb_readoptions_create();
+        leveldb_readoptions_set_verify_checksums(options, 1);
+        leveldb_readoptions_set_fill_cache(options, 0);
+        leveldb_readoptions_set_snapshot(options, it->snapshot);
+        it->it = leveldb_create_iterator(iter_db(it), options);
+        leveldb_readoptions_destroy(options);
+    }
     leveldb_iter_seek(it->it, (const char *) key.data, key.size);
     iter_leveldb_moved(it);
 }
@@ -345,4 +371,6 @@ const struct store_ops store_leveldb_ops = {
     .iter_free = iter_leveldb_free,
     .iter_seek = iter_leveldb_seek,
     .iter_next = iter_leveldb_next,
+    .iter_pause = iter_leveldb_pause,
+    .destroy = store_leveldb_destroy,
 };

@@ -72,17 +72,19 @@ int node_data_make_dirs(const char *dir, struct buf *error)
 static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
                       struct buf *error)
 {
-    const struct store_options options = {
+    bool second = data->log != NULL && logstore_snapshots(data->log) % 2 == 1;
+    struct store_options options = {
         .write_buffer_size = o->state_write_buffer,
         .cache_size = o->state_cache,
-        .create = create,
         .device = o->device,
     };
-    char *path = join(o->dir, "state");
-    int err = store_open(o->state_store, path, &options, &data->state, error);
-
-    free(path);
-    return err;
+    data->state_store = o->state_store;
+    data->state_options = options;
+    data->machine_options = *o->machine;
+    data->state_path = join(o->dir, second ? "state2" : "state");
+    data->spare_path = join(o->dir, second ? "state" : "state2");
+    options.create = create;
+    return store_open(o->state_store, data->state_path, &options, &data->state, error);
 }
 
 static int open_log(const struct node_data_options *o, bool create, struct node_data *data,
@@ -314,8 +316,9 @@ static int open_existing(const struct node_data_options *o, struct node_data *da
     err = open_state(o, false, data, error);
     if (err == ERR_NOT_FOUND) {
         buf_clear(error); /* it does not say what that means */
-        ERR_IGNORE(buf_printf(error, "data directory %s has a log but no state database; " REMEDY,
-                              o->dir));
+        ERR_IGNORE(buf_printf(error,
+                              "data directory %s has a log but no state database %s; " REMEDY,
+                              o->dir, data->state_path));
         return ERR_CORRUPT;
     }
     if (err != OK) {
@@ -324,13 +327,23 @@ static int open_existing(const struct node_data_options *o, struct node_data *da
     return restore_state(o, data, error);
 }
 
+/* What a crash left of a snapshot, or of the state before it. If log and state do not fit, the
+ * replica will refuse them, and the spare may be the one that somebody needs. */
+static int delete_spare(const struct node_data_options *o, const struct node_data *data,
+                        struct buf *error)
+{
+    uint64_t applied = state_applied(data->machine);
+    bool fits = data->recovery.trimmed.index <= applied && applied <= data->recovery.last;
+    return fits ? store_destroy(o->state_store, data->spare_path, o->device, error) : OK;
+}
+
 int node_data_open(const struct node_data_options *o, struct node_data *ret_data, struct buf *error)
 {
     struct node_data data = {0};
     int err;
     if (has(o, "log")) {
         err = open_existing(o, &data, error);
-    } else if (has(o, "key")) {
+    } else if (has(o, "key") || has(o, "state2")) {
         err = log_lost(o, error);
     } else if (o->create) {
         err = create(o, &data, error);
@@ -363,6 +376,10 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
                               logstore_last_error(data.log)));
         goto out;
     }
+    err = delete_spare(o, &data, error);
+    if (err != OK) {
+        goto out;
+    }
     *ret_data = data;
     data = (struct node_data){0};
 out:
@@ -374,7 +391,10 @@ void node_data_close(struct node_data *data)
 {
     logstore_recovery_release(&data->recovery);
     state_free(data->machine);
+    node_snapshot_close(data);
     store_close(data->state);
+    free(data->state_path);
+    free(data->spare_path);
     logstore_close(data->log);
     *data = (struct node_data){0};
 }

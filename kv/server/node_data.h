@@ -11,7 +11,10 @@
  * key is either new or has lost it: as long as it holds no configuration nobody knows the old key,
  * and a new one does.
  *
- * Blocking; used before the node serves. Thread: the caller's.
+ * A snapshot fills a spare state store, and then takes the place of the old one. So `state` and
+ * `state2` take turns: `state2` counts while logstore_snapshots is odd.
+ *
+ * Blocking. Thread: the caller's.
  */
 #ifndef SYNOD_KV_SERVER_NODE_DATA_H
 #define SYNOD_KV_SERVER_NODE_DATA_H
@@ -20,6 +23,7 @@
 #include "base/err.h"
 #include "kv/disk/logstore.h"
 #include "kv/disk/store.h"
+#include "kv/replica/snapshot_job.h"
 #include "kv/state/state.h"
 
 struct node_data_options {
@@ -49,6 +53,21 @@ struct node_data_options {
     void *ctx; /* of the two functions */
 };
 
+/* The rows of a snapshot that goes to a peer. */
+struct node_view {
+    uint32_t peer; /* 0: unused */
+    struct store_iter *rows;
+    struct blob *next_key; /* NULL: the first */
+};
+
+/* A snapshot that comes to this node. */
+struct node_spare {
+    struct store *store;
+    struct state *machine;           /* until the last chunk is durable */
+    uint8_t key[STATE_ROW_KEY_SIZE]; /* of the last row; no key is longer */
+    size_t key_size;
+};
+
 struct node_data {
     struct logstore *log;
     struct store *state;
@@ -58,6 +77,14 @@ struct node_data {
     uint64_t incarnation;
     bool created;  /* the directory was made now */
     uint64_t rows; /* of the state store, read at start */
+
+    const struct store_ops *state_store;
+    struct store_options state_options;
+    struct state_options machine_options;
+    char *state_path;
+    char *spare_path;
+    struct node_spare spare;
+    struct node_view views[NODES_MAX];
 };
 
 /*
@@ -76,5 +103,18 @@ MUST_USE int node_data_make_dirs(const char *dir, struct buf *error);
 
 /* Closes what is still there; members that were handed on and set to NULL are left alone. */
 void node_data_close(struct node_data *data);
+
+/* node_snapshot.c. One thread at a time. */
+
+/* Does the job and sets job->err; with a fatal one `error` gets one line. SNAPSHOT_SWITCH replaces
+ * data->state, so no other thread may use that meanwhile. */
+void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct buf *error);
+
+/* The node stops: deletes a snapshot that is not complete. If it has filled the disk, the next
+ * start needs the room. A complete one stays, because the log may name it. */
+void node_snapshot_abandon(struct node_data *data);
+
+/* Part of node_data_close. Deletes nothing. */
+void node_snapshot_close(struct node_data *data);
 
 #endif

@@ -1,0 +1,227 @@
+/*
+ * node_snapshot.c - the jobs of a state transfer on a node's databases (docs/state-transfer.md).
+ *
+ * A chunk is rows of the state database in the order of their keys, each as
+ *
+ *     key size varint | key | value size varint | value
+ */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/enc.h"
+#include "kv/disk/remedy.h"
+#include "kv/server/node_data.h"
+
+/* Rows that come in order make tables that do not overlap, so a small buffer costs nothing. */
+enum { SPARE_WRITE_BUFFER = 4 << 20 };
+
+/* The sender. */
+
+static struct node_view *view_of(struct node_data *data, uint32_t peer)
+{
+    uint32_t i = 0;
+    while (data->views[i].peer != peer) {
+        i++;
+        ASSERT(i < NODES_MAX);
+    }
+    return &data->views[i];
+}
+
+static int read_failed(const struct node_data *data, int err, struct buf *error)
+{
+    ERR_IGNORE(buf_printf(error, "state database %s: read failed: %s: %s; " REMEDY,
+                          data->state_path, err_text(err), store_last_error(data->state)));
+    return err;
+}
+
+static int view_open(struct node_data *data, uint32_t peer, struct buf *error)
+{
+    struct node_view *view = view_of(data, 0);
+    view->peer = peer;
+    int err = store_iter_new(data->state, &view->rows);
+    return err == OK ? OK : read_failed(data, err, error);
+}
+
+static void view_close(struct node_view *view)
+{
+    store_iter_free(view->rows);
+    blob_unref(view->next_key);
+    *view = (struct node_view){0};
+}
+
+static void put_field(struct buf *chunk, struct bytes field)
+{
+    ERR_IGNORE(buf_put_varint(chunk, field.size)); /* the buffer has no limit of its own */
+    ERR_IGNORE(buf_append(chunk, field.data, field.size));
+}
+
+static int view_read(struct node_data *data, struct snapshot_job *job, struct buf *error)
+{
+    struct node_view *view = view_of(data, job->peer);
+    struct store_iter *it = view->rows;
+    struct buf chunk;
+    buf_init(&chunk, SIZE_MAX / 2);
+    store_iter_seek(it, blob_bytes(view->next_key));
+    for (; store_iter_valid(it); store_iter_next(it)) {
+        struct bytes key = store_iter_key(it);
+        struct bytes value = store_iter_value(it);
+        size_t size = ENC_VARINT_MAX + key.size + ENC_VARINT_MAX + value.size;
+        if (chunk.size > 0 && chunk.size + size > job->bytes_max) {
+            blob_unref(view->next_key);
+            view->next_key = blob_copy(key);
+            break;
+        }
+        put_field(&chunk, key);
+        put_field(&chunk, value);
+    }
+    int err = store_iter_error(it);
+    if (err == OK && chunk.size == 0) {
+        err = ERR_CORRUPT; /* every flush leaves a row */
+    }
+    job->last = !store_iter_valid(it);
+    job->chunk = err == OK ? value_new_chunk(buf_bytes(&chunk)) : NULL;
+    store_iter_pause(it);
+    buf_release(&chunk);
+    return err == OK ? OK : read_failed(data, err, error);
+}
+
+/* The receiver. */
+
+static void spare_close(struct node_spare *spare)
+{
+    store_close(spare->store);
+    state_free(spare->machine);
+    *spare = (struct node_spare){0};
+}
+
+static int spare_delete(struct node_data *data, struct buf *error)
+{
+    spare_close(&data->spare);
+    return store_destroy(data->state_store, data->spare_path, data->state_options.device, error);
+}
+
+static int spare_create(struct node_data *data, struct buf *error)
+{
+    struct store_options options = data->state_options;
+    options.create = true;
+    options.write_buffer_size = SPARE_WRITE_BUFFER;
+    data->spare.machine = state_new(&data->machine_options);
+    return store_open(data->state_store, data->spare_path, &options, &data->spare.store, error);
+}
+
+/* Gives the chunk's rows to the new state, which checks them, and to the batch. Keys must ascend:
+ * else the next start would read other rows than these, or in another order. */
+static bool restore_chunk(struct node_spare *spare, const struct snapshot_job *job,
+                          struct store_batch *batch)
+{
+    struct reader r;
+    reader_init(&r, job->chunk->bytes);
+    while (reader_left(&r) > 0) {
+        struct bytes key = reader_bytes(&r, reader_varint(&r));
+        struct bytes value = reader_bytes(&r, reader_varint(&r));
+        if (r.failed || key.size > sizeof spare->key ||
+            bytes_compare(key, bytes_of(spare->key, spare->key_size)) <= 0 ||
+            state_restore_row(spare->machine, key, value) != OK) {
+            return false;
+        }
+        memcpy(spare->key, key.data, key.size);
+        spare->key_size = key.size;
+        store_batch_put(batch, key, value);
+    }
+    return !job->last || state_restore_done(spare->machine) == OK;
+}
+
+/* Every chunk is synced: a later sync does not cover an earlier write (store_write). */
+static int spare_add(struct node_data *data, const struct snapshot_job *job, struct buf *error)
+{
+    struct node_spare *spare = &data->spare;
+    struct store_batch *batch = store_batch_new();
+    int err =
+        restore_chunk(spare, job, batch) ? store_write(spare->store, batch, true) : ERR_MALFORMED;
+    store_batch_free(batch);
+    if (err_is_fatal(err)) {
+        ERR_IGNORE(buf_printf(error,
+                              "snapshot in %s: write failed: %s: %s; nothing is lost; %s and start "
+                              "the node again",
+                              data->spare_path, err_text(err), store_last_error(spare->store),
+                              err == ERR_NO_SPACE
+                                  ? "make room for a peer's state beside this node's own"
+                                  : "mend the disk"));
+    }
+    return err;
+}
+
+static int spare_write(struct node_data *data, struct snapshot_job *job, struct buf *error)
+{
+    struct node_spare *spare = &data->spare;
+    int err = spare->store == NULL ? spare_create(data, error) : OK;
+    if (err == OK) {
+        err = spare_add(data, job, error);
+    }
+    if (err == OK && job->last && store_persists(data->state_store)) {
+        store_close(spare->store); /* from now on it needs the write buffer of the settings */
+        spare->store = NULL;
+        err = store_open(data->state_store, data->spare_path, &data->state_options, &spare->store,
+                         error);
+    }
+    if (err == OK && job->last) {
+        job->state = spare->machine;
+        spare->machine = NULL;
+    }
+    return err;
+}
+
+static int spare_switch(struct node_data *data, struct buf *error)
+{
+    struct store *old = data->state;
+    char *old_path = data->state_path;
+    ASSERT(data->spare.store != NULL);
+    ASSERT(data->spare.machine == NULL);
+    data->state = data->spare.store;
+    data->state_path = data->spare_path;
+    data->spare.store = old;
+    data->spare_path = old_path;
+    return spare_delete(data, error);
+}
+
+void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct buf *error)
+{
+    int err = OK;
+    switch ((enum snapshot_job_kind) job->kind) {
+    case SNAPSHOT_OPEN:
+        err = view_open(data, job->peer, error);
+        break;
+    case SNAPSHOT_READ:
+        err = view_read(data, job, error);
+        break;
+    case SNAPSHOT_CLOSE:
+        view_close(view_of(data, job->peer));
+        break;
+    case SNAPSHOT_WRITE:
+        err = spare_write(data, job, error);
+        break;
+    case SNAPSHOT_DISCARD:
+        err = spare_delete(data, error);
+        break;
+    case SNAPSHOT_SWITCH:
+        err = spare_switch(data, error);
+        break;
+    }
+    /* Else somebody has locked, made or removed the spare database. */
+    job->err = err == OK || err == ERR_MALFORMED || err_is_fatal(err) ? err : ERR_IO;
+}
+
+void node_snapshot_abandon(struct node_data *data)
+{
+    if (data->spare.machine != NULL) {
+        ERR_IGNORE(spare_delete(data, NULL)); /* the next start tries again */
+    }
+}
+
+void node_snapshot_close(struct node_data *data)
+{
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        view_close(&data->views[i]);
+    }
+    spare_close(&data->spare);
+}
