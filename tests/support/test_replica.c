@@ -135,6 +135,7 @@ void node_make(const struct engine_ops *ops, uint32_t nodes)
     node_end();
     node = (struct test_replica){.now_us = 1000000};
     list_init(&node.writes);
+    list_init(&node.jobs);
     list_init(&node.sent);
     list_init(&node.seen);
     arena_init(&node.arena, 65536, SIZE_MAX);
@@ -245,6 +246,9 @@ void node_start_leading(void)
 static void close_all(void)
 {
     struct list_node *write;
+    while (!list_empty(&node.jobs)) {
+        snapshot_job_free(list_entry(list_pop_front(&node.jobs), struct snapshot_job, node));
+    }
     while ((write = list_pop_front(&node.writes)) != NULL) {
         log_write_free(list_entry(write, struct log_write, node));
     }
@@ -316,6 +320,7 @@ void node_lead(uint32_t leader)
 static void collect(struct replica_output *out)
 {
     list_splice_back(&node.writes, &out->writes);
+    list_splice_back(&node.jobs, &out->snapshot_jobs);
     list_splice_back(&node.sent, &out->messages);
     for (uint32_t i = 0; i < out->replies_count; i++) {
         ASSERT(node.replies_count < NODE_MAX);

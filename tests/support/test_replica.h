@@ -55,6 +55,7 @@ struct test_replica {
     struct store *state;
     uint64_t now_us;
     struct list writes;                     /* not yet durable */
+    struct list jobs;                       /* of struct snapshot_job: for the test to do */
     struct list sent;                       /* messages, oldest first */
     struct list seen;                       /* those that the test has looked at */
     struct replica_reply replies[NODE_MAX]; /* the results are kept */

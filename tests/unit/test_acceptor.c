@@ -236,10 +236,29 @@ TEST(test_acceptor_late_prepare_below_the_floor_is_answered_chosen)
     assert_int_equal(m->entries_count, 0);
     assert_null(sent(PAXOS_PROMISE, 3));
     hear(3, PAXOS_LEARN, .pos.index = 2, .last = 4);
-    m = sent(PAXOS_LEARN_REPLY, 3);
-    assert_int_equal(m->entries_count, 3);
+    assert_non_null(sent(PULL_OFFER, 3));
+    hear(3, PULL, .pos.index = 1);
+    m = sent(PULL_REPLY, 3);
+    assert_int_equal(m->entries_count, 39);
     assert_int_equal(m->entries[0].index, 2);
     assert_int_equal(value_number(m->entries[2].value), 4);
+}
+
+/* R10, P4, P10. */
+TEST(test_acceptor_snapshot_keeps_what_was_promised_and_accepted_above_it)
+{
+    const struct snapshot_label label = {.pos = {5, ballot(1, 2)}};
+    start(engine, 3);
+    accept(ballot(3, 2), 7, 42);
+    assert_ok(consensus_install(e.consensus, &label));
+    pass(3 * e.options.election_us);
+    assert_int_equal(consensus_install(e.consensus, &label), ERR_COMPACTED);
+    forget_sent();
+    accept(ballot(2, 3), 7, 43);
+    assert_non_null(sent(PAXOS_NACK, 3));
+    assert_int_equal(command_at(7), 42);
+    prepare(ballot(9, 3), 4, 4);
+    assert_null(sent(PAXOS_PROMISE, 3));
 }
 
 /* The window is bounded: what does not fit is not answered, and asked for again later. */

@@ -1,0 +1,84 @@
+/*
+ * test_replica_install.c - when a node asks for a snapshot, whom, and how fast. The simulator
+ * judges what it installs.
+ */
+#include "tests/support/test.h"
+#include "tests/support/test_replica.h"
+
+TEST_FIXTURE(node_setup, node_teardown)
+
+enum { FAR = 1000, CHUNK = 500 };
+
+static void start(void)
+{
+    node.options.gossip_us = 200000;
+    node_start();
+}
+
+/* Rounds of gossip in which this peer says where its log begins. */
+static void gossip(uint32_t peer, uint64_t trimmed, uint32_t rounds)
+{
+    for (uint32_t i = 0; i < rounds; i++) {
+        node_forget_sent();
+        assert_ok(node_hear(peer, REPLICA_GOSSIP, .pos.index = trimmed, .applied = FAR,
+                            .hash_index = FAR));
+        node_pass(node.options.gossip_us);
+    }
+}
+
+/* Node 3 is asked, and its first chunk is written with this result. */
+static void start_receiving(int err)
+{
+    static const uint8_t rows[CHUNK];
+    node.options.snapshot_rate = CHUNK;
+    start();
+    gossip(3, FAR, 1);
+    const struct message *ask = node_sent(MSG_REPLICA_CHUNK_ASK);
+    assert_non_null(ask);
+    struct entry chunk = {.index = 1, .value = value_new_chunk(bytes_of(rows, sizeof rows))};
+    assert_ok(node_hear(3, REPLICA_CHUNK, .ctx = ask->ctx, .pos = {FAR, 1}, .entries = &chunk,
+                        .entries_count = 1));
+    value_unref(chunk.value);
+    node_turn();
+    struct snapshot_job *job = list_entry(list_pop_front(&node.jobs), struct snapshot_job, node);
+    job->err = err;
+    replica_snapshot_done(node.replica, job);
+    node_turn();
+}
+
+TEST(test_replica_install_waits_for_a_peer_with_a_longer_log)
+{
+    start();
+    gossip(2, 0, 1);
+    gossip(3, FAR, 1);
+    assert_non_null(node_sent(MSG_PULL));
+    assert_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+}
+
+TEST(test_replica_install_keeps_to_its_rate)
+{
+    start_receiving(OK);
+    node_pass(999999);
+    assert_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+    node_pass(1);
+    assert_non_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+}
+
+TEST(test_replica_install_outlasts_a_cut_but_not_a_dead_sender)
+{
+    start_receiving(OK);
+    node_pass(20 * node.options.consensus.election_us);
+    gossip(2, FAR, 2);
+    assert_int_equal(node_status().snapshot_from, 3);
+    assert_int_equal(node_status().snapshot_bytes, CHUNK);
+    gossip(2, FAR, 10);
+    assert_int_equal(node_status().snapshot_from, 2);
+}
+
+TEST(test_replica_install_of_wrong_rows_is_given_up)
+{
+    start_receiving(ERR_MALFORMED);
+    assert_int_equal(node_status().snapshot_from, 0);
+    assert_int_equal(list_entry(list_first(&node.jobs), struct snapshot_job, node)->kind,
+                     SNAPSHOT_DISCARD);
+}
