@@ -160,7 +160,6 @@ static void write_peers(const struct api *a, const struct replica_status *s, str
 {
     static const char *const names[][2] = {
         {"synod_peer_applied_index", "Last entry the peer has applied, as it said."},
-        {"synod_peer_durable_index", "Last entry whose effects are durable there."},
         {"synod_peer_silent_seconds", "Time since it said so."},
     };
 
@@ -168,7 +167,7 @@ static void write_peers(const struct api *a, const struct replica_status *s, str
         head(out, names[i][0], GAUGE, names[i][1]);
         for (uint32_t k = 0; k < s->peers_count; k++) {
             const struct replica_peer_status *p = &s->peers[k];
-            const uint64_t values[] = {p->applied, p->durable, (a->now_us - p->heard_us) / 1000000};
+            const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000};
             int err = OK;
             if (p->heard_us != 0) {
                 err =

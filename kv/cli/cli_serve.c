@@ -216,6 +216,7 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->apply_lag_max = c->limits.apply_lag_max;
     r->unwritten_max = c->limits.state_unwritten_bytes_max;
     r->trim_keep = c->limits.log_keep_entries;
+    r->trim_keep_bytes = c->limits.log_keep_bytes;
     r->flush_operations = (uint32_t) c->storage.flush_operations;
     r->flush_bytes = c->storage.flush_bytes;
     r->state.cache_bytes_max = c->limits.values_cache_bytes;

@@ -121,8 +121,10 @@
       "recent entries of the log kept in memory")                                                  \
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, 65536,                                    \
       "entries between the last one applied and the last one known")                               \
-    N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, 10000,                                \
-      "entries kept on disk for followers that fell behind")
+    N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,        \
+      "log kept on disk; a node that has missed more gets a snapshot")                             \
+    N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, 1000000,                              \
+      "or this many entries, if that is less")
 
 #define CONFIG_STORAGE_KEYS(N, B, T)                                                               \
     T(storage, log, "leveldb", "where the log is kept: leveldb or memory")                         \

@@ -25,6 +25,7 @@
 #include "consensus/configuration.h"
 #include "consensus/message.h"
 #include "consensus/stop_sign.h"
+#include "kv/disk/log_ruler.h"
 #include "kv/disk/store.h"
 
 struct logstore;
@@ -58,8 +59,9 @@ struct logstore_recovery {
     uint64_t last;         /* highest index with an entry; trimmed.index when none */
     struct entry *entries; /* from `from` asked for up to last, ascending; holes left out */
     uint32_t entries_count;
-    struct slot_promise *promises; /* all that are kept, ascending */
+    struct slot_promise *promises; /* from `from` on, ascending */
     uint32_t promises_count;
+    struct log_ruler ruler; /* has seen the entries below `from` */
 };
 
 /* Entries read back. Owned by the reader; entry_list_release drops the references. */

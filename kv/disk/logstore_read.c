@@ -408,6 +408,7 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
         if (index >= from) {
             entry_list_take(&list, entry);
         } else {
+            log_ruler_add(&r->ruler, &entry);
             value_unref(entry.value);
         }
         r->last = index;
@@ -419,12 +420,12 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
     return rc;
 }
 
-static int recover_promises(struct logstore *s, struct store_iter *it, struct logstore_recovery *r,
-                            struct buf *error)
+static int recover_promises(struct logstore *s, struct store_iter *it, uint64_t from,
+                            struct logstore_recovery *r, struct buf *error)
 {
     uint32_t capacity = 0;
     scan_seek(it, LOGROW_PROMISE, r->trimmed.index + 1);
-    for (;;) {
+    for (;; store_iter_next(it)) {
         struct slot_promise promise = {.index = 0};
         int rc = scan_index(s, it, LOGROW_PROMISE, &promise.index, error);
         if (rc != OK || promise.index == 0) {
@@ -436,6 +437,9 @@ static int recover_promises(struct logstore *s, struct store_iter *it, struct lo
         if (rc != OK) {
             return rc;
         }
+        if (promise.index < from) {
+            continue;
+        }
         if (r->promises_count == capacity) {
             ASSERT(capacity <= UINT32_MAX / 2);
             capacity = capacity == 0 ? 64 : capacity * 2;
@@ -443,7 +447,6 @@ static int recover_promises(struct logstore *s, struct store_iter *it, struct lo
         }
         r->promises[r->promises_count] = promise;
         r->promises_count++;
-        store_iter_next(it);
     }
 }
 
@@ -472,12 +475,13 @@ int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery
         rc = scan_trimmed(s, it, &trimmed, error);
         r.trimmed = trimmed.pos;
         r.last = trimmed.pos.index;
+        log_ruler_init(&r.ruler, trimmed.pos);
     }
     if (rc == OK) {
         rc = recover_entries(s, it, from, &r, error);
     }
     if (rc == OK) {
-        rc = recover_promises(s, it, &r, error);
+        rc = recover_promises(s, it, from, &r, error);
     }
     store_iter_free(it);
     if (rc != OK) {

@@ -34,7 +34,8 @@ void replica_options_init(struct replica_options *o)
         .retry_us = 1000000,
         .read_retry_us = 200000,
         .gossip_us = 200000,
-        .trim_keep = 10000,
+        .trim_keep = 1000000,
+        .trim_keep_bytes = 256 * 1024 * 1024,
         .snapshot_rate = 32 * 1024 * 1024,
         .flush_us = 20000,
         .flush_operations = 4000,
@@ -195,6 +196,7 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
     formation_init(&r->formation, options->name, r->self, &options->key,
                    &options->consensus.members, &recovery->configuration);
     replica_gossip_init(r);
+    replica_trim_init(r, recovery);
     logstore_recovery_release(recovery);
     *ret_replica = r;
     return OK;
@@ -562,7 +564,6 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
                 (struct replica_peer_status){.id = p->id,
                                              .incarnation = p->incarnation,
                                              .applied = p->applied,
-                                             .durable = p->durable,
                                              .heard_us = p->gossip_life != 0 ? p->heard_us : 0,
                                              .present = (ret_status->consensus.heard >> i & 1) != 0,
                                              .snapshot = p->source.open,

@@ -57,7 +57,8 @@ struct replica_options {
     uint64_t retry_us;       /* a batch not seen applied is sent again after this, doubling */
     uint64_t read_retry_us;
     uint64_t gossip_us;        /* interval of MSG_REPLICA_GOSSIP */
-    uint64_t trim_keep;        /* entries kept behind the trim point */
+    uint64_t trim_keep;        /* the log keeps so many applied entries, */
+    uint64_t trim_keep_bytes;  /* or so many bytes of them, whichever is less */
     uint64_t snapshot_rate;    /* bytes a second at which this node asks for a snapshot */
     uint64_t flush_us;         /* state is flushed so long after the first unflushed change */
     uint32_t flush_operations; /* or at so many operations */
@@ -249,8 +250,7 @@ bool replica_busy(const struct replica *r);
 struct replica_peer_status {
     uint32_t id;
     uint64_t incarnation;
-    uint64_t applied; /* as last heard */
-    uint64_t durable;
+    uint64_t applied;  /* as last heard */
     uint64_t heard_us; /* when it spoke last; 0: it has not told these two yet */
     bool present;      /* heard from within an election time-out */
     bool snapshot;     /* this node is sending it one */

@@ -246,6 +246,7 @@ static int entry_begin(struct replica *r)
     if (err != OK) {
         return err;
     }
+    log_ruler_add(&r->ruler, &entry);
     r->entry_open = true;
     r->entry_value = value_ref(entry.value);
     r->entry_epoch = entry.epoch;

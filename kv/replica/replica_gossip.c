@@ -1,9 +1,9 @@
 /*
- * replica_gossip.c - what nodes tell each other about their state machines, and what follows: how
- * far the log may be dropped, and whether two states differ.
+ * replica_gossip.c - what nodes tell each other about their state machines, and what follows:
+ * whether two states differ.
  *
- * Gossip carries the sender's applied and durable index, a hash of its state, and in `reject`
- * whether it is stopping. It is not part of any protocol: losing it costs time only.
+ * Gossip carries the sender's applied index, a hash of its state, where its log begins, and in
+ * `reject` whether it is stopping. It is not part of any protocol: losing it costs time only.
  *
  * Whose state is right (R5, P9)? The hash is over all changes since the beginning: two nodes that
  * differ at an index differ from there on, two that agree agreed before. So comparisons of several
@@ -24,12 +24,10 @@
  *    that had its state, which is ours too: maybe it is the only one that this node hears.
  *
  * The log is another thing than the state that is made of it, and has checksums of its own. So a
- * node with a wrong state votes, accepts and forwards like any other until it stops. What it says
- * of its state does not count: the log is kept, as that state has to be rebuilt.
+ * node with a wrong state votes, accepts and forwards like any other until it stops.
  */
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
@@ -48,8 +46,6 @@ void replica_gossip_init(struct replica *r)
     r->hash_first = applied;
     r->found = applied;
     r->hashes[applied & HASH_MASK] = state_hash(r->state);
-    r->trim_marks_count = 0;
-    r->trim_step = r->options.trim_keep / 8 + 1;
 }
 
 uint64_t replica_state_hash(const struct replica *r)
@@ -99,7 +95,6 @@ void replica_gossip_send(struct replica *r)
         }
         struct message *m = replica_message(r, MSG_REPLICA_GOSSIP, members->ids[i]);
         m->applied = state_applied(r->state);
-        m->durable = r->durable;
         m->revision = (uint64_t) state_revision(r->state);
         m->hash_index = hash_index(r, &r->peers[i]);
         m->hash = r->hashes[m->hash_index & HASH_MASK];
@@ -201,7 +196,6 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     }
     peer->gossip_life = peer->incarnation;
     peer->applied = m->applied;
-    peer->durable = m->durable;
     peer->confirmed = m->last;
     peer->trimmed = m->pos.index;
     peer->stopping = m->reject;
@@ -209,32 +203,10 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     return judge(r);
 }
 
-/* Remembers positions that the log may be cut at later: the epoch of an old entry may not be in
- * memory then. When there are too many, every second one goes. */
-static void trim_mark(struct replica *r, struct log_pos pos)
-{
-    uint64_t last = log_trimmed(r->log).index;
-    if (r->trim_marks_count > 0) {
-        last = r->trim_marks[r->trim_marks_count - 1].index;
-    }
-    if (pos.index < last + r->trim_step) {
-        return;
-    }
-    if (r->trim_marks_count == TRIM_MARKS_MAX) {
-        r->trim_marks_count = TRIM_MARKS_MAX / 2;
-        for (uint32_t i = 0; i < r->trim_marks_count; i++) {
-            r->trim_marks[i] = r->trim_marks[2 * i + 1];
-        }
-        r->trim_step *= 2;
-    }
-    r->trim_marks[r->trim_marks_count++] = pos;
-}
-
 int replica_gossip_applied(struct replica *r, struct log_pos pos)
 {
     r->hashes[pos.index & HASH_MASK] = state_hash(r->state);
     r->hash_first = u64_max(r->hash_first, pos.index < HASH_MASK ? 0 : pos.index - HASH_MASK);
-    trim_mark(r, pos);
     bool late = false;
     for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
         struct peer *peer = &r->peers[i];
@@ -244,52 +216,4 @@ int replica_gossip_applied(struct replica *r, struct log_pos pos)
         }
     }
     return late ? judge(r) : OK;
-}
-
-/* Up to where every member's state is durable, less what is kept; 0 when not everyone was heard, or
- * one of them has another state. */
-static uint64_t trim_target(const struct replica *r)
-{
-    uint64_t target = r->durable;
-    for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
-        const struct peer *peer = &r->peers[i];
-        if (peer->id == r->self) {
-            continue;
-        }
-        if (peer->gossip_life == 0 || peer->differs != 0) {
-            return 0;
-        }
-        target = u64_min(target, peer->durable);
-    }
-    return target > r->options.trim_keep ? target - r->options.trim_keep : 0;
-}
-
-void replica_trim(struct replica *r)
-{
-    if (r->trim_under_way != 0 || r->trim_marks_count == 0 || replica_switching(r)) {
-        return;
-    }
-    uint64_t target = trim_target(r);
-    uint32_t passed = 0;
-    while (passed < r->trim_marks_count && r->trim_marks[passed].index <= target) {
-        passed++;
-    }
-    if (passed == 0) {
-        return;
-    }
-    r->out_trim = r->trim_marks[passed - 1];
-    r->trim_under_way = r->out_trim.index;
-    r->trim_marks_count -= passed;
-    for (uint32_t i = 0; i < r->trim_marks_count; i++) {
-        r->trim_marks[i] = r->trim_marks[passed + i];
-    }
-}
-
-void replica_log_trimmed(struct replica *r, struct log_pos pos)
-{
-    ASSERT(pos.index == r->trim_under_way);
-    r->trim_under_way = 0;
-    replica_mark(r, MARK_REPLICA_TRIMMED);
-    log_trim(r->log, pos);
-    r->dirty = true;
 }

@@ -9,7 +9,8 @@
  *     replica_change.c  calls that change the configuration
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
- *     replica_gossip.c  what peers tell about themselves: trimming, divergence
+ *     replica_gossip.c  what peers tell about themselves: divergence
+ *     replica_trim.c    how far the log is dropped
  *     replica_install.c a snapshot comes: asked for, written, switched to
  *     replica_source.c  snapshots go to peers
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
@@ -40,7 +41,6 @@ enum {
     FORWARDS_MAX = 1024,       /* values of other nodes that wait for a place in the window */
     RETRY_DOUBLINGS_MAX = 5,   /* retry intervals grow to 32 times the first */
     HASH_RING_SIZE = 4096,     /* state hashes kept, of the last entries applied */
-    TRIM_MARKS_MAX = 256,      /* candidates for trimming kept */
     FLUSH_PATIENCE = 4,        /* times what makes a flush due, until applying waits for it */
     CONTEST_PATIENCE = 4,      /* rounds of gossip, until clients are refused */
     LOAD_BYTES_MAX = 1 << 20,  /* payload bytes asked back from the log at once */
@@ -182,7 +182,6 @@ struct peer {
     uint64_t start;    /* of the process that answered at its address last; 0: none did */
     uint64_t resident; /* and the incarnation of that one */
     uint64_t applied;
-    uint64_t durable;
     uint64_t seen; /* writes of its log that it said were durable, in any of its lives */
     uint64_t heard_us;
     uint64_t gossip_life;   /* its incarnation when gossip came last; 0: none in this life */
@@ -317,9 +316,9 @@ struct replica {
     uint64_t found;      /* applied, at the start */
     uint64_t vouched;    /* up to here a peer of the same state knew a majority that had it */
     uint64_t hashes[HASH_RING_SIZE];
-    struct log_pos trim_marks[TRIM_MARKS_MAX];
-    uint32_t trim_marks_count;
-    uint64_t trim_step;
+
+    /* Trimming. */
+    struct log_ruler ruler;  /* has seen all that is applied */
     uint64_t trim_under_way; /* index; 0 none */
 
     /* State transfer. */
@@ -419,7 +418,7 @@ void replica_gossip_send(struct replica *r);
 /* The peer had this state at this index. What follows is judged with its next gossip. */
 void replica_state_compare(struct replica *r, struct peer *peer, uint64_t index, uint64_t hash);
 MUST_USE int replica_gossip_receive(struct replica *r, struct peer *peer, const struct message *m);
-/* An entry was applied: remembers its hash and, now and then, its position. */
+/* An entry was applied: remembers its hash. */
 MUST_USE int replica_gossip_applied(struct replica *r, struct log_pos pos);
 /* The state is contested, for a moment as a rule: nothing is applied or read until it is over. */
 bool replica_contest_waits(const struct replica *r);
@@ -427,6 +426,9 @@ bool replica_contest_waits(const struct replica *r);
 bool replica_state_confirmed(const struct replica *r);
 /* The state is confirmed, and no peer has told of a later one. */
 bool replica_level_with_peers(const struct replica *r);
+
+/* replica_trim.c */
+void replica_trim_init(struct replica *r, const struct logstore_recovery *recovery);
 void replica_trim(struct replica *r);
 
 /* replica_install.c */

@@ -1,6 +1,5 @@
 /*
- * test_replica_gossip.c - what nodes say of their states: who is right when two differ (R5, P9),
- * and how far the log may be dropped.
+ * test_replica_gossip.c - what nodes say of their states: who is right when two differ (R5, P9).
  */
 #include <stdio.h>
 #include <string.h>
@@ -18,17 +17,11 @@ static void flush_all(void)
 }
 
 /* What came of what a node said of its state; then a turn. */
-static int tell_durable(uint32_t from, uint64_t index, uint64_t hash, uint64_t durable)
-{
-    int err = node_hear(from, REPLICA_GOSSIP, .applied = index, .durable = durable,
-                        .hash_index = index, .hash = hash);
-    node_turn();
-    return err;
-}
-
 static int tell(uint32_t from, uint64_t index, uint64_t hash)
 {
-    return tell_durable(from, index, hash, 0);
+    int err = node_hear(from, REPLICA_GOSSIP, .applied = index, .hash_index = index, .hash = hash);
+    node_turn();
+    return err;
 }
 
 TEST_FIXTURE(node_setup, node_teardown)
@@ -56,7 +49,6 @@ TEST(test_replica_gossip_goes_to_all_peers)
         assert_non_null(m);
         assert_int_equal(m->to, to);
         assert_int_equal(m->applied, 1);
-        assert_int_equal(m->durable, 0);
         assert_int_equal(m->revision, 2);
         assert_int_equal(m->hash_index, 1);
         assert_true(m->hash == node_status().hash);
@@ -283,69 +275,4 @@ TEST(test_replica_hash_of_long_ago_is_not_compared)
     assert_false(node_status().contested);
     assert_ok(tell(2, 5000 - 4095, WRONG));
     assert_true(node_status().contested);
-}
-
-/* ---- trimming ---- */
-
-/* P10, R10: only behind what is durable on every member, each heard from in this life. */
-TEST(test_replica_log_is_trimmed_behind_all_members)
-{
-    node_start_leading();
-    node_choose_noops(100);
-    flush_all();
-    assert_int_equal(node_status().durable_applied, 100);
-    uint64_t hash = node_status().hash;
-    assert_int_equal(node.trim.index, 0);
-    assert_ok(tell_durable(2, 100, hash, 100));
-    assert_int_equal(node.trim.index, 0); /* node 3 was not heard */
-    assert_ok(tell_durable(3, 100, hash, 50));
-    assert_true(node.trim.index > 50 - 10 - 4);
-    assert_true(node.trim.index <= 50 - 10); /* trim_keep */
-    assert_int_equal(node.trim.epoch, 1);
-    uint64_t first = node.trim.index;
-    assert_ok(tell_durable(3, 100, hash, 100));
-    assert_int_equal(node.trim.index, first); /* one at a time */
-    node_trim_done();
-    assert_int_equal(node_status().log_first, first + 1);
-    assert_true(node.trim.index > first);
-    assert_true(node.trim.index <= 90);
-    node_trim_done();
-    assert_ok(node_restart());
-}
-
-TEST(test_replica_log_is_not_trimmed_beyond_our_own_state)
-{
-    node_start_leading();
-    node_choose_noops(100);
-    uint64_t hash = node_status().hash;
-    assert_ok(tell_durable(2, 100, hash, 100));
-    assert_ok(tell_durable(3, 100, hash, 100));
-    assert_int_equal(node.trim.index, 0);
-}
-
-/* A member that is away for long: the marks thin out, and trimming goes on when it is back. */
-TEST(test_replica_trimming_resumes_after_a_long_time)
-{
-    node.options.trim_keep = 0;
-    node_start_leading();
-    node_choose_noops(2000);
-    flush_all();
-    uint64_t hash = node_status().hash;
-    assert_ok(tell_durable(2, 2000, hash, 2000));
-    assert_ok(tell_durable(3, 2000, hash, 2000));
-    assert_true(node.trim.index > 1900);
-    assert_true(node.trim.index <= 2000);
-    node_trim_done();
-}
-
-/* Its state has to be rebuilt, so what it says is durable counts for nothing. */
-TEST(test_replica_log_is_kept_while_a_member_has_another_state)
-{
-    node_start_leading();
-    node_choose_noops(100);
-    flush_all();
-    uint64_t hash = node_status().hash;
-    assert_ok(tell_durable(2, 100, hash, 100));
-    assert_ok(tell_durable(3, 100, WRONG, 100));
-    assert_int_equal(node.trim.index, 0);
 }

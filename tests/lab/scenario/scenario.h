@@ -164,6 +164,7 @@ struct scenario_step {
     X(GOSSIP, "gossip", TIME, 1, SCENARIO_HOUR_US, gossip_us)                                      \
     X(FLUSH, "flush", TIME, 0, SCENARIO_HOUR_US, flush_us)                                         \
     X(TRIM_KEEP, "trim-keep", COUNT, 0, 1000000000, trim_keep)                                     \
+    X(TRIM_KEEP_BYTES, "trim-keep-bytes", BYTES, 0, SCENARIO_TERA, trim_keep_bytes)                \
     X(LOG_MEMORY, "log-memory", BYTES, 1, SCENARIO_TERA, log_memory_max)                           \
     X(LOG_SLOTS, "log-slots", COUNT, 1, 1 << 24, log_slots_max)                                    \
     X(BATCH_COMMANDS, "batch-commands", COUNT, 1, 8192, batch_commands_max)                        \

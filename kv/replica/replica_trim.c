@@ -1,0 +1,36 @@
+/*
+ * replica_trim.c - how far the log is dropped: by its size, and only behind the node's own durable
+ * state (R10, P10). No peer has a say. One that needs what is gone gets a snapshot.
+ */
+#include "base/assert.h"
+#include "kv/replica/replica_internal.h"
+
+void replica_trim_init(struct replica *r, const struct logstore_recovery *recovery)
+{
+    r->ruler = recovery->ruler;
+    for (uint32_t i = 0; i < recovery->entries_count; i++) {
+        if (recovery->entries[i].index <= state_applied(r->state)) {
+            log_ruler_add(&r->ruler, &recovery->entries[i]);
+        }
+    }
+}
+
+void replica_trim(struct replica *r)
+{
+    if (r->trim_under_way != 0 || replica_switching(r)) {
+        return;
+    }
+    const struct log_length keep = {.entries = r->options.trim_keep,
+                                    .bytes = r->options.trim_keep_bytes};
+    r->out_trim = log_ruler_cut(&r->ruler, keep, r->durable);
+    r->trim_under_way = r->out_trim.index;
+}
+
+void replica_log_trimmed(struct replica *r, struct log_pos pos)
+{
+    ASSERT(pos.index == r->trim_under_way);
+    r->trim_under_way = 0;
+    replica_mark(r, MARK_REPLICA_TRIMMED);
+    log_trim(r->log, pos);
+    r->dirty = true;
+}

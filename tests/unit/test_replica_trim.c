@@ -1,0 +1,88 @@
+/*
+ * test_replica_trim.c - how far the log is dropped. No peer says a word in these tests.
+ */
+#include "tests/support/test.h"
+#include "tests/support/test_replica.h"
+
+TEST_FIXTURE(node_setup, node_teardown)
+
+static void flush_all(void)
+{
+    node_pass(2 * node.options.flush_us);
+    node_settle();
+}
+
+/* How many entries the log holds when so many more were chosen, flushed and trimmed. */
+static uint64_t kept_after(uint32_t count)
+{
+    node_choose_noops(count);
+    flush_all();
+    while (node.trim.index != 0) {
+        node_trim_done();
+    }
+    return node_status().applied + 1 - node_status().log_first;
+}
+
+TEST(test_replica_log_is_trimmed_by_entries)
+{
+    node.options.trim_keep = 100;
+    node_start_leading();
+    assert_int_equal(kept_after(100), 100);
+    for (uint32_t i = 0; i < 20; i++) {
+        assert_in_range(kept_after(17), 100, 104);
+    }
+}
+
+TEST(test_replica_log_is_trimmed_by_bytes)
+{
+    node.options.trim_keep = 1000;
+    node.options.trim_keep_bytes = 10 * LOG_RULER_ENTRY_SIZE;
+    node_start_leading();
+    assert_int_equal(kept_after(30), 10);
+    node_put_now(1, "key", "a value that takes the room of an empty entry, and a little more");
+    assert_in_range(kept_after(0), 7, 9);
+}
+
+/* P10, R10 */
+TEST(test_replica_log_is_not_trimmed_beyond_our_own_state)
+{
+    node_start_leading();
+    node_choose_noops(100);
+    assert_int_equal(node.trim.index, 0);
+}
+
+TEST(test_replica_one_trim_is_under_way_at_a_time)
+{
+    node_start_leading();
+    for (uint32_t i = 0; i < 2; i++) {
+        node_choose_noops(20);
+        flush_all();
+        assert_int_equal(node.trim.index, 10);
+        assert_int_equal(node.trim.epoch, 1);
+    }
+    node_trim_done();
+    assert_int_equal(node.trim.index, 30);
+}
+
+TEST(test_replica_that_restarts_often_keeps_as_much)
+{
+    node.options.trim_keep = 1000;
+    node.options.trim_keep_bytes = 20 * LOG_RULER_ENTRY_SIZE;
+    node_start_leading();
+    assert_int_equal(kept_after(20), 20);
+    for (uint32_t i = 0; i < 10; i++) {
+        assert_ok(node_restart());
+        node_lead(1);
+        assert_int_equal(kept_after(3), 20);
+    }
+}
+
+TEST(test_replica_long_log_shrinks_to_a_new_setting)
+{
+    node.options.trim_keep = 30000; /* more notches than the ruler has */
+    node_start_leading();
+    assert_int_equal(kept_after(30000), 30000);
+    node.options.trim_keep = 10000;
+    assert_ok(node_restart());
+    assert_in_range(kept_after(0), 10000, 11000);
+}
