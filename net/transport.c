@@ -77,8 +77,8 @@ static void error_text(struct buf *error, const struct transport_options *option
 {
     if (error != NULL) {
         /* A line that does not fit is not worth a second error. */
-        ERR_IGNORE(buf_printf(error, "cannot listen for peers on %s:%u: %s", options->listen_host,
-                              (unsigned int) options->listen_port, why));
+        ERR_IGNORE(buf_printf(error, "cannot listen for peers on %s: %s",
+                              address_text(options->listen_host, options->listen_port).text, why));
     }
 }
 
@@ -100,30 +100,6 @@ static bool options_valid(const struct transport_options *o)
            o->reconnect_max_ms >= o->reconnect_min_ms;
 }
 
-/* The address to listen on. Looking up a name blocks, which is right before anything runs. */
-static int listen_address(struct transport *t, const struct transport_options *options,
-                          struct sockaddr_storage *ret_address, const char **ret_why)
-{
-    if (transport_address(options->listen_host, options->listen_port, ret_address) == OK) {
-        return OK;
-    }
-    char port[8];
-    int n = snprintf(port, sizeof port, "%u", (unsigned int) options->listen_port);
-    ASSERT(n > 0);
-    struct addrinfo hints = {.ai_family = AF_UNSPEC,
-                             .ai_socktype = SOCK_STREAM,
-                             .ai_flags = AI_PASSIVE};
-    uv_getaddrinfo_t request;
-    int rv = uv_getaddrinfo(t->shared.loop, &request, NULL, options->listen_host, port, &hints);
-    if (rv < 0) {
-        *ret_why = uv_strerror(rv);
-        return ERR_INVALID;
-    }
-    memcpy(ret_address, request.addrinfo->ai_addr, request.addrinfo->ai_addrlen);
-    uv_freeaddrinfo(request.addrinfo);
-    return OK;
-}
-
 static int listen_error(int rv)
 {
     if (rv == UV_EADDRINUSE) {
@@ -136,10 +112,9 @@ static int transport_listen(struct transport *t, const struct transport_options 
                             const char **ret_why)
 {
     struct sockaddr_storage address;
-    memset(&address, 0, sizeof address);
-    int err = listen_address(t, options, &address, ret_why);
-    if (err != OK) {
-        return err;
+    if (address_parse(options->listen_host, options->listen_port, &address) != OK) {
+        *ret_why = "not a numeric address";
+        return ERR_INVALID;
     }
     int size = sizeof address;
     int rv = uv_tcp_bind(&t->listener, (const struct sockaddr *) &address, 0);

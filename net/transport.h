@@ -42,7 +42,7 @@ struct transport;
 
 struct transport_peer {
     uint32_t id;
-    const char *host; /* name or address */
+    const char *host; /* address, or a name: resolved anew for each attempt to connect */
     uint16_t port;
 };
 
@@ -54,7 +54,7 @@ struct transport_greeting {
 };
 
 struct transport_options {
-    const char *listen_host; /* name or address, "::" for all */
+    const char *listen_host; /* numeric, "::" for all */
     uint16_t listen_port;    /* 0: any, see transport_port */
     uint32_t self;
     const struct transport_peer *peers; /* without self */

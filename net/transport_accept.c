@@ -269,9 +269,8 @@ static void set_address(struct visitor *v)
         port = v6->sin6_port;
         (void) uv_ip6_name(v6, host, sizeof host); /* it has room */
     }
-    bool brackets = address.ss_family == AF_INET6;
-    (void) snprintf(v->address, sizeof v->address, "%s%s%s:%u", brackets ? "[" : "", host,
-                    brackets ? "]" : "", (unsigned int) ntohs(port)); /* it fits */
+    (void) snprintf(v->address, sizeof v->address, "%.*s", ADDRESS_SIZE - 1,
+                    address_text(host, ntohs(port)).text); /* it fits */
 }
 
 static void visitor_accept(struct acceptor *a)

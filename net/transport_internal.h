@@ -19,12 +19,10 @@
 #include "base/err.h"
 #include "base/list.h"
 #include "base/rng.h"
+#include "net/address.h"
 #include "net/tls.h"
 #include "net/transport.h"
 
-struct addrinfo;
-struct sockaddr;
-struct sockaddr_storage;
 struct uv_tcp_s;
 
 enum { READ_SIZE = 64 * 1024, HOMES_COUNT = 64 };
@@ -48,10 +46,6 @@ struct transport_shared {
 /* Takes or drops a share in the life of the transport. */
 void transport_hold(struct transport_shared *shared);
 void transport_drop(struct transport_shared *shared);
-
-/* Makes an address of a numeric host. Errors: ERR_INVALID (a name, or nothing of an address). */
-int transport_address(const char *host, uint16_t port,
-                      struct sockaddr_storage *ret_address) MUST_USE;
 
 /* An address without its port, as a number: equal for those of one host, and not 0. An IPv6 host
  * has a whole network of addresses. */

@@ -7,7 +7,7 @@
  *
  * CONNECTING lasts until the TLS handshake is over; then this node says hello, and the peer's
  * answer decides. A connection is an object of its own, so that a new attempt can start while libuv
- * still closes the old one. A link lives until its timer and its name lookup are gone.
+ * still closes the old one. A link lives until its timer is gone.
  */
 
 #include "net/transport_internal.h"
@@ -38,18 +38,18 @@ struct outgoing {
     char *host;
     uint16_t port;
     enum link_state state;
-    uv_timer_t timer; /* back-off, or the time-out of an attempt */
-    uv_getaddrinfo_t lookup;
-    struct addrinfo *addresses;
-    const struct addrinfo *address; /* the one to try next */
-    struct sockaddr_storage numeric;
-    struct conn *conn;   /* from CONNECTING to UP */
-    uint64_t backoff_ms; /* the next one */
+    uv_timer_t timer;              /* back-off, or the time-out of an attempt */
+    struct address_lookup *lookup; /* while RESOLVING */
+    struct addresses addresses;
+    uint32_t tried;            /* of the addresses */
+    char refusal[REASON_SIZE]; /* of a hello at one of them: says more than the silence of the next
+                                */
+    struct conn *conn;         /* from CONNECTING to UP */
+    uint64_t backoff_ms;       /* the next one */
     uint64_t up_since_ms;
     bool was_up;
     bool reported_up; /* what on_link was called with last */
     char reported[REASON_SIZE];
-    uint32_t refs; /* timer, lookup */
 };
 
 static void connect_next(struct outgoing *o, const char *reason);
@@ -57,38 +57,6 @@ static void connect_next(struct outgoing *o, const char *reason);
 static struct outgoing *outgoing_of(struct link *link)
 {
     return container_of(link, struct outgoing, link);
-}
-
-static void outgoing_hold(struct outgoing *o)
-{
-    o->refs++;
-    transport_hold(o->shared);
-}
-
-static void outgoing_drop(struct outgoing *o)
-{
-    struct transport_shared *shared = o->shared;
-    ASSERT(o->refs > 0);
-    o->refs--;
-    if (o->refs == 0) {
-        ASSERT(o->state == LINK_CLOSED);
-        uv_freeaddrinfo(o->addresses);
-        free(o->host);
-        free(o);
-    }
-    transport_drop(shared);
-}
-
-int transport_address(const char *host, uint16_t port, struct sockaddr_storage *ret_address)
-{
-    struct sockaddr_storage address;
-    memset(&address, 0, sizeof address);
-    if (uv_ip4_addr(host, port, (struct sockaddr_in *) &address) != 0 &&
-        uv_ip6_addr(host, port, (struct sockaddr_in6 *) &address) != 0) {
-        return ERR_INVALID;
-    }
-    *ret_address = address;
-    return OK;
 }
 
 uint64_t transport_origin(const struct sockaddr *address)
@@ -189,9 +157,6 @@ static void link_up(struct outgoing *o)
 {
     struct transport_shared *shared = o->shared;
     (void) uv_timer_stop(&o->timer); /* never fails */
-    uv_freeaddrinfo(o->addresses);
-    o->addresses = NULL;
-    o->address = NULL;
     o->state = LINK_UP;
     o->up_since_ms = uv_now(shared->loop);
     shared->stats.reconnects += o->was_up ? 1 : 0;
@@ -215,9 +180,9 @@ static void on_frame(void *owner, struct blob *body)
     if (!conn_closed(c) && err == OK) {
         link_up(o);
     } else if (!conn_closed(c)) {
-        char reason[REASON_SIZE];
-        (void) snprintf(reason, sizeof reason, "%.*s", (int) why.size, (const char *) why.data);
-        connect_next(o, reason);
+        (void) snprintf(o->refusal, sizeof o->refusal, "%.*s", (int) why.size,
+                        (const char *) why.data);
+        connect_next(o, o->refusal);
     }
     buf_release(&why);
 }
@@ -260,49 +225,25 @@ static int dial(struct outgoing *o, const struct sockaddr *address)
 static void connect_next(struct outgoing *o, const char *reason)
 {
     drop_conn(o);
-    while (o->address != NULL) {
-        const struct addrinfo *a = o->address;
-        o->address = a->ai_next;
-        int rv = dial(o, a->ai_addr);
+    while (o->tried < o->addresses.count) {
+        int rv = dial(o, (const struct sockaddr *) &o->addresses.at[o->tried++]);
         if (rv == 0) {
             return;
         }
         reason = uv_strerror(rv);
         drop_conn(o);
     }
-    link_failed(o, reason);
+    link_failed(o, o->refusal[0] != '\0' ? o->refusal : reason);
 }
 
-static void on_lookup(uv_getaddrinfo_t *request, int status, struct addrinfo *addresses)
+static void on_lookup(void *ctx, const struct addresses *addresses)
 {
-    struct outgoing *o = request->data;
-    if (o->state != LINK_RESOLVING) {
-        uv_freeaddrinfo(addresses);
-    } else if (status < 0) {
-        link_failed(o, uv_strerror(status));
-    } else {
-        uv_freeaddrinfo(o->addresses);
-        o->addresses = addresses;
-        o->address = addresses;
-        connect_next(o, "the name has no address");
-    }
-    outgoing_drop(o);
-}
-
-static void lookup_start(struct outgoing *o)
-{
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    char port[8];
-    int n = snprintf(port, sizeof port, "%u", (unsigned int) o->port);
-    ASSERT(n > 0);
-    o->state = LINK_RESOLVING;
-    o->lookup.data = o;
-    int rv = uv_getaddrinfo(o->shared->loop, &o->lookup, on_lookup, o->host, port, &hints);
-    if (rv < 0) {
-        link_failed(o, uv_strerror(rv));
-    } else {
-        outgoing_hold(o);
-    }
+    struct outgoing *o = ctx;
+    o->lookup = NULL;
+    o->addresses = *addresses;
+    o->tried = 0;
+    o->refusal[0] = '\0';
+    connect_next(o, addresses->why);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -312,14 +253,8 @@ static void on_timer(uv_timer_t *timer)
         connect_next(o, "it does not answer in time");
         return;
     }
-    if (transport_address(o->host, o->port, &o->numeric) != OK) {
-        lookup_start(o);
-        return;
-    }
-    int rv = dial(o, (const struct sockaddr *) &o->numeric);
-    if (rv < 0) {
-        link_failed(o, uv_strerror(rv));
-    }
+    o->state = LINK_RESOLVING;
+    o->lookup = address_lookup_start(o->shared->loop, o->host, o->port, on_lookup, o);
 }
 
 /* ---- The interface */
@@ -336,7 +271,7 @@ struct link *link_new(struct transport_shared *shared, const struct transport_pe
     o->timer.data = o;
     /* Never fails: it only fills the handle. */
     (void) uv_timer_init(shared->loop, &o->timer);
-    outgoing_hold(o);
+    transport_hold(shared);
     timer_start(o, 0);
     return &o->link;
 }
@@ -368,7 +303,6 @@ void link_redial(struct link *link)
         return;
     }
     drop_conn(o);
-    o->address = NULL;
     o->state = LINK_WAITING;
     timer_start(o, 0);
 }
@@ -380,17 +314,18 @@ bool link_connected(const struct link *link)
 
 static void on_timer_closed(uv_handle_t *handle)
 {
-    outgoing_drop(handle->data);
+    struct outgoing *o = handle->data;
+    struct transport_shared *shared = o->shared;
+    free(o->host);
+    free(o);
+    transport_drop(shared);
 }
 
 void link_close(struct link *link)
 {
     struct outgoing *o = outgoing_of(link);
     ASSERT(o->state != LINK_CLOSED);
-    if (o->state == LINK_RESOLVING) {
-        /* When it is too late to cancel, on_lookup comes with a result that nobody wants. */
-        (void) uv_cancel((uv_req_t *) &o->lookup);
-    }
+    address_lookup_cancel(o->lookup);
     o->state = LINK_CLOSED;
     drop_conn(o);
     uv_close((uv_handle_t *) &o->timer, on_timer_closed);

@@ -16,6 +16,7 @@
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
+#include "net/address.h"
 
 enum {
     DEFAULT_TIMEOUT_MS = 5000, /* etcdctl's --command-timeout */
@@ -126,11 +127,9 @@ void cli_flush(struct cli *cli)
 
 char *cli_address(struct cli *cli, const char *scheme, const struct config_address *a)
 {
-    bool v6 = strchr(a->host, ':') != NULL;
-    size_t size = strlen(scheme) + strlen(a->host) + 16;
+    size_t size = strlen(scheme) + ADDRESS_TEXT_SIZE;
     char *text = arena_alloc(&cli->arena, size);
-    (void) snprintf(text, size, "%s%s%s%s:%u", scheme, v6 ? "[" : "", a->host, v6 ? "]" : "",
-                    a->port); /* it fits */
+    (void) snprintf(text, size, "%s%s", scheme, address_text(a->host, a->port).text); /* it fits */
     return text;
 }
 

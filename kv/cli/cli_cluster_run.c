@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/cli/cli_cluster.h"
+#include "net/address.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -163,9 +164,11 @@ static bool in_use(const struct config_address *a)
 {
     struct sockaddr_storage address = {0};
     const int on = 1;
-    if (uv_ip4_addr(a->host, a->port, (struct sockaddr_in *) &address) != 0 &&
-        uv_ip6_addr(a->host, a->port, (struct sockaddr_in6 *) &address) != 0) {
-        return false; /* a name: the node looks it up */
+    struct addresses found;
+    struct address_text own;
+    address_resolve(a->host, a->port, &found);
+    if (!addresses_own(&found, &own) || address_parse(own.text, a->port, &address) != OK) {
+        return false; /* the node says what is wrong */
     }
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool used = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&

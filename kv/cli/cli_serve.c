@@ -12,6 +12,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
 #include "kv/server/server.h"
+#include "net/address.h"
 #include "proto/rpc.pb-c.h"
 
 enum { HELP_MAX = 64 * 1024 };
@@ -290,6 +291,34 @@ static void set_log(const struct config *c, const struct cli_args *args)
     diag_set_sink(diag_stderr_sink, NULL);
 }
 
+/* Only a warning: the name may exist later, or only where the nodes run. */
+static void check_name(const char *node, const char *key, const struct config_address *a)
+{
+    struct addresses found;
+    address_resolve(a->host, a->port, &found);
+    if (found.count == 0) {
+        cli_note("warning: %s of %s, %s: %s; check the spelling, unless the name appears later",
+                 key, node, address_text(a->host, a->port).text, found.why);
+    }
+}
+
+static void check_names(const struct config *c)
+{
+    for (uint32_t i = 0; i < c->cluster.members_count; i++) {
+        const struct config_member *m = &c->cluster.members[i];
+        check_name(m->name, "peer", &m->peer);
+        if (strcmp(m->client.host, m->peer.host) != 0) {
+            check_name(m->name, "client", &m->client);
+        }
+    }
+    if (c->node.listen_peer[0] != '\0') {
+        check_name(c->self->name, "node.listen_peer", &c->listen_peer);
+    }
+    if (c->node.listen_client[0] != '\0') {
+        check_name(c->self->name, "node.listen_client", &c->listen_client);
+    }
+}
+
 /* A file for all nodes needs no node to be checked. */
 static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
@@ -301,6 +330,7 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
         code = map_options(cli, args, s);
     }
     if (code == CLI_OK) {
+        check_names(c);
         cli_print(cli, "%s is valid: cluster '%s', engine %s, %u member%s\n", c->file,
                   c->cluster.name, c->cluster.engine, c->cluster.members_count,
                   c->cluster.members_count == 1 ? "" : "s");

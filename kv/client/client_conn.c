@@ -7,7 +7,6 @@
  */
 #include "kv/client/client_conn.h"
 
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "net/address.h"
 
 enum { READ_SIZE = 64 * 1024, REASON_MAX = 256 };
 
@@ -38,20 +38,19 @@ struct client_conn {
     struct client_conn_options options;
     char *name; /* host:port, as written */
     char *host;
-    char *port;
+    uint16_t port;
     uint8_t state; /* enum conn_state */
     bool closing;
-    int bad_name;     /* libuv's error for a name it does not even look up, or 0 */
-    uint32_t handles; /* that keep this alive: sockets, timer, resolver */
+    uint32_t handles; /* that keep this alive: sockets, timer */
     uv_timer_t timer;
-    uv_getaddrinfo_t resolver;
-    struct addrinfo *addresses;
-    struct addrinfo *address;    /* the one being tried */
+    struct address_lookup *lookup; /* while it resolves */
+    struct addresses addresses;
+    uint32_t tried;              /* of the addresses */
     struct conn_socket *current; /* being connected, or up */
     struct list sockets;
 };
 
-static void try_address(struct client_conn *c, int last_error);
+static void try_address(struct client_conn *c, const char *reason);
 
 /* ---- Names ---- */
 
@@ -89,7 +88,7 @@ static int split_name(struct client_conn *c, struct buf *error)
     }
     c->host = xcalloc(1, (size_t) (end - first) + 1);
     memcpy(c->host, first, (size_t) (end - first));
-    c->port = xstrdup(colon + 1);
+    c->port = (uint16_t) port;
     return OK;
 }
 
@@ -115,12 +114,8 @@ static int parse_endpoint(struct client_conn *c, const char *endpoint, struct bu
 
 static void conn_free(struct client_conn *c)
 {
-    if (c->addresses != NULL) {
-        uv_freeaddrinfo(c->addresses);
-    }
     free(c->name);
     free(c->host);
-    free(c->port);
     free(c);
 }
 
@@ -178,7 +173,6 @@ int client_conn_new(const struct client_conn_options *options, struct client_con
     c->options.endpoint = c->name;
     ERR_IGNORE(uv_timer_init(options->loop, &c->timer)); /* cannot fail */
     c->timer.data = c;
-    c->resolver.data = c;
     c->handles = 1;
     *ret_conn = c;
     return OK;
@@ -193,9 +187,7 @@ void client_conn_close(struct client_conn *c)
     LIST_FOR_EACH(&c->sockets, node) {
         socket_close(list_entry(node, struct conn_socket, node));
     }
-    if (c->state == CONN_RESOLVING) {
-        ERR_IGNORE(uv_cancel((uv_req_t *) &c->resolver)); /* running: its callback comes later */
-    }
+    address_lookup_cancel(c->lookup);
     uv_close((uv_handle_t *) &c->timer, on_timer_closed);
 }
 
@@ -396,14 +388,26 @@ static void on_connect(uv_connect_t *connect, int status)
         return;
     }
     socket_close(s);
-    c->address = c->address->ai_next;
-    try_address(c, status);
+    try_address(c, uv_strerror(status));
 }
 
-/* Connects to c->address and, when that fails, to those after it. */
-static void try_address(struct client_conn *c, int last_error)
+static void on_timeout(uv_timer_t *timer)
 {
-    while (c->address != NULL) {
+    struct client_conn *c = timer->data;
+    if (c->state == CONN_RESOLVING) {
+        /* The state stays, so that no second lookup begins; a late answer still counts. */
+        c->options.on_down(c->options.ctx, false, "resolving the name takes too long");
+        return;
+    }
+    socket_close(c->current);
+    try_address(c, "connecting timed out");
+}
+
+/* Tries the addresses that are left; `reason` is why the one before did not do. */
+static void try_address(struct client_conn *c, const char *reason)
+{
+    while (c->tried < c->addresses.count) {
+        const struct sockaddr *address = (const struct sockaddr *) &c->addresses.at[c->tried++];
         struct conn_socket *s = xcalloc(1, sizeof *s);
         ERR_IGNORE(uv_tcp_init(c->options.loop, &s->tcp)); /* makes no socket yet: cannot fail */
         s->conn = c;
@@ -412,76 +416,33 @@ static void try_address(struct client_conn *c, int last_error)
         list_push_back(&c->sockets, &s->node);
         c->handles++;
         c->current = s;
-        last_error = uv_tcp_connect(&s->connect, &s->tcp, c->address->ai_addr, on_connect);
-        if (last_error == 0) {
+        int rv = uv_tcp_connect(&s->connect, &s->tcp, address, on_connect);
+        if (rv == 0) {
+            ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0));
             return;
         }
         socket_close(s);
-        c->address = c->address->ai_next;
+        reason = uv_strerror(rv);
     }
-    go_down(c, "%s", uv_strerror(last_error));
+    go_down(c, "%s", reason);
 }
 
-static void on_timeout(uv_timer_t *timer)
+static void on_resolved(void *ctx, const struct addresses *addresses)
 {
-    struct client_conn *c = timer->data;
-    if (c->state == CONN_RESOLVING) {
-        /* The request is still with libuv: the state stays, so that it is not begun twice; its
-         * callback, late or canceled, ends the attempt. */
-        if (uv_cancel((uv_req_t *) &c->resolver) == 0) {
-            return;
-        }
-        c->options.on_down(c->options.ctx, false, "resolving the name takes too long");
-        return;
-    }
-    if (c->bad_name != 0) {
-        go_down(c, "cannot resolve the name: %s", uv_strerror(c->bad_name));
-        return;
-    }
-    go_down(c, "%s", "connecting timed out");
-}
-
-static void on_resolved(uv_getaddrinfo_t *resolver, int status, struct addrinfo *addresses)
-{
-    struct client_conn *c = resolver->data;
-    if (c->closing || c->state != CONN_RESOLVING) {
-        uv_freeaddrinfo(addresses);
-        handle_gone(c);
-        return;
-    }
-    c->handles--; /* the timer still keeps it alive */
-    if (status != 0) {
-        go_down(c, "cannot resolve the name: %s",
-                status == UV_ECANCELED ? "no answer in time" : uv_strerror(status));
-        return;
-    }
-    c->addresses = addresses;
-    c->address = addresses;
+    struct client_conn *c = ctx;
+    c->lookup = NULL;
+    c->addresses = *addresses;
+    c->tried = 0;
     c->state = CONN_CONNECTING;
-    /* Anew: a late answer may come after the timer of its attempt. */
-    ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0));
-    try_address(c, UV_EAI_NODATA);
+    try_address(c, addresses->why);
 }
 
 void client_conn_connect(struct client_conn *c)
 {
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     if (c->closing || c->state != CONN_IDLE) {
         return;
     }
-    if (c->addresses != NULL) {
-        uv_freeaddrinfo(c->addresses);
-        c->addresses = NULL;
-    }
     c->state = CONN_RESOLVING;
     ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0)); /* not closing */
-    int err = uv_getaddrinfo(c->options.loop, &c->resolver, on_resolved, c->host, c->port, &hints);
-    if (err != 0) {
-        /* A name that is too long or not legal. Said from the loop, as every failure. */
-        c->state = CONN_CONNECTING;
-        c->bad_name = err;
-        ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, 0, 0));
-        return;
-    }
-    c->handles++;
+    c->lookup = address_lookup_start(c->options.loop, c->host, c->port, on_resolved, c);
 }

@@ -32,6 +32,8 @@ enum {
     TURN_ROUNDS_MAX = 16,
     ERROR_MAX = 4096,
     GOODBYE_US = 500 * 1000, /* stopping: clients have this long to leave after the last call */
+    NAME_RETRY_MS = 500,
+    NAME_WARN_EVERY = 120, /* attempts */
     FILES_MIN = 128,
     FILES_OWN = 64, /* stores, threads, listeners; about 25 are in use, more while compacting */
 };
@@ -361,6 +363,11 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct server *s = handle->data;
     struct server_loop *h = s->handles;
+    if (s->replica == NULL) { /* it still waits for its name */
+        h->stopping = true;
+        uv_stop(s->loop);
+        return;
+    }
     if (h->stopping) {
         DIAG_INFO("second signal: stopping at once");
         close_all(s);
@@ -420,7 +427,6 @@ static int start_handles(struct server *s, struct buf *error)
             return ERR_IO;
         }
     }
-    ERR_IGNORE(uv_prepare_start(&h->prepare, turn));
     return OK;
 }
 
@@ -549,6 +555,62 @@ static int share_files(struct server *s, struct buf *error)
     return OK;
 }
 
+/* The wait for a name to listen on. */
+struct own_name {
+    struct server *server;
+    const char *key; /* of the configuration */
+    const char *host;
+    uint16_t port;
+    struct address_text *found;
+    struct address_lookup *lookup;
+    uint32_t failures;
+};
+
+static void on_own_name(void *ctx, const struct addresses *addresses)
+{
+    struct own_name *n = ctx;
+    n->lookup = NULL;
+    if (addresses_own(addresses, n->found)) {
+        uv_stop(n->server->loop);
+    } else if (n->failures++ % NAME_WARN_EVERY == 0) {
+        DIAG_WARN("cannot listen on %s yet: %s; trying again; if this lasts, "
+                  "correct the name or set node.%s",
+                  address_text(n->host, n->port).text,
+                  addresses->count == 0 ? addresses->why
+                                        : "the name has no address of this machine",
+                  n->key);
+    }
+}
+
+static void ask_own_name(uv_timer_t *timer)
+{
+    struct own_name *n = timer->data;
+    if (n->lookup == NULL) {
+        n->lookup = address_lookup_start(timer->loop, n->host, n->port, on_own_name, n);
+    }
+}
+
+/* Runs the loop until the host has an address of this machine: a container may start before its
+ * name points to it. False if a signal ends the wait. */
+static bool await_own_name(struct server *s, const char *key, const char *host, uint16_t port,
+                           struct address_text *ret_host)
+{
+    struct server_loop *h = s->handles;
+    struct own_name n = {.server = s, .key = key, .host = host, .port = port, .found = ret_host};
+    struct sockaddr_storage numeric;
+    if (address_parse(host, port, &numeric) == OK) {
+        (void) snprintf(ret_host->text, sizeof ret_host->text, "%s", host); /* it fits */
+        return true;
+    }
+    h->timer.data = &n;
+    ERR_IGNORE(uv_timer_start(&h->timer, ask_own_name, 0, NAME_RETRY_MS)); /* not closing */
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                           /* until uv_stop */
+    ERR_IGNORE(uv_timer_stop(&h->timer));
+    h->timer.data = NULL;
+    address_lookup_cancel(n.lookup);
+    return !h->stopping;
+}
+
 static int start(struct server *s, struct buf *error)
 {
     struct api_options api = s->options->api;
@@ -598,8 +660,9 @@ static void log_start(struct server *s)
                   "on with %s, as its data says; 'synod cluster engine' changes the engine",
                   engine_name(engine_by_id(o->identity.engine)), engine);
     }
-    DIAG_INFO("serving clients on %s:%u, peers on %s:%u", o->client_host, o->client_port,
-              o->transport.listen_host, o->transport.listen_port);
+    DIAG_INFO("serving clients on %s, peers on %s",
+              address_text(s->client_host.text, o->client_port).text,
+              address_text(s->peer_host.text, o->transport.listen_port).text);
 }
 
 static void release(struct server *s)
@@ -633,10 +696,15 @@ int server_run(const struct server_options *options, struct buf *error)
         return ERR_IO;
     }
     int err = start_handles(&s, error);
-    if (err == OK) {
+    if (err == OK &&
+        await_own_name(&s, "listen_peer", options->transport.listen_host,
+                       options->transport.listen_port, &s.peer_host) &&
+        await_own_name(&s, "listen_client", options->client_host, options->client_port,
+                       &s.client_host)) {
         err = start(&s, error);
     }
-    if (err == OK) {
+    if (err == OK && !handles.stopping) {
+        ERR_IGNORE(uv_prepare_start(&handles.prepare, turn)); /* cannot fail */
         log_start(&s);
         ERR_IGNORE(uv_run(s.loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
         err = s.fatal;

@@ -30,7 +30,7 @@ struct server_options {
     size_t state_write_buffer;
     size_t state_cache;
 
-    const char *client_host;
+    const char *client_host; /* may be a name, and so may transport.listen_host here */
     uint16_t client_port;
     uint32_t connections_max;
 

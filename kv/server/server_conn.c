@@ -229,30 +229,25 @@ static void on_connection(uv_stream_t *listener, int status)
 
 static int bind_listener(struct server *s, struct server_clients *clients, struct buf *error)
 {
-    const char *host = s->options->client_host;
+    const char *host = s->client_host.text;
     uint16_t port = s->options->client_port;
     struct sockaddr_storage address;
-    if (uv_ip4_addr(host, port, (struct sockaddr_in *) &address) != 0 &&
-        uv_ip6_addr(host, port, (struct sockaddr_in6 *) &address) != 0) {
-        ERR_IGNORE(buf_printf(error,
-                              "client address %s:%u: not an IP address; the address to listen on "
-                              "must be numeric (0.0.0.0 for all interfaces)",
-                              host, port));
-        return ERR_INVALID;
-    }
-    int rc = uv_tcp_bind(&clients->listener, (const struct sockaddr *) &address, 0);
+    int rc = address_parse(host, port, &address) == OK
+                 ? uv_tcp_bind(&clients->listener, (const struct sockaddr *) &address, 0)
+                 : UV_EINVAL;
     if (rc == 0) {
         rc = uv_listen((uv_stream_t *) &clients->listener, LISTEN_BACKLOG, on_connection);
     }
     if (rc == UV_EADDRINUSE) {
         ERR_IGNORE(buf_printf(error,
-                              "client address %s:%u is in use: another node or etcd runs there; "
+                              "client address %s is in use: another node or etcd runs there; "
                               "end it or choose another port",
-                              host, port));
+                              address_text(host, port).text));
         return ERR_ADDRESS_IN_USE;
     }
     if (rc != 0) {
-        ERR_IGNORE(buf_printf(error, "client address %s:%u: %s", host, port, uv_strerror(rc)));
+        ERR_IGNORE(buf_printf(error, "client address %s: %s", address_text(host, port).text,
+                              uv_strerror(rc)));
         return ERR_IO;
     }
     return OK;

@@ -14,6 +14,7 @@
 #include "kv/server/server.h"
 #include "kv/server/trace_json.h"
 #include "kv/server/worker.h"
+#include "net/address.h"
 
 struct uv_loop_s;
 struct server_loop;    /* server.c: libuv handles */
@@ -31,6 +32,8 @@ struct server {
     const struct server_options *options;
     struct uv_loop_s *loop;
     struct server_loop *handles;
+    struct address_text peer_host; /* numeric: where it listens */
+    struct address_text client_host;
     struct node_data data; /* stores; machine and recovery are handed to the replica */
     struct replica *replica;
     struct api *api;

@@ -67,11 +67,11 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     s->linked = up ? s->linked | bit : s->linked & ~bit;
     if (up) {
         s->news[slot].reason[0] = '\0';
-        DIAG_INFO("connected to node %u (%s, %s:%u)", peer, name, p->host, p->port);
+        DIAG_INFO("connected to node %u (%s, %s)", peer, name, address_text(p->host, p->port).text);
     } else if (s->fatal == OK && is_news(s, slot, reason)) {
-        DIAG_WARN("%s node %u (%s, %s:%u): %s; trying again",
-                  was_up ? "lost the connection to" : "cannot reach", peer, name, p->host, p->port,
-                  reason);
+        DIAG_WARN("%s node %u (%s, %s): %s; trying again",
+                  was_up ? "lost the connection to" : "cannot reach", peer, name,
+                  address_text(p->host, p->port).text, reason);
     }
 }
 
@@ -120,8 +120,8 @@ void server_peer_await(struct server *s, const struct replica_status *status)
                                  : s->news[i].reason;
 
         if (status->peers[i].awaited) {
-            DIAG_WARN("the cluster has not begun: waiting for node %u (%s, %s:%u): %s", p[i].id,
-                      s->options->peer_names[i], p[i].host, p[i].port,
+            DIAG_WARN("the cluster has not begun: waiting for node %u (%s, %s): %s", p[i].id,
+                      s->options->peer_names[i], address_text(p[i].host, p[i].port).text,
                       reason[0] == '\0' ? "no answer yet" : reason);
         }
     }
@@ -227,6 +227,7 @@ int server_peer_start(struct server *s, struct buf *error)
     arena_init(&s->peer_arena, PEER_ARENA_CHUNK, PEER_ARENA_MAX);
     buf_init(&s->peer_head, SIZE_MAX);
     s->await_ms = uv_now(s->loop) + AWAIT_MS;
+    options.listen_host = s->peer_host.text;
     options.identity = s->key;
     options.make_hello = make_hello;
     options.on_hello = on_hello;

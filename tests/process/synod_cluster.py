@@ -96,6 +96,7 @@ class Node:
         self.cluster = cluster
         self.id = number
         self.name = f"n{number}"
+        self.host = "127.0.0.1"
         self.peer_port = peer_port
         self.client_port = client_port
         self.process = None
@@ -105,7 +106,7 @@ class Node:
 
     @property
     def endpoint(self):
-        return f"127.0.0.1:{self.client_port}"
+        return f"{self.host}:{self.client_port}"
 
     @property
     def pid(self):
@@ -193,8 +194,8 @@ class Cluster:
     def write_config(self):
         lines = ["cluster:", f"  name: {self.name}", f"  engine: {self.engine}", "  members:"]
         for n in self.nodes.values():
-            lines.append(f'    - {{id: {n.id}, name: {n.name}, peer: "127.0.0.1:{n.peer_port}", '
-                         f'client: "127.0.0.1:{n.client_port}"}}')
+            lines.append(f'    - {{id: {n.id}, name: {n.name}, peer: "{n.host}:{n.peer_port}", '
+                         f'client: "{n.host}:{n.client_port}"}}')
         for section, keys in self.sections.items():
             lines.append(f"{section}:")
             lines += [f"  {key}: {value}" for key, value in keys.items()]

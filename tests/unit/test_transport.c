@@ -103,7 +103,6 @@ TEST(test_transport_ipv6_and_names)
     struct end *a = end_new(1);
     struct end *b = end_new(2);
     a->options.listen_host = "::1";
-    b->options.listen_host = "localhost";
     end_open(a);
     end_open(b);
     end_dial(a, 2, "localhost", transport_port(b->t));

@@ -1,0 +1,174 @@
+/*
+ * address.c - see address.h.
+ */
+#include "net/address.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+struct address_lookup {
+    uv_async_t done;
+    uv_mutex_t mutex; /* of `ended` and `found` */
+    bool ended;       /* `done` is closed, and its loop may be gone */
+    struct addresses found;
+    atomic_uint refs; /* loop, thread */
+    char *host;
+    uint16_t port;
+    void (*on_done)(void *ctx, const struct addresses *);
+    void *ctx;
+};
+
+struct address_text address_text(const char *host, uint16_t port)
+{
+    struct address_text t;
+    (void) snprintf(t.text, sizeof t.text, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
+                    (unsigned int) port); /* a legal name fits */
+    return t;
+}
+
+int address_parse(const char *host, uint16_t port, struct sockaddr_storage *ret_address)
+{
+    struct sockaddr_storage address = {0};
+    if (uv_ip4_addr(host, port, (struct sockaddr_in *) &address) != 0 &&
+        uv_ip6_addr(host, port, (struct sockaddr_in6 *) &address) != 0) {
+        return ERR_INVALID;
+    }
+    *ret_address = address;
+    return OK;
+}
+
+void address_resolve(const char *host, uint16_t port, struct addresses *ret_addresses)
+{
+    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    struct addresses *found = ret_addresses;
+    struct addrinfo *list = NULL;
+    char service[8];
+    memset(found, 0, sizeof *found);
+    (void) snprintf(service, sizeof service, "%u", (unsigned int) port); /* it fits */
+    int rv = getaddrinfo(host, service, &hints, &list);
+    if (rv != 0) {
+        (void) snprintf(found->why, sizeof found->why, "cannot resolve the name: %s",
+                        gai_strerror(rv)); /* a longer text is cut */
+        return;
+    }
+    for (struct addrinfo *a = list; a != NULL && found->count < ADDRESSES_MAX; a = a->ai_next) {
+        memcpy(&found->at[found->count++], a->ai_addr, a->ai_addrlen);
+    }
+    freeaddrinfo(list);
+}
+
+/* An address that is in use or forbidden counts: whoever listens on it will report that. */
+static bool is_own(const struct sockaddr_storage *address)
+{
+    const int on = 1;
+    int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return errno != EAFNOSUPPORT;
+    }
+    (void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* to be in nobody's way */
+    bool own =
+        bind(fd, (const struct sockaddr *) address, sizeof *address) == 0 || errno != EADDRNOTAVAIL;
+    (void) close(fd); /* nothing was written */
+    return own;
+}
+
+bool addresses_own(const struct addresses *addresses, struct address_text *ret_host)
+{
+    const struct sockaddr_storage *best = NULL;
+    for (uint32_t i = 0; i < addresses->count; i++) {
+        const struct sockaddr_storage *a = &addresses->at[i];
+        if ((best == NULL || (best->ss_family != AF_INET && a->ss_family == AF_INET)) &&
+            is_own(a)) {
+            best = a;
+        }
+    }
+    return best != NULL && getnameinfo((const struct sockaddr *) best, sizeof *best, ret_host->text,
+                                       sizeof ret_host->text, NULL, 0, NI_NUMERICHOST) == 0;
+}
+
+/* ---- Lookups */
+
+static void lookup_drop(struct address_lookup *l)
+{
+    if (atomic_fetch_sub(&l->refs, 1) == 1) {
+        uv_mutex_destroy(&l->mutex);
+        free(l->host);
+        free(l);
+    }
+}
+
+static void lookup_answer(struct address_lookup *l, const struct addresses *found)
+{
+    uv_mutex_lock(&l->mutex);
+    if (!l->ended) {
+        l->found = *found;
+        (void) uv_async_send(&l->done); /* never fails */
+    }
+    uv_mutex_unlock(&l->mutex);
+}
+
+static void *lookup_main(void *arg)
+{
+    struct address_lookup *l = arg;
+    struct addresses found;
+    address_resolve(l->host, l->port, &found);
+    lookup_answer(l, &found);
+    lookup_drop(l);
+    return NULL;
+}
+
+static void on_answer(uv_async_t *done)
+{
+    struct address_lookup *l = done->data;
+    address_lookup_cancel(l); /* it lives until its handle is closed */
+    l->on_done(l->ctx, &l->found);
+}
+
+struct address_lookup *address_lookup_start(struct uv_loop_s *loop, const char *host, uint16_t port,
+                                            void (*on_done)(void *ctx, const struct addresses *),
+                                            void *ctx)
+{
+    struct address_lookup *l = xmalloc(sizeof *l);
+    struct addresses found = {.why = "cannot resolve the name: too many threads (ulimit -u)"};
+    pthread_t thread;
+    *l = (struct address_lookup){
+        .refs = 2, .host = xstrdup(host), .port = port, .on_done = on_done, .ctx = ctx};
+    ASSERT(uv_mutex_init(&l->mutex) == 0);
+    ASSERT(uv_async_init(loop, &l->done, on_answer) == 0); /* the loop has its file already */
+    l->done.data = l;
+    if (address_parse(host, port, &found.at[0]) == OK) {
+        found.count = 1;
+    } else if (pthread_create(&thread, NULL, lookup_main, l) == 0) {
+        (void) pthread_detach(thread); /* never fails for a new thread */
+        return l;
+    }
+    l->refs = 1;
+    lookup_answer(l, &found);
+    return l;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    lookup_drop(handle->data);
+}
+
+void address_lookup_cancel(struct address_lookup *lookup)
+{
+    if (lookup != NULL) {
+        uv_mutex_lock(&lookup->mutex);
+        lookup->ended = true;
+        uv_mutex_unlock(&lookup->mutex);
+        uv_close((uv_handle_t *) &lookup->done, on_closed);
+    }
+}

@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+"""Host names (docs/host-names.md). The script runs in namespaces of its own, where it has a private
+/etc/hosts, a private network and a name server that never answers.
+"""
+
+import contextlib
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+
+from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Skip, run_cases, synod, wait_for
+
+ETC = {"hosts": "", "host.conf": "multi on\n", "nsswitch.conf": "hosts: files dns\n",
+       "resolv.conf": "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n"}
+
+
+def enter_namespaces():
+    """Runs this script again inside them. There it gives the file that stands for /etc/hosts."""
+    if "SYNOD_TEST_HOSTS" in os.environ:
+        return os.environ["SYNOD_TEST_HOSTS"]
+    with tempfile.TemporaryDirectory(prefix="synod-test-") as etc:
+        steps = ["ip link set lo up"]
+        for name, text in ETC.items():
+            with open(f"{etc}/{name}", "w", encoding="utf-8") as f:
+                f.write(text)
+            steps.append(f'mount --bind "$0/{name}" /etc/{name}')
+        inside = ["env", f"SYNOD_TEST_HOSTS={etc}/hosts", "unshare", "--map-root-user", "--mount",
+                  "--net", "sh", "-c", " && ".join([*steps, 'exec "$@"']), etc]
+        if subprocess.call([*inside, "true"]) != 0:
+            print("skipped: needs unshare, ip and user namespaces")
+            sys.exit(77)
+        sys.exit(subprocess.call([*inside, sys.executable, *sys.argv]))
+
+
+def names(**addresses):
+    """From now on only these names resolve, each to its addresses."""
+    with open(HOSTS, "w", encoding="utf-8") as f:
+        f.writelines(f"{a} {name}\n" for name, text in addresses.items() for a in text.split())
+
+
+def cluster(*hosts):
+    c = Cluster(nodes=len(hosts), sections={"timing": {"election_ms": 300, "grace_ms": 500}})
+    for node, host in zip(c.nodes.values(), hosts):
+        node.host = host
+    c.write_config()
+    return c
+
+
+def says(node, text):
+    wait_for(lambda: text in node.log(), f"{node.name} to say '{text}'")
+
+
+def writes_arrive(c):
+    def revision():
+        return c.status()[1]["header"]["revision"]
+    first = revision()
+    wait_for(lambda: revision() > first + 5, "writes to arrive")
+
+
+def need_ipv6():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError as error:
+        raise Skip("no IPv6") from error
+
+
+@contextlib.contextmanager
+def silent_name_server():
+    """Gives a function that waits until somebody has asked for all of these names."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+        s.bind(("127.0.0.1", 53))
+        s.settimeout(PATIENCE)
+
+        def asked(*hosts):
+            heard = b""
+            while not all(host.encode() in heard for host in hosts):
+                heard += s.recv(512)
+        yield asked
+
+
+def test_names_appear_late_and_a_member_moves():
+    names(a="127.0.0.11", c="192.0.2.1")
+    with cluster("a", "b", "c") as c:
+        check = synod("serve", "--config", c.config_path, "--check")
+        assert check.returncode == OK and check.stderr.count(b"warning") == 1, check
+        assert b"peer of n2, b:" in check.stderr, check
+        c.start(ready=False)
+        says(c[1], f"(n2, b:{c[2].peer_port}): cannot resolve the name")
+        says(c[2], "yet: cannot resolve the name")
+        says(c[3], "yet: the name has no address of this machine")
+        names(a="127.0.0.11", b="127.0.0.12", c="127.0.0.13")
+        c.wait_ready()
+        c.kill(2)
+        load = subprocess.Popen([SYNOD + "-bench", "put", "--rate", "100", "--duration", "600s",
+                                 "--clients", "1", "--endpoints", c[3].endpoint])
+        try:
+            writes_arrive(c)
+            load.send_signal(signal.SIGSTOP)  # it would give up while nobody listens
+            c.kill(3)
+            names(a="127.0.0.11", c="127.0.0.23")
+            c.start(3)
+            says(c[3], "serving clients on 127.0.0.23:")
+            load.send_signal(signal.SIGCONT)
+            writes_arrive(c)
+        finally:
+            load.kill()
+            load.wait()
+
+
+def test_several_addresses_and_ipv6():
+    need_ipv6()
+    names(localhost="::1 127.0.0.1", six="192.0.2.1 ::1")
+    with cluster("localhost", "six", "[::1]") as c:
+        c.start()
+        says(c[1], "serving clients on 127.0.0.1:")
+        says(c[2], "serving clients on [::1]:")
+        says(c[2], "connected to node 1 (n1, localhost:")
+        says(c[2], "connected to node 3 (n3, [::1]:")
+        subprocess.run([SYNOD + "-bench", "put", "--total", "20", "--endpoints",
+                        ",".join(c.endpoints)], check=True, stdout=subprocess.DEVNULL)
+
+
+def test_a_client_passes_an_address_that_does_not_answer():
+    need_ipv6()
+    names(a="::1 127.0.0.1")
+    with cluster("a") as c:
+        c.start()
+        first = ("::1", c[1].client_port)
+        with socket.create_server(first, family=socket.AF_INET6, backlog=0):
+            with socket.create_connection(first):  # fills the queue
+                c.put("k", "v")
+
+
+def test_the_next_address_does_not_hide_a_refusal():
+    names(a="127.0.0.11", b="127.0.0.12 127.0.0.13")
+    with cluster("a", "b") as c:
+        c.start(1, ready=False)
+        says(c[1], "serving clients")
+        c.name = "another"
+        c.write_config()
+        c.start(2, ready=False)
+        wait_for(lambda: any("cannot reach node 2" in line and "another" in line
+                             for line in c[1].log().splitlines()), "the reason")
+
+
+def test_a_silent_name_server_holds_up_nothing():
+    names(a="127.0.0.11", b="127.0.0.12", c="127.0.0.13", fourth="127.0.0.14", fifth="127.0.0.15")
+    with cluster("a", "b", "c", "fourth", "fifth") as c, silent_name_server() as asked:
+        c.start()
+        c.kill()
+        names(a="127.0.0.11", b="127.0.0.12", c="127.0.0.13")
+        c.start(4, ready=False)
+        asked("fourth")
+        assert c[4].stop() == OK
+        c.start(1, ready=False)
+        asked("fourth", "fifth")
+        c.start(2, 3)
+        c.put("k", "v", node=1)
+        assert c.cli("get", "k", node=5, flags=["--timeout", "200ms"]).returncode != OK
+        assert c.get("k", endpoints=[c[5].endpoint, c[1].endpoint]) == "v"
+        assert c.stop() == {1: OK, 2: OK, 3: OK}
+        assert not any("left open" in n.log() for n in c.nodes.values())
+
+
+HOSTS = enter_namespaces()
+run_cases(globals(), need=(SYNOD, SYNOD + "-bench"))
