@@ -221,12 +221,18 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
     for (uint32_t i = 0; cli_command_at(i) != NULL && count < COMMANDS_MAX; i++) {
         names[count++] = cli_command_at(i)->name;
     }
-    if (group && argc == 2) {
+    if (group && (argc == 2 || argv[2][0] == '-')) {
         return cli_fail(cli, CLI_USAGE,
                         "'%s' needs a second word, as in 'synod %s up'; see 'synod help'", argv[1],
                         argv[1]);
     }
     const char *meant = suggest(word, names, count);
+    for (uint32_t i = 0; i < count; i++) {
+        const char *space = strchr(names[i], ' ');
+        if (space != NULL && strcmp(space + 1, word) == 0) {
+            meant = names[i]; /* its first word is missing */
+        }
+    }
     if (meant != NULL) {
         return cli_fail(cli, CLI_USAGE, "unknown command '%s'; did you mean '%s'? see 'synod help'",
                         word, meant);
@@ -340,8 +346,9 @@ static int check_words(struct cli *cli, const struct cli_args *args)
     }
     if (args->words_count > c->words_max) {
         return cli_fail(cli, CLI_USAGE,
-                        "unexpected argument '%.60s': synod %s %s; see 'synod %s --help'",
-                        args->words[c->words_max], c->name, c->arguments, c->name);
+                        "unexpected argument '%.60s': synod %s%s%s; see 'synod %s --help'",
+                        args->words[c->words_max], c->name, c->arguments[0] != '\0' ? " " : "",
+                        c->arguments, c->name);
     }
     return CLI_OK;
 }

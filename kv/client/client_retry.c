@@ -165,10 +165,11 @@ void client_op_timed_out(struct client_op *op)
     }
     if (op->text[0] == '\0') {
         client_op_text(op, bytes_str(op->result.attempts == 0 ? "no connection" : "no answer"));
-    } else if (op->state == OP_SENT) {
+    } else if (op->state == OP_SENT && strcmp(op->text, "no answer") != 0) {
         memcpy(before, op->text, sizeof before);
-        /* A longer text is cut. */
-        (void) snprintf(op->text, CLIENT_TEXT_MAX, "no answer; before that: %.400s", before);
+        /* The last try stands last: the result names its endpoint. A longer text is cut. */
+        (void) snprintf(op->text, CLIENT_TEXT_MAX, "an earlier try: %.400s; the last: no answer",
+                        before);
     }
     if (op->state == OP_SENT) {
         op->result.status = GRPC_DEADLINE_EXCEEDED;

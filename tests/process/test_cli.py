@@ -225,11 +225,23 @@ def test_endpoints_from_the_environment():
     expect(synod("get", "env", env={"SYNOD_ENDPOINTS": server()[1].endpoint}), OK, "env\n1\n")
 
 
+def test_time_out_does_not_blame_one_endpoint_for_another():
+    with socket.socket() as closed, socket.create_server(("127.0.0.1", 0)) as silent:
+        closed.bind(("127.0.0.1", 0))
+        first, last = (f"127.0.0.1:{s.getsockname()[1]}" for s in (closed, silent))
+        result = synod("get", "a", "--endpoints", f"{first},{last}", "--timeout", "240ms")  # one try each
+    said = result.stderr.decode()
+    assert last in said and f"refused ({last})" not in said, said
+
+
 def test_wrong_usage_is_one_line_and_2():
     for args, said in (
             (["gett", "a"], "did you mean 'get'?"),
             (["cluster", "upp"], "did you mean 'cluster up'?"),
             (["cluster"], "needs a second word"),
+            (["cluster", "-w", "json", "engine"], "needs a second word"),
+            (["engine", "raft"], "did you mean 'cluster engine'?"),
+            (["cluster", "renew", "raft"], "synod cluster renew; see"),
             (["xyzzy"], "unknown command 'xyzzy'"),
             (["get", "a", "--prefx"], "did you mean --prefix?"),
             (["get", "a", "--xyzzy=1"], "unknown flag --xyzzy"),
