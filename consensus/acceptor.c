@@ -26,7 +26,7 @@ bool acceptor_message_valid(const struct engine *e, const struct message *m)
         return ballot_node(m->epoch) == m->from && m->pos.index != 0;
     case MSG_PAXOS_ACCEPT:
     case MSG_PAXOS_TIMEOUT_NOW:
-        return ballot_node(m->epoch) == m->from;
+        return ballot_node(m->epoch) == m->from && m->epoch > epoch_first(e->stamp.number);
     case MSG_PAXOS_HEARTBEAT:
         return m->epoch == 0 || ballot_node(m->epoch) == m->from;
     case MSG_PAXOS_PROMISE:

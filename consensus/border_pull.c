@@ -126,15 +126,24 @@ static void on_older(struct consensus *c, uint32_t rank, const struct message *m
 
 /* The taker. */
 
+/* May the last pull still wait for the disk? More would pile up, and each bring the same. */
+static bool pull_waits(const struct consensus *c)
+{
+    const struct list_node *oldest = list_first(&c->out.outstanding);
+    return oldest != NULL &&
+           list_entry(oldest, const struct outstanding, node)->write->id <= c->border.pull_write;
+}
+
 void border_pull(struct consensus *c)
 {
     struct engine *e = c->engine;
-    if (c->border.giver == 0 || !log_has_room(e->log, log_commit(e->log) + 1)) {
+    if (c->border.giver == 0 || pull_waits(c) || !log_has_room(e->log, log_commit(e->log) + 1)) {
         return;
     }
     struct message *m = message_new(MSG_PULL, c->border.giver);
     m->pos.index = log_commit(e->log);
     engine_send_after_write(e, m); /* so the disk sets the pace */
+    c->border.pull_write = c->out.write_id + 1;
     c->border.giver = 0;
 }
 
@@ -181,7 +190,8 @@ static void on_stop_sign(struct consensus *c, const struct message *m)
     if (m->entries_count != 1 || stop_sign_decode(m->entries[0].value->bytes, &sign) != OK) {
         return;
     }
-    if (sign.index == log_commit(e->log) + 1 && border_may_follow(c, sign.value)) {
+    if (sign.index == log_commit(e->log) + 1 && border_may_follow(c, sign.value) &&
+        consensus_epoch_believed(c, sign.epoch)) {
         struct configuration now;
         (void) consensus_configuration(c, c->border.count, &now);
         bool genuine = stop_sign_verify(&sign, &now, &e->options.signer);

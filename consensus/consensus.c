@@ -281,7 +281,7 @@ uint64_t consensus_deadline(const struct consensus *c)
  * leap in an election time-out: a node that was away for years catches up within a minute or two,
  * and a member that lies on purpose needs weeks to use up all configurations.
  */
-static bool epoch_believed(struct consensus *c, uint64_t epoch)
+bool consensus_epoch_believed(struct consensus *c, uint64_t epoch)
 {
     const struct engine *e = c->engine;
     if (epoch > c->epoch_limit && epoch <= epoch_max(c) && e->now_us >= c->epoch_limit_us) {
@@ -303,7 +303,7 @@ bool consensus_numbers_valid(struct consensus *c, const struct message *m)
         }
         epoch = u64_max(epoch, entry->epoch);
     }
-    return epoch_believed(c, epoch) && (e->ops->valid == NULL || e->ops->valid(e, m));
+    return consensus_epoch_believed(c, epoch) && (e->ops->valid == NULL || e->ops->valid(e, m));
 }
 
 static int step(struct consensus *c, const struct message *m)

@@ -74,6 +74,7 @@ struct border {
     uint64_t proposed_epoch;
     uint64_t changing_us; /* until then a missing proposer is no outage */
     uint32_t giver;       /* whom to pull from when the log has room; 0: nobody */
+    uint64_t pull_write;  /* the last pull has left when this write is durable, at the latest */
     struct list early;    /* of struct message: for the engine of the next configuration */
     uint32_t early_count;
     uint64_t early_bytes;
@@ -104,6 +105,9 @@ struct consensus {
 struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops *ops,
                                     const struct consensus_options *options, struct log *log);
 void consensus_engine_start(struct consensus *c);
+
+/* Could a correct member know this epoch under this configuration? */
+bool consensus_epoch_believed(struct consensus *c, uint64_t epoch);
 
 /* Could a correct member send these numbers under this configuration? */
 bool consensus_numbers_valid(struct consensus *c, const struct message *m);

@@ -134,8 +134,8 @@ MUST_USE int logstore_condemn(struct logstore *s, uint64_t seen, uint32_t config
  * Takes logstore_condemn back, for an operator who knows what may be lost: the writes between
  * `written` and `seen` of the recovery. From then on the log counts its writes, starts and epochs
  * from above all that anybody can have seen, so that nobody finds it out again, no client session
- * of a start that it forgot is taken for a new one, and it does not vote twice in one epoch.
- * Durable on return. Errors: as logstore_write.
+ * of a start that it forgot is taken for a new one, and it does not vote twice in one epoch, up to
+ * the configuration `forgotten`. Durable on return. Errors: as logstore_write.
  */
 MUST_USE int logstore_release(struct logstore *s);
 

@@ -157,6 +157,67 @@ TEST(test_border_stop_sign_among_pulled_entries_is_not_believed)
     assert_int_equal(status(away).commit, m.pos.index);
 }
 
+/* Each pull brings a full message, so they must not pile up. */
+TEST(test_border_pulls_do_not_pile_up_behind_a_stuck_disk)
+{
+    choose(old, 3, 1);
+    o.consensus.message_bytes_max = 1;
+    serve();
+    uint32_t away = miss_changes(1);
+    t->nodes[away].engine.held = true;
+    run(20 * ELECTION_US);
+    uint64_t pulls = t->traffic[MSG_PULL].sent;
+    t->nodes[away].engine.held = false;
+    run(2 * o.disk_us);
+    assert_in_range(t->traffic[MSG_PULL].sent - pulls, 1, 3); /* one a peer, and the next */
+    expect_applied_once(1, 31);
+}
+
+/* The node would keep that epoch for ever, and nobody would believe its answers to pulls. */
+TEST(test_border_stop_sign_with_an_absurd_epoch_is_not_believed)
+{
+    uint32_t first = start_serving(old, 3, 1);
+    uint32_t away = next(first);
+    test_cluster_isolate(t, away);
+    assert_ok(change(first, 0));
+    run(ELECTION_US);
+    for (uint32_t sane = 0; sane <= 1; sane++) {
+        uint8_t bytes[STOP_SIGN_SIZE_MAX];
+        struct stop_sign sign = t->nodes[first].engine.signs[0];
+        sign.epoch = sane ? sign.epoch : epoch_first(1) - 1;
+        struct entry entry = {sign.index, sign.epoch,
+                              value_new_config(bytes_of(bytes, stop_sign_encode(&sign, bytes)))};
+        struct message m = {.type = MSG_STOP_SIGN,
+                            .to = away,
+                            .entries = &entry,
+                            .entries_count = 1};
+        consensus_stamp(t->nodes[first].engine.consensus, &m);
+        assert_ok(consensus_step(t->nodes[away].engine.consensus, &m));
+        value_unref(entry.value);
+        assert_int_equal(status(away).commit, sign.index - 1 + sane);
+    }
+}
+
+/* C3: nobody would believe a promise that shows such an entry, so its slot would stay open. */
+TEST(test_border_accept_under_a_ballot_of_the_old_configuration_stops_nobody)
+{
+    assert_ok(change(start_serving(old, 3, 1), 0));
+    run(ELECTION_US);
+    struct entry entry = {status(1).last + 1, epoch_first(1) + 1, value_new_noop()};
+    for (uint32_t to = 1; to <= 2; to++) {
+        struct message *m = message_new(MSG_PAXOS_ACCEPT, to);
+        m->epoch = ballot_make(1, 3);
+        message_add_entry(m, &entry);
+        consensus_stamp(t->nodes[3].engine.consensus, m);
+        ERR_IGNORE(consensus_step(t->nodes[to].engine.consensus, m)); /* what follows counts */
+        message_free(m);
+    }
+    value_unref(entry.value);
+    test_cluster_crash(t, 3);
+    assert_ok(submit(2));
+    assert_true(applied(2, 2));
+}
+
 /* D9. */
 TEST(test_border_released_node_leaps_over_the_epochs_that_it_forgot)
 {

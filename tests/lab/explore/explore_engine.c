@@ -117,6 +117,11 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
         return; /* it pulls no more, and border_announce resets the rest */
     }
     ex_word(w, b->giver);
+    uint64_t ahead = b->pull_write > c->out.write_id; /* writes that hold up the next pull */
+    LIST_FOR_EACH(&c->out.outstanding, node) {
+        ahead += list_entry(node, struct outstanding, node)->write->id <= b->pull_write;
+    }
+    ex_word(w, ahead);
     for (uint32_t rank = 0; rank < i->x->options.nodes; rank++) {
         const struct border_peer *p = &b->peers[rank]; /* not whole: its padding is anything */
         const uint64_t peer[] = {p->number, p->tell_us, p->load_id, p->pull_us};
