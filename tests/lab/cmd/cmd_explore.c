@@ -220,7 +220,7 @@ const struct cmd cmd_explore = {
     .usage = "explore [--engine ENGINE|all] [FLAG...]\n"
              "       synod-sim explore --replay PATH\n"
              "\n"
-             "Visits every state that a small cluster of real engines can get into by any\n"
+             "Tries every step that a small cluster of real engines can take, in any\n"
              "order of deliveries, losses, disk completions, time-outs, proposals and\n"
              "crashes, within budgets, and checks the properties in each. Breadth first: the\n"
              "first violation has a shortest path.\n",

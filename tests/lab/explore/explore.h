@@ -5,9 +5,9 @@
  * One node with its disk is a deterministic automaton: what it does next is a function of what it
  * was given so far. So the engine is run once for each (state of a node, input), the outcome is
  * kept, and the search over whole clusters combines outcomes without running anything. States of
- * the cluster are visited breadth first and once each: when the search is cut short it can still
- * say up to which depth it saw everything, and the first violation found is one with the shortest
- * path.
+ * the cluster are visited breadth first, but for those that explore_reduce.c leaves out: when the
+ * search is cut short it can still say up to which depth it saw everything, and the first violation
+ * found is one with the shortest path.
  *
  * The properties are checked by rules of its own, at each transition and made for that (they are
  * part of the state); some of the paths are run again under the simulator's observer, which knows
