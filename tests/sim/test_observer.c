@@ -32,6 +32,10 @@
 #define BEGUN ENDED "commit 2 1; end 2 2=raft1 from=1; write 12" BEGIN
 /* Basic Paxos: slots 2 and 3 hold chosen stop-signs. */
 #define STOPS SEVEN "accepts 12 3@1.2=raft1; accepts 12 2@1.1=multipaxos1; commit 1 2;"
+/* Node 3 installs a snapshot of index 1; of index 2, behind the border. */
+#define INSTALL ONE "apply 1 1 hash=5; install 3 1@1;"
+#define SNAPSHOT " snapshot 1@1 epoch=1 commit=1"
+#define ACROSS BEGUN "apply 1 1; apply 1 2; install 3 2@1:0;"
 
 static const struct observer_case cases[] = {
     /* Elections. */
@@ -80,12 +84,12 @@ static const struct observer_case cases[] = {
     {"equal entries over different ones", RAFT, "R3", "write 1 1@1=7; write 2 1@2=7; write 1 2@3=8",
      "write 2 2@3=8"},
     {"hole in a log", RAFT, "R3", "write 1 1@1=7", "write 1 3@1=8"},
-    {"trim at another term", RAFT, "R3", ONE "apply 1 1", "trim 1 1@2"},
+    {"trim at another term", RAFT, "R3", ONE "apply 1 1; flush 1 1", "trim 1 1@2"},
     {"cut of what is chosen", RAFT, "R4", ONE "write 3 1@1=7", "write 3 epoch=2 cut=1"},
     {"cut of what is chosen meanwhile", RAFT, "R4",
      "elect 1 epoch=1 by=12; write 1 1@1=7; hand 2 1@1=7; hand 2 cut=1; sync 2", "sync 2"},
     {"log trimmed before it is applied", RAFT, "R10",
-     ONE "apply 1 1 hash=99; trim 1 1@1; write 1 2@1=8;"
+     ONE "apply 1 1 hash=99; flush 1 1; trim 1 1@1; write 1 2@1=8;"
          "restart 1 epoch=1 vote=1 trimmed=1 2@1=8 applied=1",
      "trim 2 1@1"},
     {"command that no client submitted", RAFT, "P2", "write 1 1@1=7 2@1=0", "write 1 3@1=99"},
@@ -228,12 +232,13 @@ static const struct observer_case cases[] = {
     {"ballot for all slots that falls", MULTI, "P4", "write 1 epoch=2.1", "write 1 epoch=1.1"},
     {"acceptor that cuts its log", PAXOS, "P4", "accepts 1 1@1.2=7", "write 1 cut=1"},
     {"promise of a trimmed slot", PAXOS, "P10",
-     SEVEN "apply 1 1 hash=5; trim 1 1@1.1; promises 1 2@2.2", "send 1 promise to=2 1@2.2 last=1"},
+     SEVEN "apply 1 1 hash=5; flush 1 1; trim 1 1@1.1; promises 1 2@2.2",
+     "send 1 promise to=2 1@2.2 last=1"},
     {"page that forgets a trimmed slot", MULTI, "P10",
      LED "propose 1 1@1.1=7; accepts 12 1@1.1=7; chosen 2 1@1.1=7; commit 2 1; apply 2 1 hash=5;"
-         "trim 2 1@1.1; promises 2 1@2.3 commit=1",
+         "flush 2 1; trim 2 1@1.1; promises 2 1@2.3 commit=1",
      "send 2 promise to=3 1@2.3"},
-    {"trim ahead of the state", PAXOS, "P10", SEVEN, "trim 1 1@1.1"},
+    {"trim ahead of the state", PAXOS, "P10", SEVEN "apply 1 1", "trim 1 1@1.1"},
     {"promise sent before it is durable", PAXOS, "P14", "promises 1 1@2.2",
      "send 1 promise to=3 1@3.3 last=1"},
     {"promise for all slots sent before it is durable", MULTI, "P14", "promises 1 1@2.2",
@@ -352,6 +357,36 @@ static const struct observer_case cases[] = {
      "hand 3 1@1=7"},
     {"entries given without the last term", RAFT, "C11",
      BEGUN "send 1 pull_reply to=3 epoch=1 1@1=7", "send 1 pull_reply to=3 1@1=7"},
+
+    /* Snapshots. */
+    {"log goes on behind a snapshot", RAFT, NULL,
+     INSTALL "write 3" SNAPSHOT "; start 3; restored 3 1 hash=5; write 13 2@1=8; commit 13 2;"
+             "apply 3 2",
+     NULL},
+    {"snapshot of another state", RAFT, "R10", INSTALL "write 3" SNAPSHOT, "restored 3 1 hash=6"},
+    {"snapshot used before its write is durable", RAFT, "R10", INSTALL "hand 3" SNAPSHOT,
+     "restored 3 1 hash=5"},
+    {"snapshot of another term", RAFT, "R10", INSTALL, "install 2 1@2"},
+    {"snapshot of what the node has committed", RAFT, "R10", INSTALL, "install 1 1@1"},
+    {"snapshot under a running engine", RAFT, "R10", INSTALL, "hand 2" SNAPSHOT},
+    {"snapshot without its term", RAFT, "C11", INSTALL, "hand 3 snapshot 1@1 epoch=0 commit=1"},
+    {"snapshot that takes back a vote", RAFT, "R1", INSTALL "install 2 1@1", "hand 2" SNAPSHOT},
+    {"snapshot that cuts what follows it", RAFT, "R10", INSTALL "write 2 2@1=8; install 2 1@1",
+     "hand 2 vote=1 cut=2" SNAPSHOT},
+    {"snapshot that keeps what does not follow it", RAFT, "R3",
+     "elect 3 epoch=1 by=23; write 3 1@1=8 2@1=9; elect 1 epoch=2 by=12; write 12 1@2=7;"
+     "commit 1 1; apply 1 1; install 3 1@2",
+     "hand 3 snapshot 1@2 epoch=2 commit=1"},
+    {"promise of a slot below a snapshot", PAXOS, "P10",
+     SEVEN "apply 1 1; install 3 1@1.1; write 3 snapshot 1@1.1 epoch=0 commit=1",
+     "send 3 promise to=2 1@2.2 last=1"},
+    {"snapshot without its stop-sign", RAFT, "C10", ACROSS,
+     "hand 3 snapshot 2@1:0 cut=3 epoch=1:1 vote=1 commit=2"},
+    {"snapshot that keeps what is void", RAFT, "C2", ACROSS,
+     "hand 3 snapshot 2@1:0 2=raft1 epoch=1:1 vote=1 commit=2"},
+    {"old engine behind a snapshot", RAFT, "C3",
+     ACROSS "write 3 snapshot 2@1:0 2=raft1 cut=3 epoch=1:1 vote=1 commit=2; start 3",
+     "hand 3 3@1=8"},
 
     /* Clients at the border. */
     {"read by a void read point", RAFT, "C5",

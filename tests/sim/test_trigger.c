@@ -256,3 +256,21 @@ TEST(test_trigger_change_strikes_the_node_that_ends_or_begins)
     assert_int_equal(trigger_leader(&trigger), 0); /* nobody of the old configuration counts */
     end();
 }
+
+TEST(test_trigger_snapshot_strikes_sender_and_receiver)
+{
+    begin("when chunk leaves crash it\nwhen chunk arrives isolate it\n"
+          "when snapshot installs power-loss it\n");
+    struct trace_event chunk = {.time_us = SECOND,
+                                .kind = TRACE_SEND,
+                                .node = 2,
+                                .message = MSG_REPLICA_CHUNK};
+    event(SECOND, TRACE_SEND, (struct node_epoch){1, 5});
+    trigger_event(&trigger, &chunk);
+    chunk.kind = TRACE_RECEIVE;
+    chunk.node = 3;
+    trigger_event(&trigger, &chunk);
+    event(SECOND, TRACE_INSTALL, (struct node_epoch){4, 5});
+    assert_due(SECOND, "1s crash 2; 1s isolate 3; 1s power-loss 4");
+    end();
+}

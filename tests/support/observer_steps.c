@@ -211,7 +211,13 @@ static void hand(struct run *r, const struct step *s)
     }
     for (uint32_t i = 0; i < s->items_count; i++) {
         const struct item *item = &s->items[i];
-        if (item->value == NULL) {
+        if (w->snapshot != NULL) {
+            snapshot_label_add(w->snapshot,
+                               &(struct stop_sign){.index = item->index, .value = item->value});
+        } else if (s->word != NULL && strcmp(s->word, "snapshot") == 0) {
+            w->snapshot = xcalloc(1, sizeof *w->snapshot);
+            w->snapshot->pos = (struct log_pos){item->index, item->epoch};
+        } else if (item->value == NULL) {
             log_write_promise(w, (struct slot_promise){item->index, item->epoch});
         } else {
             log_write_add(w, &(struct entry){item->index, item->epoch, item->value});
@@ -233,6 +239,9 @@ static void sync_oldest(struct run *r, uint32_t node)
     observer_synced(r->o, node, w);
     if (w->stop_sign != NULL) {
         stop_sign_configuration(w->stop_sign, &r->runs[node]);
+    }
+    for (uint32_t i = 0; w->snapshot != NULL && i < w->snapshot->signs_count; i++) {
+        stop_sign_configuration(&w->snapshot->signs[i], &r->runs[node]);
     }
     r->pending_count[node]--;
     memmove(pending, pending + 1, r->pending_count[node] * sizeof *pending);
@@ -431,6 +440,7 @@ static void do_step(struct run *r, const struct step *s)
         observer_changed(r->o, s->node, &change);
     } else if (strcmp(verb, "flush") == 0) {
         observer_flushing(r->o, s->node, s->items[0].index);
+        observer_flushed(r->o, s->node, s->items[0].index);
     } else if (strcmp(verb, "send") == 0) {
         say(r, s, (uint32_t) s->numbers[TO], type_of(r, s->word));
     } else if (strcmp(verb, "elect") == 0) {

@@ -15,7 +15,8 @@
  * Verbs that do one thing:
  *
  *     hand          a write: epoch and vote (hard state), cut, entries, indexes as promises;
- *                   with `sign`, its last entry begins a configuration (also for restart)
+ *                   with `sign`, its last entry begins a configuration (also for restart);
+ *                   with `snapshot`, the first word is a label, and the others are stop-signs
  *     sync          the oldest write handed out becomes durable
  *     write         both
  *     restart       a crash, and a start from what the words say
@@ -24,7 +25,7 @@
  *     answer        a client gets its answer: applied, floor, write=1
  *     read          a read that came at `time` is answered
  *     changed       a change of configuration `from` is answered
- *     flush         the state up to an index is written
+ *     flush         the state up to an index is written, and durable
  *     send          a message: type, to, epoch, index, last, next, commit, ctx, entries
  *     TRACE         any kind of trace event by its name: "commit 1 3" is node 1 committing index 3
  *     expect        what the observer counted: leaders, deposed, epoch, committed

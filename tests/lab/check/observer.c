@@ -224,6 +224,9 @@ void observer_trace(struct observer *o, const struct trace_event *event)
     case TRACE_APPLY:
         on_apply(o, n, event);
         break;
+    case TRACE_RESTORED:
+        observer_restored(o, n, event);
+        break;
     case TRACE_DURABLE:
         n->told = u64_max(n->told, event->ctx);
         break;
@@ -259,7 +262,8 @@ void observer_handed(struct observer *o, uint32_t node, const struct log_write *
     if (o->failed ||
         !RULE(o, top <= OBSERVER_INDEX_MAX, "D4", n, at(top, 0), "writes beyond any log",
               at(0, 0)) ||
-        !check_known(o, n, w->hard_set ? w->hard.commit : 0, "writes as committed; chosen is")) {
+        !check_known(o, n, w->hard_set && w->snapshot == NULL ? w->hard.commit : 0,
+                     "writes as committed; chosen is")) {
         return;
     }
     if (n->pending_count == n->pending_capacity) {
@@ -281,11 +285,19 @@ void observer_synced(struct observer *o, uint32_t node, const struct log_write *
     ASSERT(n->pending_count > 0);
     ASSERT(n->pending[0]->id == w->id); /* writes become durable in their order */
     if (w->stop_sign != NULL) {
-        observer_border_synced(o, n, w);
+        observer_cross(o, n, w, n->era->next);
+        n->appointed = n->id == n->era->configuration.first_leader;
+    } else if (w->snapshot != NULL) {
+        observer_snapshot_synced(o, n, w);
     } else {
         o->era->protocol->synced(o, n, w);
     }
     drop_pending(n, 1);
+}
+
+void observer_flushed(struct observer *o, uint32_t node, uint64_t index)
+{
+    observer_node(o, node)->flushed = index;
 }
 
 void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos)
@@ -296,15 +308,12 @@ void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos)
     }
     check_commit(o, n);
     uint64_t epoch = observer_slot(&n->synced, pos.index)->epoch;
-    if (RULE(o, pos.index <= n->applied, either(o, "R10", "P10"), n, pos,
-             "trimmed its log, and has applied", at(n->applied, 0)) &&
+    if (RULE(o, pos.index <= n->flushed, either(o, "R10", "P10"), n, pos,
+             "trimmed its log; its durable state is at", at(n->flushed, 0)) &&
         RULE(o, !is_raft(o) || pos.index < o->era->base || epoch == pos.epoch, "R3", n, pos,
              "trimmed its log, which has another", at(0, epoch))) {
-        struct obs_image *const images[] = {&n->synced, &n->handed};
-        for (size_t i = 0; i < ARRAY_SIZE(images); i++) {
-            images[i]->trimmed = pos.index;
-            images[i]->last = u64_max(images[i]->last, pos.index);
-        }
+        observer_image_trim(&n->synced, pos.index);
+        observer_image_trim(&n->handed, pos.index);
     }
 }
 
@@ -333,6 +342,7 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     n->told = 0;
     memset(n->heard, 0, sizeof n->heard);
     n->applied = applied;
+    n->flushed = applied;
     if (!o->failed) {
         observer_border_recovered(o, n, recovery);
     }

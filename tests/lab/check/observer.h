@@ -10,6 +10,7 @@
  *     P1-P9 P12 P14, P10 (slots)  acceptors, proposers, learners
  *     R9 D1                       reads and answers
  *     R8 C1-C5 C8 C10 C11         the end of a configuration and the beginning of the next
+ *     R10                         trimming and snapshots
  *     D4 D8 D9                    what is recovered, and what a node with an old image says
  *
  * Each node is judged by the engine of the configuration that its disk holds.
@@ -53,8 +54,9 @@ void observer_handed(struct observer *o, uint32_t node, const struct log_write *
 void observer_synced(struct observer *o, uint32_t node, const struct log_write *w);
 void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos);
 
-/* The node begins to write its state as of this index (C2). */
+/* The node begins to write its state as of this index (C2) / that is durable (R10). */
 void observer_flushing(struct observer *o, uint32_t node, uint64_t index);
+void observer_flushed(struct observer *o, uint32_t node, uint64_t index);
 
 /* The node starts (again) from this; all kept entries are in it (recovered from index 1). `applied`
  * is what its state database holds. restored: an old image was put back, nothing is compared with

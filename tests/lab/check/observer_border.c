@@ -22,8 +22,7 @@ struct obs_era *observer_era_new(struct obs_era *before, const struct configurat
     return era;
 }
 
-/* NULL: no stop-sign for it is chosen. */
-static struct obs_era *era_numbered(const struct observer *o, uint64_t number)
+struct obs_era *observer_era_numbered(const struct observer *o, uint64_t number)
 {
     struct obs_era *era = o->founders;
     while (era != NULL && era->configuration.number != number) {
@@ -88,10 +87,18 @@ static bool is_end(const struct obs_era *era, uint64_t index, uint32_t crc)
     return index == era->end && crc == era->places[index - era->base].chosen_crc;
 }
 
+struct obs_era *observer_era_behind(struct obs_era *era, const struct stop_sign *signs,
+                                    uint32_t count)
+{
+    for (uint32_t i = 0; era != NULL && i < count; i++) {
+        era = is_end(era, signs[i].index, signs[i].value->crc) ? era->next : NULL;
+    }
+    return era;
+}
+
 /* What a node traces. */
 
-/* C5: only read points below the end are still good. */
-static void void_read_points(struct obs_node *n)
+void observer_void_read_points(struct obs_node *n)
 {
     n->read_us = 0;
     for (uint64_t i = 0; i < n->marks_size; i++) {
@@ -113,7 +120,7 @@ static void on_end(struct observer *o, struct obs_node *n, const struct trace_ev
         RULE(o, observer_on_quorum(o, e->index), "R8", n, where,
              "ends its configuration by a stop-sign that no quorum holds", at(0, 0))) {
         observer_note_commit(o, n, e->index);
-        void_read_points(n);
+        observer_void_read_points(n);
         n->era->last_epochs[n->id] = is_raft(o) ? n->epoch : 0;
         n->crossing = CROSSING_ENDED;
         n->leader = false;
@@ -124,8 +131,7 @@ bool observer_border_trace(struct observer *o, struct obs_node *n, const struct 
 {
     const struct log_pos where = at(e->index, e->epoch);
     if (!RULE(o, n->crossing == CROSSING_NONE, "C2", n, where,
-              "runs an engine before the write that begins its configuration is durable",
-              at(0, 0)) ||
+              "runs an engine before the write that starts it is durable", at(0, 0)) ||
         !RULE(o, e->configuration == number_of(n) && e->engine == n->era->configuration.engine,
               "C2", n, where, "runs another configuration or engine than its disk holds",
               at(0, 0))) {
@@ -137,6 +143,9 @@ bool observer_border_trace(struct observer *o, struct obs_node *n, const struct 
                     at(n->era->end, 0));
     case TRACE_END:
         on_end(o, n, e);
+        return false;
+    case TRACE_INSTALL:
+        observer_install(o, n, where);
         return false;
     case TRACE_PULLED:
         n->pulled_epoch = is_raft(o) ? u64_max(n->pulled_epoch, e->epoch) : 0;
@@ -176,6 +185,20 @@ static bool epochs_own(const struct obs_node *n, const struct log_write *w)
     return own;
 }
 
+bool observer_cuts_above(const struct log_write *w, uint64_t index)
+{
+    return w->truncate_from != 0 && w->truncate_from <= index + 1 &&
+           (w->entries_count == 0 || w->entries[w->entries_count - 1].index <= index) &&
+           (w->promises_count == 0 || w->promises[w->promises_count - 1].index <= index);
+}
+
+bool observer_bound(const struct obs_era *era, const struct hard_state *hard)
+{
+    const struct configuration *c = &era->configuration;
+    return hard->epoch == observer_appointed_epoch(era) &&
+           hard->vote == (c->engine == ENGINE_RAFT ? c->first_leader : 0);
+}
+
 /* C2, C4, C8: the write that begins a configuration has all its parts. */
 static bool check_beginning(struct observer *o, const struct obs_node *n, const struct log_write *w)
 {
@@ -185,20 +208,16 @@ static bool check_beginning(struct observer *o, const struct obs_node *n, const 
     const struct entry *top = w->entries_count == 0 ? NULL : &w->entries[w->entries_count - 1];
     bool again = top != NULL && is_end(era, top->index, top->value->crc) &&
                  top->epoch == epoch_first(next->number);
-    bool cut = w->truncate_from != 0 && w->truncate_from <= era->end + 1 &&
-               (w->promises_count == 0 || w->promises[w->promises_count - 1].index <= era->end);
-    bool bound = w->hard.epoch == observer_appointed_epoch(era->next) &&
-                 w->hard.vote == (next->engine == ENGINE_RAFT ? next->first_leader : 0);
     return RULE(o, is_end(era, w->stop_sign->index, w->stop_sign->value->crc), "C8", n, where,
                 "writes another successor than was chosen", at(0, 0)) &&
-           RULE(o, cut, "C2", n, where, "begins a configuration, and keeps what is void",
-                at(0, 0)) &&
+           RULE(o, observer_cuts_above(w, era->end), "C2", n, where,
+                "begins a configuration, and keeps what is void", at(0, 0)) &&
            RULE(o, again, "C2", n, where,
                 "begins a configuration, and does not write the stop-sign under its first epoch",
                 at(0, 0)) &&
            RULE(o, w->hard_set && w->hard.commit == era->end, "C2", n, where,
                 "begins a configuration, and does not write that as committed", at(0, 0)) &&
-           RULE(o, bound, "C4", n, where,
+           RULE(o, observer_bound(era->next, &w->hard), "C4", n, where,
                 "begins a configuration, and is not bound to its first leader", at(0, 0));
 }
 
@@ -218,22 +237,31 @@ static void hand_beginning(struct observer *o, struct obs_node *n, const struct 
     n->crossing = CROSSING_HANDED;
 }
 
-void observer_border_handed(struct observer *o, struct obs_node *n, const struct log_write *w)
+void observer_engine_handed(struct observer *o, struct obs_node *n, const struct log_write *w)
 {
     const struct log_pos where = at(0, w->hard_set ? w->hard.epoch : n->handed.hard.epoch);
+    if (RULE(o, n->crossing != CROSSING_HANDED, "C2", n, where,
+             "writes before the beginning of its configuration is durable", at(0, 0)) &&
+        RULE(o, epochs_own(n, w), "C3", n, where, "writes what belongs to another configuration",
+             at(0, 0)) &&
+        RULE(o, w->entries_count == 0 || where.epoch >= n->pulled_epoch, "C11", n, where,
+             "writes pulled entries; their giver was in", at(0, n->pulled_epoch))) {
+        n->era->protocol->handed(o, n, w);
+    }
+}
+
+void observer_border_handed(struct observer *o, struct obs_node *n, const struct log_write *w)
+{
     if (w->stop_sign != NULL) {
-        if (RULE(o, n->crossing == CROSSING_ENDED, "C2", n, where,
+        if (RULE(o, n->crossing == CROSSING_ENDED, "C2", n, at(0, w->hard.epoch),
                  "begins a configuration twice, or before the last one ended", at(0, 0)) &&
             check_beginning(o, n, w)) {
             hand_beginning(o, n, w);
         }
-    } else if (RULE(o, n->crossing != CROSSING_HANDED, "C2", n, where,
-                    "writes before the beginning of its configuration is durable", at(0, 0)) &&
-               RULE(o, epochs_own(n, w), "C3", n, where,
-                    "writes what belongs to another configuration", at(0, 0)) &&
-               RULE(o, w->entries_count == 0 || where.epoch >= n->pulled_epoch, "C11", n, where,
-                    "writes pulled entries; their giver was in", at(0, n->pulled_epoch))) {
-        n->era->protocol->handed(o, n, w);
+    } else if (w->snapshot != NULL) {
+        observer_snapshot_handed(o, n, w);
+    } else {
+        observer_engine_handed(o, n, w);
     }
 }
 
@@ -255,27 +283,22 @@ static void enter_era(struct observer *o, struct obs_node *n, struct obs_era *er
     era->protocol->recovered(o, n, &found);
 }
 
-void observer_border_synced(struct observer *o, struct obs_node *n, const struct log_write *w)
+void observer_cross(struct observer *o, struct obs_node *n, const struct log_write *w,
+                    struct obs_era *era)
 {
     observer_image_write(o, &n->handed, w);
     observer_image_write(o, &n->synced, w);
-    enter_era(o, n, n->era->next, (struct logstore_recovery){.hard = w->hard});
-    n->appointed = n->id == n->era->configuration.first_leader;
+    enter_era(o, n, era, (struct logstore_recovery){.hard = w->hard});
 }
 
 void observer_border_recovered(struct observer *o, struct obs_node *n,
                                const struct logstore_recovery *r)
 {
-    struct obs_era *era = o->founders;
-    for (uint32_t i = 0; i < r->signs_count; i++, era = era->next) {
-        if (!RULE(o, is_end(era, r->signs[i].index, r->signs[i].value->crc), "C8", n,
-                  at(r->signs[i].index, 0), "recovered a stop-sign that was not chosen",
-                  at(0, 0))) {
-            return;
-        }
-    }
+    struct obs_era *era = observer_era_behind(o->founders, r->signs, r->signs_count);
     n->appointed = false;
-    if (RULE(o, epoch_configuration(r->hard.epoch) == r->signs_count, "C2", n, at(0, r->hard.epoch),
+    if (RULE(o, era != NULL, "C8", n, at(0, 0), "recovered a stop-sign that was not chosen",
+             at(0, 0)) &&
+        RULE(o, epoch_configuration(r->hard.epoch) == r->signs_count, "C2", n, at(0, r->hard.epoch),
              "recovered the hard state of another configuration", at(0, 0))) {
         enter_era(o, n, era, *r);
     }
@@ -293,7 +316,7 @@ void observer_flushing(struct observer *o, uint32_t node, uint64_t index)
 /* C11: a giver sends what was chosen below the end, and its last term there. */
 static void pull_reply_sent(struct observer *o, const struct obs_node *n, const struct message *m)
 {
-    const struct obs_era *era = era_numbered(o, m->ctx);
+    const struct obs_era *era = observer_era_numbered(o, m->ctx);
     bool good = RULE(o, era != NULL && m->epoch >= era->last_epochs[n->id], "C11", n,
                      at(0, m->epoch), "gives entries, but not with its last term", at(0, 0));
     for (uint32_t i = 0; good && i < m->entries_count; i++) {
@@ -301,7 +324,9 @@ static void pull_reply_sent(struct observer *o, const struct obs_node *n, const 
         const struct obs_place *p = observer_place_find(o, entry->index);
         good = RULE(o, entry->index < era->end && p->chosen && p->chosen_crc == entry->value->crc,
                     "C11", n, at(entry->index, entry->epoch),
-                    "gives what was not chosen below the stop-sign", at(0, 0));
+                    "gives what was not chosen below the stop-sign", at(0, 0)) &&
+               RULE(o, m->epoch >= p->committed_by, "C11", n, at(entry->index, m->epoch),
+                    "gives what was committed in", at(0, p->committed_by));
     }
 }
 

@@ -1,12 +1,13 @@
 /*
  * observer_internal.h - what the files of the observer share. Included by observer*.c only.
  *
- *     observer.c         life cycle, what nodes say by trace, client calls
- *     observer_log.c     contents of slots, images of logs, what a restart finds
- *     observer_raft.c    R1-R7: votes, logs, commit
- *     observer_paxos.c   P1-P10, P12, P14: acceptors and learners
- *     observer_phase1.c  P6-P8: what promises said, and which values they leave free
- *     observer_border.c  R8, C1-C11: from one configuration to the next
+ *     observer.c           life cycle, what nodes say by trace, client calls
+ *     observer_log.c       contents of slots, images of logs, what a restart finds
+ *     observer_raft.c      R1-R7: votes, logs, commit
+ *     observer_paxos.c     P1-P10, P12, P14: acceptors and learners
+ *     observer_phase1.c    P6-P8: what promises said, and which values they leave free
+ *     observer_border.c    R8, C1-C11: from one configuration to the next
+ *     observer_snapshot.c  R10: a snapshot replaces state and log
  *
  * An *era* is what happened under one configuration. It has places of its own for all slots above
  * its base, void ones too, because nodes that miss its end go on using them. For the slots below,
@@ -58,9 +59,10 @@ struct obs_record {
 struct obs_place {
     struct obs_record *records;
     uint64_t chosen_epoch;
-    uint64_t chosen_hash; /* raft */
-    uint64_t chosen_by;   /* raft: term whose majority chose it, at or above its own */
-    uint64_t state_hash;  /* P9, R5: of the state machine after this index */
+    uint64_t chosen_hash;  /* raft */
+    uint64_t chosen_by;    /* raft: term whose majority chose it, at or above its own */
+    uint64_t committed_by; /* raft: lowest term whose leader committed it; 0: none */
+    uint64_t state_hash;   /* P9, R5: of the state machine after this index */
     uint32_t chosen_crc;
     uint16_t ballots; /* paxos: under which a value was proposed or accepted */
     bool chosen;
@@ -105,16 +107,17 @@ struct obs_era {
     uint64_t last_epochs[OBSERVER_NODES_MAX + 1]; /* raft, by node: its term at the end */
 };
 
-/* How far a node has left its era: it traced the end, it handed out the write of C2. */
-enum obs_crossing { CROSSING_NONE, CROSSING_ENDED, CROSSING_HANDED };
+/* How far a node has left its engine: it traced the end or a snapshot, it handed out the write. */
+enum obs_crossing { CROSSING_NONE, CROSSING_ENDED, CROSSING_INSTALLS, CROSSING_HANDED };
 
 struct obs_node {
     uint32_t id;
     struct obs_era *era; /* that its disk holds */
     enum obs_crossing crossing;
-    bool appointed;         /* this life began the era, as its first leader */
-    uint64_t read_us;       /* of its newest read point that is not void */
-    struct obs_mark *marks; /* by index */
+    struct log_pos snapshot; /* the last one that it began to install */
+    bool appointed;          /* this life began the era, as its first leader */
+    uint64_t read_us;        /* of its newest read point that is not void */
+    struct obs_mark *marks;  /* by index */
     uint64_t marks_size;
     bool up;
     bool lost;
@@ -125,6 +128,7 @@ struct obs_node {
     uint64_t commit;
     uint64_t commit_checked; /* up to here `handed` was seen to hold what is chosen */
     uint64_t applied;
+    uint64_t flushed;                       /* its durable state is at this index */
     uint64_t told;                          /* highest write id the node knows to be durable */
     uint64_t heard[OBSERVER_NODES_MAX + 1]; /* by sender: its newest life that this life heard */
     struct obs_image handed;
@@ -258,6 +262,7 @@ struct obs_slot *observer_slot_at(struct obs_image *image, uint64_t index);
 /* A write, with hashes from its records. */
 void observer_image_write(const struct observer *o, struct obs_image *image,
                           const struct log_write *w);
+void observer_image_trim(struct obs_image *image, uint64_t index);
 void observer_image_release(struct obs_image *image);
 /* Do as many images of nodes hold the chosen value as make a quorum (D1)? */
 bool observer_on_quorum(const struct observer *o, uint64_t index);
@@ -287,6 +292,18 @@ void observer_ballots_release(struct observer *o);
 /* observer_border.c */
 struct obs_era *observer_era_new(struct obs_era *before, const struct configuration *c);
 uint64_t observer_appointed_epoch(const struct obs_era *era);
+
+/* The era of this number; the one that these stop-signs lead to. NULL: no such one is chosen. */
+struct obs_era *observer_era_numbered(const struct observer *o, uint64_t number);
+struct obs_era *observer_era_behind(struct obs_era *era, const struct stop_sign *signs,
+                                    uint32_t count);
+
+/* C2: does the write leave nothing above the index? C4: is this the era's first hard state? */
+bool observer_cuts_above(const struct log_write *w, uint64_t index);
+bool observer_bound(const struct obs_era *era, const struct hard_state *hard);
+
+/* C5: only read points below the end of the node's era are still good. */
+void observer_void_read_points(struct obs_node *n);
 /* Notes in its record which configuration a stop-sign holds. */
 void observer_stop_sign(struct observer *o, struct obs_record *r, const struct obs_node *n,
                         const struct entry *entry);
@@ -297,11 +314,20 @@ bool observer_by_appointment(struct observer *o, const struct obs_node *n, uint6
 /* These two return whether the protocol has to judge it too. */
 bool observer_border_trace(struct observer *o, struct obs_node *n, const struct trace_event *e);
 bool observer_border_send(struct observer *o, const struct obs_node *n, const struct message *m);
-/* These two give the protocol its part. */
+/* These three give the protocol its part. The first is for a write within a configuration. */
+void observer_engine_handed(struct observer *o, struct obs_node *n, const struct log_write *w);
 void observer_border_handed(struct observer *o, struct obs_node *n, const struct log_write *w);
 void observer_border_recovered(struct observer *o, struct obs_node *n,
                                const struct logstore_recovery *r);
-/* The write of C2 is durable: the node enters the next era. */
-void observer_border_synced(struct observer *o, struct obs_node *n, const struct log_write *w);
+/* The write of C2, or of a snapshot, is durable: a new engine starts in this era. */
+void observer_cross(struct observer *o, struct obs_node *n, const struct log_write *w,
+                    struct obs_era *era);
+
+/* observer_snapshot.c: the four steps, in their order */
+
+void observer_install(struct observer *o, struct obs_node *n, struct log_pos pos);
+void observer_snapshot_handed(struct observer *o, struct obs_node *n, const struct log_write *w);
+void observer_snapshot_synced(struct observer *o, struct obs_node *n, const struct log_write *w);
+void observer_restored(struct observer *o, struct obs_node *n, const struct trace_event *e);
 
 #endif

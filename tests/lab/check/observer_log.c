@@ -146,6 +146,12 @@ static void image_cut(struct obs_image *image, uint64_t from)
     image->last = u64_min(image->last, from - 1);
 }
 
+void observer_image_trim(struct obs_image *image, uint64_t index)
+{
+    image->trimmed = index;
+    image->last = u64_max(image->last, index);
+}
+
 void observer_image_write(const struct observer *o, struct obs_image *image,
                           const struct log_write *w)
 {
@@ -169,6 +175,9 @@ void observer_image_write(const struct observer *o, struct obs_image *image,
     }
     if (w->hard_set) {
         image->hard = w->hard;
+    }
+    if (w->snapshot != NULL) {
+        observer_image_trim(image, w->snapshot->pos.index);
     }
 }
 

@@ -94,6 +94,10 @@ static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
         good = RULE(o, index <= o->committed, "R7", n, where, "commits; no leader went beyond",
                     at(o->committed, 0));
     }
+    for (uint64_t i = n->commit + 1; good && n->leader && i <= index; i++) {
+        uint64_t *by = &observer_place(o, i)->committed_by;
+        *by = *by == 0 ? n->lead_epoch : u64_min(*by, n->lead_epoch);
+    }
     if (good) {
         observer_note_commit(o, n, index);
     }
@@ -327,7 +331,8 @@ static bool cut_pending(const struct obs_node *n, uint64_t index)
 {
     for (uint32_t i = 0; i < n->pending_count; i++) {
         const struct log_write *w = n->pending[i];
-        bool voids = w->stop_sign != NULL && w->truncate_from > w->stop_sign->index;
+        bool voids = (w->stop_sign != NULL && w->truncate_from > w->stop_sign->index) ||
+                     (w->snapshot != NULL && w->truncate_from > w->snapshot->pos.index);
         if (w->truncate_from != 0 && w->truncate_from <= index && !voids) {
             return true;
         }

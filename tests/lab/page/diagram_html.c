@@ -37,6 +37,8 @@ static const char *message_kind(const struct diagram_event *e)
     case MSG_REPLICA_GOSSIP:
         return "back";
     case MSG_PULL:
+    case MSG_PULL_OFFER:
+    case MSG_REPLICA_CHUNK_ASK:
     case MSG_REPLICA_CHANGE:
     case MSG_REPLICA_FORWARD:
     case MSG_RAFT_READ_INDEX:
@@ -75,6 +77,8 @@ static const char *event_kind(const struct diagram_event *e)
         return "fault";
     case TRACE_END:
     case TRACE_BEGIN:
+    case TRACE_INSTALL:
+    case TRACE_RESTORED:
     case TRACE_START:
         return "start";
     case TRACE_DURABLE:

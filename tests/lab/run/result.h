@@ -63,6 +63,7 @@
     X(STATE_SYNCS, "state writes made durable")                                                    \
     X(FLUSHES, "state flushes")                                                                    \
     X(TRIMS, "log trims")                                                                          \
+    X(SNAPSHOTS, "snapshots installed")                                                            \
     X(LOADS, "entries read back from disk")                                                        \
     X(FETCHES, "rows read back from disk")
 

@@ -195,6 +195,8 @@ void run_take_event(struct run *r, const struct trace_event *event)
         take_leader(r, event);
     } else if (event->kind == TRACE_BEGIN || event->kind == TRACE_START) {
         take_configuration(r, event);
+    } else if (event->kind == TRACE_RESTORED) {
+        run_count(r, COUNT_SNAPSHOTS);
     }
     trigger_event(&r->trigger, event);
     if (r->trigger.pending_count != pending) {

@@ -111,6 +111,9 @@ enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_R
     X(STOPS, "stops PEER")                                                                         \
     X(ENDS, "configuration ends")                                                                  \
     X(BEGINS, "configuration begins")                                                              \
+    X(CHUNK_LEAVES, "chunk leaves")                                                                \
+    X(CHUNK_ARRIVES, "chunk arrives")                                                              \
+    X(INSTALLS, "snapshot installs")                                                               \
     X(COMMIT, "commit COUNT")                                                                      \
     X(WRITES, "writes COUNT")
 
@@ -166,6 +169,7 @@ struct scenario_step {
     X(TRIM_KEEP, "trim-keep", COUNT, 0, 1000000000, trim_keep)                                     \
     X(TRIM_KEEP_BYTES, "trim-keep-bytes", BYTES, 0, SCENARIO_TERA, trim_keep_bytes)                \
     X(LOG_MEMORY, "log-memory", BYTES, 1, SCENARIO_TERA, log_memory_max)                           \
+    X(SNAPSHOT_RATE, "snapshot-rate", BYTES, 1, SCENARIO_TERA, snapshot_rate)                      \
     X(LOG_SLOTS, "log-slots", COUNT, 1, 1 << 24, log_slots_max)                                    \
     X(BATCH_COMMANDS, "batch-commands", COUNT, 1, 8192, batch_commands_max)                        \
     X(BATCH_BYTES, "batch-bytes", BYTES, 1, 1 << 30, batch_bytes_max)                              \

@@ -44,8 +44,7 @@ void swarm_shuffle(struct swarm *w, uint32_t order[SCENARIO_NODES_MAX])
     }
 }
 
-/* Each magnitude as likely as the next. */
-static uint64_t by_magnitude(struct swarm *w, uint64_t least, uint64_t most)
+uint64_t swarm_magnitude(struct swarm *w, uint64_t least, uint64_t most)
 {
     uint64_t high = least;
     uint32_t magnitudes = 0;
@@ -150,7 +149,7 @@ static void draw_limits(struct swarm *w)
     swarm_domain(w, DOMAIN_LIMITS);
     for (uint32_t i = 0; i < ARRAY_SIZE(limits); i++) {
         bool small = swarm_chance(w, limits[i].percent);
-        uint64_t drawn = by_magnitude(w, limits[i].least, limits[i].most);
+        uint64_t drawn = swarm_magnitude(w, limits[i].least, limits[i].most);
         if (small && (safety || !limits[i].slows)) {
             o[limits[i].option] = drawn;
         }
@@ -168,11 +167,11 @@ static void draw_workload(struct swarm *w)
     bool calm = s->mode == SCENARIO_LIVENESS; /* all calls are answered, so no more than can be */
     uint32_t sum = 0;
     swarm_domain(w, DOMAIN_WORKLOAD);
-    s->clients = (uint32_t) by_magnitude(w, 1, 16);
+    s->clients = (uint32_t) swarm_magnitude(w, 1, 16);
     s->keys = (uint32_t) swarm_draw(w, 1, 8);
     /* Calls a second of all clients, as long as answers take no time. */
-    uint64_t rate =
-        fast ? by_magnitude(w, 100, calm ? 300 : 2500) : by_magnitude(w, 20, calm ? 100 : 400);
+    uint64_t rate = fast ? swarm_magnitude(w, 100, calm ? 300 : 2500)
+                         : swarm_magnitude(w, 20, calm ? 100 : 400);
     uint64_t think = s->clients * (uint64_t) SECOND / rate;
     s->think = swarm_chance(w, 50) ? (struct scenario_span){think / 2, think * 3 / 2}
                                    : (struct scenario_span){0, think * 2};
@@ -318,7 +317,7 @@ static void draw_faults(struct swarm *w)
     swarm_domain(w, DOMAIN_CHOICE);
     uint32_t count = choose_faults(w, on);
     /* How often something happens at all, shared by the kinds there are. */
-    uint64_t pace = by_magnitude(w, w->election_us / 4, w->election_us * 8);
+    uint64_t pace = swarm_magnitude(w, w->election_us / 4, w->election_us * 8);
     for (uint32_t i = 0; i < swarm_faults_count(); i++) {
         every[i] = pace * count * swarm_draw(w, 1, 4) / 2;
     }
@@ -368,6 +367,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     swarm_atlas(&w);
     swarm_beginning(&w);
     swarm_changes(&w);
+    swarm_snapshots(&w);
     if (storm && w.reserved_us == 0) {
         take_overs(&w);
     } else {

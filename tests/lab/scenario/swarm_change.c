@@ -1,5 +1,5 @@
 /*
- * swarm_change.c - changes of the configuration, and faults that are aimed at them.
+ * swarm_change.c - changes of the configuration and snapshots, and faults that are aimed at them.
  *
  * They come on top of all other faults of a seed. Most seeds have none, and some only renew, so
  * that each engine still has long runs of its own.
@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "tests/lab/scenario/swarm_internal.h"
 
-enum { CHANGES_PERCENT = 40, OCCASIONS_MAX = 12 };
+enum { CHANGES_PERCENT = 40, SNAPSHOTS_PERCENT = 30, OCCASIONS_MAX = 12 };
 
 /* A message and a write: a change takes a few of these. */
 static uint64_t moment(const struct swarm *w)
@@ -87,6 +87,39 @@ void swarm_changes(struct swarm *w)
         }
         for (uint64_t k = swarm_draw(w, 0, aimed_max); k > 0; k--) {
             aim(w, at_us);
+        }
+    }
+}
+
+/* At the sender or the receiver of a chunk, or around the write that switches to the snapshot. */
+static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
+{
+    static const uint8_t conditions[] = {WHEN_CHUNK_LEAVES, WHEN_CHUNK_ARRIVES, WHEN_INSTALLS};
+    struct scenario_step step = any_fault(w);
+    step.at_us = at_us;
+    step.a = swarm_chance(w, 80) ? SCENARIO_NODE_IT : step.a;
+    step.when.kind = conditions[swarm_draw(w, 0, ARRAY_SIZE(conditions) - 1)];
+    step.when.after_us =
+        swarm_magnitude(w, w->s->log_disk.min / 2, 4 * (moment(w) + w->s->state_disk.max));
+    swarm_emit(w, step);
+}
+
+void swarm_snapshots(struct swarm *w)
+{
+    uint64_t *o = w->s->options;
+    swarm_domain(w, DOMAIN_SNAPSHOTS);
+    if (!swarm_chance(w, SNAPSHOTS_PERCENT) || w->s->nodes < 3 || w->reserved_us != 0) {
+        return;
+    }
+    o[OPTION_TRIM_KEEP_BYTES] = swarm_magnitude(w, 256, 1 << 15);
+    o[OPTION_SNAPSHOT_RATE] = swarm_magnitude(w, 1 << 18, 1 << 25);
+    for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
+        struct scenario_step step = any_fault(w);
+        step.at_us = swarm_draw(w, w->begin_us, w->end_us);
+        step.for_us = swarm_draw(w, w->election_us, 6 * w->election_us);
+        swarm_emit(w, step);
+        for (uint64_t k = swarm_draw(w, 0, 2); k > 0; k--) {
+            aim_at_snapshot(w, step.at_us);
         }
     }
 }

@@ -4,7 +4,7 @@
  *     swarm.c          cluster, time-outs, limits, workload, speeds; when which fault happens
  *     swarm_faults.c   what the faults are
  *     swarm_damage.c   the atlas: who may lose what on disk; the first moments and the last ones
- *     swarm_change.c   changes of the configuration, and faults at their moment
+ *     swarm_change.c   changes of the configuration and snapshots, and faults at their moment
  *
  * Each domain draws from a generator of its own, so that one more draw in one changes nothing in
  * the others.
@@ -31,6 +31,7 @@ enum swarm_domain {
     DOMAIN_END,
     DOMAIN_FAULTS, /* and on: one for each kind of fault */
     DOMAIN_CHANGES = DOMAIN_FAULTS + FAULTS_MAX,
+    DOMAIN_SNAPSHOTS,
 };
 
 struct swarm {
@@ -52,6 +53,7 @@ struct swarm {
 void swarm_domain(struct swarm *w, uint32_t domain);
 
 uint64_t swarm_draw(struct swarm *w, uint64_t least, uint64_t most);
+uint64_t swarm_magnitude(struct swarm *w, uint64_t least, uint64_t most); /* each is as likely */
 bool swarm_chance(struct swarm *w, uint32_t percent);
 uint32_t swarm_node(struct swarm *w);
 void swarm_shuffle(struct swarm *w, uint32_t order[SCENARIO_NODES_MAX]); /* the nodes */
@@ -74,6 +76,9 @@ void swarm_atlas(struct swarm *w);
 void swarm_beginning(struct swarm *w);
 /* Changes of the configuration; often none. Comes after the atlas. */
 void swarm_changes(struct swarm *w);
+
+/* Short logs, nodes that fall behind them, and faults of their snapshots; often none. */
+void swarm_snapshots(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */
 void swarm_end_liveness(struct swarm *w);
 

@@ -181,6 +181,16 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
     case TRACE_BEGIN:
         fire(t, WHEN_BEGINS, &h);
         break;
+    case TRACE_SEND:
+    case TRACE_RECEIVE:
+        if (event->message == MSG_REPLICA_CHUNK) {
+            fire(t, event->kind == TRACE_SEND ? WHEN_CHUNK_LEAVES : WHEN_CHUNK_ARRIVES, &h);
+        }
+        break;
+    case TRACE_INSTALL:
+        leads_no_more(t, event->node, event->time_us);
+        fire(t, WHEN_INSTALLS, &h);
+        break;
     case TRACE_BECAME_LEADER:
         on_leader(t, event);
         break;

@@ -24,6 +24,10 @@
  *     configuration ends, configuration begins
  *                      at a node: it hands out the write of C2, or that write is durable. So one
  *                      change makes each of them true once for every node
+ *     chunk leaves, chunk arrives
+ *                      a node sends, or receives, a part of a snapshot
+ *     snapshot installs
+ *                      a node hands out the write that switches to a snapshot
  *     commit C         an index of C or more is committed somewhere; the k-th time: k * C
  *     writes C         that many writes have been answered; the k-th time: k * C
  *

@@ -20,10 +20,11 @@ struct sim_disk *sim_disk_new(const struct sim_disk_options *options)
     return d;
 }
 
-static void db_forget(struct sim_db *db)
+void sim_db_forget(struct sim_db *db)
 {
     sim_files_release(&db->files);
     db->exists = false;
+    db->deleted = false;
     db->held = false;
 }
 
@@ -36,7 +37,7 @@ void sim_disk_free(struct sim_disk *d)
     LIST_FOR_EACH_SAFE(&d->dbs, node, after) {
         struct sim_db *db = list_entry(node, struct sim_db, node);
         list_remove(&db->node);
-        db_forget(db);
+        sim_db_forget(db);
         store_tree_clear(&db->rows);
         store_tree_clear(&db->full);
         free(db->path);
@@ -121,11 +122,16 @@ void sim_disk_crash(struct sim_disk *d)
         struct sim_db *db = list_entry(node, struct sim_db, node);
         db_die(db);
         if (db->exists && db->held && rng_chance(&d->rng, 1, 2)) {
-            db_forget(db); /* The rename was not synced. */
+            sim_db_forget(db); /* The rename was not synced. */
         }
         if (db->exists) {
             sim_files_crash(&db->files, d);
+        } else if (db->deleted && rng_chance(&d->rng, 1, 2)) {
+            sim_files_init(&db->files);
+            db->files.current_lost = true;
+            db->exists = true;
         }
+        db->deleted = false;
         db->held = false;
     }
     d->hold = false;
@@ -202,7 +208,7 @@ void sim_disk_wipe(struct sim_disk *d)
 {
     assert_closed(d);
     LIST_FOR_EACH(&d->dbs, node) {
-        db_forget(list_entry(node, struct sim_db, node));
+        sim_db_forget(list_entry(node, struct sim_db, node));
     }
     d->counts.wipes++;
 }
@@ -248,7 +254,7 @@ void sim_disk_restore(struct sim_disk *d, const struct sim_disk_image *image)
 {
     assert_closed(d);
     LIST_FOR_EACH(&d->dbs, node) {
-        db_forget(list_entry(node, struct sim_db, node));
+        sim_db_forget(list_entry(node, struct sim_db, node));
     }
     for (uint32_t i = 0; i < image->count; i++) {
         struct sim_db *db = sim_disk_db_at(d, image->dbs[i].path, true);

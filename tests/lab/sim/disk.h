@@ -2,12 +2,12 @@
  * disk.h - the model disk: what docs/storage-format.md says of LevelDB, and the disk below it, with
  * faults.
  *
- * One sim_disk is the disk of one node. Two databases live on it, told apart by the last part of
- * their paths: "log" is the log, any other is the state. Each is made of files as LevelDB makes
+ * One sim_disk is the disk of one node. Its databases are told apart by the last part of
+ * their paths: "log" is the log, any other is a state. Each is made of files as LevelDB makes
  * them: write-ahead files whose records are synced or not, tables, MANIFEST, CURRENT. sync makes
  * durable the current write-ahead file only; un-synced records in an earlier one may be lost while
  * later ones survive. A crash leaves of every file what was synced and a part, cut at 512 bytes, of
- * what was not.
+ * what was not. It may also bring back a part of a deleted database.
  *
  * Damage shows as LevelDB with paranoid_checks, verify_checksums and our own check of files
  * (leveldb_check) shows it: a damaged record, a damaged CURRENT or MANIFEST, or a missing file
@@ -72,7 +72,7 @@ void sim_disk_crash(struct sim_disk *d);
 void sim_disk_kill(struct sim_disk *d);
 
 /*
- * A fault for the next call of that kind in any file of either database, whenever that is; err is
+ * A fault for the next call of that kind in any file of any database, whenever that is; err is
  * ERR_IO or ERR_NO_SPACE. EIO of a write leaves nothing, a part or all of the batch, ENOSPC a part;
  * EIO of a sync leaves the batch un-synced, or drops some of what is not synced. The store gives
  * the error and repeats it to all later writes; the process must stop. Opening and creating write

@@ -80,6 +80,7 @@ struct sim_db {
     enum scenario_file file;
     bool exists;
     bool held;           /* made while syncs are held: its name may be lost */
+    bool deleted;        /* since the last power loss, which may undo a part of that */
     bool open;           /* by a live store */
     uint64_t generation; /* rises when open stores die */
     struct sim_files files;
@@ -111,6 +112,8 @@ enum sim_class {
 };
 
 /* ---- disk.c ---- */
+
+void sim_db_forget(struct sim_db *db); /* its files are gone for good */
 
 /* After a sync that was one: what others left in the cache is durable as well. */
 void sim_disk_flushed(struct sim_disk *d);

@@ -197,6 +197,21 @@ static void sim_store_close(struct store *base)
     free(s);
 }
 
+static int sim_store_destroy(const char *path, void *device, struct buf *error)
+{
+    struct sim_db *db = sim_disk_db_at(device, path, false);
+    if (db == NULL || !db->exists) {
+        return OK;
+    }
+    if (db->open) {
+        store_error_line(error, "cannot delete %s: it is used by a running process; stop it", path);
+        return ERR_LOCKED;
+    }
+    sim_db_forget(db);
+    db->deleted = true;
+    return OK;
+}
+
 /* ---- writing ---- */
 
 /* Makes the table of the older write-ahead file. */
@@ -393,4 +408,5 @@ const struct store_ops sim_store_ops = {
     .iter_free = sim_iter_free,
     .iter_seek = sim_iter_seek,
     .iter_next = sim_iter_next,
+    .destroy = sim_store_destroy,
 };

@@ -27,11 +27,14 @@
 #include "tests/lab/sim/disk.h"
 #include "tests/lab/sim/sim.h"
 
+enum { ERROR_MAX = 1024 }; /* bytes of a line about a failure */
+
 enum event_kind {
-    EVENT_WAKE,    /* a node's deadline */
-    EVENT_MESSAGE, /* arrives */
-    EVENT_LOG,     /* a group of log writes, or a trim, is complete */
-    EVENT_STATE,   /* a flush is complete */
+    EVENT_WAKE,     /* a node's deadline */
+    EVENT_MESSAGE,  /* arrives */
+    EVENT_LOG,      /* a group of log writes, or a trim, is complete */
+    EVENT_STATE,    /* a flush is complete */
+    EVENT_SNAPSHOT, /* the first job of a state transfer is complete */
     EVENT_LOAD,
     EVENT_FETCH,
     EVENT_BROKEN,    /* a client notices that the node it asked is gone */
@@ -92,16 +95,17 @@ struct node {
     struct sim_disk *disk;
     struct sim_disk_image *saved;
     struct node_key saved_key;
-    struct logstore *log;
-    struct store *store;
+    struct node_data data;   /* open while it is up */
     struct replica *replica; /* NULL unless up */
     struct rng rng;          /* of its disk times */
     uint64_t wake_us;
     struct list log_queue;
     struct list log_group; /* under way */
     struct state_flush *flush;
-    uint64_t factor;   /* disk times are multiplied by it */
-    uint64_t delay_us; /* and each sync takes so much longer */
+    struct list snapshot_jobs; /* the first one is under way */
+    uint32_t fetches;          /* under way */
+    uint64_t factor;           /* disk times are multiplied by it */
+    uint64_t delay_us;         /* and each sync takes so much longer */
     uint64_t hung_until_us;
     uint64_t lies_until_us; /* what it says is synced is not */
     uint64_t paused_until_us;
@@ -186,11 +190,13 @@ void sim_io_trim(struct node *n, struct log_pos pos);
 void sim_io_configure(struct sim *sim, struct node *n, const struct configuration *configuration);
 void sim_io_start(struct sim *sim, struct node *n);
 void sim_io_flush(struct sim *sim, struct node *n, struct state_flush *flush);
+void sim_io_snapshot(struct sim *sim, struct node *n, struct snapshot_job *job);
 void sim_io_load(struct sim *sim, struct node *n, const struct load *load);
 void sim_io_fetch(struct sim *sim, struct node *n, const struct replica_fetch *fetch);
 void sim_io_event(struct sim *sim, struct node *n, struct event *event);
 /* The node dies: some of what is under way reaches the disk, the rest is dropped. */
 void sim_io_abandon(struct sim *sim, struct node *n, bool power);
+void sim_io_release(struct node *n); /* drops all of it */
 
 /* sim_network.c */
 void sim_network_post(struct sim *sim, struct node *n, struct message *m);

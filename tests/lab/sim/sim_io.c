@@ -2,8 +2,9 @@
  * sim_io.c - disk jobs of a simulated node: each is an event at the time when it is done.
  *
  * As the workers of server_disk.c: the log writer makes all that is queued durable with one
- * batch, the state writer has one flush at a time, reads are answered when they are done. What a
- * crash finds under way reaches the disk whole, in part, or not at all, and nobody gets an answer.
+ * batch, the state writer has one flush at a time, the jobs of snapshots keep their order, reads
+ * are answered when they are done. What a crash finds under way reaches the disk whole, in part, or
+ * not at all, and nobody gets an answer.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -28,11 +29,17 @@ static uint64_t done_at(struct sim *sim, struct node *n, struct scenario_span sp
     return begin + rng_between(&n->rng, span.min, span.max) * n->factor;
 }
 
+static struct snapshot_job *snapshot_first(const struct node *n)
+{
+    return list_entry(list_first(&n->snapshot_jobs), struct snapshot_job, node);
+}
+
 /* The log's writes and the state's are synced; trims and reads are not. */
 static bool syncs(const struct node *n, uint32_t kind)
 {
     struct list_node *first = list_first(&n->log_group);
     return kind == EVENT_STATE || kind == EVENT_CONFIGURE ||
+           (kind == EVENT_SNAPSHOT && snapshot_first(n)->kind == SNAPSHOT_WRITE) ||
            (kind == EVENT_LOG && list_entry(first, struct job, node)->write != NULL);
 }
 
@@ -107,12 +114,12 @@ static int log_perform(struct node *n)
     struct job *first = list_entry(list_first(&n->log_group), struct job, node);
     uint32_t count = 0;
     if (first->write == NULL) {
-        return logstore_trim(n->log, first->trim);
+        return logstore_trim(n->data.log, first->trim);
     }
     LIST_FOR_EACH(&n->log_group, node) {
         writes[count++] = list_entry(node, struct job, node)->write;
     }
-    return logstore_write(n->log, writes, count);
+    return logstore_write(n->data.log, writes, count);
 }
 
 void sim_io_configure(struct sim *sim, struct node *n, const struct configuration *configuration)
@@ -181,7 +188,7 @@ static void configure_done(struct sim *sim, struct node *n)
 {
     struct sim_disk_counts before = counts_of(n);
     sim_disk_lie(n->disk, sim->now_us < n->lies_until_us);
-    int err = failed_call(sim, n, &before, logstore_configure(n->log, n->configuring));
+    int err = failed_call(sim, n, &before, logstore_configure(n->data.log, n->configuring));
     if (err != OK) {
         sim_node_fatal(sim, n, err, "a configuration");
         return;
@@ -208,7 +215,7 @@ static int state_perform(struct node *n)
 {
     struct store_batch *batch = store_batch_new();
     state_flush_fill(n->flush, batch);
-    int err = store_write(n->store, batch, true);
+    int err = store_write(n->data.state, batch, true);
     store_batch_free(batch);
     return err;
 }
@@ -224,10 +231,81 @@ static void state_done(struct sim *sim, struct node *n)
     }
     struct state_flush *flush = n->flush;
     n->flush = NULL;
+    observer_flushed(sim->observer, n->id, state_flush_index(flush));
     sim_count(sim, COUNT_FLUSHES);
     sim_count(sim, COUNT_STATE_SYNCS);
     sim_node_enter(sim, n);
     replica_state_flushed(n->replica, flush, OK);
+    sim_node_leave(sim, n);
+}
+
+/* Snapshots. */
+
+/* R10: a view must be of the index that its label says, and a switch closes the database. */
+static void snapshot_check_alone(struct sim *sim, const struct node *n)
+{
+    uint8_t kind = snapshot_first(n)->kind;
+    if ((kind == SNAPSHOT_OPEN && n->flush != NULL) ||
+        (kind == SNAPSHOT_SWITCH && (n->flush != NULL || n->fetches > 0))) {
+        run_fail(sim->run, "R10", "node %u %s its state database while that is in use", n->id,
+                 kind == SNAPSHOT_OPEN ? "takes a view of" : "replaces");
+    }
+}
+
+static void snapshot_start(struct sim *sim, struct node *n)
+{
+    bool sends = snapshot_first(n)->peer != 0;
+    snapshot_check_alone(sim, n);
+    push(sim, n, EVENT_SNAPSHOT, sends ? sim->scenario->reads : sim->scenario->state_disk, NULL);
+}
+
+void sim_io_snapshot(struct sim *sim, struct node *n, struct snapshot_job *job)
+{
+    list_push_back(&n->snapshot_jobs, &job->node);
+    if (snapshot_first(n) == job) {
+        snapshot_start(sim, n);
+    }
+}
+
+static void snapshot_jobs_free(struct node *n)
+{
+    struct list_node *node;
+    while ((node = list_pop_front(&n->snapshot_jobs)) != NULL) {
+        snapshot_job_free(list_entry(node, struct snapshot_job, node));
+    }
+}
+
+static int snapshot_perform(struct node *n, struct snapshot_job *job)
+{
+    struct buf error;
+    buf_init(&error, ERROR_MAX);
+    node_snapshot_run(&n->data, job, &error);
+    buf_release(&error);
+    return job->err;
+}
+
+static void snapshot_done(struct sim *sim, struct node *n)
+{
+    struct sim_disk_counts before = counts_of(n);
+    struct snapshot_job *job = snapshot_first(n);
+    snapshot_check_alone(sim, n);
+    list_remove(&job->node);
+    sim_disk_lie(n->disk, sim->now_us < n->lies_until_us);
+    int err = failed_call(sim, n, &before, snapshot_perform(n, job));
+    if (err == ERR_MALFORMED) { /* no member sends wrong rows here */
+        run_fail(sim->run, "R10", "node %u takes chunks that make no state", n->id);
+    }
+    if (err != OK) {
+        snapshot_job_free(job);
+        snapshot_jobs_free(n); /* D6: none of them begins */
+        sim_node_fatal(sim, n, err, "a snapshot");
+        return;
+    }
+    if (!list_empty(&n->snapshot_jobs)) {
+        snapshot_start(sim, n);
+    }
+    sim_node_enter(sim, n);
+    replica_snapshot_done(n->replica, job);
     sim_node_leave(sim, n);
 }
 
@@ -241,7 +319,7 @@ void sim_io_load(struct sim *sim, struct node *n, const struct load *load)
 static void load_done(struct sim *sim, struct node *n, const struct load *load)
 {
     struct entry_list entries = {0};
-    int err = logstore_read(n->log, load->first, load->last,
+    int err = logstore_read(n->data.log, load->first, load->last,
                             u64_min(load->bytes_max, LOAD_BYTES_MAX), &entries);
     sim_count(sim, COUNT_LOADS);
     if (err_is_fatal(err)) {
@@ -265,6 +343,7 @@ void sim_io_fetch(struct sim *sim, struct node *n, const struct replica_fetch *f
     f->id = fetch->id;
     f->count = fetch->count;
     memcpy(f->revisions, fetch->revisions, size);
+    n->fetches++;
     push(sim, n, EVENT_FETCH, sim->scenario->reads, f);
 }
 
@@ -276,7 +355,7 @@ static int fetch_rows(struct node *n, const struct fetch *f, struct blob **rows)
     for (uint32_t i = 0; i < f->count && err == OK; i++) {
         uint8_t key[STATE_ROW_KEY_SIZE];
         state_row_key(f->revisions[i], key);
-        err = store_get(n->store, bytes_of(key, sizeof key), &row);
+        err = store_get(n->data.state, bytes_of(key, sizeof key), &row);
         if (err == OK) {
             rows[i] = blob_copy(buf_bytes(&row));
         } else if (err == ERR_NOT_FOUND) {
@@ -291,6 +370,7 @@ static void fetch_done(struct sim *sim, struct node *n, const struct fetch *f)
 {
     struct blob **rows = xcalloc(f->count, sizeof *rows);
     int err = fetch_rows(n, f, rows);
+    n->fetches--;
     sim_count(sim, COUNT_FETCHES);
     if (err != OK) {
         sim_node_fatal(sim, n, err, "a read of the state");
@@ -330,6 +410,9 @@ void sim_io_event(struct sim *sim, struct node *n, struct event *event)
     case EVENT_CONFIGURE:
         configure_done(sim, n);
         break;
+    case EVENT_SNAPSHOT:
+        snapshot_done(sim, n);
+        break;
     case EVENT_LOAD:
         load_done(sim, n, event->object);
         break;
@@ -347,20 +430,28 @@ void sim_io_abandon(struct sim *sim, struct node *n, bool power)
     if (!list_empty(&n->log_group) && rng_chance(&sim->fault_rng, 1, 2)) {
         ERR_IGNORE(log_perform(n)); /* nobody is told */
     }
-    if (n->configuring != NULL) {
-        if (rng_chance(&sim->fault_rng, 1, 2)) {
-            ERR_IGNORE(logstore_configure(n->log, n->configuring));
-        }
-        free(n->configuring);
-        n->configuring = NULL;
+    if (n->configuring != NULL && rng_chance(&sim->fault_rng, 1, 2)) {
+        ERR_IGNORE(logstore_configure(n->data.log, n->configuring));
     }
+    if (n->flush != NULL && rng_chance(&sim->fault_rng, 1, 2)) {
+        ERR_IGNORE(state_perform(n));
+    }
+    if (!list_empty(&n->snapshot_jobs) && rng_chance(&sim->fault_rng, 1, 2)) {
+        ERR_IGNORE(snapshot_perform(n, snapshot_first(n)));
+    }
+    sim_io_release(n);
+}
+
+void sim_io_release(struct node *n)
+{
+    free(n->configuring);
+    n->configuring = NULL;
     if (n->flush != NULL) {
-        if (rng_chance(&sim->fault_rng, 1, 2)) {
-            ERR_IGNORE(state_perform(n));
-        }
         replica_state_flushed(n->replica, n->flush, ERR_IO); /* frees it */
         n->flush = NULL;
     }
+    n->fetches = 0;
+    snapshot_jobs_free(n);
     jobs_free(&n->log_group);
     jobs_free(&n->log_queue);
 }

@@ -15,7 +15,6 @@
 enum {
     TAKES_MAX = 4,
     TURN_US = 20, /* until a replica with more work gets its next turn */
-    ERROR_MAX = 1024,
 };
 
 /* The node's own clock. */
@@ -111,6 +110,9 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     }
     for (uint32_t i = 0; i < out->fetches_count; i++) {
         sim_io_fetch(sim, n, &out->fetches[i]);
+    }
+    while ((node = list_pop_front(&out->snapshot_jobs)) != NULL) {
+        sim_io_snapshot(sim, n, list_entry(node, struct snapshot_job, node));
     }
     for (uint32_t i = 0; i < out->replies_count; i++) {
         sim_call_reply(sim, n, &out->replies[i]);
@@ -323,10 +325,7 @@ void sim_node_start(struct sim *sim, struct node *n)
     }
     if (err == OK) {
         n->incarnation = data.incarnation;
-        n->log = data.log;
-        n->store = data.state;
-        data.log = NULL;
-        data.state = NULL;
+        n->data = data;
         n->wake_us = 0;
         n->busy_until_us = 0;
         run_node_up(sim->run, n->id);
@@ -340,7 +339,6 @@ void sim_node_start(struct sim *sim, struct node *n)
         ERR_IGNORE(buf_append(&error, (const uint8_t *) "", 1)); /* ends the text */
         judge(sim, n, err, "start", error.size == 0 ? "" : (const char *) error.data);
     }
-    node_data_close(&data);
     buf_release(&error);
 }
 
@@ -357,10 +355,7 @@ void sim_node_stop(struct sim *sim, struct node *n, bool power)
     } else {
         sim_disk_kill(n->disk);
     }
-    logstore_close(n->log);
-    store_close(n->store);
-    n->log = NULL;
-    n->store = NULL;
+    node_data_close(&n->data);
     n->paused_until_us = 0;
     run_node_down(sim->run, n->id);
     sim_greet_gone(sim, n);
@@ -388,25 +383,14 @@ void sim_node_init(struct sim *sim, uint32_t id)
     n->local_us = rng_between(&n->rng, 1, 1000000000); /* clocks agree in nothing */
     list_init(&n->log_queue);
     list_init(&n->log_group);
+    list_init(&n->snapshot_jobs);
 }
 
 void sim_node_release(struct node *n)
 {
-    struct list_node *node;
-    struct list *const jobs[] = {&n->log_group, &n->log_queue};
-    for (size_t i = 0; i < ARRAY_SIZE(jobs); i++) {
-        while ((node = list_pop_front(jobs[i])) != NULL) {
-            struct job *job = list_entry(node, struct job, node);
-            log_write_free(job->write);
-            free(job);
-        }
-    }
-    if (n->flush != NULL) {
-        replica_state_flushed(n->replica, n->flush, ERR_IO); /* frees it */
-    }
+    sim_io_release(n);
     replica_free(n->replica);
-    logstore_close(n->log);
-    store_close(n->store);
+    node_data_close(&n->data);
     sim_disk_image_free(n->saved);
     sim_disk_free(n->disk);
 }
