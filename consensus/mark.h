@@ -133,6 +133,8 @@
     /* the sender is silent or has forgotten it; the log got there first */                        \
     X(SNAPSHOT_SENDER_LOST, "snapshot_sender_lost", MARK_ANY)                                      \
     X(SNAPSHOT_OVERTAKEN, "snapshot_overtaken", MARK_ANY)                                          \
+    /* a write of this node is in the snapshot, which keeps no answer to it */                     \
+    X(SNAPSHOT_TOOK_ANSWER, "snapshot_took_answer", MARK_ANY)                                      \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \
     X(REPLICA_RETRY_ANSWERED, "replica_retry_answered", MARK_ANY)                                  \
