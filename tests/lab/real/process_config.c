@@ -33,6 +33,7 @@ static const char *const KEYS[SCENARIO_OPTIONS] = {
     [OPTION_TRIM_KEEP] = "log_keep_entries",
     [OPTION_TRIM_KEEP_BYTES] = "log_keep_bytes",
     [OPTION_LOG_MEMORY] = "log_memory_bytes",
+    [OPTION_SNAPSHOT_RATE] = "snapshot_bytes_per_second",
     [OPTION_LOG_SLOTS] = "log_slots_max",
     [OPTION_BATCH_COMMANDS] = "batch_commands_max",
     [OPTION_BATCH_BYTES] = "batch_bytes_max",

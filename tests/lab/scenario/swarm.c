@@ -127,7 +127,7 @@ static void draw_limits(struct swarm *w)
         uint32_t most;
         bool slows; /* calls that wait for it are not answered in time, which liveness asks for */
     } limits[] = {
-        {OPTION_TRIM_KEEP, 50, 1, 500, false},
+        {OPTION_TRIM_KEEP, 25, 1, 500, true},
         {OPTION_LOG_MEMORY, 50, 1, 1 << 16, false},
         {OPTION_LOG_SLOTS, 50, 64, 512, false},
         {OPTION_BATCH_COMMANDS, 50, 1, 64, false},

@@ -104,15 +104,36 @@ static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
     swarm_emit(w, step);
 }
 
+/* Under load a node only catches up if the logs outlast a transfer. So in liveness mode they hold
+ * the calls of some election time-outs, and snapshots travel as fast as in production. */
+static void shorten_logs(struct swarm *w)
+{
+    struct scenario *s = w->s;
+    if (s->mode == SCENARIO_LIVENESS) {
+        uint64_t think_us = (s->think.min + s->think.max) / 2;
+        s->options[OPTION_TRIM_KEEP] = s->clients * (1 + 8 * w->election_us / think_us);
+        s->options[OPTION_MESSAGE_BYTES] = 1 << 20;
+    } else {
+        s->options[OPTION_TRIM_KEEP_BYTES] = swarm_magnitude(w, 256, 1 << 15);
+        s->options[OPTION_SNAPSHOT_RATE] = swarm_magnitude(w, 1 << 18, 1 << 25);
+    }
+}
+
 void swarm_snapshots(struct swarm *w)
 {
-    uint64_t *o = w->s->options;
     swarm_domain(w, DOMAIN_SNAPSHOTS);
-    if (!swarm_chance(w, SNAPSHOTS_PERCENT) || w->s->nodes < 3 || w->reserved_us != 0) {
+    if (!swarm_chance(w, SNAPSHOTS_PERCENT)) {
         return;
     }
-    o[OPTION_TRIM_KEEP_BYTES] = swarm_magnitude(w, 256, 1 << 15);
-    o[OPTION_SNAPSHOT_RATE] = swarm_magnitude(w, 1 << 18, 1 << 25);
+    shorten_logs(w);
+    if (w->s->nodes < 3 || w->reserved_us != 0) {
+        return;
+    }
+    if (swarm_chance(w, 67)) { /* those who heal may need this node (R11) */
+        swarm_emit(w, (struct scenario_step){.at_us = swarm_draw(w, w->end_us / 4, w->end_us),
+                                             .kind = STEP_ISOLATE,
+                                             .a = swarm_node(w)});
+    }
     for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
         struct scenario_step step = any_fault(w);
         step.at_us = swarm_draw(w, w->begin_us, w->end_us);
