@@ -23,6 +23,16 @@ bool api_serving(const struct api *a)
            (c->proposer == c->self || c->changing ? present > a->options.members_count / 2 : leads);
 }
 
+const char *api_unhealthy(const struct api *a)
+{
+    struct replica_status status;
+    replica_status(a->replica, &status);
+    if (status.snapshot_from != 0) {
+        return "this node is catching up by a snapshot";
+    }
+    return api_serving(a) ? NULL : "no leader or no quorum";
+}
+
 static int health_check(struct api_call *call, struct bytes in)
 {
     struct api *a = call->api;
@@ -37,8 +47,9 @@ static int health_check(struct api_call *call, struct bytes in)
     if (service[0] != '\0' && strcmp(service, "etcdserverpb.KV") != 0) {
         return ERR_NOT_FOUND;
     }
-    response.status = api_serving(a) ? API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
-                                     : API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
+    response.status = api_unhealthy(a) == NULL
+                          ? API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
+                          : API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
     api_answer(call, NULL, &response.base);
     return OK;
 }

@@ -17,8 +17,6 @@ struct route {
     int (*answer)(struct api *a, struct bytes query, struct buf *out);
 };
 
-#define NO_QUORUM "no leader or no quorum"
-
 static int answer(struct buf *out, int status, const char *text)
 {
     int err = buf_append_bytes(out, bytes_str(text));
@@ -31,11 +29,13 @@ static int answer(struct buf *out, int status, const char *text)
 static int health(struct api *a, struct bytes query, struct buf *out)
 {
     const struct bytes local = bytes_str("serializable=true");
-    if (api_serving(a) ||
+    const char *reason = api_unhealthy(a);
+    if (reason == NULL ||
         (query.size > 0 && memmem(query.data, query.size, local.data, local.size) != NULL)) {
         return answer(out, 200, "{\"health\":\"true\",\"reason\":\"\"}");
     }
-    return answer(out, 503, "{\"health\":\"false\",\"reason\":\"" NO_QUORUM "\"}");
+    ERR_IGNORE(buf_printf(out, "{\"health\":\"false\",\"reason\":\"%s\"}", reason));
+    return 503;
 }
 
 static int livez(struct api *a, struct bytes query, struct buf *out)
@@ -49,8 +49,10 @@ static int readyz(struct api *a, struct bytes query, struct buf *out)
 {
     struct replica_status status;
     (void) query;
-    if (!api_serving(a)) {
-        return answer(out, 503, "[-]linearizable_read failed: " NO_QUORUM "\n");
+    const char *reason = api_unhealthy(a);
+    if (reason != NULL) {
+        ERR_IGNORE(buf_printf(out, "[-]linearizable_read failed: %s\n", reason));
+        return 503;
     }
     api_status(a, &status);
     if (!status.caught_up) { /* a rolling restart must not go on to the next node yet */

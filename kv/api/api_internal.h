@@ -96,6 +96,9 @@ void api_http(struct api *a, const struct http1_request *request, struct http1 *
  * that it gives them to. A change of the configuration only makes them wait. */
 bool api_serving(const struct api *a);
 
+/* Why clients should go to another node; NULL: they need not. */
+const char *api_unhealthy(const struct api *a);
+
 /* Appends the metrics of this node as Prometheus reads them. */
 void api_metrics(struct api *a, struct buf *out);
 

@@ -1,6 +1,9 @@
 /*
  * api_maintenance.c - etcdserverpb.Maintenance: Status and Alarm.
  */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/version.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
@@ -8,7 +11,8 @@
 
 static int maintenance_status(struct api_call *call, struct bytes in)
 {
-    static char *no_leader[] = {"etcdserver: no leader"};
+    char catching_up[96];
+    char *errors[2];
     struct api *a = call->api;
     struct replica_status status;
     const struct consensus_status *c = &status.consensus;
@@ -27,8 +31,16 @@ static int maintenance_status(struct api_call *call, struct bytes in)
     response.raftindex = c->commit;
     response.raftterm = c->epoch;
     response.raftappliedindex = status.applied;
-    response.errors = no_leader;
-    response.n_errors = c->leader == 0 && c->role != ROLE_PROPOSER && !c->changing ? 1 : 0;
+    response.errors = errors;
+    if (c->leader == 0 && c->role != ROLE_PROPOSER && !c->changing) {
+        errors[response.n_errors++] = "etcdserver: no leader";
+    }
+    if (status.snapshot_from != 0) {
+        (void) snprintf(catching_up, sizeof catching_up,
+                        "catching up: %" PRIu64 " MB of a snapshot from node %u",
+                        status.snapshot_bytes / 1000000, status.snapshot_from); /* it fits */
+        errors[response.n_errors++] = catching_up;
+    }
     response.storageversion = SYNOD_API_VERSION;
     response.synod_engine = (char *) (uintptr_t) engine_name(engine_by_id(c->engine));
     response.synod_role = (char *) (uintptr_t) consensus_role_name(c->role);

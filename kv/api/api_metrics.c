@@ -40,7 +40,7 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
 {
     const struct consensus_status *c = &s->consensus;
     const struct metric metrics[] = {
-        {"etcd_server_has_leader", GAUGE, "1 when reads and writes can be served here.",
+        {"etcd_server_has_leader", GAUGE, "1 when this node is in touch with a working cluster.",
          api_serving(a)},
         {"etcd_server_is_leader", GAUGE, "1 on the leader.", c->role == ROLE_LEADER},
         {"etcd_server_is_learner", GAUGE, "1 on a member without a vote.", 0},
@@ -91,6 +91,12 @@ static void write_state(const struct api_figures *f, const struct replica_status
          (uint64_t) (s->compact_revision < 0 ? 0 : s->compact_revision)},
         {"synod_state_durable_index", GAUGE, "Last entry whose effects are durable in the state.",
          s->durable_applied},
+        {"synod_snapshot_sender", GAUGE, "The member whose snapshot is on its way here; 0: none.",
+         s->snapshot_from},
+        {"synod_snapshot_received_bytes", GAUGE, "What has come of that snapshot, or of the last.",
+         s->snapshot_bytes},
+        {"synod_snapshots_installed_total", COUNTER, "Snapshots that replaced the state here.",
+         s->snapshots},
         {"synod_incarnation", GAUGE, "How many times this node has started.", s->incarnation},
     };
 
@@ -161,13 +167,15 @@ static void write_peers(const struct api *a, const struct replica_status *s, str
     static const char *const names[][2] = {
         {"synod_peer_applied_index", "Last entry the peer has applied, as it said."},
         {"synod_peer_silent_seconds", "Time since it said so."},
+        {"synod_peer_snapshot_sending", "1 while this node sends it a snapshot."},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         head(out, names[i][0], GAUGE, names[i][1]);
         for (uint32_t k = 0; k < s->peers_count; k++) {
             const struct replica_peer_status *p = &s->peers[k];
-            const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000};
+            const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000,
+                                       p->snapshot};
             int err = OK;
             if (p->heard_us != 0) {
                 err =

@@ -214,6 +214,7 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->batch_commands_max = (uint32_t) c->limits.batch_commands_max;
     r->calls_max = (uint32_t) c->limits.calls_max;
     r->call_bytes_max = c->limits.call_bytes_max;
+    r->snapshot_rate = c->limits.snapshot_bytes_per_second;
     r->apply_lag_max = c->limits.apply_lag_max;
     r->unwritten_max = c->limits.state_unwritten_bytes_max;
     r->trim_keep = c->limits.log_keep_entries;

@@ -35,7 +35,7 @@ enum {
     NAME_RETRY_MS = 500,
     NAME_WARN_EVERY = 120, /* attempts */
     FILES_MIN = 128,
-    FILES_OWN = 64, /* stores, threads, listeners; about 25 are in use, more while compacting */
+    FILES_OWN = 64, /* stores, threads, listeners; about 25, more to compact or take a snapshot */
 };
 
 struct server_loop {
@@ -49,12 +49,14 @@ struct server_loop {
     bool closed;
     uint64_t grace_end_us;
     uint64_t goodbye_end_us;
-    uint32_t configuration; /* as last logged, like the next two */
+    uint32_t configuration; /* as last logged, like the next four */
     uint32_t leader;
     uint64_t epoch;
-    uint64_t left_behind; /* bitmap by peer: logged as such */
-    uint64_t odd;         /* the same: has a wrong state */
-    bool refusing;        /* as last logged */
+    uint32_t snapshot_from;
+    uint64_t snapshots;
+    uint64_t sending; /* bitmap by peer, as last logged: gets a snapshot */
+    uint64_t odd;     /* the same: has a wrong state */
+    bool refusing;    /* as last logged */
 };
 
 static uint64_t now_us(void)
@@ -124,21 +126,47 @@ static void on_timer(uv_timer_t *timer)
     (void) timer; /* wakes the loop; the turn does the work */
 }
 
-/* Without snapshots a node that needs trimmed entries never catches up; that must not be silent. */
-static void log_left_behind(struct server *s, const struct replica_status *status)
+static void log_snapshots_out(struct server *s, const struct replica_status *status)
 {
     for (uint32_t i = 0; i < status->peers_count; i++) {
         const struct replica_peer_status *peer = &status->peers[i];
         uint64_t bit = UINT64_C(1) << i;
-        if (peer->heard_us == 0 || peer->applied + 1 >= status->log_first) {
-            s->handles->left_behind &= ~bit;
-        } else if ((s->handles->left_behind & bit) == 0) {
-            s->handles->left_behind |= bit;
-            DIAG_WARN("node %u cannot catch up: it has applied entry %" PRIu64
-                      ", and the log of this node begins at entry %" PRIu64 "; " REMEDY,
-                      peer->id, peer->applied, status->log_first);
+        if (peer->snapshot == ((s->handles->sending & bit) != 0)) {
+            continue;
+        }
+        s->handles->sending ^= bit;
+        if (peer->snapshot) {
+            DIAG_INFO("sending a snapshot to node %u (%s): the log here begins at entry %" PRIu64
+                      ", and that node needs older ones",
+                      peer->id, server_node_name(s, peer->id), status->log_first);
+        } else {
+            DIAG_INFO("no longer sending a snapshot to node %u (%s)", peer->id,
+                      server_node_name(s, peer->id));
         }
     }
+}
+
+static void log_snapshot_in(struct server *s, const struct replica_status *status)
+{
+    struct server_loop *h = s->handles;
+    uint32_t from = status->snapshot_from;
+    if (status->snapshots != h->snapshots) {
+        DIAG_INFO("installed the snapshot of node %u (%s): %" PRIu64 " keys at revision %" PRId64,
+                  h->snapshot_from, server_node_name(s, h->snapshot_from), status->keys,
+                  status->revision);
+    } else if (from == h->snapshot_from) {
+        return;
+    } else if (h->snapshot_from != 0) {
+        DIAG_INFO("gave up the snapshot of node %u (%s); this node keeps its state",
+                  h->snapshot_from, server_node_name(s, h->snapshot_from));
+    }
+    if (from != 0) {
+        DIAG_INFO("catching up by a snapshot from node %u (%s), whose log no longer has entry "
+                  "%" PRIu64,
+                  from, server_node_name(s, from), status->consensus.commit + 1);
+    }
+    h->snapshots = status->snapshots;
+    h->snapshot_from = from;
 }
 
 /* R5: nobody can know yet which state is right. */
@@ -223,7 +251,8 @@ static void log_changes(struct server *s)
 {
     struct replica_status status;
     replica_status(s->replica, &status);
-    log_left_behind(s, &status);
+    log_snapshots_out(s, &status);
+    log_snapshot_in(s, &status);
     server_peer_await(s, &status);
     log_states(s, &status);
     log_configuration(s, &status.consensus);
@@ -676,6 +705,7 @@ static void release(struct server *s)
         ERR_IGNORE(logstore_condemn(s->data.log, s->stale_seen, s->stale_configuration));
     }
     trace_json_free(s->trace);
+    node_snapshot_abandon(&s->data);
     node_data_close(&s->data);
     arena_release(&s->peer_arena);
     buf_release(&s->peer_head);

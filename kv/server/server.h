@@ -4,7 +4,7 @@
  *
  * Nothing is decided here: bytes go in, what replica_take() hands over is carried out. server.c has
  * the turn and the life cycle, server_conn.c the client connections, server_peer.c the peers,
- * server_disk.c the three workers, node_data.c what is on disk.
+ * server_disk.c the workers, node_data.c and node_snapshot.c what is on disk.
  */
 #ifndef SYNOD_KV_SERVER_SERVER_H
 #define SYNOD_KV_SERVER_SERVER_H

@@ -1,5 +1,5 @@
 /*
- * server_disk.c - the three workers of a node: log writer, state writer, reader.
+ * server_disk.c - the workers of a node: log writer, state writer, reader, and one for snapshots.
  *
  * The log writer makes everything that is queued durable with one synced batch: group commit. A
  * failed write or read is final: the node stops with the reason (D6).
@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/diag.h"
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
@@ -19,11 +20,12 @@ enum {
     LOG_GROUP_BYTES = 8 * 1024 * 1024,
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
+    SNAPSHOT_QUEUE_MAX = NODES_MAX + 3, /* snapshot_job.h, and one JOB_SIZE */
     DISK_SIZE_INTERVAL_US = 1000 * 1000,
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };
 
-enum job_kind { JOB_WRITE, JOB_TRIM, JOB_FLUSH, JOB_LOAD, JOB_FETCH, JOB_SIZE };
+enum job_kind { JOB_WRITE, JOB_TRIM, JOB_FLUSH, JOB_LOAD, JOB_FETCH, JOB_SNAPSHOT, JOB_SIZE };
 
 struct disk_job {
     struct job job;
@@ -38,6 +40,8 @@ struct disk_job {
     struct revision *revisions;
     struct blob **rows;
     uint32_t rows_count;
+    struct snapshot_job *snapshot; /* SNAPSHOT */
+    struct buf error;
     uint64_t size; /* SIZE */
 };
 
@@ -161,17 +165,11 @@ static void read_run(void *ctx, struct list *jobs)
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         const struct load *load = &job->load;
-        switch (job->kind) {
-        case JOB_LOAD:
+        if (job->kind == JOB_LOAD) {
             job->err = logstore_read(s->data.log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
-            break;
-        case JOB_FETCH:
+        } else {
             job->err = fetch_rows(s, job);
-            break;
-        default:
-            job->size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
-            break;
         }
     }
 }
@@ -205,7 +203,7 @@ static void read_done(void *ctx, struct job *base)
     }
     if (job->kind == JOB_FETCH) {
         fetch_done(s, job);
-    } else if (job->kind == JOB_LOAD) {
+    } else {
         int err = replica_log_loaded(s->replica, job->load.id, job->err, &job->entries);
         if (err != OK) {
             server_fail(s, err, "log database in %s: entries %llu to %llu: %s; " REMEDY,
@@ -213,10 +211,44 @@ static void read_done(void *ctx, struct job *base)
                         (unsigned long long) job->load.last, err_text(err));
         }
         entry_list_release(&job->entries);
-    } else {
+    }
+    free(job);
+}
+
+/* This thread replaces the state database, so it also measures it. The replica keeps flushes and
+ * fetches away meanwhile. */
+static void snapshot_run(void *ctx, struct list *jobs)
+{
+    struct server *s = ctx;
+    LIST_FOR_EACH(jobs, node) {
+        struct disk_job *job = job_of(node);
+        if (job->kind == JOB_SIZE) {
+            job->size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
+        } else {
+            node_snapshot_run(&s->data, job->snapshot, &job->error);
+        }
+    }
+}
+
+static void snapshot_done(void *ctx, struct job *base)
+{
+    struct server *s = ctx;
+    struct disk_job *job = container_of(base, struct disk_job, job);
+    if (job->kind == JOB_SIZE) {
         s->disk_size = job->size;
         s->disk_size_pending = false;
+    } else if (err_is_fatal(job->snapshot->err)) {
+        server_fail(s, job->snapshot->err, "%.*s", (int) job->error.size,
+                    (const char *) job->error.data);
+        snapshot_job_free(job->snapshot);
+    } else {
+        if (job->snapshot->err != OK) {
+            DIAG_WARN("the snapshot has rows that are damaged, or of a newer version of synod; "
+                      "this node will ask for another");
+        }
+        replica_snapshot_done(s->replica, job->snapshot);
     }
+    buf_release(&job->error);
     free(job);
 }
 
@@ -229,6 +261,8 @@ int server_disk_start(struct server *s, struct buf *error)
         {&s->log_worker, {"synod-log", LOG_QUEUE_MAX, log_run, log_done, s}},
         {&s->state_worker, {"synod-state", STATE_QUEUE_MAX, state_run, state_done, s}},
         {&s->read_worker, {"synod-read", READ_QUEUE_MAX, read_run, read_done, s}},
+        {&s->snapshot_worker,
+         {"synod-snapshot", SNAPSHOT_QUEUE_MAX, snapshot_run, snapshot_done, s}},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(workers); i++) {
@@ -248,9 +282,11 @@ void server_disk_stop(struct server *s)
     worker_close(s->log_worker);
     worker_close(s->state_worker);
     worker_close(s->read_worker);
+    worker_close(s->snapshot_worker);
     s->log_worker = NULL;
     s->state_worker = NULL;
     s->read_worker = NULL;
+    s->snapshot_worker = NULL;
 }
 
 bool server_disk_behind(const struct server *s)
@@ -278,7 +314,7 @@ void server_disk_ask_size(struct server *s, uint64_t now_us)
     }
     s->disk_size_pending = true;
     s->disk_size_asked_us = now_us;
-    submit(s, s->read_worker, job_new(JOB_SIZE));
+    submit(s, s->snapshot_worker, job_new(JOB_SIZE));
 }
 
 void server_disk_carry_out(struct server *s, struct replica_output *output)
@@ -288,6 +324,13 @@ void server_disk_carry_out(struct server *s, struct replica_output *output)
         job = job_new(JOB_WRITE);
         job->write = container_of(list_pop_front(&output->writes), struct log_write, node);
         submit(s, s->log_worker, job);
+    }
+    while (!list_empty(&output->snapshot_jobs)) {
+        job = job_new(JOB_SNAPSHOT);
+        job->snapshot =
+            container_of(list_pop_front(&output->snapshot_jobs), struct snapshot_job, node);
+        buf_init(&job->error, SIZE_MAX);
+        submit(s, s->snapshot_worker, job);
     }
     if (output->trim.index != 0) {
         job = job_new(JOB_TRIM);

@@ -48,6 +48,7 @@ struct server {
     struct worker *log_worker;
     struct worker *state_worker;
     struct worker *read_worker;
+    struct worker *snapshot_worker;
     struct arena peer_arena;                                    /* decoding of peer messages */
     struct buf peer_head;                                       /* encoding of peer messages */
     struct tls_identity *key;                                   /* who this node is to its peers */
@@ -57,7 +58,7 @@ struct server {
     uint32_t refused_next;        /* the slot for the next one */
     uint64_t await_ms;            /* when to log which members are missing */
     uint64_t peer_frames_refused; /* disk too far behind: dropped, peers repeat */
-    uint64_t disk_size;           /* of both stores, refreshed by the reader now and then */
+    uint64_t disk_size;           /* of both stores, refreshed by a worker now and then */
     uint64_t disk_size_asked_us;
     bool disk_size_pending;
     int fatal;                    /* first fatal error; stops the loop */
@@ -73,7 +74,7 @@ void server_fail(struct server *s, int err, const char *format, ...)
 /* The same, for a fatal error of the replica's. */
 void server_fail_replica(struct server *s, int err);
 
-/* server_disk.c: the three workers. */
+/* server_disk.c: the workers. */
 MUST_USE int server_disk_start(struct server *s, struct buf *error);
 void server_disk_stop(struct server *s); /* runs what is queued to its end */
 void server_disk_carry_out(struct server *s, struct replica_output *output);

@@ -132,12 +132,17 @@ class Node:
 
     def ready(self):
         """Whether /readyz says so."""
+        return self.http("/readyz")[0] == 200
+
+    def http(self, path):
+        """(status, body); (0, "") without a connection."""
         connection = http.client.HTTPConnection(self.endpoint, timeout=PATIENCE)
         try:
-            connection.request("GET", "/readyz")
-            return connection.getresponse().status == 200
+            connection.request("GET", path)
+            answer = connection.getresponse()
+            return answer.status, answer.read().decode()
         except ConnectionError:
-            return False
+            return 0, ""
         finally:
             connection.close()
 

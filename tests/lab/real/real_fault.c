@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/assert.h"
@@ -90,6 +91,9 @@ static bool damage(struct real *r, uint32_t node, const struct scenario_step *st
     char folder[PROCESS_PATH_MAX];
     (void) snprintf(folder, sizeof folder, "%.4000s/%s", data,
                     step->what == SCENARIO_FILE_LOG ? "log" : "state");
+    if (step->what != SCENARIO_FILE_LOG && access(folder, F_OK) != 0) {
+        (void) snprintf(folder, sizeof folder, "%.4000s/state2", data); /* after a snapshot */
+    }
     switch (step->kind) {
     case STEP_DISK_FLIP:
         return real_files_flip(folder, &r->rng);

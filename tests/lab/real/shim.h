@@ -33,7 +33,7 @@ struct shim_page {
                                           bytes are written first, and the next call fails */
     /* counts; a sync is counted when it is asked for, also if it then fails or is a lie */
     _Atomic uint64_t log_syncs;   /* of files below <data>/log, and of that folder */
-    _Atomic uint64_t state_syncs; /* below <data>/state */
+    _Atomic uint64_t state_syncs; /* below <data>/state or state2 */
     _Atomic uint64_t other_syncs;
     _Atomic uint64_t writes, bytes;
     _Atomic uint64_t failed; /* calls that were made to fail */

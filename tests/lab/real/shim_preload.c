@@ -125,9 +125,9 @@ static int opened(int fd)
     if (strncmp(path, root, root_size) == 0 &&
         (path[root_size] == '/' || path[root_size] == '\0')) {
         const char *rest = path + root_size;
-        kind = is_below(rest, "/log")     ? FILE_LOG
-               : is_below(rest, "/state") ? FILE_STATE
-                                          : FILE_OTHER;
+        kind = is_below(rest, "/log")                                  ? FILE_LOG
+               : is_below(rest, "/state") || is_below(rest, "/state2") ? FILE_STATE
+                                                                       : FILE_OTHER;
     }
     set_kind(fd, kind);
     errno = kept;
