@@ -469,6 +469,30 @@ TEST(test_logstore_trim_jumps_delete_only_what_was_there)
     assert_int_equal(rows_on_disk(t), 2);
 }
 
+static void write_snapshot(struct test_logstore *t, struct log_pos pos)
+{
+    struct log_write *w = log_write_new();
+    w->snapshot = xcalloc(1, sizeof *w->snapshot);
+    w->snapshot->pos = pos;
+    assert_int_equal(test_logstore_write(t, w), OK);
+}
+
+TEST(test_logstore_snapshots_are_counted_and_keep_what_is_above)
+{
+    struct test_logstore *t = *state;
+    test_logstore_open(t, true);
+    test_logstore_append(t, 1, 1, 5000);
+    assert_int_equal(logstore_snapshots(t->log), 0);
+    write_snapshot(t, pos_of(4998, 1));
+    assert_string_equal(test_logstore_contents(t, 1), "4999@1 5000@1");
+    write_snapshot(t, pos_of(UINT64_C(1) << 40, 7));
+    test_logstore_open(t, false);
+    write_snapshot(t, pos_of(UINT64_C(1) << 50, 8));
+    assert_int_equal(logstore_snapshots(t->log), 3);
+    test_logstore_append(t, 9, (UINT64_C(1) << 50) + 1, (UINT64_C(1) << 50) + 2);
+    assert_int_equal(rows_on_disk(t), 2);
+}
+
 TEST(test_logstore_trimmed_rows_go_with_later_writes)
 {
     struct test_logstore *t = *state;

@@ -256,6 +256,19 @@ TEST(test_store_batch_walk_gives_what_was_put)
     assert_int_equal(store_batch_size(batch), 0);
 }
 
+TEST(test_store_that_was_destroyed_can_be_made_anew)
+{
+    struct test_store *t = *state;
+    assert_int_equal(store_destroy(t->ops, t->path, t->disk, NULL), OK);
+    test_store_open(t, true);
+    put(t, "a", "1");
+    test_store_close(t);
+    assert_int_equal(store_destroy(t->ops, t->path, t->disk, NULL), OK);
+    assert_int_equal(test_store_try_open(t, false), ERR_NOT_FOUND);
+    test_store_open(t, true);
+    assert_string_equal(get(t, "a"), "");
+}
+
 TEST(test_store_iterator_goes_in_key_order)
 {
     struct test_store *t = *state;
@@ -292,7 +305,7 @@ TEST(test_store_iterator_sees_its_own_moment)
     test_store_open(t, true);
     put(t, "a", "1");
     put(t, "b", "1");
-    for (int snapshot = 0; snapshot < 2; snapshot++) {
+    for (int paused = 0; paused < 2; paused++) {
         struct store_iter *it = NULL;
         assert_int_equal(store_iter_new(t->store, &it), OK);
         store_batch_clear(batch);
@@ -301,6 +314,11 @@ TEST(test_store_iterator_sees_its_own_moment)
         store_batch_put(batch, bytes_str("c"), bytes_str("2"));
         assert_int_equal(write_batch(t), OK);
         store_iter_seek(it, bytes_str(""));
+        if (paused) {
+            store_iter_pause(it);
+            assert_false(store_iter_valid(it));
+            store_iter_seek(it, bytes_str(""));
+        }
         assert_true(bytes_equal(store_iter_key(it), bytes_str("a")));
         store_iter_next(it);
         assert_true(bytes_equal(store_iter_key(it), bytes_str("b")));

@@ -39,7 +39,7 @@ static const struct alphabet state_alphabet = {
 
 const char *crash_target_name(const struct crash_target *t)
 {
-    return t->is_log ? "log" : "state";
+    return t->is_node ? "." : t->is_log ? "log" : "state";
 }
 
 uint32_t crash_workloads(const struct crash_target *t, uint32_t length)
@@ -80,6 +80,9 @@ static uint32_t op_of_word(const struct crash_target *t, const char *text, size_
     while (op < CRASH_OPS &&
            (strlen(op_words[op]) != size || strncmp(op_words[op], text, size) != 0)) {
         op++;
+    }
+    if (op < CRASH_OP_BUMP && !t->is_node) {
+        return CRASH_OPS;
     }
     return op >= CRASH_OP_REOPEN || (op < CRASH_OP_PUT) == t->is_log ? op : (uint32_t) CRASH_OPS;
 }

@@ -7,7 +7,7 @@
  * store after a crash must hold what it held after some step: at least the last one that was
  * acknowledged, and at most the one under way (D2, D4, D7).
  *
- * Two kinds of store are tested: the log (logstore.h) and the state database (store.h). Not here:
+ * Tested are the log (logstore.h), the state database (store.h), and both (node_data.h). Not here:
  * where the crashes come from (crash_explore.h for real files, crash_model.h for the model disk).
  */
 #ifndef SYNOD_TESTS_SIM_CRASH_POINTS_H
@@ -30,6 +30,11 @@ enum {
 
 /* X(name, word) */
 #define CRASH_OP_MAP(X)                                                                            \
+    /* a data directory, which also has those of the log */                                        \
+    X(RECEIVE, "receive") /* a snapshot comes, three entries above the trim */                     \
+    X(DISCARD, "discard") /* and is thrown away */                                                 \
+    X(INSTALL, "install") /* or installed */                                                       \
+    X(ACROSS, "across")   /* the same with two stop-signs */                                       \
     /* the log */                                                                                  \
     X(BUMP, "bump")           /* one more start is counted */                                      \
     X(APPEND, "append")       /* two entries at the end */                                         \
@@ -70,12 +75,13 @@ struct crash_workload {
 struct crash_target {
     const struct store_ops *rows;
     bool is_log;    /* a log over these rows; else the rows themselves, as the state database */
+    bool is_node;   /* with is_log: the data directory around that log */
     uint8_t engine; /* of the log: ENGINE_RAFT, or one whose log has holes */
     size_t write_buffer_size;
     void *device; /* NULL: none */
 };
 
-/* "log" or "state", which is the name of the directory too. */
+/* The name of its directory: "log", "state", or "." for a node. */
 const char *crash_target_name(const struct crash_target *t);
 
 /* Workloads of up to `length` operations: their number, and the one of a number; the shorter ones
@@ -91,10 +97,11 @@ bool crash_workload_parse(const struct crash_target *t, const char *text,
 
 /* ---- a store under test: crash_store.c ---- */
 
-/* One of the two is not NULL while it is open. */
+/* One of the first two is not NULL while it is open. */
 struct crash_store {
     struct logstore *log;
     struct store *state;
+    struct node_data *node; /* not NULL: it owns the log */
 };
 
 /* What decides what the next operation writes. */
@@ -120,6 +127,12 @@ MUST_USE int crash_store_text(struct crash_store *s, uint64_t reads, struct buf 
 
 /* The place after creation. */
 struct crash_place crash_place_new(const struct crash_target *t);
+
+/* crash_node.c: the part of a data directory in the functions above. A failed operation closes it.
+ */
+MUST_USE int crash_node_open(const struct crash_target *t, const char *path, bool create,
+                             struct crash_store *ret_store, struct buf *error);
+MUST_USE int crash_node_apply(struct crash_store *s, uint32_t op, struct crash_place *at);
 
 /* ---- what must be in it: crash_points.c ---- */
 

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
+#include "kv/server/node_data.h"
 #include "tests/sim/crash_points.h"
 #include "tests/support/entries.h"
 
@@ -256,7 +257,9 @@ int crash_store_open(const struct crash_target *t, const char *path, bool create
 {
     struct crash_store s = {.log = NULL};
     int rc = OK;
-    if (t->is_log) {
+    if (t->is_node) {
+        rc = crash_node_open(t, path, create, &s, error);
+    } else if (t->is_log) {
         const struct identity identity = {.node = 2, .engine = t->engine, .name = "crashes"};
         const struct logstore_options options = {
             .write_buffer_size = t->write_buffer_size,
@@ -286,7 +289,12 @@ int crash_store_open(const struct crash_target *t, const char *path, bool create
 
 void crash_store_close(struct crash_store *s)
 {
-    logstore_close(s->log);
+    if (s->node != NULL) {
+        node_data_close(s->node);
+        free(s->node);
+    } else {
+        logstore_close(s->log);
+    }
     store_close(s->state);
     *s = (struct crash_store){.log = NULL};
 }
@@ -295,6 +303,9 @@ int crash_store_apply(const struct crash_target *t, struct crash_store *s, uint3
                       struct crash_place *at)
 {
     at->serial++;
+    if (op < CRASH_OP_BUMP) {
+        return crash_node_apply(s, op, at);
+    }
     if (t->is_log) {
         return log_apply(t, s->log, op, at);
     }
@@ -307,5 +318,9 @@ int crash_store_apply(const struct crash_target *t, struct crash_store *s, uint3
 
 int crash_store_text(struct crash_store *s, uint64_t reads, struct buf *out, struct buf *error)
 {
+    if (s->node != NULL) { /* each opening has counted as a start too, also one that crashed */
+        int rc = log_text(s->log, s->node->incarnation++, out, error);
+        return rc == OK ? state_text(s->node->state, out) : rc;
+    }
     return s->log != NULL ? log_text(s->log, reads, out, error) : state_text(s->state, out);
 }

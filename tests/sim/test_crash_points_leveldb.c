@@ -477,6 +477,17 @@ TEST(test_crash_points_of_states_leave_what_was_flushed)
     explore_job((struct job){"states", flushes, .length = thorough() ? 3 : 2});
 }
 
+/* Installing leaves the old log with the old state, or the new log with the new state. */
+TEST(test_crash_points_of_snapshots_leave_the_old_state_or_the_new)
+{
+    static const char *const workloads[] = {"append append promises install",
+                                            "append install append append across",
+                                            "install discard", "install receive reopen", NULL};
+    struct job job = {"snapshots", raft, .named = workloads};
+    job.target.is_node = true;
+    explore_job(job);
+}
+
 /* With memtables that are full, tables, compactions and a sweep in several steps; at every moment
  * of the whole life. */
 TEST(test_crash_points_of_long_logs_leave_what_was_acknowledged)

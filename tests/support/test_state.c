@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/store.h"
 #include "proto/rpc.pb-c.h"
@@ -84,6 +85,21 @@ static uint32_t place_of(struct bytes key, bool *ret_there)
     }
     *ret_there = low < test.rows_count && bytes_equal(test.rows[low].key, key);
     return low;
+}
+
+struct value *chunk_of(uint32_t first, uint32_t end)
+{
+    struct buf b;
+    buf_init(&b, SIZE_MAX);
+    for (uint32_t i = first; i < end; i++) {
+        ERR_IGNORE(buf_put_varint(&b, test.rows[i].key.size));
+        ERR_IGNORE(buf_append_bytes(&b, test.rows[i].key));
+        ERR_IGNORE(buf_put_varint(&b, test.rows[i].value.size));
+        ERR_IGNORE(buf_append_bytes(&b, test.rows[i].value));
+    }
+    struct value *chunk = value_new_chunk(buf_bytes(&b));
+    buf_release(&b);
+    return chunk;
 }
 
 void set_row(struct bytes key, struct bytes value)
