@@ -40,7 +40,10 @@ int crash_node_open(const struct crash_target *t, const char *path, bool create,
         .open_key = open_key,
         .device = ret_store, /* any: then it makes no directory, and these stores need none */
     };
-    int rc = node_data_open(&options, &data, error);
+    struct buf unread;
+    buf_init(&unread, 4096);
+    int rc = node_data_open(&options, &data, error != NULL ? error : &unread);
+    buf_release(&unread);
     if (rc == OK) {
         ASSERT(access(data.spare_path, F_OK) != 0);
         *ret_store = (struct crash_store){.log = data.log, .node = xmemdup(&data, sizeof data)};
@@ -92,7 +95,8 @@ static int install(struct node_data *data, struct log_pos pos, bool across)
                                            .members = members};
         uint8_t bytes[CONFIGURATION_SIZE_MAX];
         struct value *value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
-        snapshot_label_add(w->snapshot, &(struct stop_sign){.index = number, .value = value});
+        const struct stop_sign sign = {.index = number, .epoch = w->hard.epoch, .value = value};
+        snapshot_label_add(w->snapshot, &sign);
         value_unref(value);
         w->hard.epoch = epoch_first(number); /* recovery now misses a stop-sign that is not there */
         w->truncate_from = pos.index + 1;
