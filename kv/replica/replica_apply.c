@@ -308,10 +308,6 @@ static int entry_commands(struct replica *r)
             return err;
         }
         mark_verdict(r, &command);
-        if (want && command.session == r->session && result->err == ERR_SESSION_EXPIRED) {
-            replica_mark(r, MARK_SNAPSHOT_TOOK_ANSWER);
-            result->err = ERR_TIMEOUT; /* as etcd says it: this client knows of no session */
-        }
         command_reply(r, result);
         r->entry_cursor = cursor;
         r->entry_position++;

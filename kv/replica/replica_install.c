@@ -246,6 +246,7 @@ static void switched(struct replica *r)
     r->flush_at_us = UINT64_MAX;
     r->gossip_at_us = r->now_us;
     replica_gossip_init(r);
+    replica_batches_skipped(r);
     log_ruler_init(&r->ruler, in->label.pos);
     replica_trace(r, (struct trace_event){.kind = TRACE_RESTORED,
                                           .from = in->from,

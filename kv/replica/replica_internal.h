@@ -377,8 +377,9 @@ void replica_calls_release(struct replica *r);
 void replica_batch_forget(struct batch *b, uint32_t position); /* nobody waits for this command */
 bool replica_writes_send(struct replica *r); /* true when the engine was given something */
 void replica_batch_retry(struct replica *r, struct batch *b); /* its timer fired */
-void replica_batches_hurry(struct replica *r); /* the leader changed: what was sent, again */
-void replica_batches_again(struct replica *r); /* the configuration ended: all that was sent */
+void replica_batches_hurry(struct replica *r);   /* the leader changed: what was sent, again */
+void replica_batches_again(struct replica *r);   /* the configuration ended: all that was sent */
+void replica_batches_skipped(struct replica *r); /* ends those that a new snapshot may hold */
 struct batch *replica_batch_find(struct replica *r, const struct value *value);
 void replica_batch_done(struct replica *r, struct batch *b);
 /* session: under which the sender names its own commands. */

@@ -326,6 +326,25 @@ void replica_batches_again(struct replica *r)
     }
 }
 
+/* The node will never see these applied. If it sent them again, they alone could move short logs on
+ * until it needs the next snapshot. A batch without sequences of ours leaves no hole. */
+void replica_batches_skipped(struct replica *r)
+{
+    LIST_FOR_EACH_SAFE(&r->sent, node, after) {
+        struct batch *b = list_entry(node, struct batch, node);
+        if (b->own_count > 0 && !state_has_applied(r->state, r->session, b->first_sequence)) {
+            continue;
+        }
+        for (uint32_t i = 0; i < b->count; i++) {
+            if (b->calls[i] != NULL) {
+                replica_mark(r, MARK_SNAPSHOT_TOOK_ANSWER);
+                replica_call_expire(r, b->calls[i]);
+            }
+        }
+        replica_batch_done(r, b);
+    }
+}
+
 static bool batch_send_again(struct replica *r, struct batch *b, uint32_t to)
 {
     bool forwarded = b->sent_to != r->self;
@@ -489,7 +508,7 @@ static bool queued_send(struct replica *r)
 
 bool replica_writes_send(struct replica *r)
 {
-    bool progress = due_send(r);
+    bool progress = r->install.stage == INSTALL_IDLE && due_send(r);
     bool more = true;
     while (more) { /* in turns, so that neither starves the other */
         more = forward_propose(r);

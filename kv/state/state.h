@@ -111,6 +111,9 @@ MUST_USE int state_apply(struct state *s, uint64_t index, const struct command *
 /* What the sessions said of the command applied last: enum session_verdict (kv/state/session.h). */
 uint8_t state_verdict(const struct state *s);
 
+/* Would this command be a duplicate? `session` is not 0. */
+bool state_has_applied(const struct state *s, uint64_t session, uint64_t sequence);
+
 /* All commands of the entry were applied. Also for entries without commands. */
 void state_apply_done(struct state *s, uint64_t index);
 

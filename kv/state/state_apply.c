@@ -115,6 +115,12 @@ int state_apply(struct state *s, uint64_t index, const struct command *command, 
     return OK;
 }
 
+bool state_has_applied(const struct state *s, uint64_t session, uint64_t sequence)
+{
+    const struct session_answer *answer;
+    return session_check(s->session_table, session, sequence, &answer) == SESSION_DUPLICATE;
+}
+
 void state_apply_done(struct state *s, uint64_t index)
 {
     ASSERT(index == s->applied + 1);
