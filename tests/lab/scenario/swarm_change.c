@@ -7,7 +7,12 @@
 #include "base/mem.h"
 #include "tests/lab/scenario/swarm_internal.h"
 
-enum { CHANGES_PERCENT = 40, SNAPSHOTS_PERCENT = 30, OCCASIONS_MAX = 12 };
+enum {
+    CHANGES_PERCENT = 40,
+    SNAPSHOTS_PERCENT = 30,
+    OCCASIONS_MAX = 12,
+    CALL_BYTES = 100, /* that a call adds to the state, roughly */
+};
 
 /* A message and a write: a change takes a few of these. */
 static uint64_t moment(const struct swarm *w)
@@ -98,6 +103,7 @@ static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
     struct scenario_step step = any_fault(w);
     step.at_us = at_us;
     step.a = swarm_chance(w, 80) ? SCENARIO_NODE_IT : step.a;
+    step.for_us *= swarm_chance(w, 33) ? 4 : 1; /* longer than a receiver waits for its sender */
     step.when.kind = conditions[swarm_draw(w, 0, ARRAY_SIZE(conditions) - 1)];
     step.when.after_us =
         swarm_magnitude(w, w->s->log_disk.min / 2, 4 * (moment(w) + w->s->state_disk.max));
@@ -109,13 +115,17 @@ static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
 static void shorten_logs(struct swarm *w)
 {
     struct scenario *s = w->s;
+    uint64_t think_us = (s->think.min + s->think.max) / 2;
     if (s->mode == SCENARIO_LIVENESS) {
-        uint64_t think_us = (s->think.min + s->think.max) / 2;
         s->options[OPTION_TRIM_KEEP] = s->clients * (1 + 8 * w->election_us / think_us);
         s->options[OPTION_MESSAGE_BYTES] = 1 << 20;
     } else {
         s->options[OPTION_TRIM_KEEP_BYTES] = swarm_magnitude(w, 256, 1 << 15);
-        s->options[OPTION_SNAPSHOT_RATE] = swarm_magnitude(w, 1 << 18, 1 << 25);
+        /* A transfer has many chunks, and still ends in the time that the run has to settle. */
+        uint64_t state_bytes = CALL_BYTES * s->clients * w->end_us / think_us;
+        s->options[OPTION_MESSAGE_BYTES] = 256 + state_bytes / swarm_magnitude(w, 16, 128);
+        s->options[OPTION_SNAPSHOT_RATE] =
+            state_bytes * 1000000 / (w->election_us * swarm_magnitude(w, 1, 16));
     }
 }
 
