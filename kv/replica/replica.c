@@ -297,8 +297,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
         replica_gossip_send(r);
         replica_install_consider(r);
     }
-    if (now_us >= r->flush_at_us ||
-        (r->install.stage == INSTALL_ASKING && now_us >= r->install.ask_us) ||
+    if (now_us >= r->flush_at_us || now_us >= replica_install_deadline(r) ||
         (!list_empty(&r->reads_new) && now_us >= r->reads_retry_us) ||
         (!list_empty(&r->changes) && now_us >= r->changes_retry_us)) {
         r->dirty = true;
@@ -318,9 +317,7 @@ uint64_t replica_deadline(const struct replica *r)
     if (!list_empty(&r->reads_new) && r->reads_retry_us > r->now_us) {
         at = u64_min(at, r->reads_retry_us);
     }
-    if (r->install.stage == INSTALL_ASKING) {
-        at = u64_min(at, r->install.ask_us);
-    }
+    at = u64_min(at, replica_install_deadline(r));
     return list_empty(&r->changes) ? at : u64_min(at, r->changes_retry_us);
 }
 

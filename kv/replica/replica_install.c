@@ -117,7 +117,7 @@ void replica_install_consider(struct replica *r)
     if (in->stage == INSTALL_ASKING) {
         uint64_t patience_us =
             doubled(SENDER_PATIENCE * r->options.consensus.election_us, in->failures);
-        if (sender == 0 && moves) {
+        if (sender == 0 && (moves || replica_peer(r, in->from)->trimmed <= in->commit)) {
             give_up(r, MARK_SNAPSHOT_OVERTAKEN);
         } else if (sender == 0 || sender == in->from) {
             in->silent_us =
@@ -141,6 +141,16 @@ void replica_install_consider(struct replica *r)
 }
 
 /* Chunks. */
+
+/* On a slow link, copies of chunks would pile up faster than they travel. A chunk is not lost as
+ * long as nothing else has come from its sender. */
+uint64_t replica_install_deadline(const struct replica *r)
+{
+    const struct install *in = &r->install;
+    bool due = in->stage == INSTALL_ASKING &&
+               (in->asks == 0 || replica_peer(r, in->from)->heard_us >= in->ask_us);
+    return due ? in->ask_us : UINT64_MAX;
+}
 
 static void ask(struct replica *r)
 {
@@ -170,6 +180,10 @@ static bool signs_take(struct snapshot_label *label, const struct message *m)
 void replica_chunk_receive(struct replica *r, const struct message *m)
 {
     struct install *in = &r->install;
+    if (in->stage == INSTALL_ASKING && in->asks > 0 && m->from == in->from && m->last < in->chunk) {
+        /* A copy: the next chunk travels behind it. */
+        in->ask_us = u64_max(in->ask_us, r->now_us + r->options.consensus.resend_us);
+    }
     if (in->stage != INSTALL_ASKING || m->from != in->from || m->ctx != in->id ||
         m->last != in->chunk) {
         return;
@@ -217,7 +231,7 @@ static bool at_rest(const struct replica *r)
 bool replica_install_run(struct replica *r)
 {
     struct install *in = &r->install;
-    if (in->stage == INSTALL_ASKING && r->now_us >= in->ask_us) {
+    if (r->now_us >= replica_install_deadline(r)) {
         ask(r);
     } else if (in->stage == INSTALL_COMPLETE && at_rest(r)) {
         int err = consensus_install(r->consensus, &in->label);

@@ -437,6 +437,7 @@ struct snapshot_job *replica_push_job(struct replica *r, enum snapshot_job_kind 
                                       uint32_t peer);
 void replica_install_consider(struct replica *r); /* once in a round of gossip */
 bool replica_install_run(struct replica *r);      /* true when the engine was given something */
+uint64_t replica_install_deadline(const struct replica *r); /* of the next question */
 void replica_chunk_receive(struct replica *r, const struct message *m);
 bool replica_switching(const struct replica *r); /* the old state must come to rest */
 

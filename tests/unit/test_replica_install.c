@@ -26,8 +26,8 @@ static void gossip(uint32_t peer, uint64_t trimmed, uint32_t rounds)
     }
 }
 
-/* Node 3 is asked, and its first chunk is written with this result. */
-static void start_receiving(int err)
+/* Node 3 is asked, and its first chunk comes. */
+static void start_writing(void)
 {
     static const uint8_t rows[CHUNK];
     node.options.snapshot_rate = CHUNK;
@@ -40,6 +40,10 @@ static void start_receiving(int err)
                         .entries_count = 1));
     value_unref(chunk.value);
     node_turn();
+}
+
+static void written(int err)
+{
     struct snapshot_job *job = list_entry(list_pop_front(&node.jobs), struct snapshot_job, node);
     job->err = err;
     replica_snapshot_done(node.replica, job);
@@ -57,7 +61,8 @@ TEST(test_replica_install_waits_for_a_peer_with_a_longer_log)
 
 TEST(test_replica_install_keeps_to_its_rate)
 {
-    start_receiving(OK);
+    start_writing();
+    written(OK);
     node_pass(999999);
     assert_null(node_sent(MSG_REPLICA_CHUNK_ASK));
     node_pass(1);
@@ -66,7 +71,8 @@ TEST(test_replica_install_keeps_to_its_rate)
 
 TEST(test_replica_install_outlasts_a_cut_but_not_a_dead_sender)
 {
-    start_receiving(OK);
+    start_writing();
+    written(OK);
     node_pass(20 * node.options.consensus.election_us);
     gossip(2, FAR, 2);
     assert_int_equal(node_status().snapshot_from, 3);
@@ -77,8 +83,37 @@ TEST(test_replica_install_outlasts_a_cut_but_not_a_dead_sender)
 
 TEST(test_replica_install_of_wrong_rows_is_given_up)
 {
-    start_receiving(ERR_MALFORMED);
+    start_writing();
+    written(ERR_MALFORMED);
     assert_int_equal(node_status().snapshot_from, 0);
     assert_int_equal(list_entry(list_first(&node.jobs), struct snapshot_job, node)->kind,
                      SNAPSHOT_DISCARD);
+}
+
+TEST(test_replica_install_asks_for_no_copy_of_a_chunk_on_a_slow_link)
+{
+    start_writing();
+    written(OK);
+    node_pass(1000000);
+    uint64_t id = node_sent(MSG_REPLICA_CHUNK_ASK)->ctx;
+    node_pass(1000000);
+    assert_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+    assert_true(replica_deadline(node.replica) > node.now_us);
+    assert_ok(node_hear(3, REPLICA_CHUNK, .ctx = id)); /* a copy of the first was in its way */
+    node_pass(1000000);
+    assert_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+    gossip(3, FAR, 1); /* this would have waited behind the chunk */
+    assert_non_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+}
+
+/* Else its clients' writes would wait for the dead sender. */
+TEST(test_replica_install_is_given_up_by_a_node_that_caught_up_while_it_wrote)
+{
+    start_writing();
+    node_lead(2);
+    node_choose_noops(10);
+    gossip(3, 10, 1);
+    written(OK);
+    gossip(2, 0, 10);
+    assert_int_equal(node_status().snapshot_from, 0);
 }
