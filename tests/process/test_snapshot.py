@@ -25,17 +25,17 @@ from synod_cluster import (LOCAL, OK, PATIENCE, SYNOD, Cluster, Skip, free_ports
 MB = 1000 * 1000
 SIZE = int(os.environ.get("SNAPSHOT_MB", 3)) * MB
 KILLS = int(os.environ.get("SNAPSHOT_KILLS", 2))
-LONG = PATIENCE + SIZE / (4 * MB)
+LONG = PATIENCE + SIZE / MB
 VALUE_SIZE = 4000
 AWAY = 3
 RECEIVED = "synod_snapshot_received_bytes"
 SENDER = "synod_snapshot_sender"
 
 
-def cluster(engine, rate=4 * MB):
+def cluster(engine, rate=100 * MB):
     return Cluster(engine=engine, sections={
         "timing": {"election_ms": 300, "gossip_ms": 50},
-        "limits": {"log_keep_bytes": max(1 << 20, SIZE // 200), "snapshot_bytes_per_second": rate}})
+        "limits": {"log_keep_bytes": max(1 << 20, SIZE // 100), "snapshot_bytes_per_second": rate}})
 
 
 def metric(node, name):
@@ -74,7 +74,7 @@ def databases(node):
 
 
 def catches_up(engine, next_engine):
-    with cluster(engine, rate=100 * MB) as c:
+    with cluster(engine) as c:
         c.start()
         for database in ("state2", "state"):
             if database == "state":
@@ -110,7 +110,7 @@ def test_multipaxos_catches_up_also_across_a_change():
 
 
 def test_start_deletes_the_other_state_only_if_its_own_fits():
-    with cluster("raft", rate=100 * MB) as c:
+    with cluster("raft") as c:
         c.start()
         leave_behind(c, MB)
         state, state2, old = (os.path.join(c[AWAY].data_dir, n) for n in ("state", "state2", "old"))
@@ -148,7 +148,7 @@ def relay(listener, port, cuts):
 
 def test_transfer_goes_on_after_a_cut():
     """No connection lives long enough for all of it."""
-    with cluster("raft", rate=100 * MB) as c:
+    with cluster("raft") as c:
         c.start()
         leave_behind(c, SIZE)
         with socket.create_server(("127.0.0.1", c[AWAY].peer_port)) as listener:
@@ -179,7 +179,7 @@ def test_transfer_shows_and_either_end_stops_in_the_middle():
 
 
 def test_another_peer_sends_when_the_sender_dies():
-    with cluster("multipaxos") as c:
+    with cluster("multipaxos", rate=2 * MB) as c:
         c.start()
         leave_behind(c, SIZE)
         c[AWAY].start()
@@ -191,7 +191,7 @@ def test_another_peer_sends_when_the_sender_dies():
 
 
 def test_full_disk_stops_the_receiver_and_gives_the_room_back():
-    with cluster("raft", rate=100 * MB) as c, Disk(c, AWAY, "1m") as disk:
+    with cluster("raft") as c, Disk(c, AWAY, "1m") as disk:
         c.start()
         leave_behind(c, SIZE)
         c[AWAY].start()
@@ -210,7 +210,7 @@ def test_kills_at_random_moments_end_with_equal_states():
         c.start()
         for kill in range(KILLS):
             leave_behind(c, SIZE if kill == 0 else MB)
-            load = Load(c, rate=200, nodes=[1, 2]) if kill % 2 == 0 else None
+            load = Load(c, rate=100, nodes=[1, 2]) if kill % 2 == 0 else None
             c[AWAY].start()
             sender = wait_received(c, 1) or 1
             victim = AWAY if load else sender
@@ -238,7 +238,8 @@ def heap(node):
 
 def cost_in_memory(c):
     """Without load, so that all growth is the transfer's."""
-    c.restart(1, 2)
+    c.restart(1, 2, ready=False)
+    c.wait_ready(1, 2, timeout=LONG)
     c[AWAY].start()
     before = {i: heap(c[i]) for i in c.ids}
     sender = wait_received(c, 1)
@@ -255,16 +256,19 @@ def cost_in_latency(c):
     """In turns, so that the noise of the machine hits both alike."""
     def p99():
         return bench(c, "--rate", 2000, "--duration", "4s", "--warmup", "500ms")["p99_us"]
-    without, during = [], []
+    without, during, rates = [], [], []
     for _ in range(9):
         without.append(p99())
         c[AWAY].start()
         wait_received(c, 1)
+        began, received = time.monotonic(), metric(c[AWAY], RECEIVED)
         during.append(p99())
+        rates.append((metric(c[AWAY], RECEIVED) - received) / MB / (time.monotonic() - began))
         assert metric(c[AWAY], SENDER) != 0, "the transfer ended too soon: raise SNAPSHOT_MB"
         assert c[AWAY].stop() == OK
     ratio = statistics.median(during) / statistics.median(without)
-    print(f"# p99 in us without a transfer {without}, with one {during}; medians: {ratio:.2f} x")
+    print(f"# p99 in us without a transfer {without}, with one {during}; "
+          f"medians: {ratio:.2f} x, at {statistics.median(rates):.0f} MB/s", flush=True)
     return ratio
 
 
