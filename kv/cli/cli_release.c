@@ -46,7 +46,7 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
     const struct identity *identity = logstore_identity(log);
     struct logstore_recovery recovery = {0};
     int code = CLI_OK;
-    if (logstore_recover(log, 1, &recovery, &cli->error) != OK) {
+    if (logstore_recover(log, UINT64_MAX, &recovery, &cli->error) != OK) {
         code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be read: %.*s", dir,
                         (int) cli->error.size, (const char *) cli->error.data);
     } else if (!recovery.condemned) {

@@ -124,7 +124,7 @@
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, 65536,                                    \
       "entries between the last one applied and the last one known")                               \
     N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,        \
-      "log kept on disk; a node that has missed more gets a snapshot")                             \
+      "log kept for nodes that were away; LevelDB needs as much again, and at least 64MiB")        \
     N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, 1000000,                              \
       "or this many entries, if that is less")
 
@@ -132,7 +132,7 @@
     T(storage, log, "leveldb", "where the log is kept: leveldb or memory")                         \
     T(storage, state, "leveldb", "where keys and values are kept: leveldb or memory")              \
     N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 64 * CONFIG_MIB,  \
-      "LevelDB write buffer of the log")                                                           \
+      "LevelDB write buffer of the log; a small limits.log_keep_bytes lowers it")                  \
     N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB,                 \
       64 * CONFIG_MIB, "LevelDB write buffer of the state")                                        \
     N(storage, state_cache_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, 1024 * CONFIG_GIB,                 \

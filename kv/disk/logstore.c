@@ -25,8 +25,8 @@ enum {
     WRITTEN_LEAP_BITS = 40,
     STARTS_LEAP_BITS = 24,
     SWEEP_TRIM = 1024, /* indexes whose rows a trim deletes at once */
-    SWEEP_WRITE = 16,  /* and a write: this many, and two per entry it adds, so that deleting
-                          keeps ahead of adding */
+    SWEEP_WRITE = 16,  /* and a write: this many, and enough to delete twice the bytes that it
+                          adds, however small the old entries are */
 };
 
 /* ---- rows ---- */
@@ -267,6 +267,7 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
     struct log_cursors at = s->at;
     const struct hard_state *hard = NULL;
     uint64_t entries = 0;
+    uint64_t bytes = 0;
     if (count == 0) {
         return OK;
     }
@@ -287,6 +288,7 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
         }
         hard = w->hard_set ? &w->hard : hard;
         entries += w->entries_count;
+        bytes += w->bytes;
     }
     if (hard != NULL) {
         put_hard(s->batch, hard); /* Only the last one can ever be read. */
@@ -294,7 +296,7 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
     at.written += count;
     put_number(s->batch, LOGROW_WRITTEN, 0, at.written);
     if (at.trimmed.swept < at.trimmed.sweep_to) {
-        add_sweep(s->batch, &at, SWEEP_WRITE + 2 * entries);
+        add_sweep(s->batch, &at, SWEEP_WRITE + 2 * (entries + bytes / LOG_RULER_ENTRY_SIZE));
         put_trimmed(s->batch, &at.trimmed);
     }
     return commit_batch(s, &at);

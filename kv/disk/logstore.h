@@ -6,8 +6,8 @@
  * simulator. Rows: docs/storage-format.md.
  *
  * Every write is one atomic synced batch (group commit: several log_writes in a call). Threads:
- * open, recover, write, trim and close on the writer's; read, disk_size and last_error on any other
- * at the same time.
+ * open, recover, write, trim and close on the writer's; read, reclaim, disk_size and last_error on
+ * any other at the same time.
  *
  * Fatal errors (err_is_fatal): the log is finished and the process must stop without answering for
  * that write. After a failed write, every later one gives the same error and does not touch the
@@ -121,10 +121,15 @@ MUST_USE int logstore_write(struct logstore *s, const struct log_write *const *w
 /*
  * Drops all entries and promises at or below pos.index and remembers pos; nothing to do when that
  * much is dropped already. pos.index may be above the last entry (a snapshot was installed): the
- * log goes on after it. Durable on return; the space is given back in bounded steps with later
+ * log goes on after it. Durable on return; the rows are deleted in bounded steps with later
  * writes. Errors: as logstore_write.
  */
 MUST_USE int logstore_trim(struct logstore *s, struct log_pos pos);
+
+/* Gives back the space of the rows that trims have deleted, if that is about size_min or more. In
+ * any case the store merges the latest writes, lest it copy many at once later. Thread and time:
+ * see store_reclaim. Errors: ERR_CORRUPT, ERR_IO. */
+MUST_USE int logstore_reclaim(struct logstore *s, uint64_t size_min);
 
 /* Replaces the founders' table. Durable on return. Errors: as logstore_write. */
 MUST_USE int logstore_configure(struct logstore *s, const struct configuration *configuration);

@@ -554,3 +554,29 @@ int logstore_read(struct logstore *s, uint64_t first, uint64_t last, uint64_t by
     *ret_entries = list;
     return OK;
 }
+
+/* ---- space ---- */
+
+static bool reclaim_rows(struct logstore *s, uint64_t index, enum logrow_tag tag, uint64_t size_min)
+{
+    struct logrow_key first = logrow_key(tag, 1);
+    struct logrow_key last = logrow_key(tag, u64_max(index, 1));
+    return store_reclaim(s->store, logrow_key_bytes(&first), logrow_key_bytes(&last), size_min);
+}
+
+int logstore_reclaim(struct logstore *s, uint64_t size_min)
+{
+    struct logrow_trimmed trimmed;
+    struct store_iter *it = NULL;
+    int rc = store_iter_new(s->store, &it);
+    if (rc == OK) {
+        rc = scan_trimmed(s, it, &trimmed, NULL);
+    }
+    store_iter_free(it); /* it would keep the old files */
+    if (rc == OK) {
+        bool merged = reclaim_rows(s, trimmed.swept, LOGROW_ENTRY, size_min);
+        /* The keys of promises lie between those of every write, also where there are none. */
+        (void) reclaim_rows(s, trimmed.swept, LOGROW_PROMISE, merged ? size_min : 0);
+    }
+    return rc;
+}

@@ -161,6 +161,11 @@ int store_iter_error(const struct store_iter *it)
     return it->error;
 }
 
+bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint64_t size_min)
+{
+    return s->ops->reclaim != NULL && s->ops->reclaim(s, first, last, size_min);
+}
+
 uint64_t store_disk_size(struct store *s)
 {
     return s->ops->disk_size(s);

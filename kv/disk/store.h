@@ -50,6 +50,8 @@ struct store_ops {
     int (*get)(struct store *s, struct bytes key, struct buf *ret_value);
     int (*write)(struct store *s, const struct store_batch *batch, bool sync);
     uint64_t (*disk_size)(struct store *s);
+    /* NULL: a deleted row takes no space. */
+    bool (*reclaim)(struct store *s, struct bytes first, struct bytes last, uint64_t size_min);
     int (*iter_new)(struct store *s, struct store_iter **ret_iter);
     void (*iter_free)(struct store_iter *it);
     void (*iter_seek)(struct store_iter *it, struct bytes key);
@@ -136,6 +138,11 @@ void store_iter_pause(struct store_iter *it);
 
 /* OK, ERR_CORRUPT, ERR_IO: check when no longer valid, or the end may be damage. */
 MUST_USE int store_iter_error(const struct store_iter *it);
+
+/* The rows from `first` to `last` are deleted. Gives back the space that they still take, if that
+ * is at least size_min, and says whether it was. It takes long, and writes go on meanwhile: use a
+ * thread of its own. The next write reports a failure. */
+bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint64_t size_min);
 
 /* Approximate bytes on disk. Any thread. */
 uint64_t store_disk_size(struct store *s);

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -29,6 +30,9 @@ enum {
     WRITE_BUFFER_DEFAULT = 64 << 20, /* 4 MB: twice the CPU, and stalls of 40-100 ms */
     CACHE_DEFAULT = 8 << 20,
     BATCH_KEEP_MAX = 8 << 20, /* a larger batch is given back to malloc after its write */
+    LEVEL_1_FILES = 7,        /* at rest: less than 10 MB in files of 2 MB, and a few small ones */
+    LEVEL_1_LOOKS = 1000,
+    LEVEL_1_LOOK_NS = 5 * 1000 * 1000,
 };
 
 struct store_leveldb {
@@ -275,6 +279,38 @@ static int store_leveldb_get(struct store *base, struct bytes key, struct buf *r
     return rc;
 }
 
+/* A compaction leaves all new rows in level 1, and LevelDB moves them on file by file. The next one
+ * would hold that up and copy them again, until each copies the whole database. Nothing tells when
+ * the files have moved, and after a failed write they never do. */
+static void await_level_1(struct store_leveldb *s)
+{
+    for (uint32_t i = 0; i < LEVEL_1_LOOKS; i++) {
+        char *text = leveldb_property_value(s->db, "leveldb.num-files-at-level1");
+        bool moved = text == NULL || strtoul(text, NULL, 10) <= LEVEL_1_FILES;
+        leveldb_free(text);
+        if (moved) {
+            return;
+        }
+        (void) nanosleep(&(struct timespec){.tv_nsec = LEVEL_1_LOOK_NS}, NULL); /* may be short */
+    }
+}
+
+/* Left to itself, LevelDB keeps several times the size of a log in deleted rows. */
+static bool store_leveldb_reclaim(struct store *base, struct bytes first, struct bytes last,
+                                  uint64_t size_min)
+{
+    struct store_leveldb *s = container_of(base, struct store_leveldb, base);
+    const char *from = (const char *) first.data;
+    const char *to = (const char *) last.data;
+    uint64_t size = 0;
+    leveldb_approximate_sizes(s->db, 1, &from, &first.size, &to, &last.size, &size);
+    if (size >= size_min) {
+        leveldb_compact_range(s->db, from, first.size, to, last.size);
+        await_level_1(s);
+    }
+    return size >= size_min;
+}
+
 static uint64_t store_leveldb_disk_size(struct store *base)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
@@ -367,6 +403,7 @@ const struct store_ops store_leveldb_ops = {
     .get = store_leveldb_get,
     .write = store_leveldb_write,
     .disk_size = store_leveldb_disk_size,
+    .reclaim = store_leveldb_reclaim,
     .iter_new = iter_leveldb_new,
     .iter_free = iter_leveldb_free,
     .iter_seek = iter_leveldb_seek,

@@ -289,7 +289,7 @@ static int create(const struct node_data_options *o, struct node_data *data, str
 static void tell_unused(const struct node_data *data, struct buf *error)
 {
     struct logstore_recovery recovery = {0};
-    if (logstore_recover(data->log, 1, &recovery, NULL) == OK && is_unused(&recovery)) {
+    if (logstore_recover(data->log, UINT64_MAX, &recovery, NULL) == OK && is_unused(&recovery)) {
         ERR_IGNORE(buf_printf(error, "; " UNUSED_REMEDY));
     }
     logstore_recovery_release(&recovery);

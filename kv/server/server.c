@@ -533,7 +533,7 @@ static int open_data(struct server *s, struct buf *error)
         .dir = o->data_dir,
         .log_store = store_by_name(o->log_store),
         .state_store = store_by_name(o->state_store),
-        .log_write_buffer = o->log_write_buffer,
+        .log_write_buffer = server_space_write_buffer(s),
         .state_write_buffer = o->state_write_buffer,
         .state_cache = o->state_cache,
         .identity = &o->identity,

@@ -85,6 +85,7 @@ static void log_run(void *ctx, struct list *jobs)
         struct disk_job *job = job_of(node);
         uint32_t count = take_group(jobs, node, writes);
         if (err == OK) {
+            server_space_pace(s, writes, count);
             err = count > 0 ? logstore_write(s->data.log, writes, count)
                             : logstore_trim(s->data.log, job->trim);
         }
@@ -259,6 +260,7 @@ int server_disk_start(struct server *s, struct buf *error)
         struct worker_options options;
     } workers[] = {
         {&s->log_worker, {"synod-log", LOG_QUEUE_MAX, log_run, log_done, s}},
+        {&s->space_worker, {"synod-space", 1, server_space_run, server_space_done, s}},
         {&s->state_worker, {"synod-state", STATE_QUEUE_MAX, state_run, state_done, s}},
         {&s->read_worker, {"synod-read", READ_QUEUE_MAX, read_run, read_done, s}},
         {&s->snapshot_worker,
@@ -280,10 +282,12 @@ int server_disk_start(struct server *s, struct buf *error)
 void server_disk_stop(struct server *s)
 {
     worker_close(s->log_worker);
+    worker_close(s->space_worker);
     worker_close(s->state_worker);
     worker_close(s->read_worker);
     worker_close(s->snapshot_worker);
     s->log_worker = NULL;
+    s->space_worker = NULL;
     s->state_worker = NULL;
     s->read_worker = NULL;
     s->snapshot_worker = NULL;
@@ -337,6 +341,7 @@ void server_disk_carry_out(struct server *s, struct replica_output *output)
         job->trim = output->trim;
         submit(s, s->log_worker, job);
     }
+    server_space_consider(s, output->trim.index != 0);
     if (output->flush != NULL) {
         job = job_new(JOB_FLUSH);
         job->flush = output->flush;

@@ -28,6 +28,15 @@ struct server_news {
     uint64_t logged_ms; /* on the loop's clock */
 };
 
+/* Rounds in which the log's space is given back. The atomic ones are shared with the log writer. */
+struct server_space {
+    struct job job;
+    int err;                   /* of the job */
+    bool ever;                 /* there was a round in this life */
+    _Atomic uint64_t written;  /* bytes, since the last round began */
+    _Atomic uint64_t began_us; /* 0: no round is under way */
+};
+
 struct server {
     const struct server_options *options;
     struct uv_loop_s *loop;
@@ -45,6 +54,8 @@ struct server {
     uint64_t clients_greedy;  /* closed because all together cost too much */
     struct transport *transport;
     struct server_clients *clients;
+    struct server_space space;
+    struct worker *space_worker;
     struct worker *log_worker;
     struct worker *state_worker;
     struct worker *read_worker;
@@ -97,5 +108,13 @@ void server_clients_dismiss(struct server *s);  /* closes all, after a last GOAW
 void server_clients_close(struct server *s);    /* closes all at once */
 bool server_clients_gone(const struct server *s);
 void server_clients_free(struct server *s); /* after the loop has run all close callbacks */
+
+/* server_space.c. Run and done are those of its worker. */
+void server_space_run(void *ctx, struct list *jobs);
+void server_space_done(void *ctx, struct job *job);
+size_t server_space_write_buffer(const struct server *s);    /* of the log: what fits its room */
+void server_space_consider(struct server *s, bool trimming); /* begins a round if one is due */
+/* Log writer's thread, before these writes: counts them, and may wait. */
+void server_space_pace(struct server *s, const struct log_write *const *writes, uint32_t count);
 
 #endif

@@ -356,6 +356,7 @@ TEST(test_logstore_promises_come_back)
     test_logstore_append(t, 4, 1, 1);
     test_logstore_open(t, false);
     assert_string_equal(test_logstore_contents(t, 0), "1@4 |p3=11 |p10=10485760 |p11=11534336");
+    assert_string_equal(test_logstore_contents(t, 11), " |p11=11534336");
     struct log_write *w = log_write_new();
     w->truncate_from = 10;
     log_write_promise(w, (struct slot_promise){.index = 11, .ballot = 7});
@@ -395,6 +396,20 @@ TEST(test_logstore_trim_drops_prefix)
     test_logstore_append(t, 2, 11, 12);
     test_logstore_open(t, false);
     assert_string_equal(test_logstore_contents(t, 0), "11@2 12@2");
+}
+
+/* Else the rows of large entries would wait behind those of small ones, and fill the disk. */
+TEST(test_logstore_large_entry_deletes_many_small_ones)
+{
+    struct test_logstore *t = *state;
+    test_logstore_open(t, true);
+    test_logstore_append(t, 1, 1, 3000);
+    assert_int_equal(logstore_trim(t->log, pos_of(3000, 1)), OK);
+    struct log_write *w = log_write_new();
+    write_entry(w, pos_of(3001, 1), 1, 100000);
+    assert_int_equal(test_logstore_write(t, w), OK);
+    assert_int_equal(logstore_reclaim(t->log, 0), OK);
+    assert_int_equal(rows_on_disk(t), 1);
 }
 
 TEST(test_logstore_trim_above_last_moves_log)

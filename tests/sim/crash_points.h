@@ -48,6 +48,7 @@ enum {
     X(BULK, "bulk")           /* six entries of 6 KB */                                            \
     X(MANY, "many")           /* 1,200 small entries, and 40 promises */                           \
     X(TRIM_MOST, "trimmost")  /* all but the last entry: more than is swept at once */             \
+    X(RECLAIM, "reclaim")     /* the space of trimmed rows is given back */                        \
     X(CONFIGURE, "configure") /* another configuration */                                          \
     X(CONDEMN, "condemn")     /* it is not to be opened again; the last of a workload */           \
     /* the state database */                                                                       \

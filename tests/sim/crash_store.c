@@ -110,6 +110,8 @@ static int log_apply(const struct crash_target *t, struct logstore *log, uint32_
         return logstore_condemn(log, 1000, 0);
     case CRASH_OP_TRIM:
         return trim_to(log, at->trimmed + (entries > 0 ? (entries + 1) / 2 : 2), at);
+    case CRASH_OP_RECLAIM:
+        return logstore_reclaim(log, 1);
     case CRASH_OP_JUMP:
         return trim_to(log, at->last + 5, at);
     case CRASH_OP_TRIM_MOST:

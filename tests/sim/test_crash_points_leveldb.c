@@ -495,6 +495,7 @@ TEST(test_crash_points_of_long_logs_leave_what_was_acknowledged)
     static const char *const workloads[] = {
         "bulk bulk trim bulk bulk truncate bulk reopen bulk trimmost append",
         "many trimmost append hard many trim jump append promises reopen bump",
+        "bulk reclaim bulk trim reclaim append",
         "bulk bulk bulk power append bulk bulk bulk power bulk group bulk bulk",
         "bulk bulk jump bulk bulk trim power bump append group bulk power power",
         "bulk bulk bulk bulk bulk bulk bulk bulk bulk bulk bulk bulk",

@@ -26,7 +26,7 @@ static int tell(uint32_t from, uint64_t index, uint64_t hash)
 
 TEST_FIXTURE(node_setup, node_teardown)
 
-/* The log would say that it cannot catch up, and that it should be stopped. */
+/* The metrics would show it as far behind. */
 TEST(test_replica_peer_that_has_told_nothing_is_not_at_index_0)
 {
     node_start_leading();

@@ -1,0 +1,94 @@
+#!/usr/bin/env python3
+"""One of three nodes is down, and the others are written to as fast as they go. Their logs never
+take more than twice limits.log_keep_bytes, and their memory does not grow with what is written.
+
+With the default settings of a node:
+
+    ENGINES="paxos multipaxos raft" KEEP_MB=256 BUFFER_MB=64 WRITE_MB=2048 tests/process/test_trim.py
+"""
+
+import json
+import os
+import re
+import subprocess
+import threading
+
+from load import BENCH
+from synod_cluster import SYNOD, Cluster, run_cases
+
+MB = 1 << 20
+KEEP = int(os.environ.get("KEEP_MB", 64)) * MB
+WRITE = int(os.environ.get("WRITE_MB", 192)) * MB
+VALUE = int(os.environ.get("VALUE_BYTES", 4096))
+BUFFER = int(os.environ.get("BUFFER_MB", 4)) * MB
+ENGINES = os.environ.get("ENGINES", "paxos").split()  # the one with promises in its log, too
+SECTIONS = {"limits": {"log_keep_bytes": KEEP, "log_memory_bytes": BUFFER,
+                       "values_cache_bytes": BUFFER, "state_unwritten_bytes_max": BUFFER},
+            "storage": {"state_write_buffer_bytes": BUFFER, "state_cache_bytes": BUFFER}}
+# Those five, a second write buffer of the state and two of the log; twice, as malloc keeps what a
+# thread has freed for that thread. Then the rest of the program.
+MEMORY_MAX = 2 * (6 * BUFFER + KEEP // 2) + 48 * MB
+
+
+def size_of(node, database):
+    while True:
+        try:
+            return sum(f.stat().st_size for f in os.scandir(f"{node.data_dir}/{database}"))
+        except FileNotFoundError:  # deleted between the two calls
+            assert os.path.isdir(f"{node.data_dir}/{database}")
+
+
+def memory_of(node):
+    """Without the files that LevelDB maps: those pages are the kernel's cache."""
+    with open(f"/proc/{node.pid}/status", encoding="utf-8") as f:
+        return int(re.search(r"RssAnon:\s*(\d+)", f.read()).group(1)) * 1024
+
+
+def compact_until(c, done):
+    while not done.wait(0.25):
+        answer = c.cli("get", "none", node=1, flags=["-w", "json"]).stdout
+        if answer:
+            c.cli("compact", json.loads(answer)["header"]["revision"], node=1)
+
+
+def load(c, nodes):
+    """Overwrites few keys and compacts. Gives the report of the load, and the peaks in bytes."""
+    bench = subprocess.Popen(
+        [BENCH, "put", "--endpoints", ",".join(n.endpoint for n in nodes), "--key-space", "100",
+         "--value-size", str(VALUE), "--total", str(WRITE // VALUE), "--timeout", "60s",
+         "-w", "json"], stdout=subprocess.PIPE)
+    done = threading.Event()
+    compactor = threading.Thread(target=compact_until, args=(c, done))
+    compactor.start()
+    samples = []
+    try:
+        while bench.poll() is None and not done.wait(0.02):
+            samples += [(size_of(n, "log"), size_of(n, "state"), memory_of(n)) for n in nodes]
+    finally:
+        bench.kill()
+        done.set()
+        compactor.join()
+    report = json.loads(bench.communicate()[0])
+    assert bench.returncode == 0, report
+    return report, map(max, zip(*samples))
+
+
+def stays_bounded(engine):
+    with Cluster(engine=engine, sections=SECTIONS) as c:
+        c.start()
+        c.stop(3)
+        c.wait_ready(1, 2)
+        report, (log, state, memory) = load(c, [c[1], c[2]])
+        print(f"  {engine}: log {log // MB} MiB, state {state // MB} MiB, memory {memory // MB} MiB; "
+              f"{report['ops_per_second']:.0f} puts/s, {report['server_cpu_us_per_op']:.0f} us of "
+              f"CPU each, p99 {report['p99_us'] // 1000} ms, worst {report['max_us'] // 1000} ms")
+        assert KEEP <= log <= 2 * KEEP
+        assert memory <= MEMORY_MAX or os.environ.get("BUILD") == "asan"  # which keeps freed blocks
+
+
+def test_disk_and_memory_stay_bounded():
+    for engine in ENGINES:
+        stays_bounded(engine)
+
+
+run_cases(globals(), need=(SYNOD, BENCH))
