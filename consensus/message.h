@@ -208,7 +208,6 @@ struct message {
     uint64_t seen;
     uint64_t write_age_us; /* age of the sender's oldest write not yet durable */
     uint64_t applied;      /* replica gossip: applied, and in hash the state hash at hash_index */
-    uint64_t durable;      /* replica gossip: applied and durable in the state database */
     uint64_t hash_index;
     uint64_t hash;
     uint64_t revision;

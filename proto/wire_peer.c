@@ -106,7 +106,6 @@ static void message_dump(const struct message *m, const struct envelope *env,
     pb->seen = m->seen;
     pb->write_age_us = m->write_age_us;
     pb->applied = m->applied;
-    pb->durable = m->durable;
     pb->hash_index = m->hash_index;
     pb->hash = m->hash;
     pb->revision = m->revision;
@@ -184,8 +183,7 @@ static bool indexes_valid(const Synod__Peer__PeerMessage *pb)
 {
     return pb->pos_index <= LOG_INDEX_MAX && pb->last <= LOG_INDEX_MAX &&
            pb->commit <= LOG_INDEX_MAX && pb->hint_index <= LOG_INDEX_MAX &&
-           pb->applied <= LOG_INDEX_MAX && pb->durable <= LOG_INDEX_MAX &&
-           pb->hash_index <= LOG_INDEX_MAX &&
+           pb->applied <= LOG_INDEX_MAX && pb->hash_index <= LOG_INDEX_MAX &&
            (pb->type >= REPLICA_TYPES_FROM || indexes_ascend(pb));
 }
 
@@ -225,7 +223,6 @@ static struct message *message_load(const Synod__Peer__PeerMessage *pb)
     m->seen = pb->seen;
     m->write_age_us = pb->write_age_us;
     m->applied = pb->applied;
-    m->durable = pb->durable;
     m->hash_index = pb->hash_index;
     m->hash = pb->hash;
     m->revision = pb->revision;

@@ -57,7 +57,6 @@ static int receive(struct fuzz_input *in)
     m.ctx = number(in);
     m.hint.index = index_of(in);
     m.applied = index_of(in);
-    m.durable = index_of(in);
     m.hash_index = index_of(in);
     m.hash = number(in);
     if (m.type == MSG_REPLICA_FORWARD) {

@@ -122,7 +122,6 @@ static int refused_hex(struct wire_fixture *f, const char *head)
         assert_same(a, b, stamp.checksum);                                                         \
         assert_same(a, b, write_age_us);                                                           \
         assert_same(a, b, applied);                                                                \
-        assert_same(a, b, durable);                                                                \
         assert_same(a, b, hash_index);                                                             \
         assert_same(a, b, hash);                                                                   \
         assert_same(a, b, revision);                                                               \
@@ -162,7 +161,6 @@ TEST(test_wire_peer_every_field_comes_back)
     m->write_age_us = 110;
     m->stamp = (struct stamp){201, 202};
     m->applied = 111;
-    m->durable = 112;
     m->hash_index = 113;
     m->hash = 114;
     m->revision = 115;
@@ -200,7 +198,7 @@ TEST(test_wire_peer_every_number_keeps_its_extremes)
     struct message *m = message_of(MSG_REPLICA_GOSSIP);
     m->epoch = UINT64_MAX;
     m->pos = m->hint = (struct log_pos){LOG_INDEX_MAX, UINT64_MAX};
-    m->last = m->commit = m->applied = m->durable = m->hash_index = LOG_INDEX_MAX;
+    m->last = m->commit = m->applied = m->hash_index = LOG_INDEX_MAX;
     m->ctx = m->seen = m->write_age_us = m->hash = m->revision = UINT64_MAX;
     struct blob *body = body_of(f, m, &all);
     struct message *got;
@@ -221,8 +219,8 @@ TEST(test_wire_peer_index_beyond_any_log_is_malformed)
 {
     struct wire_fixture *f = *state;
     struct message *m = message_of(MSG_REPLICA_GOSSIP);
-    uint64_t *const indexes[] = {&m->pos.index, &m->last,    &m->commit,    &m->hint.index,
-                                 &m->applied,   &m->durable, &m->hash_index};
+    uint64_t *const indexes[] = {&m->pos.index,  &m->last,    &m->commit,
+                                 &m->hint.index, &m->applied, &m->hash_index};
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
         *indexes[i] = LOG_INDEX_MAX + 1;
         struct blob *body = body_of(f, m, &ENVELOPE);

@@ -41,7 +41,6 @@ void ex_message_words(const struct explorer *x, const struct message *m, struct 
         m->seen,
         m->write_age_us,
         m->applied,
-        m->durable,
         m->hash_index,
         m->hash,
         m->revision,

@@ -86,7 +86,7 @@ uint64_t sim_wire_size(const struct message *m, const struct envelope *envelope)
     size += number_size(21, m->hint.index) + number_size(22, m->hint.epoch);
     size += number_size(31, m->stamp.number) + (m->stamp.checksum != 0 ? 2 + 4 : 0);
     size += number_size(23, m->seen) + number_size(24, m->write_age_us);
-    size += number_size(25, m->applied) + number_size(26, m->durable);
+    size += number_size(25, m->applied);
     size += number_size(27, m->hash_index) + fixed_size(28, m->hash);
     size += number_size(29, (uint64_t) m->revision);
     return size;
