@@ -14,10 +14,13 @@
 
 #include <inttypes.h>
 #include <leveldb/c.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -31,6 +34,7 @@ enum {
     CACHE_DEFAULT = 8 << 20,
     BATCH_KEEP_MAX = 8 << 20, /* a larger batch is given back to malloc after its write */
     LEVEL_1_FILES = 7,        /* at rest: less than 10 MB in files of 2 MB, and a few small ones */
+    DIARY_SIZE_MAX = 1 << 20,
     LEVEL_1_LOOKS = 1000,
     LEVEL_1_LOOK_NS = 5 * 1000 * 1000,
 };
@@ -295,6 +299,17 @@ static void await_level_1(struct store_leveldb *s)
     }
 }
 
+/* LevelDB appends some lines for each table to its file LOG, and begins anew only when opened. */
+static void cut_diary(struct store_leveldb *s)
+{
+    char path[PATH_MAX];
+    struct stat st;
+    int size = snprintf(path, sizeof path, "%s/LOG", store_dir_path(s->dir));
+    if (size < PATH_MAX && stat(path, &st) == 0 && st.st_size > DIARY_SIZE_MAX) {
+        ERR_IGNORE(truncate(path, 0)); /* nothing depends on that file */
+    }
+}
+
 /* Left to itself, LevelDB keeps several times the size of a log in deleted rows. */
 static bool store_leveldb_reclaim(struct store *base, struct bytes first, struct bytes last,
                                   uint64_t size_min)
@@ -305,6 +320,7 @@ static bool store_leveldb_reclaim(struct store *base, struct bytes first, struct
     uint64_t size = 0;
     leveldb_approximate_sizes(s->db, 1, &from, &first.size, &to, &last.size, &size);
     if (size >= size_min) {
+        cut_diary(s);
         leveldb_compact_range(s->db, from, first.size, to, last.size);
         await_level_1(s);
     }

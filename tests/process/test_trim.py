@@ -62,7 +62,7 @@ def load(c, nodes):
     compactor.start()
     samples = []
     try:
-        while bench.poll() is None and not done.wait(0.02):
+        while bench.poll() is None and not done.wait(0.05):
             samples += [(size_of(n, "log"), size_of(n, "state"), memory_of(n)) for n in nodes]
     finally:
         bench.kill()
