@@ -518,14 +518,14 @@ TEST(test_logstore_trimmed_rows_go_with_later_writes)
     }
     struct log_write *w = log_write_new();
     log_write_promise(w, (struct slot_promise){.index = 4500, .ballot = 99});
-    log_write_promise(w, (struct slot_promise){.index = 4990, .ballot = 99});
+    log_write_promise(w, (struct slot_promise){.index = 4999, .ballot = 99});
     assert_int_equal(test_logstore_write(t, w), OK);
     test_logstore_open(t, false); /* What is there is known again. */
     assert_int_equal(logstore_trim(t->log, pos_of(4980, 1)), OK);
     assert_string_equal(test_logstore_read(t, 4980, 5000, 1), "ERR_COMPACTED");
     test_logstore_open(t, false);
     test_logstore_append(t, 2, 5001, 5001);
-    assert_string_equal(test_logstore_contents(t, 4999), "4999@1 5000@1 5001@2 |p4990=99");
+    assert_string_equal(test_logstore_contents(t, 4999), "4999@1 5000@1 5001@2 |p4999=99");
     for (uint64_t i = 5002; i <= 5400; i++) {
         test_logstore_append(t, 2, i, i);
         if (i % 100 == 0) {
