@@ -380,6 +380,11 @@ int logstore_release(struct logstore *s)
     return rc;
 }
 
+bool logstore_settled(struct logstore *s)
+{
+    return store_settled(s->store);
+}
+
 uint64_t logstore_disk_size(struct logstore *s)
 {
     return store_disk_size(s->store);

@@ -131,6 +131,9 @@ MUST_USE int logstore_trim(struct logstore *s, struct log_pos pos);
  * see store_reclaim. Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int logstore_reclaim(struct logstore *s, uint64_t size_min);
 
+/* As store_settled. */
+bool logstore_settled(struct logstore *s);
+
 /* Replaces the founders' table. Durable on return. Errors: as logstore_write. */
 MUST_USE int logstore_configure(struct logstore *s, const struct configuration *configuration);
 

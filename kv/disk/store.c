@@ -166,6 +166,11 @@ bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint6
     return s->ops->reclaim != NULL && s->ops->reclaim(s, first, last, size_min);
 }
 
+bool store_settled(struct store *s)
+{
+    return s->ops->settled == NULL || s->ops->settled(s);
+}
+
 uint64_t store_disk_size(struct store *s)
 {
     return s->ops->disk_size(s);

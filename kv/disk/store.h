@@ -59,6 +59,7 @@ struct store_ops {
     void (*iter_pause)(struct store_iter *it); /* NULL: it has nothing to let go */
     /* NULL: the rows are gone when the store is closed. */
     int (*destroy)(const char *path, void *device, struct buf *error);
+    bool (*settled)(struct store *s); /* NULL: always */
 };
 
 /* Table of implementations; NULL when unknown / past the end. */
@@ -143,6 +144,9 @@ MUST_USE int store_iter_error(const struct store_iter *it);
  * is at least size_min, and says whether it was. It takes long, and writes go on meanwhile: use a
  * thread of its own. The next write reports a failure. */
 bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint64_t size_min);
+
+/* Has it tidied up after store_reclaim? Until then another one costs much more. Any thread. */
+bool store_settled(struct store *s);
 
 /* Approximate bytes on disk. Any thread. */
 uint64_t store_disk_size(struct store *s);

@@ -19,7 +19,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -35,8 +34,6 @@ enum {
     BATCH_KEEP_MAX = 8 << 20, /* a larger batch is given back to malloc after its write */
     LEVEL_1_FILES = 7,        /* at rest: less than 10 MB in files of 2 MB, and a few small ones */
     DIARY_SIZE_MAX = 1 << 20,
-    LEVEL_1_LOOKS = 1000,
-    LEVEL_1_LOOK_NS = 5 * 1000 * 1000,
 };
 
 struct store_leveldb {
@@ -284,19 +281,14 @@ static int store_leveldb_get(struct store *base, struct bytes key, struct buf *r
 }
 
 /* A compaction leaves all new rows in level 1, and LevelDB moves them on file by file. The next one
- * would hold that up and copy them again, until each copies the whole database. Nothing tells when
- * the files have moved, and after a failed write they never do. */
-static void await_level_1(struct store_leveldb *s)
+ * would hold that up and copy them again, until each copies the whole database. */
+static bool store_leveldb_settled(struct store *base)
 {
-    for (uint32_t i = 0; i < LEVEL_1_LOOKS; i++) {
-        char *text = leveldb_property_value(s->db, "leveldb.num-files-at-level1");
-        bool moved = text == NULL || strtoul(text, NULL, 10) <= LEVEL_1_FILES;
-        leveldb_free(text);
-        if (moved) {
-            return;
-        }
-        (void) nanosleep(&(struct timespec){.tv_nsec = LEVEL_1_LOOK_NS}, NULL); /* may be short */
-    }
+    struct store_leveldb *s = container_of(base, struct store_leveldb, base);
+    char *text = leveldb_property_value(s->db, "leveldb.num-files-at-level1");
+    bool moved = text == NULL || strtoul(text, NULL, 10) <= LEVEL_1_FILES;
+    leveldb_free(text);
+    return moved;
 }
 
 /* LevelDB appends some lines for each table to its file LOG, and begins anew only when opened. */
@@ -322,7 +314,6 @@ static bool store_leveldb_reclaim(struct store *base, struct bytes first, struct
     if (size >= size_min) {
         cut_diary(s);
         leveldb_compact_range(s->db, from, first.size, to, last.size);
-        await_level_1(s);
     }
     return size >= size_min;
 }
@@ -420,6 +411,7 @@ const struct store_ops store_leveldb_ops = {
     .write = store_leveldb_write,
     .disk_size = store_leveldb_disk_size,
     .reclaim = store_leveldb_reclaim,
+    .settled = store_leveldb_settled,
     .iter_new = iter_leveldb_new,
     .iter_free = iter_leveldb_free,
     .iter_seek = iter_leveldb_seek,

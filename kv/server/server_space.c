@@ -19,6 +19,8 @@ enum {
     ROUND_PARTS = 8,
     ROOM_PARTS = 5,
     BUFFER_PARTS = 4, /* not full before the next round empties it */
+    SETTLE_LOOKS = 1000,
+    SETTLE_LOOK_MS = 5,
     PACE_US = 1000 * 1000,
 };
 
@@ -42,6 +44,10 @@ void server_space_run(void *ctx, struct list *jobs)
     struct server *s = ctx;
     (void) jobs; /* there is only one */
     s->space.err = logstore_reclaim(s->data.log, round_size(s) / 2);
+    /* Nothing tells when the store has settled, and after a failed write it never does. */
+    for (uint32_t i = 0; i < SETTLE_LOOKS && !logstore_settled(s->data.log); i++) {
+        uv_sleep(SETTLE_LOOK_MS);
+    }
     s->space.began_us = 0;
 }
 

@@ -69,7 +69,6 @@ def load(c, nodes):
         done.set()
         compactor.join()
     report = json.loads(bench.communicate()[0])
-    assert bench.returncode == 0, report
     return report, map(max, zip(*samples))
 
 
@@ -82,6 +81,7 @@ def stays_bounded(engine):
         print(f"  {engine}: log {log // MB} MiB, state {state // MB} MiB, memory {memory // MB} MiB; "
               f"{report['ops_per_second']:.0f} puts/s, {report['server_cpu_us_per_op']:.0f} us of "
               f"CPU each, p99 {report['p99_us'] // 1000} ms, worst {report['max_us'] // 1000} ms")
+        assert report["failed"] == 0, report
         assert KEEP <= log <= 2 * KEEP
         assert memory <= MEMORY_MAX or os.environ.get("BUILD") == "asan"  # which keeps freed blocks
 
