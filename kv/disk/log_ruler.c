@@ -5,8 +5,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
-
 enum { PARTS = 32 };
 
 /* Is the log behind the notch that long, by one of the two measures? */
@@ -24,7 +22,9 @@ void log_ruler_init(struct log_ruler *r, struct log_pos trimmed)
 
 void log_ruler_add(struct log_ruler *r, const struct entry *entry)
 {
-    ASSERT(entry->index > r->end.pos.index);
+    if (entry->index <= r->end.pos.index) {
+        return;
+    }
     r->end.pos = (struct log_pos){.index = entry->index, .epoch = entry->epoch};
     r->end.bytes += LOG_RULER_ENTRY_SIZE + entry->value->bytes.size;
     const struct log_length part = {.entries = (entry->index - r->begin.pos.index) / PARTS,

@@ -37,7 +37,7 @@ struct log_ruler {
 /* For a log that begins behind `trimmed`. */
 void log_ruler_init(struct log_ruler *r, struct log_pos trimmed);
 
-/* The next entry, which is chosen. */
+/* The next entry, which is chosen. One that recovery has shown already counts once. */
 void log_ruler_add(struct log_ruler *r, const struct entry *entry);
 
 /* The highest notch up to index_max behind which the entries or the bytes of `keep` remain; index 0
