@@ -119,7 +119,7 @@ check: all $(TEST_LIBRARIES) $(TESTS) $(COSTS) $(FUZZERS) $(HEADER_CHECKS)
 SUBMAKE = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
 
 test:
-	@echo 'make test: about 5 minutes on two cores, once the packages are there'
+	@echo 'make test: up to 10 minutes on two cores, once the packages are there'
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD)
