@@ -37,6 +37,26 @@ struct address_text address_text(const char *host, uint16_t port)
     return t;
 }
 
+int address_split(const char *text, struct address_text *ret_host, uint16_t *ret_port)
+{
+    size_t bracket = text[0] == '[' ? 1 : 0;
+    const char *host = text + bracket;
+    size_t length = strcspn(host, bracket == 1 ? "[]/@, " : "[]/@, :");
+    if (length == 0 || strlen(text) >= ADDRESS_TEXT_SIZE ||
+        strncmp(host + length, bracket == 1 ? "]:" : ":", bracket + 1) != 0) {
+        return ERR_INVALID;
+    }
+    const char *digits = host + length + bracket + 1;
+    uint64_t port = strtoull(digits, NULL, 10);
+    if (digits[strspn(digits, "0123456789")] != '\0' || port == 0 || port > UINT16_MAX) {
+        return ERR_INVALID;
+    }
+    memcpy(ret_host->text, host, length);
+    ret_host->text[length] = '\0';
+    *ret_port = (uint16_t) port;
+    return OK;
+}
+
 int address_parse(const char *host, uint16_t port, struct sockaddr_storage *ret_address)
 {
     struct sockaddr_storage address = {0};

@@ -32,6 +32,9 @@ struct addresses {
 /* "host:port", or "[host]:port" for an IPv6 address. */
 struct address_text address_text(const char *host, uint16_t port);
 
+/* The reverse. Errors: ERR_INVALID (no host, no port from 1 to 65535, IPv6 without brackets). */
+MUST_USE int address_split(const char *text, struct address_text *ret_host, uint16_t *ret_port);
+
 /* Makes an address of a numeric host. Errors: ERR_INVALID (a name, or nothing of an address). */
 MUST_USE int address_parse(const char *host, uint16_t port, struct sockaddr_storage *ret_address);
 

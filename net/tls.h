@@ -23,6 +23,7 @@
 enum {
     TLS_KEY_SIZE = 32, /* a public key */
     TLS_SIGNATURE_SIZE = 64,
+    TLS_SECRET_SIZE = 16,          /* as hard to guess as Ed25519 is to break */
     TLS_RECORD_SIZE = 16 * 1024,   /* bytes of the owner's in one record, at most */
     TLS_KEY_RECORDS_MAX = 1 << 23, /* then the stream's key is renewed; AES-GCM bears 2^24.5 */
     TLS_REASON_SIZE = 160,
@@ -47,6 +48,12 @@ int tls_identity_create(const char *path, struct buf *error) MUST_USE;
  */
 int tls_identity_open(const char *path, struct tls_identity **ret_identity,
                       struct buf *error) MUST_USE;
+
+/* Draws a secret from the system's generator. */
+void tls_secret_draw(uint8_t ret_secret[TLS_SECRET_SIZE]);
+
+/* The key pair that a secret stands for. The caller frees it. */
+struct tls_identity *tls_identity_derive(const uint8_t secret[TLS_SECRET_SIZE]);
 
 /* NULL legal. */
 void tls_identity_free(struct tls_identity *identity);

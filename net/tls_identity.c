@@ -18,6 +18,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 
@@ -217,13 +218,8 @@ static SSL_CTX *context_new(EVP_PKEY *key)
     return ctx;
 }
 
-int tls_identity_open(const char *path, struct tls_identity **ret_identity, struct buf *error)
+static struct tls_identity *identity_take(EVP_PKEY *key)
 {
-    EVP_PKEY *key = NULL;
-    int err = key_open(path, &key, error);
-    if (err != OK) {
-        return err;
-    }
     struct tls_identity *identity = xcalloc(1, sizeof *identity);
     size_t size = sizeof identity->key;
     int good = EVP_PKEY_get_raw_public_key(key, identity->key, &size);
@@ -232,8 +228,32 @@ int tls_identity_open(const char *path, struct tls_identity **ret_identity, stru
     identity->context = context_new(key);
     identity->method = tls_bio_method_new();
     EVP_PKEY_free(key);
-    *ret_identity = identity;
-    return OK;
+    return identity;
+}
+
+int tls_identity_open(const char *path, struct tls_identity **ret_identity, struct buf *error)
+{
+    EVP_PKEY *key = NULL;
+    int err = key_open(path, &key, error);
+    if (err == OK) {
+        *ret_identity = identity_take(key);
+    }
+    return err;
+}
+
+void tls_secret_draw(uint8_t ret_secret[TLS_SECRET_SIZE])
+{
+    int good = RAND_priv_bytes(ret_secret, TLS_SECRET_SIZE);
+    ASSERT(good == 1); /* only without entropy */
+}
+
+struct tls_identity *tls_identity_derive(const uint8_t secret[TLS_SECRET_SIZE])
+{
+    uint8_t seed[TLS_KEY_SIZE] = {0}; /* Ed25519 hashes it, so the zeros do no harm */
+    memcpy(seed, secret, TLS_SECRET_SIZE);
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof seed);
+    ASSERT(key != NULL); /* only without memory */
+    return identity_take(key);
 }
 
 void tls_identity_free(struct tls_identity *identity)

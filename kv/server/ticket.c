@@ -1,0 +1,140 @@
+/*
+ * ticket.c - the token of `synod serve --join`, to text and back.
+ */
+#include "kv/server/ticket.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/enc.h"
+
+enum {
+    HEAD_SIZE = TLS_SECRET_SIZE + 2,
+    CODE_SIZE_MAX = HEAD_SIZE + TICKET_PINS_MAX * TICKET_PIN_SIZE + 4,
+    TOKEN_SIZE = 2 * CODE_SIZE_MAX + TICKET_PINS_MAX * ADDRESS_TEXT_SIZE,
+};
+
+static const char digits[] = "0123456789abcdefghjkmnpqrstvwxyz"; /* Crockford's */
+
+void ticket_init(struct ticket *t, struct node_key *ret_key)
+{
+    *t = (struct ticket){0};
+    tls_secret_draw(t->secret);
+    struct tls_identity *identity = tls_identity_derive(t->secret);
+    memcpy(ret_key->bytes, tls_identity_key(identity), NODE_KEY_SIZE);
+    tls_identity_free(identity);
+}
+
+void ticket_add_member(struct ticket *t, const char *peer, const struct node_key *key)
+{
+    if (t->pins_count < TICKET_PINS_MAX) {
+        memcpy(t->pins[t->pins_count++], key->bytes, TICKET_PIN_SIZE);
+        (void) snprintf(t->peers[t->peers_count++].text, ADDRESS_TEXT_SIZE, "%s", peer); /* fits */
+    }
+}
+
+/* Returns the number of characters. */
+static size_t code_encode(const struct ticket *t, char text[TOKEN_SIZE])
+{
+    uint8_t code[CODE_SIZE_MAX + 1] = {0};
+    size_t size = HEAD_SIZE + t->pins_count * TICKET_PIN_SIZE;
+    size_t used = 0;
+    memcpy(code, t->secret, TLS_SECRET_SIZE);
+    enc_put_u32(code + TLS_SECRET_SIZE, t->configuration); /* the pins cover its upper half */
+    memcpy(code + HEAD_SIZE, t->pins, size - HEAD_SIZE);
+    enc_put_u32(code + size, crc32c(0, code, size));
+    for (size_t bit = 0; bit < (size + 4) * 8; bit += 5) {
+        text[used++] = digits[(enc_get_u16(code + bit / 8) >> (bit % 8)) & 31];
+    }
+    return used;
+}
+
+static bool code_decode(const char *text, size_t length, struct ticket *t)
+{
+    uint8_t code[CODE_SIZE_MAX + 2] = {0};
+    char again[TOKEN_SIZE];
+    size_t size = length * 5 / 8;
+    if (size < HEAD_SIZE + TICKET_PIN_SIZE + 4 || size > CODE_SIZE_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < length; i++) {
+        const char *digit = strchr(digits, text[i]);
+        uint32_t bits = digit == NULL ? 0 : (uint32_t) (digit - digits) << (i * 5 % 8);
+        code[i * 5 / 8] |= (uint8_t) bits;
+        code[i * 5 / 8 + 1] |= (uint8_t) (bits >> 8);
+    }
+    memcpy(t->secret, code, TLS_SECRET_SIZE);
+    t->configuration = enc_get_u16(code + TLS_SECRET_SIZE);
+    t->pins_count = (uint32_t) (size - HEAD_SIZE - 4) / TICKET_PIN_SIZE;
+    memcpy(t->pins, code + HEAD_SIZE, t->pins_count * TICKET_PIN_SIZE);
+    /* That checks the length, the digits and the CRC. */
+    return code_encode(t, again) == length && memcmp(again, text, length) == 0;
+}
+
+static int print_flag(struct buf *out, const char *flag, const char *value)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@,.:_-";
+    int err = value[0] == '\0' ? OK : buf_printf(out, " --%s ", flag);
+    for (const char *p = value; *p != '\0' && err == OK; p++) {
+        err = buf_printf(out, "%s%c", strchr(plain, *p) == NULL ? "\\" : "", *p);
+    }
+    return err;
+}
+
+int ticket_command(const struct ticket *t, const char *name, const char *peer, const char *client,
+                   struct buf *out)
+{
+    char token[TOKEN_SIZE];
+    ASSERT(t->pins_count > 0);
+    size_t used = code_encode(t, token);
+    for (uint32_t i = 0; i < t->pins_count; i++) {
+        used += (size_t) snprintf(token + used, sizeof token - used, "%c%s", i == 0 ? '@' : ',',
+                                  t->peers[i].text);
+    }
+    int err = buf_printf(out, "synod serve");
+    err = err != OK ? err : print_flag(out, "join", token);
+    err = err != OK ? err : print_flag(out, "name", name);
+    err = err != OK ? err : print_flag(out, "peer", peer);
+    return err != OK ? err : print_flag(out, "client", client);
+}
+
+int ticket_parse(const char *token, struct ticket *ret_ticket, struct buf *error)
+{
+    struct ticket t = {0};
+    const char *at = strchr(token, '@');
+    bool good = at == NULL || code_decode(token, (size_t) (at - token), &t);
+    for (const char *p = at == NULL ? token : at + 1; good; p++) {
+        struct address_text host;
+        uint16_t port;
+        size_t length = strcspn(p, ",");
+        good = t.peers_count < TICKET_PEERS_MAX && length < ADDRESS_TEXT_SIZE;
+        if (good) {
+            memcpy(t.peers[t.peers_count].text, p, length);
+            good = address_split(t.peers[t.peers_count++].text, &host, &port) == OK;
+        }
+        p += length;
+        if (good && *p == '\0') {
+            *ret_ticket = t;
+            return OK;
+        }
+    }
+    /* The line must not show the secret. */
+    ERR_IGNORE(buf_printf(error,
+                          "the token of --join is mistyped or cut off; copy the whole command "
+                          "that 'synod member' printed; after 'etcdctl member add', give "
+                          "peer addresses of members: HOST:PORT[,HOST:PORT...]"));
+    return ERR_MALFORMED;
+}
+
+bool ticket_pins(const struct ticket *t, const struct node_key *key)
+{
+    for (uint32_t i = 0; i < t->pins_count; i++) {
+        if (memcmp(t->pins[i], key->bytes, TICKET_PIN_SIZE) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
