@@ -54,6 +54,16 @@
     X(ERR_NOT_BEGUN, -25, "the cluster has not begun: not all of its members have met")            \
     X(ERR_CONTESTED, -26, "another node has another state, and no majority has decided yet")       \
     X(ERR_SUPERSEDED, -27, "another change of the configuration came first")                       \
+    X(ERR_MEMBER_UNKNOWN, -28, "the cluster has no such member")                                   \
+    X(ERR_MEMBER_NAME, -29, "another member has this name")                                        \
+    X(ERR_MEMBER_ADDRESS, -30, "another member has this address")                                  \
+    X(ERR_MEMBER_VOTES, -31, "the member is a voter already")                                      \
+    X(ERR_MEMBER_BEHIND, -32, "the member has not caught up")                                      \
+    X(ERR_LAST_VOTER, -33, "the member is the last voter")                                         \
+    X(ERR_ROOM, -34, "the cluster would survive fewer failures")                                   \
+    X(ERR_TOO_MANY_MEMBERS, -35, "the cluster has as many members or voters as it may")            \
+    X(ERR_TOO_MANY_LEARNERS, -36, "the cluster has a learner already")                             \
+    X(ERR_TOO_FEW_STARTED, -37, "too few members have ever started")                               \
     X(ERR_KEY_EMPTY, -100, "the key is not provided")                                              \
     X(ERR_KEY_NOT_FOUND, -101, "the key does not exist")                                           \
     X(ERR_VALUE_PROVIDED, -102, "a value is provided where none is allowed")                       \

@@ -9,7 +9,6 @@
  * the time, options and log.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
@@ -66,11 +65,15 @@ uint64_t consensus_configuration(const struct consensus *c, uint32_t number,
     return c->border.signs[number - 1].index;
 }
 
+const struct stop_sign *consensus_stop_sign(const struct consensus *c, uint32_t number)
+{
+    ASSERT(number < c->border.count);
+    return &c->border.signs[number];
+}
+
 static bool follows(const struct configuration *next, const struct configuration *now)
 {
-    return next->number == now->number + 1 && next->cluster_id == now->cluster_id && next->begun &&
-           configuration_equal(next, now) && engine_by_id(next->engine) != NULL &&
-           membership_rank(&next->members, next->first_leader) >= 0;
+    return configuration_follows(next, now) && engine_by_id(next->engine) != NULL;
 }
 
 bool border_may_follow(const struct consensus *c, const struct value *value)
@@ -81,32 +84,24 @@ bool border_may_follow(const struct consensus *c, const struct value *value)
     return configuration_decode(value->bytes, &next) == OK && follows(&next, &now);
 }
 
-int border_propose(struct consensus *c, const struct change *change)
+int border_propose(struct consensus *c, const struct configuration *next)
 {
     struct engine *e = c->engine;
     struct border *b = &c->border;
-    if (change->from != b->count) {
+    if (next->number != b->count + 1) {
         return ERR_MISMATCH;
-    }
-    if (engine_by_id(change->engine) == NULL) {
-        return ERR_INVALID;
-    }
-    if (b->count == CONFIGURATION_NUMBER_MAX) {
-        return ERR_LIMIT;
     }
     /* A leader holds its proposal for as long as its epoch lasts, a leaderless engine for ever. */
     if (b->proposed && (!e->ops->leader || b->proposed_epoch == c->out.hard.epoch)) {
         return ERR_EXISTS;
     }
-    struct configuration next;
+    struct configuration led = *next;
+    struct membership voters;
     uint8_t bytes[CONFIGURATION_SIZE_MAX];
-    (void) consensus_configuration(c, b->count, &next);
-    next.number++;
-    next.engine = change->engine;
-    next.first_leader = e->options.self;
-    next.change = change->id;
-    struct value *value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
-    int err = e->ops->propose(e, value);
+    configuration_voters(next, &voters);
+    led.first_leader = configuration_votes(next, e->options.self) ? e->options.self : voters.ids[0];
+    struct value *value = value_new_config(bytes_of(bytes, configuration_encode(&led, bytes)));
+    int err = border_may_follow(c, value) ? e->ops->propose(e, value) : ERR_INVALID;
     value_unref(value);
     if (err == OK) {
         b->proposed = true;
@@ -119,7 +114,10 @@ void border_tick(struct consensus *c)
 {
     const struct engine *e = c->engine;
     if (epoch_local(c->out.hard.epoch) >= EPOCH_LOCAL_RENEW && e->ops->can_propose(e)) {
-        const struct change renew = {.from = c->border.count, .engine = e->ops->id};
+        struct configuration renew;
+        (void) consensus_configuration(c, c->border.count, &renew);
+        renew.number++;
+        renew.change = 0;
         ERR_IGNORE(border_propose(c, &renew)); /* the next tick tries again */
     }
 }
@@ -152,17 +150,18 @@ static void halt(struct consensus *c, uint64_t index)
     c->out.ended = index;
 }
 
-void border_end(struct consensus *c, const struct entry *stop, uint32_t from)
+void border_end(struct consensus *c, const struct stop_sign *stop, uint32_t from)
 {
     struct engine *e = c->engine;
     struct output *o = &c->out;
     ASSERT(c->phase == PHASE_RUNNING);
-    struct stop_sign *sign = xcalloc(1, sizeof *sign);
-    sign->index = stop->index;
+    struct stop_sign *sign = xmemdup(stop, sizeof *stop);
     sign->epoch = u64_max(o->hard.epoch, stop->epoch);
     sign->value = value_ref(stop->value);
-    sign->signer = e->options.self;
-    stop_sign_sign(sign, &e->options.signer);
+    if (e->self_rank >= 0) { /* an observer keeps the voter's signature */
+        sign->signer = e->options.self;
+        stop_sign_sign(sign, &e->options.signer);
+    }
     engine_trace(e, (struct trace_event){.kind = TRACE_END,
                                          .from = from,
                                          .epoch = sign->epoch,
@@ -281,11 +280,14 @@ void border_begin(struct consensus *c, const struct log_write *write)
     }
     bool begins = b->count > old->stamp.number;
     (void) consensus_configuration(c, b->count, &next);
-    const struct engine_ops *ops = begins ? engine_by_id(next.engine) : old->ops;
+    const struct engine_ops *ops = begins ? engine_by_id(next.engine) : old->protocol;
     struct engine *e = consensus_engine_new(c, ops, &old->options, old->log);
     e->now_us = old->now_us;
     e->rng = old->rng;
-    memcpy(e->heard_us, old->heard_us, sizeof e->heard_us); /* the ranks stay with the members */
+    for (uint32_t i = 0; i < e->options.members.count; i++) {
+        int rank = membership_rank(&old->options.members, e->options.members.ids[i]);
+        e->heard_us[i] = rank < 0 ? e->now_us : old->heard_us[rank]; /* C6: a new one is there */
+    }
     old->ops->destroy(old);
     if (begins) {
         engine_trace(e, (struct trace_event){.kind = TRACE_BEGIN,

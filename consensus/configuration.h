@@ -18,9 +18,14 @@ enum {
     NODE_KEY_SIZE = 32,
     CLUSTER_NAME_SIZE = 64,               /* with the 0 at its end */
     CONFIGURATION_NUMBER_MAX = INT16_MAX, /* epochs fit the signed integers of clients */
-    CONFIGURATION_HEAD_SIZE = 8 + 1 + 4 + 1 + 4 + 8 + 4,
-    CONFIGURATION_MEMBER_SIZE = 4 + NODE_KEY_SIZE,
-    CONFIGURATION_SIZE_MAX = CONFIGURATION_HEAD_SIZE + NODES_MAX * CONFIGURATION_MEMBER_SIZE,
+    VOTERS_MAX = 7,                       /* no change adds a voter to so many */
+    MEMBERS_MAX = 16,                     /* nor a member to so many */
+    MEMBER_TEXT_SIZE = 272,               /* of a name or an address, with the 0 at its end */
+    CONFIGURATION_TEXT_MAX = 8192,        /* characters of all names and addresses */
+    CONFIGURATION_HEAD_SIZE = 8 + 1 + 4 + 1 + 4 + 8 + 4 + 4,
+    CONFIGURATION_MEMBER_SIZE = 4 + NODE_KEY_SIZE + 2, /* three texts follow, each with a 0 */
+    CONFIGURATION_SIZE_MAX = CONFIGURATION_HEAD_SIZE + NODES_MAX * (CONFIGURATION_MEMBER_SIZE + 3) +
+                             CONFIGURATION_TEXT_MAX,
 };
 
 /* The public half of a node's key pair; all zero: none. */
@@ -28,24 +33,67 @@ struct node_key {
     uint8_t bytes[NODE_KEY_SIZE];
 };
 
+/* All but voters are observers: they follow the log and count nowhere. They differ in when they get
+ * a vote. Stored on disk and sent to peers: numbers never change. */
+enum suffrage {
+    SUFFRAGE_VOTER = 0,
+    SUFFRAGE_STANDBY = 1, /* when it has caught up, if that makes the number of voters odd */
+    SUFFRAGE_STAGING = 2, /* when it has caught up */
+    SUFFRAGE_LEARNER = 3, /* when somebody asks for it */
+};
+
+/* The texts are borrowed. NULL counts as "", and no function gives NULL. */
+struct member_attributes {
+    const char *name;
+    const char *peer; /* HOST:PORT, as `client` */
+    const char *client;
+    uint8_t suffrage; /* enum suffrage */
+    bool invited;     /* no node has joined under this id; its key is a ticket, or none */
+    bool moved;       /* a change has set its addresses, so those in files no longer count */
+};
+
 struct configuration {
     uint64_t cluster_id;             /* configuration_id of the founding members, for ever */
-    struct membership members;       /* count 0: nothing is agreed yet, and the rest is zero */
+    struct membership members;       /* voters and observers; count 0: nothing is agreed yet */
     struct node_key keys[NODES_MAX]; /* by rank */
     bool begun; /* all founding members have it on disk: it holds for ever, and the node takes part
                  */
     /* The rest is zero in the founders' table; their engine is in the identity of each disk. */
     uint32_t number;
     uint8_t engine;        /* enum engine_id */
-    uint32_t first_leader; /* C4: who proposed it */
+    uint32_t first_leader; /* C4: who proposed it, if that stays a voter */
     uint64_t change;       /* C8: the id that the caller gave its change; 0: nobody asked */
+    uint32_t retired;      /* the highest id that a change has removed */
+    struct member_attributes attributes[NODES_MAX]; /* by rank */
 };
 
 bool node_key_equal(const struct node_key *a, const struct node_key *b);
 bool node_key_none(const struct node_key *key);
 
-/* The key of a member; NULL when the node is none. */
+/* The key of a member; NULL when the node is none, or is only invited. */
 const struct node_key *configuration_key(const struct configuration *c, uint32_t node);
+
+/* NULL when the node is no member. */
+const struct member_attributes *configuration_member(const struct configuration *c, uint32_t node);
+
+/* The member, invited or not, that has this key; 0: none. */
+uint32_t configuration_find(const struct configuration *c, const struct node_key *key);
+
+/* Whether the node is a voter. */
+bool configuration_votes(const struct configuration *c, uint32_t node);
+
+/* The members that an engine knows of. */
+void configuration_voters(const struct configuration *c, struct membership *ret_voters);
+
+/* The highest id that the cluster has ever given. */
+uint32_t configuration_id_max(const struct configuration *c);
+
+/* Whether one change can lead from `now` to `next`. Above all, an id names one disk for ever: no
+ * member gets another key, and no id comes back. */
+bool configuration_follows(const struct configuration *next, const struct configuration *now);
+
+/* Whether the names and addresses are within their limits, and without control characters. */
+bool configuration_texts_valid(const struct configuration *c);
 
 /* Whether both name the same members with the same keys. */
 bool configuration_equal(const struct configuration *a, const struct configuration *b);
@@ -54,10 +102,12 @@ bool configuration_equal(const struct configuration *a, const struct configurati
  * found: never 0. Two clusters have different ids even if all that people wrote down is equal. */
 uint64_t configuration_id(const struct configuration *c, const char *name);
 
-/* Fills `out` and returns how many bytes that took. docs/storage-format.md shows them. */
+/* Fills `out` and returns how many bytes that took. docs/storage-format.md shows them.
+ * The texts must be valid (asserted). */
 size_t configuration_encode(const struct configuration *c, uint8_t out[CONFIGURATION_SIZE_MAX]);
 
-/* Errors: ERR_MALFORMED (a wrong size or number, ids that do not ascend). */
+/* The texts point into `in`; the founders' table has none. Errors: ERR_MALFORMED (a wrong size,
+ * number or text, ids that do not ascend). */
 MUST_USE int configuration_decode(struct bytes in, struct configuration *ret_configuration);
 
 #endif

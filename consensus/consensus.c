@@ -71,7 +71,7 @@ bool engine_has_leader(const struct engine_ops *ops)
 
 const char *consensus_role_name(uint8_t role)
 {
-    static const char *const names[] = {"follower", "candidate", "leader", "proposer"};
+    static const char *const names[] = {"follower", "candidate", "leader", "proposer", "observer"};
     return role < ARRAY_SIZE(names) ? names[role] : "unknown";
 }
 
@@ -95,7 +95,7 @@ void consensus_options_init(struct consensus_options *o)
 
 static bool options_valid(const struct consensus_options *o)
 {
-    if (o->members.count == 0 || membership_rank(&o->members, o->self) < 0) {
+    if (o->members.count == 0 || o->self == 0) {
         return false;
     }
     if (o->heartbeat_us == 0 || o->heartbeat_us >= o->election_us || o->resend_us == 0 ||
@@ -119,13 +119,19 @@ struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops
                                     const struct consensus_options *options, struct log *log)
 {
     const struct border *b = &c->border;
-    struct engine *e = ops->create();
-    e->ops = ops;
+    struct configuration now;
+    (void) consensus_configuration(c, b->count, &now);
+    const struct engine_ops *own =
+        configuration_votes(&now, options->self) ? ops : &engine_observer_ops;
+    struct engine *e = own->create();
+    e->ops = own;
+    e->protocol = ops;
     e->options = *options;
+    configuration_voters(&now, &e->options.members);
     e->log = log;
     e->stamp = border_stamp(b, b->count);
     e->begin = b->count == 0 ? 0 : b->signs[b->count - 1].index;
-    e->self_rank = membership_rank(&options->members, options->self);
+    e->self_rank = membership_rank(&e->options.members, options->self);
     e->out = &c->out;
     c->engine = e;
     c->epoch_limit = u64_min(c->out.hard.epoch + EPOCH_LEAP, epoch_max(c));
@@ -234,7 +240,9 @@ static void conclude(struct consensus *c)
     e->ops->settle(e);
     if (log_stopped(e->log, &stop)) {
         flush(e); /* its commit notices let the others end at the same time */
-        border_end(c, &stop, 0);
+        border_end(
+            c, &(struct stop_sign){.index = stop.index, .epoch = stop.epoch, .value = stop.value},
+            0);
     } else {
         border_pull(c);
     }
@@ -310,17 +318,18 @@ static int step(struct consensus *c, const struct message *m)
 {
     struct engine *e = c->engine;
     int rank = membership_rank(&e->options.members, m->from);
-    if (rank < 0 || m->to != e->options.self || c->phase == PHASE_NEW) {
+    if (m->from == 0 || m->to != e->options.self || c->phase == PHASE_NEW) {
         return ERR_INVALID;
     }
-    int err = border_hear(c, (uint32_t) rank, m);
+    int err = border_hear(c, m);
     if (err != OK) {
         return err == ERR_MISMATCH ? OK : err;
     }
     if (!running(c) || m->type >= MSG_STOP_SIGN) {
         return OK; /* it comes too late, or border_hear has dealt with it */
     }
-    if (m->engine != e->ops->id || (rank != e->self_rank && !consensus_numbers_valid(c, m))) {
+    if (rank < 0 || e->self_rank < 0 || m->engine != e->ops->id ||
+        (rank != e->self_rank && !consensus_numbers_valid(c, m))) {
         return ERR_INVALID;
     }
     e->heard_us[rank] = u64_max(e->now_us, 1);
@@ -340,7 +349,7 @@ int consensus_step(struct consensus *c, const struct message *m)
 static void stamp(const struct engine *e, struct message *m)
 {
     m->from = e->options.self;
-    m->engine = e->ops->id;
+    m->engine = e->protocol->id;
     m->stamp = e->stamp;
 }
 
@@ -351,9 +360,8 @@ void consensus_stamp(const struct consensus *c, struct message *m)
 
 int consensus_hear(struct consensus *c, const struct message *m)
 {
-    int rank = membership_rank(&enter(c)->options.members, m->from);
-    ASSERT(rank >= 0);
-    int err = border_hear(c, (uint32_t) rank, m);
+    (void) enter(c);
+    int err = border_hear(c, m);
     if (err == ERR_MISMATCH) {
         conclude(c);
     }
@@ -363,9 +371,8 @@ int consensus_hear(struct consensus *c, const struct message *m)
 
 void consensus_pull(struct consensus *c, uint32_t from)
 {
-    int rank = membership_rank(&enter(c)->options.members, from);
-    ASSERT(rank >= 0);
-    border_ask(c, (uint32_t) rank);
+    (void) enter(c);
+    border_ask(c, from);
     settle(c);
 }
 
@@ -377,10 +384,10 @@ int consensus_install(struct consensus *c, const struct snapshot_label *label)
     return err;
 }
 
-int consensus_propose_change(struct consensus *c, const struct change *change)
+int consensus_propose_change(struct consensus *c, const struct configuration *next)
 {
     (void) enter(c);
-    int err = running(c) ? border_propose(c, change) : ERR_NO_LEADER;
+    int err = running(c) ? border_propose(c, next) : ERR_NO_LEADER;
     settle(c);
     return err;
 }
@@ -478,10 +485,10 @@ int consensus_transfer(struct consensus *c, uint32_t to)
 {
     struct engine *e = enter(c);
     int err = ERR_UNSUPPORTED;
-    if (e->ops->transfer != NULL) {
+    if (e->protocol->transfer != NULL) {
         err = ERR_NOT_FOUND;
         if (membership_rank(&e->options.members, to) >= 0) {
-            err = running(c) ? e->ops->transfer(e, to) : ERR_NOT_LEADER;
+            err = running(c) && e->self_rank >= 0 ? e->ops->transfer(e, to) : ERR_NOT_LEADER;
         }
     }
     settle(c);
@@ -575,7 +582,7 @@ void consensus_status_of(const struct consensus *c, struct consensus_status *ret
     const struct engine *e = c->engine;
     *ret_status = (struct consensus_status){
         .configuration = e->stamp.number,
-        .engine = e->ops->id,
+        .engine = e->protocol->id,
         .self = e->options.self,
         .proposer = e->options.self,
         .epoch = c->past.epoch,
@@ -708,7 +715,7 @@ uint64_t engine_write_age(const struct engine *e)
 
 uint64_t engine_heard(const struct engine *e, uint64_t within_us)
 {
-    uint64_t set = UINT64_C(1) << e->self_rank;
+    uint64_t set = e->self_rank < 0 ? 0 : UINT64_C(1) << e->self_rank;
     for (uint32_t i = 0; i < e->options.members.count; i++) {
         if (e->heard_us[i] != 0 && e->now_us - u64_min(e->now_us, e->heard_us[i]) <= within_us) {
             set |= UINT64_C(1) << i;
@@ -726,7 +733,7 @@ void engine_trace(const struct engine *e, struct trace_event event)
     event.time_us = e->now_us;
     event.node = e->options.self;
     event.configuration = e->stamp.number;
-    event.engine = e->ops->id;
+    event.engine = e->protocol->id;
     sink->emit(sink->ctx, &event);
 }
 

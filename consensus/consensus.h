@@ -23,6 +23,7 @@
 
 #include "base/err.h"
 #include "base/list.h"
+#include "consensus/change.h"
 #include "consensus/log.h"
 #include "consensus/message.h"
 #include "consensus/quorum.h"
@@ -58,8 +59,8 @@ struct lineage {
 };
 
 struct consensus_options {
-    uint32_t self;
-    struct membership members;
+    uint32_t self;             /* under a configuration in which it is no voter, it observes */
+    struct membership members; /* the founders; an engine finds the voters of its configuration */
     uint64_t seed; /* of every random choice in the instance; another in each life of a node */
 
     /* base election time-out; drawn from [election_us, election_us + election_spread_us) (Raft
@@ -104,6 +105,7 @@ enum consensus_role {
     ROLE_CANDIDATE = 1,
     ROLE_LEADER = 2,
     ROLE_PROPOSER = 3, /* leaderless: every node */
+    ROLE_OBSERVER = 4, /* no voter: it pulls what is chosen, and neither proposes nor reads */
 };
 
 const char *consensus_role_name(uint8_t role);
@@ -166,7 +168,7 @@ struct consensus_status {
     uint64_t applied;
     uint64_t last;
     uint64_t stable;
-    uint64_t heard; /* bitmap by rank: heard from within an election time-out, self included */
+    uint64_t heard; /* by rank among the voters: heard within an election time-out, self included */
     uint64_t match[NODES_MAX]; /* by rank; what a leader knows to be durable there, else 0 */
     uint64_t elections;        /* started here since the instance began */
     uint64_t leader_changes;
@@ -182,7 +184,7 @@ struct consensus;
  * Makes an instance over a recovered log (borrowed: it must outlive the instance; the engine fills
  * it, the replica reads it). `hard` is what the log store found, all zero for a new node. `engine`
  * is that of configuration 0; the last stop-sign of the lineage says which one runs. Errors:
- * ERR_INVALID (self not a member, time-outs out of order, zero limits, an epoch of another
+ * ERR_INVALID (no members, time-outs out of order, zero limits, an epoch of another
  * configuration, an unknown engine).
  */
 MUST_USE int consensus_new(const struct engine_ops *engine, const struct consensus_options *options,
@@ -198,20 +200,20 @@ uint64_t consensus_deadline(const struct consensus *c);
 
 /* A message for this node. Borrowed. Its indexes are at most LOG_INDEX_MAX, its entries ascend from
  * index 1 and have values (proto/wire_peer sees to it); every other number may be anything. Errors:
- * ERR_INVALID (other engine, not a member, not for us, numbers that no correct member sends):
+ * ERR_INVALID (other engine, not a voter, not for us, numbers that no correct member sends):
  * dropped, counted; ERR_FORKED (fatal: the sender has another configuration of the same number). */
 MUST_USE int consensus_step(struct consensus *c, const struct message *m);
 
 /* Fills in sender, engine and stamp of a message that the caller sends in its own name. */
 void consensus_stamp(const struct consensus *c, struct message *m);
 
-/* Such a message of another member came: tells it of a newer configuration, or pulls from it.
+/* Such a message of another node came: tells it of a newer configuration, or pulls from it.
  * Errors: ERR_MISMATCH (it is of another configuration), ERR_FORKED (as consensus_step). */
 MUST_USE int consensus_hear(struct consensus *c, const struct message *m);
 
 /* State transfer (docs/state-transfer.md). */
 
-/* Pulls the chosen entries above commit from this other member, unless a pull is under way. */
+/* Pulls the chosen entries above commit from this other node, unless a pull is under way. */
 void consensus_pull(struct consensus *c, uint32_t from);
 
 /* For the label of a snapshot: this node's last epoch under a configuration. UINT64_MAX while no
@@ -230,22 +232,19 @@ void consensus_add_stop_sign(const struct consensus *c, uint32_t number, struct 
  */
 MUST_USE int consensus_install(struct consensus *c, const struct snapshot_label *label);
 
-/* A change of the configuration. The members stay. */
-struct change {
-    uint64_t id;    /* of the caller's choice; the next configuration keeps it (C8) */
-    uint32_t from;  /* the configuration that it ends */
-    uint8_t engine; /* of the next one; enum engine_id */
-};
-
 /*
- * Proposes the stop-sign, with this node as the first leader. Only consensus_configuration tells
- * which change won. Errors: those of consensus_propose; ERR_MISMATCH (`from` is not this node's
- * configuration), ERR_EXISTS (the engine still holds a stop-sign of this node), ERR_INVALID (no
- * such engine), ERR_LIMIT (CONFIGURATION_NUMBER_MAX).
+ * Proposes the stop-sign for `next` (change.h), with this node as the first leader if it stays a
+ * voter. Only consensus_configuration tells which change won. Errors: those of consensus_propose;
+ * ERR_MISMATCH (it has not the next number), ERR_EXISTS (the engine still holds a stop-sign of this
+ * node), ERR_INVALID (it cannot follow this node's configuration, or names no engine).
  */
-MUST_USE int consensus_propose_change(struct consensus *c, const struct change *change);
+MUST_USE int consensus_propose_change(struct consensus *c, const struct configuration *next);
 
-/* A configuration up to the present one (asserted). Returns the slot behind which it began. */
+/* The record of how this earlier configuration ended (asserted). Valid until the next input. */
+const struct stop_sign *consensus_stop_sign(const struct consensus *c, uint32_t number);
+
+/* A configuration up to the present one (asserted). Returns the slot behind which it began.
+ * Its texts live as long as the instance. */
 uint64_t consensus_configuration(const struct consensus *c, uint32_t number,
                                  struct configuration *ret_configuration);
 

@@ -57,11 +57,13 @@ struct output {
     uint64_t ended; /* as in struct ready */
 };
 
-/* A member that may be far behind, or far ahead. */
+/* A node that may be far behind, or far ahead. */
 struct border_peer {
+    uint32_t id;
     uint32_t number;  /* it is behind: its configuration */
     uint64_t tell_us; /* it is not told of the end again before */
     uint64_t load_id; /* entries for it are being read back; 0: no */
+    uint64_t awaits;  /* it observes: its pull is answered when this slot is chosen; 0: no */
     uint64_t pull_us; /* it is ahead: it is not asked again before */
 };
 
@@ -78,7 +80,8 @@ struct border {
     struct list early;    /* of struct message: for the engine of the next configuration */
     uint32_t early_count;
     uint64_t early_bytes;
-    struct border_peer peers[NODES_MAX]; /* by rank */
+    struct border_peer peers[NODES_MAX]; /* a new one takes the place of the oldest */
+    uint32_t peers_met;
 };
 
 enum consensus_phase {
@@ -127,12 +130,12 @@ struct stamp border_stamp(const struct border *b, uint32_t number);
 /* Does the value hold a configuration that may follow the present one? */
 bool border_may_follow(const struct consensus *c, const struct value *value);
 
-MUST_USE int border_propose(struct consensus *c, const struct change *change);
+MUST_USE int border_propose(struct consensus *c, const struct configuration *next);
 void border_tick(struct consensus *c);
 
 /* `stop` and all below it are chosen, by stop->epoch or this node's own. Stops the engine and asks
- * for the write of C2. `from`: the peer that said so; 0: the engine. */
-void border_end(struct consensus *c, const struct entry *stop, uint32_t from);
+ * for the write of C2. `from`: the peer that said so; 0: the engine, and `stop` is unsigned. */
+void border_end(struct consensus *c, const struct stop_sign *stop, uint32_t from);
 
 MUST_USE int border_install(struct consensus *c, const struct snapshot_label *label);
 
@@ -142,16 +145,16 @@ void border_begin(struct consensus *c, const struct log_write *write);
 /* border_pull.c */
 
 /* C3. OK: the message is of this configuration. Errors: as consensus_hear. */
-MUST_USE int border_hear(struct consensus *c, uint32_t rank, const struct message *m);
+MUST_USE int border_hear(struct consensus *c, const struct message *m);
 
-/* C4: tells all members of the newest stop-sign. */
+/* C4: tells all old and new members of the newest stop-sign. */
 void border_announce(struct consensus *c);
 
-/* Sends the pull that is due, if any. */
+/* Sends the pull that is due, if any, and the entries that observers await. */
 void border_pull(struct consensus *c);
 
 /* Makes a pull from this member due, unless one is under way. */
-void border_ask(struct consensus *c, uint32_t rank);
+void border_ask(struct consensus *c, uint32_t node);
 
 void border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
                    uint32_t count);

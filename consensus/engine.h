@@ -18,13 +18,14 @@ struct output; /* what take() will hand over; private to the facade */
 /* The part of an instance that all engines have. Read freely; write only what a comment allows. */
 struct engine {
     const struct engine_ops *ops;
+    const struct engine_ops *protocol; /* of the configuration: `ops`, unless this node observes */
     struct consensus_options options;
     struct log *log;
     struct stamp stamp; /* of the configuration that it runs */
     uint64_t begin;     /* that began behind this slot: all who speak to the engine hold it */
     struct rng rng;
-    uint64_t now_us; /* time of the current call */
-    int self_rank;
+    uint64_t now_us;      /* time of the current call */
+    int self_rank;        /* -1 in an observer */
     uint64_t deadline_us; /* engines set it: next wanted tick */
     /* by rank: when a message came last; 0 never. Kept by the facade */
     uint64_t heard_us[NODES_MAX];
@@ -74,6 +75,9 @@ struct engine_ops {
 extern const struct engine_ops engine_paxos_ops;
 extern const struct engine_ops engine_multipaxos_ops;
 extern const struct engine_ops engine_raft_ops;
+
+/* Runs in place of any of them at a node that is no voter. */
+extern const struct engine_ops engine_observer_ops;
 
 /* Output. Each sets `from`, `engine` and `stamp` in messages and takes them over. */
 

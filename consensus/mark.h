@@ -135,6 +135,21 @@
     X(SNAPSHOT_OVERTAKEN, "snapshot_overtaken", MARK_ANY)                                          \
     /* a write of this node is in the snapshot, which keeps no answer to it */                     \
     X(SNAPSHOT_TOOK_ANSWER, "snapshot_took_answer", MARK_ANY)                                      \
+    /* Members: the answer to a claim; the claim of a lost disk is taken */                        \
+    X(MEMBER_WELCOMED, "member_welcomed", MARK_ANY)                                                \
+    X(MEMBER_CLAIM_REFUSED, "member_claim_refused", MARK_ANY)                                      \
+    X(MEMBER_HEALS, "member_heals", MARK_ANY)                                                      \
+    /* an observer's pull was held until more was chosen */                                        \
+    X(MEMBER_PULL_AWAITED, "member_pull_awaited", MARK_ANY)                                        \
+    X(MEMBER_OBSERVER_READS, "member_observer_reads", MARK_ANY)                                    \
+    X(MEMBER_PROMOTES, "member_promotes", MARK_ANY)                                                \
+    X(MEMBER_NO_ROOM, "member_no_room", MARK_ANY)                                                  \
+    X(MEMBER_HANDS_OVER, "member_hands_over", MARK_LEADERS)                                        \
+    /* a hello has told of a later configuration */                                                \
+    X(MEMBER_CHAIN, "member_chain", MARK_ANY)                                                      \
+    X(MEMBER_CHAIN_FORGED, "member_chain_forged", MARK_ANY)                                        \
+    /* a removed member is no peer any more */                                                     \
+    X(MEMBER_FAREWELL, "member_farewell", MARK_ANY)                                                \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \
     X(REPLICA_RETRY_ANSWERED, "replica_retry_answered", MARK_ANY)                                  \

@@ -167,7 +167,9 @@ bool log_write_empty(const struct log_write *w);
     X(66, REPLICA_GOSSIP, "gossip")                                                                \
     X(67, REPLICA_CHANGE, "change")                                                                \
     X(68, REPLICA_CHUNK_ASK, "chunk_ask")                                                          \
-    X(69, REPLICA_CHUNK, "chunk")
+    X(69, REPLICA_CHUNK, "chunk")                                                                  \
+    X(70, REPLICA_READ, "read_point_ask")                                                          \
+    X(71, REPLICA_READ_REPLY, "read_point")
 
 enum message_type {
 #define X(number, name, text) MSG_##name = (number),

@@ -74,6 +74,6 @@ bool stop_sign_verify(const struct stop_sign *s, const struct configuration *old
 {
     uint8_t room[STOP_SIGN_SIZE_MAX];
     const struct node_key *key = configuration_key(old, s->signer);
-    return key != NULL &&
+    return configuration_votes(old, s->signer) && key != NULL &&
            (signer->verify == NULL || signer->verify(key, signed_text(s, room), s->signature));
 }

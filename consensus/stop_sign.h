@@ -22,7 +22,7 @@ struct stop_sign {
     uint64_t index;      /* the slot where the old configuration ended */
     uint64_t epoch;      /* the last one that this node knew under the old configuration */
     struct value *value; /* of that slot: the next configuration; one reference */
-    uint32_t signer;     /* a member of the old configuration */
+    uint32_t signer;     /* a voter of the old configuration */
     uint8_t signature[SIGNATURE_SIZE];
 };
 
@@ -48,7 +48,7 @@ void stop_sign_configuration(const struct stop_sign *s, struct configuration *re
 /* Sets the signature. */
 void stop_sign_sign(struct stop_sign *s, const struct signer *signer);
 
-/* Whether a member of the configuration `old` has signed it. */
+/* Whether a voter of the configuration `old` has signed it. */
 bool stop_sign_verify(const struct stop_sign *s, const struct configuration *old,
                       const struct signer *signer);
 

@@ -31,7 +31,7 @@
 #include "base/err.h"
 
 enum {
-    TRANSPORT_HELLO_MAX = 4096 + 64 * 40, /* bytes of a hello */
+    TRANSPORT_HELLO_MAX = 16 * 1024, /* bytes of a hello */
     TRANSPORT_STRANGERS_MAX = 32,
     TRANSPORT_HANDSHAKES_MAX = 100,
 };

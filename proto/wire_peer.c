@@ -9,6 +9,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -319,9 +320,33 @@ int wire_peer_decode(struct blob *body, struct arena *arena, struct message **re
 
 /* ---- hello ---- */
 
+bool wire_chain_add(struct peer_hello *hello, const struct stop_sign *sign)
+{
+    uint8_t bytes[STOP_SIGN_SIZE_MAX];
+    uint32_t size = (uint32_t) stop_sign_encode(sign, bytes);
+    if (hello->chain_size + 4 + size > PEER_CHAIN_MAX) {
+        return false;
+    }
+    enc_put_u32(hello->chain + hello->chain_size, size);
+    memcpy(hello->chain + hello->chain_size + 4, bytes, size);
+    hello->chain_size += 4 + size;
+    return true;
+}
+
+bool wire_chain_next(const struct peer_hello *hello, uint32_t *cursor, struct stop_sign *ret_sign)
+{
+    const uint8_t *at = hello->chain + *cursor;
+    uint32_t left = hello->chain_size - *cursor;
+    if (left < 4 || enc_get_u32(at) > left - 4) {
+        return false;
+    }
+    *cursor += 4 + enc_get_u32(at);
+    return stop_sign_decode(bytes_of(at + 4, enc_get_u32(at)), ret_sign) == OK;
+}
+
 int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
 {
-    ASSERT(node_id_valid(hello->from));
+    ASSERT(hello->from <= NODE_ID_MAX);
     ASSERT(hello->to == 0 || node_id_valid(hello->to));
     struct peer_hello h = *hello; /* protobuf-c has no pointers to const */
     struct configuration *c = &h.configuration;
@@ -332,6 +357,12 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     table.n_members = c->members.count;
     table.keys.data = c->keys[0].bytes;
     table.keys.len = (size_t) c->members.count * NODE_KEY_SIZE;
+    Synod__Peer__PeerClaim claim = SYNOD__PEER__PEER_CLAIM__INIT;
+    claim.proof = (ProtobufCBinaryData){NODE_KEY_SIZE, h.claim.proof.bytes};
+    claim.signature = (ProtobufCBinaryData){SIGNATURE_SIZE, h.claim.signature};
+    claim.name = h.claim.name;
+    claim.peer = h.claim.peer;
+    claim.client = h.claim.client;
     Synod__Peer__PeerHello pb = SYNOD__PEER__PEER_HELLO__INIT;
     pb.version = h.version;
     pb.from = h.from;
@@ -347,6 +378,11 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     pb.members = h.members.ids;
     pb.n_members = h.members.count;
     pb.configuration = c->members.count > 0 ? &table : NULL;
+    pb.known = h.known;
+    pb.settled = h.settled;
+    pb.chain = (ProtobufCBinaryData){h.chain_size, h.chain};
+    pb.claim = h.from == 0 ? &claim : NULL;
+    pb.verdict = h.verdict;
     return pb_pack(&pb.base, out);
 }
 
@@ -393,6 +429,22 @@ static bool configuration_load(const Synod__Peer__PeerConfiguration *pb,
     return true;
 }
 
+static bool text_load(const char *text, char ret_text[MEMBER_TEXT_SIZE])
+{
+    return snprintf(ret_text, MEMBER_TEXT_SIZE, "%s", text) < MEMBER_TEXT_SIZE;
+}
+
+static bool claim_load(const Synod__Peer__PeerClaim *pb, struct peer_claim *ret_claim)
+{
+    if (pb == NULL || pb->proof.len != NODE_KEY_SIZE || pb->signature.len != SIGNATURE_SIZE) {
+        return false;
+    }
+    memcpy(ret_claim->proof.bytes, pb->proof.data, NODE_KEY_SIZE);
+    memcpy(ret_claim->signature, pb->signature.data, SIGNATURE_SIZE);
+    return text_load(pb->name, ret_claim->name) && text_load(pb->peer, ret_claim->peer) &&
+           text_load(pb->client, ret_claim->client);
+}
+
 int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *ret_hello)
 {
     ProtobufCMessage *unpacked;
@@ -411,13 +463,22 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         .sessions_max = pb->sessions_max,
         .applied = pb->applied,
         .hash = pb->hash,
+        .known = pb->known,
+        .settled = pb->settled,
+        .verdict = (uint8_t) pb->verdict,
+        .chain_size = (uint32_t) pb->chain.len,
     };
-    if (pb->version == 0 || !node_id_valid(pb->from) || (pb->to != 0 && !node_id_valid(pb->to)) ||
-        pb->engine == 0 || pb->engine > UINT8_MAX || pb->applied > LOG_INDEX_MAX ||
+    bool sender = pb->from == 0 ? claim_load(pb->claim, &hello.claim)
+                                : node_id_valid(pb->from) && pb->engine != 0;
+    if (pb->version == 0 || !sender || (pb->to != 0 && !node_id_valid(pb->to)) ||
+        pb->chain.len > PEER_CHAIN_MAX || pb->engine > UINT8_MAX || pb->applied > LOG_INDEX_MAX ||
         !name_load(pb->name, hello.name) ||
         !members_load(pb->members, pb->n_members, &hello.members) ||
         !configuration_load(pb->configuration, &hello.configuration)) {
         return ERR_MALFORMED;
+    }
+    if (pb->chain.len > 0) {
+        memcpy(hello.chain, pb->chain.data, pb->chain.len);
     }
     *ret_hello = hello;
     return OK;

@@ -17,8 +17,8 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "base/err.h"
-#include "consensus/configuration.h"
 #include "consensus/message.h"
+#include "consensus/stop_sign.h"
 
 /* Around every message: one of another key, or of or for an earlier life, is dropped and counted.
  */
@@ -34,11 +34,30 @@ struct envelope {
     uint64_t to_seen;
 };
 
+/* Why a node without an id should get one (kv/replica/join.h). */
+struct peer_claim {
+    struct node_key proof;             /* a ticket, the node's old key, or none */
+    uint8_t signature[SIGNATURE_SIZE]; /* by `proof`, of the node's new key */
+    char name[MEMBER_TEXT_SIZE];       /* the three count only without a proof */
+    char peer[MEMBER_TEXT_SIZE];
+    char client[MEMBER_TEXT_SIZE];
+};
+
+/* Sent to peers: numbers never change. */
+enum claim_verdict {
+    CLAIM_PENDING = 0,
+    CLAIM_WELCOME = 1, /* the chain is one stop-sign, whose configuration has the new key */
+    CLAIM_UNKNOWN = 2,
+    CLAIM_IN_USE = 3,
+};
+
+enum { PEER_CHAIN_MAX = 4 + STOP_SIGN_SIZE_MAX };
+
 /* First message on every connection, both ways: what a node is now. */
 struct peer_hello {
     uint32_t version; /* of the peer protocol: PEER_VERSION */
-    uint32_t from;
-    uint32_t to; /* whose address was dialled; 0: an answer */
+    uint32_t from;    /* 0: it has no id, and only `claim` counts */
+    uint32_t to;      /* whose address was dialled; 0: an answer */
     uint64_t incarnation;
     uint64_t start;        /* differs between two processes that share a key and an incarnation */
     uint8_t engine;        /* that the cluster was founded with */
@@ -46,12 +65,18 @@ struct peer_hello {
     uint64_t applied;
     uint64_t hash;                      /* of the state there */
     char name[CLUSTER_NAME_SIZE];       /* of the cluster */
-    struct membership members;          /* as the node's file lists them */
-    struct configuration configuration; /* what it has on disk */
+    struct membership members;          /* the founders, at first as its file lists them */
+    struct configuration configuration; /* the founders' table that it has on disk */
+    uint32_t known;                     /* the newest configuration that it knows of */
+    uint32_t settled; /* and the newest that it knows a quorum to have begun (C7) */
+    struct peer_claim claim;
+    uint8_t verdict; /* on the other end's claim; enum claim_verdict */
+    uint32_t chain_size;
+    uint8_t chain[PEER_CHAIN_MAX]; /* C10: stop-signs that the other end lacks: size u32 | bytes */
 };
 
 enum {
-    PEER_VERSION = 3,
+    PEER_VERSION = 4,
     PEER_ENTRIES_MAX = 1 << 16, /* entries of one message */
 };
 
@@ -74,6 +99,13 @@ MUST_USE int wire_peer_encode(const struct message *m, const struct envelope *en
  */
 MUST_USE int wire_peer_decode(struct blob *body, struct arena *arena, struct message **ret_message,
                               struct envelope *ret_envelope);
+
+/* Adds a stop-sign to the hello's chain. False: it is full; the first one always fits. */
+bool wire_chain_add(struct peer_hello *hello, const struct stop_sign *sign);
+
+/* The next stop-sign of the chain, whose value the caller owns; *cursor begins at 0. False at the
+ * end, or at bytes that are none. */
+bool wire_chain_next(const struct peer_hello *hello, uint32_t *cursor, struct stop_sign *ret_sign);
 
 /* Appends a hello. Errors: ERR_LIMIT. */
 MUST_USE int wire_hello_encode(const struct peer_hello *hello, struct buf *out);

@@ -45,7 +45,9 @@ static int configuration_change(struct api_call *call, struct bytes in)
                    "synod: no configuration can follow this one: their numbers are used up");
         return OK;
     }
-    return submit(call, (struct change){request->id, request->from, engine_number(engine)});
+    return submit(call, (struct change){.id = request->id,
+                                        .from = request->from,
+                                        .engine = engine_number(engine)});
 }
 
 void api_answer_configuration(struct api_call *call, const struct replica_reply *reply)

@@ -22,6 +22,7 @@ const char *logrow_name(enum logrow_tag tag)
         [LOGROW_FORGOTTEN] = "the row of what was forgotten",
         [LOGROW_HARD] = "the hard state row",
         [LOGROW_IDENTITY] = "the identity row",
+        [LOGROW_WELCOME] = "the welcome row",
         [LOGROW_INCARNATION] = "the incarnation row",
         [LOGROW_PROMISE] = "promise",
         [LOGROW_STALE] = "the stale row",
@@ -228,4 +229,23 @@ int logrow_get_stop_sign(uint64_t number, struct bytes row, struct stop_sign *re
 {
     int err = stop_sign_decode(row_body(LOGROW_STOP_SIGN, number, row), ret_sign);
     return err == OK ? OK : ERR_CORRUPT;
+}
+
+size_t logrow_put_welcome(uint8_t row[LOGROW_WELCOME_SIZE_MAX], const struct welcome *welcome)
+{
+    enc_put_u32(row + LOGROW_CRC_SIZE, welcome->id);
+    size_t size = LOGROW_CRC_SIZE + 4 + stop_sign_encode(&welcome->sign, row + LOGROW_CRC_SIZE + 4);
+    row_seal(LOGROW_WELCOME, 0, row, size);
+    return size;
+}
+
+int logrow_get_welcome(struct bytes row, struct welcome *ret_welcome)
+{
+    const struct bytes body = row_body(LOGROW_WELCOME, 0, row);
+    if (body.size < 4 ||
+        stop_sign_decode(bytes_of(body.data + 4, body.size - 4), &ret_welcome->sign) != OK) {
+        return ERR_CORRUPT;
+    }
+    ret_welcome->id = enc_get_u32(body.data);
+    return OK;
 }

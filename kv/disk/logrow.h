@@ -15,7 +15,7 @@
 #include "kv/disk/logstore.h"
 
 enum {
-    LOGROW_VERSION = 3,     /* of the whole layout; in the identity row */
+    LOGROW_VERSION = 4,     /* of the whole layout; in the identity row */
     LOGROW_VERSION_AT = 12, /* in every version */
 
     LOGROW_CRC_SIZE = 4,
@@ -28,6 +28,7 @@ enum {
     LOGROW_IDENTITY_SIZE_MAX = LOGROW_IDENTITY_HEAD_SIZE + CLUSTER_NAME_SIZE - 1,
     LOGROW_CONFIGURATION_SIZE_MAX = LOGROW_CRC_SIZE + CONFIGURATION_SIZE_MAX,
     LOGROW_STOP_SIGN_SIZE_MAX = LOGROW_CRC_SIZE + STOP_SIGN_SIZE_MAX,
+    LOGROW_WELCOME_SIZE_MAX = LOGROW_STOP_SIGN_SIZE_MAX + 4,
 };
 
 /* First byte of a key. Entries, promises and stop-signs go on with their index, big-endian. */
@@ -39,6 +40,7 @@ enum logrow_tag {
     LOGROW_FORGOTTEN = 'f', /* a number */
     LOGROW_HARD = 'h',
     LOGROW_IDENTITY = 'i',
+    LOGROW_WELCOME = 'j',     /* founders have none */
     LOGROW_INCARNATION = 'n', /* a number */
     LOGROW_PROMISE = 'p',     /* a number: the ballot */
     LOGROW_STALE = 's',       /* a number */
@@ -82,6 +84,7 @@ size_t logrow_put_configuration(uint8_t row[LOGROW_CONFIGURATION_SIZE_MAX],
                                 const struct configuration *configuration);
 size_t logrow_put_stop_sign(uint8_t row[LOGROW_STOP_SIGN_SIZE_MAX], uint32_t number,
                             const struct stop_sign *sign);
+size_t logrow_put_welcome(uint8_t row[LOGROW_WELCOME_SIZE_MAX], const struct welcome *welcome);
 
 /* The row of a tag that is a number; `index` counts for promises only. */
 void logrow_put_number(uint8_t row[LOGROW_NUMBER_SIZE], enum logrow_tag tag, uint64_t index,
@@ -98,6 +101,7 @@ MUST_USE int logrow_get_trimmed(struct bytes row, struct logrow_trimmed *ret_tri
 MUST_USE int logrow_get_identity(struct bytes row, struct identity *ret_identity);
 MUST_USE int logrow_get_configuration(struct bytes row, struct configuration *ret_configuration);
 MUST_USE int logrow_get_stop_sign(uint64_t number, struct bytes row, struct stop_sign *ret_sign);
+MUST_USE int logrow_get_welcome(struct bytes row, struct welcome *ret_welcome);
 MUST_USE int logrow_get_number(enum logrow_tag tag, uint64_t index, struct bytes row,
                                uint64_t *ret_number);
 

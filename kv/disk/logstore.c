@@ -74,20 +74,24 @@ static void put_configuration(struct store_batch *batch, const struct configurat
 }
 
 /* The rows of a new log: all that are there once, so that a missing one is always damage. */
-static void put_initial(struct store_batch *batch, const struct identity *identity)
+static void put_initial(struct store_batch *batch, const struct logstore_options *options)
 {
     const struct logrow_trimmed trimmed = {.swept = 0};
     const struct hard_state hard = {.epoch = 0};
     const struct configuration configuration = {.cluster_id = 0};
     uint8_t row[LOGROW_IDENTITY_SIZE_MAX];
-    size_t size = logrow_put_identity(row, identity);
+    size_t size = logrow_put_identity(row, options->create);
     put_row(batch, LOGROW_IDENTITY, 0, row, size);
     put_number(batch, LOGROW_INCARNATION, 0, 0);
     put_hard(batch, &hard);
     put_trimmed(batch, &trimmed);
     put_number(batch, LOGROW_WRITTEN, 0, 0);
     put_number(batch, LOGROW_FORGOTTEN, 0, 0);
-    put_configuration(batch, &configuration);
+    put_configuration(batch, options->welcome != NULL ? options->founders : &configuration);
+    if (options->welcome != NULL) {
+        uint8_t welcome[LOGROW_WELCOME_SIZE_MAX];
+        put_row(batch, LOGROW_WELCOME, 0, welcome, logrow_put_welcome(welcome, options->welcome));
+    }
 }
 
 /* ---- opening ---- */
@@ -108,7 +112,7 @@ int logstore_open(const struct store_ops *rows, const char *path,
         .device = options->device,
     };
     if (options->create != NULL) {
-        put_initial(s->batch, options->create);
+        put_initial(s->batch, options);
     }
     int rc = store_open(rows, path, &store_options, &s->store, error);
     if (rc == OK) {

@@ -32,17 +32,25 @@ struct logstore;
 
 /* Who this data directory belongs to; written once, when the node is created. */
 struct identity {
-    uint32_t node;
-    uint8_t engine;               /* enum engine_id, of configuration 0 */
+    uint32_t node;  /* the machine, as --node names it; also its id, unless it has a welcome */
+    uint8_t engine; /* enum engine_id, of configuration 0 */
     char name[CLUSTER_NAME_SIZE]; /* of the cluster */
+};
+
+/* What a node that is no founder gets from its cluster before it has any data (docs/members.md). */
+struct welcome {
+    uint32_t id;           /* of this node; 0: there is no welcome */
+    struct stop_sign sign; /* of a configuration with that id in it; the holder owns its value */
 };
 
 struct logstore_options {
     size_t write_buffer_size;      /* 0: 64 MB; 4 MB doubles the CPU and stalls 40-100 ms */
     const struct identity *create; /* not NULL: make a new one with this identity; the path must not
                                       hold one. Atomic: complete or not there after a crash */
-    bool condemned;                /* open it although it is condemned: for logstore_release */
-    void *device;                  /* as in store_options; NULL legal */
+    const struct welcome *welcome; /* not NULL: it is created with this and the next */
+    const struct configuration *founders;
+    bool condemned; /* open it although it is condemned: for logstore_release */
+    void *device;   /* as in store_options; NULL legal */
 };
 
 /* What recovery finds. Owned by the caller: logstore_recovery_release. */
@@ -50,6 +58,7 @@ struct logstore_recovery {
     struct configuration configuration; /* as logstore_configure left it; of a new log empty */
     struct stop_sign *signs;            /* signs[n] ended configuration n */
     uint32_t signs_count;
+    struct welcome welcome;
     uint32_t forgotten; /* the configuration that logstore_condemn was given; 0 when never */
     struct hard_state hard;
     struct log_pos trimmed; /* last position dropped by trim; {0,0} when none */
@@ -63,6 +72,10 @@ struct logstore_recovery {
     uint32_t promises_count;
     struct log_ruler ruler; /* has seen the entries below `from` */
 };
+
+/* The key that the cluster knows this node by, if `id` is its own; none if it has not agreed on
+ * one. */
+struct node_key logstore_own_key(const struct logstore_recovery *r, uint32_t id);
 
 /* Entries read back. Owned by the reader; entry_list_release drops the references. */
 struct entry_list {

@@ -21,7 +21,7 @@
 #include "kv/disk/store_internal.h"
 
 enum {
-    ROW_SIZE_MAX = 4096, /* of rows other than entries */
+    ROW_SIZE_MAX = LOGROW_WELCOME_SIZE_MAX, /* of rows other than entries */
 };
 
 /* ---- lists ---- */
@@ -57,7 +57,18 @@ void logstore_recovery_release(struct logstore_recovery *r)
     }
     free(r->signs);
     free(r->promises);
+    value_unref(r->welcome.sign.value);
     memset(r, 0, sizeof *r);
+}
+
+struct node_key logstore_own_key(const struct logstore_recovery *r, uint32_t id)
+{
+    struct configuration first = r->configuration;
+    if (r->welcome.id != 0) {
+        stop_sign_configuration(&r->welcome.sign, &first);
+    }
+    const struct node_key *key = configuration_key(&first, id);
+    return key == NULL ? (struct node_key){{0}} : *key;
 }
 
 /* ---- what is wrong ---- */
@@ -188,6 +199,16 @@ int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct b
     return rc;
 }
 
+static int load_welcome(struct logstore *s, struct welcome *ret_welcome, struct buf *row,
+                        struct buf *error)
+{
+    int rc = find_row(s, LOGROW_WELCOME, row, error);
+    if (rc != OK) {
+        return rc == ERR_NOT_FOUND ? OK : rc;
+    }
+    return decoded(s, error, LOGROW_WELCOME, 0, logrow_get_welcome(buf_bytes(row), ret_welcome));
+}
+
 static int load_configuration(struct logstore *s, struct logstore_recovery *r, struct buf *error)
 {
     uint64_t forgotten = 0;
@@ -201,6 +222,9 @@ static int load_configuration(struct logstore *s, struct logstore_recovery *r, s
     if (rc == OK) {
         rc = load_number(s, LOGROW_FORGOTTEN, &forgotten, &row, error);
         r->forgotten = (uint32_t) forgotten;
+    }
+    if (rc == OK) {
+        rc = load_welcome(s, &r->welcome, &row, error);
     }
     buf_release(&row);
     return rc;

@@ -66,12 +66,14 @@ void formation_init(struct formation *f, const char *name, uint32_t self,
                     const struct configuration *table)
 {
     int rank = membership_rank(members, self);
-    ASSERT(rank >= 0);
+    ASSERT(rank >= 0 || table->begun);
     ASSERT(!node_key_none(key));
     ASSERT(table->members.count == 0 || membership_equal(&table->members, members));
     *f = (struct formation){.self = self, .heard = {.members = *members}, .table = *table};
     (void) snprintf(f->name, sizeof f->name, "%s", name);
-    f->heard.keys[rank] = *key;
+    if (rank >= 0) {
+        f->heard.keys[rank] = *key;
+    }
     f->asked = others(f);
     advance(f); /* alone, it has heard everybody */
 }
@@ -122,6 +124,15 @@ int formation_hear(struct formation *f, uint32_t from, const struct node_key *ke
     f->agreed = agrees ? f->agreed | member : f->agreed & ~member;
     advance(f);
     return OK;
+}
+
+void formation_overtaken(struct formation *f)
+{
+    struct configuration next = f->table;
+    next.begun = true;
+    if (f->write == FORMATION_IDLE) {
+        write_down(f, &next);
+    }
 }
 
 const struct configuration *formation_write(struct formation *f)

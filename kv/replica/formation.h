@@ -42,8 +42,8 @@ struct formation {
 
 enum formation_write { FORMATION_IDLE, FORMATION_DUE, FORMATION_WRITING };
 
-/* `members`: as this node lists them, itself included. `table`: what its disk holds, whose members
- * are the same, if it has any. */
+/* `members`: as this node lists them, itself included unless the table has begun. `table`: what its
+ * disk holds, whose members are the same, if it has any. */
 void formation_init(struct formation *f, const char *name, uint32_t self,
                     const struct node_key *key, const struct membership *members,
                     const struct configuration *table);
@@ -55,6 +55,9 @@ void formation_init(struct formation *f, const char *name, uint32_t self,
  */
 MUST_USE int formation_hear(struct formation *f, uint32_t from, const struct node_key *key,
                             const struct configuration *shown, bool answer);
+
+/* A founder has signed a later configuration, so the cluster has begun with this node's table. */
+void formation_overtaken(struct formation *f);
 
 /* What must become durable now, once; NULL: nothing. Valid until formation_written, which says that
  * it is. */

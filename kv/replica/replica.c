@@ -57,13 +57,17 @@ static bool options_valid(const struct replica_options *o)
            o->consensus.signer.verify != NULL;
 }
 
-/* Is this node, as the options describe it, the one that has agreed on this configuration? */
-static bool member_as_agreed(const struct replica_options *o, const struct configuration *agreed)
+/* Is this node, as the options describe it, the one that the disk belongs to? */
+static bool member_as_agreed(const struct replica_options *o,
+                             const struct logstore_recovery *recovery)
 {
-    const struct node_key *key = configuration_key(agreed, o->consensus.self);
-    return agreed->members.count == 0 ||
-           (membership_equal(&agreed->members, &o->consensus.members) && key != NULL &&
-            node_key_equal(key, &o->key));
+    const struct configuration *agreed = &recovery->configuration;
+    const struct node_key key = logstore_own_key(recovery, o->consensus.self);
+    if (agreed->members.count == 0) {
+        return membership_rank(&o->consensus.members, o->consensus.self) >= 0;
+    }
+    return node_key_equal(&key, &o->key) &&
+           (agreed->begun || membership_equal(&agreed->members, &o->consensus.members));
 }
 
 /* Do the log and the state belong together, and is the last entry there? */
@@ -160,6 +164,10 @@ static void leader_refresh(struct replica *r)
     if (status.configuration != r->configuration) {
         r->configuration = status.configuration;
         r->engine = engine_by_id(status.engine);
+        replica_roster_follow(r);
+    }
+    if (status.role == ROLE_OBSERVER) {
+        status.proposer = replica_proposer_heard(r);
     }
     bool leaders = engine_has_leader(r->engine); /* else an epoch is no change */
     bool changed = status.proposer != r->leader || (leaders && status.epoch != r->epoch);
@@ -171,12 +179,15 @@ static void leader_refresh(struct replica *r)
         replica_reads_hurry(r, UINT64_MAX);
         r->changes_retry_us = 0;
     }
+    if (changed && r->leader == r->self && r->peers_count > r->roster.voters.count) {
+        r->gossip_at_us = r->now_us; /* observers have no other way to learn it */
+    }
 }
 
 int replica_new(const struct replica_options *options, struct logstore_recovery *recovery,
                 struct state *state, struct replica **ret_replica)
 {
-    if (!options_valid(options) || !member_as_agreed(options, &recovery->configuration)) {
+    if (!options_valid(options) || !member_as_agreed(options, recovery)) {
         return ERR_INVALID;
     }
     int err = recovery_check(recovery, state);
@@ -184,17 +195,21 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
         return err;
     }
     struct replica *r = replica_alloc(options, state);
+    if (recovery->configuration.begun) {
+        r->options.consensus.members = recovery->configuration.members;
+    }
     err = engine_start(r, recovery);
     if (err != OK) {
         r->state = NULL; /* the caller keeps it on failure */
         replica_free(r);
         return err;
     }
-    leader_refresh(r);
     r->written = recovery->written;
     r->dirty = true;
     formation_init(&r->formation, options->name, r->self, &options->key,
-                   &options->consensus.members, &recovery->configuration);
+                   &r->options.consensus.members, &recovery->configuration);
+    replica_roster_init(r, &recovery->welcome);
+    leader_refresh(r);
     replica_gossip_init(r);
     replica_trim_init(r, recovery);
     logstore_recovery_release(recovery);
@@ -223,7 +238,7 @@ static void out_release(struct replica *r)
     while ((node = list_pop_front(&r->out_jobs)) != NULL) {
         snapshot_job_free(list_entry(node, struct snapshot_job, node));
     }
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         message_free(r->peers[i].source.sent);
     }
     free(r->holds);
@@ -242,6 +257,8 @@ void replica_free(struct replica *r)
     }
     out_release(r);
     replica_calls_release(r);
+    replica_roster_release(r);
+    value_unref(r->change);
     consensus_free(r->consensus);
     log_free(r->log);
     state_free(r->state);
@@ -279,6 +296,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
     timer_wheel_advance(&r->wheel, now_us);
     if (!r->started) {
         r->started = true;
+        r->started_us = now_us;
         r->gossip_at_us = now_us;
         r->dirty = true; /* what was recovered may have to be applied */
         if (log_commit(r->log) > state_applied(r->state)) {
@@ -294,7 +312,9 @@ void replica_tick(struct replica *r, uint64_t now_us)
     }
     if (now_us >= r->gossip_at_us) {
         r->gossip_at_us = now_us + r->options.gossip_us;
+        replica_roster_tick(r);
         replica_gossip_send(r);
+        replica_promote(r);
         replica_install_consider(r);
     }
     if (now_us >= r->flush_at_us || now_us >= replica_install_deadline(r) ||
@@ -468,6 +488,8 @@ static void hand_over(struct replica *r, struct replica_output *ret)
     ret->trim = r->out_trim;
     ret->configuration = formation_write(&r->formation);
     ret->greet = formation_greet(&r->formation);
+    ret->peers = r->out_peers;
+    r->out_peers = false;
     ret->flush = r->out_flush;
     ret->loads = out->loads;
     ret->loads_count = out->loads_count;
@@ -522,12 +544,31 @@ int replica_transfer(struct replica *r, uint32_t to)
     return consensus_transfer(r->consensus, to);
 }
 
+static struct replica_peer_status peer_status(const struct replica *r, const struct peer *p)
+{
+    return (struct replica_peer_status){
+        .id = p->id,
+        .name = p->attributes->name,
+        .address = p->attributes->peer,
+        .voter = p->vote != 0,
+        .leaving = p->leaving,
+        .ready = replica_ready(r, p),
+        .incarnation = p->incarnation,
+        .applied = p->applied,
+        .heard_us = p->gossip_life != 0 ? p->heard_us : 0,
+        .present = p->heard_us != 0 && !replica_silent(r, p),
+        .snapshot = p->source.open,
+        .awaited = !r->formation.table.begun && (formation_awaited(&r->formation) & p->vote) != 0,
+        .agreed = p->agreed,
+        .differs = p->differs,
+    };
+}
+
 void replica_status(const struct replica *r, struct replica_status *ret_status)
 {
-    const struct membership *members = &r->options.consensus.members;
-    uint64_t awaited = formation_awaited(&r->formation);
     *ret_status = (struct replica_status){
         .begun = r->formation.table.begun,
+        .removed = replica_removed(r),
         .cluster_id = r->formation.table.cluster_id,
         .applied = state_applied(r->state),
         .durable_applied = r->durable,
@@ -553,20 +594,19 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .snapshot_bytes = r->install.bytes,
         .snapshots = r->install.count,
     };
-    consensus_status(r->consensus, &ret_status->consensus);
-    for (uint32_t i = 0; i < members->count; i++) {
-        if (members->ids[i] != r->self) {
-            const struct peer *p = &r->peers[i];
-            ret_status->peers[ret_status->peers_count++] =
-                (struct replica_peer_status){.id = p->id,
-                                             .incarnation = p->incarnation,
-                                             .applied = p->applied,
-                                             .heard_us = p->gossip_life != 0 ? p->heard_us : 0,
-                                             .present = (ret_status->consensus.heard >> i & 1) != 0,
-                                             .snapshot = p->source.open,
-                                             .awaited = (awaited >> i & 1) != 0,
-                                             .agreed = p->agreed,
-                                             .differs = p->differs};
+    struct consensus_status *c = &ret_status->consensus;
+    consensus_status(r->consensus, c);
+    if (c->role == ROLE_OBSERVER) { /* its engine hears nobody */
+        c->proposer = r->leader;
+        c->leader = engine_has_leader(r->engine) ? r->leader : 0;
+        c->changing = c->changing && r->leader == 0;
+        c->heard = 0;
+    }
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        const struct peer *peer = &r->peers[i];
+        c->heard |= c->role == ROLE_OBSERVER && replica_present(r, peer) ? peer->vote : 0;
+        if (peer->id != r->self) {
+            ret_status->peers[ret_status->peers_count++] = peer_status(r, peer);
         }
     }
 }

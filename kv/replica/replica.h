@@ -39,10 +39,14 @@
 struct replica;
 
 struct replica_options {
-    const struct engine_ops *engine;    /* that the cluster was founded with */
-    struct consensus_options consensus; /* must have a signer; the replica fills in the lineage */
-    const char *name;                   /* of the cluster; borrowed for the replica's life */
-    struct node_key key;                /* this node's */
+    const struct engine_ops *engine; /* that the cluster was founded with */
+    struct consensus_options
+        consensus;       /* must have a signer; lineage and founders come from the disk */
+    const char *name;    /* of the cluster; borrowed for the replica's life */
+    struct node_key key; /* this node's */
+    /* Ids, names and addresses as this node's file lists them; borrowed for the replica's life;
+     * NULL legal. They count for a member of the same id and name, unless a change has moved it. */
+    const struct configuration *file;
     uint64_t incarnation;
 
     size_t log_memory_max;    /* bytes of recent values kept */
@@ -94,7 +98,8 @@ MUST_USE int replica_receive(struct replica *r, const struct message *m,
                              const struct envelope *envelope);
 
 /* What this node says first on a connection: that it dialled to reach the peer `to`, or (0) that
- * somebody else dialled. Made when it leaves: it says what is on the disk now. */
+ * somebody else dialled. Made when it leaves: it says what is on the disk now. An answer
+ * must directly follow the replica_greet that it answers, whatever that has returned. */
 void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_hello);
 
 /*
@@ -105,8 +110,9 @@ void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_
  * OK: the connection may be used. What the peer has seen of this node comes with each message
  * (struct envelope), so only gossip is sent to a peer before one of its messages came.
  * Errors, with one line in `why`: ERR_VERSION, ERR_MISMATCH (the connection must be closed; the
- * dialling end tries again), ERR_EMPTY (fatal: the cluster has begun with another disk under this
- * node's id, and what that one promised is forgotten. Nothing on this one is changed).
+ * dialling end tries again), ERR_AGAIN (the same, and nothing is wrong: a claim, join.h), ERR_EMPTY
+ * (fatal: the cluster has begun with another disk under this node's id, and what that one promised
+ * is forgotten. Nothing on this one is changed).
  */
 MUST_USE int replica_greet(struct replica *r, const struct node_key *key,
                            const struct peer_hello *hello, uint32_t dialled, bool reached,
@@ -149,19 +155,26 @@ struct replica_read_args {
 MUST_USE int replica_read(struct replica *r, const struct replica_read_args *args);
 
 /*
- * Ends configuration `change.from`: the same members go on under the next number, with
- * `change.engine`. The answer comes when a quorum runs that or a later configuration. It is OK, or
- * ERR_SUPERSEDED (another change won, C8), or one that leaves the outcome unknown (ERR_TIMEOUT).
- * The same call may be repeated at any node, and changes nothing twice.
- * With engine 0 the call only reads, linearizably, which configuration runs.
- * More errors: ERR_INVALID (no such engine, id 0), ERR_LIMIT (CONFIGURATION_NUMBER_MAX).
+ * Ends configuration `change.from` as consensus/change.h says. The answer comes when a quorum runs
+ * the next or a later one. It is OK, ERR_SUPERSEDED (another change won, C8), an error of
+ * change_plan (this call has changed nothing), or one that leaves the outcome unknown
+ * (ERR_TIMEOUT). The same call may be repeated at any node, and changes nothing twice.
+ * A change that is all zero only reads, linearizably, which configuration runs.
+ * More errors: ERR_INVALID (no such engine, id 0, CHANGE_JOIN, a text that is too long), ERR_LIMIT
+ * (CONFIGURATION_NUMBER_MAX).
  */
 struct replica_change_args {
     uint64_t call;
     uint64_t deadline_us;
-    struct change change;
+    struct change change; /* its texts are copied */
+    bool dry_run;         /* answer with the report and the present configuration */
 };
 MUST_USE int replica_change(struct replica *r, const struct replica_change_args *args);
+
+/* The newest configuration that this node knows of; its log may not be there yet. Before the
+ * cluster has begun, the founders. The addresses are those that count here (options.file). Valid
+ * until the next input. */
+const struct configuration *replica_members(const struct replica *r);
 
 /* The client is gone: no answer wanted. The command may still be applied. */
 void replica_cancel(struct replica *r, uint64_t call);
@@ -213,6 +226,7 @@ struct replica_reply {
         uint32_t number;
         uint8_t engine;
     } configuration;
+    struct change_report report; /* of replica_change; a repeated call learns only the new id */
 };
 
 /* Everything to be done since the last take. Arrays are borrowed until the next one, the objects in
@@ -225,6 +239,7 @@ struct replica_output {
     struct log_pos trim;       /* index 0: nothing */
     const struct configuration *configuration; /* to be made durable, then replica_configured, which
                                                   it is valid until; NULL: nothing */
+    bool peers; /* replica_status has other peers or addresses: connect to those, and no others */
     bool greet; /* close the connections that this node dialled, and dial every peer at once */
     const struct load *loads;
     uint32_t loads_count;
@@ -247,12 +262,18 @@ struct envelope replica_envelope(const struct replica *r, uint32_t to);
 /* More work is waiting (applying, reads, compaction): call take again soon even without input. */
 bool replica_busy(const struct replica *r);
 
+/* A member that has joined, or one that the last change has removed. */
 struct replica_peer_status {
     uint32_t id;
+    const char *name;    /* valid until the next input */
+    const char *address; /* the same; HOST:PORT of its peer port */
+    bool voter;
+    bool leaving; /* removed (C7): its silence is no news, and another may have its address */
+    bool ready;   /* it answers and has caught up (C6) */
     uint64_t incarnation;
     uint64_t applied;  /* as last heard */
     uint64_t heard_us; /* when it spoke last; 0: it has not told these two yet */
-    bool present;      /* heard from within an election time-out */
+    bool present;      /* heard from within a round of gossip and an election time-out */
     bool snapshot;     /* this node is sending it one */
     bool awaited;      /* the cluster has not begun because of this one's silence */
     uint64_t agreed;   /* highest index at which it had the state of this node; 0 none */
@@ -262,6 +283,7 @@ struct replica_peer_status {
 struct replica_status {
     struct consensus_status consensus;
     bool begun;          /* else this node takes no part yet */
+    bool removed;        /* and no longer needed (C7): the pump stops gracefully, and for good */
     uint64_t cluster_id; /* 0 until the members agree */
     uint64_t applied;
     uint64_t durable_applied;

@@ -91,6 +91,7 @@ static void call_close(struct replica *r, struct call *call)
         blob_unref(call->request);
     }
     state_result_free(call->result);
+    replica_change_free(call->change);
     void *removed = map_remove(&r->calls, call->id);
     ASSERT(removed == call);
     *call = (struct call){0};

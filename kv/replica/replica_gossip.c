@@ -2,14 +2,15 @@
  * replica_gossip.c - what nodes tell each other about their state machines, and what follows:
  * whether two states differ.
  *
- * Gossip carries the sender's applied index, a hash of its state, where its log begins, and in
- * `reject` whether it is stopping. It is not part of any protocol: losing it costs time only.
+ * Gossip carries the sender's applied index, a hash of its state, where its log begins, in `reject`
+ * whether it is stopping, in `hint` its proposer and epoch, and in `ctx` the settled configuration.
+ * It is not part of any protocol: losing it costs time only.
  *
  * Whose state is right (R5, P9)? The hash is over all changes since the beginning: two nodes that
  * differ at an index differ from there on, two that agree agreed before. So comparisons of several
  * pairs at several indexes can be put together:
  *
- *  - A node that a majority of the members contradicts stops. None that agrees with a majority can
+ *  - A node that a majority of the voters contradicts stops. None that agrees with a majority can
  *    be in this place. (Those who contradict it may differ among themselves; then no majority holds
  *    any state, nobody could answer, and all stop.)
  *  - Against a node that differs from index i on, a node is confirmed when it is one of a majority
@@ -36,11 +37,9 @@ enum { HASH_MASK = HASH_RING_SIZE - 1 };
 
 void replica_gossip_init(struct replica *r)
 {
-    const struct membership *members = &r->options.consensus.members;
     uint64_t applied = state_applied(r->state);
-    for (uint32_t i = 0; i < members->count; i++) {
-        r->peers[i].id = members->ids[i];
-        r->peers[i].agreed = members->ids[i] == r->self ? UINT64_MAX : 0;
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        r->peers[i].agreed = 0;
     }
     r->durable = state_durable(r->state);
     r->hash_first = applied;
@@ -61,39 +60,47 @@ static uint64_t hash_index(const struct replica *r, const struct peer *peer)
     return known ? u64_min(peer->applied, applied) : applied;
 }
 
-/* Did a majority, this node in it, have the same state at this index? */
+static uint64_t agreed_to(const struct replica *r, const struct peer *peer)
+{
+    return peer->id == r->self ? UINT64_MAX : peer->agreed;
+}
+
+/* Did a majority of the voters have this node's state at this index? */
 static bool confirmed(const struct replica *r, uint64_t index)
 {
-    const struct membership *members = &r->options.consensus.members;
     uint64_t set = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        set |= (uint64_t) (r->peers[i].agreed >= index) << i;
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        set |= agreed_to(r, &r->peers[i]) >= index ? r->peers[i].vote : 0;
     }
-    return r->vouched >= index || quorum_reached(members, set);
+    return r->vouched >= index || quorum_reached(&r->roster.voters, set);
 }
 
 /* The highest index of which that is known. */
 static uint64_t confirmed_to(const struct replica *r)
 {
     uint64_t to = r->vouched;
-    for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
-        uint64_t agreed = u64_min(r->peers[i].agreed, state_applied(r->state));
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        uint64_t agreed = u64_min(agreed_to(r, &r->peers[i]), state_applied(r->state));
         to = agreed > to && confirmed(r, agreed) ? agreed : to;
     }
     return to;
 }
 
+void replica_gossip_vouch(struct replica *r)
+{
+    r->vouched = r->started ? confirmed_to(r) : 0;
+}
+
 void replica_gossip_send(struct replica *r)
 {
-    const struct membership *members = &r->options.consensus.members;
     if (r->contested != 0 && ++r->contested == CONTEST_PATIENCE) {
         replica_calls_refuse(r);
     }
-    for (uint32_t i = 0; i < members->count; i++) {
-        if (members->ids[i] == r->self) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].id == r->self) {
             continue;
         }
-        struct message *m = replica_message(r, MSG_REPLICA_GOSSIP, members->ids[i]);
+        struct message *m = replica_message(r, MSG_REPLICA_GOSSIP, r->peers[i].id);
         m->applied = state_applied(r->state);
         m->revision = (uint64_t) state_revision(r->state);
         m->hash_index = hash_index(r, &r->peers[i]);
@@ -101,6 +108,8 @@ void replica_gossip_send(struct replica *r)
         m->last = confirmed_to(r);
         m->reject = r->stopping;
         m->pos.index = log_trimmed(r->log).index;
+        m->ctx = r->roster.settled;
+        m->hint = (struct log_pos){.index = r->leader, .epoch = r->epoch};
         replica_send(r, m);
     }
 }
@@ -124,19 +133,18 @@ static void compare(struct replica *r, struct peer *peer, uint64_t index, uint64
 /* What all comparisons so far mean for this node: see the top. */
 static int judge(struct replica *r)
 {
-    const struct membership *members = &r->options.consensus.members;
     uint64_t others = 0;
     bool contested = false;
-    for (uint32_t i = 0; i < members->count; i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         const struct peer *peer = &r->peers[i];
         if (peer->differs != 0) {
             /* One that started again since may have been mended. */
-            others |= (uint64_t) (peer->differs_life == peer->incarnation) << i;
+            others |= peer->differs_life == peer->incarnation ? peer->vote : 0;
             contested = contested || !confirmed(r, peer->differs);
         }
     }
-    if (quorum_reached(members, others)) {
-        for (uint32_t i = 0; i < members->count; i++) {
+    if (quorum_reached(&r->roster.voters, others)) {
+        for (uint32_t i = 0; i < r->peers_count; i++) {
             if (r->peers[i].differs != 0) {
                 DIAG_ERROR("node %u: node %u has another state at index %" PRIu64,
                            (unsigned) r->self, (unsigned) r->peers[i].id, r->peers[i].differs);
@@ -160,9 +168,8 @@ bool replica_state_confirmed(const struct replica *r)
 
 bool replica_level_with_peers(const struct replica *r)
 {
-    uint32_t count = r->options.consensus.members.count;
-    bool told = count == 1;
-    for (uint32_t i = 0; i < count; i++) {
+    bool told = r->roster.voters.count == 1 && r->roster.voters.ids[0] == r->self;
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].applied > state_applied(r->state)) {
             return false;
         }
@@ -199,6 +206,13 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     peer->confirmed = m->last;
     peer->trimmed = m->pos.index;
     peer->stopping = m->reject;
+    peer->proposes = m->hint.index == peer->id;
+    peer->epoch = m->hint.epoch;
+    replica_settled_hear(r, (uint32_t) m->ctx);
+    uint64_t commit = log_commit(r->log);
+    if (r->role == ROLE_OBSERVER && peer->trimmed <= commit && commit <= peer->applied) {
+        consensus_pull(r->consensus, peer->id); /* in case the last pull is lost */
+    }
     replica_state_compare(r, peer, m->hash_index, m->hash);
     return judge(r);
 }
@@ -208,7 +222,7 @@ int replica_gossip_applied(struct replica *r, struct log_pos pos)
     r->hashes[pos.index & HASH_MASK] = state_hash(r->state);
     r->hash_first = u64_max(r->hash_first, pos.index < HASH_MASK ? 0 : pos.index - HASH_MASK);
     bool late = false;
-    for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         struct peer *peer = &r->peers[i];
         if (peer->pending_index == pos.index) {
             compare(r, peer, pos.index, peer->pending_hash);

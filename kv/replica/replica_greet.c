@@ -25,8 +25,17 @@ void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_
         .hash = replica_state_hash(r),
         .members = r->options.consensus.members,
         .configuration = r->formation.table,
+        .known = r->roster.newest.number,
+        .settled = r->roster.settled,
+        .verdict = to == 0 ? r->verdict : CLAIM_PENDING,
     };
     (void) snprintf(ret_hello->name, sizeof ret_hello->name, "%s", r->options.name); /* it fits */
+    const struct peer *peer = replica_peer(r, to);
+    if (ret_hello->verdict == CLAIM_WELCOME) {
+        (void) wire_chain_add(ret_hello, &r->roster.sign); /* it fits */
+    } else if (to == 0 || (peer != NULL && peer->start != 0)) {
+        replica_chain_tell(r, to == 0 ? r->dialler_known : peer->known, ret_hello);
+    }
 }
 
 static const char *engine_text(uint8_t id)
@@ -80,7 +89,8 @@ static int check_files(const struct replica *r, const struct peer_hello *h, stru
                               "same configuration",
                               h->from, membership_text(&h->members, theirs),
                               membership_text(members, ours)));
-    } else if (membership_rank(members, h->from) < 0) {
+    } else if (membership_rank(members, h->from) < 0 &&
+               (h->known == 0 || !r->formation.table.begun)) {
         ERR_IGNORE(buf_printf(why, "node %u is not among the members %s", h->from,
                               membership_text(members, ours)));
     } else if (h->engine != engine_number(r->options.engine) &&
@@ -106,10 +116,11 @@ static int check_table(const struct replica *r, const struct node_key *key,
                        const struct peer_hello *h, struct buf *why)
 {
     const struct configuration *table = &h->configuration;
+    const struct node_key *own = configuration_key(table, h->from); /* later members have none */
     if (table->members.count == 0 ||
         (membership_equal(&table->members, &h->members) &&
          table->cluster_id == configuration_id(table, r->options.name) &&
-         node_key_equal(configuration_key(table, h->from), key))) {
+         (own == NULL || node_key_equal(own, key)))) {
         return OK;
     }
     ERR_IGNORE(buf_printf(why,
@@ -129,7 +140,7 @@ static void comes_empty(struct buf *why, uint32_t empty, uint32_t at, uint64_t i
                           empty, at, index, meaning));
 }
 
-/* Is this the member with which the cluster began? */
+/* Is this the disk that the id names? */
 static int check_member(const struct replica *r, const struct node_key *key,
                         const struct peer_hello *h, struct buf *why)
 {
@@ -142,7 +153,17 @@ static int check_member(const struct replica *r, const struct node_key *key,
                               h->from, h->name, h->configuration.cluster_id, table->cluster_id));
         return ERR_MISMATCH;
     }
-    if (!node_key_equal(configuration_key(table, h->from), key)) {
+    const struct peer *peer = replica_peer(r, h->from);
+    if (peer == NULL) {
+        bool removed = h->from <= r->roster.newest.retired &&
+                       configuration_member(&r->roster.newest, h->from) == NULL;
+        ERR_IGNORE(buf_printf(why, "node %u is no member of configuration %u: %s", h->from,
+                              r->roster.newest.number,
+                              removed ? "it was removed; stop it"
+                                      : "this node has yet to learn of a later one"));
+        return ERR_MISMATCH;
+    }
+    if (!node_key_equal(peer->key, key)) {
         comes_empty(why, h->from, r->self, state_applied(r->state),
                     ", or a stranger uses its id: the members know it by another key");
         return ERR_MISMATCH;
@@ -164,9 +185,43 @@ static int check_copy(const struct peer *peer, const struct peer_hello *h, struc
     return ERR_MISMATCH;
 }
 
+/* Has the cluster at a member's address begun with another disk in this node's place? */
+static bool comes_late(const struct replica *r, const struct peer_hello *h, uint32_t dialled)
+{
+    return !r->formation.table.begun && dialled != 0 && h->known > 0 &&
+           strcmp(h->name, r->options.name) == 0 &&
+           configuration_find(&h->configuration, &r->options.key) == 0;
+}
+
+static int fail_empty(struct replica *r, const struct peer_hello *h, struct buf *why)
+{
+    replica_mark(r, MARK_REPLICA_EMPTY);
+    comes_empty(why, r->self, h->from, h->applied,
+                ": its disk is not mounted, or it lost its data, and with it its votes and "
+                "promises; " REMEDY);
+    r->fatal = ERR_EMPTY;
+    return ERR_EMPTY;
+}
+
+/* What counts even if the connection is refused: one of the two may have old members. */
+static void exchange_rosters(struct replica *r, const struct node_key *key,
+                             const struct peer_hello *h)
+{
+    replica_chain_hear(r, h);
+    const struct peer *peer = replica_peer(r, h->from);
+    if (peer != NULL && node_key_equal(peer->key, key)) {
+        replica_settled_hear(r, h->settled);
+    }
+    if (h->configuration.cluster_id == r->formation.table.cluster_id) {
+        r->dialler_known = h->known;
+    }
+}
+
 int replica_greet(struct replica *r, const struct node_key *key, const struct peer_hello *hello,
                   uint32_t dialled, bool reached, struct buf *why)
 {
+    r->dialler_known = UINT32_MAX;
+    r->verdict = CLAIM_PENDING;
     if (hello->version != PEER_VERSION) {
         ERR_IGNORE(buf_printf(why,
                               "node %u speaks version %u of the peer protocol, this node %d; run "
@@ -174,6 +229,16 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
                               hello->from, hello->version, PEER_VERSION));
         return ERR_VERSION;
     }
+    if (hello->from == 0) {
+        r->verdict =
+            (uint8_t) (dialled == 0 ? replica_admit(r, key, &hello->claim) : CLAIM_PENDING);
+        ERR_IGNORE(buf_printf(why, "the node there has no id yet: it asks to join"));
+        return ERR_AGAIN;
+    }
+    if (comes_late(r, hello, dialled)) {
+        return fail_empty(r, hello, why);
+    }
+    exchange_rosters(r, key, hello);
     int err = check_places(r, hello, dialled, why);
     if (err == OK) {
         err = check_files(r, hello, why);
@@ -185,21 +250,16 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
         return err;
     }
     struct peer *peer = replica_peer(r, hello->from);
-    if (dialled != 0) {
+    if (dialled != 0 && peer != NULL) {
+        peer->known = hello->known;
         peer->start = hello->start;
         peer->resident = hello->incarnation;
     }
     if (!r->formation.table.begun) {
         r->dirty = true;
         err = formation_hear(&r->formation, hello->from, key, &hello->configuration, dialled != 0);
-        if (err != OK) {
-            replica_mark(r, MARK_REPLICA_EMPTY);
-            comes_empty(why, r->self, hello->from, hello->applied,
-                        ": its disk is not mounted, or it lost its data, and with it its votes and "
-                        "promises; " REMEDY);
-            r->fatal = err;
-        }
-        return err; /* it may still come with a new disk, whose incarnations begin at 1 */
+        /* It may still come with a new disk, whose incarnations begin at 1. */
+        return err == OK ? OK : fail_empty(r, hello, why);
     }
     err = check_member(r, key, hello, why);
     if (err == OK && dialled == 0 && reached) {
@@ -227,6 +287,7 @@ void replica_configured(struct replica *r)
     bool agreed = r->formation.table.members.count > 0;
     bool all = formation_awaited(&r->formation) == 0;
     formation_written(&r->formation);
+    replica_roster_init(r, NULL);
     if (r->formation.table.begun && !all) {
         replica_mark(r, MARK_REPLICA_TABLE_TAKEN);
     } else if (!r->formation.table.begun && agreed) {

@@ -47,22 +47,16 @@ bool replica_switching(const struct replica *r)
 
 /* Whether to begin, and with whom. */
 
-static bool present(const struct replica *r, const struct peer *peer)
-{
-    return peer->gossip_life != 0 && peer->differs == 0 &&
-           r->now_us <= peer->heard_us + r->options.gossip_us + r->options.consensus.election_us;
-}
-
 /* A peer whose log begins behind our commit; 0 none. At first not the leader, which has the most
  * to do; then each in turn. */
 static uint32_t next_sender(const struct replica *r)
 {
-    uint32_t count = r->options.consensus.members.count;
+    uint32_t count = r->peers_count;
     const struct peer *last = replica_peer(r, r->install.from != 0 ? r->install.from : r->leader);
     uint32_t first = last == NULL ? 0 : (uint32_t) (last - r->peers) + 1;
     for (uint32_t i = 0; i < count; i++) {
         const struct peer *peer = &r->peers[(first + i) % count];
-        if (present(r, peer) && peer->trimmed > log_commit(r->log)) {
+        if (replica_present(r, peer) && peer->trimmed > log_commit(r->log)) {
             return peer->id;
         }
     }
@@ -73,10 +67,10 @@ static uint32_t next_sender(const struct replica *r)
 static bool pull(struct replica *r)
 {
     bool asked = false;
-    for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         const struct peer *peer = &r->peers[i];
         uint64_t commit = log_commit(r->log);
-        if (present(r, peer) && peer->trimmed <= commit && peer->applied > commit) {
+        if (replica_present(r, peer) && peer->trimmed <= commit && peer->applied > commit) {
             consensus_pull(r->consensus, peer->id);
             asked = true;
         }
@@ -114,6 +108,9 @@ void replica_install_consider(struct replica *r)
     bool moves = in->commit != log_commit(r->log);
     in->commit = log_commit(r->log);
     in->stalls = moves || sender == 0 ? 0 : in->stalls + 1;
+    if (in->stage == INSTALL_ASKING && replica_peer(r, in->from) == NULL) {
+        give_up(r, MARK_SNAPSHOT_SENDER_LOST); /* it was removed */
+    }
     if (in->stage == INSTALL_ASKING) {
         uint64_t patience_us =
             doubled(SENDER_PATIENCE * r->options.consensus.election_us, in->failures);
@@ -147,8 +144,8 @@ void replica_install_consider(struct replica *r)
 uint64_t replica_install_deadline(const struct replica *r)
 {
     const struct install *in = &r->install;
-    bool due = in->stage == INSTALL_ASKING &&
-               (in->asks == 0 || replica_peer(r, in->from)->heard_us >= in->ask_us);
+    const struct peer *sender = in->stage == INSTALL_ASKING ? replica_peer(r, in->from) : NULL;
+    bool due = sender != NULL && (in->asks == 0 || sender->heard_us >= in->ask_us);
     return due ? in->ask_us : UINT64_MAX;
 }
 

@@ -9,6 +9,8 @@
  *     replica_change.c  calls that change the configuration
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
+ *     replica_roster.c  the members and peers: who is ready, who has left
+ *     replica_admit.c   claims of nodes that want to join
  *     replica_gossip.c  what peers tell about themselves: divergence
  *     replica_trim.c    how far the log is dropped
  *     replica_install.c a snapshot comes: asked for, written, switched to
@@ -63,7 +65,7 @@ struct call {
     uint32_t position;           /* write: in its batch */
     struct batch *batch;         /* write: not yet applied */
     struct blob *request;        /* read */
-    struct change change;        /* change */
+    struct change_call *change;  /* change */
     struct fetch *fetch;         /* its result waits for rows */
     struct state_result *result; /* write: waits until the space is released */
 };
@@ -176,8 +178,36 @@ struct install {
     uint64_t count;
 };
 
+/* See replica_roster.c. */
+struct roster {
+    struct configuration newest;
+    struct membership voters;    /* of it */
+    struct stop_sign sign;       /* that began it, and holds its texts; none for the founders' */
+    struct configuration former; /* the one before it; no members if unknown */
+    struct value *former_value;
+    uint32_t settled;     /* a quorum has begun this configuration */
+    uint64_t farewell_us; /* until then removed members are peers */
+    uint64_t level;       /* who has applied this has caught up */
+    uint64_t level_next;
+    uint64_t level_us; /* when that takes its place */
+};
+
+/* A read point that this node gets for an observer. */
+struct peer_read {
+    uint64_t ctx; /* ours, towards the engine */
+    uint64_t peer_ctx;
+    uint64_t peer_life;
+};
+
 struct peer {
     uint32_t id;
+    const struct node_key *key; /* in the roster, as the next one */
+    const struct member_attributes *attributes;
+    uint64_t vote;          /* its bit among the roster's voters; 0: it is none */
+    bool leaving;           /* the roster's last change has removed it */
+    uint64_t since_us;      /* when it became a peer */
+    uint32_t known;         /* the roster that it had when it answered last (start) */
+    uint32_t configuration; /* the newest that it has spoken under */
     uint64_t incarnation;
     uint64_t start;    /* of the process that answered at its address last; 0: none did */
     uint64_t resident; /* and the incarnation of that one */
@@ -187,12 +217,15 @@ struct peer {
     uint64_t gossip_life;   /* its incarnation when gossip came last; 0: none in this life */
     uint64_t pending_index; /* a hash of the peer to compare when we get there; 0 none */
     uint64_t pending_hash;
-    uint64_t agreed;       /* highest index at which it had our state; ourselves: always */
+    uint64_t agreed;       /* highest index at which it had our state */
     uint64_t confirmed;    /* up to here a majority had its state, it says (gossip_life) */
     uint64_t differs;      /* lowest index at which it had another one since; 0 none */
     uint64_t differs_life; /* its incarnation then */
     bool stopping;         /* as its last gossip said */
     uint64_t trimmed;      /* the same: its log begins behind this index */
+    bool proposes;         /* the same: it takes the commands of others, */
+    uint64_t epoch;        /* in this epoch */
+    struct peer_read read;
     struct source source;
 };
 
@@ -220,6 +253,7 @@ struct replica {
     struct consensus *consensus;
     struct state *state;
     uint64_t now_us;
+    uint64_t started_us;
     uint32_t self;
     bool started;   /* the cluster has begun, and time came: the engine runs */
     bool caught_up; /* see replica_status */
@@ -272,7 +306,7 @@ struct replica {
     /* Changes of the configuration. */
     struct list changes;       /* calls whose configuration has not ended here */
     uint64_t changes_retry_us; /* when to ask for them again */
-    struct change change;      /* of any node, until the engine has room for it; engine 0: none */
+    struct value *change;      /* what any node has asked for, until the engine has room for it */
 
     /* Applying. */
     struct entry_list loaded; /* entries brought from the store, next one at loaded_at */
@@ -310,7 +344,11 @@ struct replica {
     /* Hellos and gossip. */
     struct formation formation;
     struct peer peers[NODES_MAX]; /* this node too; replica_peer finds one by its id */
-    uint32_t contested;           /* for how many rounds of gossip; 0: it is not */
+    uint32_t peers_count;
+    struct roster roster;
+    uint32_t dialler_known; /* of the hello that is answered next: its roster, */
+    uint8_t verdict;        /* and the enum claim_verdict on its claim */
+    uint32_t contested;     /* for how many rounds of gossip; 0: it is not */
     uint64_t gossip_at_us;
     uint64_t hash_first; /* lowest index in the ring */
     uint64_t found;      /* applied, at the start */
@@ -336,6 +374,7 @@ struct replica {
     struct list out_messages;
     struct list out_writes;
     struct list out_jobs;
+    bool out_peers;
     struct log_pos out_trim;
     struct state_flush *out_flush;
     struct out_arrays out[2];
@@ -391,6 +430,7 @@ void replica_writes_release(struct replica *r);
 void replica_reads_init(struct replica *r);
 bool replica_reads_start(struct replica *r);
 void replica_read_answer(struct replica *r, const struct read_state *state);
+void replica_read_receive(struct replica *r, struct peer *peer, const struct message *m);
 void replica_round_retry(struct replica *r, struct read_round *round); /* its timer fired */
 /* Asks again for the read points that have not come, and for those from this index on. */
 void replica_reads_hurry(struct replica *r, uint64_t void_from);
@@ -399,7 +439,29 @@ MUST_USE int replica_reads_run(struct replica *r);
 /* replica_change.c */
 void replica_change_receive(struct replica *r, const struct message *m);
 bool replica_changes_run(struct replica *r); /* true when the engine was given something */
-void replica_change_answer(struct replica *r, struct call *call); /* its read point is applied */
+void replica_change_read(struct replica *r, struct call *call); /* its read point is applied */
+void replica_change_free(struct change_call *c);
+/* Asks once for a change that no client awaits. Errors: those of change_plan, ERR_AGAIN. */
+MUST_USE int replica_change_own(struct replica *r, const struct change *change);
+void replica_promote(struct replica *r); /* once in a round of gossip */
+
+/* replica_roster.c. The first four may move the peers. */
+void replica_roster_init(struct replica *r, const struct welcome *welcome); /* also: a new table */
+void replica_roster_follow(struct replica *r); /* a configuration has begun here */
+void replica_roster_tick(struct replica *r);   /* once in a round of gossip */
+void replica_chain_hear(struct replica *r, const struct peer_hello *hello);
+void replica_chain_tell(const struct replica *r, uint32_t known, struct peer_hello *hello);
+void replica_settled_hear(struct replica *r, uint32_t number); /* a peer says so */
+void replica_roster_release(struct replica *r);
+bool replica_removed(const struct replica *r);                          /* as in replica_status */
+bool replica_silent(const struct replica *r, const struct peer *peer);  /* it had time to speak */
+bool replica_present(const struct replica *r, const struct peer *peer); /* its gossip counts */
+bool replica_ready(const struct replica *r, const struct peer *peer);   /* C6 */
+uint32_t replica_proposer_heard(const struct replica *r); /* for an observer; 0: none */
+
+/* replica_admit.c */
+enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,
+                                 const struct peer_claim *claim);
 
 /* replica_apply.c */
 MUST_USE int replica_apply(struct replica *r, bool *ret_progress);
@@ -416,6 +478,7 @@ void replica_gossip_init(struct replica *r); /* at the start, and with the state
 /* At state_applied(): the state's own is ahead while part of an entry is applied. */
 uint64_t replica_state_hash(const struct replica *r);
 void replica_gossip_send(struct replica *r);
+void replica_gossip_vouch(struct replica *r); /* what is confirmed stays so under other voters */
 /* The peer had this state at this index. What follows is judged with its next gossip. */
 void replica_state_compare(struct replica *r, struct peer *peer, uint64_t index, uint64_t hash);
 MUST_USE int replica_gossip_receive(struct replica *r, struct peer *peer, const struct message *m);
@@ -444,9 +507,11 @@ bool replica_switching(const struct replica *r); /* the old state must come to r
 /* replica_source.c */
 void replica_chunk_ask_receive(struct replica *r, struct peer *peer, const struct message *m);
 void replica_sources_run(struct replica *r);
+void replica_source_drop(struct replica *r, struct peer *peer);
 void replica_source_done(struct replica *r, const struct snapshot_job *job);
 
 /* replica_stop.c */
 void replica_resign(struct replica *r); /* hands over, if this node stops and leads */
+bool replica_hand_over(struct replica *r, uint32_t to); /* false: the engine refuses */
 
 #endif

@@ -55,7 +55,7 @@ struct message *replica_message(const struct replica *r, enum message_type type,
 
 struct peer *replica_peer(const struct replica *r, uint32_t id)
 {
-    for (uint32_t i = 0; i < NODES_MAX && r->peers[i].id != 0; i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].id == id) {
             return (struct peer *) &r->peers[i];
         }
@@ -130,12 +130,12 @@ void replica_hold_release(struct replica *r)
 static const char *foreign(const struct replica *r, const struct message *m,
                            const struct envelope *envelope)
 {
-    const struct node_key *key = configuration_key(&r->formation.table, m->from);
+    const struct peer *peer = replica_peer(r, m->from);
     if (!r->started) {
         return "the cluster has not begun";
     }
     /* Nobody else may say what this node has promised, or that it forgot something. */
-    if (key == NULL || !node_key_equal(key, &envelope->from_key)) {
+    if (peer == NULL || !node_key_equal(peer->key, &envelope->from_key)) {
         replica_mark(r, MARK_REPLICA_STRAY_KEY);
         return "not the key of the sender";
     }
@@ -206,8 +206,10 @@ static int dispatch(struct replica *r, struct peer *peer, const struct message *
         replica_forward_receive(r, m, session_of_node(m->from, peer->incarnation));
     } else if (m->type == MSG_REPLICA_FORWARD_REPLY) {
         replica_forward_reply_receive(r, m);
-    } else {
+    } else if (m->type == MSG_REPLICA_CHANGE) {
         replica_change_receive(r, m);
+    } else {
+        replica_read_receive(r, peer, m);
     }
     return OK;
 }
@@ -237,6 +239,7 @@ int replica_receive(struct replica *r, const struct message *m, const struct env
     trace_message(r, TRACE_RECEIVE, m, envelope->from_incarnation, NULL);
     peer->incarnation = envelope->from_incarnation;
     peer->heard_us = u64_max(r->now_us, 1);
+    peer->configuration = (uint32_t) u64_max(peer->configuration, m->stamp.number);
     r->dirty = true;
     int err =
         m->type < MSG_REPLICA_FORWARD ? consensus_step(r->consensus, m) : dispatch(r, peer, m);

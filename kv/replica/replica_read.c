@@ -5,7 +5,7 @@
  * everything acknowledged before the question, R9) and its reads are evaluated once that is
  * applied. All reads that come while no round can start share the next one, so their number costs
  * the cluster nothing. A round that fails is asked again, for the same reads: a later read point is
- * as good.
+ * as good. An observer asks the proposer's engine in place of its own, for one round at a time.
  */
 #include "base/assert.h"
 #include "kv/replica/replica_internal.h"
@@ -38,10 +38,10 @@ int replica_read(struct replica *r, const struct replica_read_args *args)
 
 /* Rounds. */
 
-static struct read_round *round_free(struct replica *r)
+static struct read_round *round_in(struct replica *r, enum round_state state)
 {
     for (uint32_t i = 0; i < READ_ROUNDS_MAX; i++) {
-        if (r->rounds[i].state == ROUND_FREE) {
+        if (r->rounds[i].state == state) {
             return &r->rounds[i];
         }
     }
@@ -54,15 +54,27 @@ static uint64_t read_interval(const struct replica *r)
     return r->options.read_retry_us << doublings;
 }
 
+static bool round_ask(struct replica *r, uint64_t ctx)
+{
+    if (r->role != ROLE_OBSERVER || r->leader == 0) {
+        return consensus_read(r->consensus, ctx) == OK;
+    }
+    struct message *m = replica_message(r, MSG_REPLICA_READ, r->leader);
+    m->ctx = ctx;
+    replica_send(r, m);
+    return true;
+}
+
 bool replica_reads_start(struct replica *r)
 {
-    struct read_round *round = round_free(r);
+    struct read_round *round = round_in(r, ROUND_FREE);
     if (list_empty(&r->reads_new) || round == NULL || r->now_us < r->reads_retry_us ||
-        !replica_state_confirmed(r)) {
+        !replica_state_confirmed(r) ||
+        (r->role == ROLE_OBSERVER && round_in(r, ROUND_ASKED) != NULL)) {
         return false;
     }
     uint64_t ctx = ++r->read_ctx;
-    if (consensus_read(r->consensus, ctx) != OK) {
+    if (!round_ask(r, ctx)) {
         r->reads_retry_us = r->now_us + r->options.read_retry_us;
         return false;
     }
@@ -106,8 +118,34 @@ void replica_reads_hurry(struct replica *r, uint64_t void_from)
     r->dirty = true;
 }
 
+void replica_read_receive(struct replica *r, struct peer *peer, const struct message *m)
+{
+    if (m->type == MSG_REPLICA_READ) {
+        peer->read = (struct peer_read){++r->read_ctx, m->ctx, peer->incarnation};
+        ERR_IGNORE(consensus_read(r->consensus, peer->read.ctx)); /* the observer asks again */
+    } else if (r->role == ROLE_OBSERVER) {
+        replica_mark(r, MARK_MEMBER_OBSERVER_READS);
+        replica_read_answer(r, &(struct read_state){.ctx = m->ctx, .index = m->pos.index});
+    }
+}
+
+static void answer_observer(struct replica *r, const struct read_state *state)
+{
+    for (uint32_t i = 0; i < r->peers_count && state->err == OK; i++) {
+        const struct peer *peer = &r->peers[i];
+        /* R9: a later life of the observer may have given the same name to a later question. */
+        if (peer->read.ctx == state->ctx && peer->read.peer_life == peer->incarnation) {
+            struct message *m = replica_message(r, MSG_REPLICA_READ_REPLY, peer->id);
+            m->ctx = peer->read.peer_ctx;
+            m->pos.index = state->index;
+            replica_send(r, m);
+        }
+    }
+}
+
 void replica_read_answer(struct replica *r, const struct read_state *state)
 {
+    answer_observer(r, state);
     for (uint32_t i = 0; i < READ_ROUNDS_MAX; i++) {
         struct read_round *round = &r->rounds[i];
         if (round->state != ROUND_ASKED || round->ctx != state->ctx) {
@@ -155,7 +193,7 @@ int replica_reads_run(struct replica *r)
         }
         struct call *call = list_entry(node, struct call, node);
         if (call->kind == CALL_CHANGE) {
-            replica_change_answer(r, call);
+            replica_change_read(r, call);
             continue;
         }
         struct state_result *result = NULL;

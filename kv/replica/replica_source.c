@@ -107,10 +107,18 @@ static void source_open(struct replica *r, struct peer *peer)
     s->busy = true;
 }
 
+void replica_source_drop(struct replica *r, struct peer *peer)
+{
+    source_close(r, peer);
+    message_free(peer->source.sent);
+    peer->source.sent = NULL;
+    peer->source.wanted = false;
+}
+
 void replica_sources_run(struct replica *r)
 {
     uint64_t patience_us = SOURCE_PATIENCE * r->options.consensus.election_us;
-    for (uint32_t i = 0; i < r->options.consensus.members.count; i++) {
+    for (uint32_t i = 0; i < r->peers_count; i++) {
         struct peer *peer = &r->peers[i];
         struct source *s = &peer->source;
         if (s->busy || s->id == 0) {
@@ -119,10 +127,7 @@ void replica_sources_run(struct replica *r)
         if (replica_switching(r) || s->life != peer->incarnation ||
             r->now_us - s->asked_us > patience_us ||
             (s->chunks > 0 && peer->applied >= s->pos.index)) {
-            source_close(r, peer);
-            message_free(s->sent);
-            s->sent = NULL;
-            s->wanted = false;
+            replica_source_drop(r, peer);
         } else if (s->wanted) {
             source_open(r, peer);
         }
@@ -132,9 +137,12 @@ void replica_sources_run(struct replica *r)
 void replica_source_done(struct replica *r, const struct snapshot_job *job)
 {
     struct peer *peer = replica_peer(r, job->peer);
+    r->sources_opening -= job->kind == SNAPSHOT_OPEN ? 1 : 0;
+    if (peer == NULL || !peer->source.busy) {
+        return; /* it was removed meanwhile */
+    }
     peer->source.busy = false;
     if (job->kind == SNAPSHOT_OPEN) {
-        r->sources_opening--;
         chunk_next(r, peer);
     } else if (job->kind == SNAPSHOT_READ) {
         struct message *m = chunk_new(r, peer);

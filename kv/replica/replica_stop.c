@@ -18,19 +18,15 @@ void replica_stop(struct replica *r)
 /* Whether this is a peer that is there and does not stop. */
 static bool stays(const struct replica *r, uint32_t id)
 {
-    int rank = membership_rank(&r->options.consensus.members, id);
-    if (rank < 0) {
-        return false;
-    }
-    const struct peer *peer = &r->peers[rank];
-    return !peer->stopping && peer->heard_us != 0 &&
+    const struct peer *peer = replica_peer(r, id);
+    return peer != NULL && !peer->stopping && peer->heard_us != 0 &&
            r->now_us <= peer->heard_us + r->options.consensus.election_us;
 }
 
 /* Of the peers that stay, the one with the most complete log. 0: they are no quorum. */
 static uint32_t best_successor(const struct replica *r)
 {
-    const struct membership *members = &r->options.consensus.members;
+    const struct membership *members = &r->roster.voters;
     struct consensus_status status;
     uint64_t staying = 0;
     uint32_t best = 0;
@@ -44,6 +40,17 @@ static uint32_t best_successor(const struct replica *r)
     return quorum_reached(members, staying) ? members->ids[best] : 0;
 }
 
+bool replica_hand_over(struct replica *r, uint32_t to)
+{
+    if (consensus_transfer(r->consensus, to) != OK) {
+        return false;
+    }
+    r->successor = to;
+    r->successor_epoch = r->epoch;
+    r->successor_until_us = r->now_us + r->options.consensus.election_us;
+    return true;
+}
+
 void replica_resign(struct replica *r)
 {
     if (!r->stopping || r->role != ROLE_LEADER) {
@@ -54,12 +61,7 @@ void replica_resign(struct replica *r)
         r->now_us < r->successor_until_us) {
         return;
     }
-    uint32_t to = best_successor(r);
-    if (to != 0 && consensus_transfer(r->consensus, to) == OK) {
-        r->successor = to;
-        r->successor_epoch = r->epoch;
-        r->successor_until_us = r->now_us + r->options.consensus.election_us;
-    }
+    (void) replica_hand_over(r, best_successor(r)); /* else the next turn tries again */
 }
 
 bool replica_idle(const struct replica *r)
@@ -69,6 +71,9 @@ bool replica_idle(const struct replica *r)
 
 bool replica_needed(const struct replica *r)
 {
+    if (r->role == ROLE_OBSERVER || replica_removed(r)) {
+        return false;
+    }
     if (best_successor(r) == 0) {
         return false; /* the cluster stops with this node, however long it waits */
     }

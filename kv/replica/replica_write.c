@@ -459,7 +459,7 @@ void replica_forward_reply_receive(struct replica *r, const struct message *m)
     /* We know no better; the other may. Once, so that two nodes that each name the other do not
      * keep us busy: after that, by time. */
     bool member = m->hint.index <= NODE_ID_MAX &&
-                  membership_rank(&r->options.consensus.members, (uint32_t) m->hint.index) >= 0;
+                  configuration_votes(&r->roster.newest, (uint32_t) m->hint.index);
     if (!b->hinted && member && m->hint.index != m->from && m->hint.index != r->self) {
         b->hinted = true;
         (void) batch_send_again(r, b, (uint32_t) m->hint.index); /* forwarding does not fail */

@@ -87,14 +87,12 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
     return store_open(o->state_store, data->state_path, &options, &data->state, error);
 }
 
-static int open_log(const struct node_data_options *o, bool create, struct node_data *data,
-                    struct buf *error)
+/* `options`: what to create it with, if at all. */
+static int open_log(const struct node_data_options *o, struct logstore_options options,
+                    struct node_data *data, struct buf *error)
 {
-    const struct logstore_options options = {
-        .write_buffer_size = o->log_write_buffer,
-        .create = create ? o->identity : NULL,
-        .device = o->device,
-    };
+    options.write_buffer_size = o->log_write_buffer;
+    options.device = o->device;
     char *path = join(o->dir, "log");
     int err = logstore_open(o->log_store, path, &options, &data->log, error);
 
@@ -158,14 +156,15 @@ static int check_engine(const struct node_data_options *o, const struct node_dat
 }
 
 /* What the members have agreed on stays: others may have begun with it, and would not notice that
- * this node counts its quorums otherwise. */
+ * this node waits for other founders. Once it has begun, the file no longer counts. */
 static int check_members(const struct node_data_options *o, const struct node_data *data,
                          struct buf *error)
 {
     const struct membership *agreed = &data->recovery.configuration.members;
     char theirs[MEMBERSHIP_TEXT_SIZE];
     char ours[MEMBERSHIP_TEXT_SIZE];
-    if (agreed->count == 0 || membership_equal(agreed, o->members)) {
+    if (agreed->count == 0 || data->recovery.configuration.begun ||
+        membership_equal(agreed, o->members)) {
         return OK;
     }
     ERR_IGNORE(buf_printf(error,
@@ -180,15 +179,15 @@ static int check_members(const struct node_data_options *o, const struct node_da
 /* See node_data.h for which files may be missing. */
 static int open_key(const struct node_data_options *o, struct node_data *data, struct buf *error)
 {
-    const struct configuration *agreed = &data->recovery.configuration;
-    const struct node_key *known = configuration_key(agreed, o->identity->node);
+    data->id = data->recovery.welcome.id != 0 ? data->recovery.welcome.id : o->identity->node;
+    const struct node_key known = logstore_own_key(&data->recovery, data->id);
     char *path = join(o->dir, "key");
     bool there = exists(o, path);
     int err = OK;
-    if (there || known == NULL) {
+    if (there || node_key_none(&known)) {
         err = o->open_key(o->ctx, path, !there, &data->key, error);
     }
-    if (err == OK && known != NULL && !node_key_equal(known, &data->key)) {
+    if (err == OK && !node_key_none(&known) && !node_key_equal(&known, &data->key)) {
         ERR_IGNORE(buf_printf(error,
                               "%s is %s, and the other members know this node by it; restore %s "
                               "from a copy",
@@ -263,7 +262,8 @@ static int refuse_to_create(const struct node_data_options *o, struct buf *error
 }
 
 /* State first, then the log, with the identity. */
-static int create(const struct node_data_options *o, struct node_data *data, struct buf *error)
+static int create(const struct node_data_options *o, struct logstore_options log,
+                  struct node_data *data, struct buf *error)
 {
     bool half_made = has(o, "state");
     int err = o->device == NULL ? node_data_make_dirs(o->dir, error) : OK;
@@ -283,7 +283,7 @@ static int create(const struct node_data_options *o, struct node_data *data, str
         return log_lost(o, error);
     }
     data->created = true;
-    return open_log(o, true, data, error);
+    return open_log(o, log, data, error);
 }
 
 static void tell_unused(const struct node_data *data, struct buf *error)
@@ -298,7 +298,7 @@ static void tell_unused(const struct node_data *data, struct buf *error)
 static int open_existing(const struct node_data_options *o, struct node_data *data,
                          struct buf *error)
 {
-    int err = open_log(o, false, data, error);
+    int err = open_log(o, (struct logstore_options){0}, data, error);
     if (err == ERR_NOT_FOUND) { /* its directory is there, and nothing in it */
         buf_clear(error);
         return log_lost(o, error);
@@ -346,7 +346,7 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     } else if (has(o, "key") || has(o, "state2")) {
         err = log_lost(o, error);
     } else if (o->create) {
-        err = create(o, &data, error);
+        err = create(o, (struct logstore_options){.create = o->identity}, &data, error);
     } else {
         err = refuse_to_create(o, error);
     }
@@ -383,6 +383,18 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     *ret_data = data;
     data = (struct node_data){0};
 out:
+    node_data_close(&data);
+    return err;
+}
+
+int node_data_join(const struct node_data_options *o, const struct configuration *founders,
+                   const struct welcome *welcome, struct buf *error)
+{
+    struct node_data data = {0};
+    const struct logstore_options log = {.create = o->identity,
+                                         .welcome = welcome,
+                                         .founders = founders};
+    int err = create(o, log, &data, error);
     node_data_close(&data);
     return err;
 }

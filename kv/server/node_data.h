@@ -74,6 +74,7 @@ struct node_data {
     struct state *machine; /* restored from state */
     struct logstore_recovery recovery;
     struct node_key key;
+    uint32_t id; /* of this node in its cluster */
     uint64_t incarnation;
     bool created;  /* the directory was made now */
     uint64_t rows; /* of the state store, read at start */
@@ -95,6 +96,13 @@ struct node_data {
  * and those of open_key.
  */
 MUST_USE int node_data_open(const struct node_data_options *options, struct node_data *ret_data,
+                            struct buf *error);
+
+/* Creates both stores of a node that a cluster has welcomed (kv/replica/join.h), in a directory
+ * without a log. The caller then puts the key in place and calls node_data_open. Errors: as there.
+ */
+MUST_USE int node_data_join(const struct node_data_options *options,
+                            const struct configuration *founders, const struct welcome *welcome,
                             struct buf *error);
 
 /* Makes a directory and its missing parents. `error` gets one line. Errors: ERR_NO_SPACE,

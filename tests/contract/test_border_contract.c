@@ -24,7 +24,8 @@ TEST_VARIANTS(choose_pair)
 
 static int change(uint32_t node, uint32_t from)
 {
-    return test_cluster_change(t, node, &(struct change){node, from, engine_number(new)});
+    return test_cluster_change(
+        t, node, &(struct change){.id = node, .from = from, .engine = engine_number(new)});
 }
 
 static bool has_ended(struct test_cluster *cluster, void *node)

@@ -209,7 +209,7 @@ TEST(test_engine_bad_options_and_strays_are_refused)
     struct consensus_options options = t->nodes[1].engine.options;
     struct log *log = log_new(1, 1, (struct log_pos){0, 0});
     struct consensus *made = NULL;
-    options.self = 4;
+    options.self = 0;
     assert_int_equal(consensus_new(ops, &options, &hard, log, &made), ERR_INVALID);
     options.self = 1;
     options.heartbeat_us = options.election_us;

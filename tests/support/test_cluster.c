@@ -685,7 +685,17 @@ int test_cluster_change(struct test_cluster *t, uint32_t node, const struct chan
     if (n == NULL) {
         return ERR_CLOSED;
     }
-    int err = consensus_propose_change(n->engine.consensus, change);
+    struct consensus_status status;
+    struct configuration now;
+    struct configuration next;
+    struct change_report report;
+    consensus_status(n->engine.consensus, &status);
+    (void) consensus_configuration(n->engine.consensus, status.configuration, &now);
+    now.number = change->from;
+    int err = change_plan(&now, change, UINT64_MAX, &next, &report);
+    if (err == OK) {
+        err = consensus_propose_change(n->engine.consensus, &next);
+    }
     pump(t, n);
     return err;
 }

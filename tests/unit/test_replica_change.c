@@ -9,7 +9,8 @@ TEST_FIXTURE(node_setup, node_teardown)
 
 static int change(uint64_t call, struct change change)
 {
-    return replica_change(node.replica, &(struct replica_change_args){call, UINT64_MAX, change});
+    return replica_change(node.replica,
+                          &(struct replica_change_args){call, UINT64_MAX, change, false});
 }
 
 /* A node alone whose engine holds the stop-sign of call 1. */
@@ -27,7 +28,9 @@ TEST(test_replica_change_that_cannot_be_is_refused)
     node_start_leading();
     assert_int_equal(change(1, (struct change){.id = 7, .engine = 9}), ERR_INVALID);
     assert_int_equal(change(1, (struct change){.engine = ENGINE_RAFT}), ERR_INVALID);
-    assert_int_equal(change(1, (struct change){7, CONFIGURATION_NUMBER_MAX, ENGINE_RAFT}),
+    assert_int_equal(change(1, (struct change){.id = 7,
+                                               .from = CONFIGURATION_NUMBER_MAX,
+                                               .engine = ENGINE_RAFT}),
                      ERR_LIMIT);
 }
 

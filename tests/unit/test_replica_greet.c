@@ -94,7 +94,7 @@ TEST(test_replica_hello_of_another_cluster_is_refused)
     struct peer_hello hello = good;
     assert_ok(node_greet(&hello, dialled));
     hello.version = 77;
-    assert_refused(ERR_VERSION, "node 2", "version 77", "this node 3", "same version");
+    assert_refused(ERR_VERSION, "node 2", "version 77", "this node 4", "same version");
     hello = good;
     memcpy(hello.name, "other", 6);
     assert_refused(ERR_MISMATCH, "node 2", "'other'", "'test'");

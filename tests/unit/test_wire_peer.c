@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "tests/support/death.h"
 #include "tests/support/guard.h"
+#include "net/transport.h"
 #include "tests/support/hex.h"
 #include "tests/support/wire_fixture.h"
 #include "tests/support/test.h"
@@ -702,7 +703,7 @@ TEST(test_wire_hello_comes_back)
     struct wire_fixture *f = *state;
     assert_int_equal(wire_hello_encode(&HELLO, &f->out), OK);
     struct bytes want = hex_parse(
-        "08 03  18 01  20 ff ff 03  28 09  30 02  38 80 80 04  41 88 77 66 55 44 33 22 11  48 ac 06"
+        "08 04  18 01  20 ff ff 03  28 09  30 02  38 80 80 04  41 88 77 66 55 44 33 22 11  48 ac 06"
         "52 02 61 62  5a 04 01 ff ff 03"
         "62 51 09 07 00 00 00 00 00 00 00  10 01  1a 02 01 02  22 40"
         "aa00000000000000000000000000000000000000000000000000000000000000"
@@ -735,12 +736,13 @@ TEST(test_wire_hello_of_the_largest_cluster_is_small_enough)
     struct peer_hello hello = HELLO;
     memset(hello.name, 'x', CLUSTER_NAME_SIZE - 1);
     hello.members.count = NODES_MAX;
+    hello.chain_size = PEER_CHAIN_MAX;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         hello.members.ids[i] = NODE_ID_MAX - NODES_MAX + 1 + i;
     }
     hello.configuration.members = hello.members;
     assert_int_equal(wire_hello_encode(&hello, &f->out), OK);
-    assert_true(f->out.size <= 4096);
+    assert_true(f->out.size <= TRANSPORT_HELLO_MAX);
     struct peer_hello got;
     assert_int_equal(wire_hello_decode(buf_bytes(&f->out), &f->arena, &got), OK);
     assert_true(configuration_equal(&got.configuration, &hello.configuration));

@@ -121,9 +121,12 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
         ahead += list_entry(node, struct outstanding, node)->write->id <= b->pull_write;
     }
     ex_word(w, ahead);
-    for (uint32_t rank = 0; rank < i->x->options.nodes; rank++) {
-        const struct border_peer *p = &b->peers[rank]; /* not whole: its padding is anything */
-        const uint64_t peer[] = {p->number, p->tell_us, p->load_id, p->pull_us};
+    for (uint32_t id = 1; id <= i->x->options.nodes; id++) {
+        struct border_peer p = {0}; /* not whole: its padding is anything */
+        for (uint32_t k = 0; k < b->peers_met; k++) {
+            p = b->peers[k].id == id ? b->peers[k] : p;
+        }
+        const uint64_t peer[] = {p.number, p.tell_us, p.load_id, p.awaits, p.pull_us};
         ex_words_raw(w, peer, sizeof peer);
     }
 }

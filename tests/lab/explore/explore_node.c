@@ -496,8 +496,12 @@ void ex_instance_give(struct ex_instance *i, uint32_t input)
         ERR_IGNORE(consensus_propose(i->c, i->x->values[EX_VALUE_NOOP + arg])); /* refused: lost */
         break;
     case EX_CHANGE: {
-        const struct change change = {.id = i->node, .engine = i->x->options.next->id};
-        i->proposed = consensus_propose_change(i->c, &change) == OK || i->proposed;
+        struct configuration next;
+        (void) consensus_configuration(i->c, 0, &next);
+        next.number = 1;
+        next.change = i->node;
+        next.engine = i->x->options.next->id;
+        i->proposed = consensus_propose_change(i->c, &next) == OK || i->proposed;
         break;
     }
     case EX_READ:

@@ -1,0 +1,89 @@
+/*
+ * engine_observer.c - the engine of a node that is no voter (docs/members.md).
+ *
+ * It sends nothing, and only writes down what the facade pulls. So its log holds chosen entries
+ * alone. It keeps the giver's epoch, because a voter may pull from it in turn (C11).
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "consensus/consensus_internal.h"
+
+static struct engine *create(void)
+{
+    return xcalloc(1, sizeof(struct engine));
+}
+
+static void start(struct engine *e, const struct hard_state *hard)
+{
+    (void) e;
+    (void) hard; /* the facade holds it */
+}
+
+static void destroy(struct engine *e)
+{
+    free(e);
+}
+
+static void rest(struct engine *e)
+{
+    e->deadline_us = UINT64_MAX;
+}
+
+static void step(struct engine *e, const struct message *m)
+{
+    struct hard_state hard = e->out->hard;
+    ASSERT(m->type == MSG_PULL_REPLY);
+    for (uint32_t i = 0; i < m->entries_count; i++) {
+        const struct entry *entry = &m->entries[i];
+        if (entry->index == log_commit(e->log) + 1 && log_choose(e->log, entry) == OK) {
+            engine_write_entry(e, entry);
+        }
+    }
+    if (m->epoch > hard.epoch) {
+        hard = (struct hard_state){.epoch = m->epoch};
+    }
+    hard.commit = log_commit(e->log);
+    engine_write_hard(e, &hard);
+}
+
+static int propose(struct engine *e, struct value *value)
+{
+    (void) e;
+    (void) value;
+    return ERR_NOT_LEADER;
+}
+
+static bool can_propose(const struct engine *e)
+{
+    (void) e;
+    return false;
+}
+
+static int read_index(struct engine *e, uint64_t ctx)
+{
+    (void) e;
+    (void) ctx;
+    return ERR_NO_LEADER;
+}
+
+static void status(const struct engine *e, struct consensus_status *ret_status)
+{
+    ret_status->role = ROLE_OBSERVER;
+    ret_status->proposer = 0;
+    ret_status->epoch = e->out->hard.epoch;
+}
+
+const struct engine_ops engine_observer_ops = {
+    .name = "observer",
+    .create = create,
+    .start = start,
+    .destroy = destroy,
+    .tick = rest,
+    .step = step,
+    .propose = propose,
+    .can_propose = can_propose,
+    .read = read_index,
+    .status = status,
+    .settle = rest,
+};
