@@ -1,0 +1,101 @@
+/*
+ * test_replica_roster.c - what hellos can tell a replica about its members, and what they cannot.
+ */
+#include "kv/replica/join.h"
+#include "tests/support/test.h"
+#include "tests/support/test_replica.h"
+#include "tests/support/test_signer.h"
+
+TEST_FIXTURE(node_setup, node_teardown)
+
+/* Node 4 says that it has taken the place of a founder. */
+static struct peer_hello hello_of_heir(uint32_t founder, struct node_key signed_with)
+{
+    const struct change change = {.kind = CHANGE_JOIN,
+                                  .rules = RULES_FORCE,
+                                  .member = founder,
+                                  .key = node_key_of(4)};
+    const struct signer signer = test_signer(&signed_with);
+    struct peer_hello hello = node_hello(4);
+    struct configuration next;
+    struct change_report report;
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    assert_ok(change_plan(replica_members(node.replica), &change, 0, &next, &report));
+    next.first_leader = 2;
+    struct stop_sign sign = {.index = 9,
+                             .signer = 2,
+                             .value = value_new_config(
+                                 bytes_of(bytes, configuration_encode(&next, bytes)))};
+    stop_sign_sign(&sign, &signer);
+    hello.known = 1;
+    assert_true(wire_chain_add(&hello, &sign));
+    value_unref(sign.value);
+    return hello;
+}
+
+/* Key 4 claims the place of node 3. Errors: those of join_hear. */
+static int claim(struct node_key signed_with)
+{
+    const struct applicant a = {.key = node_key_of(4),
+                                .proof = node_key_of(3),
+                                .signer = test_signer(&signed_with)};
+    struct peer_hello hello;
+    struct welcome welcome = {0};
+    struct buf why;
+    buf_init(&why, 1024);
+    join_hello(&a, &hello);
+    assert_int_equal(replica_greet(node.replica, &a.key, &hello, 0, false, &why), ERR_AGAIN);
+    buf_release(&why);
+    replica_hello(node.replica, 0, &hello);
+    int err = join_hear(&a, &hello, &welcome);
+    value_unref(welcome.sign.value);
+    node_turn();
+    return err;
+}
+
+/* C10. */
+TEST(test_replica_unknown_member_needs_the_signature_of_a_voter)
+{
+    node_start();
+    struct peer_hello hello = hello_of_heir(3, node_key_of(4));
+    assert_int_equal(node_greet(&hello, 0), ERR_MISMATCH);
+    assert_int_equal(replica_members(node.replica)->number, 0);
+    hello = hello_of_heir(3, node_key_of(2));
+    assert_ok(node_greet(&hello, 0));
+}
+
+/* C7. */
+TEST(test_replica_is_removed_only_when_a_quorum_has_gone_on)
+{
+    node_start();
+    struct peer_hello hello = hello_of_heir(NODE_SELF, node_key_of(2));
+    assert_ok(node_greet(&hello, 0));
+    for (uint32_t from = 4; from > 1; from--) {
+        assert_false(node_status().removed);
+        assert_ok(node_hear(from, REPLICA_GOSSIP, .stamp = {.number = 1}, .hash_index = 9));
+        node_pass(node.options.gossip_us);
+    }
+    assert_true(node_status().removed);
+}
+
+TEST(test_replica_claim_needs_the_key_of_a_silent_member)
+{
+    node_start_leading();
+    assert_int_equal(claim(node_key_of(3)), ERR_EXISTS);
+    node_pass(node.options.gossip_us + 2 * node.options.consensus.election_us);
+    assert_int_equal(claim(node_key_of(4)), ERR_MEMBER_UNKNOWN);
+    assert_int_equal(node.engine.proposed_count, 0);
+    assert_int_equal(claim(node_key_of(3)), ERR_AGAIN);
+    assert_int_equal(node.engine.proposed_count, 1);
+}
+
+/* C12. */
+TEST(test_replica_key_that_has_served_gets_no_second_welcome)
+{
+    node_start();
+    struct peer_hello hello = hello_of_heir(3, node_key_of(2));
+    assert_ok(node_greet(&hello, 0));
+    assert_ok(claim(node_key_of(3)));
+    assert_ok(node_hear(4, REPLICA_GOSSIP, .hash_index = 9));
+    assert_int_equal(claim(node_key_of(3)), ERR_EXISTS);
+}
