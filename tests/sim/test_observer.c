@@ -36,6 +36,18 @@
 #define INSTALL ONE "apply 1 1 hash=5; install 3 1@1;"
 #define SNAPSHOT " snapshot 1@1 epoch=1 commit=1"
 #define ACROSS BEGUN "apply 1 1; apply 1 2; install 3 2@1:0;"
+/* Slot 2 gives configuration 1 these members; these nodes begin it; slot 3 changes them again. */
+#define FIRST(members) ONE "write 12 2@1=raft1/" members "; commit 2 1;"
+#define CROSS(nodes, members)                                                                      \
+    "end " nodes " 2=raft1/" members " from=1; write " nodes                                       \
+    " sign cut=3 epoch=1:1 vote=1 commit=2 2@1:0=raft1/" members ";"
+#define SECOND(members) "write 12 3@1:1=raft2/" members
+#define PULLS(node) "restart " node "; write " node " epoch=1 1@1=7; commit " node " 1;"
+/* Node 3 is removed; node 4 is invited; node 4 has replaced the disk of node 3. */
+#define REMOVED "asks 3 remove id=1;" FIRST("vv")
+#define INVITED "asks 4 add id=1;" FIRST("vvvi") CROSS("12", "vvvi")
+#define HEALED(members) "believes 3; claims 4 from=3;" FIRST(members) CROSS("12", members)
+#define CAUGHT_UP(members) HEALED(members) PULLS("4") CROSS("4", members)
 
 static const struct observer_case cases[] = {
     /* Elections. */
@@ -395,6 +407,60 @@ static const struct observer_case cases[] = {
     {"change answered before a quorum runs it", RAFT, "C8", ENDED "write 1" BEGIN, "changed 1"},
     {"change that takes effect twice", RAFT, "C8", BEGUN "write 1 3@1:1=raft2",
      "write 2 3@1:1=raft2"},
+
+    /* Nodes without a vote. */
+    {"observer that campaigns", RAFT, "R8", "restart 4", "became_candidate 4 epoch=1"},
+    {"observer that votes", RAFT, "R8", "restart 4; write 4 epoch=1", "hand 4 epoch=1 vote=1"},
+    {"observer that promises", PAXOS, "R8", "restart 4", "hand 4 1@1.1"},
+    {"observer that answers an engine", RAFT, "R8", ONE PULLS("4"),
+     "send 4 append_reply to=1 epoch=1 last=1"},
+    {"observer that holds what is not chosen", RAFT, "R8", ONE PULLS("4") "write 1 2@1=8",
+     "hand 4 2@1=8"},
+    {"observer that signs", RAFT, "C10", STOP PULLS("4") "end 4 2=raft1 from=1",
+     "hand 4 by=4" BEGIN},
+    {"observer that reads alone", RAFT, "R9",
+     "restart 4; receive 4 read_point from=1 time=5; read 4 time=5", "read_ready 4 time=6"},
+    {"read point for an earlier life", RAFT, "R9",
+     "receive 1 read_point_ask from=4 ctx=1; send 1 read_point to=4; receive 1 from=4 ctx=2",
+     "send 1 read_point to=4"},
+    {"engine that keeps a removed voter", RAFT, "R8",
+     REMOVED CROSS("12", "vv") "send 1 heartbeat to=2 epoch=1:1",
+     "send 1 heartbeat to=3 epoch=1:1"},
+    {"lost disk excuses only its own copy", "paxos", 5, "D1",
+     "accepts 123 1@1.1=7; commit 1 1; lose 3; apply 1 1; accepts 2 1@2.2=9",
+     "answer 1 applied=1 write=1"},
+
+    /* Members come and go. */
+    {"member added unasked", RAFT, "C12", "", FIRST("vvvi")},
+    {"member removed unasked", RAFT, "C8", "", FIRST("vv")},
+    {"member that stays after its removal", RAFT, "C8", "asks 3 remove id=1", FIRST("vvv")},
+    {"voter that loses its vote", RAFT, "C8", "", FIRST("vvs")},
+    {"new member that votes at once", RAFT, "C6", "", HEALED("vv-v")},
+    {"id that comes back", RAFT, "C12", REMOVED CROSS("12", "vv") "asks 3 add id=2", SECOND("vvi")},
+    {"member that gets another key", RAFT, "C12", "believes 3", FIRST("vvV")},
+    {"second disk under an id", RAFT, "C12", "believes 3", "believes 3 key=9"},
+    {"invited node joins", RAFT, NULL, INVITED "claims 4;" SECOND("vvvs"), NULL},
+    {"join by another proof than the ticket", RAFT, "C12", INVITED "claims 4 from=9",
+     SECOND("vvvs")},
+    {"disk replaced by the key of another", RAFT, "C12", "believes 23; claims 4 from=2",
+     FIRST("vv-s")},
+    {"standby is promoted", RAFT, NULL, CAUGHT_UP("vv-s") SECOND("vv-v"), NULL},
+    {"laggard promoted", RAFT, "C6", HEALED("vv-s") "asks 4 promote id=2", SECOND("vv-v")},
+    {"laggard promoted by force", RAFT, NULL,
+     HEALED("vv-l") "asks 4 promote id=2 force=1;" SECOND("vv-v"), NULL},
+    {"learner promoted unasked", RAFT, "C6", CAUGHT_UP("vv-l"), SECOND("vv-v")},
+    {"promotion to an even number", RAFT, "C6", CAUGHT_UP("vv-s") "asks 2 remove id=2",
+     SECOND("v--v")},
+    {"silent member is removed", RAFT, NULL,
+     "receive 1 from=2 time=5; read_ready 1 time=5;" REMOVED, NULL},
+    {"change that needs a silent member", RAFT, "C6",
+     "receive 1 from=3 time=5; read_ready 1 time=5", REMOVED},
+    {"configuration believed that was not chosen", RAFT, "C10", REMOVED "believes 3 2=raft1/vv",
+     "believes 3 2=raft1/v-v"},
+    {"removed node leaves", RAFT, NULL, REMOVED CROSS("12", "vv") "removed 3; changed 1", NULL},
+    {"removed node leaves by the old quorum", RAFT, "C7", REMOVED PULLS("3") CROSS("13", "vv"),
+     "removed 3"},
+    {"member that takes itself to be removed", RAFT, "C7", BEGUN, "removed 3"},
 };
 
 static const struct observer_case *now;

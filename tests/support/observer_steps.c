@@ -41,6 +41,9 @@ enum key {
     DEPOSED,
     COMMITTED,
     TIME,
+    ID,
+    FORCE,
+    KEY,
     KEYS
 };
 
@@ -48,7 +51,8 @@ static const char *const key_names[KEYS] = {"epoch",   "vote",    "commit",    "
                                             "applied", "trimmed", "restored",  "floor",
                                             "write",   "from",    "to",        "last",
                                             "next",    "hash",    "ctx",       "by",
-                                            "leaders", "deposed", "committed", "time"};
+                                            "leaders", "deposed", "committed", "time",
+                                            "id",      "force",   "key"};
 
 /* An index, maybe of an epoch, maybe with a value. */
 struct item {
@@ -104,15 +108,36 @@ static uint64_t parse_number(const char **at)
     return first | number;
 }
 
+static struct node_key key_of(uint64_t number)
+{
+    return (struct node_key){{(uint8_t) number}};
+}
+
+static void parse_members(const char *letters, struct configuration *c)
+{
+    for (uint32_t id = 1; letters[id - 1] != '\0'; id++) {
+        char letter = letters[id - 1];
+        uint32_t rank = c->members.count;
+        c->members.count += letter == '-' ? 0 : 1;
+        c->members.ids[rank] = id;
+        c->keys[rank] = key_of(letter == 'i' ? 0 : letter == 'V' ? UINT8_MAX : id);
+        c->attributes[rank].invited = letter == 'i';
+        c->attributes[rank].suffrage = letter == 'v' || letter == 'V' ? SUFFRAGE_VOTER
+                                       : letter == 'l'                ? SUFFRAGE_LEARNER
+                                                                      : SUFFRAGE_STANDBY;
+    }
+}
+
 static struct value *parse_stop_sign(const char **at)
 {
+    char members[16] = "vvv";
     char engine[16];
     uint8_t bytes[CONFIGURATION_SIZE_MAX];
-    struct configuration c = {.members = {.count = 1, .ids = {1}},
-                              .begun = true,
-                              .first_leader = 1,
-                              .change = 1};
-    assert_int_equal(sscanf(*at, "%15[a-z]%u", engine, &c.number), 2);
+    struct configuration c = {.begun = true, .first_leader = 1};
+    int parts = sscanf(*at, "%15[a-z]%u/%15s", engine, &c.number, members);
+    assert_true(parts >= 2);
+    c.change = parts == 2 ? 1 : c.number;
+    parse_members(members, &c);
     *at += strlen(*at);
     c.engine = engine_number(engine_by_name(engine));
     return value_new_config(bytes_of(bytes, configuration_encode(&c, bytes)));
@@ -167,6 +192,25 @@ static void parse_word(struct run *r, struct step *s, const char *word)
     fail_msg("%s: `%s` is not understood", r->c->name, word);
 }
 
+/* Raft and Paxos have some names in common. */
+static enum message_type type_of(const struct run *r, const char *name)
+{
+    static const uint8_t types[] = {
+#define X(number, id, text) number,
+        MESSAGE_MAP(X)
+#undef X
+    };
+    bool raft = strcmp(r->c->engine, "raft") == 0;
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
+        bool ours = types[i] >= MSG_STOP_SIGN || raft == (types[i] < MSG_PAXOS_PREPARE);
+        if (ours && strcmp(message_name(types[i]), name) == 0) {
+            return types[i];
+        }
+    }
+    fail_msg("%s: there is no message `%s`", r->c->name, name);
+    return 0;
+}
+
 /* ---- What one node does ---- */
 
 static void trace(struct run *r, const struct step *s, uint8_t kind)
@@ -174,6 +218,7 @@ static void trace(struct run *r, const struct step *s, uint8_t kind)
     const struct item *at = &s->items[0];
     const struct trace_event event = {
         .kind = kind,
+        .message = kind == TRACE_RECEIVE && s->word != NULL ? (uint8_t) type_of(r, s->word) : 0,
         .time_us = s->numbers[TIME],
         .node = s->node,
         .configuration = r->runs[s->node].number,
@@ -194,7 +239,9 @@ static bool find_sign(const struct step *s, struct stop_sign *ret_sign)
         return false;
     }
     const struct item *last = &s->items[s->items_count - 1];
-    *ret_sign = (struct stop_sign){.index = last->index, .value = last->value};
+    *ret_sign = (struct stop_sign){.index = last->index,
+                                   .value = last->value,
+                                   .signer = (uint32_t) u64_max(1, s->numbers[BY])};
     return true;
 }
 
@@ -385,25 +432,6 @@ static void expect(const struct run *r, const struct step *s)
     }
 }
 
-/* Raft and Paxos have some names in common. */
-static enum message_type type_of(const struct run *r, const char *name)
-{
-    static const uint8_t types[] = {
-#define X(number, id, text) number,
-        MESSAGE_MAP(X)
-#undef X
-    };
-    bool raft = strcmp(r->c->engine, "raft") == 0;
-    for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
-        bool ours = types[i] >= MSG_STOP_SIGN || raft == (types[i] < MSG_PAXOS_PREPARE);
-        if (ours && strcmp(message_name(types[i]), name) == 0) {
-            return types[i];
-        }
-    }
-    fail_msg("%s: there is no message `%s`", r->c->name, name);
-    return 0;
-}
-
 static void trace_by_name(struct run *r, const struct step *s)
 {
     for (uint8_t kind = 0; kind < TRACE_KINDS; kind++) {
@@ -413,6 +441,29 @@ static void trace_by_name(struct run *r, const struct step *s)
         }
     }
     fail_msg("%s: there is no verb `%s`", r->c->name, s->verb);
+}
+
+static void ask(struct run *r, const struct step *s)
+{
+    const struct change change = {
+        .id = s->numbers[ID],
+        .kind = *s->word == 'a'   ? CHANGE_ADD
+                : *s->word == 'r' ? CHANGE_REMOVE
+                                  : CHANGE_PROMOTE,
+        .rules = s->given[FORCE] ? RULES_FORCE : RULES_ROOM,
+        .member = s->node,
+    };
+    observer_asked(r->o, &change);
+}
+
+static void believe(struct run *r, const struct step *s)
+{
+    const struct node_key key = key_of(s->given[KEY] ? s->numbers[KEY] : s->node);
+    struct configuration c = {0};
+    if (s->items_count > 0) {
+        assert_int_equal(configuration_decode(s->items[0].value->bytes, &c), OK);
+    }
+    observer_believes(r->o, s->node, &key, &c);
 }
 
 static void do_step(struct run *r, const struct step *s)
@@ -438,6 +489,14 @@ static void do_step(struct run *r, const struct step *s)
     } else if (strcmp(verb, "changed") == 0) {
         const struct change change = {.from = (uint32_t) s->numbers[FROM]};
         observer_changed(r->o, s->node, &change);
+    } else if (strcmp(verb, "asks") == 0) {
+        ask(r, s);
+    } else if (strcmp(verb, "claims") == 0) {
+        observer_claimed(r->o, &(struct observer_claim){key_of(s->numbers[FROM]), key_of(s->node)});
+    } else if (strcmp(verb, "believes") == 0) {
+        believe(r, s);
+    } else if (strcmp(verb, "removed") == 0) {
+        observer_removed(r->o, s->node);
     } else if (strcmp(verb, "flush") == 0) {
         observer_flushing(r->o, s->node, s->items[0].index);
         observer_flushed(r->o, s->node, s->items[0].index);
@@ -503,7 +562,7 @@ void observer_case_run(const struct observer_case *c)
             fail_msg("%s: expected %s, got `%s` %s", c->name, c->property, r.property, r.text);
         }
     }
-    for (uint32_t node = 1; node <= c->nodes; node++) {
+    for (uint32_t node = 1; node < NODES_MAX; node++) {
         drop_pending(&r, node);
     }
     observer_free(r.o);

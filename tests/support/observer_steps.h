@@ -9,13 +9,16 @@
  *     3@2=7         an entry there with value 7; 0 is the no-op, 99 one that no client submitted
  *     3@1:2         index 3 of epoch 2 of configuration 1
  *     3@2=raft1     a stop-sign: configuration 1 runs raft, node 1 leads first, the change has id 1
- *     epoch=2       a number by its name, see the table in observer_steps.c
+ *     3@2=raft1/v-vs  the same with other members, by id: voter, standby, learner, invited, or
+ * none. The change has the configuration's number as its id. A member's key is its id; `V` is a
+ * voter with another key epoch=2       a number by its name, see the table in observer_steps.c
  *     transfer      a note, or the type of a message
  *
  * Verbs that do one thing:
  *
  *     hand          a write: epoch and vote (hard state), cut, entries, indexes as promises;
- *                   with `sign`, its last entry begins a configuration (also for restart);
+ *                   with `sign`, its last entry begins a configuration (also for restart),
+ *                   signed by node 1 or `by`;
  *                   with `snapshot`, the first word is a label, and the others are stop-signs
  *     sync          the oldest write handed out becomes durable
  *     write         both
@@ -25,8 +28,13 @@
  *     answer        a client gets its answer: applied, floor, write=1
  *     read          a read that came at `time` is answered
  *     changed       a change of configuration `from` is answered
+ *     asks          an operator asks to `add`, `remove` or `promote` this node: id, force=1
+ *     claims        the node's key asks to join, by the key of node `from` or without a proof
+ *     believes      the node knows of the configuration of this stop-sign; maybe with another `key`
+ *     removed       the node says that it is no longer needed
  *     flush         the state up to an index is written, and durable
  *     send          a message: type, to, epoch, index, last, next, commit, ctx, entries
+ *     receive       a message: type, from, index, time, ctx (the sender's life)
  *     TRACE         any kind of trace event by its name: "commit 1 3" is node 1 committing index 3
  *     expect        what the observer counted: leaders, deposed, epoch, committed
  *

@@ -19,12 +19,15 @@ enum { TEXT_MAX = 512 };
 struct observer *observer_new(const struct observer_options *options)
 {
     ASSERT(options->nodes >= 1);
-    ASSERT(options->nodes <= OBSERVER_NODES_MAX);
+    ASSERT(options->nodes <= OBSERVER_VOTERS_MAX);
     struct observer *o = xcalloc(1, sizeof *o);
     o->options = *options;
-    const struct configuration founders = {.engine = engine_number(options->engine)};
+    struct configuration founders = {.engine = engine_number(options->engine)};
+    for (uint32_t id = 1; id <= options->nodes; id++) {
+        founders.members.ids[founders.members.count++] = id;
+    }
     o->founders = observer_era_new(NULL, &founders);
-    o->quorum = options->nodes / 2 + 1;
+    o->id_max = options->nodes;
     struct value *noop = value_new_noop();
     o->noop_crc = noop->crc;
     value_unref(noop);
@@ -32,12 +35,8 @@ struct observer *observer_new(const struct observer_options *options)
     map_init(&o->leaders, OBSERVER_MAP_MAX);
     map_init(&o->commands, OBSERVER_MAP_MAX);
     map_init(&o->ballots, OBSERVER_MAP_MAX);
-    for (uint32_t i = 1; i <= options->nodes; i++) {
-        o->nodes[i].id = i;
-        o->nodes[i].era = o->founders;
-        map_init(&o->nodes[i].votes, OBSERVER_MAP_MAX);
-        map_init(&o->nodes[i].granted, OBSERVER_MAP_MAX);
-    }
+    map_init(&o->claims, OBSERVER_MAP_MAX);
+    map_init(&o->asked, OBSERVER_MAP_MAX);
     return o;
 }
 
@@ -57,8 +56,11 @@ void observer_free(struct observer *o)
     if (o == NULL) {
         return;
     }
-    for (uint32_t i = 1; i <= o->options.nodes; i++) {
-        struct obs_node *n = &o->nodes[i];
+    for (uint32_t i = 1; i <= OBSERVER_ID_MAX; i++) {
+        struct obs_node *n = o->nodes[i];
+        if (n == NULL) {
+            continue;
+        }
         drop_pending(n, n->pending_count);
         free(n->pending);
         free(n->marks);
@@ -66,10 +68,13 @@ void observer_free(struct observer *o)
         observer_image_release(&n->synced);
         map_release(&n->votes);
         map_release(&n->granted);
+        free(n);
     }
     observer_ballots_release(o);
     map_release(&o->leaders);
     map_release(&o->commands);
+    map_release(&o->claims);
+    map_release(&o->asked);
     arena_release(&o->arena);
     while (o->founders != NULL) {
         struct obs_era *era = o->founders;
@@ -121,8 +126,16 @@ bool observer_fail(struct observer *o, const char *property, const struct obs_no
 struct obs_node *observer_node(struct observer *o, uint32_t node)
 {
     ASSERT(node >= 1);
-    ASSERT(node <= o->options.nodes);
-    return &o->nodes[node];
+    ASSERT(node <= OBSERVER_ID_MAX);
+    if (o->nodes[node] == NULL) {
+        struct obs_node *n = xcalloc(1, sizeof *n);
+        n->id = node;
+        n->era = o->founders;
+        map_init(&n->votes, OBSERVER_MAP_MAX);
+        map_init(&n->granted, OBSERVER_MAP_MAX);
+        o->nodes[node] = n;
+    }
+    return o->nodes[node];
 }
 
 struct obs_node *observer_enter(struct observer *o, uint32_t node)
@@ -208,18 +221,26 @@ static void on_apply(struct observer *o, struct obs_node *n, const struct trace_
 /* R6, P14: an earlier life of the sender speaks for a disk that may have lost writes since. */
 static void on_receive(struct observer *o, struct obs_node *n, const struct trace_event *e)
 {
-    uint64_t *heard = &n->heard[observer_node(o, e->from)->id];
+    observer_node(o, e->from)->heard_us = e->time_us;
+    uint64_t *heard = &n->heard[e->from];
     (void) RULE(o, e->ctx >= *heard, either(o, "R6", "P14"), n, at(0, e->epoch),
                 "acts on a message from an earlier life of its sender", at(0, 0));
     *heard = e->ctx;
+    if (e->message == MSG_REPLICA_READ) {
+        n->readers[e->from] = e->ctx;
+    } else if (e->message == MSG_REPLICA_READ_REPLY && !is_voter(n) &&
+               n->crossing == CROSSING_NONE) {
+        observer_read_point(n, e);
+    }
 }
 
 void observer_trace(struct observer *o, const struct trace_event *event)
 {
-    if (o->failed || event->node == 0 || event->node > o->options.nodes) {
+    if (o->failed || event->node == 0 || event->node > OBSERVER_ID_MAX) {
         return;
     }
     struct obs_node *n = observer_enter(o, event->node);
+    o->now_us = event->time_us;
     switch (event->kind) {
     case TRACE_APPLY:
         on_apply(o, n, event);
@@ -243,7 +264,7 @@ void observer_trace(struct observer *o, const struct trace_event *event)
     case TRACE_MARK:
         break;
     default:
-        if (observer_border_trace(o, n, event)) {
+        if (observer_may_trace(o, n, event) && observer_border_trace(o, n, event)) {
             o->era->protocol->trace(o, n, event);
         }
         break;
@@ -272,7 +293,9 @@ void observer_handed(struct observer *o, uint32_t node, const struct log_write *
     }
     /* Only the count of references changes, and the caller sees to it that nothing else does. */
     n->pending[n->pending_count++] = log_write_ref((struct log_write *) w);
-    observer_border_handed(o, n, w);
+    if (observer_may_write(o, n, w)) {
+        observer_border_handed(o, n, w);
+    }
 }
 
 void observer_synced(struct observer *o, uint32_t node, const struct log_write *w)
@@ -328,7 +351,7 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     observer_image_fill(&found, recovery);
     if (restored) {
         n->restored = true;
-        o->damaged = true;
+        n->lost = true;
     } else {
         observer_compare(o, n, &found);
     }
@@ -337,7 +360,6 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     observer_image_release(&n->synced);
     n->synced = found;
     n->up = true;
-    n->lost = false;
     n->leader = false;
     n->told = 0;
     memset(n->heard, 0, sizeof n->heard);
@@ -372,7 +394,6 @@ void observer_lost(struct observer *o, uint32_t node)
     struct obs_node *n = observer_enter(o, node);
     observer_crashed(o, node);
     n->lost = true;
-    o->damaged = true;
     drop_pending(n, n->pending_count);
     observer_image_release(&n->handed);
     observer_image_release(&n->synced);
@@ -381,7 +402,7 @@ void observer_lost(struct observer *o, uint32_t node)
 void observer_send(struct observer *o, uint32_t node, const struct message *m)
 {
     struct obs_node *n = observer_enter(o, node);
-    if (o->failed || !observer_border_send(o, n, m)) {
+    if (o->failed || !observer_border_send(o, n, m) || !observer_may_send(o, n, m)) {
         return;
     }
     check_commit(o, n);

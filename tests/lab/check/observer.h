@@ -10,10 +10,11 @@
  *     P1-P9 P12 P14, P10 (slots)  acceptors, proposers, learners
  *     R9 D1                       reads and answers
  *     R8 C1-C5 C8 C10 C11         the end of a configuration and the beginning of the next
+ *     R8 C6 C7 C10 C12            members come and go
  *     R10                         trimming and snapshots
  *     D4 D8 D9                    what is recovered, and what a node with an old image says
  *
- * Each node is judged by the engine of the configuration that its disk holds.
+ * Each node is judged by the engine and the voters of the configuration that its disk holds.
  *
  * Two images of a node's log: `handed` (all that its engine decided to write) and `synced` (what a
  * power loss leaves). A restart resets both to what was recovered, after comparing: everything that
@@ -24,8 +25,8 @@
  * itself, which never leave the replica: at became_leader, propose and commit by the synced image.
  *
  * Order of calls within a turn of a node: first the writes of a replica_take (handed), then its
- * answers and messages; synced before the replica hears of it. Node numbers are 1..nodes, times
- * virtual. One thread. O(1) an event but where said.
+ * answers and messages; synced before the replica hears of it. A `node` is an id, never the number
+ * of a machine. Times are virtual. One thread. O(1) an event but where said.
  */
 #ifndef SYNOD_TESTS_LAB_CHECK_OBSERVER_H
 #define SYNOD_TESTS_LAB_CHECK_OBSERVER_H
@@ -33,11 +34,13 @@
 #include "consensus/consensus.h"
 #include "kv/disk/logstore.h"
 
+enum { OBSERVER_ID_MAX = 255 }; /* a run must not use more ids (asserted) */
+
 struct observer;
 
 struct observer_options {
     const struct engine_ops *engine; /* of configuration 0 */
-    uint32_t nodes;
+    uint32_t nodes; /* the founders are 1..nodes; other nodes begin with observer_recovered */
     /* once, at the first violation: property is "R6", text one line naming node, index, epoch */
     void (*fail)(void *ctx, const char *property, const char *text);
     void *ctx;
@@ -86,8 +89,28 @@ void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64
 /* A node answers a linearizable read that it got at asked_us: by a read point since then (C5). */
 void observer_read(struct observer *o, uint32_t node, uint64_t asked_us);
 
-/* A node answers that this change won, or that another one did: a quorum has moved on (C8). */
+/* An operator gives this change to a node. A change of the members that has an id must be one of
+ * these, and do what it says (C6). */
+void observer_asked(struct observer *o, const struct change *change);
+
+/* A node answers that this change won, or that another one did: a quorum has moved on (C7, C8). */
 void observer_changed(struct observer *o, uint32_t node, const struct change *change);
+
+/* Somebody who really owns `proof` asks to join with `key`. The proof is a ticket, an old key, or
+ * none. No other key may enter a configuration (C12), so do not tell of forged claims. */
+struct observer_claim {
+    struct node_key proof;
+    struct node_key key;
+};
+void observer_claimed(struct observer *o, const struct observer_claim *claim);
+
+/* After each turn of a node that has begun: the key of its disk (C12), and replica_members (C10).
+ */
+void observer_believes(struct observer *o, uint32_t node, const struct node_key *key,
+                       const struct configuration *newest);
+
+/* The node says that it was removed and is no longer needed (C7). Before observer_crashed. */
+void observer_removed(struct observer *o, uint32_t node);
 
 /* The highest index that any node knew to be committed so far, verified. */
 uint64_t observer_committed(const struct observer *o);

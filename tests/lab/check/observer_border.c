@@ -14,6 +14,9 @@ struct obs_era *observer_era_new(struct obs_era *before, const struct configurat
 {
     struct obs_era *era = xcalloc(1, sizeof *era);
     era->configuration = *c;
+    configuration_voters(c, &era->voters);
+    ASSERT(era->voters.count <= OBSERVER_VOTERS_MAX);
+    era->quorum = era->voters.count / 2 + 1;
     era->protocol = c->engine == ENGINE_RAFT ? &observer_raft : &observer_paxos;
     era->before = before;
     era->base = before == NULL ? 0 : before->end;
@@ -62,6 +65,7 @@ static void end_era(struct observer *o, const struct obs_node *n, const struct o
         (void) RULE(o, old->configuration.change != c->change, "C8", n, at(era->end, 0),
                     "is the last of a quorum for a change that took effect at", at(old->base, 0));
     }
+    observer_members_follow(o, era);
     /* The slot keeps its hash under the new epoch, so Raft's chain goes on from there. */
     struct obs_record *again = observer_record(o, at(era->end, epoch_first(c->number)));
     again->valued = true;
@@ -97,6 +101,13 @@ struct obs_era *observer_era_behind(struct obs_era *era, const struct stop_sign 
 }
 
 /* What a node traces. */
+
+void observer_read_point(struct obs_node *n, const struct trace_event *e)
+{
+    n->read_us = e->time_us;
+    n->heard_us = e->time_us;
+    observer_mark(n, u64_min(e->index, OBSERVER_INDEX_MAX))->read_us = e->time_us;
+}
 
 void observer_void_read_points(struct obs_node *n)
 {
@@ -151,8 +162,7 @@ bool observer_border_trace(struct observer *o, struct obs_node *n, const struct 
         n->pulled_epoch = is_raft(o) ? u64_max(n->pulled_epoch, e->epoch) : 0;
         return false;
     case TRACE_READ_READY:
-        n->read_us = e->time_us;
-        observer_mark(n, u64_min(e->index, OBSERVER_INDEX_MAX))->read_us = e->time_us;
+        observer_read_point(n, e);
         return false;
     default:
         return true;
@@ -271,6 +281,7 @@ static void enter_era(struct observer *o, struct obs_node *n, struct obs_era *er
 {
     o->era = era;
     n->era = era;
+    n->reached = (uint32_t) u64_max(n->reached, number_of(n));
     n->crossing = CROSSING_NONE;
     n->pulled_epoch = 0;
     n->epoch = found.hard.epoch;
@@ -335,6 +346,10 @@ bool observer_border_send(struct observer *o, const struct obs_node *n, const st
     const struct log_pos where = at(0, m->epoch);
     if (m->type == MSG_PULL_REPLY) {
         pull_reply_sent(o, n, m);
+    } else if (m->type == MSG_REPLICA_READ_REPLY) {
+        uint32_t to = observer_node(o, m->to)->id;
+        (void) RULE(o, n->readers[to] == n->heard[to], "R9", n, at(m->pos.index, 0),
+                    "gives a read point to a later life than has asked", at(0, 0));
     }
     return RULE(o, m->stamp.number <= number_of(n), "C2", n, where,
                 "sends under a configuration that is not durable", at(0, 0)) &&
@@ -353,15 +368,4 @@ void observer_read(struct observer *o, uint32_t node, uint64_t asked_us)
     (void) RULE(o, n->read_us >= asked_us, o->founders->next == NULL ? "R9" : "C5", n,
                 at(n->applied, 0), "answered a read without a read point that still holds",
                 at(0, 0));
-}
-
-void observer_changed(struct observer *o, uint32_t node, const struct change *change)
-{
-    const struct obs_node *n = observer_enter(o, node);
-    uint32_t running = 0;
-    for (uint32_t i = 1; i <= o->options.nodes; i++) {
-        running += number_of(&o->nodes[i]) > change->from || o->nodes[i].restored ? 1 : 0;
-    }
-    (void) RULE(o, running >= o->quorum, "C8", n, at(0, 0),
-                "answered a change before a quorum runs the new configuration", at(0, 0));
 }

@@ -7,11 +7,12 @@
  *     observer_paxos.c     P1-P10, P12, P14: acceptors and learners
  *     observer_phase1.c    P6-P8: what promises said, and which values they leave free
  *     observer_border.c    R8, C1-C11: from one configuration to the next
+ *     observer_members.c   R8, C6, C7, C12: who may come, vote and go
  *     observer_snapshot.c  R10: a snapshot replaces state and log
  *
  * An *era* is what happened under one configuration. It has places of its own for all slots above
  * its base, void ones too, because nodes that miss its end go on using them. For the slots below,
- * it looks into the eras before it.
+ * it looks into the eras before it. A *rank* is the position of a node among the voters of an era.
  *
  * A *record* is one content that a slot was ever given anywhere: it is named by (index, epoch),
  * because a term or ballot puts one value into a slot at most (R3, P5), and remembers on which
@@ -30,7 +31,7 @@
 #include "tests/lab/check/observer.h"
 
 enum {
-    OBSERVER_NODES_MAX = 16,
+    OBSERVER_VOTERS_MAX = 16,
     OBSERVER_MAP_MAX = 1 << 24,   /* votes, leaders, commands; beyond it nothing new is checked */
     OBSERVER_INDEX_MAX = 1 << 26, /* a slot beyond it is a bug of the node */
     OBSERVER_BALLOTS_MAX = 64, /* Basic Paxos: for a slot; a duel with back-off took 24 at most */
@@ -45,12 +46,12 @@ struct obs_report {
 
 struct obs_record {
     struct obs_record *next;               /* of the same slot */
-    struct obs_report *reports;            /* by node - 1; NULL: none */
+    struct obs_report *reports;            /* by rank; NULL: none */
     const struct configuration *successor; /* of a stop-sign; else NULL */
     uint64_t epoch;
     uint64_t hash; /* raft: of the log up to here */
     uint32_t crc;
-    uint16_t durable; /* by node - 1: ever counted as durable there */
+    uint16_t durable; /* by rank: ever counted as durable there */
     bool valued;      /* crc (and hash) are known */
     bool walked;      /* its commands were looked at (P2) */
     bool safe;        /* passed P6 */
@@ -95,7 +96,9 @@ struct obs_mark {
 };
 
 struct obs_era {
-    struct configuration configuration;
+    struct configuration configuration; /* its texts are gone */
+    struct membership voters;
+    uint32_t quorum;
     const struct obs_protocol *protocol;
     struct obs_era *before;
     struct obs_era *next;     /* NULL: no stop-sign is chosen */
@@ -104,7 +107,7 @@ struct obs_era {
     uint64_t chosen_prefix;   /* all from 1 to here are chosen; may pass the end */
     struct obs_place *places; /* by index - base */
     uint64_t places_size;
-    uint64_t last_epochs[OBSERVER_NODES_MAX + 1]; /* raft, by node: its term at the end */
+    uint64_t last_epochs[OBSERVER_ID_MAX + 1]; /* raft, by node: its term at the end */
 };
 
 /* How far a node has left its engine: it traced the end or a snapshot, it handed out the write. */
@@ -113,6 +116,9 @@ enum obs_crossing { CROSSING_NONE, CROSSING_ENDED, CROSSING_INSTALLS, CROSSING_H
 struct obs_node {
     uint32_t id;
     struct obs_era *era; /* that its disk holds */
+    uint32_t reached;    /* the highest configuration that it ever held */
+    struct node_key key; /* none: not known yet */
+    uint64_t heard_us;   /* when a node last got its message, or it a read point */
     enum obs_crossing crossing;
     struct log_pos snapshot; /* the last one that it began to install */
     bool appointed;          /* this life began the era, as its first leader */
@@ -120,7 +126,7 @@ struct obs_node {
     struct obs_mark *marks;  /* by index */
     uint64_t marks_size;
     bool up;
-    bool lost;
+    bool lost;     /* durable data was lost once */
     bool restored; /* an old image was put back once: its word may be broken (D9) */
     bool leader;   /* by trace */
     uint64_t lead_epoch;
@@ -128,9 +134,10 @@ struct obs_node {
     uint64_t commit;
     uint64_t commit_checked; /* up to here `handed` was seen to hold what is chosen */
     uint64_t applied;
-    uint64_t flushed;                       /* its durable state is at this index */
-    uint64_t told;                          /* highest write id the node knows to be durable */
-    uint64_t heard[OBSERVER_NODES_MAX + 1]; /* by sender: its newest life that this life heard */
+    uint64_t flushed;                      /* its durable state is at this index */
+    uint64_t told;                         /* highest write id the node knows to be durable */
+    uint64_t heard[OBSERVER_ID_MAX + 1];   /* by sender: its newest life that this life heard */
+    uint64_t readers[OBSERVER_ID_MAX + 1]; /* and the last one that asked for a read point */
     struct obs_image handed;
     struct obs_image synced;
     struct log_write **pending; /* handed and not synced, in order; each referenced */
@@ -170,7 +177,7 @@ struct obs_promise {
 };
 
 struct obs_ballot {
-    struct obs_promise promises[OBSERVER_NODES_MAX];
+    struct obs_promise promises[OBSERVER_VOTERS_MAX]; /* by rank */
 };
 
 /* What a protocol adds to what is asked of every node. */
@@ -187,19 +194,21 @@ struct observer {
     struct observer_options options;
     struct obs_era *founders;
     struct obs_era *era; /* of the node that is being judged: observer_enter */
-    uint32_t quorum;
+    uint64_t now_us;     /* of the last event */
+    uint32_t id_max;     /* of all eras */
     bool failed;
-    bool damaged; /* some node lost durable data: what was on a majority may not be any more */
     uint32_t noop_crc;
     struct arena arena;  /* of records and reports */
     uint64_t committed;  /* highest that a node knew to be committed */
     struct map leaders;  /* epoch -> node */
     struct map commands; /* hashes of what clients submitted */
     struct map ballots;  /* ballot -> struct obs_ballot, owned */
+    struct map claims;   /* hashes of struct observer_claim */
+    struct map asked;    /* id of a change -> struct obs_asked */
     uint64_t epoch;
     uint64_t leader_changes;
     uint64_t deposed;
-    struct obs_node nodes[OBSERVER_NODES_MAX + 1]; /* by id */
+    struct obs_node *nodes[OBSERVER_ID_MAX + 1]; /* by id; observer_node makes them */
 };
 
 static inline bool is_raft(const struct observer *o)
@@ -210,6 +219,18 @@ static inline bool is_raft(const struct observer *o)
 static inline bool is_multi(const struct observer *o)
 {
     return o->era->configuration.engine == ENGINE_MULTIPAXOS;
+}
+
+static inline bool is_voter(const struct obs_node *n)
+{
+    return membership_rank(&n->era->voters, n->id) >= 0;
+}
+
+static inline uint32_t rank_of(const struct obs_node *n)
+{
+    int rank = membership_rank(&n->era->voters, n->id);
+    ASSERT(rank >= 0);
+    return (uint32_t) rank;
 }
 
 /* A position for a report; 0: not said. */
@@ -249,14 +270,16 @@ struct obs_place *observer_place(struct observer *o, uint64_t index);
 /* An empty one if the slot was never used. */
 const struct obs_place *observer_place_find(const struct observer *o, uint64_t index);
 bool observer_is_chosen(const struct observer *o, uint64_t index);
+bool observer_has_chosen(const struct observer *o, uint64_t index, uint32_t crc);
 struct obs_record *observer_record(struct observer *o, struct log_pos pos);
 struct obs_record *observer_record_find(const struct observer *o, struct log_pos pos);
-/* Notes that the node has the record durably. Returns on how many nodes it ever was. */
+/* Notes that the node has the record durably. Returns on how many voters it ever was. */
 uint32_t observer_count_durable(struct obs_record *r, const struct obs_node *n);
 /* Each command of a value was submitted, once for each record (P2). */
 void observer_walk(struct observer *o, struct obs_record *r, const struct obs_node *n,
                    const struct entry *entry);
-struct obs_report *observer_report(struct observer *o, struct obs_record *r, uint32_t node);
+struct obs_report *observer_report(struct observer *o, struct obs_record *r,
+                                   const struct obs_node *n);
 const struct obs_slot *observer_slot(const struct obs_image *image, uint64_t index);
 struct obs_slot *observer_slot_at(struct obs_image *image, uint64_t index);
 /* A write, with hashes from its records. */
@@ -264,8 +287,8 @@ void observer_image_write(const struct observer *o, struct obs_image *image,
                           const struct log_write *w);
 void observer_image_trim(struct obs_image *image, uint64_t index);
 void observer_image_release(struct obs_image *image);
-/* Do as many images of nodes hold the chosen value as make a quorum (D1)? */
-bool observer_on_quorum(const struct observer *o, uint64_t index);
+/* Does a quorum of the slot's era hold the chosen value, but for lost disks (D1, D3)? */
+bool observer_on_quorum(struct observer *o, uint64_t index);
 /* Is an image's slot what was chosen there? */
 bool observer_holds(const struct observer *o, const struct obs_image *image, uint64_t index);
 /* D4, D8, R1, P4: is what was found what must be? Uses up the synced image. */
@@ -302,6 +325,8 @@ struct obs_era *observer_era_behind(struct obs_era *era, const struct stop_sign 
 bool observer_cuts_above(const struct log_write *w, uint64_t index);
 bool observer_bound(const struct obs_era *era, const struct hard_state *hard);
 
+/* The node has got a read point, from its engine or from a voter. */
+void observer_read_point(struct obs_node *n, const struct trace_event *e);
 /* C5: only read points below the end of the node's era are still good. */
 void observer_void_read_points(struct obs_node *n);
 /* Notes in its record which configuration a stop-sign holds. */
@@ -322,6 +347,15 @@ void observer_border_recovered(struct observer *o, struct obs_node *n,
 /* The write of C2, or of a snapshot, is durable: a new engine starts in this era. */
 void observer_cross(struct observer *o, struct obs_node *n, const struct log_write *w,
                     struct obs_era *era);
+
+/* observer_members.c */
+
+/* The chosen configuration may follow that of the era (C6, C12). */
+void observer_members_follow(struct observer *o, const struct obs_era *era);
+/* R8: these three return whether the node may do this with the suffrage that it has. */
+bool observer_may_trace(struct observer *o, const struct obs_node *n, const struct trace_event *e);
+bool observer_may_write(struct observer *o, const struct obs_node *n, const struct log_write *w);
+bool observer_may_send(struct observer *o, const struct obs_node *n, const struct message *m);
 
 /* observer_snapshot.c: the four steps, in their order */
 

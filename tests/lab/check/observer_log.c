@@ -56,6 +56,11 @@ bool observer_is_chosen(const struct observer *o, uint64_t index)
     return observer_place_find(o, index)->chosen;
 }
 
+bool observer_has_chosen(const struct observer *o, uint64_t index, uint32_t crc)
+{
+    return observer_is_chosen(o, index) && observer_place_find(o, index)->chosen_crc == crc;
+}
+
 struct obs_record *observer_record_find(const struct observer *o, struct log_pos pos)
 {
     struct obs_record *r = observer_place_find(o, pos.index)->records;
@@ -79,18 +84,21 @@ struct obs_record *observer_record(struct observer *o, struct log_pos pos)
 
 uint32_t observer_count_durable(struct obs_record *r, const struct obs_node *n)
 {
-    r->durable |= (uint16_t) (1u << (n->id - 1));
+    if (is_voter(n)) {
+        r->durable |= (uint16_t) (1u << rank_of(n));
+    }
     return (uint32_t) __builtin_popcount(r->durable);
 }
 
-struct obs_report *observer_report(struct observer *o, struct obs_record *r, uint32_t node)
+struct obs_report *observer_report(struct observer *o, struct obs_record *r,
+                                   const struct obs_node *n)
 {
     if (r->reports == NULL) {
-        size_t size = o->options.nodes * sizeof *r->reports;
+        size_t size = o->era->voters.count * sizeof *r->reports;
         r->reports = arena_alloc(&o->arena, size);
         memset(r->reports, 0, size);
     }
-    return &r->reports[node - 1];
+    return &r->reports[rank_of(n)];
 }
 
 void observer_walk(struct observer *o, struct obs_record *r, const struct obs_node *n,
@@ -210,16 +218,15 @@ bool observer_holds(const struct observer *o, const struct obs_image *image, uin
     return s->epoch != 0 && p->chosen && same && !is_void;
 }
 
-bool observer_on_quorum(const struct observer *o, uint64_t index)
+bool observer_on_quorum(struct observer *o, uint64_t index)
 {
     uint32_t count = 0;
-    if (o->damaged || index == 0) {
-        return true; /* it was, or it would not be chosen; more cannot be asked for */
+    const struct obs_era *era = era_at(o, index);
+    for (uint32_t i = 0; i < era->voters.count && count < era->quorum; i++) {
+        const struct obs_node *n = observer_node(o, era->voters.ids[i]);
+        count += n->lost || observer_holds(o, &n->synced, index) ? 1 : 0;
     }
-    for (uint32_t i = 1; i <= o->options.nodes && count < o->quorum; i++) {
-        count += observer_holds(o, &o->nodes[i].synced, index) ? 1 : 0;
-    }
-    return count >= o->quorum;
+    return count >= era->quorum;
 }
 
 /* Recovery. */

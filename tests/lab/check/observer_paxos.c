@@ -69,21 +69,15 @@ static void choose(struct observer *o, const struct obs_node *n, uint64_t index,
 static void durable(struct observer *o, const struct obs_node *n, struct log_pos pos)
 {
     struct obs_record *r = observer_record_find(o, pos);
-    if (r != NULL && r->valued && (r->durable >> (n->id - 1) & 1) == 0 &&
-        observer_count_durable(r, n) == o->quorum) {
+    if (r != NULL && r->valued && observer_count_durable(r, n) == o->era->quorum) {
         choose(o, n, pos.index, r);
     }
-}
-
-static bool has_chosen(const struct observer *o, uint64_t index, uint32_t crc)
-{
-    return observer_is_chosen(o, index) && observer_place_find(o, index)->chosen_crc == crc;
 }
 
 /* P3. */
 static void check_chosen(struct observer *o, const struct obs_node *n, uint64_t index, uint32_t crc)
 {
-    (void) RULE(o, has_chosen(o, index, crc), "P3", n, at(index, 0),
+    (void) RULE(o, observer_has_chosen(o, index, crc), "P3", n, at(index, 0),
                 observer_is_chosen(o, index) ? "takes a value to be chosen; another one is"
                                              : "takes a value to be chosen; none is on a quorum",
                 at(0, 0));
@@ -204,8 +198,8 @@ static void handed_entry(struct observer *o, struct obs_node *n, const struct ha
     uint64_t promised = u64_max(u64_max(s->promise, s->epoch), is_multi(o) ? hard->epoch : 0);
     if (mark->accept != entry->epoch && mark->accept_before != entry->epoch) {
         check_chosen(o, n, entry->index, crc); /* not accepted: learned */
-    } else if (RULE(o, entry->epoch >= promised || has_chosen(o, entry->index, crc), "P4", n, pos,
-                    "writes what it accepted, having promised", at(0, promised))) {
+    } else if (RULE(o, entry->epoch >= promised || observer_has_chosen(o, entry->index, crc), "P4",
+                    n, pos, "writes what it accepted, having promised", at(0, promised))) {
         (void) RULE(o, !is_multi(o) || n->handed.hard.epoch >= entry->epoch, "P4", n, pos,
                     "accepts and promises only", at(0, n->handed.hard.epoch));
     }

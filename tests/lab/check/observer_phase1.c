@@ -30,7 +30,7 @@ void observer_ballots_release(struct observer *o)
     void *value;
     while (map_next(&o->ballots, &cursor, NULL, &value)) {
         struct obs_ballot *b = value;
-        for (uint32_t i = 0; i < OBSERVER_NODES_MAX; i++) {
+        for (uint32_t i = 0; i < OBSERVER_VOTERS_MAX; i++) {
             free(b->promises[i].found);
         }
         free(b);
@@ -95,7 +95,7 @@ static void check_word(struct observer *o, struct obs_node *n, const struct mess
  * only in what was learned meanwhile. */
 static void keep_page(struct observer *o, const struct obs_node *n, const struct message *m)
 {
-    struct obs_promise *p = &ballot_at(o, m->epoch)->promises[n->id - 1];
+    struct obs_promise *p = &ballot_at(o, m->epoch)->promises[rank_of(n)];
     uint64_t to = m->hint.index == 0 ? UINT64_MAX : m->hint.index;
     if (p->from == 0) {
         p->from = m->pos.index;
@@ -124,7 +124,7 @@ static void keep_page(struct observer *o, const struct obs_node *n, const struct
 static void keep_slot(struct observer *o, const struct obs_node *n, const struct message *m,
                       uint64_t index, const struct entry *entry)
 {
-    struct obs_report *r = observer_report(o, observer_record(o, at(index, m->epoch)), n->id);
+    struct obs_report *r = observer_report(o, observer_record(o, at(index, m->epoch)), n);
     if (!r->given) {
         bool below = entry != NULL && entry->epoch < m->epoch;
         *r = (struct obs_report){below ? entry->epoch : 0, below ? entry->value->crc : 0, true};
@@ -200,7 +200,7 @@ static struct obs_report own_below(const struct observer *o, struct obs_node *n,
 
 void observer_promised_own(struct observer *o, struct obs_node *n, struct log_pos pos)
 {
-    *observer_report(o, observer_record(o, pos), n->id) = own_below(o, n, pos);
+    *observer_report(o, observer_record(o, pos), n) = own_below(o, n, pos);
 }
 
 /* What the proposer's own acceptor has to say: its promise must be durable (P14). */
@@ -213,8 +213,8 @@ static struct obs_report own_report(const struct observer *o, struct obs_node *n
     if (promised < pos.epoch) {
         return (struct obs_report){0};
     }
-    if (r != NULL && r->reports != NULL && r->reports[n->id - 1].given) {
-        return r->reports[n->id - 1];
+    if (r != NULL && r->reports != NULL && r->reports[rank_of(n)].given) {
+        return r->reports[rank_of(n)];
     }
     return own_below(o, n, pos);
 }
@@ -228,14 +228,14 @@ struct safety {
 
 static struct safety judge(struct observer *o, struct obs_node *n, struct log_pos pos, uint32_t crc)
 {
-    struct obs_report reports[OBSERVER_NODES_MAX];
+    struct obs_report reports[OBSERVER_VOTERS_MAX];
     struct safety result = {0};
     uint32_t none = 0;
     const struct obs_ballot *b = is_multi(o) ? ballot_at(o, pos.epoch) : NULL;
     const struct obs_record *r = observer_record_find(o, pos);
-    uint32_t count = o->options.nodes;
+    uint32_t count = o->era->voters.count;
     for (uint32_t i = 0; i < count; i++) {
-        if (i + 1 == n->id) {
+        if (i == rank_of(n)) {
             reports[i] = own_report(o, n, pos);
         } else if (b != NULL) {
             reports[i] = found_at(&b->promises[i], pos.index);
@@ -245,7 +245,7 @@ static struct safety judge(struct observer *o, struct obs_node *n, struct log_po
         result.promised += reports[i].given ? 1 : 0;
         none += reports[i].given && reports[i].epoch == 0 ? 1 : 0;
     }
-    result.free = none >= o->quorum;
+    result.free = none >= o->era->quorum;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t below = 0;
         if (!reports[i].given || reports[i].epoch == 0 || reports[i].crc != crc) {
@@ -254,7 +254,7 @@ static struct safety judge(struct observer *o, struct obs_node *n, struct log_po
         for (uint32_t k = 0; k < count; k++) {
             below += reports[k].given && reports[k].epoch <= reports[i].epoch ? 1 : 0;
         }
-        result.bound = result.bound || below >= o->quorum;
+        result.bound = result.bound || below >= o->era->quorum;
     }
     return result;
 }
@@ -270,7 +270,7 @@ static void check_safe(struct observer *o, struct obs_node *n, struct log_pos po
     }
     struct safety s = judge(o, n, pos, crc);
     bool gap = is_multi(o) && !s.bound && pos.index <= n->barrier;
-    (void) (RULE(o, s.promised >= o->quorum && (s.free || s.bound), "P6", n, pos,
+    (void) (RULE(o, s.promised >= o->era->quorum && (s.free || s.bound), "P6", n, pos,
                  "proposes a value that no quorum of promises allows", at(0, 0)) &&
             RULE(o, !gap || crc == o->noop_crc, "P8", n, pos,
                  "fills a gap with a value; a quorum reported slots up to", at(n->barrier, 0)));
@@ -314,11 +314,11 @@ void observer_proposed(struct observer *o, struct obs_node *n, struct log_pos po
 static uint64_t barrier(const struct observer *o, const struct obs_node *n,
                         const struct obs_ballot *b, uint64_t own)
 {
-    uint64_t tops[OBSERVER_NODES_MAX];
+    uint64_t tops[OBSERVER_VOTERS_MAX];
     uint32_t count = 0;
-    for (uint32_t i = 0; i < o->options.nodes; i++) {
+    for (uint32_t i = 0; i < o->era->voters.count; i++) {
         const struct obs_promise *p = &b->promises[i];
-        if (i + 1 == n->id || p->from == 0 || p->to != UINT64_MAX) {
+        if (i == rank_of(n) || p->from == 0 || p->to != UINT64_MAX) {
             continue;
         }
         uint32_t at = count++;
@@ -327,10 +327,10 @@ static uint64_t barrier(const struct observer *o, const struct obs_node *n,
         }
         tops[at] = p->top;
     }
-    if (count + 1 < o->quorum) {
+    if (count + 1 < o->era->quorum) {
         return UINT64_MAX;
     }
-    return o->quorum == 1 ? own : u64_max(own, tops[o->quorum - 2]);
+    return o->era->quorum == 1 ? own : u64_max(own, tops[o->era->quorum - 2]);
 }
 
 void observer_led(struct observer *o, struct obs_node *n, const struct trace_event *e)

@@ -51,13 +51,14 @@ static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
 {
     const struct hard_state *own = &n->synced.hard;
     uint32_t votes = 1;
-    for (uint32_t i = 1; i <= o->options.nodes; i++) {
-        votes += i != n->id && id_of(&o->nodes[i].granted, term) == n->id ? 1 : 0;
+    for (uint32_t i = 0; i < o->era->voters.count; i++) {
+        const struct obs_node *voter = observer_node(o, o->era->voters.ids[i]);
+        votes += voter != n && id_of(&voter->granted, term) == n->id ? 1 : 0;
     }
     if (RULE(o, own->epoch > term || (own->epoch == term && own->vote == n->id), "R6", n,
              at(0, term), "became leader before its own vote is durable", at(0, 0)) &&
-        RULE(o, observer_by_appointment(o, n, term) || votes >= o->quorum, "R1", n, at(0, term),
-             "became leader without enough votes", at(0, 0)) &&
+        RULE(o, observer_by_appointment(o, n, term) || votes >= o->era->quorum, "R1", n,
+             at(0, term), "became leader without enough votes", at(0, 0)) &&
         observer_note_leader(o, n, term)) {
         check_complete(o, n);
     }
@@ -261,7 +262,7 @@ static void durable(struct observer *o, const struct obs_node *n, const struct e
         }
         struct obs_record *r = observer_record_find(o, pos);
         ASSERT(r != NULL);
-        if (observer_count_durable(r, n) < o->quorum) {
+        if (observer_count_durable(r, n) < o->era->quorum) {
             continue;
         }
         if (pos.index > o->era->chosen_prefix) {

@@ -123,6 +123,6 @@ void ex_border_stepped(struct ex_instance *i, const struct message *m)
 {
     if (m->type == MSG_PULL_REPLY && i->c->engine->ops->id == ENGINE_RAFT &&
         i->c->out.hard.epoch < m->epoch) {
-        ex_bad(i->x, "R3", "node %u takes pulled entries without the giver's term", i->node);
+        ex_bad(i->x, "C11", "node %u takes pulled entries without the giver's term", i->node);
     }
 }
