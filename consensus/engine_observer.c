@@ -33,6 +33,7 @@ static void rest(struct engine *e)
 static void step(struct engine *e, const struct message *m)
 {
     struct hard_state hard = e->out->hard;
+    uint64_t commit = log_commit(e->log);
     ASSERT(m->type == MSG_PULL_REPLY);
     for (uint32_t i = 0; i < m->entries_count; i++) {
         const struct entry *entry = &m->entries[i];
@@ -45,6 +46,9 @@ static void step(struct engine *e, const struct message *m)
     }
     hard.commit = log_commit(e->log);
     engine_write_hard(e, &hard);
+    if (hard.commit > commit) {
+        engine_trace(e, (struct trace_event){.kind = TRACE_COMMIT, .index = hard.commit});
+    }
 }
 
 static int propose(struct engine *e, struct value *value)
