@@ -68,6 +68,24 @@ int address_parse(const char *host, uint16_t port, struct sockaddr_storage *ret_
     return OK;
 }
 
+int address_try(const char *host, uint16_t port)
+{
+    struct sockaddr_storage address;
+    const int on = 1;
+    if (address_parse(host, port, &address) != OK) {
+        return EINVAL;
+    }
+    int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return errno;
+    }
+    bool good = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+                bind(fd, (const struct sockaddr *) &address, sizeof address) == 0;
+    int number = good ? 0 : errno;
+    (void) close(fd); /* nothing was written */
+    return number;
+}
+
 void address_resolve(const char *host, uint16_t port, struct addresses *ret_addresses)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};

@@ -75,7 +75,7 @@ static void on_connection(uv_stream_t *listener, int status)
 
 static void error_text(struct buf *error, const struct transport_options *options, const char *why)
 {
-    if (error != NULL) {
+    if (error != NULL && options->listen_host != NULL) {
         /* A line that does not fit is not worth a second error. */
         ERR_IGNORE(buf_printf(error, "cannot listen for peers on %s: %s",
                               address_text(options->listen_host, options->listen_port).text, why));
@@ -94,8 +94,8 @@ static bool options_valid(const struct transport_options *o)
             return false;
         }
     }
-    return o->listen_host != NULL && o->identity != NULL && o->make_hello != NULL &&
-           o->on_hello != NULL && o->on_frame != NULL && o->queue_bytes_max > 0 &&
+    return o->identity != NULL && o->make_hello != NULL && o->on_hello != NULL &&
+           (o->on_frame != NULL || o->listen_host == NULL) && o->queue_bytes_max > 0 &&
            o->queue_frames_max > 0 && o->frame_size_max > 0 && o->reconnect_min_ms > 0 &&
            o->reconnect_max_ms >= o->reconnect_min_ms;
 }
@@ -162,7 +162,7 @@ int transport_new(struct uv_loop_s *loop, const struct transport_options *option
     transport_hold(&t->shared);
     t->acceptor = acceptor_new(&t->shared, &t->listener);
     const char *why = "";
-    int err = transport_listen(t, options, &why);
+    int err = options->listen_host == NULL ? OK : transport_listen(t, options, &why);
     for (uint32_t i = 0; err == OK && i < options->peers_count; i++) {
         err = transport_add_peer(t, &options->peers[i]);
     }
@@ -208,6 +208,16 @@ int transport_add_peer(struct transport *t, const struct transport_peer *peer)
     struct link *link = link_new(&t->shared, peer);
     list_push_back(&t->links, &link->node);
     return OK;
+}
+
+void transport_remove_peer(struct transport *t, uint32_t peer)
+{
+    struct link *link = find_link(t, peer);
+    if (link != NULL) {
+        list_remove(&link->node);
+        link_close(link);
+    }
+    acceptor_close_peer(t->acceptor, peer);
 }
 
 int transport_send(struct transport *t, uint32_t peer, struct bytes head, const struct bytes *parts,

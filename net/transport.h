@@ -54,7 +54,7 @@ struct transport_greeting {
 };
 
 struct transport_options {
-    const char *listen_host; /* numeric, "::" for all */
+    const char *listen_host; /* numeric, "::" for all; NULL: it only dials, without on_frame */
     uint16_t listen_port;    /* 0: any, see transport_port */
     uint32_t self;
     const struct transport_peer *peers; /* without self */
@@ -74,6 +74,7 @@ struct transport_options {
     int (*make_hello)(void *ctx, uint32_t to, struct buf *out);
     /* The other end's hello. OK accepts it; whose connection it is goes to ret_peer, unless this
      * node dialled it. An error refuses it, and `why` gets the reason, for on_link or on_refused.
+     * ERR_AGAIN: it has only asked something, which on_refused does not hear of.
      * Of the connections that a peer has dialled, only the one that was accepted last is kept, even
      * if an older one says hello after it. */
     int (*on_hello)(void *ctx, const struct transport_greeting *g, uint32_t *ret_peer,
@@ -118,6 +119,9 @@ uint16_t transport_port(const struct transport *t);
 /* Connects to one more peer. Errors: ERR_EXISTS, ERR_INVALID (its id is ours),
  * ERR_CLOSED. */
 int transport_add_peer(struct transport *t, const struct transport_peer *peer) MUST_USE;
+
+/* Closes both connections of a peer, without on_link, and dials it no more. Not from a callback. */
+void transport_remove_peer(struct transport *t, uint32_t peer);
 
 /*
  * Queues a frame: `head` is copied, each part's bytes are borrowed from `owners[i]`, of which a

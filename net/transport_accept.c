@@ -76,8 +76,7 @@ static void visitor_refuse(struct visitor *v, const char *reason)
     }
 }
 
-/* Closes what this peer has dialled. */
-static void close_peer(struct acceptor *a, uint32_t peer)
+void acceptor_close_peer(struct acceptor *a, uint32_t peer)
 {
     LIST_FOR_EACH_SAFE(&a->visitors, node, after) {
         struct visitor *v = list_entry(node, struct visitor, node);
@@ -201,11 +200,13 @@ static void greet(struct visitor *v, const struct blob *body)
         goto out;
     }
     if (err == OK && said == OK) {
-        close_peer(a, peer);
+        acceptor_close_peer(a, peer);
         v->state = VISITOR_PEER;
         v->peer = peer;
         a->strangers--;
         conn_trust(c);
+    } else if (err == ERR_AGAIN) {
+        visitor_close(v);
     } else {
         char reason[REASON_SIZE];
         (void) snprintf(reason, sizeof reason, "%.*s", (int) why.size, (const char *) why.data);

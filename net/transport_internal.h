@@ -135,6 +135,9 @@ struct acceptor *acceptor_new(struct transport_shared *shared, struct uv_tcp_s *
 /* For the listener's callback: somebody is there. */
 void acceptor_connection(struct acceptor *a);
 
+/* Closes what this peer has dialled. */
+void acceptor_close_peer(struct acceptor *a, uint32_t peer);
+
 /* Closes all, and frees `a` when libuv has let go of it. */
 void acceptor_close(struct acceptor *a);
 

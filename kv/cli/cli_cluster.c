@@ -36,7 +36,7 @@ const char *cluster_path(const struct cluster *c, const char *name, const char *
 int64_t cluster_pid(const struct cluster *c, const char *name)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = open(cluster_path(c, name, "/key"), O_RDONLY | O_CLOEXEC);
+    int fd = open(cluster_path(c, name, "/lock"), O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return 0;
     }

@@ -11,7 +11,6 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -29,7 +28,7 @@ enum {
     KILL_MS = 5000,
     POLL_MS = 50,
     ASK_MS = 500,
-    FREE_POLLS = 20, /* a node that was killed lets go of its key a moment before its ports */
+    FREE_POLLS = 20, /* a node that was killed lets go of its lock a moment before its ports */
 };
 
 #define READY_KEY "synod-cluster-up"
@@ -162,22 +161,11 @@ static int run_init(struct run *r, struct cluster *c)
 
 static bool in_use(const struct config_address *a)
 {
-    struct sockaddr_storage address = {0};
-    const int on = 1;
     struct addresses found;
     struct address_text own;
     address_resolve(a->host, a->port, &found);
-    if (!addresses_own(&found, &own) || address_parse(own.text, a->port, &address) != OK) {
-        return false; /* the node says what is wrong */
-    }
-    int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool used = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-                bind(fd, (const struct sockaddr *) &address, sizeof address) != 0 &&
-                errno == EADDRINUSE;
-    if (fd >= 0) {
-        (void) close(fd); /* nothing was written */
-    }
-    return used;
+    /* Of other trouble the node says what is wrong. */
+    return addresses_own(&found, &own) && address_try(own.text, a->port) == EADDRINUSE;
 }
 
 /* Whoever listens where a node should would answer in its place, and look like this cluster. */

@@ -93,7 +93,7 @@ const struct cli_command cli_release = {
     .arguments = "",
     .summary = "let a node that lost writes of its log take part again",
     .description =
-        "A node stops for good when other nodes have seen writes that its log lacks: somebody "
+        "A node gives up its id when other nodes have seen writes that its log lacks: somebody "
         "restored an\nold copy, or the disk lost synced writes. This command shows what is "
         "missing. With --accept-loss it\nlets the node start again. Use that only when the "
         "cluster cannot go on without the node:\nacknowledged writes may be lost with the missing "

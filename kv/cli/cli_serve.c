@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
+#include "kv/server/node_dir.h"
 #include "kv/server/server.h"
 #include "net/address.h"
 #include "proto/rpc.pb-c.h"
@@ -21,6 +22,12 @@ enum {
     SERVE_CONFIG,
     SERVE_NODE,
     SERVE_DATA_DIR,
+    SERVE_JOIN,
+    SERVE_NAME,
+    SERVE_PEER,
+    SERVE_CLIENT,
+    SERVE_LISTEN_PEER,
+    SERVE_LISTEN_CLIENT,
     SERVE_TRACE,
     SERVE_LOG_LEVEL,
     SERVE_CHECK,
@@ -32,12 +39,22 @@ enum {
 static const char *const levels[] = {"error", "warn", "info", "debug", NULL};
 
 static const struct cli_flag serve_flags[] = {
-    [SERVE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "configuration of the cluster (needed)",
+    [SERVE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "members of a new cluster, and settings",
                       NULL},
     [SERVE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME", "member of the configuration, by id or name",
                     NULL},
     [SERVE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR", "data directory, instead of that in FILE",
                         NULL},
+    [SERVE_JOIN] = {"join", 0, FLAG_TEXT, "TOKEN",
+                    "join a cluster; 'synod member add' prints the command", NULL},
+    [SERVE_NAME] = {"name", 0, FLAG_TEXT, "NAME", "with --join: name of the new member", NULL},
+    [SERVE_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "with --join: its address for peers", NULL},
+    [SERVE_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "with --join: its address for clients",
+                      NULL},
+    [SERVE_LISTEN_PEER] = {"listen-peer", 0, FLAG_TEXT, "HOST:PORT",
+                           "listen for peers here, not at the member's address", NULL},
+    [SERVE_LISTEN_CLIENT] = {"listen-client", 0, FLAG_TEXT, "HOST:PORT", "the same for clients",
+                             NULL},
     [SERVE_TRACE] = {"trace", 0, FLAG_TEXT, "FILE", "write trace events to FILE", NULL},
     [SERVE_LOG_LEVEL] = {"log-level", 0, FLAG_CHOICE, "LEVEL", "error, warn, info or debug",
                          levels},
@@ -104,24 +121,53 @@ static int choose_node(struct cli *cli, struct config *c, const char *node)
     return config_set_node(c, m->id, &cli->error) == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
 }
 
+static const char *text_or(const struct cli_args *args, uint32_t flag, const char *otherwise)
+{
+    return args->values[flag].set ? args->values[flag].text : otherwise;
+}
+
+/* A node that joins or has a directory need not be in the file. */
+static int choose_joined(struct cli *cli, struct config *c, const struct cli_args *args)
+{
+    const char *dir = args->values[SERVE_DATA_DIR].text;
+    const char *node = args->values[SERVE_NODE].text;
+    const char *name = args->values[SERVE_NAME].text;
+    if (name == NULL && dir != NULL) {
+        struct node_card card;
+        node_card_load(&card, dir);
+        name = card.id == 0
+                   ? NULL
+                   : arena_strdup(&cli->arena, configuration_member(&card.members, card.id)->name);
+    }
+    if (node != NULL ? name == NULL || strcmp(node, name) != 0 : c->self != NULL) {
+        return choose_node(cli, c, node);
+    }
+    if (name == NULL && dir == NULL) {
+        return cli_fail(cli, CLI_USAGE, "--join needs --data-dir DIR or --name NAME");
+    }
+    const struct config_member *m = name == NULL ? NULL : find_member(c, name);
+    if (m != NULL && strcmp(m->name, name) == 0) {
+        return choose_node(cli, c, name);
+    }
+    int err = config_set_unlisted(c, name == NULL ? "" : name, &cli->error);
+    return err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
+}
+
 /* ---- From struct config to struct server_options ---- */
 
 /* What the options point to. */
 struct serve {
     struct config *config;
     struct server_options options;
-    struct transport_peer *peers;
-    Api__Member **members;
+    struct configuration file;
+    struct ticket ticket;
 };
 
 static void map_members(struct cli *cli, struct serve *s)
 {
     const struct config *c = s->config;
     uint32_t count = c->cluster.members_count;
-    uint32_t peers = 0;
-    const char **names = arena_alloc(&cli->arena, count * sizeof *names);
-    s->peers = arena_alloc(&cli->arena, count * sizeof *s->peers);
-    s->members = arena_alloc(&cli->arena, count * sizeof *s->members);
+    s->options.api.members = arena_alloc(&cli->arena, (count + 1) * sizeof(Api__Member *));
     for (uint32_t i = 0; i < count; i++) {
         const struct config_member *m = &c->cluster.members[i];
         char **urls = arena_alloc(&cli->arena, 2 * sizeof *urls);
@@ -135,41 +181,42 @@ static void map_members(struct cli *cli, struct serve *s)
         member->n_peerurls = 1;
         member->clienturls = &urls[1];
         member->n_clienturls = 1;
-        s->members[i] = member;
-        if (m->id != c->self->id) {
-            names[peers] = m->name;
-            s->peers[peers++] = (struct transport_peer){m->id, m->peer.host, m->peer.port};
-        }
+        s->options.api.members[i] = member;
     }
-    s->options.peer_names = names;
-    s->options.transport.peers = s->peers;
-    s->options.transport.peers_count = peers;
-    s->options.api.members = s->members;
     s->options.api.members_count = count;
 }
 
-/* The engine and who the members are. */
-static int map_identity(struct cli *cli, struct serve *s)
+/* Name, engine and members of the cluster, if the file describes one. */
+static int map_cluster(struct cli *cli, struct serve *s)
 {
     const struct config *c = s->config;
     struct server_options *o = &s->options;
-    uint32_t count = c->cluster.members_count;
-    uint32_t ids[NODES_MAX];
+    if (c->cluster.members_count == 0) {
+        return CLI_OK;
+    }
     o->identity = (struct identity){
         .node = c->self->id,
         .engine = engine_number(engine_by_name(c->cluster.engine)), /* config_check knew it */
     };
     (void) snprintf(o->identity.name, sizeof o->identity.name, "%s", c->cluster.name); /* it fits */
-    for (uint32_t i = 0; i < count; i++) {
-        ids[i] = c->cluster.members[i].id;
+    for (uint32_t i = 0; i < c->cluster.members_count; i++) {
+        const struct config_member *m = &c->cluster.members[i];
+        s->file.members.ids[s->file.members.count++] = m->id;
+        s->file.attributes[i] = (struct member_attributes){
+            .name = m->name,
+            .peer = cli_address(cli, "", &m->peer),
+            .client = cli_address(cli, "", &m->client),
+        };
     }
-    int err = membership_init(&o->replica.consensus.members, ids, count);
-    if (err != OK) {
-        return cli_fail(cli, CLI_LOCAL, "%s: cluster.members: %s", c->file, err_text(err));
+    s->file.number = 1; /* the first change takes the texts into the log */
+    if (!configuration_texts_valid(&s->file)) {
+        return cli_fail(
+            cli, CLI_LOCAL,
+            "%s: the names and addresses of the members have more than %d characters; shorten them",
+            c->file, CONFIGURATION_TEXT_MAX);
     }
-    o->replica.consensus.self = c->self->id;
-    o->api.member_id = c->self->id;
-    o->transport.self = c->self->id;
+    o->replica.consensus.members = s->file.members;
+    o->replica.file = &s->file;
     return CLI_OK;
 }
 
@@ -241,20 +288,22 @@ static void map_limits(const struct config *c, struct server_options *o)
 static void map_places(const struct config *c, const struct cli_args *args,
                        struct server_options *o)
 {
-    o->node_name = c->self->name;
-    o->data_dir =
-        args->values[SERVE_DATA_DIR].set ? args->values[SERVE_DATA_DIR].text : c->data_dir;
-    o->create = args->values[SERVE_INIT].set;
-    o->trace_path = args->values[SERVE_TRACE].set ? args->values[SERVE_TRACE].text : c->trace_path;
+    o->self = (struct member_attributes){
+        .name = text_or(args, SERVE_NAME, c->self->name),
+        .peer = text_or(args, SERVE_PEER, ""),
+        .client = text_or(args, SERVE_CLIENT, ""),
+    };
+    o->data_dir = text_or(args, SERVE_DATA_DIR, c->data_dir);
+    o->create = args->values[SERVE_INIT].set && o->join == NULL && c->self->id != 0;
+    o->heal = strcmp(c->node.heal, "auto") == 0;
+    o->trace_path = text_or(args, SERVE_TRACE, c->trace_path);
     o->log_store = c->storage.log;
     o->state_store = c->storage.state;
     o->log_write_buffer = c->storage.log_write_buffer_bytes;
     o->state_write_buffer = c->storage.state_write_buffer_bytes;
     o->state_cache = c->storage.state_cache_bytes;
-    o->client_host = c->listen_client.host;
-    o->client_port = c->listen_client.port;
-    o->transport.listen_host = c->listen_peer.host;
-    o->transport.listen_port = c->listen_peer.port;
+    o->listen_peer = text_or(args, SERVE_LISTEN_PEER, c->node.listen_peer);
+    o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);
 }
 
 static int map_options(struct cli *cli, const struct cli_args *args, struct serve *s)
@@ -262,7 +311,7 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     struct server_options *o = &s->options;
     replica_options_init(&o->replica);
     grpc_limits_init(&o->api.grpc);
-    int code = map_identity(cli, s);
+    int code = map_cluster(cli, s);
     if (code != CLI_OK) {
         return code;
     }
@@ -341,7 +390,8 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
 
 static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
-    int code = choose_node(cli, s->config, args->values[SERVE_NODE].text);
+    int code = s->config->joined ? choose_joined(cli, s->config, args)
+                                 : choose_node(cli, s->config, args->values[SERVE_NODE].text);
     if (code == CLI_OK) {
         code = map_options(cli, args, s);
     }
@@ -356,7 +406,10 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
     if (cli->error.size == 0) {
         ERR_IGNORE(buf_printf(&cli->error, "%s", err_text(err))); /* it fits */
     }
-    return cli_fail(cli, CLI_LOCAL, "node %s: %.*s", s->config->self->name, (int) cli->error.size,
+    if (s->options.self.name[0] == '\0') {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    return cli_fail(cli, CLI_LOCAL, "node %s: %.*s", s->options.self.name, (int) cli->error.size,
                     (const char *) cli->error.data);
 }
 
@@ -371,21 +424,65 @@ static int help_config(struct cli *cli)
     return CLI_OK;
 }
 
+/* --join and the flags that go with it. */
+static int read_join(struct cli *cli, const struct cli_args *args, struct serve *s)
+{
+    const struct cli_value *v = args->values;
+    int given = v[SERVE_NAME].set + v[SERVE_PEER].set + v[SERVE_CLIENT].set;
+    struct address_text host;
+    uint16_t port;
+    for (uint32_t i = SERVE_PEER; i <= SERVE_LISTEN_CLIENT; i++) {
+        if (v[i].set && address_split(v[i].text, &host, &port) != OK) {
+            return cli_fail(cli, CLI_USAGE, "--%s must be HOST:PORT, not '%.80s'",
+                            serve_flags[i].name, v[i].text);
+        }
+    }
+    if (!v[SERVE_JOIN].set) {
+        return given == 0 ? CLI_OK
+                          : cli_fail(cli, CLI_USAGE,
+                                     "--name, --peer and --client need --join; "
+                                     "--node chooses a member of a file");
+    }
+    if (v[SERVE_NAME].set && !config_name_valid(v[SERVE_NAME].text)) {
+        return cli_fail(cli, CLI_USAGE, "--name must be 1 to 63 letters, digits, '.', '_' or '-'");
+    }
+    if (ticket_parse(v[SERVE_JOIN].text, &s->ticket, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
+    if (s->ticket.pins_count == 0 && given < 3) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--join with addresses alone needs --name, --peer and --client");
+    }
+    s->options.join = &s->ticket;
+    return CLI_OK;
+}
+
 static int run_serve(struct cli *cli, const struct cli_args *args)
 {
     struct serve s = {0};
     if (args->values[SERVE_HELP_CONFIG].set) {
         return help_config(cli);
     }
-    if (!args->values[SERVE_CONFIG].set) {
+    int code = read_join(cli, args, &s);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const char *path = args->values[SERVE_CONFIG].text;
+    const char *dir = args->values[SERVE_DATA_DIR].text;
+    bool used =
+        dir != NULL && (node_dir_has(dir, "members") || node_dir_has(dir, "joining/members") ||
+                        (path == NULL && node_dir_has(dir, "log")));
+    bool joined = !args->values[SERVE_CHECK].set && (used || s.options.join != NULL);
+    if (path == NULL && (!joined || args->values[SERVE_NODE].set)) {
         return cli_fail(cli, CLI_USAGE,
-                        "--config FILE is needed; ready-made ones are in cluster-configs/, and "
+                        "--config FILE is needed, or --join, or only the --data-dir of a member; "
+                        "ready-made files are in cluster-configs/, and "
                         "'synod cluster up' needs none");
     }
-    if (config_load(args->values[SERVE_CONFIG].text, &s.config, &cli->error) != OK) {
+    if ((joined ? config_load_joined : config_load)(path, &s.config, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    int code = args->values[SERVE_CHECK].set ? check(cli, args, &s) : serve(cli, args, &s);
+    code = args->values[SERVE_CHECK].set ? check(cli, args, &s) : serve(cli, args, &s);
     config_free(s.config);
     return code;
 }
@@ -406,10 +503,17 @@ const struct cli_command cli_serve = {
         "them only when their disks are mounted.\n\n"
         "A cluster of one begins at once: give --init only the first time, or a disk that is not "
         "mounted\nlooks like a new, empty store. Give --data-dir, too: the default path holds the "
-        "names of cluster and\nnode, so a renamed node would start in an empty directory.\n",
-    .examples = "  synod serve --config cluster-configs/nodes-3.yaml --node 1 --init\n"
-                "  synod serve --config cluster.yaml --node n2 --data-dir /var/lib/synod\n"
-                "  synod serve --config cluster.yaml --check\n",
+        "names of cluster and\nnode, so a renamed node would start in an empty directory.\n\n"
+        "A later member starts with the command that 'synod member add' or 'replace' prints. "
+        "After\n"
+        "'etcdctl member add', TOKEN is the peer address of a member. The same "
+        "command starts it again,\n"
+        "and so does --data-dir alone. Only --config brings other settings than the defaults.\n",
+    .examples =
+        "  synod serve --config cluster-configs/nodes-3.yaml --node 1 --init\n"
+        "  synod serve --config cluster.yaml --node n2 --data-dir /var/lib/synod\n"
+        "  synod serve --join 10.0.0.1:2380 --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379\n"
+        "  synod serve --config cluster.yaml --check\n",
     .flags = serve_flags,
     .flags_count = ARRAY_SIZE(serve_flags),
     .run = run_serve,

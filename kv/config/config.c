@@ -307,7 +307,8 @@ static int items_set(const struct config_source *s, struct config *c,
     return OK;
 }
 
-int config_parse(struct bytes text, const char *file, struct config **ret_config, struct buf *error)
+static int parse(struct bytes text, const char *file, bool joined, struct config **ret_config,
+                 struct buf *error)
 {
     struct config_source s = {.file = file, .error = error};
     struct config *c = xcalloc(1, sizeof *c);
@@ -315,6 +316,7 @@ int config_parse(struct bytes text, const char *file, struct config **ret_config
     c->file = arena_strdup(&c->arena, file);
     c->lines = arena_alloc(&c->arena, KEYS_COUNT * sizeof *c->lines);
     memset(c->lines, 0, KEYS_COUNT * sizeof *c->lines);
+    c->joined = joined;
     defaults_set(c);
     const struct config_item *items;
     uint32_t count;
@@ -343,6 +345,11 @@ out:
     return OK;
 }
 
+int config_parse(struct bytes text, const char *file, struct config **ret_config, struct buf *error)
+{
+    return parse(text, file, false, ret_config, error);
+}
+
 int config_read(const char *path, struct buf *text, struct buf *error)
 {
     const struct config_source source = {.file = path, .error = error};
@@ -369,16 +376,27 @@ int config_read(const char *path, struct buf *text, struct buf *error)
     return rc;
 }
 
-int config_load(const char *path, struct config **ret_config, struct buf *error)
+static int load(const char *path, bool joined, struct config **ret_config, struct buf *error)
 {
     struct buf text;
     buf_init(&text, FILE_SIZE_MAX + 1);
     int rc = config_read(path, &text, error);
     if (rc == OK) {
-        rc = config_parse(buf_bytes(&text), path, ret_config, error);
+        rc = parse(buf_bytes(&text), path, joined, ret_config, error);
     }
     buf_release(&text);
     return rc;
+}
+
+int config_load(const char *path, struct config **ret_config, struct buf *error)
+{
+    return load(path, false, ret_config, error);
+}
+
+int config_load_joined(const char *path, struct config **ret_config, struct buf *error)
+{
+    return path != NULL ? load(path, true, ret_config, error)
+                        : parse(bytes_str("node: {}"), "the defaults", true, ret_config, error);
 }
 
 void config_free(struct config *c)
@@ -462,16 +480,9 @@ static int path_fail(const struct config_source *s, const struct config *c, cons
                        key, PATH_SIZE_MAX - 1, path);
 }
 
-int config_set_node(struct config *c, uint32_t id, struct buf *error)
+static int self_set(struct config *c, const struct config_member *m, struct buf *error)
 {
     struct config_source s = {.file = c->file, .error = error};
-    const struct config_member *m = config_find_member(c, id);
-    if (m == NULL) {
-        ERR_IGNORE(config_fail(&s, c->lines[config_key_find("node", "id")],
-                               "node %u is not among the %u members of the cluster", id,
-                               c->cluster.members_count)); /* for its text */
-        return ERR_NOT_FOUND;
-    }
     const char *data_dir;
     int rc = path_expand(c, m, c->node.data_dir, &data_dir);
     if (rc != OK) {
@@ -492,13 +503,33 @@ int config_set_node(struct config *c, uint32_t id, struct buf *error)
         rc = config_address_parse(c->node.listen_client, &c->arena, &client);
         ASSERT(rc == OK); /* config_check parsed it */
     }
-    c->node.id = id;
+    c->node.id = m->id;
     c->self = m;
     c->listen_peer = peer;
     c->listen_client = client;
     c->data_dir = data_dir;
     c->trace_path = trace[0] == '\0' ? NULL : trace;
     return OK;
+}
+
+int config_set_node(struct config *c, uint32_t id, struct buf *error)
+{
+    struct config_source s = {.file = c->file, .error = error};
+    const struct config_member *m = config_find_member(c, id);
+    if (m == NULL) {
+        ERR_IGNORE(config_fail(&s, c->lines[config_key_find("node", "id")],
+                               "node %u is not among the %u members of the cluster", id,
+                               c->cluster.members_count)); /* for its text */
+        return ERR_NOT_FOUND;
+    }
+    return self_set(c, m, error);
+}
+
+int config_set_unlisted(struct config *c, const char *name, struct buf *error)
+{
+    struct config_member *m = arena_alloc(&c->arena, sizeof *m);
+    *m = (struct config_member){.name = name};
+    return self_set(c, m, error);
 }
 
 /* ---- help ---- */

@@ -90,6 +90,7 @@ struct config {
     const char *data_dir;   /* placeholders replaced */
     const char *trace_path; /* placeholders replaced; NULL: no trace */
 
+    bool joined;      /* of config_load_joined */
     const char *file; /* name in error messages */
     uint32_t *lines;  /* of each key in the file, as in config_key_at; 0: the default holds */
     struct arena arena;
@@ -102,6 +103,10 @@ struct config {
  * the contents).
  */
 MUST_USE int config_load(const char *path, struct config **ret_config, struct buf *error);
+
+/* The same for a node that knows its cluster without a file: that need not list members. Without a
+ * path (NULL), all settings have their defaults. */
+MUST_USE int config_load_joined(const char *path, struct config **ret_config, struct buf *error);
 
 /* The file as it is, into `text`, which has room for 1 MiB and one byte. Errors: as above, without
  * ERR_INVALID. */
@@ -118,6 +123,13 @@ void config_free(struct config *c); /* NULL is legal */
  * Errors: ERR_NOT_FOUND (no such member), ERR_INVALID (an unknown placeholder); `c` is unchanged.
  */
 MUST_USE int config_set_node(struct config *c, uint32_t id, struct buf *error);
+
+/* The same for a node that the file does not list: `self` has this name (borrowed), id 0 and no
+ * addresses. Errors: ERR_INVALID (a placeholder). */
+MUST_USE int config_set_unlisted(struct config *c, const char *name, struct buf *error);
+
+/* Whether this may be the name of a member or a cluster. */
+bool config_name_valid(const char *text);
 
 /* The member with this id, or NULL. */
 const struct config_member *config_find_member(const struct config *c, uint32_t id);

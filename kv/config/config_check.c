@@ -128,6 +128,10 @@ static int texts_check(const struct config_source *s, const struct config *c)
         return config_fail(s, c->lines[config_key_find("node", "data_dir")],
                            "node.data_dir must not be empty");
     }
+    static const char *const heals[] = {"auto", "ask", NULL};
+    if (strcmp(c->node.heal, heals[0]) != 0 && strcmp(c->node.heal, heals[1]) != 0) {
+        return choice_fail(s, c, config_key_find("node", "heal"), c->node.heal, heals);
+    }
     static const char *const levels[] = {"error", "warn", "info", "debug", NULL};
     for (uint32_t i = 0; levels[i] != NULL; i++) {
         if (strcmp(levels[i], c->node.log_level) == 0) {
@@ -206,7 +210,7 @@ static int members_pair_check(const struct config_source *s, const struct config
 /* Errors: ERR_INVALID. */
 static int members_check(const struct config_source *s, const struct config *c)
 {
-    if (c->cluster.members_count == 0) {
+    if (c->cluster.members_count == 0 && !c->joined) {
         return config_fail(s, 0,
                            "cluster.members is missing: list every member with id, peer and "
                            "client");

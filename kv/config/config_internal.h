@@ -54,9 +54,6 @@ const char *config_type_shape(enum config_type type);
 MUST_USE int config_address_parse(const char *text, struct arena *a,
                                   struct config_address *ret_address);
 
-/* Whether `text` can name a cluster or a member, and so a directory. */
-bool config_name_valid(const char *text);
-
 /* Checks what holds between values. Errors: ERR_INVALID. */
 MUST_USE int config_check(const struct config_source *s, const struct config *c);
 

@@ -114,14 +114,14 @@ static int check_identity(const struct node_data_options *o, const struct node_d
 {
     const struct identity *want = o->identity;
     const struct identity *have = logstore_identity(data->log);
-    if (strcmp(have->name, want->name) != 0) {
+    if (want->name[0] != '\0' && strcmp(have->name, want->name) != 0) {
         ERR_IGNORE(buf_printf(error,
                               "data directory %s belongs to cluster '%s', the configuration names "
                               "cluster '%s'; use that cluster's configuration or another directory",
                               o->dir, have->name, want->name));
         return ERR_MISMATCH;
     }
-    if (have->node != want->node) {
+    if (want->node != 0 && have->node != want->node) {
         ERR_IGNORE(buf_printf(error,
                               "data directory %s belongs to node %u, this is node %u; give each "
                               "node a directory of its own (--data-dir)",
@@ -145,7 +145,7 @@ static int check_engine(const struct node_data_options *o, const struct node_dat
                               o->dir));
         return ERR_VERSION;
     }
-    if (have != want && is_unused(&data->recovery)) {
+    if (want != NULL && have != want && is_unused(&data->recovery)) {
         ERR_IGNORE(buf_printf(error,
                               "data directory %s was created with engine %s, the configuration "
                               "says %s; " UNUSED_REMEDY,
@@ -179,7 +179,8 @@ static int check_members(const struct node_data_options *o, const struct node_da
 /* See node_data.h for which files may be missing. */
 static int open_key(const struct node_data_options *o, struct node_data *data, struct buf *error)
 {
-    data->id = data->recovery.welcome.id != 0 ? data->recovery.welcome.id : o->identity->node;
+    data->id = data->recovery.welcome.id != 0 ? data->recovery.welcome.id
+                                              : logstore_identity(data->log)->node;
     const struct node_key known = logstore_own_key(&data->recovery, data->id);
     char *path = join(o->dir, "key");
     bool there = exists(o, path);

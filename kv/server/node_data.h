@@ -33,7 +33,7 @@ struct node_data_options {
     size_t log_write_buffer;
     size_t state_write_buffer;
     size_t state_cache;
-    const struct identity *identity;
+    const struct identity *identity;  /* what is zero in it fits any directory */
     const struct membership *members; /* as the file lists them */
     const struct state_options *machine;
     /* Make the directory if there is none. In a cluster of several it may stay set for ever: a node

@@ -8,10 +8,12 @@
  * Stopping (docs/restarts.md): SIGINT or SIGTERM closes the listener and asks the clients to leave.
  * The node serves on until they have left and its peers do not need it, for grace_us at most. A
  * second signal, or a fatal error, closes at once.
+ *
+ * If its data is of no use, a node gets new data (server_heal.c) and lives again in the same
+ * process.
  */
 #include "kv/server/server.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -19,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/assert.h"
@@ -32,18 +35,16 @@ enum {
     TURN_ROUNDS_MAX = 16,
     ERROR_MAX = 4096,
     GOODBYE_US = 500 * 1000, /* stopping: clients have this long to leave after the last call */
-    NAME_RETRY_MS = 500,
-    NAME_WARN_EVERY = 120, /* attempts */
     FILES_MIN = 128,
     FILES_OWN = 64, /* stores, threads, listeners; about 25, more to compact or take a snapshot */
 };
 
 struct server_loop {
-    uv_loop_t loop;
     uv_prepare_t prepare;
     uv_timer_t timer;
     uv_idle_t idle; /* active while background work waits: the loop does not sleep */
-    uv_signal_t signals[2];
+    bool serving;
+    bool removed;
     bool idling;
     bool stopping;
     bool closed;
@@ -54,9 +55,7 @@ struct server_loop {
     uint64_t epoch;
     uint32_t snapshot_from;
     uint64_t snapshots;
-    uint64_t sending; /* bitmap by peer, as last logged: gets a snapshot */
-    uint64_t odd;     /* the same: has a wrong state */
-    bool refusing;    /* as last logged */
+    bool refusing; /* as last logged */
 };
 
 static uint64_t now_us(void)
@@ -83,8 +82,7 @@ void server_fail_replica(struct server *s, int err)
 {
     if (err == ERR_DIVERGED) {
         server_fail(s, err,
-                    "state database in %s: a majority of the members has another state, so this "
-                    "node stops; " REMEDY,
+                    "state database in %s: a majority of the members has another state; " REMEDY,
                     s->options->data_dir);
     } else if (err == ERR_FORKED) {
         server_fail(s, err,
@@ -130,11 +128,11 @@ static void log_snapshots_out(struct server *s, const struct replica_status *sta
 {
     for (uint32_t i = 0; i < status->peers_count; i++) {
         const struct replica_peer_status *peer = &status->peers[i];
-        uint64_t bit = UINT64_C(1) << i;
-        if (peer->snapshot == ((s->handles->sending & bit) != 0)) {
+        struct server_peer *p = server_peer(s, peer->id);
+        if (p == NULL || peer->snapshot == p->sending) {
             continue;
         }
-        s->handles->sending ^= bit;
+        p->sending = peer->snapshot;
         if (peer->snapshot) {
             DIAG_INFO("sending a snapshot to node %u (%s): the log here begins at entry %" PRIu64
                       ", and that node needs older ones",
@@ -196,11 +194,11 @@ static void log_states(struct server *s, const struct replica_status *status)
     struct server_loop *h = s->handles;
     for (uint32_t i = 0; i < status->peers_count; i++) {
         const struct replica_peer_status *peer = &status->peers[i];
-        uint64_t bit = UINT64_C(1) << i;
-        if (peer->differs == 0) {
-            h->odd &= ~bit;
-        } else if ((h->odd & bit) == 0 && !status->contested) {
-            h->odd |= bit;
+        struct server_peer *p = server_peer(s, peer->id);
+        if (p != NULL && peer->differs == 0) {
+            p->odd = false;
+        } else if (p != NULL && !p->odd && !status->contested) {
+            p->odd = true;
             DIAG_ERROR("node %u has a wrong state: at index %" PRIu64 " it differs from that of "
                        "a majority, which goes on without it",
                        peer->id, peer->differs);
@@ -247,7 +245,21 @@ static void log_leader(struct server *s, const struct consensus_status *c)
     }
 }
 
-static void log_changes(struct server *s)
+static void begin_stop(struct server *s, const char *why)
+{
+    struct server_loop *h = s->handles;
+    if (h->stopping) {
+        return;
+    }
+    DIAG_INFO("%s: stopping after the open requests", why);
+    h->stopping = true;
+    h->grace_end_us = now_us() + s->options->grace_us;
+    h->goodbye_end_us = u64_min(h->grace_end_us, now_us() + GOODBYE_US);
+    replica_stop(s->replica);
+    server_clients_shutdown(s);
+}
+
+static void follow_status(struct server *s)
 {
     struct replica_status status;
     replica_status(s->replica, &status);
@@ -257,6 +269,14 @@ static void log_changes(struct server *s)
     log_states(s, &status);
     log_configuration(s, &status.consensus);
     log_leader(s, &status.consensus);
+    if (status.begun) {
+        server_members_note(s);
+        server_disk_save_card(s);
+    }
+    if (status.removed) {
+        s->handles->removed = true;
+        begin_stop(s, "the cluster has removed this node");
+    }
 }
 
 static void set_idle(struct server_loop *h, bool on)
@@ -325,6 +345,9 @@ static void carry_out(struct server *s)
         if (output.configuration != NULL) {
             configure(s, output.configuration);
         }
+        if (output.peers) {
+            server_members_dial(s);
+        }
         if (output.greet) {
             transport_redial(s->transport);
         }
@@ -374,11 +397,11 @@ static void turn(uv_prepare_t *prepare)
         h->goodbye_end_us = u64_min(h->grace_end_us, now + GOODBYE_US);
     }
     transport_flush(s->transport);
+    follow_status(s);
     server_clients_flush(s);
     if (s->trace != NULL) {
         trace_json_flush(s->trace);
     }
-    log_changes(s);
     if (h->stopping && may_close(s, now)) {
         server_clients_dismiss(s);
         close_all(s);
@@ -391,23 +414,19 @@ static void turn(uv_prepare_t *prepare)
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct server *s = handle->data;
-    struct server_loop *h = s->handles;
-    if (s->replica == NULL) { /* it still waits for its name */
-        h->stopping = true;
-        uv_stop(s->loop);
+    bool second = s->process->signalled;
+    s->process->signalled = true;
+    if (s->handles->closed) {
         return;
     }
-    if (h->stopping) {
+    if (!s->handles->serving) {
+        uv_stop(s->loop); /* it waits for its name, or for an id */
+    } else if (second) {
         DIAG_INFO("second signal: stopping at once");
         close_all(s);
-        return;
+    } else {
+        begin_stop(s, number == SIGINT ? "SIGINT" : "SIGTERM");
     }
-    DIAG_INFO("%s: stopping after the open requests", number == SIGINT ? "SIGINT" : "SIGTERM");
-    h->stopping = true;
-    h->grace_end_us = now_us() + s->options->grace_us;
-    h->goodbye_end_us = u64_min(h->grace_end_us, now_us() + GOODBYE_US);
-    replica_stop(s->replica);
-    server_clients_shutdown(s);
 }
 
 static void on_transport_closed(void *ctx)
@@ -432,125 +451,6 @@ static void close_all(struct server *s)
     uv_close((uv_handle_t *) &h->prepare, NULL);
     uv_close((uv_handle_t *) &h->timer, NULL);
     uv_close((uv_handle_t *) &h->idle, NULL);
-    for (size_t i = 0; i < ARRAY_SIZE(h->signals); i++) {
-        uv_close((uv_handle_t *) &h->signals[i], NULL);
-    }
-}
-
-/* Initialising these handles makes no system call that can fail, except for signals. */
-static int start_handles(struct server *s, struct buf *error)
-{
-    const int numbers[] = {SIGINT, SIGTERM};
-    struct server_loop *h = s->handles;
-    ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare));
-    ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
-    ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
-    h->prepare.data = s;
-    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
-        ERR_IGNORE(uv_signal_init(s->loop, &h->signals[i]));
-        h->signals[i].data = s;
-    }
-    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
-        if (uv_signal_start(&h->signals[i], on_signal, numbers[i]) != 0) {
-            ERR_IGNORE(buf_printf(error, "cannot watch for signals"));
-            return ERR_IO;
-        }
-    }
-    return OK;
-}
-
-STATIC_ASSERT((int) SIGNATURE_SIZE == (int) TLS_SIGNATURE_SIZE, "a node signs with its TLS key");
-
-static void sign(void *identity, struct bytes text, uint8_t ret_signature[SIGNATURE_SIZE])
-{
-    tls_identity_sign(identity, text, ret_signature);
-}
-
-static bool verify(const struct node_key *key, struct bytes text,
-                   const uint8_t signature[SIGNATURE_SIZE])
-{
-    return tls_verify(key->bytes, text, signature);
-}
-
-static int make_replica(struct server *s, struct buf *error)
-{
-    struct replica_options options = s->options->replica;
-    int err;
-    options.name = s->options->identity.name;
-    options.engine = engine_by_id(logstore_identity(s->data.log)->engine);
-    options.key = s->data.key;
-    options.consensus.signer = (struct signer){.sign = sign, .verify = verify, .ctx = s->key};
-    options.incarnation = s->data.incarnation;
-    if (s->options->trace_path != NULL) {
-        err = trace_json_new(s->options->trace_path, &s->trace, error);
-        if (err != OK) {
-            return err;
-        }
-        options.consensus.trace = trace_json_sink(s->trace);
-    }
-    /* Random choices differ between nodes and between lives of a node. */
-    options.consensus.seed =
-        uv_hrtime() ^ ((uint64_t) s->options->identity.node << 32) ^ (s->data.incarnation << 40);
-    err = replica_new(&options, &s->data.recovery, s->data.machine, &s->replica);
-    if (err != OK) {
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s: %s: log and state do not fit together; " REMEDY,
-                              s->options->data_dir, err_text(err)));
-        return err;
-    }
-    s->data.machine = NULL; /* the replica's now */
-    return OK;
-}
-
-/* Locks the file until this process ends. By this lock `synod cluster` finds the process of a data
- * directory, whoever started it; a node without it serves all the same. */
-static void hold_lock(const char *path)
-{
-    const struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    (void) fcntl(fd, F_SETLK, &lock);
-}
-
-static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
-{
-    struct server *s = ctx;
-    int err = create ? tls_identity_create(path, error) : OK;
-    if (err == OK) {
-        err = tls_identity_open(path, &s->key, error);
-    }
-    if (err == OK) {
-        memcpy(ret_key->bytes, tls_identity_key(s->key), NODE_KEY_SIZE);
-        hold_lock(path);
-    }
-    return err;
-}
-
-static int open_data(struct server *s, struct buf *error)
-{
-    const struct server_options *o = s->options;
-    const struct node_data_options options = {
-        .dir = o->data_dir,
-        .log_store = store_by_name(o->log_store),
-        .state_store = store_by_name(o->state_store),
-        .log_write_buffer = server_space_write_buffer(s),
-        .state_write_buffer = o->state_write_buffer,
-        .state_cache = o->state_cache,
-        .identity = &o->identity,
-        .members = &o->replica.consensus.members,
-        .machine = &o->replica.state,
-        .create = o->create,
-        .open_key = open_key,
-        .ctx = s,
-    };
-
-    if (options.log_store == NULL || options.state_store == NULL) {
-        bool log = options.log_store == NULL;
-        ERR_IGNORE(buf_printf(error, "storage.%s: no store is called '%s'", log ? "log" : "state",
-                              log ? o->log_store : o->state_store));
-        return ERR_INVALID;
-    }
-    return node_data_open(&options, &s->data, error);
 }
 
 /*
@@ -578,66 +478,11 @@ static int share_files(struct server *s, struct buf *error)
                               files, FILES_MIN));
         return ERR_LIMIT;
     }
-    uint64_t peers = UINT64_C(2) * o->transport.peers_count + TRANSPORT_STRANGERS_MAX;
+    uint64_t peers = UINT64_C(2) * u64_max(o->replica.consensus.members.count, VOTERS_MAX) +
+                     TRANSPORT_STRANGERS_MAX;
     files -= u64_min(files, FILES_OWN + files / 5 + peers);
     s->clients_max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
     return OK;
-}
-
-/* The wait for a name to listen on. */
-struct own_name {
-    struct server *server;
-    const char *key; /* of the configuration */
-    const char *host;
-    uint16_t port;
-    struct address_text *found;
-    struct address_lookup *lookup;
-    uint32_t failures;
-};
-
-static void on_own_name(void *ctx, const struct addresses *addresses)
-{
-    struct own_name *n = ctx;
-    n->lookup = NULL;
-    if (addresses_own(addresses, n->found)) {
-        uv_stop(n->server->loop);
-    } else if (n->failures++ % NAME_WARN_EVERY == 0) {
-        DIAG_WARN("cannot listen on %s yet: %s; trying again; if this lasts, "
-                  "correct the name or set node.%s",
-                  address_text(n->host, n->port).text,
-                  addresses->count == 0 ? addresses->why
-                                        : "the name has no address of this machine",
-                  n->key);
-    }
-}
-
-static void ask_own_name(uv_timer_t *timer)
-{
-    struct own_name *n = timer->data;
-    if (n->lookup == NULL) {
-        n->lookup = address_lookup_start(timer->loop, n->host, n->port, on_own_name, n);
-    }
-}
-
-/* Runs the loop until the host has an address of this machine: a container may start before its
- * name points to it. False if a signal ends the wait. */
-static bool await_own_name(struct server *s, const char *key, const char *host, uint16_t port,
-                           struct address_text *ret_host)
-{
-    struct server_loop *h = s->handles;
-    struct own_name n = {.server = s, .key = key, .host = host, .port = port, .found = ret_host};
-    struct sockaddr_storage numeric;
-    if (address_parse(host, port, &numeric) == OK) {
-        (void) snprintf(ret_host->text, sizeof ret_host->text, "%s", host); /* it fits */
-        return true;
-    }
-    h->timer.data = &n;
-    ERR_IGNORE(uv_timer_start(&h->timer, ask_own_name, 0, NAME_RETRY_MS)); /* not closing */
-    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                           /* until uv_stop */
-    ERR_IGNORE(uv_timer_stop(&h->timer));
-    h->timer.data = NULL;
-    address_lookup_cancel(n.lookup);
-    return !h->stopping;
 }
 
 static int start(struct server *s, struct buf *error)
@@ -647,15 +492,12 @@ static int start(struct server *s, struct buf *error)
     if (err != OK) {
         return err;
     }
-    err = open_data(s, error);
-    if (err != OK) {
-        return err;
-    }
-    err = make_replica(s, error);
+    err = server_open(s, error);
     if (err != OK) {
         return err;
     }
     s->disk_size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
+    api.member_id = s->data.id;
     api.figures = figures;
     api.ctx = s;
     s->api = api_new(&api, s->replica);
@@ -681,17 +523,17 @@ static void log_start(struct server *s)
     s->handles->configuration = status.consensus.configuration;
     DIAG_INFO("node %u (%s), configuration %u, engine %s, start %" PRIu64 ": %s %s with %" PRIu64
               " keys at revision %" PRId64 ", log up to entry %" PRIu64 ", applied up to %" PRIu64,
-              o->identity.node, o->node_name, status.consensus.configuration, engine,
-              s->data.incarnation, s->data.created ? "created" : "opened", o->data_dir, status.keys,
-              status.revision, status.consensus.last, status.applied);
-    if (status.consensus.engine != o->identity.engine) {
+              s->data.id, s->name, status.consensus.configuration, engine, s->data.incarnation,
+              s->data.created ? "created" : "opened", o->data_dir, status.keys, status.revision,
+              status.consensus.last, status.applied);
+    if (o->identity.engine != 0 && status.consensus.engine != o->identity.engine) {
         DIAG_INFO("the file names engine %s, which counts only for a new cluster; this node goes "
                   "on with %s, as its data says; 'synod cluster engine' changes the engine",
                   engine_name(engine_by_id(o->identity.engine)), engine);
     }
     DIAG_INFO("serving clients on %s, peers on %s",
-              address_text(s->client_host.text, o->client_port).text,
-              address_text(s->peer_host.text, o->transport.listen_port).text);
+              address_text(s->client_place.host.text, s->client_place.port).text,
+              address_text(s->peer_place.host.text, s->peer_place.port).text);
 }
 
 static void release(struct server *s)
@@ -713,42 +555,100 @@ static void release(struct server *s)
     buf_release(&s->error);
 }
 
+static int serve(struct server *s, struct buf *error)
+{
+    const char *dir = s->options->data_dir;
+    int err = start(s, error);
+    if (err != OK) {
+        return err;
+    }
+    s->handles->serving = true;
+    ERR_IGNORE(uv_prepare_start(&s->handles->prepare, turn)); /* cannot fail */
+    log_start(s);
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
+    if (s->fatal != OK || !s->handles->removed) {
+        ERR_IGNORE(buf_append(error, s->error.data, s->error.size));
+        return s->fatal;
+    }
+    err =
+        node_dir_write(dir, "removed", bytes_str("The cluster has removed this member.\n"), error);
+    bool successor = server_ticket_unspent(s) || node_dir_has(dir, "joining/key");
+    return err == OK && successor ? server_was_removed(s, error) : err;
+}
+
+/* One life. It serves, unless the last one has ended with a `cause`. */
+static int live(struct server *s, int cause, struct buf *error)
+{
+    struct server_loop *h = s->handles;
+    *h = (struct server_loop){.prepare.data = s};
+    *s = (struct server){.options = s->options,
+                         .loop = s->loop,
+                         .process = s->process,
+                         .handles = h,
+                         .timer = &h->timer};
+    buf_init(&s->error, ERROR_MAX);
+    arena_init(&s->peer_arena, 1024, 1024);            /* replaced when peers start */
+    ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
+    ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
+    ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
+    int err = server_open_dir(s, error);
+    if (err == OK) {
+        err = cause == OK ? serve(s, error) : server_heal(s, cause, error);
+    }
+    close_all(s);
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));
+    release(s);
+    return err == ERR_CLOSED && s->process->signalled ? OK : err;
+}
+
+static int live_on(struct server *s, struct buf *error)
+{
+    for (;;) {
+        int err = live(s, OK, error);
+        if (s->process->signalled || !server_heal_may(s, err)) {
+            return err;
+        }
+        err = live(s, err, error);
+        if (s->process->signalled || err != OK) {
+            return err;
+        }
+        buf_clear(error);
+    }
+}
+
 int server_run(const struct server_options *options, struct buf *error)
 {
+    static const int numbers[] = {SIGINT, SIGTERM};
+    uv_loop_t loop;
+    uv_signal_t signals[ARRAY_SIZE(numbers)];
+    struct server_process process = {0};
     struct server_loop handles = {0};
-    struct server s = {.options = options, .handles = &handles, .loop = &handles.loop};
-    buf_init(&s.error, ERROR_MAX);
-    arena_init(&s.peer_arena, 1024, 1024); /* replaced when peers start */
-    if (uv_loop_init(s.loop) != 0) {
+    struct server s = {.options = options, .loop = &loop, .process = &process, .handles = &handles};
+    if (uv_loop_init(&loop) != 0) {
         ERR_IGNORE(
             buf_printf(error,
                        "cannot make an event loop: raise the limit of open files (ulimit -n)"));
         return ERR_IO;
     }
-    int err = start_handles(&s, error);
-    if (err == OK &&
-        await_own_name(&s, "listen_peer", options->transport.listen_host,
-                       options->transport.listen_port, &s.peer_host) &&
-        await_own_name(&s, "listen_client", options->client_host, options->client_port,
-                       &s.client_host)) {
-        err = start(&s, error);
+    for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
+        signals[i].data = &s;
+        ERR_IGNORE(uv_signal_init(&loop, &signals[i])); /* the loop has made the pipe */
+        ERR_IGNORE(uv_signal_start(&signals[i], on_signal, numbers[i])); /* the number is legal */
+        uv_unref((uv_handle_t *) &signals[i]); /* they outlast each life */
     }
-    if (err == OK && !handles.stopping) {
-        ERR_IGNORE(uv_prepare_start(&handles.prepare, turn)); /* cannot fail */
-        log_start(&s);
-        ERR_IGNORE(uv_run(s.loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
-        err = s.fatal;
-        ERR_IGNORE(buf_append(error, s.error.data, s.error.size));
-    } else {
-        close_all(&s);
-        ERR_IGNORE(uv_run(s.loop, UV_RUN_DEFAULT));
+    int err = live_on(&s, error);
+    for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
+        uv_close((uv_handle_t *) &signals[i], NULL);
     }
-    release(&s);
-    if (uv_loop_close(s.loop) != 0) {
+    ERR_IGNORE(uv_run(&loop, UV_RUN_DEFAULT));
+    if (uv_loop_close(&loop) != 0) {
         DIAG_ERROR("a handle was left open at the end");
     }
     if (err == OK) {
         DIAG_INFO("stopped");
+    }
+    if (process.locked) {
+        (void) close(process.lock_fd); /* nothing was written */
     }
     return err;
 }

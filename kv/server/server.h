@@ -4,7 +4,8 @@
  *
  * Nothing is decided here: bytes go in, what replica_take() hands over is carried out. server.c has
  * the turn and the life cycle, server_conn.c the client connections, server_peer.c the peers,
- * server_disk.c the workers, node_data.c and node_snapshot.c what is on disk.
+ * server_members.c their changes, server_disk.c the workers, node_*.c what is on disk.
+ * server_heal.c and server_claim.c get an id for a node that has no data to serve from.
  */
 #ifndef SYNOD_KV_SERVER_SERVER_H
 #define SYNOD_KV_SERVER_SERVER_H
@@ -15,13 +16,16 @@
 #include "kv/disk/logstore.h"
 #include "kv/disk/store.h"
 #include "kv/replica/replica.h"
+#include "kv/server/ticket.h"
 #include "net/transport.h"
 
 /* Everything a node needs to know; all strings and arrays are borrowed until server_run returns. */
 struct server_options {
-    struct identity identity; /* who this node is; must agree with the data directory */
-    const char *node_name;
-    const char *const *peer_names; /* in the order of transport.peers */
+    struct identity
+        identity; /* must agree with the data directory; what is zero comes from there */
+    struct member_attributes self; /* "": not given; the addresses count only for joining */
+    const struct ticket *join;     /* NULL legal; counts if the directory holds no sound member */
+    bool heal;                     /* node.heal is auto */
     const char *data_dir;
     bool create;           /* the cluster is new: make data_dir if there is none */
     const char *log_store; /* names in the table of store.h */
@@ -30,12 +34,12 @@ struct server_options {
     size_t state_write_buffer;
     size_t state_cache;
 
-    const char *client_host; /* may be a name, and so may transport.listen_host here */
-    uint16_t client_port;
+    const char *listen_peer; /* HOST:PORT; "": the member's own address */
+    const char *listen_client;
     uint32_t connections_max;
 
-    struct transport_options transport; /* identity, callbacks, ctx are filled in by the server */
-    struct replica_options replica;     /* the server fills in engine, incarnation and trace */
+    struct transport_options transport; /* only limits, times and seed */
+    struct replica_options replica;     /* the server fills in who the node is, and the trace */
     struct api_options api;             /* figures and ctx are filled in by the server */
 
     uint64_t grace_us;      /* a graceful stop waits this long for open calls */
@@ -43,11 +47,13 @@ struct server_options {
 };
 
 /*
- * Opens or creates the data directory, serves until SIGINT or SIGTERM, and stops gracefully. OK
- * then. On failure `error` has one line: what, where, remedy. Raises the process's limit of open
+ * Opens or creates the data directory, serves until SIGINT or SIGTERM or until the
+ * cluster removes the node, and stops gracefully. OK then. It joins and heals on the way.
+ * On failure `error` has one line: what, where, remedy. Raises the process's limit of open
  * files as far as it may. Errors: all of logstore_open and store_open, ERR_MISMATCH (data of
  * another cluster, node or engine), ERR_ADDRESS_IN_USE, ERR_LIMIT (too few open files allowed),
- * ERR_INVALID, and the fatal ones that stopped a running node.
+ * ERR_MEMBER_UNKNOWN (removed before, or not invited), ERR_INVALID, and the fatal ones that stopped
+ * a running node.
  */
 MUST_USE int server_run(const struct server_options *options, struct buf *error);
 

@@ -229,8 +229,8 @@ static void on_connection(uv_stream_t *listener, int status)
 
 static int bind_listener(struct server *s, struct server_clients *clients, struct buf *error)
 {
-    const char *host = s->client_host.text;
-    uint16_t port = s->options->client_port;
+    const char *host = s->client_place.host.text;
+    uint16_t port = s->client_place.port;
     struct sockaddr_storage address;
     int rc = address_parse(host, port, &address) == OK
                  ? uv_tcp_bind(&clients->listener, (const struct sockaddr *) &address, 0)

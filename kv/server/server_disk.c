@@ -20,12 +20,21 @@ enum {
     LOG_GROUP_BYTES = 8 * 1024 * 1024,
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
-    SNAPSHOT_QUEUE_MAX = NODES_MAX + 3, /* snapshot_job.h, and one JOB_SIZE */
+    SNAPSHOT_QUEUE_MAX = NODES_MAX + 4, /* snapshot_job.h, one JOB_SIZE, one JOB_CARD */
     DISK_SIZE_INTERVAL_US = 1000 * 1000,
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };
 
-enum job_kind { JOB_WRITE, JOB_TRIM, JOB_FLUSH, JOB_LOAD, JOB_FETCH, JOB_SNAPSHOT, JOB_SIZE };
+enum job_kind {
+    JOB_WRITE,
+    JOB_TRIM,
+    JOB_FLUSH,
+    JOB_LOAD,
+    JOB_FETCH,
+    JOB_SNAPSHOT,
+    JOB_SIZE,
+    JOB_CARD
+};
 
 struct disk_job {
     struct job job;
@@ -42,7 +51,8 @@ struct disk_job {
     uint32_t rows_count;
     struct snapshot_job *snapshot; /* SNAPSHOT */
     struct buf error;
-    uint64_t size; /* SIZE */
+    uint64_t size; /* SIZE, CARD */
+    uint8_t *card;
 };
 
 static struct disk_job *job_new(enum job_kind kind)
@@ -225,6 +235,9 @@ static void snapshot_run(void *ctx, struct list *jobs)
         struct disk_job *job = job_of(node);
         if (job->kind == JOB_SIZE) {
             job->size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
+        } else if (job->kind == JOB_CARD) {
+            job->err = node_dir_write(s->options->data_dir, "members",
+                                      bytes_of(job->card, job->size), &job->error);
         } else {
             node_snapshot_run(&s->data, job->snapshot, &job->error);
         }
@@ -238,6 +251,13 @@ static void snapshot_done(void *ctx, struct job *base)
     if (job->kind == JOB_SIZE) {
         s->disk_size = job->size;
         s->disk_size_pending = false;
+    } else if (job->kind == JOB_CARD) {
+        if (job->err != OK) {
+            DIAG_WARN("%.*s; this node goes on, but may be unable to heal itself",
+                      (int) job->error.size, (const char *) job->error.data);
+        }
+        s->card_pending = false;
+        free(job->card);
     } else if (err_is_fatal(job->snapshot->err)) {
         server_fail(s, job->snapshot->err, "%.*s", (int) job->error.size,
                     (const char *) job->error.data);
@@ -307,6 +327,19 @@ static void submit(struct server *s, struct worker *w, struct disk_job *job)
         server_fail(s, ERR_IO, "the disk of %s is stuck: a queue of %u jobs is full",
                     s->options->data_dir, worker_pending(w));
         /* Unreachable in practice; the process ends, the job's memory with it. */
+    }
+}
+
+void server_disk_save_card(struct server *s)
+{
+    if (s->card_due && !s->card_pending) {
+        struct disk_job *job = job_new(JOB_CARD);
+        job->card = xmemdup(s->card.bytes, s->card.size);
+        job->size = s->card.size;
+        buf_init(&job->error, SIZE_MAX);
+        s->card_due = false;
+        s->card_pending = true;
+        submit(s, s->snapshot_worker, job);
     }
 }
 

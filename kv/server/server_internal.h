@@ -11,12 +11,18 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "kv/server/node_data.h"
+#include "kv/server/node_dir.h"
 #include "kv/server/server.h"
 #include "kv/server/trace_json.h"
 #include "kv/server/worker.h"
 #include "net/address.h"
 
+#define REMEDY_REMOVED                                                                             \
+    "to bring it back, run the command that 'synod member add' or 'replace' prints, "              \
+    "with this --data-dir"
+
 struct uv_loop_s;
+struct uv_timer_s;
 struct server_loop;    /* server.c: libuv handles */
 struct server_clients; /* server_conn.c */
 
@@ -28,6 +34,31 @@ struct server_news {
     uint64_t logged_ms; /* on the loop's clock */
 };
 
+/* A node that the transport dials. */
+struct server_peer {
+    uint32_t id; /* 0: the place is free */
+    char name[MEMBER_TEXT_SIZE];
+    struct address_text address;
+    bool leaving;
+    bool linked;  /* as last logged, like the rest */
+    bool sending; /* it gets a snapshot */
+    bool odd;     /* it has a wrong state */
+    struct server_news news;
+};
+
+/* Where the node listens. */
+struct server_place {
+    struct address_text host; /* numeric */
+    uint16_t port;
+};
+
+/* What lasts from one life of a node to the next in the same process. */
+struct server_process {
+    bool signalled;
+    bool locked; /* the data directory */
+    int lock_fd;
+};
+
 /* Rounds in which the log's space is given back. The atomic ones are shared with the log writer. */
 struct server_space {
     struct job job;
@@ -37,12 +68,22 @@ struct server_space {
     _Atomic uint64_t began_us; /* 0: no round is under way */
 };
 
+/* One life: the node serves, or it gets an id. */
 struct server {
     const struct server_options *options;
     struct uv_loop_s *loop;
     struct server_loop *handles;
-    struct address_text peer_host; /* numeric: where it listens */
-    struct address_text client_host;
+    struct uv_timer_s *timer; /* one of them; free for any wait before the node serves */
+    struct server_process *process;
+    struct node_card found;       /* at the start of this life */
+    struct identity identity;     /* of the options, completed from `found` */
+    struct state_options machine; /* the same */
+    char name[MEMBER_TEXT_SIZE];  /* of this member */
+    struct node_card card;        /* as it is now */
+    bool card_due;                /* to be written */
+    bool card_pending;            /* a worker writes one */
+    struct server_place peer_place;
+    struct server_place client_place;
     struct node_data data; /* stores; machine and recovery are handed to the replica */
     struct replica *replica;
     struct api *api;
@@ -60,11 +101,11 @@ struct server {
     struct worker *state_worker;
     struct worker *read_worker;
     struct worker *snapshot_worker;
-    struct arena peer_arena;                                    /* decoding of peer messages */
-    struct buf peer_head;                                       /* encoding of peer messages */
-    struct tls_identity *key;                                   /* who this node is to its peers */
-    struct server_news news[NODES_MAX + SERVER_NEWS_STRANGERS]; /* by peer as configured */
-    uint64_t linked;              /* bitmap by peer as configured: connected */
+    struct arena peer_arena;  /* decoding of peer messages */
+    struct buf peer_head;     /* encoding of peer messages */
+    struct tls_identity *key; /* who this node is to its peers */
+    struct server_peer peers[NODES_MAX];
+    struct server_news strangers[SERVER_NEWS_STRANGERS];
     uint64_t refused_ms;          /* when the log named a stranger last */
     uint32_t refused_next;        /* the slot for the next one */
     uint64_t await_ms;            /* when to log which members are missing */
@@ -85,16 +126,63 @@ void server_fail(struct server *s, int err, const char *format, ...)
 /* The same, for a fatal error of the replica's. */
 void server_fail_replica(struct server *s, int err);
 
+/* server_open.c. Finishes a join, and learns from the card what the options leave open. */
+MUST_USE int server_open_dir(struct server *s, struct buf *error);
+
+/* Then opens the data, makes the replica, and finds where to listen. */
+MUST_USE int server_open(struct server *s, struct buf *error);
+
+/* Says so, with the remedy. Returns ERR_MEMBER_UNKNOWN. */
+MUST_USE int server_was_removed(const struct server *s, struct buf *error);
+
+/* Locks the data directory, unless the process has done so. Errors: as node_dir_lock. */
+MUST_USE int server_lock(struct server *s, struct buf *error);
+
+/* Says that the data directory is that of another member. Returns ERR_MISMATCH. */
+MUST_USE int server_not_ours(const struct server *s, const char *name, const char *cluster,
+                             struct buf *error);
+
+struct node_data_options server_data_options(struct server *s);
+struct signer server_signer(struct tls_identity *key);
+
+/* Functions that wait before the node serves run the loop. A signal ends them with ERR_CLOSED. */
+
+/* server_listen.c. Sets both places, from the options or else from `self`; waits for names. */
+MUST_USE int server_listen_find(struct server *s, const struct member_attributes *self,
+                                struct buf *error);
+/* Whether the node could listen now, as far as its addresses are known. */
+MUST_USE int server_listen_try(struct server *s, const struct member_attributes *self,
+                               struct buf *error);
+
+/* server_heal.c. `cause` has ended the last life, and `error` has its line. ERR_MEMBER_UNKNOWN
+ * stands for a removed member. OK: there is new data to serve from. */
+MUST_USE int server_heal(struct server *s, int cause, struct buf *error);
+bool server_heal_may(const struct server *s, int cause); /* whether to call it */
+bool server_ticket_unspent(const struct server *s); /* the command has a secret that is new here */
+
+/* server_claim.c. Asks the members of the ticket, or (NULL) of the card, until they give a final
+ * answer. `proof`: NULL after etcd's MemberAdd. More errors: ERR_MEMBER_UNKNOWN, ERR_EXISTS (as in
+ * join_hear), ERR_MISMATCH (another cluster), and those of listening and of the disk. */
+MUST_USE int server_claim(struct server *s, const struct ticket *ticket, struct tls_identity *proof,
+                          const struct member_attributes *self, struct buf *error);
+
+/* server_members.c. */
+struct server_peer *server_peer(struct server *s, uint32_t id); /* NULL: there is none */
+const char *server_node_name(struct server *s, uint32_t id);
+void server_dial(struct transport *t, uint32_t id, const char *address);
+void server_members_dial(struct server *s); /* the replica's peers, and no others */
+void server_members_note(struct server *s); /* once the cluster has begun: for log and card */
+
 /* server_disk.c: the workers. */
 MUST_USE int server_disk_start(struct server *s, struct buf *error);
 void server_disk_stop(struct server *s); /* runs what is queued to its end */
 void server_disk_carry_out(struct server *s, struct replica_output *output);
 bool server_disk_behind(const struct server *s); /* too many writes wait: take no more from peers */
+void server_disk_save_card(struct server *s);    /* if it is due */
 void server_disk_ask_size(struct server *s, uint64_t now_us);
 
 /* server_peer.c: the other nodes. */
 MUST_USE int server_peer_start(struct server *s, struct buf *error);
-const char *server_node_name(const struct server *s, uint32_t id);
 /* Logs now and then that there is no quorum, or which members a new cluster waits for, and why. */
 void server_peer_await(struct server *s, const struct replica_status *status);
 void server_peer_send(struct server *s, struct list *messages); /* frees them */

@@ -24,84 +24,69 @@ STATIC_ASSERT((int) NODE_KEY_SIZE == (int) TLS_KEY_SIZE, "a node is known by its
 enum {
     REPEAT_MS = 60 * 1000, /* the log repeats what lasts after this */
     AWAIT_MS = 3000,       /* members that are started together have met by then */
-    STRANGERS = NODES_MAX, /* the first slot of those that are no peers */
-    STRANGERS_MS = 1000,   /* they decide how often they are refused */
+    STRANGERS_MS = 1000,   /* strangers decide how often they are refused */
 };
 
-/* Whether to log this now. The log does not repeat itself about a peer within a minute, nor say of
- * a stranger what it has said about a peer: a refused peer is refused on the connections of both
- * sides, for one reason. */
-static bool is_news(struct server *s, uint32_t slot, const char *reason)
+/* The log does not repeat itself within a minute. */
+static bool was_said(const struct server *s, const struct server_news *news, const char *reason)
 {
-    uint64_t now = uv_now(s->loop);
-    for (uint32_t i = 0; i < ARRAY_SIZE(s->news); i++) {
-        if ((i == slot || slot >= STRANGERS) && strcmp(s->news[i].reason, reason) == 0 &&
-            now - s->news[i].logged_ms < REPEAT_MS) {
-            return false;
-        }
-    }
-    (void) snprintf(s->news[slot].reason, REASON_SIZE, "%s", reason); /* cut */
-    s->news[slot].logged_ms = now;
-    return true;
+    return strcmp(news->reason, reason) == 0 && uv_now(s->loop) - news->logged_ms < REPEAT_MS;
 }
 
-static uint32_t slot_of(const struct server *s, uint32_t peer)
+static void note_said(const struct server *s, struct server_news *news, const char *reason)
 {
-    const struct transport_options *o = &s->options->transport;
-    for (uint32_t i = 0; i < o->peers_count; i++) {
-        if (o->peers[i].id == peer) {
-            return i;
-        }
-    }
-    return STRANGERS;
+    (void) snprintf(news->reason, REASON_SIZE, "%s", reason); /* cut */
+    news->logged_ms = uv_now(s->loop);
 }
 
 static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
 {
     struct server *s = ctx;
-    uint32_t slot = slot_of(s, peer);
-    uint64_t bit = UINT64_C(1) << slot;
-    bool was_up = (s->linked & bit) != 0;
-    const char *name = s->options->peer_names[slot];
-    const struct transport_peer *p = &s->options->transport.peers[slot];
-    s->linked = up ? s->linked | bit : s->linked & ~bit;
+    struct server_peer *p = server_peer(s, peer);
     if (up) {
-        s->news[slot].reason[0] = '\0';
-        DIAG_INFO("connected to node %u (%s, %s)", peer, name, address_text(p->host, p->port).text);
-    } else if (s->fatal == OK && is_news(s, slot, reason)) {
+        p->news.reason[0] = '\0';
+        DIAG_INFO("connected to node %u (%s, %s)", peer, p->name, p->address.text);
+    } else if (s->fatal == OK && !p->leaving && !was_said(s, &p->news, reason)) {
+        note_said(s, &p->news, reason);
         DIAG_WARN("%s node %u (%s, %s): %s; trying again",
-                  was_up ? "lost the connection to" : "cannot reach", peer, name,
-                  address_text(p->host, p->port).text, reason);
+                  p->linked ? "lost the connection to" : "cannot reach", peer, p->name,
+                  p->address.text, reason);
     }
+    p->linked = up;
 }
 
 /* A stranger may claim to be a peer, so the line has its address. It may also connect as often as
- * it likes, so one line a second is enough. */
+ * it likes, so one line a second is enough. A refused peer is refused on the connections of both
+ * sides, for one reason. */
 static void on_refused(void *ctx, const char *address, const char *reason)
 {
     struct server *s = ctx;
-    uint64_t now = uv_now(s->loop);
-    if (now - s->refused_ms >= STRANGERS_MS &&
-        is_news(s, STRANGERS + s->refused_next % SERVER_NEWS_STRANGERS, reason)) {
-        s->refused_ms = now;
-        s->refused_next++;
+    bool said = uv_now(s->loop) - s->refused_ms < STRANGERS_MS;
+    for (size_t i = 0; i < ARRAY_SIZE(s->peers) && !said; i++) {
+        said = was_said(s, &s->peers[i].news, reason);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(s->strangers) && !said; i++) {
+        said = was_said(s, &s->strangers[i], reason);
+    }
+    if (!said) {
+        s->refused_ms = uv_now(s->loop);
+        note_said(s, &s->strangers[s->refused_next++ % SERVER_NEWS_STRANGERS], reason);
         DIAG_WARN("refused a connection to the peer port from %s: %s", address, reason);
     }
 }
 
-const char *server_node_name(const struct server *s, uint32_t id)
-{
-    return id == s->options->identity.node ? s->options->node_name
-                                           : s->options->peer_names[slot_of(s, id)];
-}
-
 void server_peer_await(struct server *s, const struct replica_status *status)
 {
-    const struct transport_peer *p = s->options->transport.peers;
-    uint32_t members = s->options->transport.peers_count + 1;
-    uint32_t here = 1 + (uint32_t) __builtin_popcountll(s->linked);
+    uint32_t voters = configuration_votes(replica_members(s->replica), s->data.id);
+    uint32_t here = voters;
     uint64_t now = uv_now(s->loop);
-    if (status->begun && here > members / 2) {
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        if (status->peers[i].voter && !status->peers[i].leaving) {
+            voters++;
+            here += transport_connected(s->transport, status->peers[i].id);
+        }
+    }
+    if (status->begun && here > voters / 2) {
         s->await_ms = now + AWAIT_MS;
         return;
     }
@@ -110,19 +95,19 @@ void server_peer_await(struct server *s, const struct replica_status *status)
     }
     s->await_ms = now + REPEAT_MS;
     if (status->begun) {
-        DIAG_WARN("no quorum: %u of %u nodes here; reads and writes wait for %u more", here,
-                  members, members / 2 + 1 - here);
+        DIAG_WARN("no quorum: %u of %u nodes here; reads and writes wait for %u more", here, voters,
+                  voters / 2 + 1 - here);
         return;
     }
-    for (uint32_t i = 0; i < status->peers_count; i++) { /* in the order of the transport's */
-        const char *reason = transport_connected(s->transport, p[i].id)
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        const struct server_peer *p = server_peer(s, status->peers[i].id);
+        const char *reason = transport_connected(s->transport, p->id)
                                  ? "it waits for other members; its log says for which"
-                                 : s->news[i].reason;
+                                 : p->news.reason;
 
         if (status->peers[i].awaited) {
-            DIAG_WARN("the cluster has not begun: waiting for node %u (%s, %s): %s", p[i].id,
-                      s->options->peer_names[i], address_text(p[i].host, p[i].port).text,
-                      reason[0] == '\0' ? "no answer yet" : reason);
+            DIAG_WARN("the cluster has not begun: waiting for node %u (%s, %s): %s", p->id, p->name,
+                      p->address.text, reason[0] == '\0' ? "no answer yet" : reason);
         }
     }
 }
@@ -227,7 +212,9 @@ int server_peer_start(struct server *s, struct buf *error)
     arena_init(&s->peer_arena, PEER_ARENA_CHUNK, PEER_ARENA_MAX);
     buf_init(&s->peer_head, SIZE_MAX);
     s->await_ms = uv_now(s->loop) + AWAIT_MS;
-    options.listen_host = s->peer_host.text;
+    options.listen_host = s->peer_place.host.text;
+    options.listen_port = s->peer_place.port;
+    options.self = s->data.id;
     options.identity = s->key;
     options.make_hello = make_hello;
     options.on_hello = on_hello;
@@ -235,7 +222,11 @@ int server_peer_start(struct server *s, struct buf *error)
     options.on_link = on_link;
     options.on_refused = on_refused;
     options.ctx = s;
-    return transport_new(s->loop, &options, &s->transport, error);
+    int err = transport_new(s->loop, &options, &s->transport, error);
+    if (err == OK) {
+        server_members_dial(s);
+    }
+    return err;
 }
 
 /* The message's head is copied, the values are referred to. */

@@ -110,7 +110,7 @@ int ticket_parse(const char *token, struct ticket *ret_ticket, struct buf *error
         struct address_text host;
         uint16_t port;
         size_t length = strcspn(p, ",");
-        good = t.peers_count < TICKET_PEERS_MAX && length < ADDRESS_TEXT_SIZE;
+        good = t.peers_count < MEMBERS_MAX && length < ADDRESS_TEXT_SIZE;
         if (good) {
             memcpy(t.peers[t.peers_count].text, p, length);
             good = address_split(t.peers[t.peers_count++].text, &host, &port) == OK;

@@ -1,5 +1,5 @@
 /*
- * ticket.h - what `synod member add` hands to `synod serve --join`.
+ * ticket.h - what `synod member add` hands to `synod serve --join` (docs/members.md).
  *
  *     token:  CODE@HOST:PORT,HOST:PORT,...
  *     CODE:   base 32 of  secret (16) | configuration u16 | pins (12 each) | CRC-32C u32
@@ -16,14 +16,14 @@
 #include "net/address.h"
 #include "net/tls.h"
 
-enum { TICKET_PINS_MAX = 3, TICKET_PIN_SIZE = 12, TICKET_PEERS_MAX = 16 };
+enum { TICKET_PINS_MAX = 3, TICKET_PIN_SIZE = 12 };
 
 struct ticket {
     uint8_t secret[TLS_SECRET_SIZE];
     uint32_t configuration; /* one that holds the invitation */
     uint8_t pins[TICKET_PINS_MAX][TICKET_PIN_SIZE];
     uint32_t pins_count; /* 0: the token had only addresses, and there is no secret */
-    struct address_text peers[TICKET_PEERS_MAX]; /* HOST:PORT of members */
+    struct address_text peers[MEMBERS_MAX]; /* HOST:PORT of members */
     uint32_t peers_count;
 };
 

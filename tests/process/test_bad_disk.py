@@ -20,7 +20,7 @@ LOG_LINE = re.compile(r"^\d{4}-\d\d-\d\dT\S+ (ERROR|WARN|INFO|DEBUG) ")
 VICTIM = 3
 # The one advice about damaged data (kv/disk/remedy.h). An empty directory in its place would be short of
 # votes, promises and perhaps the second copy of a write.
-REMEDY = "keep the node stopped, or restore a copy of its data directory made after it last ran"
+REMEDY = "restore a copy of its data directory made after it last ran"
 BLOCK_SIZE = 32768  # of LevelDB's write-ahead files
 
 
@@ -38,7 +38,7 @@ class Image(Cluster):
     """A cluster that was killed at rest, as it is on disk; may be put back any number of times."""
 
     def __init__(self, engine, writes, sections):
-        super().__init__(nodes=3, engine=engine, sections=sections)
+        super().__init__(nodes=3, engine=engine, sections={**sections, "node": {"heal": "ask"}})
         self.image = os.path.join(self.dir, "image")
         try:
             self._make(writes)

@@ -141,13 +141,13 @@ def test_data_directory_of_another_is_refused():
         second = f'    - {{id: 2, peer: "127.0.0.1:{port}", client: "127.0.0.1:{port + 1}"}}\n'
         for old, new, node, words in (
                 ("name: test", "name: other", 1, ("belongs to cluster", "another directory")),
-                ("{id: 1,", "{id: 2,", 2, ("belongs to node 1, this is node 2", "--data-dir")),
-                ('"}\n', '"}\n' + second, 1, ("a cluster of members 1", "the members stay"))):
+                ("{id: 1,", "{id: 2,", 2, ("belongs to node 1, this is node 2", "--data-dir"))):
             result = serve(changed(c, old, new), "--node", str(node), *data)
             the_line(result, LOCAL, c[1].data_dir, *words)
             assert b"unused" not in result.stderr
-        c.start()
+        c[1].start(config=changed(c, '"}\n', '"}\n' + second))
         assert c.get("a") == "1"
+        assert "the file lists members 1, 2, which counts only for a new cluster" in c[1].log()
 
 
 def test_data_directory_that_cannot_be_is_told():

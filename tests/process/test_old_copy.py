@@ -13,7 +13,7 @@ from synod_cluster import LOCAL, OK, REFUSED, Cluster, run_cases, synod, wait_fo
 
 LOG_LINE = re.compile(r"^\d{4}-\d\d-\d\dT\S+ (ERROR|WARN|INFO|DEBUG) ")
 VICTIM = 3
-FAST = {"timing": {"election_ms": 300}}
+FAST = {"timing": {"election_ms": 300}, "node": {"heal": "ask"}}
 
 
 def put_some(c, prefix, node=None):

@@ -10,8 +10,8 @@ from load import BENCH, Load, check
 from synod_cluster import LOCAL, OK, SYNOD, Cluster, run_cases, wait_for
 
 ODD = 3
-TIMING = {"timing": {"election_ms": 300}}
-REMEDY = "keep the node stopped, or restore a copy of its data directory made after it last ran"
+TIMING = {"timing": {"election_ms": 300}, "node": {"heal": "ask"}}
+REMEDY = "restore a copy of its data directory made after it last ran"
 
 
 def state_of_another_cluster(c):

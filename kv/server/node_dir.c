@@ -1,0 +1,273 @@
+/*
+ * node_dir.c - see node_dir.h. docs/storage-format.md has the bytes of the card.
+ */
+#include "kv/server/node_dir.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/diag.h"
+#include "base/enc.h"
+#include "base/mem.h"
+
+enum { CARD_VERSION = 1 };
+
+/* ---- The card */
+
+static void put(struct node_card *card, const void *data, size_t size)
+{
+    ASSERT(size <= sizeof card->bytes - card->size); /* the texts of a configuration have a limit */
+    memcpy(card->bytes + card->size, data, size);
+    card->size += size;
+}
+
+static void put_number(struct node_card *card, uint32_t number)
+{
+    uint8_t bytes[ENC_VARINT_MAX];
+    put(card, bytes, enc_put_varint(bytes, number));
+}
+
+static void put_text(struct node_card *card, const char *text)
+{
+    put(card, text, strlen(text) + 1);
+}
+
+static const char *get_text(struct reader *in)
+{
+    struct bytes text = reader_bytes(in, strnlen((const char *) in->p, reader_left(in)) + 1);
+    return in->failed ? "" : (const char *) text.data;
+}
+
+static void get_key(struct reader *in, struct node_key *ret_key)
+{
+    for (size_t i = 0; i < NODE_KEY_SIZE; i++) {
+        ret_key->bytes[i] = reader_u8(in);
+    }
+}
+
+static bool card_decode(struct node_card *card)
+{
+    struct configuration *c = &card->members;
+    struct reader in;
+    reader_init(&in, bytes_of(card->bytes, card->size));
+    uint32_t crc = reader_u32(&in);
+    if (crc != crc32c(0, in.p, reader_left(&in)) || reader_varint(&in) != CARD_VERSION) {
+        return false;
+    }
+    card->id = (uint32_t) reader_varint(&in);
+    card->identity.node = (uint32_t) reader_varint(&in);
+    (void) snprintf(card->identity.name, CLUSTER_NAME_SIZE, "%s", get_text(&in)); /* it fits */
+    card->sessions_max = (uint32_t) reader_varint(&in);
+    get_key(&in, &card->ticket);
+    *c = (struct configuration){.number = (uint32_t) reader_varint(&in)};
+    for (uint32_t i = 0; i < NODES_MAX && reader_left(&in) > 0; i++) {
+        c->members.ids[c->members.count++] = (uint32_t) reader_varint(&in);
+        get_key(&in, &c->keys[i]);
+        c->attributes[i].suffrage = reader_u8(&in);
+        c->attributes[i].invited = reader_u8(&in) != 0;
+        c->attributes[i].name = get_text(&in);
+        c->attributes[i].peer = get_text(&in);
+        c->attributes[i].client = get_text(&in);
+    }
+    return !in.failed && membership_valid(&c->members) && configuration_key(c, card->id) != NULL;
+}
+
+void node_card_set(struct node_card *card, const struct configuration *members)
+{
+    card->size = 4;
+    put_number(card, CARD_VERSION);
+    put_number(card, card->id);
+    put_number(card, card->identity.node);
+    put_text(card, card->identity.name);
+    put_number(card, card->sessions_max);
+    put(card, card->ticket.bytes, NODE_KEY_SIZE);
+    put_number(card, members->number);
+    for (uint32_t i = 0; i < members->members.count; i++) {
+        const struct member_attributes *m = &members->attributes[i];
+        put_number(card, members->members.ids[i]);
+        put(card, members->keys[i].bytes, NODE_KEY_SIZE);
+        put_number(card, m->suffrage);
+        put_number(card, m->invited);
+        put_text(card, m->name);
+        put_text(card, m->peer);
+        put_text(card, m->client);
+    }
+    enc_put_u32(card->bytes, crc32c(0, card->bytes + 4, card->size - 4));
+    bool good = card_decode(card);
+    ASSERT(good);
+}
+
+void node_card_load(struct node_card *card, const char *dir)
+{
+    FILE *file = fopen(node_dir_path(dir, "members").text, "re");
+    card->size = 0;
+    if (file != NULL) {
+        card->size = fread(card->bytes, 1, sizeof card->bytes, file);
+        (void) fclose(file); /* nothing was written */
+    }
+    if (!card_decode(card)) {
+        memset(card, 0, sizeof *card);
+    }
+}
+
+/* ---- Files */
+
+static int failed(struct buf *error, const char *doing, const char *dir, const char *name)
+{
+    bool full = errno == ENOSPC || errno == EDQUOT;
+    ERR_IGNORE(
+        buf_printf(error, "cannot %s %s/%s: %s; %s", doing, dir, name, strerror(errno),
+                   full ? "free space on that file system" : "check the permissions and the disk"));
+    return full ? ERR_NO_SPACE : ERR_IO;
+}
+
+/* False: errno says why, also if `fd` is that of a failed open. */
+static bool sync_and_close(int fd)
+{
+    if (fd < 0) {
+        return false;
+    }
+    bool good = fsync(fd) == 0;
+    return close(fd) == 0 && good;
+}
+
+static bool sync_dir(const char *dir)
+{
+    return sync_and_close(open(dir, O_RDONLY | O_CLOEXEC));
+}
+
+struct node_path node_dir_path(const char *dir, const char *name)
+{
+    struct node_path path;
+    (void) snprintf(path.text, sizeof path.text, "%.4096s/%.62s", dir, name);
+    return path;
+}
+
+bool node_dir_has(const char *dir, const char *name)
+{
+    struct stat st;
+    return lstat(node_dir_path(dir, name).text, &st) == 0;
+}
+
+int node_dir_sync(const char *dir, struct buf *error)
+{
+    return sync_dir(dir) ? OK : failed(error, "sync", dir, "");
+}
+
+int node_dir_write(const char *dir, const char *name, struct bytes content, struct buf *error)
+{
+    const struct node_path temporary = node_dir_path(dir, "file.tmp");
+    int fd = open(temporary.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    errno = fd < 0 ? errno : ENOSPC; /* for a short write */
+    bool written = fd >= 0 && write(fd, content.data, content.size) == (ssize_t) content.size;
+    if (!sync_and_close(fd) || !written ||
+        rename(temporary.text, node_dir_path(dir, name).text) != 0 || !sync_dir(dir)) {
+        return failed(error, "write", dir, name);
+    }
+    return OK;
+}
+
+int node_dir_lock(const char *dir, int *ret_fd, struct buf *error)
+{
+    const struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    const struct node_path path = node_dir_path(dir, "lock");
+    int fd = open(path.text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return failed(error, "open", dir, "lock");
+    }
+    /* A file system without locks fails otherwise. */
+    if (fcntl(fd, F_SETLK, &lock) != 0 && (errno == EAGAIN || errno == EACCES)) {
+        (void) close(fd); /* nothing was written */
+        ERR_IGNORE(buf_printf(error,
+                              "data directory %s is used by a running process; stop that process "
+                              "(fuser %s shows it); each node needs a data directory of its own",
+                              dir, path.text));
+        return ERR_LOCKED;
+    }
+    *ret_fd = fd;
+    return OK;
+}
+
+/* ---- From the old data to the new */
+
+/* Moves FROM/NAME to TO/NAME durably, if it is there. */
+static int move(const char *from, const char *to, const char *name, struct buf *error)
+{
+    if (rename(node_dir_path(from, name).text, node_dir_path(to, name).text) != 0) {
+        return errno == ENOENT ? OK : failed(error, "move", from, name);
+    }
+    return sync_dir(to) && sync_dir(from) ? OK : failed(error, "move", from, name);
+}
+
+/* Whatever is still in joining/ shows that its namesake in DIR is old. */
+static int exchange(const char *dir, const char *joining, const char *old, struct buf *error)
+{
+    static const char *const names[] = {"log", "state", "key", "members"};
+    if ((mkdir(old, 0755) != 0 && errno != EEXIST) || !sync_dir(joining)) {
+        return failed(error, "make", joining, "old");
+    }
+    int err = move(dir, old, "removed", error);
+    err = err != OK ? err : move(dir, old, "state2", error);
+    for (size_t i = 0; i < ARRAY_SIZE(names) && err == OK; i++) {
+        if (node_dir_has(joining, names[i])) {
+            err = move(dir, old, names[i], error);
+            err = err != OK ? err : move(joining, dir, names[i], error);
+        }
+    }
+    return err;
+}
+
+/* Gives `old` its lasting name, by the time when it was filled. */
+static int keep(const char *dir, const char *old, struct buf *error)
+{
+    char name[48];
+    struct stat st;
+    struct tm tm;
+    if (rmdir(old) == 0 || stat(old, &st) != 0) {
+        return OK; /* there was no old data */
+    }
+    do {
+        (void) strftime(name, sizeof name,
+                        node_dir_has(old, "removed") ? "removed-%F-%H%M%S" : "damaged-%F-%H%M%S",
+                        gmtime_r(&st.st_mtime, &tm)); /* it fits */
+        st.st_mtime++;
+    } while (node_dir_has(dir, name));
+    if (rename(old, node_dir_path(dir, name).text) != 0 || !sync_dir(dir)) {
+        return failed(error, "make", dir, name);
+    }
+    DIAG_WARN("the old data is now in %s/%s; delete it when this node has caught up", dir, name);
+    return OK;
+}
+
+int node_dir_settle(const char *dir, struct buf *error)
+{
+    const struct node_path joining = node_dir_path(dir, "joining");
+    const struct node_path old = node_dir_path(joining.text, "old");
+    int err =
+        node_dir_has(joining.text, "members") ? exchange(dir, joining.text, old.text, error) : OK;
+    err = err != OK ? err : keep(dir, old.text, error);
+    (void) rmdir(joining.text); /* if it is empty */
+    return err;
+}
+
+uint32_t node_dir_damaged(const char *dir)
+{
+    uint32_t count = 0;
+    DIR *list = opendir(dir);
+    if (list == NULL) {
+        return 0;
+    }
+    for (const struct dirent *e = readdir(list); e != NULL; e = readdir(list)) {
+        count += bytes_has_prefix(bytes_str(e->d_name), bytes_str("damaged-"));
+    }
+    (void) closedir(list); /* nothing was written */
+    return count;
+}

@@ -1,0 +1,337 @@
+/*
+ * server_claim.c - a node without an id asks members for one (kv/replica/join.h), and fills
+ * DIR/joining with the answer (node_dir.h). It touches nothing else in the directory.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <uv.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "kv/replica/join.h"
+#include "kv/server/server_internal.h"
+
+enum {
+    ASK_MS = 400,          /* each member at least this often */
+    TELL_MS = 2000,        /* the log says what the node waits for, first after this */
+    REPEAT_MS = 60 * 1000, /* and then after this */
+    LAG_MS = 2000,         /* a member learns of an invitation within this */
+    ALIVE_ELECTIONS = 20,  /* a member that is heard for so long is not this node's last life */
+    ARENA_CHUNK = 16 * 1024,
+    ARENA_MAX = 1024 * 1024,
+};
+
+struct contact {
+    const char *address;
+    char reason[256]; /* why its last answer was no welcome */
+    bool foreign;
+    uint64_t in_use_ms; /* since when it says so; 0: it does not */
+};
+
+struct claim {
+    struct server *server;
+    const struct ticket *ticket; /* NULL: the old key is the proof */
+    struct applicant applicant;
+    struct tls_identity *key;
+    struct node_path dir; /* joining/ */
+    struct contact contacts[NODES_MAX];
+    uint32_t contacts_count;
+    uint64_t began_ms;
+    bool pending; /* a member works on it */
+    struct peer_hello answer;
+    struct welcome welcome;
+    int result; /* ERR_AGAIN: none yet */
+    struct buf *error;
+};
+
+/* ---- Whom to ask */
+
+static void add_contact(struct claim *c, const char *address)
+{
+    for (uint32_t i = 0; i < c->contacts_count; i++) {
+        if (strcmp(c->contacts[i].address, address) == 0) {
+            return;
+        }
+    }
+    if (c->contacts_count < NODES_MAX) {
+        c->contacts[c->contacts_count++] = (struct contact){address, "no answer yet", false, 0};
+    }
+}
+
+static void add_members(struct claim *c, const struct configuration *members)
+{
+    for (uint32_t i = 0; members != NULL && i < members->members.count; i++) {
+        const struct member_attributes *m = &members->attributes[i];
+        if (strcmp(m->name, c->applicant.attributes.name) != 0) {
+            add_contact(c, m->peer);
+        }
+    }
+}
+
+static bool is_trusted(const struct claim *c, const struct node_key *key)
+{
+    if (c->ticket == NULL) {
+        return configuration_find(&c->server->found.members, key) != 0;
+    }
+    return c->ticket->pins_count == 0 || ticket_pins(c->ticket, key);
+}
+
+/* ---- Answers. Each function gives ERR_AGAIN to go on, and says why in `why`. */
+
+static int hear_foreign(const struct claim *c, struct buf *why)
+{
+    bool all = c->ticket != NULL;
+    for (uint32_t i = 0; i < c->contacts_count; i++) {
+        all = all && c->contacts[i].foreign;
+    }
+    ERR_IGNORE(buf_printf(why, "it is a node of another cluster, or has a new key%s",
+                          all ? "; correct the addresses in the token, or get a new command from "
+                                "'synod member replace'"
+                              : ""));
+    return all ? ERR_MISMATCH : ERR_AGAIN;
+}
+
+static int hear_unknown(const struct claim *c, uint64_t waited_ms, struct buf *why)
+{
+    const struct member_attributes *self = &c->applicant.attributes;
+    if (c->ticket == NULL) {
+        ERR_IGNORE(
+            buf_printf(why, "the cluster has removed or replaced this member; " REMEDY_REMOVED));
+    } else if (c->ticket->pins_count > 0) {
+        ERR_IGNORE(
+            buf_printf(why,
+                       "the secret of this command was used before, or its member was "
+                       "removed; to start a node that has joined, give its --data-dir; else "
+                       "'synod member replace %s' or 'synod member add' prints a new command",
+                       self->name[0] != '\0' ? self->name : "NAME"));
+    } else {
+        ERR_IGNORE(buf_printf(why,
+                              "cluster '%s' expects no new member at %s without a secret; run "
+                              "'etcdctl member add' with this peer address, or 'synod member add'",
+                              c->answer.name, self->peer));
+        return waited_ms < LAG_MS || c->pending ? ERR_AGAIN : ERR_MEMBER_UNKNOWN;
+    }
+    return ERR_MEMBER_UNKNOWN;
+}
+
+/* A copy that waited on would displace the original at its next restart. */
+static int hear_in_use(const struct claim *c, uint64_t waited_ms, struct buf *why)
+{
+    uint64_t patience_us = ALIVE_ELECTIONS * c->server->options->replica.consensus.election_us;
+    if (c->ticket != NULL && c->ticket->pins_count == 0) {
+        ERR_IGNORE(buf_printf(
+            why, "another member has this name or client address; correct --name or --client"));
+        return ERR_EXISTS;
+    }
+    ERR_IGNORE(buf_printf(
+        why,
+        "this member runs elsewhere, from another copy of the directory; keep this copy stopped"));
+    return waited_ms * 1000 < patience_us ? ERR_AGAIN : ERR_EXISTS;
+}
+
+static int hear(struct claim *c, struct contact *contact, struct buf *why)
+{
+    const struct server *s = c->server;
+    uint64_t now = uv_now(s->loop);
+    uint32_t since = c->ticket != NULL ? c->ticket->configuration : s->found.members.number;
+    if (c->answer.version == PEER_VERSION && c->answer.known < since) {
+        ERR_IGNORE(buf_printf(why, "it has not heard of configuration %u yet", since));
+        return ERR_AGAIN;
+    }
+    int err = join_hear(&c->applicant, &c->answer, &c->welcome);
+    contact->in_use_ms = err != ERR_EXISTS ? 0 : contact->in_use_ms != 0 ? contact->in_use_ms : now;
+    switch (err) {
+    case OK:
+        return OK;
+    case ERR_MEMBER_UNKNOWN:
+        return hear_unknown(c, now - c->began_ms, why);
+    case ERR_EXISTS:
+        return hear_in_use(c, now - contact->in_use_ms, why);
+    case ERR_AGAIN:
+        c->pending = true;
+        ERR_IGNORE(buf_printf(why, "it needs a quorum of the other members"));
+        return err;
+    default:
+        ERR_IGNORE(buf_printf(why, "it runs another version of synod"));
+        return ERR_AGAIN;
+    }
+}
+
+/* ---- The transport's callbacks. Every connection ends after the hellos. */
+
+static int make_hello(void *ctx, uint32_t to, struct buf *out)
+{
+    const struct claim *c = ctx;
+    struct peer_hello hello;
+    (void) to;
+    join_hello(&c->applicant, &hello);
+    return wire_hello_encode(&hello, out);
+}
+
+static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret_peer,
+                    struct buf *why)
+{
+    struct claim *c = ctx;
+    struct contact *contact = &c->contacts[g->dialled - 1];
+    struct node_key key;
+    struct arena arena;
+    (void) ret_peer;
+    arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
+    int err = c->result == ERR_AGAIN ? wire_hello_decode(g->body, &arena, &c->answer) : ERR_CLOSED;
+    arena_release(&arena);
+    if (err != OK) {
+        return err;
+    }
+    memcpy(key.bytes, g->key, NODE_KEY_SIZE);
+    contact->foreign = !is_trusted(c, &key);
+    c->result = contact->foreign ? hear_foreign(c, why) : hear(c, contact, why);
+    if (c->result != ERR_AGAIN) {
+        uv_stop(c->server->loop);
+    }
+    if (c->result != ERR_AGAIN && c->result != OK) {
+        ERR_IGNORE(buf_printf(c->error, "cannot join at %s: %.*s", contact->address,
+                              (int) why->size, (const char *) why->data));
+    }
+    return ERR_CLOSED;
+}
+
+static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
+{
+    struct contact *contact = &((struct claim *) ctx)->contacts[peer - 1];
+    (void) up;
+    (void) snprintf(contact->reason, sizeof contact->reason, "%s", reason); /* cut */
+}
+
+static void tell(uv_timer_t *timer)
+{
+    struct claim *c = timer->data;
+    struct buf line;
+    buf_init(&line, DIAG_TEXT_MAX / 2 + sizeof c->contacts[0].reason);
+    for (uint32_t i = 0; i < c->contacts_count; i++) {
+        ERR_IGNORE(buf_printf(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason));
+    }
+    DIAG_WARN("waiting to join the cluster: %.*sstart the members that are down; trying again",
+              (int) line.size, (const char *) line.data);
+    buf_release(&line);
+    c->pending = false; /* another node may have taken the invitation meanwhile */
+}
+
+/* Runs the loop until there is a result or a signal. */
+static int ask(struct claim *c)
+{
+    struct server *s = c->server;
+    struct transport *transport;
+    struct transport_options options = s->options->transport;
+    options.identity = c->key;
+    options.reconnect_min_ms = u64_min(options.reconnect_min_ms, ASK_MS);
+    options.reconnect_max_ms = ASK_MS;
+    options.make_hello = make_hello;
+    options.on_hello = on_hello;
+    options.on_link = on_link;
+    options.ctx = c;
+    int err = transport_new(s->loop, &options, &transport, c->error);
+    if (err != OK) {
+        return err;
+    }
+    for (uint32_t i = 0; i < c->contacts_count; i++) {
+        server_dial(transport, i + 1, c->contacts[i].address);
+    }
+    uv_update_time(s->loop);
+    c->began_ms = uv_now(s->loop);
+    s->timer->data = c;
+    ERR_IGNORE(uv_timer_start(s->timer, tell, TELL_MS, REPEAT_MS)); /* not closing */
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                    /* until uv_stop */
+    ERR_IGNORE(uv_timer_stop(s->timer));
+    transport_close(transport, NULL, NULL);
+    return c->result == ERR_AGAIN ? ERR_CLOSED : c->result;
+}
+
+/* ---- The new directory */
+
+/* The cluster may have taken the key of an earlier attempt, so that one stays. */
+static int open_new_key(struct claim *c)
+{
+    const struct node_path path = node_dir_path(c->dir.text, "key");
+    int err = tls_identity_open(path.text, &c->key, c->error);
+    if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
+        buf_clear(c->error);
+        (void) unlink(path.text); /* else the next call fails */
+        err = tls_identity_create(path.text, c->error);
+        err = err != OK ? err : tls_identity_open(path.text, &c->key, c->error);
+    }
+    if (err == OK) {
+        memcpy(c->applicant.key.bytes, tls_identity_key(c->key), NODE_KEY_SIZE);
+    }
+    return err;
+}
+
+static int fill(struct claim *c)
+{
+    struct server *s = c->server;
+    struct node_card *card = &s->card;
+    struct configuration members;
+    const char *dir = c->dir.text;
+    uint32_t machine = c->ticket == NULL ? s->found.identity.node : s->options->identity.node;
+    card->id = c->welcome.id;
+    card->identity.node = machine != 0 ? machine : card->id;
+    card->identity.engine = c->answer.engine;
+    memcpy(card->identity.name, c->answer.name, CLUSTER_NAME_SIZE);
+    card->sessions_max = c->answer.sessions_max;
+    card->ticket = c->ticket == NULL ? s->found.ticket : c->applicant.proof;
+    stop_sign_configuration(&c->welcome.sign, &members);
+    node_card_set(card, &members);
+    DIAG_INFO("joined cluster '%s' as node %u (%s)", card->identity.name, card->id,
+              configuration_member(&members, card->id)->name);
+
+    struct node_data_options o = server_data_options(s);
+    o.dir = dir;
+    o.identity = &card->identity;
+    int err = store_destroy(o.log_store, node_dir_path(dir, "log").text, NULL, c->error);
+    if (err == OK) {
+        err = store_destroy(o.state_store, node_dir_path(dir, "state").text, NULL, c->error);
+    }
+    if (err == OK) {
+        err = node_data_join(&o, &c->answer.configuration, &c->welcome, c->error);
+    }
+    return err != OK ? err
+                     : node_dir_write(dir, "members", bytes_of(card->bytes, card->size), c->error);
+}
+
+int server_claim(struct server *s, const struct ticket *ticket, struct tls_identity *proof,
+                 const struct member_attributes *self, struct buf *error)
+{
+    struct claim c = {
+        .server = s,
+        .ticket = ticket,
+        .applicant = {.signer = server_signer(proof), .attributes = *self},
+        .dir = node_dir_path(s->options->data_dir, "joining"),
+        .result = ERR_AGAIN,
+        .error = error,
+    };
+    if (proof != NULL) {
+        memcpy(c.applicant.proof.bytes, tls_identity_key(proof), NODE_KEY_SIZE);
+    }
+    for (uint32_t i = 0; ticket != NULL && i < ticket->peers_count; i++) {
+        add_contact(&c, ticket->peers[i].text);
+    }
+    if (ticket == NULL || ticket->pins_count == 0) {
+        add_members(&c, &s->found.members);
+        add_members(&c, s->options->replica.file);
+    }
+    /* A secret works once, so all that can fail here comes before it is spent. */
+    int err = server_listen_try(s, self, error);
+    err = err != OK ? err : node_data_make_dirs(c.dir.text, error);
+    err = err != OK ? err : server_lock(s, error);
+    err = err != OK ? err : open_new_key(&c);
+    err = err != OK ? err : node_dir_sync(s->options->data_dir, error);
+    err = err != OK ? err : ask(&c);
+    if (err == OK) {
+        err = fill(&c);
+        value_unref(c.welcome.sign.value);
+    }
+    tls_identity_free(c.key);
+    return err;
+}

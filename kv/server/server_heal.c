@@ -1,0 +1,212 @@
+/*
+ * server_heal.c - what a node does that cannot serve from its data directory: it joins by the token
+ * in its command, or heals by its old key, or says what somebody must do (docs/members.md).
+ */
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "kv/disk/remedy.h"
+#include "kv/server/server_internal.h"
+
+/* A disk that fails so often needs a person. No program deletes the evidence. */
+enum { DAMAGED_MAX = 3 };
+
+static bool is_damage(int cause)
+{
+    return cause == ERR_CORRUPT || cause == ERR_STALE || cause == ERR_DIVERGED;
+}
+
+bool server_ticket_unspent(const struct server *s)
+{
+    const struct ticket *ticket = s->options->join;
+    if (ticket == NULL || ticket->pins_count == 0) {
+        return false;
+    }
+    struct tls_identity *proof = tls_identity_derive(ticket->secret);
+    bool spent = memcmp(tls_identity_key(proof), s->found.ticket.bytes, NODE_KEY_SIZE) == 0;
+    tls_identity_free(proof);
+    return !spent;
+}
+
+static bool is_volatile(const struct server_options *o)
+{
+    return strcmp(o->log_store, "memory") == 0 || strcmp(o->state_store, "memory") == 0;
+}
+
+static int join(struct server *s, struct buf *error)
+{
+    const struct ticket *ticket = s->options->join;
+    if (is_volatile(s->options)) {
+        ERR_IGNORE(buf_printf(error, "a node that joins needs a disk; set storage.log and "
+                                     "storage.state to leveldb"));
+        return ERR_INVALID;
+    }
+    struct tls_identity *proof =
+        ticket->pins_count > 0 ? tls_identity_derive(ticket->secret) : NULL;
+    int err = server_claim(s, ticket, proof, &s->options->self, error);
+    tls_identity_free(proof);
+    return err;
+}
+
+/* ---- Healing */
+
+/* Why the node does not heal; NULL: it does, and s->key is its old key. */
+static const char *obstacle(struct server *s)
+{
+    const struct server_options *o = s->options;
+    const struct node_card *card = &s->found;
+    struct stat dir;
+    struct stat log;
+    if (!o->heal) {
+        return "node.heal is ask";
+    }
+    if (card->id == 0) {
+        return "its file 'members' is lost";
+    }
+    if (tls_identity_open(node_dir_path(o->data_dir, "key").text, &s->key, NULL) != OK ||
+        memcmp(tls_identity_key(s->key), configuration_key(&card->members, card->id),
+               NODE_KEY_SIZE) != 0) {
+        return "its key is lost";
+    }
+    if (is_volatile(o)) {
+        return "it keeps its data in memory";
+    }
+    if (stat(o->data_dir, &dir) == 0 && lstat(node_dir_path(o->data_dir, "log").text, &log) == 0 &&
+        (S_ISLNK(log.st_mode) || log.st_dev != dir.st_dev)) {
+        return "its log is on another disk, which may only need mounting";
+    }
+    if (node_dir_damaged(o->data_dir) >= DAMAGED_MAX) {
+        return "it was damaged too often (check the disk, then delete its damaged-*)";
+    }
+    return NULL;
+}
+
+/* Appends the command that gives the member a new disk. */
+static void advise(const struct server *s, struct buf *error)
+{
+    const struct server_options *o = s->options;
+    const struct node_card *card = &s->found;
+    const struct configuration *c = card->id != 0 ? &card->members : o->replica.file;
+    const char *name = card->id != 0 ? configuration_member(c, card->id)->name : o->self.name;
+    uint32_t named = 0;
+    ERR_IGNORE(
+        buf_printf(error, "; run 'synod member replace %s", name[0] != '\0' ? name : "NAME"));
+    for (uint32_t i = 0; c != NULL && i < c->members.count && named < VOTERS_MAX; i++) {
+        const struct member_attributes *m = &c->attributes[i];
+        if (!m->invited && strcmp(m->name, name) != 0) {
+            ERR_IGNORE(buf_printf(error, "%s%s", named++ == 0 ? " --endpoints " : ",", m->client));
+        }
+    }
+    ERR_IGNORE(buf_printf(error, "' and then, with this --data-dir, the command that it prints, "
+                                 "or " REMEDY_COPY));
+}
+
+/* Whether another voter may have the data. */
+static bool is_replaceable(const struct server *s)
+{
+    const struct node_card *card = &s->found;
+    const struct configuration *file = s->options->replica.file;
+    struct membership voters;
+    if (card->id == 0) {
+        return file == NULL || file->members.count > 1;
+    }
+    configuration_voters(&card->members, &voters);
+    return voters.count > 1 || !configuration_votes(&card->members, card->id);
+}
+
+static int heal(struct server *s, int cause, struct buf *error)
+{
+    const struct node_card *card = &s->found;
+    struct buf refusal;
+    const uint8_t *remedy = memmem(error->data, error->size, "; " REMEDY, sizeof REMEDY + 1);
+    buf_truncate(error, remedy == NULL ? error->size : (size_t) (remedy - error->data));
+    if (!is_replaceable(s)) {
+        ERR_IGNORE(buf_printf(error, "; the cluster has no other voter: " REMEDY_COPY));
+        return cause;
+    }
+    const char *why = cause == ERR_EMPTY ? "its key is lost" : obstacle(s);
+    if (why != NULL) {
+        ERR_IGNORE(buf_printf(error, "; this node does not heal itself, because %s", why));
+        advise(s, error);
+        return cause;
+    }
+    DIAG_ERROR("%.*s", (int) error->size, (const char *) error->data);
+    DIAG_WARN("healing: node %u asks for a new id, and keeps its data until it has one", card->id);
+    buf_init(&refusal, DIAG_TEXT_MAX);
+    int err =
+        server_claim(s, NULL, s->key, configuration_member(&card->members, card->id), &refusal);
+    if (refusal.size > 0) {
+        ERR_IGNORE(buf_printf(error, "; %.*s", (int) refusal.size, (const char *) refusal.data));
+    }
+    buf_release(&refusal);
+    return err;
+}
+
+/* A damaged log cannot say that the command names another node's directory. */
+static int check_owner(const struct server *s, struct buf *error)
+{
+    const struct identity *have = &s->found.identity;
+    if (s->found.id == 0 ||
+        (have->node == s->identity.node && strcmp(have->name, s->identity.name) == 0)) {
+        return OK;
+    }
+    buf_clear(error);
+    return server_not_ours(s, configuration_member(&s->found.members, s->found.id)->name,
+                           have->name, error);
+}
+
+/* The node was stopped while it healed, and the cluster may have made the change. */
+static int heal_on(struct server *s, int cause, struct buf *error)
+{
+    const struct node_card *card = &s->found;
+    struct buf refusal;
+    if (!node_dir_has(s->options->data_dir, "joining/key") || obstacle(s) != NULL) {
+        return cause;
+    }
+    buf_init(&refusal, DIAG_TEXT_MAX);
+    int err =
+        server_claim(s, NULL, s->key, configuration_member(&card->members, card->id), &refusal);
+    if (err != ERR_MEMBER_UNKNOWN) {
+        buf_clear(error);
+        ERR_IGNORE(buf_append_bytes(error, buf_bytes(&refusal)));
+    }
+    buf_release(&refusal);
+    return err;
+}
+
+bool server_heal_may(const struct server *s, int cause)
+{
+    return is_damage(cause) || cause == ERR_EMPTY || cause == ERR_MEMBER_UNKNOWN ||
+           (cause == ERR_NOT_FOUND && s->options->join != NULL);
+}
+
+int server_heal(struct server *s, int cause, struct buf *error)
+{
+    const struct ticket *ticket = s->options->join;
+    if (ticket != NULL &&
+        (cause == ERR_NOT_FOUND || ticket->pins_count == 0 || server_ticket_unspent(s))) {
+        struct buf line;
+        buf_init(&line, error->size_max);
+        int err = join(s, &line);
+        /* The command of a service may hold a token of long ago. */
+        bool outdated = (err == ERR_MEMBER_UNKNOWN || err == ERR_MISMATCH) && is_damage(cause);
+        if (outdated) {
+            DIAG_WARN("%.*s", (int) line.size, (const char *) line.data);
+        } else {
+            buf_clear(error);
+            ERR_IGNORE(buf_append_bytes(error, buf_bytes(&line)));
+        }
+        buf_release(&line);
+        if (!outdated) {
+            return err;
+        }
+    }
+    int err = check_owner(s, error);
+    if (err != OK) {
+        return err;
+    }
+    return cause == ERR_MEMBER_UNKNOWN ? heal_on(s, cause, error) : heal(s, cause, error);
+}

@@ -1,0 +1,114 @@
+/*
+ * server_listen.c - from the addresses of a member to the places where its node listens.
+ */
+#include <errno.h>
+#include <string.h>
+
+#include <uv.h>
+
+#include "base/diag.h"
+#include "kv/server/server_internal.h"
+
+enum {
+    NAME_RETRY_MS = 500,
+    NAME_WARN_EVERY = 120, /* attempts */
+};
+
+/* The wait for a name to listen on. */
+struct own_name {
+    struct server *server;
+    const char *key; /* of the configuration */
+    const char *host;
+    uint16_t port;
+    struct address_text *found;
+    struct address_lookup *lookup;
+    uint32_t failures;
+};
+
+static void on_own_name(void *ctx, const struct addresses *addresses)
+{
+    struct own_name *n = ctx;
+    n->lookup = NULL;
+    if (addresses_own(addresses, n->found)) {
+        uv_stop(n->server->loop);
+    } else if (n->failures++ % NAME_WARN_EVERY == 0) {
+        DIAG_WARN("cannot listen on %s yet: %s; trying again; if this lasts, "
+                  "correct the name or set node.%s",
+                  address_text(n->host, n->port).text,
+                  addresses->count == 0 ? addresses->why
+                                        : "the name has no address of this machine",
+                  n->key);
+    }
+}
+
+static void ask_own_name(uv_timer_t *timer)
+{
+    struct own_name *n = timer->data;
+    if (n->lookup == NULL) {
+        n->lookup = address_lookup_start(timer->loop, n->host, n->port, on_own_name, n);
+    }
+}
+
+/* Runs the loop until the host has an address of this machine: a container may start before its
+ * name points to it. The port stays 0 if there is no address. */
+static void find(struct server *s, const char *key, const char *address, struct server_place *place)
+{
+    struct sockaddr_storage numeric;
+    if (s->process->signalled || address_split(address, &place->host, &place->port) != OK ||
+        address_parse(place->host.text, place->port, &numeric) == OK) {
+        return;
+    }
+    const struct address_text host = place->host;
+    struct own_name n = {
+        .server = s, .key = key, .host = host.text, .port = place->port, .found = &place->host};
+    s->timer->data = &n;
+    ERR_IGNORE(uv_timer_start(s->timer, ask_own_name, 0, NAME_RETRY_MS)); /* not closing */
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                          /* until uv_stop */
+    ERR_IGNORE(uv_timer_stop(s->timer));
+    s->timer->data = NULL;
+    address_lookup_cancel(n.lookup);
+}
+
+static int find_both(struct server *s, const struct member_attributes *self)
+{
+    const char *peer = s->options->listen_peer;
+    const char *client = s->options->listen_client;
+    find(s, "listen_peer", peer[0] != '\0' ? peer : self->peer, &s->peer_place);
+    find(s, "listen_client", client[0] != '\0' ? client : self->client, &s->client_place);
+    return s->process->signalled ? ERR_CLOSED : OK;
+}
+
+int server_listen_find(struct server *s, const struct member_attributes *self, struct buf *error)
+{
+    int err = find_both(s, self);
+    if (err == OK && (s->peer_place.port == 0 || s->client_place.port == 0)) {
+        ERR_IGNORE(buf_printf(error,
+                              "data directory %s does not say where node %u listens; "
+                              "give a --config FILE that lists it, or "
+                              "--listen-peer and --listen-client",
+                              s->options->data_dir, s->data.id));
+        return ERR_INVALID;
+    }
+    return err;
+}
+
+static int try_place(const struct server_place *place, const char *whom, struct buf *error)
+{
+    int number = place->port == 0 ? 0 : address_try(place->host.text, place->port);
+    if (number == 0) {
+        return OK;
+    }
+    ERR_IGNORE(buf_printf(
+        error, "cannot listen for %ss on %s: %s; %s, or give --listen-%s; the command still works",
+        whom, address_text(place->host.text, place->port).text, strerror(number),
+        number == EADDRINUSE ? "end what runs there" : "use the machine that has this address",
+        whom));
+    return number == EADDRINUSE ? ERR_ADDRESS_IN_USE : ERR_INVALID;
+}
+
+int server_listen_try(struct server *s, const struct member_attributes *self, struct buf *error)
+{
+    int err = find_both(s, self);
+    err = err != OK ? err : try_place(&s->peer_place, "peer", error);
+    return err != OK ? err : try_place(&s->client_place, "client", error);
+}

@@ -1,0 +1,217 @@
+/*
+ * server_open.c - from the data directory to a replica that knows which member it is.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/diag.h"
+#include "kv/disk/remedy.h"
+#include "kv/server/server_internal.h"
+
+STATIC_ASSERT((int) SIGNATURE_SIZE == (int) TLS_SIGNATURE_SIZE, "a node signs with its TLS key");
+
+static void sign(void *identity, struct bytes text, uint8_t ret_signature[SIGNATURE_SIZE])
+{
+    tls_identity_sign(identity, text, ret_signature);
+}
+
+static bool verify(const struct node_key *key, struct bytes text,
+                   const uint8_t signature[SIGNATURE_SIZE])
+{
+    return tls_verify(key->bytes, text, signature);
+}
+
+struct signer server_signer(struct tls_identity *key)
+{
+    return (struct signer){.sign = sign, .verify = verify, .ctx = key};
+}
+
+static int make_replica(struct server *s, struct buf *error)
+{
+    struct replica_options options = s->options->replica;
+    int err;
+    options.name = logstore_identity(s->data.log)->name;
+    options.engine = engine_by_id(logstore_identity(s->data.log)->engine);
+    options.key = s->data.key;
+    options.state = s->machine;
+    if (options.file == NULL && s->found.id != 0) {
+        options.file = &s->found.members;
+    }
+    options.consensus.self = s->data.id;
+    options.consensus.signer = server_signer(s->key);
+    options.incarnation = s->data.incarnation;
+    if (s->options->trace_path != NULL) {
+        err = trace_json_new(s->options->trace_path, &s->trace, error);
+        if (err != OK) {
+            return err;
+        }
+        options.consensus.trace = trace_json_sink(s->trace);
+    }
+    /* Random choices differ between nodes and between lives of a node. */
+    options.consensus.seed =
+        uv_hrtime() ^ ((uint64_t) s->data.id << 32) ^ (s->data.incarnation << 40);
+    err = replica_new(&options, &s->data.recovery, s->data.machine, &s->replica);
+    if (err != OK) {
+        ERR_IGNORE(buf_printf(error,
+                              "data directory %s: %s: log and state do not fit together; " REMEDY,
+                              s->options->data_dir, err_text(err)));
+        return err;
+    }
+    s->data.machine = NULL; /* the replica's now */
+    return OK;
+}
+
+int server_lock(struct server *s, struct buf *error)
+{
+    struct server_process *p = s->process;
+    int err = p->locked ? OK : node_dir_lock(s->options->data_dir, &p->lock_fd, error);
+    p->locked = err == OK;
+    return err;
+}
+
+static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
+                    struct buf *error)
+{
+    struct server *s = ctx;
+    int err = create ? tls_identity_create(path, error) : OK;
+    if (err == OK) {
+        err = tls_identity_open(path, &s->key, error);
+    }
+    if (err == OK) {
+        memcpy(ret_key->bytes, tls_identity_key(s->key), NODE_KEY_SIZE);
+    }
+    return err;
+}
+
+struct node_data_options server_data_options(struct server *s)
+{
+    const struct server_options *o = s->options;
+    return (struct node_data_options){
+        .dir = o->data_dir,
+        .log_store = store_by_name(o->log_store),
+        .state_store = store_by_name(o->state_store),
+        .log_write_buffer = server_space_write_buffer(s),
+        .state_write_buffer = o->state_write_buffer,
+        .state_cache = o->state_cache,
+        .identity = &s->identity,
+        .members = &o->replica.consensus.members,
+        .machine = &s->machine,
+        .create = o->create,
+        .open_key = open_key,
+        .ctx = s,
+    };
+}
+
+int server_not_ours(const struct server *s, const char *name, const char *cluster,
+                    struct buf *error)
+{
+    ERR_IGNORE(buf_printf(error,
+                          "data directory %s belongs to member %s of cluster '%s', and this "
+                          "command is for another; give each node a directory of "
+                          "its own (--data-dir)",
+                          s->options->data_dir, name, cluster));
+    return ERR_MISMATCH;
+}
+
+int server_open_dir(struct server *s, struct buf *error)
+{
+    const struct server_options *o = s->options;
+    const struct node_card *card = &s->found;
+    if (node_dir_has(o->data_dir, "lock") || node_dir_has(o->data_dir, "joining")) {
+        int err = server_lock(s, error);
+        err = err != OK ? err : node_dir_settle(o->data_dir, error);
+        if (err != OK) {
+            return err;
+        }
+    }
+    node_card_load(&s->found, o->data_dir);
+    s->identity = o->identity;
+    s->machine = o->replica.state;
+    if (card->id != 0 && o->replica.file == NULL) {
+        memcpy(s->identity.name, card->identity.name, CLUSTER_NAME_SIZE);
+        s->machine.sessions_max = card->sessions_max;
+    }
+    /* A node that joined without a file could not know its number there. */
+    if (card->id != 0 && (o->identity.node == 0 || card->members.number > 0) &&
+        (o->self.name[0] == '\0' ||
+         strcmp(o->self.name, configuration_member(&card->members, card->id)->name) == 0)) {
+        s->identity.node = card->identity.node;
+    }
+    return OK;
+}
+
+int server_was_removed(const struct server *s, struct buf *error)
+{
+    ERR_IGNORE(buf_printf(
+        error,
+        "data directory %s is that of a member that the cluster has removed; " REMEDY_REMOVED,
+        s->options->data_dir));
+    return ERR_MEMBER_UNKNOWN;
+}
+
+static int open_data(struct server *s, struct buf *error)
+{
+    const struct node_data_options options = server_data_options(s);
+    if (node_dir_has(options.dir, "removed")) {
+        return server_was_removed(s, error);
+    }
+    int err = node_data_open(&options, &s->data, error);
+    if (err != OK) {
+        return err;
+    }
+    if (!s->data.recovery.configuration.begun &&
+        (s->options->join != NULL || s->options->identity.node == 0)) {
+        ERR_IGNORE(buf_printf(
+            error,
+            "data directory %s is of a cluster that has not begun; give --config FILE and --node N",
+            options.dir));
+        return ERR_NOT_FOUND; /* it has never taken part, so --join may put it aside */
+    }
+    return server_lock(s, error);
+}
+
+/* A new secret never displaces sound data: only the cluster can say that it has replaced it. */
+static int check_ticket(const struct server *s, const struct configuration *members,
+                        struct buf *error)
+{
+    const char *name = s->options->self.name;
+    bool unspent = server_ticket_unspent(s);
+    bool ours = !unspent;
+    if (!unspent && s->options->join->pins_count > 0) {
+        return OK;
+    }
+    for (uint32_t i = 0; i < members->members.count; i++) {
+        ours = ours || ticket_pins(s->options->join, &members->keys[i]);
+    }
+    if (!ours || (name[0] != '\0' && strcmp(name, s->name) != 0)) {
+        return server_not_ours(s, s->name, logstore_identity(s->data.log)->name, error);
+    }
+    DIAG_INFO(
+        "%s holds the data of node %u; --join counts only if the cluster has removed that node",
+        s->options->data_dir, s->data.id);
+    return OK;
+}
+
+/* Name and addresses of this member. One that is removed finds them in its card. */
+static int find_self(struct server *s, struct buf *error)
+{
+    const struct configuration *members = replica_members(s->replica);
+    const struct member_attributes *self = configuration_member(members, s->data.id);
+    if (self == NULL) {
+        self = s->found.id == s->data.id ? configuration_member(&s->found.members, s->data.id)
+                                         : &s->options->self;
+    }
+    (void) snprintf(s->name, sizeof s->name, "%s", self->name); /* it fits */
+    int err = s->options->join != NULL ? check_ticket(s, members, error) : OK;
+    return err != OK ? err : server_listen_find(s, self, error);
+}
+
+int server_open(struct server *s, struct buf *error)
+{
+    int err = open_data(s, error);
+    err = err != OK ? err : make_replica(s, error);
+    return err != OK ? err : find_self(s, error);
+}

@@ -1,0 +1,162 @@
+#!/usr/bin/env python3
+"""Nodes that get a new id: by `serve --join`, or by healing (docs/members.md)."""
+
+import glob
+import os
+import re
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+
+from synod_cluster import (LOCAL, OK, PATIENCE, SYNOD, USAGE, Cluster, Node, Skip, free_ports,
+                           run_cases, synod, wait_for)
+
+FAST = {"timing": {"election_ms": 200, "gossip_ms": 50, "reconnect_max_ms": 100}}
+
+
+def begin(c):
+    c.start()
+    c.put("old", "kept")
+    wait_for(lambda: all(files(c[i], "members") for i in c.ids), "the cards")
+
+
+def files(node, pattern):
+    return glob.glob(os.path.join(node.data_dir, pattern))
+
+
+def damage(node):
+    node.kill()
+    with open(files(node, "log/CURRENT")[0], "w", encoding="utf-8") as f:
+        f.write("evidence")
+
+
+def says(node, words):
+    wait_for(lambda: words in node.log(), f"{node.name} to log '{words}'")
+
+
+def back(c, node, new_id):
+    """It votes under the new id, and has the data."""
+    says(c[1], f"node {new_id} ({node.name}) is promoted")
+    c.wait_ready(node.id)
+    assert c.status()[node.id]["header"]["member_id"] == new_id
+    assert c.get("old", node=node.id) == "kept"
+    c.wait_equal()
+
+
+def refused(flags, *words, code=LOCAL):
+    result = synod("serve", *flags)
+    last = result.stderr.decode().splitlines()[-1]
+    assert result.returncode == code and all(w in last for w in words), (result.returncode, last)
+    return last
+
+
+def usual(node):
+    return ["--config", node.cluster.config_path, "--node", str(node.id), "--data-dir", node.data_dir]
+
+
+def serve(node, *flags):
+    with open(node.log_path, "ab") as log:
+        node.process = subprocess.Popen([SYNOD, "serve", *flags, "--data-dir", node.data_dir],
+                                        stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+
+def member(c, *words):
+    """Gives the flags of the `synod serve` that the command prints, if any."""
+    result = synod("member", *words, env={"SYNOD_ENDPOINTS": c[1].endpoint})
+    assert result.returncode == OK, result.stderr
+    found = re.search(r"--join \S+ --name \S+ --peer \S+ --client \S+", result.stdout.decode())
+    return found and shlex.split(found.group())
+
+
+# ---- Healing
+
+def test_without_a_quorum_the_data_stays_and_then_the_node_heals():
+    with Cluster(engine="multipaxos", sections=FAST) as c:
+        begin(c)
+        c.kill(2)
+        damage(c[3])
+        c[3].start()
+        says(c[3], "it needs a quorum of the other members")
+        assert f"{c[2].peer_port}: connection refused" in c[3].log()
+        refused(usual(c[3]), "used by a running process")
+        assert c[3].stop() == OK
+        assert files(c[3], "log/CURRENT") and not files(c[3], "damaged-*")
+        c.start(2, 3)
+        back(c, c[3], 4)
+        assert os.path.getsize(files(c[3], "damaged-*/log/CURRENT")[0]) == len("evidence")
+        c.kill(2)
+        c.restart(3)
+        c.put("new", "with its vote", node=3)
+
+
+def test_an_old_copy_heals_while_it_runs_and_synod_cluster_finds_it():
+    with Cluster(engine="paxos", sections=FAST) as c:
+        begin(c)
+        c.kill(3)
+        shutil.copytree(c[3].data_dir, os.path.join(c.dir, "copy", "n3"))
+        c.start(3)
+        for i in range(5):
+            c.put("later", str(i), node=3)
+        c.kill(3)
+        c.restore_data(os.path.join(c.dir, "copy"), 3)
+        c[3].start()
+        back(c, c[3], 4)
+        assert "is stale" in c[3].log()
+        try:
+            assert synod("cluster", "down", "--dir", c.dir).returncode == OK
+            assert c[3].wait() == OK
+            assert b"3 nodes are ready" in synod("cluster", "up", "--detach", "--dir", c.dir).stdout
+        finally:
+            synod("cluster", "down", "--dir", c.dir)
+
+
+def test_kill_at_every_rename_of_a_healing():
+    if not shutil.which("strace") or subprocess.run(["strace", "-o", os.devnull, "true"]).returncode:
+        raise Skip("strace does not work here")
+    with Cluster(sections=FAST) as c:
+        begin(c)
+        damage(c[3])
+        copy = os.path.join(c.dir, "copy")
+        # With this trace it opens its new data and ends before it serves, so the key stays new.
+        flags = [*usual(c[3]), "--trace", "/no/such/trace"]
+        for point in range(1, 100):
+            run = subprocess.run(["strace", "-o", os.devnull, "-e",
+                                  f"inject=/^rename:signal=KILL:when={point}", SYNOD, "serve", *flags],
+                                 stderr=subprocess.DEVNULL, timeout=PATIENCE)
+            if point == 1:
+                shutil.copytree(c[3].data_dir, os.path.join(copy, "n3"))
+            refused(flags, "/no/such/trace")
+            kept = sorted(os.path.basename(f) for f in files(c[3], "damaged-*/*"))
+            assert kept == ["key", "log", "members", "state"], (point, kept)
+            assert not files(c[3], "joining")
+            if run.returncode != -signal.SIGKILL:
+                break
+            c.restore_data(copy, 3)
+        assert point > 15, point
+        c[3].start()
+        back(c, c[3], 4)
+
+
+def test_a_damaged_copy_does_not_displace_the_original():
+    with Cluster(sections={"timing": {**FAST["timing"], "election_ms": 100, "heartbeat_ms": 20,
+                                      "resend_ms": 50, "gossip_ms": 500}}) as c:
+        begin(c)
+        copy = os.path.join(c.dir, "copy")
+        shutil.copytree(c[3].data_dir, copy, ignore=shutil.ignore_patterns("log", "state"))
+        peer, client = (f"127.0.0.1:{port}" for port in free_ports(2))
+        refused([*usual(c[2])[:4], "--data-dir", copy], "belongs to member n3")
+        refused([*usual(c[3])[:4], "--data-dir", copy, "--listen-peer", peer, "--listen-client", client],
+                "has no log", "runs elsewhere")
+        assert "is removed" not in c[1].log()
+
+
+def test_the_only_voter_does_not_heal():
+    with Cluster(nodes=1) as c:
+        begin(c)
+        damage(c[1])
+        refused(usual(c[1]), "CURRENT is damaged", "no other voter", "restore a copy")
+
+
+run_cases(globals())
