@@ -146,6 +146,7 @@ def test_data_directory_of_another_is_refused():
             the_line(result, LOCAL, c[1].data_dir, *words)
             assert b"unused" not in result.stderr
         c[1].start(config=changed(c, '"}\n', '"}\n' + second))
+        c.wait_ready()
         assert c.get("a") == "1"
         assert "the file lists members 1, 2, which counts only for a new cluster" in c[1].log()
 
