@@ -148,7 +148,7 @@ def test_data_directory_of_another_is_refused():
         c[1].start(config=changed(c, '"}\n', '"}\n' + second))
         c.wait_ready()
         assert c.get("a") == "1"
-        assert "the file lists members 1, 2, which counts only for a new cluster" in c[1].log()
+        assert "the file lists members 1 2, which counts only for a new cluster" in c[1].log()
 
 
 def test_data_directory_that_cannot_be_is_told():
