@@ -169,7 +169,8 @@ bool log_write_empty(const struct log_write *w);
     X(68, REPLICA_CHUNK_ASK, "chunk_ask")                                                          \
     X(69, REPLICA_CHUNK, "chunk")                                                                  \
     X(70, REPLICA_READ, "read_point_ask")                                                          \
-    X(71, REPLICA_READ_REPLY, "read_point")
+    X(71, REPLICA_READ_REPLY, "read_point")                                                        \
+    X(72, REPLICA_LEAD, "lead")
 
 enum message_type {
 #define X(number, name, text) MSG_##name = (number),

@@ -168,6 +168,9 @@ struct replica_change_args {
     uint64_t deadline_us;
     struct change change; /* its texts are copied */
     bool dry_run;         /* answer with the report and the present configuration */
+    /* Not 0, with a change that only reads: first make this member the leader. More answers:
+     * ERR_UNSUPPORTED (the engine has none), ERR_NOT_FOUND (no voter), ERR_MEMBER_BEHIND. */
+    uint32_t leader;
 };
 MUST_USE int replica_change(struct replica *r, const struct replica_change_args *args);
 
@@ -225,6 +228,7 @@ struct replica_reply {
         uint64_t index; /* it began behind this slot */
         uint32_t number;
         uint8_t engine;
+        bool unasked; /* the cluster has made it by itself */
     } configuration;
     struct change_report report; /* of replica_change; a repeated call learns only the new id */
 };

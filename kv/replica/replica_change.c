@@ -7,7 +7,7 @@
  * A change of the members first waits for a read point, and for a word of each peer: it must not be
  * judged by old news. Then this node plans the next configuration, and asks the proposer for it
  * again and again, until the old one has ended, whoever ended it. A last read point shows that a
- * quorum runs the new one.
+ * quorum runs the new one. A call for another leader ends in COUNTING, when that one leads.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +23,7 @@ struct change_call {
     uint8_t stage; /* enum change_stage */
     bool dry_run;
     bool from_any;
+    uint32_t leader;
     uint64_t since_us;
     struct value *next; /* the planned configuration */
     struct change_report report;
@@ -80,6 +81,7 @@ int replica_change(struct replica *r, const struct replica_change_args *args)
     struct change_call *c = xcalloc(1, sizeof *c);
     c->change = *change;
     c->dry_run = args->dry_run;
+    c->leader = args->leader;
     c->from_any = change->from == CHANGE_FROM_ANY;
     c->since_us = r->now_us;
     int err = texts_keep(c) ? replica_call_admit(r, args->call, 0) : ERR_INVALID;
@@ -173,13 +175,15 @@ static void answer(struct replica *r, struct call *call, int err, uint32_t numbe
     reply->configuration.index = consensus_configuration(r->consensus, number, &then);
     reply->configuration.number = number;
     reply->configuration.engine = then.engine;
+    reply->configuration.unasked = then.change == 0;
     reply->report = report;
 }
 
 /* C6: a member that has died just before the call must not count. */
 static bool counted(const struct replica *r, const struct change_call *c)
 {
-    for (uint32_t i = 0; i < r->peers_count && c->change.kind != CHANGE_ENGINE; i++) {
+    for (uint32_t i = 0; i < r->peers_count && (c->change.kind != CHANGE_ENGINE || c->leader != 0);
+         i++) {
         const struct peer *peer = &r->peers[i];
         if (peer->id != r->self && !peer->leaving && !replica_silent(r, peer) &&
             (peer->heard_us <= c->since_us || peer->gossip_life == 0)) {
@@ -189,10 +193,53 @@ static bool counted(const struct replica *r, const struct change_call *c)
     return true;
 }
 
+/* Writes wait during a hand-over, so the leader begins only one that can succeed. */
+static void give_way(struct replica *r, uint32_t to)
+{
+    const struct peer *peer = replica_peer(r, to);
+    bool under_way = r->successor_epoch == r->epoch && r->now_us < r->successor_until_us;
+    if (peer != NULL && replica_ready(r, peer) && !under_way) {
+        (void) replica_hand_over(r, to); /* the caller asks again */
+    }
+}
+
+/* Errors: ERR_AGAIN (it does not lead yet), and those of replica_change_args.leader. */
+static int lead(struct replica *r, uint32_t to)
+{
+    const struct peer *peer = replica_peer(r, to);
+    if (!engine_has_leader(r->engine)) {
+        return ERR_UNSUPPORTED;
+    }
+    if (peer == NULL || peer->vote == 0) {
+        return ERR_NOT_FOUND;
+    }
+    if (!replica_ready(r, peer)) {
+        return ERR_MEMBER_BEHIND;
+    }
+    if (r->leader == to) {
+        return OK;
+    }
+    if (r->leader == r->self) {
+        give_way(r, to);
+    } else if (r->leader != 0) {
+        struct message *m = replica_message(r, MSG_REPLICA_LEAD, r->leader);
+        m->ctx = to;
+        replica_send(r, m);
+    }
+    return ERR_AGAIN;
+}
+
 /* Takes a waiting call as far as it can go. Returns the configuration to ask for, or NULL. */
 static struct value *advance(struct replica *r, struct call *call)
 {
     struct change_call *c = call->change;
+    if (c->leader != 0) {
+        int err = counted(r, c) ? lead(r, c->leader) : ERR_AGAIN;
+        if (err != ERR_AGAIN) {
+            answer(r, call, err, r->configuration);
+        }
+        return NULL;
+    }
     if (c->from_any && c->stage == STAGE_COUNTING) {
         c->change.from = r->configuration;
     }
@@ -235,7 +282,7 @@ void replica_change_read(struct replica *r, struct call *call)
 {
     if (call->change->stage == STAGE_CONFIRMING) {
         confirm(r, call);
-    } else if (only_reads(&call->change->change)) {
+    } else if (only_reads(&call->change->change) && call->change->leader == 0) {
         answer(r, call, OK, r->configuration);
     } else {
         enter(r, call, STAGE_COUNTING);
@@ -246,7 +293,9 @@ void replica_change_read(struct replica *r, struct call *call)
 
 void replica_change_receive(struct replica *r, const struct message *m)
 {
-    if (m->entries_count == 1) {
+    if (m->type == MSG_REPLICA_LEAD) {
+        give_way(r, (uint32_t) m->ctx);
+    } else if (m->entries_count == 1) {
         want(r, m->entries[0].value);
     }
 }

@@ -206,7 +206,7 @@ static int dispatch(struct replica *r, struct peer *peer, const struct message *
         replica_forward_receive(r, m, session_of_node(m->from, peer->incarnation));
     } else if (m->type == MSG_REPLICA_FORWARD_REPLY) {
         replica_forward_reply_receive(r, m);
-    } else if (m->type == MSG_REPLICA_CHANGE) {
+    } else if (m->type == MSG_REPLICA_CHANGE || m->type == MSG_REPLICA_LEAD) {
         replica_change_receive(r, m);
     } else {
         replica_read_receive(r, peer, m);

@@ -10,7 +10,7 @@ TEST_FIXTURE(node_setup, node_teardown)
 static int change(uint64_t call, struct change change)
 {
     return replica_change(node.replica,
-                          &(struct replica_change_args){call, UINT64_MAX, change, false});
+                          &(struct replica_change_args){call, UINT64_MAX, change, false, 0});
 }
 
 /* A node alone whose engine holds the stop-sign of call 1. */
@@ -81,4 +81,16 @@ TEST(test_replica_change_asks_again_for_batches_and_read_points)
     node_settle();
     assert_non_null(node_answer(2));
     assert_non_null(node_answer(3));
+}
+
+TEST(test_replica_change_leader_gives_way_only_to_one_that_answers)
+{
+    node_start_leading();
+    node_pass(2 * (node.options.gossip_us + node.options.consensus.election_us));
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .applied = 0));
+    assert_ok(node_hear(2, REPLICA_LEAD, .ctx = 3));
+    assert_ok(node_hear(2, REPLICA_LEAD, .ctx = 9));
+    assert_int_equal(node.engine.transfer_to, 0);
+    assert_ok(node_hear(2, REPLICA_LEAD, .ctx = 2));
+    assert_int_equal(node.engine.transfer_to, 2);
 }
