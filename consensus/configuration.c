@@ -105,6 +105,13 @@ static size_t text_length(const char *text)
     return length;
 }
 
+bool configuration_name_valid(const char *text)
+{
+    size_t size = strspn(text, NAME_CHARACTERS);
+    return size > 0 && size < CLUSTER_NAME_SIZE && text[size] == '\0' && text[0] != '.' &&
+           text[0] != '-';
+}
+
 bool configuration_texts_valid(const struct configuration *c)
 {
     size_t length = 0;

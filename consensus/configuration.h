@@ -92,6 +92,11 @@ uint32_t configuration_id_max(const struct configuration *c);
  * member gets another key, and no id comes back. */
 bool configuration_follows(const struct configuration *next, const struct configuration *now);
 
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+/* Whether people may give this name to a cluster or a member, and so to a directory. */
+bool configuration_name_valid(const char *text);
+
 /* Whether the names and addresses are within their limits, and without control characters. */
 bool configuration_texts_valid(const struct configuration *c);
 

@@ -26,6 +26,9 @@ enum { PB_DEPTH_MAX = 34 };
 #define PB_DATA(bytes)                                                                             \
     ((ProtobufCBinaryData){.len = (bytes).size, .data = (uint8_t *) (uintptr_t) (bytes).data})
 
+/* Our text as a field of type string, which nobody writes through. */
+#define PB_TEXT(text) ((char *) (uintptr_t) (text))
+
 /*
  * Parses `in` as a message of `type` into `a`; valid until the arena is reset, independent of `in`.
  * Errors: ERR_MALFORMED, ERR_LIMIT (the arena's limit, or deeper than PB_DEPTH_MAX).

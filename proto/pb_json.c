@@ -35,6 +35,7 @@ static size_t size_of(const ProtobufCFieldDescriptor *f)
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
         return sizeof(uint64_t);
+    case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_BOOL:
     case PROTOBUF_C_TYPE_ENUM:
@@ -61,6 +62,7 @@ static void write_value(struct json *j, const char *key, const ProtobufCFieldDes
     case PROTOBUF_C_TYPE_BOOL:
         json_bool(j, key, *(const protobuf_c_boolean *) at != 0);
         break;
+    case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_ENUM:
         json_i64(j, key, *(const int *) at);
         break;

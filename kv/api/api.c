@@ -3,6 +3,8 @@
  */
 #include "kv/api/api.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,6 +32,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     a->options = *options;
     a->replica = replica;
     a->next_id = 1;
+    rng_init(&a->rng, options->seed);
     map_init(&a->calls, API_CALLS_MAX);
     list_init(&a->connections);
     list_init(&a->dirty);
@@ -55,6 +58,10 @@ void api_status(struct api *a, struct replica_status *ret_status)
     replica_status(a->replica, ret_status);
     a->epoch = ret_status->consensus.epoch;
     a->cluster_id = ret_status->cluster_id;
+    a->self = ret_status->consensus.self;
+    const struct member_attributes *own =
+        configuration_member(replica_members(a->replica), a->self);
+    a->learner = own != NULL && own->suffrage == SUFFRAGE_LEARNER;
 }
 
 void api_tick(struct api *a, uint64_t now_us)
@@ -115,7 +122,7 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
     struct api *a = call->api;
     if (header != NULL) {
         header->cluster_id = a->cluster_id;
-        header->member_id = a->options.member_id;
+        header->member_id = a->self;
         header->raft_term = a->epoch;
     }
     buf_clear(&a->out);
@@ -146,15 +153,29 @@ void api_fail(struct api_call *call, int err)
     api_finish(call, error.status, error.text);
 }
 
+int api_refuse(struct api_call *call, int status, const char *format, ...)
+{
+    char text[1024] = "synod: ";
+    size_t used = strlen(text);
+    va_list args;
+
+    va_start(args, format);
+    (void) vsnprintf(text + used, sizeof text - used, format, args); /* a longer one is cut */
+    va_end(args);
+    api_finish(call, status, text);
+    return OK;
+}
+
 void api_reply(struct api *a, const struct replica_reply *reply)
 {
     struct api_call *call = map_get(&a->calls, reply->call);
     if (call != NULL) {
         api_returned(call);
-        if (reply->err != OK && reply->err != ERR_SUPERSEDED) {
+        if (call->answer != NULL) {
+            arena_reset(&a->arena);
+            call->answer(call, reply);
+        } else if (reply->err != OK) {
             api_fail(call, reply->err);
-        } else if (reply->result == NULL) {
-            api_answer_configuration(call, reply);
         } else {
             api_answer(call, reply->result->header, reply->result->response);
         }
@@ -264,6 +285,27 @@ static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
     call->connection->requests += message->size;
 }
 
+/* Of etcd's calls a learner takes only Status and serializable reads, as in etcd. api_execute
+ * decides about reads. */
+static bool learner_takes(const struct api_method *m)
+{
+    return m->tag == TAG_RANGE || strstr(m->path, "/etcdserverpb.") == NULL ||
+           strcmp(m->path, "/etcdserverpb.Maintenance/Status") == 0;
+}
+
+static int execute(struct api_call *call)
+{
+    struct api *a = call->api;
+    const struct api_method *m = call->method;
+    struct ProtobufCMessage *request = NULL;
+    int err = a->learner && !learner_takes(m) ? ERR_LEARNER : OK;
+    arena_reset(&a->arena);
+    if (err == OK && m->request != NULL) {
+        err = pb_unpack(m->request, blob_bytes(call->message), &a->arena, &request);
+    }
+    return err != OK ? err : m->execute(call, request);
+}
+
 static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
 {
     struct api_call *call = grpc_call_user(g, id);
@@ -279,8 +321,7 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         api_fail(call, ERR_REQUEST_TOO_LARGE);
         return;
     }
-    arena_reset(&call->api->arena);
-    int err = call->method->execute(call, blob_bytes(call->message));
+    int err = execute(call);
     if (err != OK) {
         api_fail(call, err);
     }

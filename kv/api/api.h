@@ -20,7 +20,6 @@
 #include "net/http1.h"
 #include "net/transport.h"
 
-struct Api__Member;
 struct api;
 
 /* What the owner knows and the replica does not. */
@@ -35,9 +34,7 @@ struct api_figures {
 };
 
 struct api_options {
-    uint64_t member_id;
-    struct Api__Member **members; /* borrowed for the lifetime */
-    uint32_t members_count;
+    uint64_t seed; /* of the ids of changes; another at each node and in each life */
     uint32_t txn_ops_max;
     uint32_t request_bytes_max; /* etcd: 1.5 MiB; larger ones: "request is too large" */
     size_t response_bytes_max;  /* of one encoded answer */

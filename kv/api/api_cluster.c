@@ -1,26 +1,145 @@
 /*
- * api_cluster.c - etcdserverpb.Cluster: MemberList.
+ * api_cluster.c - etcdserverpb.Cluster: the members as etcd's clients see and change them.
+ *
+ * These calls name no configuration and follow etcd's rules. A plain MemberAdd makes an observer
+ * that gets its vote when it has caught up; to etcd's clients it is a voter from the start.
  */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/rng.h"
 #include "kv/api/api_internal.h"
+#include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-static int cluster_member_list(struct api_call *call, struct bytes in)
+/* A list of one URL. */
+static char **urls_of(struct api *a, const char *address)
 {
-    const struct api_options *o = &call->api->options;
-    struct replica_status status;
-    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT; /* without a revision, as in etcd */
-    Api__MemberListResponse response = API__MEMBER_LIST_RESPONSE__INIT;
+    size_t size = sizeof "http://" + strlen(address);
+    char **urls = arena_alloc(&a->arena, sizeof *urls);
+    urls[0] = arena_alloc(&a->arena, size);
+    (void) snprintf(urls[0], size, "http://%s", address); /* it fits */
+    return urls;
+}
 
-    (void) in; /* nothing that it may say matters: the list is part of the configuration */
-    api_status(call->api, &status);
-    response.header = &header;
-    response.members = o->members;
-    response.n_members = o->members_count;
-    api_answer(call, &header, &response.base);
+static Api__Member *member_of(struct api *a, uint32_t id)
+{
+    const struct member_attributes *from = configuration_member(replica_members(a->replica), id);
+    Api__Member *m = arena_alloc(&a->arena, sizeof *m);
+    api__member__init(m);
+    m->id = id;
+    if (from == NULL) {
+        return m; /* a later change has removed it */
+    }
+    m->peerurls = urls_of(a, from->peer);
+    m->n_peerurls = from->peer[0] != '\0';
+    m->islearner = from->suffrage == SUFFRAGE_LEARNER;
+    if (!from->invited) { /* without a name, etcdctl shows "unstarted" */
+        m->name = PB_TEXT(from->name);
+        m->clienturls = urls_of(a, from->client);
+        m->n_clienturls = from->client[0] != '\0';
+    }
+    return m;
+}
+
+static void answer(struct api_call *call, const struct replica_reply *reply)
+{
+    struct api *a = call->api;
+    const struct membership *ids = &replica_members(a->replica)->members;
+    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT; /* without a revision, as in etcd */
+    Api__Member *members[NODES_MAX];
+    for (uint32_t i = 0; i < ids->count; i++) {
+        members[i] = member_of(a, ids->ids[i]);
+    }
+    if (reply->err != OK) {
+        api_fail(call, reply->err);
+    } else if (call->kind == CHANGE_ADD) {
+        Api__MemberAddResponse response = API__MEMBER_ADD_RESPONSE__INIT;
+        response.header = &header;
+        response.member = member_of(a, reply->report.member);
+        response.members = members;
+        response.n_members = ids->count;
+        api_answer(call, &header, &response.base);
+    } else {
+        Api__MemberListResponse response = API__MEMBER_LIST_RESPONSE__INIT;
+        response.header = &header;
+        response.members = members;
+        response.n_members = ids->count;
+        api_answer(call, &header, &response.base);
+    }
+}
+
+static int submit(struct api_call *call, struct change change)
+{
+    change.id = rng_u64(&call->api->rng) | 1;
+    change.from = CHANGE_FROM_ANY;
+    change.rules = RULES_ETCD;
+    return api_change(call, (struct replica_change_args){.change = change}, answer);
+}
+
+static int submit_urls(struct api_call *call, struct change change, char **urls, size_t count)
+{
+    if (count > 1) {
+        return api_refuse(call, GRPC_INVALID_ARGUMENT,
+                          "a member has one peer URL; a host name may stand for several addresses");
+    }
+    if (count == 1 &&
+        (strncmp(urls[0], "http://", 7) == 0 || strncmp(urls[0], "https://", 8) == 0)) {
+        change.attributes.peer = api_address(call->api, strchr(urls[0], '/') + 2);
+    }
+    if (change.attributes.peer == NULL) {
+        api_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: given member URLs are invalid");
+        return OK;
+    }
+    return submit(call, change);
+}
+
+static int member_list(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    if (((const Api__MemberListRequest *) message)->linearizable) {
+        return api_change(call, (struct replica_change_args){0}, answer);
+    }
+    answer(call, &(struct replica_reply){0});
     return OK;
 }
 
+static int member_add(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__MemberAddRequest *request = (const Api__MemberAddRequest *) message;
+    const struct change change = {
+        .kind = CHANGE_ADD,
+        .attributes.suffrage = request->islearner ? SUFFRAGE_LEARNER : SUFFRAGE_STAGING,
+    };
+    return submit_urls(call, change, request->peerurls, request->n_peerurls);
+}
+
+static int member_update(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__MemberUpdateRequest *request = (const Api__MemberUpdateRequest *) message;
+    const struct change change = {.kind = CHANGE_UPDATE, .member = api_member_id(request->id)};
+    return submit_urls(call, change, request->peerurls, request->n_peerurls);
+}
+
+static int member_remove(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    uint32_t id = api_member_id(((const Api__MemberRemoveRequest *) message)->id);
+    return submit(call, (struct change){.kind = CHANGE_REMOVE, .member = id});
+}
+
+static int member_promote(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    uint32_t id = api_member_id(((const Api__MemberPromoteRequest *) message)->id);
+    return submit(call, (struct change){.kind = CHANGE_PROMOTE, .member = id});
+}
+
 const struct api_method api_cluster_methods[] = {
-    {"/etcdserverpb.Cluster/MemberList", cluster_member_list, 0},
-    {NULL, NULL, 0},
+    {"/etcdserverpb.Cluster/MemberList", member_list, &api__member_list_request__descriptor, 0},
+    {"/etcdserverpb.Cluster/MemberAdd", member_add, &api__member_add_request__descriptor, 0},
+    {"/etcdserverpb.Cluster/MemberUpdate", member_update, &api__member_update_request__descriptor,
+     0},
+    {"/etcdserverpb.Cluster/MemberRemove", member_remove, &api__member_remove_request__descriptor,
+     0},
+    {"/etcdserverpb.Cluster/MemberPromote", member_promote,
+     &api__member_promote_request__descriptor, 0},
+    {0},
 };

@@ -1,67 +1,197 @@
 /*
- * api_configuration.c - synod.Configuration: Get and Change.
+ * api_configuration.c - synod.Configuration: Get, Change and Lead.
  */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
 #include "kv/api/api_internal.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 
-static int submit(struct api_call *call, struct change change)
-{
-    const struct replica_change_args args = {
-        .call = call->id,
-        .deadline_us = call->deadline_us,
-        .change = change,
-    };
-    int err = replica_change(call->api->replica, &args);
+STATIC_ASSERT((int) API__CHANGE_REQUEST__KIND__UPDATE == (int) CHANGE_UPDATE, "the same numbers");
 
-    if (err == OK) {
-        api_submitted(call);
+/* Answers. */
+
+static Api__ConfigurationMember *member_at(struct api *a, const struct replica_status *status,
+                                           uint32_t rank)
+{
+    const struct configuration *c = replica_members(a->replica);
+    const struct member_attributes *from = &c->attributes[rank];
+    Api__ConfigurationMember *m = arena_alloc(&a->arena, sizeof *m);
+    api__configuration_member__init(m);
+    m->id = c->members.ids[rank];
+    m->name = PB_TEXT(from->name);
+    m->peer = PB_TEXT(from->peer);
+    m->client = PB_TEXT(from->client);
+    m->suffrage = (Api__ConfigurationMember__Suffrage) from->suffrage;
+    m->invited = from->invited;
+    if (!node_key_none(&c->keys[rank])) {
+        m->key = PB_DATA(bytes_of(c->keys[rank].bytes, NODE_KEY_SIZE));
     }
-    return err;
+    m->answers = m->id == status->consensus.self;
+    m->ready = m->answers && status->caught_up;
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        if (status->peers[i].id == m->id) {
+            m->answers = status->peers[i].present;
+            m->ready = status->peers[i].ready;
+        }
+    }
+    return m;
 }
 
-static int configuration_get(struct api_call *call, struct bytes in)
+static Api__Room *room_of(struct api *a, struct room from)
 {
-    (void) in; /* ConfigurationRequest has no fields */
-    return submit(call, (struct change){0});
+    Api__Room *room = arena_alloc(&a->arena, sizeof *room);
+    api__room__init(room);
+    room->voters = from.voters;
+    room->ready = from.ready;
+    room->spare = from.spare;
+    return from.voters == 0 ? NULL : room;
 }
 
-static int configuration_change(struct api_call *call, struct bytes in)
+static void answer(struct api_call *call, const struct replica_reply *reply)
 {
-    struct ProtobufCMessage *message;
-    int err = pb_unpack(&api__change_request__descriptor, in, &call->api->arena, &message);
-    if (err != OK) {
-        return err;
-    }
-    const Api__ChangeRequest *request = (const Api__ChangeRequest *) message;
-    const struct engine_ops *engine = engine_by_name(request->engine);
-    if (engine == NULL || request->id == 0) {
-        api_finish(call, GRPC_INVALID_ARGUMENT,
-                   "synod: a change needs an engine that this node knows, and an id that is not 0");
-        return OK;
-    }
-    if (request->from >= CONFIGURATION_NUMBER_MAX) {
-        api_finish(call, GRPC_OUT_OF_RANGE,
-                   "synod: no configuration can follow this one: their numbers are used up");
-        return OK;
-    }
-    return submit(call, (struct change){.id = request->id,
-                                        .from = request->from,
-                                        .engine = engine_number(engine)});
-}
-
-void api_answer_configuration(struct api_call *call, const struct replica_reply *reply)
-{
+    struct api *a = call->api;
+    struct replica_status status;
+    Api__ConfigurationMember *members[NODES_MAX];
     Api__ConfigurationResponse response = API__CONFIGURATION_RESPONSE__INIT;
+    if (reply->err != OK && reply->err != ERR_SUPERSEDED) {
+        int err = api_refuse_change(call, reply);
+        if (err != OK) {
+            api_fail(call, err);
+        }
+        return;
+    }
+    api_status(a, &status);
     response.number = reply->configuration.number;
-    response.engine = (char *) (uintptr_t) engine_name(engine_by_id(reply->configuration.engine));
+    response.engine = PB_TEXT(engine_name(engine_by_id(reply->configuration.engine)));
     response.index = reply->configuration.index;
     response.superseded = reply->err == ERR_SUPERSEDED;
+    response.unasked = response.superseded && reply->configuration.unasked;
+    response.node = status.consensus.self;
+    response.leader = status.consensus.leader;
+    response.members = members;
+    response.n_members = replica_members(a->replica)->members.count;
+    for (uint32_t i = 0; i < response.n_members; i++) {
+        members[i] = member_at(a, &status, i);
+    }
+    if (!response.superseded && call->kind != CHANGE_ENGINE) {
+        response.member = reply->report.member;
+        response.before = room_of(a, reply->report.before);
+        response.after = room_of(a, reply->report.after);
+    }
     api_answer(call, NULL, &response.base);
 }
 
+/* Requests. */
+
+static int configuration_get(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const struct configuration *c = replica_members(call->api->replica);
+    if (!((const Api__ConfigurationRequest *) message)->local) {
+        return api_change(call, (struct replica_change_args){0}, answer);
+    }
+    answer(call,
+           &(struct replica_reply){.configuration = {.number = c->number, .engine = c->engine}});
+    return OK;
+}
+
+static bool invites(const Api__ChangeRequest *request)
+{
+    return request->kind == API__CHANGE_REQUEST__KIND__ADD ||
+           request->kind == API__CHANGE_REQUEST__KIND__REPLACE;
+}
+
+/* What the request needs and does not have; NULL: nothing. */
+static const char *lacks(const Api__ChangeRequest *request)
+{
+    const char *name = request->name;
+    if (request->id == 0 || (uint32_t) request->kind > CHANGE_UPDATE) {
+        return "an id that is not 0, and a kind that this node knows";
+    }
+    if ((request->kind == API__CHANGE_REQUEST__KIND__ENGINE || request->engine[0] != '\0') &&
+        engine_by_name(request->engine) == NULL) {
+        return "an engine that this node knows";
+    }
+    if (request->ticket.len != (invites(request) ? NODE_KEY_SIZE : 0)) {
+        return "a ticket of 32 bytes if it invites a member, and none otherwise";
+    }
+    if (request->kind == API__CHANGE_REQUEST__KIND__ADD && request->peer[0] == '\0') {
+        return "a peer address";
+    }
+    if (name[0] != '\0' &&
+        (!configuration_name_valid(name) || name[strspn(name, "0123456789")] == '\0')) {
+        return "a name of at most 63 letters, digits, '.', '_' and '-', that is no number and "
+               "begins with neither '.' nor '-'";
+    }
+    return NULL;
+}
+
+/* A new member that neither gets nor inherits a name is called after its id. */
+static const char *name_of(struct api *a, const Api__ChangeRequest *request)
+{
+    const struct configuration *c = replica_members(a->replica);
+    const struct member_attributes *old = configuration_member(c, request->member);
+    char name[16];
+    if (!invites(request) || request->name[0] != '\0' || (old != NULL && old->name[0] != '\0')) {
+        return request->name;
+    }
+    (void) snprintf(name, sizeof name, "n%u", configuration_id_max(c) + 1); /* it fits */
+    return arena_strdup(&a->arena, name);
+}
+
+static int configuration_change(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__ChangeRequest *request = (const Api__ChangeRequest *) message;
+    const char *addresses[] = {request->peer, request->client};
+    if (lacks(request) != NULL) {
+        return api_refuse(call, GRPC_INVALID_ARGUMENT, "the change needs %s", lacks(request));
+    }
+    if (request->from >= CONFIGURATION_NUMBER_MAX) {
+        return api_refuse(call, GRPC_OUT_OF_RANGE,
+                          "no configuration can follow this one: their numbers are used up");
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
+        const char *given = addresses[i];
+        addresses[i] = given[0] == '\0' ? "" : api_address(call->api, given);
+        if (addresses[i] == NULL) {
+            return api_refuse(call, GRPC_INVALID_ARGUMENT,
+                              "other machines cannot dial '%.100s'; write HOST:PORT with the "
+                              "member's own name or address, as in 10.0.0.4:2380 or [fd00::4]:2380",
+                              given);
+        }
+    }
+    const struct engine_ops *engine = engine_by_name(request->engine);
+    struct replica_change_args args = {.dry_run = request->dry_run};
+    args.change = (struct change){
+        .id = request->id,
+        .from = request->from,
+        .engine = engine == NULL ? 0 : engine_number(engine),
+        .kind = (uint8_t) request->kind,
+        .rules = request->force ? RULES_FORCE : RULES_ROOM,
+        .member = api_member_id(request->member),
+        .attributes.name = name_of(call->api, request),
+        .attributes.peer = addresses[0],
+        .attributes.client = addresses[1],
+        .attributes.suffrage = request->learner ? SUFFRAGE_LEARNER : SUFFRAGE_STANDBY,
+    };
+    if (invites(request)) {
+        memcpy(args.change.key.bytes, request->ticket.data, NODE_KEY_SIZE);
+    }
+    return api_change(call, args, answer);
+}
+
+static int configuration_lead(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    uint32_t to = api_member_id(((const Api__LeadRequest *) message)->member);
+    return api_change(call, (struct replica_change_args){.leader = to}, answer);
+}
+
 const struct api_method api_configuration_methods[] = {
-    {"/synod.Configuration/Get", configuration_get, 0},
-    {"/synod.Configuration/Change", configuration_change, 0},
-    {NULL, NULL, 0},
+    {"/synod.Configuration/Get", configuration_get, &api__configuration_request__descriptor, 0},
+    {"/synod.Configuration/Change", configuration_change, &api__change_request__descriptor, 0},
+    {"/synod.Configuration/Lead", configuration_lead, &api__lead_request__descriptor, 0},
+    {0},
 };

@@ -7,17 +7,20 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/map.h"
+#include "base/rng.h"
 #include "kv/api/api.h"
 
 struct Api__ResponseHeader;
 struct ProtobufCMessage;
+struct ProtobufCMessageDescriptor;
 struct api_call;
 
-/* A unary method. `execute` gets the whole request message and either answers at once (api_answer,
+/* A unary method. `execute` gets the decoded request and either answers at once (api_answer,
  * api_finish) or hands the call to the replica; an error it returns is answered by the caller. */
 struct api_method {
     const char *path;
-    int (*execute)(struct api_call *call, struct bytes request);
+    int (*execute)(struct api_call *call, const struct ProtobufCMessage *request);
+    const struct ProtobufCMessageDescriptor *request; /* NULL: nothing is decoded for `execute` */
     uint8_t tag; /* enum request_tag, for api_execute; else 0 */
 };
 
@@ -35,14 +38,21 @@ struct api_call {
     uint64_t session; /* 0: none */
     uint64_t sequence;
     struct blob *message; /* the request, until the replica has it */
+    /* Of api_change. */
+    void (*answer)(struct api_call *call, const struct replica_reply *reply);
+    uint8_t kind; /* enum change_kind */
+    uint32_t member;
 };
 
 struct api {
     struct api_options options;
     struct replica *replica;
     uint64_t now_us;
-    uint64_t cluster_id; /* this and the next: as of the last api_status */
+    uint64_t cluster_id; /* this and the next three: as of the last api_status */
     uint64_t epoch;      /* term or ballot */
+    uint32_t self;
+    bool learner;
+    struct rng rng;
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */
     struct list connections; /* of struct api_connection */
@@ -77,7 +87,7 @@ void api_status(struct api *a, struct replica_status *ret_status);
 
 /* The method of every request that the state machine answers: decodes and checks it, and gives it
  * to the replica (api_kv.c). */
-int api_execute(struct api_call *call, struct bytes in);
+int api_execute(struct api_call *call, const struct ProtobufCMessage *none);
 
 /* The request is not needed any more. */
 void api_message_drop(struct api_call *call);
@@ -107,13 +117,31 @@ void api_metrics(struct api *a, struct buf *out);
 void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
                 const struct ProtobufCMessage *response);
 
-/* The same for what replica_change has answered with OK or ERR_SUPERSEDED. */
-void api_answer_configuration(struct api_call *call, const struct replica_reply *reply);
-
 /* Ends the call with this status; the call is gone. */
 void api_finish(struct api_call *call, int status, const char *text);
 
 /* Ends the call with an error; the call is gone. */
 void api_fail(struct api_call *call, int err);
+
+/* As api_finish, with a text of our own behind "synod: ". Returns OK, for a method to return. */
+int api_refuse(struct api_call *call, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* ---- api_change.c ---- */
+
+/* Hands the call to replica_change. `answer` gets the reply, also an error, and must end the call.
+ * Errors: those of replica_change. */
+MUST_USE int api_change(struct api_call *call, struct replica_change_args args,
+                        void (*answer)(struct api_call *, const struct replica_reply *));
+
+/* Ends the call with the reason against its change, and a remedy. Errors: the one to end it with
+ * instead, if the reply is no such refusal. */
+MUST_USE int api_refuse_change(struct api_call *call, const struct replica_reply *reply);
+
+/* A client's id as the replica's. What cannot be one becomes an id that no member has. */
+uint32_t api_member_id(uint64_t id);
+
+/* HOST:PORT in its usual form, from the arena. NULL: another machine could not dial it. */
+const char *api_address(struct api *a, const char *text);
 
 #endif

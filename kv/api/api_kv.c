@@ -6,8 +6,9 @@
  */
 #include "kv/api/api_internal.h"
 
-int api_execute(struct api_call *call, struct bytes in)
+int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
 {
+    struct bytes in = blob_bytes(call->message);
     struct api *a = call->api;
     const struct replica_write_args args = {
         .call = call->id,
@@ -20,8 +21,12 @@ int api_execute(struct api_call *call, struct bytes in)
     struct request request;
     int err = request_decode(args.tag, in, a->options.txn_ops_max, &a->arena, &request);
 
+    (void) none;
     if (err != OK) {
         return err;
+    }
+    if (a->learner && !request.serializable) {
+        return ERR_LEARNER;
     }
     call->read = request.read;
     call->serializable = request.serializable;
@@ -36,10 +41,10 @@ int api_execute(struct api_call *call, struct bytes in)
 }
 
 const struct api_method api_kv_methods[] = {
-    {"/etcdserverpb.KV/Range", api_execute, TAG_RANGE},
-    {"/etcdserverpb.KV/Put", api_execute, TAG_PUT},
-    {"/etcdserverpb.KV/DeleteRange", api_execute, TAG_DELETE},
-    {"/etcdserverpb.KV/Txn", api_execute, TAG_TXN},
-    {"/etcdserverpb.KV/Compact", api_execute, TAG_COMPACT},
-    {NULL, NULL, 0},
+    {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE},
+    {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT},
+    {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE},
+    {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN},
+    {"/etcdserverpb.KV/Compact", api_execute, NULL, TAG_COMPACT},
+    {0},
 };

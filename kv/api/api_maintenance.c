@@ -1,5 +1,5 @@
 /*
- * api_maintenance.c - etcdserverpb.Maintenance: Status and Alarm.
+ * api_maintenance.c - etcdserverpb.Maintenance: Status, Alarm and MoveLeader.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-static int maintenance_status(struct api_call *call, struct bytes in)
+static int maintenance_status(struct api_call *call, const struct ProtobufCMessage *request)
 {
     char catching_up[96];
     char *errors[2];
@@ -19,7 +19,7 @@ static int maintenance_status(struct api_call *call, struct bytes in)
     struct api_figures figures;
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
     Api__StatusResponse response = API__STATUS_RESPONSE__INIT;
-    (void) in; /* StatusRequest has no fields */
+    (void) request; /* StatusRequest has no fields */
     api_status(a, &status);
     a->options.figures(a->options.ctx, &figures);
     header.revision = status.revision;
@@ -31,8 +31,9 @@ static int maintenance_status(struct api_call *call, struct bytes in)
     response.raftindex = c->commit;
     response.raftterm = c->epoch;
     response.raftappliedindex = status.applied;
+    response.islearner = a->learner;
     response.errors = errors;
-    if (c->leader == 0 && c->role != ROLE_PROPOSER && !c->changing) {
+    if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response.n_errors++] = "etcdserver: no leader";
     }
     if (status.snapshot_from != 0) {
@@ -42,8 +43,8 @@ static int maintenance_status(struct api_call *call, struct bytes in)
         errors[response.n_errors++] = catching_up;
     }
     response.storageversion = SYNOD_API_VERSION;
-    response.synod_engine = (char *) (uintptr_t) engine_name(engine_by_id(c->engine));
-    response.synod_role = (char *) (uintptr_t) consensus_role_name(c->role);
+    response.synod_engine = PB_TEXT(engine_name(engine_by_id(c->engine)));
+    response.synod_role = PB_TEXT(consensus_role_name(c->role));
     response.synod_state_hash = status.hash;
     response.synod_last_index = c->last;
     response.synod_durable_index = status.durable_applied;
@@ -55,17 +56,12 @@ static int maintenance_status(struct api_call *call, struct bytes in)
 
 /* etcd raises an alarm when its quota is used up or its data is corrupt. Here is no quota yet, and
  * a corrupt node stops: the list is empty. */
-static int maintenance_alarm(struct api_call *call, struct bytes in)
+static int maintenance_alarm(struct api_call *call, const struct ProtobufCMessage *request)
 {
     struct api *a = call->api;
-    struct ProtobufCMessage *request;
     struct replica_status status;
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
     Api__AlarmResponse response = API__ALARM_RESPONSE__INIT;
-    int err = pb_unpack(&api__alarm_request__descriptor, in, &a->arena, &request);
-    if (err != OK) {
-        return err;
-    }
     if (((const Api__AlarmRequest *) request)->action != API__ALARM_REQUEST__ALARM_ACTION__GET) {
         api_finish(call, GRPC_UNIMPLEMENTED, "synod: this version has no alarms to set or clear");
         return OK;
@@ -77,8 +73,36 @@ static int maintenance_alarm(struct api_call *call, struct bytes in)
     return OK;
 }
 
+static void answer_moved(struct api_call *call, const struct replica_reply *reply)
+{
+    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
+    Api__MoveLeaderResponse response = API__MOVE_LEADER_RESPONSE__INIT;
+    response.header = &header;
+    if (reply->err == OK) {
+        api_answer(call, &header, &response.base);
+    } else if (reply->err == ERR_NOT_FOUND || reply->err == ERR_MEMBER_BEHIND) {
+        api_finish(call, GRPC_FAILED_PRECONDITION, "etcdserver: bad leader transferee");
+    } else {
+        api_fail(call, reply->err);
+    }
+}
+
+/* Only the leader takes it, as in etcd. So in Basic Paxos nobody does. */
+static int maintenance_move_leader(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    uint32_t to = api_member_id(((const Api__MoveLeaderRequest *) request)->targetid);
+    struct replica_status status;
+    api_status(call->api, &status);
+    if (status.consensus.role != ROLE_LEADER) {
+        return ERR_NOT_LEADER;
+    }
+    return api_change(call, (struct replica_change_args){.leader = to}, answer_moved);
+}
+
 const struct api_method api_maintenance_methods[] = {
-    {"/etcdserverpb.Maintenance/Status", maintenance_status, 0},
-    {"/etcdserverpb.Maintenance/Alarm", maintenance_alarm, 0},
-    {NULL, NULL, 0},
+    {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0},
+    {"/etcdserverpb.Maintenance/Alarm", maintenance_alarm, &api__alarm_request__descriptor, 0},
+    {"/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader,
+     &api__move_leader_request__descriptor, 0},
+    {0},
 };

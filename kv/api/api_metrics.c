@@ -39,11 +39,15 @@ static void write_all(struct buf *out, const struct metric *metrics, size_t coun
 static void write_consensus(const struct api *a, const struct replica_status *s, struct buf *out)
 {
     const struct consensus_status *c = &s->consensus;
+    const struct configuration *members = replica_members(a->replica);
+    struct membership voters;
+    configuration_voters(members, &voters);
     const struct metric metrics[] = {
         {"etcd_server_has_leader", GAUGE, "1 when this node is in touch with a working cluster.",
          api_serving(a)},
         {"etcd_server_is_leader", GAUGE, "1 on the leader.", c->role == ROLE_LEADER},
-        {"etcd_server_is_learner", GAUGE, "1 on a member without a vote.", 0},
+        {"etcd_server_is_learner", GAUGE, "1 on a member without a vote.",
+         c->role == ROLE_OBSERVER},
         {"etcd_server_leader_changes_seen_total", COUNTER, "Changes of the leader seen here.",
          c->leader_changes},
         {"etcd_server_proposals_committed_total", GAUGE, "Index of the last entry committed.",
@@ -58,8 +62,11 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
          c->configuration},
         {"synod_epoch", GAUGE, "Term or highest ballot within that configuration.",
          epoch_local(c->epoch)},
+        {"synod_members", GAUGE, "Members: voters, observers and invited ones.",
+         members->members.count},
+        {"synod_voters", GAUGE, "Members with a vote.", voters.count},
         {"synod_heard_members", GAUGE,
-         "Members heard from within an election time-out, this one included.",
+         "Voters heard from within an election time-out; a voter counts itself.",
          (uint64_t) __builtin_popcountll(c->heard)},
         {"synod_elections_total", COUNTER, "Elections, or first phases, begun here.", c->elections},
         {"synod_proposals_dropped_total", COUNTER, "Values that the engine did not take.",
@@ -161,7 +168,7 @@ static void write_transport(const struct api_figures *f, const struct replica_st
     write_all(out, metrics, ARRAY_SIZE(metrics));
 }
 
-/* One series a peer; nothing of those that were never heard. */
+/* One series a peer; nothing of those that were never heard, or were removed. */
 static void write_peers(const struct api *a, const struct replica_status *s, struct buf *out)
 {
     static const char *const names[][2] = {
@@ -177,7 +184,7 @@ static void write_peers(const struct api *a, const struct replica_status *s, str
             const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000,
                                        p->snapshot};
             int err = OK;
-            if (p->heard_us != 0) {
+            if (p->heard_us != 0 && !p->leaving) {
                 err =
                     buf_printf(out, "%s{peer=\"%u\"} %" PRIu64 "\n", names[i][0], p->id, values[i]);
             }
@@ -193,11 +200,10 @@ void api_metrics(struct api *a, struct buf *out)
     replica_status(a->replica, &status);
     a->options.figures(a->options.ctx, &figures);
     head(out, "synod_info", GAUGE, "What runs here.");
-    int err = buf_printf(out,
-                         "synod_info{version=\"%s\",engine=\"%s\",role=\"%s\",member=\"%" PRIu64
-                         "\"} 1\n",
-                         SYNOD_VERSION, engine_name(engine_by_id(status.consensus.engine)),
-                         consensus_role_name(status.consensus.role), a->options.member_id);
+    int err =
+        buf_printf(out, "synod_info{version=\"%s\",engine=\"%s\",role=\"%s\",member=\"%u\"} 1\n",
+                   SYNOD_VERSION, engine_name(engine_by_id(status.consensus.engine)),
+                   consensus_role_name(status.consensus.role), status.consensus.self);
     ASSERT(err == OK);
     write_consensus(a, &status, out);
     write_state(&figures, &status, out);

@@ -42,8 +42,14 @@ static const struct cli_command *const commands[] = {
     &cli_cluster_renew,
     &cli_serve,
     &cli_status,
-    &cli_members,
     &cli_release,
+    &cli_member_list,
+    &cli_member_add,
+    &cli_member_remove,
+    &cli_member_replace,
+    &cli_member_promote,
+    &cli_member_update,
+    &cli_member_lead,
     &cli_help,
     &cli_version,
     &cli_completion,
@@ -221,8 +227,7 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         names[count++] = cli_command_at(i)->name;
     }
     if (group && (argc == 2 || argv[2][0] == '-')) {
-        return cli_fail(cli, CLI_USAGE,
-                        "'%s' needs a second word, as in 'synod %s up'; see 'synod help'", argv[1],
+        return cli_fail(cli, CLI_USAGE, "'%s' needs a second word; see 'synod help %s'", argv[1],
                         argv[1]);
     }
     const char *meant = suggest(word, names, count);
@@ -231,6 +236,9 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         if (space != NULL && strcmp(space + 1, word) == 0) {
             meant = names[i]; /* its first word is missing */
         }
+    }
+    if (strcmp(word, "members") == 0) {
+        meant = cli_member_list.name;
     }
     if (meant != NULL) {
         return cli_fail(cli, CLI_USAGE, "unknown command '%s'; did you mean '%s'? see 'synod help'",

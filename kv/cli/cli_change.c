@@ -7,28 +7,61 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "consensus/configuration.h"
 #include "kv/cli/cli_internal.h"
 #include "proto/configuration.pb-c.h"
 
-#define NEEDS_MAJORITY "a majority of the nodes must run and reach each other"
+#define NEEDS_MAJORITY "a majority of the voters must run and reach each other"
 #define UNCHANGED "nothing was changed; " NEEDS_MAJORITY ": see 'synod status'"
 
-static int read_running(struct cli *cli, const Api__ConfigurationResponse **ret_running)
+enum { TRIES_MAX = 2 * MEMBERS_MAX }; /* each member may join and be promoted meanwhile */
+
+int cli_read_configuration(struct cli *cli, bool local,
+                           const Api__ConfigurationResponse **ret_running)
 {
-    const Api__ConfigurationRequest request = API__CONFIGURATION_REQUEST__INIT;
+    Api__ConfigurationRequest request = API__CONFIGURATION_REQUEST__INIT;
     const struct cli_question question = {
         .path = CLIENT_CONFIGURATION,
         .request = &request.base,
         .answer = &api__configuration_response__descriptor,
-        .if_timed_out = UNCHANGED,
+        .if_timed_out = local ? NULL : UNCHANGED,
     };
     struct ProtobufCMessage *answer;
-    int code = cli_ask(cli, &question, &answer);
 
+    request.local = local;
+    int code = cli_ask(cli, &question, &answer);
     if (code == CLI_OK) {
         *ret_running = (const Api__ConfigurationResponse *) answer;
     }
     return code;
+}
+
+int cli_change(struct cli *cli, Api__ChangeRequest *request, const char *if_unknown,
+               const Api__ConfigurationResponse **ret_next)
+{
+    const struct cli_question question = {
+        .path = CLIENT_CHANGE,
+        .write = !request->dry_run,
+        .request = &request->base,
+        .answer = &api__configuration_response__descriptor,
+        .if_timed_out = UNCHANGED,
+        .if_unknown = if_unknown,
+    };
+
+    request->id = cli->env->seed | 1;
+    for (uint32_t tries = 1;; tries++) {
+        struct ProtobufCMessage *answer;
+        int code = cli_ask(cli, &question, &answer);
+        if (code != CLI_OK) {
+            return code;
+        }
+        const Api__ConfigurationResponse *next = (const Api__ConfigurationResponse *) answer;
+        if (!next->unasked || tries == TRIES_MAX) {
+            *ret_next = next;
+            return CLI_OK;
+        }
+        request->from = next->number;
+    }
 }
 
 /* A caller whose change lost has what it wanted if the winner asked for the same engine. */
@@ -54,23 +87,15 @@ static int tell_next(struct cli *cli, const Api__ConfigurationResponse *next, co
 static int change(struct cli *cli, uint32_t from, char *engine)
 {
     Api__ChangeRequest request = API__CHANGE_REQUEST__INIT;
-    const struct cli_question question = {
-        .path = CLIENT_CHANGE,
-        .write = true,
-        .request = &request.base,
-        .answer = &api__configuration_response__descriptor,
-        .if_timed_out = UNCHANGED,
-        .if_unknown = "the cluster may have changed, or may still do so; " NEEDS_MAJORITY
-                      "; then 'synod cluster engine' shows what runs, and you can safely repeat "
-                      "this command",
-    };
-    struct ProtobufCMessage *answer;
-
-    request.id = cli->env->seed | 1;
+    const Api__ConfigurationResponse *next = NULL;
     request.from = from;
     request.engine = engine;
-    int code = cli_ask(cli, &question, &answer);
-    return code == CLI_OK ? tell_next(cli, (Api__ConfigurationResponse *) answer, engine) : code;
+    int code = cli_change(cli, &request,
+                          "the cluster may have changed, or may still do so; " NEEDS_MAJORITY
+                          "; then 'synod cluster engine' shows what runs, and you can safely "
+                          "repeat this command",
+                          &next);
+    return code == CLI_OK ? tell_next(cli, next, engine) : code;
 }
 
 static int run_engine(struct cli *cli, const struct cli_args *args)
@@ -79,7 +104,7 @@ static int run_engine(struct cli *cli, const struct cli_args *args)
     const Api__ConfigurationResponse *running = NULL;
     int code = wanted == NULL ? CLI_OK : cli_check_engine(cli, wanted);
     if (code == CLI_OK) {
-        code = read_running(cli, &running);
+        code = cli_read_configuration(cli, false, &running);
     }
     if (code != CLI_OK) {
         return code;
@@ -118,7 +143,7 @@ const struct cli_command cli_cluster_engine = {
 static int run_renew(struct cli *cli, const struct cli_args *args)
 {
     const Api__ConfigurationResponse *running = NULL;
-    int code = read_running(cli, &running);
+    int code = cli_read_configuration(cli, false, &running);
     (void) args;
     return code == CLI_OK ? change(cli, running->number, running->engine) : code;
 }

@@ -2,6 +2,7 @@
  * cli_client.c - a command's connection to the servers, and what it says of failures.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/json.h"
 #include "kv/cli/cli_internal.h"
@@ -65,6 +66,7 @@ static void describe(const struct cli *cli, const struct client_result *result,
                      const struct cli_question *question, struct buf *ret_text)
 {
     char list[LIST_MAX];
+    size_t own = strncmp(result->text, "synod: ", 7) == 0 ? 7 : 0; /* the line says that already */
 
     /* Only texts: what does not fit is left out. */
     switch (result->outcome) {
@@ -82,7 +84,7 @@ static void describe(const struct cli *cli, const struct client_result *result,
                               (double) cli->timeout_ms / 1000, result->text, where(cli, result)));
         break;
     default:
-        ERR_IGNORE(buf_printf(ret_text, "%s (%s, from %s)", result->text,
+        ERR_IGNORE(buf_printf(ret_text, "%s (%s, from %s)", result->text + own,
                               grpc_status_name(result->status), where(cli, result)));
         break;
     }

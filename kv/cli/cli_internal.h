@@ -21,6 +21,8 @@ enum { CLI_WORDS_ANY = UINT32_MAX };
 
 struct cli;
 struct config_address;
+struct Api__ChangeRequest;
+struct Api__ConfigurationResponse;
 struct Api__DeleteRangeResponse;
 struct Api__KeyValue;
 struct Api__PutResponse;
@@ -61,7 +63,9 @@ struct cli {
     struct client_blocking *client; /* made by cli_connect */
 };
 
-extern const struct cli_command cli_serve, cli_release, cli_status, cli_members;
+extern const struct cli_command cli_serve, cli_release, cli_status;
+extern const struct cli_command cli_member_list, cli_member_add, cli_member_remove, cli_member_lead;
+extern const struct cli_command cli_member_replace, cli_member_promote, cli_member_update;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
 extern const struct cli_command cli_cluster_engine, cli_cluster_renew;
 extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_compact;
@@ -136,6 +140,17 @@ void cli_print_json(struct cli *cli, const struct ProtobufCMessage *message);
  * it, for the command to print. */
 int cli_call(struct cli *cli, const char *path, bool write, const struct ProtobufCMessage *request,
              const struct ProtobufCMessageDescriptor *answer, struct ProtobufCMessage **ret_answer);
+
+/* ---- cli_change.c ---- */
+
+/* Reads which configuration runs; with `local`, what one node knows. Gives an exit code. */
+int cli_read_configuration(struct cli *cli, bool local,
+                           const struct Api__ConfigurationResponse **ret_running);
+
+/* Gives the request an id and sends it. Where a change that the cluster made by itself came first,
+ * it asks to end that configuration instead. Gives an exit code; the answer may be superseded. */
+int cli_change(struct cli *cli, struct Api__ChangeRequest *request, const char *if_unknown,
+               const struct Api__ConfigurationResponse **ret_next);
 
 /* ---- cli_status.c ---- */
 

@@ -14,7 +14,6 @@
 #include "kv/server/node_dir.h"
 #include "kv/server/server.h"
 #include "net/address.h"
-#include "proto/rpc.pb-c.h"
 
 enum { HELP_MAX = 64 * 1024 };
 
@@ -163,29 +162,6 @@ struct serve {
     struct ticket ticket;
 };
 
-static void map_members(struct cli *cli, struct serve *s)
-{
-    const struct config *c = s->config;
-    uint32_t count = c->cluster.members_count;
-    s->options.api.members = arena_alloc(&cli->arena, (count + 1) * sizeof(Api__Member *));
-    for (uint32_t i = 0; i < count; i++) {
-        const struct config_member *m = &c->cluster.members[i];
-        char **urls = arena_alloc(&cli->arena, 2 * sizeof *urls);
-        Api__Member *member = arena_alloc(&cli->arena, sizeof *member);
-        urls[0] = cli_address(cli, "http://", &m->peer);
-        urls[1] = cli_address(cli, "http://", &m->client);
-        api__member__init(member);
-        member->id = m->id;
-        member->name = (char *) (uintptr_t) m->name;
-        member->peerurls = &urls[0];
-        member->n_peerurls = 1;
-        member->clienturls = &urls[1];
-        member->n_clienturls = 1;
-        s->options.api.members[i] = member;
-    }
-    s->options.api.members_count = count;
-}
-
 /* Name, engine and members of the cluster, if the file describes one. */
 static int map_cluster(struct cli *cli, struct serve *s)
 {
@@ -318,7 +294,6 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     map_timing(s->config, o);
     map_limits(s->config, o);
     map_places(s->config, args, o);
-    map_members(cli, s);
     /* Only jitter; the server mixes node and incarnation into its own choices. */
     o->transport.seed = cli->env->seed;
     return CLI_OK;
@@ -443,7 +418,7 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
                                      "--name, --peer and --client need --join; "
                                      "--node chooses a member of a file");
     }
-    if (v[SERVE_NAME].set && !config_name_valid(v[SERVE_NAME].text)) {
+    if (v[SERVE_NAME].set && !configuration_name_valid(v[SERVE_NAME].text)) {
         return cli_fail(cli, CLI_USAGE, "--name must be 1 to 63 letters, digits, '.', '_' or '-'");
     }
     if (ticket_parse(v[SERVE_JOIN].text, &s->ticket, &cli->error) != OK) {

@@ -1,5 +1,5 @@
 /*
- * cli_status.c - status and members: what the nodes say of themselves, side by side.
+ * cli_status.c - status and member list: what the nodes say of themselves and of each other.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,13 +8,15 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "consensus/configuration.h"
 #include "consensus/message.h"
 #include "kv/cli/cli_internal.h"
+#include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 
-enum { STATUS_COLUMNS = 13, MEMBER_COLUMNS = 5 };
+enum { STATUS_COLUMNS = 13, MEMBER_COLUMNS = 6 };
 
 /* ---- Asking ---- */
 
@@ -117,7 +119,7 @@ static void add_row(struct cli_table *t, const char *endpoint, const struct Api_
     format_size(s->dbsize, size, sizeof size);
     join(s->errors, s->n_errors, "; ", errors, sizeof errors);
     cli_table_add(t, "%s", endpoint);
-    cli_table_add(t, "%" PRIx64, s->header->member_id);
+    cli_table_add(t, synod ? "%" PRIu64 : "%" PRIx64, s->header->member_id);
     if (synod) {
         cli_table_add(t, "%" PRIu32, s->synod_configuration);
         cli_table_add(t, "%s", s->synod_engine);
@@ -135,7 +137,7 @@ static void add_row(struct cli_table *t, const char *endpoint, const struct Api_
     if (s->leader == 0) {
         cli_table_add(t, "none");
     } else {
-        cli_table_add(t, "%" PRIx64, s->leader);
+        cli_table_add(t, synod ? "%" PRIu64 : "%" PRIx64, s->leader);
     }
     cli_table_add(t, "%" PRIu64, s->raftindex);
     cli_table_add(t, "%" PRIu64, s->raftappliedindex);
@@ -247,52 +249,92 @@ const struct cli_command cli_status = {
     .run = run_status,
 };
 
-/* ---- members ---- */
+/* ---- member list ---- */
 
-static void print_members(struct cli *cli, const struct Api__MemberListResponse *list)
+static const char *state_of(const Api__ConfigurationMember *m)
 {
-    static const char *const heads[MEMBER_COLUMNS] = {"ID", "NAME", "PEER", "CLIENT", "LEARNER"};
+    if (m->invited) {
+        return "invited";
+    }
+    return m->ready ? "ready" : m->answers ? "behind" : "silent";
+}
+
+/* For an observer, why it is one. */
+static const char *part_of(const Api__ConfigurationMember *m, uint32_t voters)
+{
+    switch (m->suffrage) {
+    case API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER:
+        return "voter";
+    case API__CONFIGURATION_MEMBER__SUFFRAGE__LEARNER:
+        return "learner: waits for 'synod member promote'";
+    default:
+        break;
+    }
+    if (voters >= VOTERS_MAX) {
+        return "standby: the cluster has as many voters as it may";
+    }
+    if (m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__STANDBY && voters % 2 == 1) {
+        return "standby: its vote alone would make the number of voters even";
+    }
+    return "observer: gets a vote when it has caught up";
+}
+
+static void print_members(struct cli *cli, const Api__ConfigurationResponse *c)
+{
+    static const char *const heads[MEMBER_COLUMNS] = {"ID",     "NAME",  "PEER",
+                                                      "CLIENT", "STATE", "ROLE"};
     struct cli_table t;
-    char urls[256];
+    uint32_t voters = 0;
+    uint32_t ready = 0;
     cli_table_init(&t, MEMBER_COLUMNS);
     for (uint32_t i = 0; i < MEMBER_COLUMNS; i++) {
         cli_table_add(&t, "%s", heads[i]);
     }
-    for (size_t i = 0; i < list->n_members; i++) {
-        const struct Api__Member *m = list->members[i];
-        cli_table_add(&t, "%" PRIx64, m->id);
-        cli_table_add(&t, "%s", m->name);
-        join(m->peerurls, m->n_peerurls, ",", urls, sizeof urls);
-        cli_table_add(&t, "%s", urls);
-        join(m->clienturls, m->n_clienturls, ",", urls, sizeof urls);
-        cli_table_add(&t, "%s", urls);
-        cli_table_add(&t, "%s", m->islearner ? "yes" : "no");
+    for (size_t i = 0; i < c->n_members; i++) {
+        bool votes = c->members[i]->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER;
+        voters += votes;
+        ready += votes && c->members[i]->ready;
+    }
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Api__ConfigurationMember *m = c->members[i];
+        const char *texts[] = {m->name, m->peer, m->client, state_of(m)};
+        cli_table_add(&t, "%u", m->id);
+        for (size_t k = 0; k < ARRAY_SIZE(texts); k++) {
+            cli_table_add(&t, "%s", texts[k][0] == '\0' ? "-" : texts[k]);
+        }
+        cli_table_add(&t, "%s%s", part_of(m, voters), m->id == c->leader ? ", leads" : "");
     }
     cli_table_print(cli, &t);
     cli_table_release(&t);
+    cli_print(cli,
+              "configuration %u (%.60s), as member %u sees it: %u of %u voters ready, %u needed\n",
+              c->number, c->engine, c->node, ready, voters, voters / 2 + 1);
 }
 
-static int run_members(struct cli *cli, const struct cli_args *args)
+static int run_member_list(struct cli *cli, const struct cli_args *args)
 {
-    struct Api__MemberListRequest request = API__MEMBER_LIST_REQUEST__INIT;
-    struct ProtobufCMessage *answer = NULL;
-    int code = cli_call(cli, CLIENT_MEMBERS, false, &request.base,
-                        &api__member_list_response__descriptor, &answer);
-
+    const Api__ConfigurationResponse *known = NULL;
+    int code = cli_read_configuration(cli, true, &known);
     (void) args;
-    if (answer != NULL) {
-        print_members(cli, (struct Api__MemberListResponse *) answer);
+    if (code == CLI_OK && cli->json) {
+        cli_print_json(cli, &known->base);
+    } else if (code == CLI_OK) {
+        print_members(cli, known);
     }
     return code;
 }
 
-const struct cli_command cli_members = {
-    .group = "Nodes and clusters",
-    .name = "members",
+const struct cli_command cli_member_list = {
+    .group = "Members",
+    .name = "member list",
     .arguments = "",
-    .summary = "list the members of the cluster and their addresses",
-    .description = "",
-    .examples = "  synod members\n",
+    .summary = "show the members, which of them answer, and which vote",
+    .description =
+        "Shows what one node knows, so it works without a quorum, too. A member is 'ready' if it\n"
+        "answers and has caught up, 'behind' if it only answers, and else 'silent'. It is\n"
+        "'invited' until its node has joined.\n",
+    .examples = "  synod member list\n"
+                "  synod member list -w json | jq -r '.members[].client'\n",
     .client = true,
-    .run = run_members,
+    .run = run_member_list,
 };

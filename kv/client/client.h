@@ -14,7 +14,7 @@
  * random bits, bit 63 set) and a sequence (from 1), a repetition carries the same two, and the
  * cluster applies it once. A plain etcd names no engine in its status and gets no second copy. A
  * session has one write under way; writes side by side take one each. A session whose last write
- * did not end well is not used again.
+ * did not end well is not used again. A call that a learner refuses goes on to the next endpoint.
  *
  * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint
@@ -44,7 +44,7 @@ struct client;
 #define CLIENT_TXN "/etcdserverpb.KV/Txn"
 #define CLIENT_COMPACT "/etcdserverpb.KV/Compact"
 #define CLIENT_STATUS "/etcdserverpb.Maintenance/Status"
-#define CLIENT_MEMBERS "/etcdserverpb.Cluster/MemberList"
+#define CLIENT_LEAD "/synod.Configuration/Lead"
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
 #define CLIENT_CHANGE "/synod.Configuration/Change" /* a write */
 

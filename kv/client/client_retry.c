@@ -71,6 +71,11 @@ static void answered_no(struct client_op *op)
         client_op_finish(op, CLIENT_REFUSED, op->maybe);
         return;
     }
+    if (op->client->options.retry && op->request.endpoint < 0 && op->client->servers_count > 1 &&
+        strcmp(op->text, "etcdserver: rpc not supported for learner") == 0) {
+        attempt_failed(op, true);
+        return;
+    }
     switch (op->result.status) {
     case GRPC_INVALID_ARGUMENT:
     case GRPC_NOT_FOUND:
@@ -79,6 +84,7 @@ static void answered_no(struct client_op *op)
         /* The rules of the request itself: the same for every copy of it. */
         client_op_finish(op, CLIENT_REFUSED, false);
         return;
+    case GRPC_ABORTED:
     case GRPC_UNIMPLEMENTED:
         client_op_finish(op, CLIENT_REFUSED, op->maybe);
         return;

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/suggest.h"
+#include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
 
 #define NUMBER_ROW(section, key, type, min, max, number, help)                                     \
@@ -201,7 +202,7 @@ static int member_field_set(const struct config_source *s, struct config *c,
         return OK;
     }
     if (strcmp(item->field, "name") == 0) {
-        if (!config_name_valid(item->value)) {
+        if (!configuration_name_valid(item->value)) {
             return config_fail(s, item->line,
                                "the name of a member must be 1 to 63 letters, digits, '.', '_' or "
                                "'-', not \"%.80s\"",

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/suggest.h"
 #include "consensus/consensus.h"
+#include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
 #include "kv/disk/store.h"
 
@@ -118,7 +119,7 @@ static int store_check(const struct config_source *s, const struct config *c, co
 /* Errors: ERR_INVALID. */
 static int texts_check(const struct config_source *s, const struct config *c)
 {
-    if (!config_name_valid(c->cluster.name)) {
+    if (!configuration_name_valid(c->cluster.name)) {
         return config_fail(s, c->lines[config_key_find("cluster", "name")],
                            "cluster.name must be 1 to 63 letters, digits, '.', '_' or '-', not "
                            "\"%.80s\"",

@@ -1,5 +1,5 @@
 /*
- * config_value.c - values as text: numbers with units, addresses, names.
+ * config_value.c - values as text: numbers with units, addresses.
  */
 
 #include <inttypes.h>
@@ -159,14 +159,4 @@ int config_address_parse(const char *text, struct arena *a, struct config_addres
     ret_address->host = copy;
     ret_address->port = (uint16_t) port;
     return OK;
-}
-
-bool config_name_valid(const char *text)
-{
-    size_t size = strlen(text);
-    if (size == 0 || size > 63 || text[0] == '.' || text[0] == '-') {
-        return false;
-    }
-    return strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") ==
-           size;
 }

@@ -40,7 +40,7 @@ struct server_options {
 
     struct transport_options transport; /* only limits, times and seed */
     struct replica_options replica;     /* the server fills in who the node is, and the trace */
-    struct api_options api;             /* figures and ctx are filled in by the server */
+    struct api_options api;             /* seed, figures and ctx are filled in by the server */
 
     uint64_t grace_us;      /* a graceful stop waits this long for open calls */
     const char *trace_path; /* NULL: no trace */

@@ -146,6 +146,12 @@ class Node:
         finally:
             connection.close()
 
+    def metric(self, name):
+        """0 while the node starts."""
+        assert self.running(), f"{self.name} has exited"
+        lines = self.http("/metrics")[1].splitlines()
+        return sum(int(line.split()[1]) for line in lines if line.startswith(name + " "))
+
     def signal(self, number):
         assert self.running(), f"{self.name} does not run"
         self.process.send_signal(number)

@@ -3,13 +3,12 @@
 
 import itertools
 import json
-import select
-import socket
 import threading
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
+from commands import intercept, relay, said
 from load import BENCH, Load, check
 from raw_grpc import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Caller, frame
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster,
@@ -23,14 +22,6 @@ background = ThreadPoolExecutor(4).submit
 
 def command(endpoints, *words, timeout="20s"):
     return synod("cluster", *words, "--endpoints", ",".join(endpoints), "--timeout", timeout)
-
-
-def said(result, code, *words):
-    """The command ended with this code, and with one line that has all the words."""
-    line = (result.stdout + result.stderr).decode()
-    assert result.returncode == code and line.count("\n") == 1, result
-    assert all(word in line for word in words), result
-    return line
 
 
 def tour(c):
@@ -177,31 +168,8 @@ def test_needless_and_wrong_requests_change_nothing():
         said(command(c.endpoints, "engine"), OK, "configuration 0 runs paxos")
 
 
-@contextmanager
 def intercepted(*others, timeout="20s"):
-    """Starts a change to raft whose first endpoint is this test; gives connection and future."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        server.settimeout(PATIENCE)
-        future = background(command, [f"127.0.0.1:{server.getsockname()[1]}", *others], "engine",
-                            "raft", timeout=timeout)
-        with server.accept()[0] as client:
-            yield client, future
-
-
-def relay(client, node, before=lambda: None, lose_answer=False):
-    """Joins the client to the node. Calls before() between the command's read and its change."""
-    with socket.create_connection(("127.0.0.1", node.client_port)) as server:
-        while True:
-            source = select.select([client, server], [], [], PATIENCE)[0][0]
-            try:
-                data = source.recv(65536)
-                if not data or (source is server and lose_answer and b"raft" in data):
-                    return
-                if source is client and b"raft" in data:
-                    before()
-                (server if source is client else client).sendall(data)
-            except ConnectionError:
-                return
+    return intercept(lambda first: command([first, *others], "engine", "raft", timeout=timeout))
 
 
 def test_loser_is_told_what_came_instead():
@@ -209,7 +177,8 @@ def test_loser_is_told_what_came_instead():
         with Cluster(engine="paxos") as c:
             c.start()
             with intercepted() as (client, loser):
-                relay(client, c[1], lambda: said(command([c[2].endpoint], "engine", winner), OK))
+                relay(client, c[1], b"raft",
+                      lambda: said(command([c[2].endpoint], "engine", winner), OK))
             said(loser.result(), code, f"{text} change came first: configuration 1 runs {winner}")
             wait_running(c, 1, winner)
 
@@ -230,7 +199,7 @@ def test_lost_answer_is_given_again_by_another_node():
     with Cluster(engine="paxos") as c:
         c.start()
         with intercepted(c[2].endpoint) as (client, caller):
-            relay(client, c[1], lose_answer=True)
+            relay(client, c[1], b"raft", lose_answer=True)
         assert said(caller.result(), OK).startswith("configuration 1 runs raft, from")
         wait_running(c, 1, "raft")
 
@@ -239,7 +208,7 @@ def test_without_a_quorum_the_advice_works():
     with Cluster(engine="paxos") as c:
         c.start()
         with intercepted(timeout="1s") as (client, caller):
-            relay(client, c[1], lambda: c.kill(2, 3))
+            relay(client, c[1], b"raft", lambda: c.kill(2, 3))
         said(caller.result(), TIMED_OUT, "outcome is unknown", "'synod cluster engine' shows")
         said(command(c.endpoints, "renew", timeout="200ms"), TIMED_OUT, "nothing was changed",
              "a majority")

@@ -19,7 +19,9 @@ from synod_cluster import (Cluster, Skip, run_cases, synod, wait_for, free_ports
                            REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
 
 COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
-            "cluster engine", "cluster renew", "serve", "status", "members", "help", "version", "completion"]
+            "cluster engine", "cluster renew", "serve", "status", "member list", "member add",
+            "member remove", "member replace", "member promote", "member update", "member lead",
+            "help", "version", "completion"]
 
 shared = None  # one node for the cases that only need a server
 
@@ -238,6 +240,7 @@ def test_wrong_usage_is_one_line_and_2():
     for args, said in (
             (["gett", "a"], "did you mean 'get'?"),
             (["cluster", "upp"], "did you mean 'cluster up'?"),
+            (["members"], "did you mean 'member list'"),
             (["cluster"], "needs a second word"),
             (["cluster", "-w", "json", "engine"], "needs a second word"),
             (["engine", "raft"], "did you mean 'cluster engine'?"),
@@ -328,13 +331,6 @@ def test_status_shows_a_dead_endpoint_as_a_row():
     assert run("status", endpoints=[dead]).returncode == UNREACHABLE
     rows = json.loads(run("status", "-w", "json", endpoints=[server()[1].endpoint, dead]).stdout)
     assert rows[0]["Status"]["synod_engine"] == "raft" and rows[1]["Error"], rows
-
-
-def test_members():
-    text = run("members").stdout.decode()
-    assert f"http://{server()[1].endpoint}" in text and "n1" in text, text
-    answer = json.loads(run("members", "-w", "json").stdout)
-    assert answer["members"][0]["ID"] == 1, answer
 
 
 def test_serve_check_validates_only():

@@ -3,21 +3,12 @@
 
 import json
 import os
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from commands import etcdctl  # noqa: E402
 from synod_cluster import Cluster, run_cases, SYNOD  # noqa: E402
-
-
-def etcdctl(cluster, *args, stdin="", code=0, node=None):
-    """Output of a command at all endpoints, or at one node's; `code` is what it must exit with."""
-    endpoints = cluster.endpoints if node is None else [cluster[node].endpoint]
-    r = subprocess.run(["etcdctl", "--endpoints", ",".join(endpoints), *args], input=stdin.encode(),
-                       capture_output=True, timeout=60, env=dict(os.environ, ETCDCTL_API="3"))
-    assert r.returncode == code, (args, r.returncode, r.stdout[:500], r.stderr[:500])
-    return r.stdout.decode() if code == 0 else r.stderr.decode()
 
 
 def session(engine, nodes):

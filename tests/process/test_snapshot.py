@@ -19,8 +19,8 @@ import time
 
 from load import BENCH, Load, check
 from small_disk import Disk
-from synod_cluster import (LOCAL, OK, PATIENCE, SYNOD, Cluster, Skip, free_ports, run_cases, synod,
-                           wait_for)
+from synod_cluster import (LOCAL, OK, PATIENCE, SYNOD, Cluster, Node, Skip, free_ports, run_cases,
+                           synod, wait_for)
 
 MB = 1000 * 1000
 SIZE = int(os.environ.get("SNAPSHOT_MB", 3)) * MB
@@ -30,19 +30,13 @@ VALUE_SIZE = 4000
 AWAY = 3
 RECEIVED = "synod_snapshot_received_bytes"
 SENDER = "synod_snapshot_sender"
+metric = Node.metric
 
 
 def cluster(engine, rate=100 * MB):
     return Cluster(engine=engine, sections={
         "timing": {"election_ms": 300, "gossip_ms": 50},
         "limits": {"log_keep_bytes": max(1 << 20, SIZE // 100), "snapshot_bytes_per_second": rate}})
-
-
-def metric(node, name):
-    """0 while the node starts."""
-    assert node.running(), f"{node.name} has exited"
-    lines = node.http("/metrics")[1].splitlines()
-    return sum(int(line.split()[1]) for line in lines if line.startswith(name + " "))
 
 
 def bench(c, *flags):

@@ -332,6 +332,7 @@ TEST(test_client_write_is_unknown_unless_the_server_itself_says_no)
         {{FAKE_STATUS, GRPC_INTERNAL, "stream terminated by RST_STREAM"}, true},
         {{FAKE_STATUS, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}, false},
         {{FAKE_STATUS, GRPC_UNIMPLEMENTED, "unknown service or method"}, false},
+        {{FAKE_STATUS, GRPC_ABORTED, "synod: member 1 is the last voter"}, false},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -1,0 +1,362 @@
+/*
+ * cli_member.c - member add, remove, replace, promote, update and lead (docs/operations.md).
+ *
+ * The server judges a change and words its refusals. The secret of a new member is made here, and
+ * leaves this process only in the command that it prints.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/server/ticket.h"
+#include "proto/configuration.pb-c.h"
+#include "proto/pb.h"
+#include "proto/pb_json.h"
+
+/* Each command takes the first few. */
+enum { F_DRY_RUN, F_FORCE, F_PEER, F_CLIENT, F_NAME, F_LEARNER };
+
+static const struct cli_flag flags[] = {
+    [F_DRY_RUN] = {"dry-run", 0, FLAG_SWITCH, NULL, "only show what would happen", NULL},
+    [F_FORCE] = {"force", 0, FLAG_SWITCH, NULL,
+                 "change even if the cluster then survives fewer failures", NULL},
+    [F_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "where the other members reach it", NULL},
+    [F_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "where clients reach it", NULL},
+    [F_NAME] = {"name", 0, FLAG_TEXT, "NAME", "what people call it", NULL},
+    [F_LEARNER] = {"learner", 0, FLAG_SWITCH, NULL, "give it no vote before 'synod member promote'",
+                   NULL},
+};
+
+/* By kind. */
+static const char *const participles[] = {NULL,       "added",    "removed",
+                                          "replaced", "promoted", "updated"};
+
+/* One run of a command. */
+struct order {
+    Api__ChangeRequest request;
+    const Api__ConfigurationResponse *before;
+    const Api__ConfigurationResponse *after;
+    const Api__ConfigurationMember *member; /* that the argument names, as it was before */
+    struct ticket ticket;
+    struct node_key key;
+};
+
+static const Api__ConfigurationMember *member_by_id(const Api__ConfigurationResponse *c, int64_t id)
+{
+    for (size_t i = 0; i < c->n_members; i++) {
+        if (c->members[i]->id == id) {
+            return c->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* Reads the configuration, and finds the member that the argument names. A number is an id. */
+static int look(struct cli *cli, const struct cli_args *args, struct order *o)
+{
+    int code = cli_read_configuration(cli, false, &o->before);
+    if (code != CLI_OK || args->words_count == 0) {
+        return code;
+    }
+    const char *word = args->words[0];
+    int64_t id = 0;
+    bool named = word[0] != '\0' && cli_parse_number(word, &id) != OK;
+    for (size_t i = 0; i < o->before->n_members && named; i++) {
+        id = strcmp(o->before->members[i]->name, word) == 0 ? o->before->members[i]->id : id;
+    }
+    o->member = member_by_id(o->before, id);
+    if (o->member != NULL) {
+        o->request.member = o->member->id;
+        return CLI_OK;
+    }
+    /* What does not fit is left out. */
+    ERR_IGNORE(buf_printf(&cli->error, "there is no member '%.64s'; choose one of", word));
+    for (size_t i = 0; i < o->before->n_members; i++) {
+        const Api__ConfigurationMember *m = o->before->members[i];
+        ERR_IGNORE(buf_printf(&cli->error, "%s %u (%s)", i == 0 ? "" : ",", m->id, m->name));
+    }
+    return cli_fail_error(cli, CLI_REFUSED);
+}
+
+/* Telling. */
+
+static void print_room(struct cli *cli, const char *when, const Api__Room *room)
+{
+    if (room == NULL) {
+        return;
+    }
+    cli_print(cli, "%-7s %u of %u voters ready; the cluster ", when, room->ready, room->voters);
+    if (room->spare < 0) {
+        cli_print(cli, "stands still\n");
+    } else {
+        cli_print(cli, "survives %d failure%s\n", room->spare, room->spare == 1 ? "" : "s");
+    }
+}
+
+static void print_change(struct cli *cli, const struct order *o)
+{
+    const Api__ConfigurationMember *new = member_by_id(o->after, o->after->member);
+    const Api__ConfigurationMember *m = o->member != NULL ? o->member : new;
+    cli_print(cli, "member %u", m != NULL ? m->id : o->after->member);
+    if (m != NULL && m->name[0] != '\0') {
+        cli_print(cli, " (%.64s)", m->name);
+    }
+    cli_print(cli, " %s %s", o->request.dry_run ? "would be" : "is", participles[o->request.kind]);
+    if (o->request.kind == API__CHANGE_REQUEST__KIND__REPLACE) {
+        cli_print(cli, " by member %u", o->after->member);
+    }
+    if (o->request.dry_run) {
+        cli_print(cli, "; nothing was changed\n");
+    } else {
+        cli_print(cli, " in configuration %u\n", o->after->number);
+    }
+    print_room(cli, "before:", o->after->before);
+    print_room(cli, "after:", o->after->after);
+}
+
+/* False: a later change has taken the invitation back. */
+static bool join_command(struct order *o, struct buf *out)
+{
+    const Api__ConfigurationMember *new = member_by_id(o->after, o->after->member);
+    size_t count = o->after->n_members;
+    for (size_t i = 0; i < 2 * count; i++) { /* those that are ready, then the others */
+        const Api__ConfigurationMember *m = o->after->members[i % count];
+        struct node_key key;
+        if (!m->invited && m->key.len == sizeof key.bytes && m->ready == (i < count)) {
+            memcpy(key.bytes, m->key.data, sizeof key.bytes);
+            ticket_add_member(&o->ticket, m->peer, &key);
+        }
+    }
+    o->ticket.configuration = o->after->number;
+    return new != NULL && o->ticket.pins_count > 0 &&
+           ticket_command(&o->ticket, new->name, new->peer, new->client, out) == OK;
+}
+
+static int tell(struct cli *cli, struct order *o)
+{
+    bool invited = o->request.ticket.len > 0 && !o->request.dry_run;
+    struct json j = {.out = &cli->out};
+    struct buf command;
+    int code = CLI_OK;
+    buf_init(&command, SIZE_MAX);
+    if (invited && !join_command(o, &command)) {
+        code = cli_fail(
+            cli, CLI_REFUSED,
+            "another change has removed the new member %u at once; see 'synod member list'",
+            o->after->member);
+    } else if (cli->json) {
+        json_begin_object(&j, NULL);
+        pb_json_write(&j, "configuration", &o->after->base);
+        json_text(&j, "command", buf_bytes(&command));
+        json_end_object(&j);
+        cli_print(cli, "\n");
+    } else {
+        print_change(cli, o);
+        if (invited) {
+            cli_print(cli, "Run this on the new machine. It holds a secret that works once:\n");
+            cli_print_bytes(cli, buf_bytes(&command));
+            cli_print(cli, "\n");
+        }
+    }
+    buf_release(&command);
+    return code;
+}
+
+/* Changing. */
+
+static bool given(const struct cli *cli, const struct cli_args *args, uint32_t flag)
+{
+    return flag < cli->command->flags_count && args->values[flag].set;
+}
+
+static char *text_of(const struct cli *cli, const struct cli_args *args, uint32_t flag)
+{
+    return PB_TEXT(given(cli, args, flag) ? args->values[flag].text : "");
+}
+
+#define IF_UNKNOWN                                                                                 \
+    "the change may have happened, or may still do so when a majority of the voters runs; see "    \
+    "'synod member list'"
+
+static int change(struct cli *cli, const struct cli_args *args, Api__ChangeRequest__Kind kind)
+{
+    bool invites =
+        kind == API__CHANGE_REQUEST__KIND__ADD || kind == API__CHANGE_REQUEST__KIND__REPLACE;
+    struct order o = {.request = API__CHANGE_REQUEST__INIT};
+    int code = look(cli, args, &o);
+    if (code != CLI_OK) {
+        return code;
+    }
+    o.request.kind = kind;
+    o.request.from = o.before->number;
+    o.request.name = text_of(cli, args, F_NAME);
+    o.request.peer = text_of(cli, args, F_PEER);
+    o.request.client = text_of(cli, args, F_CLIENT);
+    o.request.learner = given(cli, args, F_LEARNER);
+    o.request.force = given(cli, args, F_FORCE);
+    o.request.dry_run = given(cli, args, F_DRY_RUN);
+    if (invites && o.request.client[0] == '\0' && o.member->client[0] == '\0') {
+        return cli_fail(cli, CLI_USAGE, "member %u has no client address; give --client HOST:PORT",
+                        o.member->id);
+    }
+    if (invites) {
+        ticket_init(&o.ticket, &o.key);
+        o.request.ticket = PB_DATA(bytes_of(o.key.bytes, sizeof o.key.bytes));
+    }
+    code = cli_change(cli, &o.request,
+                      invites ? IF_UNKNOWN "; if the new member is there, 'synod member replace "
+                                           "NAME' prints a command for it"
+                              : IF_UNKNOWN,
+                      &o.after);
+    if (code == CLI_OK && o.after->superseded) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "another change came first and made configuration %u; this command changed "
+                        "nothing; see 'synod member list', and repeat it if you still want it",
+                        o.after->number);
+    }
+    return code == CLI_OK ? tell(cli, &o) : code;
+}
+
+static int run_add(struct cli *cli, const struct cli_args *args)
+{
+    if (text_of(cli, args, F_PEER)[0] == '\0' || text_of(cli, args, F_CLIENT)[0] == '\0') {
+        return cli_fail(cli, CLI_USAGE,
+                        "a new member needs --peer HOST:PORT and --client HOST:PORT");
+    }
+    return change(cli, args, API__CHANGE_REQUEST__KIND__ADD);
+}
+
+const struct cli_command cli_member_add = {
+    .group = "Members",
+    .name = "member add",
+    .arguments = "--peer HOST:PORT --client HOST:PORT",
+    .summary = "invite a new node, and print the command that starts it",
+    .description =
+        "The new node begins as an observer: it serves clients and counts in no quorum. It gets\n"
+        "a vote when it has caught up, if that makes the number of voters odd. So add two nodes\n"
+        "to grow from 1 to 3, or from 3 to 5. Nothing is edited on the other machines. If you\n"
+        "lose the printed command, 'synod member replace' makes a new one.\n",
+    .examples = "  synod member add --peer 10.0.0.4:2380 --client 10.0.0.4:2379\n"
+                "  synod member add --peer db5:2380 --client db5:2379 --name db5 --learner\n",
+    .flags = flags,
+    .flags_count = F_LEARNER + 1,
+    .client = true,
+    .run = run_add,
+};
+
+static int run_remove(struct cli *cli, const struct cli_args *args)
+{
+    return change(cli, args, API__CHANGE_REQUEST__KIND__REMOVE);
+}
+
+/* What the commands share that name a member. */
+#define OF_A_MEMBER                                                                                \
+    .group = "Members", .arguments = "ID|NAME", .words_min = 1, .words_max = 1, .flags = flags,    \
+    .client = true
+
+const struct cli_command cli_member_remove = {
+    OF_A_MEMBER,
+    .name = "member remove",
+    .summary = "take a member out of the cluster for good",
+    .description =
+        "The node finishes its calls and ends; its data directory cannot serve again. A standby\n"
+        "that has caught up takes its vote in the same change. The cluster refuses if it would\n"
+        "survive fewer failures afterwards. It counts only the members that answer, so you can\n"
+        "always remove a dead one.\n",
+    .examples = "  synod member remove n3 --dry-run\n"
+                "  synod member remove 5 --force\n",
+    .flags_count = F_FORCE + 1,
+    .run = run_remove,
+};
+
+static int run_replace(struct cli *cli, const struct cli_args *args)
+{
+    return change(cli, args, API__CHANGE_REQUEST__KIND__REPLACE);
+}
+
+const struct cli_command cli_member_replace = {
+    OF_A_MEMBER,
+    .name = "member replace",
+    .summary = "put a new node in the place of one that lost its disk",
+    .description =
+        "Removes the member and invites a new one, in one change, and prints the command that\n"
+        "starts it. The new member has the next id. It keeps the name and the addresses, unless\n"
+        "you give others. To exchange a voter that still runs, add the new node first and then\n"
+        "remove the old one.\n",
+    .examples = "  synod member replace n3\n"
+                "  synod member replace 3 --peer 10.0.0.6:2380 --client 10.0.0.6:2379\n",
+    .flags_count = F_NAME + 1,
+    .run = run_replace,
+};
+
+static int run_promote(struct cli *cli, const struct cli_args *args)
+{
+    return change(cli, args, API__CHANGE_REQUEST__KIND__PROMOTE);
+}
+
+const struct cli_command cli_member_promote = {
+    OF_A_MEMBER,
+    .name = "member promote",
+    .summary = "give a vote to a learner or a standby",
+    .description = "The member must have caught up. The number of voters may become even.\n",
+    .examples = "  synod member promote n4\n",
+    .flags_count = F_FORCE + 1,
+    .run = run_promote,
+};
+
+static int run_update(struct cli *cli, const struct cli_args *args)
+{
+    if (!given(cli, args, F_PEER) && !given(cli, args, F_CLIENT) && !given(cli, args, F_NAME)) {
+        return cli_fail(cli, CLI_USAGE, "nothing to change; give --peer, --client or --name");
+    }
+    return change(cli, args, API__CHANGE_REQUEST__KIND__UPDATE);
+}
+
+const struct cli_command cli_member_update = {
+    OF_A_MEMBER,
+    .name = "member update",
+    .summary = "change the addresses or the name of a member",
+    .description =
+        "For a node that moves with its data. Stop it, run this command, and start it with the\n"
+        "new addresses. The other members dial those at once, whatever their files say.\n",
+    .examples = "  synod member update n2 --peer 10.0.1.2:2380 --client 10.0.1.2:2379\n",
+    .flags_count = F_NAME + 1,
+    .run = run_update,
+};
+
+static int run_lead(struct cli *cli, const struct cli_args *args)
+{
+    struct order o = {0};
+    Api__LeadRequest request = API__LEAD_REQUEST__INIT;
+    const struct cli_question question = {
+        .path = CLIENT_LEAD,
+        .request = &request.base,
+        .answer = &api__configuration_response__descriptor,
+        .if_timed_out = "'synod member list' shows who leads; you can safely repeat this command",
+    };
+    struct ProtobufCMessage *answer;
+    int code = look(cli, args, &o);
+    if (code == CLI_OK) {
+        request.member = o.member->id;
+        code = cli_ask(cli, &question, &answer);
+    }
+    if (code == CLI_OK && cli->json) {
+        cli_print_json(cli, answer);
+    } else if (code == CLI_OK) {
+        cli_print(cli, "member %u (%.64s) leads\n", o.member->id, o.member->name);
+    }
+    return code;
+}
+
+const struct cli_command cli_member_lead = {
+    OF_A_MEMBER,
+    .name = "member lead",
+    .summary = "make a voter the leader",
+    .description =
+        "The leader hands over; requests wait for a moment and do not fail. You need not do this\n"
+        "before you stop or remove a leader. Basic Paxos has no leader, and refuses.\n",
+    .examples = "  synod member lead n2\n",
+    .run = run_lead,
+};

@@ -1,0 +1,107 @@
+"""Commands as an operator gives them, and a way to step in between a command and its node."""
+
+import json
+import os
+import select
+import shlex
+import socket
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+from synod_cluster import OK, PATIENCE, SYNOD, Node, free_ports, synod, wait_for
+
+
+def said(result, code, *words):
+    """The command ended with this code, and with one line that has all the words."""
+    line = (result.stdout + result.stderr).decode()
+    assert result.returncode == code and line.count("\n") == 1, result
+    assert all(word in line for word in words), result
+    return line
+
+
+def etcdctl(cluster, *args, stdin="", code=0, node=None):
+    """Output of a command at all endpoints, or at one node's; `code` is what it must exit with."""
+    endpoints = cluster.endpoints if node is None else [cluster[node].endpoint]
+    r = subprocess.run(["etcdctl", "--endpoints", ",".join(endpoints), *args], input=stdin.encode(),
+                       capture_output=True, timeout=60, env=dict(os.environ, ETCDCTL_API="3"))
+    assert r.returncode == code, (args, r.returncode, r.stdout[:500], r.stderr[:500])
+    return r.stdout.decode() if code == 0 else r.stderr.decode()
+
+
+def member(c, *words, at=None, timeout="20s"):
+    """`synod member WORDS` at this endpoint, or at all nodes that run."""
+    endpoints = at or ",".join(c[i].endpoint for i in c.running())
+    return synod("member", *words, "--endpoints", endpoints, "--timeout", timeout)
+
+
+def done(c, *words, **more):
+    """The same, which must succeed; gives its JSON."""
+    return json.loads(said(member(c, *words, "-w", "json", **more), OK))
+
+
+class Newcomer(Node):
+    """A machine for a later member. Its file has the cluster's settings, and does not list it."""
+
+    def __init__(self, c):
+        taken = {port for n in c.nodes.values() for port in (n.peer_port, n.client_port)}
+        ports = [port for port in free_ports(len(taken) + 2) if port not in taken]
+        super().__init__(c, max(c.ids) + 1, *ports[:2])
+        self.peer = f"{self.host}:{self.peer_port}"
+        self.addresses = ["--peer", self.peer, "--client", self.endpoint]
+        # Until invite(), as after `etcdctl member add`.
+        peers = ",".join(f"{c[i].host}:{c[i].peer_port}" for i in c.running())
+        self.command = ["serve", "--join", peers, "--name", self.name, *self.addresses]
+        c.nodes[self.id] = self
+
+    def invite(self, *words):
+        answer = done(self.cluster, *(words or ["add"]), *self.addresses)
+        assert answer["configuration"]["member"] == self.id, answer
+        self.command = shlex.split(answer["command"])[1:]
+        return self
+
+    def start(self):
+        command = [SYNOD, *self.command, "--config", self.cluster.config_path,
+                   "--data-dir", self.data_dir]
+        with open(self.log_path, "ab") as log:
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+
+def wait_members(c, voters, observers=()):
+    """Until each of these nodes knows exactly these members, and sees all of them ready."""
+    wanted = {i: (i in voters, True) for i in [*voters, *observers]}
+
+    def agrees(node):
+        assert node.running(), f"{node.name} has ended"
+        answer = json.loads(member(c, "list", "-w", "json", at=node.endpoint).stdout or "{}")
+        return wanted == {m["id"]: ("suffrage" not in m, "ready" in m)
+                          for m in answer.get("members", [])}
+    wait_for(lambda: all(agrees(c[i]) for i in wanted), f"voters {voters}, observers {observers}")
+
+
+@contextmanager
+def intercept(command):
+    """Starts command(endpoint) with an endpoint of this test; gives connection and future."""
+    with ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(PATIENCE)
+        future = pool.submit(command, f"127.0.0.1:{server.getsockname()[1]}")
+        with server.accept()[0] as client:
+            yield client, future
+
+
+def relay(client, node, word, before=None, lose_answer=False):
+    """Joins the client to the node. Calls before() ahead of the first request with this word, or
+    hangs up at the first answer with it."""
+    with socket.create_connection(("127.0.0.1", node.client_port)) as server:
+        while True:
+            source = select.select([client, server], [], [], PATIENCE)[0][0]
+            try:
+                data = source.recv(65536)
+                if not data or (source is server and lose_answer and word in data):
+                    return
+                if source is client and word in data and before:
+                    before()
+                    before = None
+                (server if source is client else client).sendall(data)
+            except ConnectionError:
+                return
