@@ -9,6 +9,9 @@
 void learner_note_commit(struct learner *n, const struct engine *e, const struct message *m)
 {
     int rank = membership_rank(&e->options.members, m->from);
+    if (m->type == MSG_PULL_REPLY) {
+        return; /* it names no commit, and its giver may be no voter */
+    }
     ASSERT(rank >= 0);
     /* The newest heartbeat counts, whatever was said before it: a wrong number does not last. */
     uint64_t known = m->type == MSG_PAXOS_HEARTBEAT ? 0 : n->peer_commit[rank];
