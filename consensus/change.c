@@ -103,13 +103,14 @@ static int promote_due(struct draft *d)
     return count_with(&d->next, SUFFRAGE_VOTER) > before ? OK : ERR_MEMBER_BEHIND;
 }
 
-static int promote(struct draft *d, uint32_t rank, const struct change *change)
+static int promote(struct draft *d, uint32_t rank)
 {
     struct member_attributes *a = &d->next.attributes[rank];
     if (a->suffrage == SUFFRAGE_VOTER) {
         return ERR_MEMBER_VOTES;
     }
-    if (a->invited || ((d->ready & bit(rank)) == 0 && change->rules != RULES_FORCE)) {
+    /* Not even by force: it may still lack its welcome, and a voter gets none. */
+    if (a->invited || (d->ready & bit(rank)) == 0) {
         return ERR_MEMBER_BEHIND;
     }
     if (votes_left(d) == 0) {
@@ -214,7 +215,7 @@ static int make(struct draft *d, const struct change *change)
     case CHANGE_REPLACE:
         return replace(d, (uint32_t) rank, change);
     case CHANGE_PROMOTE:
-        return promote(d, (uint32_t) rank, change);
+        return promote(d, (uint32_t) rank);
     case CHANGE_UPDATE:
         return update(d, (uint32_t) rank, &change->attributes);
     case CHANGE_JOIN:

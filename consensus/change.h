@@ -20,7 +20,7 @@ enum change_kind {
 enum change_rules {
     RULES_ROOM,  /* C6: the cluster must survive as many failures as before */
     RULES_ETCD,  /* those of etcd's strict-reconfig-check, and at most one learner */
-    RULES_FORCE, /* it does not matter who answers */
+    RULES_FORCE, /* room does not matter */
 };
 
 /* For replica_change: whichever configuration runs. Such a call must not be repeated. */
