@@ -125,8 +125,8 @@ static void count(struct world *w, uint64_t counts[RUN_COUNTS])
 /* One client that does nothing but `kind`, and these lines. */
 static void begin(struct fake_world *f, uint32_t kind, const char *lines)
 {
-    static const struct world_ops ops = {now,  wake,  call, cancel,   ask,  start,
-                                         stop, fault, mend, set_link, count};
+    static const struct world_ops ops = {now,  wake, call,  cancel, ask,      start,
+                                         stop, NULL, fault, mend,   set_link, count};
     char text[512];
     (void) snprintf(text, sizeof text,
                     "scenario 2\nengine raft\nnodes 3\nlength 10s\n"
@@ -356,6 +356,39 @@ TEST(test_run_answers_to_a_change_must_be_true)
         if (strcmp(f.result.property, cases[i].property) != 0) {
             fail_msg("case %zu: %s %s", i, f.result.property, f.result.text);
         }
+        end(&f);
+    }
+}
+
+/* R11. Nodes 1 and 2 vote in configuration 1. Node 3 runs on, whatever has become of it. */
+TEST(test_run_end_waits_for_what_is_due_about_members)
+{
+    static const struct {
+        struct run_member third;
+        const char *lines;
+        const char *text;
+    } cases[] = {
+        {{3, SUFFRAGE_LEARNER, false}, "expect voters 2\n", NULL},
+        {{3, SUFFRAGE_LEARNER, false}, "expect voters 3\n", "the script expects other voters"},
+        {{3, SUFFRAGE_STANDBY, false}, "", "an observer waits for its vote"},
+        {{0}, "", "a removed node runs on"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct run_configuration next = {
+            .number = 1,
+            .engine = ENGINE_RAFT,
+            .listed = true,
+            .members = {{0}, {.id = 1}, {.id = 2}, cases[i].third}};
+        struct trace_event e = {.kind = TRACE_BEGIN, .configuration = 1, .engine = ENGINE_RAFT};
+        struct fake_world f = {0};
+        begin(&f, SCENARIO_OP_GET, cases[i].lines);
+        run_configuration(f.run, 1, &next);
+        for (e.node = 1; e.node <= 3; e.node++) {
+            run_take_event(f.run, &e);
+        }
+        run_calls(&f, UINT32_MAX);
+        assert_true(cases[i].text == NULL ? !f.result.red
+                                          : strstr(f.result.text, cases[i].text) != NULL);
         end(&f);
     }
 }

@@ -98,6 +98,9 @@ static void put_operands(struct rng *rng, const char *form, struct buf *text)
                             8 - node);
         } else if (strcmp(word, "GROUPS") == 0) {
             (void) snprintf(operand, sizeof operand, node > 3 ? "1 %u | 2" : "4 | 5 %u | 6", node);
+        } else if (strcmp(word, "HOW") == 0) {
+            (void) snprintf(operand, sizeof operand, node > 3 ? "via %u" : "rules etcd via %u",
+                            node);
         } else if (strcmp(word, "QUALITY") == 0) {
             (void) snprintf(operand, sizeof operand, "rate %u", node);
         }
@@ -158,7 +161,8 @@ static void any_scenario(struct rng *rng, struct scenario *s)
     }
     s->hub = s->mode == SCENARIO_LIVENESS ? s->hub : 0;
     any_about(rng, s->about);
-    s->expect_red = s->gap_elections == 0 && s->answers_us == 0 && rng_chance(rng, 1, 2);
+    s->expect_red =
+        s->gap_elections == 0 && s->answers_us == 0 && s->voters == 0 && rng_chance(rng, 1, 2);
     if (s->expect_red && rng_chance(rng, 1, 2)) {
         (void) snprintf(s->expect_property, sizeof s->expect_property, "%c%u",
                         (char) rng_between(rng, 'A', 'Z'), (unsigned) rng_below(rng, 1000000));

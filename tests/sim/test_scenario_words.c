@@ -41,8 +41,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 9", "line 2: nodes: 9 is outside of 1 to 7"},
         {"scenario 2\nseed 18446744073709551616",
          "line 2: `18446744073709551616`: a whole number is expected"},
-        {"scenario 2\nnodes 3 4",
-         "line 2: `4`: not expected here; the line is complete without it"},
+        {"scenario 2\nseed 3 4", "line 2: `4`: not expected here; the line is complete without it"},
         {"scenario 2\nnodes 3\nnodes 3", "line 3: `nodes`: it is said a second time"},
         {"scenario 2\noption wire on\noption wire on", "line 3: `wire`: it is said a second time"},
         {"scenario 2\nlength 20",
@@ -90,7 +89,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nat 1s craash 1",
          "line 2: `craash`: unknown fault; one of power-loss, crash, restart, pause, "
-         "slow, transfer, change, cut, join, clog, link, isolate, rejoin, partition, heal, disk, "
+         "slow, transfer, change, add, remove, retire, replace, promote, "
+         "cut, join, clog, link, isolate, rejoin, partition, heal, disk, "
          "clock"},
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, lie, eio, enospc, "
@@ -140,7 +140,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 2: `after`: it is said a second time"},
         {"scenario 2\nwhen no leader times 3", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nexpect green",
-         "line 2: `green`: unknown expectation; one of safe, available, gap, answers, red"},
+         "line 2: `green`: unknown expectation; one of safe, available, gap, answers, voters, red"},
         {"scenario 2\nexpect red stale",
          "line 2: `stale`: a property such as K1 is expected, or nothing for any"},
         {"scenario 2\nexpect available for 3", "line 2: `for`: `within` is expected here"},

@@ -192,6 +192,7 @@ static bool drop_node(struct shrinker *sh, uint32_t gone)
         drop[i] = drop[i] || step->when.node == gone;
     }
     copy_without(&sh->best, drop, &candidate);
+    candidate.spare -= gone > scenario_founders(&candidate) ? 1 : 0;
     candidate.nodes--;
     for (uint32_t i = gone; i <= SCENARIO_NODES_MAX; i++) {
         candidate.core[i] = i < SCENARIO_NODES_MAX && candidate.core[i + 1];

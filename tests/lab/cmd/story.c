@@ -167,6 +167,12 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
                        r->counts[COUNT_CHANGES], r->counts[COUNT_SUPERSEDED],
                        engine_name(engine_by_id(r->engine)));
     }
+    if (r->counts[COUNT_JOINS] + r->counts[COUNT_REMOVED] + r->counts[COUNT_REFUSED] > 0) {
+        (void) fprintf(out,
+                       "  members    %" PRIu64 " joined, %" PRIu64 " left; %" PRIu64
+                       " changes refused\n",
+                       r->counts[COUNT_JOINS], r->counts[COUNT_REMOVED], r->counts[COUNT_REFUSED]);
+    }
     print_leaders(story, r, out);
     if (!r->red) {
         print_end(story, r, out);

@@ -49,6 +49,10 @@
     X(LEADERS, "leader changes")                                                                   \
     X(CHANGES, "changes of the configuration")                                                     \
     X(SUPERSEDED, "changes that lost to another")                                                  \
+    X(REFUSED, "changes refused")                                                                  \
+    X(JOINS, "nodes that joined")                                                                  \
+    X(REMOVED, "nodes that ended as no members")                                                   \
+    X(HEALED, "nodes that asked for a new id")                                                     \
     X(COMMITS, "slots committed")                                                                  \
     X(CALLS, "client calls")                                                                       \
     X(MISSED, "calls not begun, as every client had one open") /* with a rate */                   \

@@ -224,7 +224,7 @@ uint32_t run_leader(const struct run *r)
         return trigger_leader(&r->trigger);
     }
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        if (r->nodes[i].up) {
+        if (r->nodes[i].up && run_is_member(r, i)) {
             return i;
         }
     }
@@ -312,6 +312,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->deadline_us = UINT64_MAX;
     r->configurations = xcalloc(1, sizeof *r->configurations);
     r->configurations[0].engine = engine_number(scenario->engine);
+    r->configurations[0].listed = true;
     trigger_init(&r->trigger, scenario);
     rng_init(&r->rate_rng, scenario->seed ^ UINT64_C(0x72617465));
     map_init(&r->seen, SEEN_MAX);
@@ -323,6 +324,9 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->history = r->history_owned ? history_new() : r->hooks->history;
     for (uint32_t a = 1; a <= scenario->nodes; a++) {
         r->nodes[a].restart_us = UINT64_MAX;
+        r->nodes[a].out = a > scenario_founders(scenario);
+        r->nodes[a].id = r->nodes[a].out ? 0 : a;
+        r->configurations[0].members[a].id = r->nodes[a].id;
         for (uint32_t b = 1; b <= scenario->nodes; b++) {
             r->links[a][b] = world->link;
         }

@@ -13,7 +13,8 @@
  * What only one world has stays in that world.
  *
  * Times are microseconds since the run began, on one clock for nodes, clients and faults. Nodes
- * count from 1. One thread; a world may report while it carries out what it was asked.
+ * are machines and count from 1; only what is called an id is one of the cluster. One thread; a
+ * world may report while it carries out what it was asked.
  */
 #ifndef SYNOD_TESTS_LAB_RUN_RUN_H
 #define SYNOD_TESTS_LAB_RUN_RUN_H
@@ -38,12 +39,22 @@ struct link_state {
 /* Operators change the configuration. To a world they are clients, numbered behind the others. */
 enum { RUN_OPERATORS_MAX = 8, RUN_CALLERS_MAX = SCENARIO_CLIENTS_MAX + RUN_OPERATORS_MAX };
 
-/* What a node says of a configuration. */
+/* The member that has a node's address. */
+struct run_member {
+    uint32_t id;      /* 0: there is none */
+    uint8_t suffrage; /* enum suffrage */
+    bool invited;
+};
+
+/* What a node says of a configuration. A world lists the members at least when it answers a
+ * change that only reads, and through run_configuration before each run_status. */
 struct run_configuration {
     uint32_t number;
     uint8_t engine;  /* enum engine_id */
     uint64_t index;  /* it began behind this slot; 0: not said */
     uint64_t change; /* the id of the change that made it; 0: not said */
+    bool listed;     /* the members are said */
+    struct run_member members[SCENARIO_NODES_MAX + 1]; /* by node */
 };
 
 /* A client's call. Each client has one at a time. */
@@ -58,6 +69,9 @@ struct run_call {
     uint8_t tag;  /* enum request_tag */
     struct bytes request;
     const struct change *change; /* not NULL: in place of a request, as for replica_change */
+    /* ADD, REPLACE: the world adds this node's name and addresses to the change. Unless the rules
+     * are etcd's it adds a ticket, too: the same one for the same change->id. */
+    uint32_t newcomer;
     uint64_t timeout_us;
     uint64_t session; /* 0: none; see struct world */
     uint64_t sequence;
@@ -74,7 +88,8 @@ struct run_answer {
 
 /* What a node says of itself. */
 struct run_status {
-    bool busy; /* it has work under way, or is about to stop */
+    bool busy;     /* it has work under way, or is about to stop */
+    bool stranded; /* no member runs at any address that it knows: it cannot learn its fate */
     uint64_t commit, applied, durable, hash;
 };
 
@@ -92,6 +107,9 @@ struct world_ops {
     /* The node is down, and up: run_node_up, run_node_down come when its process begins, ends. */
     void (*start)(struct world *w, uint32_t node);
     void (*stop)(struct world *w, uint32_t node, bool power); /* power loss or kill -9 */
+    /* The node is down, and this change has invited it. It gets an empty disk, and from now on
+     * `start` runs the command that joins. It is up while it waits for its welcome. */
+    void (*invite)(struct world *w, uint32_t node, const struct change *change);
     /* Every other step about a node, its disk or its clock, see SCENARIO_STEP_MAP; those that last
      * do so until until_us. False: there was nothing to do it to. */
     bool (*fault)(struct world *w, uint32_t node, const struct scenario_step *step,
@@ -130,7 +148,7 @@ void run_free(struct run *r); /* NULL is legal */
 
 /* Reports of the world. */
 
-/* An event of a node or of the world, in order. */
+/* An event of a node or of the world, in order. The world has put nodes in the place of ids. */
 void run_take_event(struct run *r, const struct trace_event *event);
 void run_note(struct run *r, uint32_t node, const char *note); /* TRACE_FAULT; static */
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer);
@@ -139,6 +157,13 @@ void run_status(struct run *r, uint32_t node, const struct run_status *status);
 void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told);
 void run_node_up(struct run *r, uint32_t node);
 void run_node_down(struct run *r, uint32_t node);
+/* The node runs under this id. Founders need not say so. */
+void run_node_is(struct run *r, uint32_t node, uint32_t id);
+/* It has ended because the cluster has removed it (C7), or has no place for it. It stays out
+ * until it is added again. */
+void run_node_removed(struct run *r, uint32_t node);
+/* It has put its data aside and asks for a new id. Fails the run if no fault gave it a reason. */
+void run_node_heals(struct run *r, uint32_t node);
 void run_begun(struct run *r); /* the cluster has: until then nobody promises anything */
 
 /* What may end a node that nobody ended. A fault gives it to the node. */
@@ -160,10 +185,13 @@ void run_reason_gone(struct run *r, uint32_t node, enum run_reason reason);
 void run_fail(struct run *r, const char *property, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* By node: those of this known configuration, or of the last one before it that is listed. */
+const struct run_member *run_members(const struct run *r, uint32_t number);
+
 /* The engine of the newest configuration. */
 const struct engine_ops *run_engine(const struct run *r);
 
-/* Who leads as the traces show it; without leaders the first node that is up; 0: none. */
+/* Who leads as the traces show it; without leaders the first member that is up; 0: none. */
 uint32_t run_leader(const struct run *r);
 
 #endif

@@ -4,6 +4,10 @@
  * An operator does what `synod cluster` does. It reads which configuration runs, and asks to end
  * that one. Without an answer it repeats its call at the next node, and it never gives up. At last
  * it asks one more node, which must give the same answer.
+ *
+ * A change of the members begins anew when another one came first, because the cluster makes
+ * changes by itself. After a refusal that time may cure, the operator waits and tries a few times
+ * more.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -14,6 +18,7 @@
 enum {
     TIMEOUT_ELECTIONS = 4,
     REPEAT_US = 20000,
+    REFUSALS_MAX = 4,
 };
 
 /* Configurations. */
@@ -36,7 +41,12 @@ void run_configuration(struct run *r, uint32_t node, const struct run_configurat
         r->newest = told->number;
     }
     struct run_configuration *known = &r->configurations[told->number];
+    known->number = told->number;
     known->engine = known->engine == 0 ? told->engine : known->engine;
+    if (told->listed) {
+        known->listed = true;
+        memcpy(known->members, told->members, sizeof known->members);
+    }
     if (known->engine != told->engine || !merge(&known->index, told->index) ||
         !merge(&known->change, told->change)) {
         run_fail(r, "C8",
@@ -72,6 +82,7 @@ static void call(struct run *r, struct run_operator *o)
                                   .node = o->node,
                                   .bound = true,
                                   .change = &o->change,
+                                  .newcomer = o->subject,
                                   .timeout_us = run_elections(r, TIMEOUT_ELECTIONS)};
     o->waits = true;
     o->floor = r->told;
@@ -94,7 +105,10 @@ bool run_change(struct run *r, uint32_t node, const struct scenario_step *step)
     for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
         struct run_operator *o = &r->operators[i];
         if (o->state == OPERATOR_FREE) {
-            *o = (struct run_operator){.state = OPERATOR_READS, .to = step->what, .node = node};
+            *o = (struct run_operator){.state = OPERATOR_READS,
+                                       .step = *step,
+                                       .subject = node,
+                                       .node = step->b != 0 ? step->b : node};
             sleep_us(r, o, 0);
             return true;
         }
@@ -113,6 +127,10 @@ void run_operators_turn(struct run *r, uint64_t now)
             r->world->ops->cancel(r->world, client_of(r, o));
             o->waits = false;
             ask_next_node(r, o);
+        } else if (o->state == OPERATOR_ACTS) {
+            o->state = OPERATOR_CONFIRMS;
+            ask_next_node(r, o);
+            run_member_changed(r, o);
         } else {
             call(r, o);
         }
@@ -137,6 +155,62 @@ bool run_operators_idle(const struct run *r)
 
 /* Answers. */
 
+static void go_home(struct run *r, struct run_operator *o)
+{
+    o->state = OPERATOR_FREE;
+    run_wake(r, run_now(r)); /* the end of the run may wait for it */
+}
+
+/* For a node that is no member the operator names an id that nobody has. */
+static struct change change_of(const struct run_operator *o, const struct run_configuration *now)
+{
+    static const uint8_t kinds[STEP_KINDS] = {[STEP_ADD] = CHANGE_ADD,
+                                              [STEP_REMOVE] = CHANGE_REMOVE,
+                                              [STEP_RETIRE] = CHANGE_REMOVE,
+                                              [STEP_REPLACE] = CHANGE_REPLACE,
+                                              [STEP_PROMOTE] = CHANGE_PROMOTE};
+    struct change change = {.from = now->number,
+                            .kind = kinds[o->step.kind],
+                            .rules = o->step.rules};
+    uint8_t what = o->step.what;
+    uint8_t next = (uint8_t) (now->engine % (SCENARIO_ENGINE_NEXT - 1) + 1);
+    uint32_t member = now->members[o->subject].id;
+    if (change.kind == CHANGE_ENGINE) {
+        change.engine = what == SCENARIO_ENGINE_SAME   ? now->engine
+                        : what == SCENARIO_ENGINE_NEXT ? next
+                                                       : what;
+    } else if (change.kind == CHANGE_ADD) {
+        change.attributes.suffrage = what;
+    } else {
+        change.member = member != 0 ? member : NODE_ID_MAX;
+    }
+    return change;
+}
+
+/* False: it is no refusal, or none that this change can get. */
+static bool take_refusal(struct run *r, struct run_operator *o, int err)
+{
+    const struct run_member *m = &r->configurations[o->change.from].members[o->subject];
+    bool passes = err == ERR_MEMBER_BEHIND || (err == ERR_ROOM && o->change.rules != RULES_FORCE) ||
+                  ((err == ERR_TOO_MANY_LEARNERS || err == ERR_TOO_FEW_STARTED) &&
+                   o->change.rules == RULES_ETCD);
+    bool stays =
+        m->id == 0 ? err == ERR_MEMBER_UNKNOWN
+        : o->change.kind == CHANGE_ADD
+            ? err == ERR_MEMBER_NAME || err == ERR_MEMBER_ADDRESS || err == ERR_TOO_MANY_MEMBERS
+            : m->suffrage == SUFFRAGE_VOTER && (err == ERR_MEMBER_VOTES || err == ERR_LAST_VOTER);
+    if (o->state != OPERATOR_CHANGES || o->change.kind == CHANGE_ENGINE || !(passes || stays)) {
+        return false;
+    }
+    run_count(r, COUNT_REFUSED);
+    if (passes && ++o->refusals < REFUSALS_MAX && r->phase == PHASE_FAULTS) {
+        sleep_us(r, o, run_elections(r, 1));
+    } else {
+        go_home(r, o);
+    }
+    return true;
+}
+
 static void take_read(struct run *r, struct run_operator *o, const struct run_configuration *told)
 {
     run_configuration(r, o->node, told);
@@ -144,12 +218,8 @@ static void take_read(struct run *r, struct run_operator *o, const struct run_co
         run_fail(r, "R9", "node %u says that configuration %u runs; before the call, %u was known",
                  o->node, told->number, o->floor);
     }
-    uint8_t next = (uint8_t) (told->engine % (SCENARIO_ENGINE_NEXT - 1) + 1);
-    o->change = (struct change){.id = ++r->changes,
-                                .from = told->number,
-                                .engine = o->to == SCENARIO_ENGINE_SAME   ? told->engine
-                                          : o->to == SCENARIO_ENGINE_NEXT ? next
-                                                                          : o->to};
+    o->change = change_of(o, &r->configurations[told->number]);
+    o->change.id = ++r->changes;
     o->state = OPERATOR_CHANGES;
     sleep_us(r, o, 0);
 }
@@ -161,8 +231,9 @@ static void take_outcome(struct run *r, struct run_operator *o, const struct run
     told.change = won ? o->change.id : 0;
     run_configuration(r, o->node, &told);
     const char *wrong =
-        told.number != o->change.from + 1        ? "that is not the next number"
-        : won && told.engine != o->change.engine ? "it asked for another engine"
+        told.number != o->change.from + 1 ? "that is not the next number"
+        : won && o->change.engine != 0 && told.engine != o->change.engine
+            ? "it asked for another engine"
         : !won && r->configurations[told.number].change == o->change.id ? "it has won"
         : o->state == OPERATOR_CONFIRMS && won != o->won ? "it was told otherwise before"
                                                          : NULL;
@@ -174,11 +245,18 @@ static void take_outcome(struct run *r, struct run_operator *o, const struct run
     } else if (o->state == OPERATOR_CHANGES) {
         r->result->counts[COUNT_SUPERSEDED] += won ? 0 : 1;
         o->won = won;
-        o->state = OPERATOR_CONFIRMS;
-        ask_next_node(r, o);
+        o->state = won ? OPERATOR_ACTS : OPERATOR_CONFIRMS;
+        if (won) {
+            sleep_us(r, o, 0); /* the node that answers is still in its turn */
+        } else {
+            ask_next_node(r, o);
+        }
+    } else if (!won && o->change.kind != CHANGE_ENGINE && r->phase <= PHASE_SETTLE) {
+        o->state = OPERATOR_READS;
+        o->change = (struct change){0};
+        sleep_us(r, o, 0);
     } else {
-        o->state = OPERATOR_FREE;
-        run_wake(r, run_now(r)); /* the end of the run may wait for it */
+        go_home(r, o);
     }
 }
 
@@ -190,6 +268,9 @@ void run_operator_answered(struct run *r, struct run_operator *o, const struct r
     o->waits = false;
     if (run_unavailable(answer->err)) {
         ask_next_node(r, o);
+        return;
+    }
+    if (take_refusal(r, o, answer->err)) {
         return;
     }
     if ((answer->err != OK && (reads || answer->err != ERR_SUPERSEDED)) ||

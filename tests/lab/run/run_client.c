@@ -193,7 +193,9 @@ static uint32_t choose_node(struct run *r, struct run_client *c)
     uint32_t id = (uint32_t) rng_between(&c->rng, 1, nodes);
     for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
         bool core = !strict || r->scenario->core[id];
-        if (core && (r->nodes[id].up || !(strict || r->stopping))) {
+        bool serves = r->nodes[id].up && run_is_member(r, id);
+        bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
+        if (core && (strict || r->stopping ? serves : known)) {
             break;
         }
     }
@@ -359,7 +361,7 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
                  c->id, c->node, c->last);
         return;
     }
-    if (c->strict && err == ERR_TIMEOUT) {
+    if (c->strict && err == ERR_TIMEOUT && r->phase == PHASE_STRICT) {
         run_fail(r, "R11",
                  "client %u got no answer from node %u, which has a connected majority: %s", c->id,
                  c->node, c->last);

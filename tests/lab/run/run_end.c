@@ -6,7 +6,7 @@
  * more. Liveness mode: the core heals, everything else stays as broken as it is; after some time
  * every call to a core node is answered, without a new leader every other moment (R11). Both: the
  * history of the clients is linearizable (K1, K2, K3, D1), every operator has its answer, and the
- * nodes that healed run the newest configuration.
+ * nodes that healed run the newest configuration. run_member.c says what is due about the members.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "tests/lab/run/run_internal.h"
 
 enum {
-    LEADERS_MAX = 2, /* changes of leader in PHASE_STRICT */
+    LEADERS_MAX = 2, /* changes of leader in PHASE_STRICT, besides those by appointment (C4) */
     LINCHECK_STEPS_MAX = 2 * 1000 * 1000,
 };
 
@@ -34,19 +34,6 @@ uint64_t run_elections(const struct run *r, uint64_t count)
 static uint64_t patience(const struct run *r)
 {
     return run_elections(r, r->world->settle) + 4 * r->scenario->timeout_us + r->world->slack_us;
-}
-
-/* Without a majority, "safely unavailable" is the right answer: nothing is waited for. A node that
- * lost its disk is none of it: it waits to be refused. */
-static bool majority(const struct run *r)
-{
-    uint32_t up = 0;
-    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        bool empty = r->begun && (r->nodes[i].reasons & REASON_WIPED) != 0;
-        bool there = r->nodes[i].up || r->nodes[i].restart_us != UINT64_MAX;
-        up += there && !empty ? 1 : 0;
-    }
-    return up > r->scenario->nodes / 2;
 }
 
 static void finish(struct run *r)
@@ -109,7 +96,7 @@ static bool agree(const struct run *r)
     const struct run_status *first = NULL;
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         const struct run_status *s = &r->nodes[i].status;
-        if (!r->nodes[i].up) {
+        if (!r->nodes[i].up || !run_is_member(r, i)) {
             continue;
         }
         first = first == NULL ? s : first;
@@ -165,12 +152,13 @@ static void settle(struct run *r, uint64_t now)
     if (idle && now >= r->ask_us) {
         ask_all(r, now);
     }
-    if (idle && agree(r)) {
+    const char *owed = run_members_owed(r);
+    if (idle && owed == NULL && agree(r)) {
         r->result->settle_us = u64_max(now - r->scenario->length_us, 1); /* 0: it never did */
         run_phase(r, PHASE_READ_BACK, patience(r));
         run_clients_final(r);
     } else if (now >= r->deadline_us) {
-        fail_unsettled(r, "not settled");
+        fail_unsettled(r, owed != NULL ? owed : "not settled");
     }
 }
 
@@ -203,6 +191,7 @@ static void watch(struct run *r)
     run_clients_leave(r); /* those of nodes that nobody promises anything of */
     run_phase(r, PHASE_STRICT, run_elections(r, r->world->strict) + r->strict_timeout_us);
     r->strict_leaders = r->leaders;
+    r->strict_newest = r->newest;
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         r->clients[i].strict_base = r->clients[i].answered;
     }
@@ -222,7 +211,8 @@ static void end_watch(struct run *r, uint64_t now)
         }
     }
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        if (r->scenario->core[i] && r->nodes[i].configuration != r->newest) {
+        if (r->scenario->core[i] && run_is_member(r, i) &&
+            r->nodes[i].configuration < r->strict_newest) {
             run_fail(r, "R11", "node %u stays in configuration %u; the newest is %u", i,
                      r->nodes[i].configuration, r->newest);
         }
@@ -230,7 +220,7 @@ static void end_watch(struct run *r, uint64_t now)
     if (!run_operators_idle(r)) {
         run_fail(r, "R11", "the core does not answer a change of the configuration");
     }
-    if (leaders > LEADERS_MAX) {
+    if (leaders > LEADERS_MAX + r->newest - r->strict_newest) {
         run_fail(r, "R11", "the leader changed %" PRIu64 " times in %u election time-outs", leaders,
                  r->world->strict);
     }
@@ -242,7 +232,8 @@ static void end_watch(struct run *r, uint64_t now)
 void run_end_turn(struct run *r, uint64_t now)
 {
     bool late = now >= r->deadline_us;
-    if ((r->phase == PHASE_SETTLE || r->phase == PHASE_READ_BACK) && !majority(r)) {
+    bool due = r->phase == PHASE_SETTLE || r->phase == PHASE_READ_BACK || r->phase == PHASE_STRICT;
+    if (due && r->scenario->voters == 0 && !run_majority(r)) {
         run_phase(r, PHASE_QUIET, run_elections(r, r->world->quiet));
     } else if (r->phase == PHASE_SETTLE) {
         settle(r, now);

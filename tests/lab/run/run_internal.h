@@ -6,6 +6,7 @@
  *     run_end.c     how a run ends, and what must be true then
  *     run_client.c  clients: when they call, whom, what, and what they do without an answer
  *     run_change.c  operators, who change the configuration
+ *     run_member.c  who is a member, and what that makes due
  *     run_call.c    keys, values, requests, and the begin of an operation in the history
  *     run_answer.c  what an answer means, and the end of an operation in the history
  */
@@ -41,7 +42,9 @@ enum run_phase {
 
 struct run_node {
     bool up;
-    bool out;               /* for good */
+    bool out;               /* until an operator adds it */
+    uint32_t id;            /* of its data; 0: it has none yet */
+    uint32_t invitation;    /* the configuration that has invited it last */
     uint8_t reasons;        /* enum run_reason */
     uint64_t life;          /* counts starts */
     uint64_t restart_us;    /* UINT64_MAX: not planned */
@@ -105,11 +108,19 @@ struct run_client {
     uint64_t strict_base; /* `answered` when PHASE_STRICT began */
 };
 
-enum operator_state { OPERATOR_FREE, OPERATOR_READS, OPERATOR_CHANGES, OPERATOR_CONFIRMS };
+enum operator_state {
+    OPERATOR_FREE,
+    OPERATOR_READS,
+    OPERATOR_CHANGES,
+    OPERATOR_ACTS,
+    OPERATOR_CONFIRMS
+};
 
 struct run_operator {
-    uint8_t state;  /* enum operator_state */
-    uint8_t to;     /* enum scenario_engine */
+    uint8_t state; /* enum operator_state */
+    struct scenario_step step;
+    uint32_t subject; /* the node that the step names */
+    uint32_t refusals;
     bool waits;     /* a call is open */
     bool won;       /* CONFIRMS: the first answer was OK */
     uint32_t node;  /* that it asks */
@@ -130,13 +141,14 @@ struct run {
     uint64_t due_us;      /* when the world is to call run_turn */
     bool counted;         /* length_counts are there */
     bool begun;
-    struct run_node nodes[SCENARIO_NODES_MAX + 1];                           /* by id */
+    struct run_node nodes[SCENARIO_NODES_MAX + 1];                           /* by number */
     struct link_state links[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
     bool broken[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* they are not as usual */
     uint64_t epoch;                                              /* the highest that had a leader */
     uint32_t leader;                                             /* in it */
     uint64_t leaders;        /* how often one became leader in a higher one */
     uint64_t strict_leaders; /* of these before PHASE_STRICT */
+    uint32_t strict_newest;  /* the configuration then; a node outside of the core may join later */
 
     struct run_operator operators[RUN_OPERATORS_MAX];
     struct run_configuration *configurations; /* by number, up to `newest` */
@@ -183,12 +195,23 @@ uint64_t run_elections(const struct run *r, uint64_t count); /* the longest time
 void run_end_turn(struct run *r, uint64_t now);
 
 /* run_change.c */
-/* An operator begins the step, at this node. False: all of them are busy. */
+/* An operator begins the step, which names this node. False: all of them are busy. */
 bool run_change(struct run *r, uint32_t node, const struct scenario_step *step);
 void run_operators_turn(struct run *r, uint64_t now);
 uint64_t run_operators_due(const struct run *r);
 bool run_operators_idle(const struct run *r);
 void run_operator_answered(struct run *r, struct run_operator *o, const struct run_answer *answer);
+
+/* run_member.c */
+const struct run_member *run_member(const struct run *r, uint32_t node); /* as last listed */
+bool run_is_member(const struct run *r, uint32_t node); /* does it have that member's id? */
+/* The change has won: the operator switches the machine off, or lets it join. */
+void run_member_changed(struct run *r, const struct run_operator *o);
+/* Are the nodes that heal a quorum of the newest configuration that one of them runs? If not,
+ * "safely unavailable" is the right answer. */
+bool run_majority(const struct run *r);
+/* What a healed cluster still has to do about its members; NULL: nothing. */
+const char *run_members_owed(const struct run *r);
 
 /* run_client.c */
 bool run_unavailable(int err); /* may any call end so, while something is broken? */

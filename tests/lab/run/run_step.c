@@ -154,6 +154,11 @@ static void step_node(struct run *r, const struct scenario_step *step, uint32_t 
         stop_node(r, step, node);
         break;
     case STEP_CHANGE:
+    case STEP_ADD:
+    case STEP_REMOVE:
+    case STEP_RETIRE:
+    case STEP_REPLACE:
+    case STEP_PROMOTE:
         if (run_change(r, node, step)) {
             note(r, node, step, 0);
         }

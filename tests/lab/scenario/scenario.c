@@ -41,6 +41,11 @@ uint64_t scenario_start_us(const struct scenario *s)
     return u64_max(START_ELECTIONS * s->options[OPTION_ELECTION], s->answers_us);
 }
 
+uint32_t scenario_founders(const struct scenario *s)
+{
+    return s->nodes - s->spare;
+}
+
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)
 {
     return s->core[a] && s->core[b] && (s->hub == 0 || s->hub == a || s->hub == b);

@@ -16,6 +16,8 @@
  * A new fault, condition, option or operation of clients is a line of the maps below, and a new
  * number a line of scenario_field.c: reading, printing, checks and shrinking follow from it.
  *
+ * A node of a scenario is a machine. The id of the member on it may change (docs/members.md).
+ *
  * All times are microseconds: virtual in the simulator, real since the cluster was up in the other.
  */
 #ifndef SYNOD_TESTS_LAB_SCENARIO_SCENARIO_H
@@ -64,8 +66,13 @@ struct scenario_span {
     X(SLOW, "slow NODE turn TIME FOR", "slow", NONE, HARMS | LEADER)                               \
     X(TRANSFER, "transfer NODE", "transfer", NONE, 0) /* the leader is asked to hand over */       \
     X(CHANGE, "change NODE to ENGINE", "change", NONE, LEADER) /* NODE is asked first */           \
-    X(CUT, "cut LINK", "cut", JOIN, HARMS)                     /* what is sent is lost */          \
-    X(JOIN, "join LINK", "join", NONE, 0)                      /* ends CUT, CLOG and QUALITY */    \
+    X(ADD, "add NODE as SUFFRAGE HOW", "add", NONE, 0)         /* it joins with an empty disk */   \
+    X(REMOVE, "remove NODE HOW", "remove", NONE, LEADER)       /* it ends by itself */             \
+    X(RETIRE, "retire NODE HOW", "retire", NONE, LEADER) /* and is switched off at the answer */   \
+    X(REPLACE, "replace NODE HOW", "replace", NONE, LEADER) /* and joins with an empty disk */     \
+    X(PROMOTE, "promote NODE HOW", "promote", NONE, 0)                                             \
+    X(CUT, "cut LINK", "cut", JOIN, HARMS)        /* what is sent is lost */                       \
+    X(JOIN, "join LINK", "join", NONE, 0)         /* ends CUT, CLOG and QUALITY */                 \
     X(CLOG, "clog LINK FOR", "clog", NONE, HARMS) /* what is sent arrives after its end */         \
     X(QUALITY, "link LINK QUALITY", "link", JOIN, HARMS)                                           \
     X(ISOLATE, "isolate NODE", "isolate", REJOIN, HARMS | LEADER)                                  \
@@ -137,12 +144,14 @@ struct scenario_step {
     uint64_t at_us; /* unless when is TIME: what happens before is not looked at (`from 2s`) */
     struct scenario_when when;
     uint8_t kind; /* enum scenario_step_kind */
-    uint8_t what; /* FILE, CALL, ENGINE: enum scenario_file, _disk_call, _engine */
-    bool both;    /* LINK: the other direction too */
-    uint32_t a;   /* node from 1, or SCENARIO_NODE_...; 0: not used */
-    uint32_t b;
-    uint64_t for_us;                       /* 0: for good, where that is possible */
-    int64_t amount;                        /* FACTOR, TIME (microseconds), PPM */
+    uint8_t
+        what; /* FILE, CALL, ENGINE, SUFFRAGE: enum scenario_file, _disk_call, _engine, suffrage */
+    uint8_t rules;   /* HOW, `rules etcd`: enum change_rules; etcd's calls give no ticket */
+    bool both;       /* LINK: the other direction too */
+    uint32_t a;      /* node from 1, or SCENARIO_NODE_...; 0: not used */
+    uint32_t b;      /* LINK; or HOW, `via 2`: the node that is asked first; 0: NODE */
+    uint64_t for_us; /* 0: for good, where that is possible */
+    int64_t amount;  /* FACTOR, TIME (microseconds), PPM */
     struct scenario_span delay;            /* QUALITY */
     uint32_t loss_permyriad;               /* QUALITY: of 10,000 */
     uint32_t duplicate_permyriad;          /* QUALITY */
@@ -191,11 +200,12 @@ struct scenario_step {
     X(QUORUM_CONNECTED, "quorum-connected", FLAG, 0, 1, consensus.quorum_connected)
 
 /* And the simulator around it: when a model disk begins a new log file; whether messages travel as
- * bytes of proto/wire_peer, else as objects. */
+ * bytes of proto/wire_peer, else as objects. Both worlds: whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
     X(DISK_BUFFER, "disk-buffer", BYTES, 1, SCENARIO_TERA, )                                       \
-    X(WIRE, "wire", FLAG, 0, 1, )
+    X(WIRE, "wire", FLAG, 0, 1, )                                                                  \
+    X(HEAL, "heal", FLAG, 0, 1, )
 
 enum scenario_option {
 #define X(name, ...) OPTION_##name,
@@ -233,6 +243,7 @@ struct scenario {
     char about[SCENARIO_ABOUT_MAX];  /* the comment above the first line, as one line; may be cut */
     const struct engine_ops *engine; /* of configuration 0; NULL: any */
     uint32_t nodes;
+    uint32_t spare; /* the last so many nodes are no founders: they are off until they are added */
     uint64_t seed;
     uint64_t length_us;
     uint8_t mode;                      /* enum scenario_mode */
@@ -263,6 +274,7 @@ struct scenario {
     uint32_t steps_capacity;
     uint32_t gap_elections; /* expect gap, available: after scenario_start_us; 0: none */
     uint64_t answers_us;    /* expect answers: clients begin then, no call may fail; 0: no */
+    uint32_t voters; /* expect voters: so many run at the end, and no other is left; 0: any */
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
 };
@@ -291,6 +303,9 @@ bool scenario_note_harms(const char *note);
 /* Time to get going: a cluster that has answered no write until then is counted as down from then
  * on. Eight election time-outs, or until the clients begin. */
 uint64_t scenario_start_us(const struct scenario *s);
+
+/* Nodes 1 to this one found the cluster, each under its number as its id. */
+uint32_t scenario_founders(const struct scenario *s);
 
 /* LIVENESS: does the link between the two heal at the end? */
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b);

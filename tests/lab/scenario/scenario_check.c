@@ -94,6 +94,8 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         bool wrong;
         const char *why;
     } pairs[] = {
+        {s->spare >= s->nodes, "nodes: all are spare; one at least must found the cluster"},
+        {s->voters != 0 && s->mode != SCENARIO_SAFETY, "expect voters: it needs `mode safety`"},
         {s->rate != 0 && s->clients == 0, "rate: nobody calls: there are no clients"},
         {s->reads_local && s->clients == 0, "reads local: nobody reads: there are no clients"},
         {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,

@@ -20,6 +20,7 @@ enum { MILLION = 1000000, WORD_SHOWN_MAX = 40 };
 
 const struct field scenario_fields[] = {
     {"nodes", "", UNIT_COUNT, IN(nodes), 1, SCENARIO_NODES_MAX, false},
+    {"nodes", "spare", UNIT_COUNT, IN(spare), 1, SCENARIO_NODES_MAX - 1, true},
     {"seed", "", UNIT_COUNT, IN(seed), 0, UINT64_MAX, false},
     {"length", "", UNIT_TIME, IN(length_us), 1000, 24 * SCENARIO_HOUR_US, false},
 #define X(name, word, unit, min, max, member)                                                      \
@@ -46,9 +47,10 @@ const struct field scenario_fields[] = {
     {"mode", "hub", UNIT_COUNT, IN(hub), 1, SCENARIO_NODES_MAX, true},
     {"expect", "gap", UNIT_COUNT, IN(gap_elections), 1, 1000, true},
     {"expect", "answers", UNIT_TIME, IN(answers_us), 1, 24 * SCENARIO_HOUR_US, true},
+    {"expect", "voters", UNIT_COUNT, IN(voters), 1, SCENARIO_NODES_MAX, true},
     {.line = NULL},
 };
-STATIC_ASSERT(ARRAY_SIZE(scenario_fields) <= 64, "reader_fields has a bit for each");
+STATIC_ASSERT(ARRAY_SIZE(scenario_fields) <= FIELDS_MAX, "reader_fields has a flag for each");
 
 const struct field step_fields[] = {
     {"when", "from", UNIT_TIME, STEP(at_us), 0, UINT64_MAX, true},
@@ -58,6 +60,9 @@ const struct field step_fields[] = {
     {"link", "loss", UNIT_SHARE, STEP(loss_permyriad), 0, 10000, false},
     {"link", "duplicate", UNIT_SHARE, STEP(duplicate_permyriad), 0, 10000, false},
     {"link", "rate", UNIT_BYTES, STEP(rate), 1, UINT64_MAX, true},
+    {"how", "via", UNIT_COUNT, STEP(b), 1, SCENARIO_NODES_MAX, true},
+    {"how", "rules", UNIT_RULES, STEP(rules), RULES_ETCD, RULES_FORCE, true},
+    {"", "SUFFRAGE", UNIT_SUFFRAGE, STEP(what), SUFFRAGE_STANDBY, SUFFRAGE_LEARNER, false},
     {"", "PEER", UNIT_COUNT, STEP(when.node), 1, SCENARIO_NODES_MAX, false},
     {"", "COUNT", UNIT_COUNT, STEP(when.count), 1, UINT64_MAX, false},
     {"", "FOR", UNIT_TIME, STEP(for_us), 0, SCENARIO_HOUR_US, false},
@@ -96,6 +101,10 @@ static const struct notation {
     [UNIT_ENGINE] = {"`paxos`, `multipaxos`, `raft`, `same` or `next`",
                      {{NULL, 0}},
                      {"same", "paxos", "multipaxos", "raft", "next"}},
+    [UNIT_SUFFRAGE] = {"`standby`, `staging` or `learner`",
+                       {{NULL, 0}},
+                       {NULL, "standby", "staging", "learner"}},
+    [UNIT_RULES] = {"`etcd` or `force`", {{NULL, 0}}, {NULL, "etcd", "force"}},
 };
 
 const struct field *field_find(const struct field *table, const char *line, struct bytes word)
@@ -474,7 +483,7 @@ int reader_field(struct reader *r, const struct field *f, void *base)
 }
 
 int reader_fields(struct reader *r, const struct field *table, const char *line, void *base,
-                  uint64_t *seen)
+                  struct fields_seen *seen)
 {
     int err = OK;
     bool found = true;
@@ -486,11 +495,11 @@ int reader_fields(struct reader *r, const struct field *table, const char *line,
                 continue;
             }
             found = table[i].word[0] == '\0' ? r->at == 1 : reader_skip(r, table[i].word);
-            if (found && (*seen & UINT64_C(1) << i) != 0) {
+            if (found && seen->field[i]) {
                 return reader_bad(r, r->words[r->at - 1], "it is said a second time");
             }
             if (found) {
-                *seen |= UINT64_C(1) << i;
+                seen->field[i] = true;
                 err = reader_field(r, &table[i], base);
             } else if (table[i].word[0] != '\0') {
                 list_add(r->expected, sizeof r->expected, bytes_str(table[i].word));

@@ -12,6 +12,7 @@ enum {
     SCENARIO_ERROR_MAX = 1024,   /* bytes of an error line */
     FIELD_TEXT_MAX = 64,         /* bytes of a number or span as text */
     READER_WORDS_MAX = 64,
+    FIELDS_MAX = 96, /* of a table */
 };
 
 /* How a number is written. Zero may always be `0`. */
@@ -23,10 +24,12 @@ enum unit {
     UNIT_PERCENT,
     UNIT_PPM, /* signed */
     UNIT_FLAG,
-    UNIT_READS,  /* 1: `local` */
-    UNIT_FILE,   /* enum scenario_file */
-    UNIT_CALL,   /* enum scenario_disk_call */
-    UNIT_ENGINE, /* enum scenario_engine */
+    UNIT_READS,    /* 1: `local` */
+    UNIT_FILE,     /* enum scenario_file */
+    UNIT_CALL,     /* enum scenario_disk_call */
+    UNIT_ENGINE,   /* enum scenario_engine */
+    UNIT_SUFFRAGE, /* enum suffrage */
+    UNIT_RULES,    /* enum change_rules */
 };
 
 struct field {
@@ -90,11 +93,15 @@ bool word_digits(struct bytes *word, uint64_t *ret_number); /* consumes the digi
 /* Takes the value of a field. */
 MUST_USE int reader_field(struct reader *r, const struct field *f, void *base);
 
+struct fields_seen {
+    bool field[FIELDS_MAX];
+};
+
 /* Takes fields of `line` with their words, in any order, up to a word that is none; first that of
- * the line's own word, if it has one. `seen` has a bit for each field of the table that was there.
+ * the line's own word, if it has one. `seen` has a flag for each field of the table that was there.
  */
 MUST_USE int reader_fields(struct reader *r, const struct field *table, const char *line,
-                           void *base, uint64_t *seen);
+                           void *base, struct fields_seen *seen);
 
 /* Adds `text` to a list: "a, b". */
 void list_add(char *list, size_t size, struct bytes text);

@@ -183,13 +183,14 @@ static int read_groups(struct reader *r, struct scenario_step *step)
 /* What is left out is as the network has it. */
 static int read_quality(struct reader *r, struct draft *d)
 {
-    uint64_t seen = 0;
+    struct fields_seen seen = {0};
     struct bytes word;
+    uint32_t first = r->at;
     d->step.delay = d->scenario->delay;
     d->step.loss_permyriad = d->scenario->loss_permyriad;
     d->step.duplicate_permyriad = d->scenario->duplicate_permyriad;
     int err = reader_fields(r, step_fields, "link", &d->step, &seen);
-    if (err == OK && seen == 0) {
+    if (err == OK && r->at == first) {
         err = reader_next(r, "delay, loss, duplicate or rate", &word);
         err = err != OK ? err : reader_bad(r, word, "delay, loss, duplicate or rate is expected");
     }
@@ -214,6 +215,9 @@ static int read_operand(struct reader *r, struct bytes operand, struct draft *d,
     }
     if (word_is(operand, "QUALITY")) {
         return read_quality(r, d);
+    }
+    if (word_is(operand, "HOW")) {
+        return reader_fields(r, step_fields, "how", &d->step, &(struct fields_seen){0});
     }
     if (word_is(operand, "CALL") && !reader_more(r)) {
         d->step.what = SCENARIO_CALL_SYNC;
@@ -291,7 +295,7 @@ static int read_form(struct reader *r, const char *what, const char *const *form
 int scenario_read_step(struct reader *r, struct scenario *s, bool when)
 {
     struct draft d = {.scenario = s};
-    uint64_t seen = 0;
+    struct fields_seen seen = {0};
     uint32_t kind = WHEN_TIME;
     int err;
     if (when) {
@@ -379,8 +383,8 @@ static void put_form(struct printer *p, const char *form, const struct scenario_
         if (word.size == 0) {
             return;
         }
-        if (word_is(word, "QUALITY")) {
-            printer_fields(p, step_fields, "link", step);
+        if (word_is(word, "QUALITY") || word_is(word, "HOW")) {
+            printer_fields(p, step_fields, word_is(word, "HOW") ? "how" : "link", step);
             continue;
         }
         printer_put(p, " ");
@@ -495,6 +499,7 @@ static int check_form(const struct scenario *s, const char *form, const struct s
               : word_is(word, "PEER")   ? check_peer(s, step->when.node, error)
               : word_is(word, "LINK")   ? check_link(s, step, error)
               : word_is(word, "GROUPS") ? check_groups(s, step, error)
+              : word_is(word, "HOW")    ? check_peer(s, step->b == 0 ? 1 : step->b, error)
               : word_is(word, "QUALITY")
                   ? check_fields(step, "link", error)
                   : field_check(field_find(step_fields, "", word), step, error);

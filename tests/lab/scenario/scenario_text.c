@@ -8,13 +8,20 @@
 #include "base/mem.h"
 #include "tests/lab/scenario/scenario_step.h"
 
-enum { ABOUT_COLUMNS = 98, EXPECT_SAFE = 1, EXPECT_GAP = 2, EXPECT_RED = 4, EXPECT_ANSWERS = 8 };
+enum {
+    ABOUT_COLUMNS = 98,
+    EXPECT_SAFE = 1,
+    EXPECT_GAP = 2,
+    EXPECT_RED = 4,
+    EXPECT_ANSWERS = 8,
+    EXPECT_VOTERS = 16,
+};
 
 struct parser {
     struct reader r;
     struct scenario *s;
-    uint64_t seen;       /* of scenario_fields */
-    uint32_t lines_seen; /* of LINES */
+    struct fields_seen seen; /* of scenario_fields */
+    uint32_t lines_seen;     /* of LINES */
     uint32_t expects;
     uint64_t election_us;
 };
@@ -94,7 +101,7 @@ static int parse_expect(struct parser *p)
     struct reader *r = &p->r;
     struct bytes word;
     uint32_t what = EXPECT_GAP;
-    int err = reader_next(r, "safe, available, gap, answers or red", &word);
+    int err = reader_next(r, "safe, available, gap, answers, voters or red", &word);
     if (err != OK) {
         return err;
     }
@@ -107,6 +114,9 @@ static int parse_expect(struct parser *p)
         what = EXPECT_ANSWERS;
         err = reader_keyword(r, "from");
         err = err == OK ? reader_field(r, field_find(scenario_fields, "expect", word), p->s) : err;
+    } else if (word_is(word, "voters")) {
+        what = EXPECT_VOTERS;
+        err = reader_field(r, field_find(scenario_fields, "expect", word), p->s);
     } else if (word_is(word, "gap")) {
         err = reader_field(r, gap, p->s);
     } else if (word_is(word, "available")) { /* `within 4 election-timeouts` */
@@ -117,7 +127,7 @@ static int parse_expect(struct parser *p)
         }
     } else {
         return reader_bad(r, word,
-                          "unknown expectation; one of safe, available, gap, answers, red");
+                          "unknown expectation; one of safe, available, gap, answers, voters, red");
     }
     if (err == OK && (p->expects & what) != 0) {
         err = reader_bad(r, word, "it is said a second time");
@@ -230,7 +240,7 @@ static void scan(struct parser *p, struct bytes text)
         if (reader_split(r, next_line(&text)) != OK || !reader_more(r)) {
             continue;
         }
-        uint64_t seen = 0;
+        struct fields_seen seen = {0};
         if (reader_skip(r, "mix")) {
             memset(p->s->mix, 0, sizeof p->s->mix);
         } else if (reader_skip(r, "network")) {
@@ -366,6 +376,9 @@ int scenario_print(const struct scenario *s, struct buf *out)
         char from[FIELD_TEXT_MAX];
         field_number_text(UNIT_TIME, s->answers_us, from);
         printer_put(&p, "expect answers from %s\n", from);
+    }
+    if (s->voters != 0) {
+        printer_put(&p, "expect voters %u\n", s->voters);
     }
     if (s->expect_red) {
         printer_put(&p, "expect red%s%s\n", s->expect_property[0] == '\0' ? "" : " ",

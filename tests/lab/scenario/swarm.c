@@ -368,6 +368,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     swarm_beginning(&w);
     swarm_changes(&w);
     swarm_snapshots(&w);
+    swarm_members(&w);
     if (storm && w.reserved_us == 0) {
         take_overs(&w);
     } else {

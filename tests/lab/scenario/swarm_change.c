@@ -14,8 +14,7 @@ enum {
     CALL_BYTES = 100, /* that a call adds to the state, roughly */
 };
 
-/* A message and a write: a change takes a few of these. */
-static uint64_t moment(const struct swarm *w)
+uint64_t swarm_moment(const struct swarm *w)
 {
     return w->s->delay.max + w->s->log_disk.max;
 }
@@ -28,7 +27,7 @@ static void change(struct swarm *w, uint64_t at_us, bool renews)
         step.what = renews ? SCENARIO_ENGINE_SAME
                            : (uint8_t) swarm_draw(w, ENGINE_PAXOS, SCENARIO_ENGINE_NEXT);
         swarm_emit(w, step);
-        at_us += swarm_draw(w, 0, moment(w));
+        at_us += swarm_draw(w, 0, swarm_moment(w));
     }
 }
 
@@ -38,21 +37,20 @@ static struct scenario_step any_fault(struct swarm *w)
                                     STEP_ISOLATE,    STEP_DISK_HANG,  STEP_PAUSE};
     struct scenario_step step = {.kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)]};
     step.a = swarm_chance(w, 50) ? SCENARIO_NODE_LEADER : swarm_node(w);
-    step.for_us = swarm_draw(w, 1, swarm_chance(w, 50) ? 4 * moment(w) : 4 * w->election_us);
+    step.for_us = swarm_draw(w, 1, swarm_chance(w, 50) ? 4 * swarm_moment(w) : 4 * w->election_us);
     return step;
 }
 
-/* While the stop-sign is on its way, or when a node is at either end of the write of C2. */
-static void aim(struct swarm *w, uint64_t at_us)
+void swarm_aim(struct swarm *w, uint64_t at_us)
 {
     struct scenario_step step = any_fault(w);
     step.at_us = at_us;
     /* A condition might become true in the time that is reserved for an old image. */
     if (w->reserved_us != 0 || swarm_chance(w, 33)) {
-        step.at_us += swarm_draw(w, 0, 4 * moment(w));
+        step.at_us += swarm_draw(w, 0, 4 * swarm_moment(w));
     } else {
         step.when.kind = swarm_chance(w, 50) ? WHEN_ENDS : WHEN_BEGINS;
-        step.when.after_us = swarm_chance(w, 33) ? 0 : swarm_draw(w, 0, moment(w));
+        step.when.after_us = swarm_chance(w, 33) ? 0 : swarm_draw(w, 0, swarm_moment(w));
         step.when.times = swarm_chance(w, 50) ? 0 : swarm_node(w);
         step.a = swarm_chance(w, 15) ? SCENARIO_NODE_ALL : SCENARIO_NODE_IT;
     }
@@ -65,7 +63,7 @@ static void away(struct swarm *w, uint64_t at_us, bool renews)
     struct scenario_step step = any_fault(w);
     step.at_us = at_us;
     for (uint64_t i = swarm_draw(w, 1, 4); i > 0; i--) {
-        at_us += swarm_draw(w, moment(w), 3 * w->election_us);
+        at_us += swarm_draw(w, swarm_moment(w), 3 * w->election_us);
         change(w, at_us, renews);
     }
     step.for_us = at_us - step.at_us + swarm_draw(w, 0, 3 * w->election_us);
@@ -83,7 +81,7 @@ void swarm_changes(struct swarm *w)
     for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
         uint64_t at_us = swarm_draw(w, w->begin_us, w->end_us);
         if (i == 1 && swarm_chance(w, 33)) { /* those who heal have to finish it (R11) */
-            at_us = w->end_us - swarm_draw(w, 1, 6 * moment(w));
+            at_us = w->end_us - swarm_draw(w, 1, 6 * swarm_moment(w));
         }
         if (swarm_chance(w, 25)) {
             away(w, at_us, renews);
@@ -91,7 +89,7 @@ void swarm_changes(struct swarm *w)
             change(w, at_us, renews);
         }
         for (uint64_t k = swarm_draw(w, 0, aimed_max); k > 0; k--) {
-            aim(w, at_us);
+            swarm_aim(w, at_us);
         }
     }
 }
@@ -106,7 +104,7 @@ static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
     step.for_us *= swarm_chance(w, 33) ? 4 : 1; /* longer than a receiver waits for its sender */
     step.when.kind = conditions[swarm_draw(w, 0, ARRAY_SIZE(conditions) - 1)];
     step.when.after_us =
-        swarm_magnitude(w, w->s->log_disk.min / 2, 4 * (moment(w) + w->s->state_disk.max));
+        swarm_magnitude(w, w->s->log_disk.min / 2, 4 * (swarm_moment(w) + w->s->state_disk.max));
     swarm_emit(w, step);
 }
 

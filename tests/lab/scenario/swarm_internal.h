@@ -5,6 +5,7 @@
  *     swarm_faults.c   what the faults are
  *     swarm_damage.c   the atlas: who may lose what on disk; the first moments and the last ones
  *     swarm_change.c   changes of the configuration and snapshots, and faults at their moment
+ *     swarm_member.c   changes of the members
  *
  * Each domain draws from a generator of its own, so that one more draw in one changes nothing in
  * the others.
@@ -32,6 +33,7 @@ enum swarm_domain {
     DOMAIN_FAULTS, /* and on: one for each kind of fault */
     DOMAIN_CHANGES = DOMAIN_FAULTS + FAULTS_MAX,
     DOMAIN_SNAPSHOTS,
+    DOMAIN_MEMBERS,
 };
 
 struct swarm {
@@ -76,6 +78,12 @@ void swarm_atlas(struct swarm *w);
 void swarm_beginning(struct swarm *w);
 /* Changes of the configuration; often none. Comes after the atlas. */
 void swarm_changes(struct swarm *w);
+/* Changes of the members; often none. Comes after the atlas. */
+void swarm_members(struct swarm *w);
+/* The time of a message and a write: a change takes a few of these. */
+uint64_t swarm_moment(const struct swarm *w);
+/* A fault while the stop-sign is on its way, or when a node is at either end of the write of C2. */
+void swarm_aim(struct swarm *w, uint64_t at_us);
 
 /* Short logs, nodes that fall behind them, and faults of their snapshots; often none. */
 void swarm_snapshots(struct swarm *w);

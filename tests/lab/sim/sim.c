@@ -32,6 +32,9 @@ static void on_trace(void *ctx, const struct trace_event *event)
     struct trace_event e = *event;
     e.time_us = sim->now_us; /* the node stamped it by its own clock */
     observer_trace(sim->observer, &e);
+    e.node = sim->homes[e.node];
+    e.from = e.from <= OBSERVER_ID_MAX ? sim->homes[e.from] : 0;
+    e.to = e.to <= OBSERVER_ID_MAX ? sim->homes[e.to] : 0;
     run_take_event(sim->run, &e);
 }
 
@@ -175,6 +178,7 @@ static const struct world_ops ops = {
     .ask = sim_ask,
     .start = start_node,
     .stop = stop_node,
+    .invite = sim_invite,
     .fault = sim_fault,
     .mend = sim_mend,
     .link = sim_link,
@@ -187,7 +191,7 @@ static void start(struct sim *sim)
 {
     const struct scenario *s = sim->scenario;
     const struct observer_options observer = {.engine = s->engine,
-                                              .nodes = s->nodes,
+                                              .nodes = scenario_founders(s),
                                               .fail = on_violation,
                                               .ctx = sim};
     sim->now_us = START_US;
@@ -214,7 +218,12 @@ static void start(struct sim *sim)
         }
         sim_node_init(sim, a);
     }
-    for (uint32_t i = 1; i <= s->nodes; i++) {
+    for (uint32_t i = 1; i <= scenario_founders(s); i++) {
+        sim->homes[i] = (uint8_t) i;
+        sim->file.members.ids[sim->file.members.count++] = i;
+        sim->file.attributes[i - 1] = sim_attributes(i);
+    }
+    for (uint32_t i = 1; i <= scenario_founders(s); i++) {
         sim_node_start(sim, &sim->nodes[i]);
     }
     run_begin(sim->run);

@@ -11,13 +11,44 @@ static struct sim *sim_of(struct world *w)
     return (struct sim *) w;
 }
 
+static int32_t spare_of(const struct room *room)
+{
+    return (int32_t) room->ready - (int32_t) (room->voters / 2 + 1);
+}
+
+/* C6. Who has caught up is the node's own estimate, but nobody is ready who was not heard. */
+static void judge_room(struct sim *sim, const struct call *call, const struct replica_reply *reply)
+{
+    const struct run_member *members = run_members(sim->run, call->change.from);
+    const struct node *n = &sim->nodes[call->node];
+    const struct room *before = &reply->report.before;
+    int32_t after = spare_of(&reply->report.after);
+    struct room heard = {0};
+    for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+        uint32_t id = members[i].id;
+        if (id != 0 && members[i].suffrage == SUFFRAGE_VOTER) {
+            heard.voters++;
+            heard.ready += id == n->id || n->heard_us[id] >= call->asked_us ? 1 : 0;
+        }
+    }
+    bool harms = after < 0 || after < spare_of(before);
+    if (before->voters != heard.voters || before->ready > heard.ready) {
+        run_fail(sim->run, "C6",
+                 "node %u counts %u of %u voters as ready; it has heard %u of %u since the call",
+                 n->number, before->ready, before->voters, heard.ready, heard.voters);
+    } else if (call->change.rules == RULES_ROOM && reply->err == (harms ? OK : ERR_ROOM)) {
+        run_fail(sim->run, "C6", "node %u answers with %s, with %d to spare before and %d after",
+                 n->number, err_name(reply->err), spare_of(before), after);
+    }
+}
+
 static void answer(struct sim *sim, uint32_t client, const struct replica_reply *reply)
 {
     int err = reply->err;
     struct call *call = &sim->calls[client];
     const struct node *n = &sim->nodes[call->node];
     if (err == ERR_NOT_BEGUN && n->table.begun) {
-        run_fail(sim->run, "", "node %u has begun and says that it has not", n->id);
+        run_fail(sim->run, "", "node %u has begun and says that it has not", n->number);
     }
     if (err == OK && call->current) {
         struct replica_status status;
@@ -27,12 +58,15 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
             observer_read(sim->observer, n->id, call->asked_us);
         }
     }
-    if (call->change.engine != 0 && (err == OK || err == ERR_SUPERSEDED)) {
+    if (call->change.id != 0 && (err == OK || err == ERR_SUPERSEDED)) {
         observer_changed(sim->observer, n->id, &call->change);
+    }
+    if (call->change.kind != CHANGE_ENGINE && reply->report.before.voters != 0) {
+        judge_room(sim, call, reply);
     }
     call->id = 0;
     run_answered(sim->run, client,
-                 &(struct run_answer){.node = n->id,
+                 &(struct run_answer){.node = n->number,
                                       .err = err,
                                       .response =
                                           reply->result != NULL ? reply->result->response : NULL,
@@ -45,9 +79,11 @@ static int submit(struct sim *sim, struct node *n, const struct run_call *call, 
 {
     uint64_t deadline = sim_node_local(sim, n) + call->timeout_us;
     if (call->change != NULL) {
-        return replica_change(n->replica, &(struct replica_change_args){.call = id,
-                                                                        .deadline_us = deadline,
-                                                                        .change = *call->change});
+        return replica_change(n->replica,
+                              &(struct replica_change_args){.call = id,
+                                                            .deadline_us = deadline,
+                                                            .change =
+                                                                sim->calls[call->client].change});
     }
     if (!call->writes) {
         return replica_read(n->replica, &(struct replica_read_args){.call = id,
@@ -65,6 +101,17 @@ static int submit(struct sim *sim, struct node *n, const struct run_call *call, 
                                                                   .sequence = call->sequence});
 }
 
+static struct change completed(const struct run_call *call)
+{
+    struct change change = *call->change;
+    if (change.kind == CHANGE_ADD || change.kind == CHANGE_REPLACE) {
+        change.attributes = sim_attributes(call->newcomer);
+        change.attributes.suffrage = call->change->attributes.suffrage;
+        change.key = sim_ticket(&change);
+    }
+    return change;
+}
+
 void sim_call(struct world *w, const struct run_call *call)
 {
     struct sim *sim = sim_of(w);
@@ -73,11 +120,15 @@ void sim_call(struct world *w, const struct run_call *call)
     uint64_t id = (uint64_t) call->client << 40 | ++sim->call_number;
     /* What answers a repeated write may be the answer to its first attempt. */
     uint64_t floor = call->again ? own->floor : observer_invoked(sim->observer);
-    *own = (struct call){id, n->id, n->life, floor, call->writes, call->current, sim->now_us, {0}};
+    *own =
+        (struct call){id, n->number, n->life, floor, call->writes, call->current, sim->now_us, {0}};
     if (call->change != NULL) {
-        own->change = *call->change;
+        own->change = completed(call);
     }
-    if (n->replica == NULL) {
+    if (own->change.id != 0) {
+        observer_asked(sim->observer, &own->change);
+    }
+    if (n->replica == NULL || n->leaves) {
         answer(sim, call->client, &(struct replica_reply){.err = ERR_UNREACHABLE});
         return;
     }
@@ -104,7 +155,7 @@ void sim_call_reply(struct sim *sim, struct node *n, const struct replica_reply 
 {
     uint32_t client = (uint32_t) (reply->call >> 40);
     if (sim->calls[client].id == reply->call) {
-        ASSERT(sim->calls[client].node == n->id);
+        ASSERT(sim->calls[client].node == n->number);
         answer(sim, client, reply);
     }
     state_result_free(reply->result);
@@ -114,7 +165,7 @@ void sim_calls_break(struct sim *sim, const struct node *n)
 {
     for (uint32_t i = 0; i < RUN_CALLERS_MAX; i++) {
         const struct call *call = &sim->calls[i];
-        if (call->id != 0 && call->node == n->id) {
+        if (call->id != 0 && call->node == n->number) {
             sim_push(sim, (struct event){.time_us = sim->now_us + rng_between(&sim->network_rng, 1,
                                                                               RECONNECT_MAX_US),
                                          .kind = EVENT_BROKEN,
@@ -135,9 +186,13 @@ void sim_ask(struct world *w, uint32_t node)
 {
     struct sim *sim = sim_of(w);
     struct replica_status s;
+    if (sim->nodes[node].applies) {
+        return;
+    }
     replica_status(sim->nodes[node].replica, &s);
     run_status(sim->run, node,
                &(struct run_status){.busy = !s.begun || s.calls > 0,
+                                    .stranded = sim_member_stranded(sim, &sim->nodes[node]),
                                     .commit = s.consensus.commit,
                                     .applied = s.applied,
                                     .durable = s.durable_applied,

@@ -24,7 +24,7 @@ static void save(struct node *n)
 
 static bool restore(struct node *n)
 {
-    if (n->saved == NULL) {
+    if (n->saved == NULL || n->claim.made) {
         return false;
     }
     sim_disk_restore(n->disk, n->saved);
@@ -41,6 +41,7 @@ void sim_wipe(struct sim *sim, struct node *n)
     }
     n->key = (struct node_key){{0}};
     n->table = (struct configuration){0};
+    n->claim = n->command;
 }
 
 static bool wipe(struct sim *sim, struct node *n)
@@ -62,7 +63,7 @@ static bool transfer(struct sim *sim, uint32_t to)
         return false;
     }
     sim_node_enter(sim, n);
-    bool asked = replica_transfer(n->replica, to) == OK;
+    bool asked = replica_transfer(n->replica, sim->nodes[to].id) == OK;
     sim_node_leave(sim, n);
     return asked;
 }

@@ -8,6 +8,7 @@
  *     sim_io.c       its disk jobs: log, state, reads, and what a crash does to those under way
  *     sim_network.c  links between nodes; sim_wire.c: how long messages are
  *     sim_greet.c    connections: hellos and their answers; how clusters begin is judged there
+ *     sim_member.c   how a machine gets an id and loses it
  *     sim_fault.c    what can break
  *     sim_call.c     calls of clients
  *
@@ -20,6 +21,7 @@
 #include "base/arena.h"
 #include "base/map.h"
 #include "base/rng.h"
+#include "kv/replica/join.h"
 #include "kv/replica/replica.h"
 #include "kv/server/node_data.h"
 #include "tests/lab/check/observer.h"
@@ -58,6 +60,7 @@ struct flight {
     struct blob *wire;
     struct message *message;
     struct envelope envelope;
+    uint32_t to; /* an id */
 };
 
 /* A hello on its way. */
@@ -65,7 +68,8 @@ struct greeting {
     struct peer_hello hello;
     struct node_key key;
     uint64_t connection; /* number of the one it is on */
-    uint64_t life;       /* of the node that dialled */
+    uint32_t node;       /* that says it */
+    uint64_t life;       /* of that node */
     bool answer;
     bool refused; /* and the connection is closed by who answers */
 };
@@ -83,8 +87,35 @@ struct job {
     struct log_pos trim;
 };
 
-struct node {
+enum connection_state { CONNECTION_DOWN, CONNECTION_DIALLED, CONNECTION_UP };
+
+/* Whom a node dials. */
+struct sim_peer {
     uint32_t id;
+    uint32_t node;       /* at its address */
+    uint64_t connection; /* number of the last one */
+    uint8_t dialled;     /* enum connection_state */
+};
+
+/* With what a node asks for an id. */
+struct claim {
+    bool made; /* else it is a founder, or has its welcome */
+    struct node_key proof;
+    struct node_key key; /* the new one; none: not made yet */
+    uint32_t since;      /* the first configuration that knows the proof */
+};
+
+struct node {
+    uint32_t number;      /* of the machine */
+    uint32_t id;          /* as it ran last; 0: it had none */
+    struct claim command; /* what it does with an empty disk */
+    struct claim claim;   /* on its disk */
+    bool applies;         /* it is up without a replica, and shows its claim */
+    bool leaves;          /* it is removed, and takes no more calls */
+    uint32_t contact;     /* the node that it showed the claim to last */
+    struct sim_peer peers[2 * SCENARIO_NODES_MAX];
+    uint32_t peers_count;
+    uint64_t heard_us[OBSERVER_ID_MAX + 1]; /* by id: when its last message came */
     uint64_t life; /* counts starts here; the incarnation is the log store's count */
     uint64_t incarnation;
     struct node_key key;               /* on its disk; none: no key was made yet */
@@ -122,11 +153,7 @@ struct link {
     struct link_state state;
     uint64_t free_us;    /* until then it is busy with what was sent before; 0: it is not */
     uint64_t arrival_us; /* latest one planned, to count what overtakes */
-    uint64_t connection; /* number of the last one that `from` dialled */
-    uint8_t dialled;     /* of it: enum connection_state */
 };
-
-enum connection_state { CONNECTION_DOWN, CONNECTION_DIALLED, CONNECTION_UP };
 
 /* A call of a client that is not answered yet. */
 struct call {
@@ -137,7 +164,7 @@ struct call {
     bool writes;
     bool current;
     uint64_t asked_us;
-    struct change change; /* engine 0: the call is none */
+    struct change change; /* id 0: the call is none */
 };
 
 struct sim {
@@ -152,10 +179,14 @@ struct sim {
     struct event *heap;
     size_t heap_count, heap_capacity;
     uint64_t event_number;
-    struct node nodes[SCENARIO_NODES_MAX + 1];                         /* by id */
+    struct node nodes[SCENARIO_NODES_MAX + 1];                         /* by number */
     struct link links[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
     struct call calls[RUN_CALLERS_MAX];                                /* by client */
     uint64_t call_number;
+    uint64_t connection_number;
+    struct configuration file;          /* the founders, as their file lists them */
+    struct configuration newest;        /* of all that were chosen, without texts; at first zero */
+    uint8_t homes[OBSERVER_ID_MAX + 1]; /* by id: its machine */
     struct rng network_rng;
     struct rng fault_rng;
     struct arena arena;
@@ -169,9 +200,12 @@ void sim_push(struct sim *sim, struct event event);
 struct trace_sink sim_sink(struct sim *sim); /* takes the events of nodes */
 
 /* sim_node.c */
-void sim_node_init(struct sim *sim, uint32_t id);
+void sim_node_init(struct sim *sim, uint32_t number);
 void sim_node_release(struct node *n);
 void sim_node_start(struct sim *sim, struct node *n);
+/* The node has its welcome: it makes its stores and starts on them. */
+void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *answer,
+                   const struct welcome *welcome);
 /* Power loss or death of the process. It is up. */
 void sim_node_stop(struct sim *sim, struct node *n, bool power);
 /* Its replica or a store failed: the process ends, and that must have a reason. */
@@ -208,13 +242,36 @@ bool sim_network_loses(struct sim *sim, const struct link *link);
 
 /* sim_greet.c */
 void sim_greet_all(struct sim *sim); /* every node dials the peers it lacks and can reach */
-void sim_greet_again(struct sim *sim, struct node *n);      /* it dials every peer again */
-void sim_greet_gone(struct sim *sim, const struct node *n); /* its connections break */
+void sim_greet_again(struct sim *sim, struct node *n);        /* it dials every peer again */
+void sim_greet_peers(struct sim *sim, struct node *n);        /* its replica has other peers */
+struct sim_peer *sim_greet_peer(struct node *n, uint32_t id); /* NULL: it is none */
+void sim_greet_later(struct sim *sim, const struct node *n, uint64_t after_us);   /* EVENT_DIAL */
+bool sim_greet_reaches(const struct sim *sim, const struct node *n, uint32_t to); /* a replica? */
+/* Fills in who says it. False: it is lost. */
+bool sim_greet_say(struct sim *sim, const struct node *n, uint32_t to, struct greeting *greeting);
+void sim_greet_gone(struct sim *sim, struct node *n); /* its connections break */
 void sim_greet_event(struct sim *sim, struct node *n, struct event *event); /* HELLO, DIAL */
 /* What the node's disk holds now, durably. Fails the run if two clusters have begun. */
 void sim_greet_table(struct sim *sim, struct node *n, const struct configuration *table);
-/* Is it the last disk that knows of a cluster which may have answered its clients? */
+/* Is it the last founder that keeps the others from founding a second cluster? */
 bool sim_greet_last(const struct sim *sim, const struct node *n);
+
+/* sim_member.c */
+struct member_attributes sim_attributes(uint32_t node); /* the texts are static */
+uint32_t sim_node_at(const char *address);
+struct node_key sim_ticket(const struct change *change); /* none under etcd's rules */
+struct node_key sim_new_key(struct node *n); /* opaque: its number and how many it had */
+/* The node makes the write of C2. Only the stop-sign says whose change has won. */
+void sim_member_chosen(struct sim *sim, const struct node *n, const struct stop_sign *sign);
+void sim_invite(struct world *w, uint32_t node, const struct change *change);
+void sim_member_heal(struct sim *sim, struct node *n);  /* it is down: it applies by its old key */
+void sim_member_apply(struct sim *sim, struct node *n); /* it starts with a claim */
+void sim_member_event(struct sim *sim, struct node *n, const struct event *event); /* it applies */
+void sim_member_turn(struct sim *sim, struct node *n); /* after each; a removed node may end */
+bool sim_member_stranded(const struct sim *sim, const struct node *n); /* as in run_status */
+/* Sometimes a stranger says a hello first: the same claim, or a chain of its own making. */
+bool sim_member_forge(struct sim *sim, const struct node *n, const struct greeting *g,
+                      struct greeting *ret_forged);
 
 /* sim_wire.c */
 uint64_t sim_wire_size(const struct message *m, const struct envelope *envelope); /* of a frame */

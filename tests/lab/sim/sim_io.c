@@ -49,7 +49,7 @@ static void push(struct sim *sim, struct node *n, uint32_t kind, struct scenario
     sim_push(sim,
              (struct event){.time_us = done_at(sim, n, span) + (syncs(n, kind) ? n->delay_us : 0),
                             .kind = kind,
-                            .node = n->id,
+                            .node = n->number,
                             .life = n->life,
                             .object = object});
 }
@@ -142,7 +142,7 @@ static int failed_call(struct sim *sim, struct node *n, const struct sim_disk_co
     sim->result->counts[COUNT_ENOSPC] += full;
     if (writes + syncs > 0 && err == OK) {
         run_fail(sim->run, "D6", "node %u: a call of the disk failed and the store reports success",
-                 n->id);
+                 n->number);
     }
     return err;
 }
@@ -247,7 +247,7 @@ static void snapshot_check_alone(struct sim *sim, const struct node *n)
     uint8_t kind = snapshot_first(n)->kind;
     if ((kind == SNAPSHOT_OPEN && n->flush != NULL) ||
         (kind == SNAPSHOT_SWITCH && (n->flush != NULL || n->fetches > 0))) {
-        run_fail(sim->run, "R10", "node %u %s its state database while that is in use", n->id,
+        run_fail(sim->run, "R10", "node %u %s its state database while that is in use", n->number,
                  kind == SNAPSHOT_OPEN ? "takes a view of" : "replaces");
     }
 }
@@ -293,7 +293,7 @@ static void snapshot_done(struct sim *sim, struct node *n)
     sim_disk_lie(n->disk, sim->now_us < n->lies_until_us);
     int err = failed_call(sim, n, &before, snapshot_perform(n, job));
     if (err == ERR_MALFORMED) { /* no member sends wrong rows here */
-        run_fail(sim->run, "R10", "node %u takes chunks that make no state", n->id);
+        run_fail(sim->run, "R10", "node %u takes chunks that make no state", n->number);
     }
     if (err != OK) {
         snapshot_job_free(job);

@@ -83,17 +83,23 @@ static bool take_turn(struct sim *sim, struct link *link, uint64_t bytes)
     return true;
 }
 
+static struct link *link_of(struct sim *sim, const struct message *m)
+{
+    return &sim->links[sim->homes[m->from]][sim->homes[m->to]];
+}
+
 /* Plans the arrival of one copy; `flight` is taken. Returns when. */
-static uint64_t deliver_later(struct sim *sim, struct link *link, uint32_t to,
-                              struct flight *flight)
+static uint64_t deliver_later(struct sim *sim, struct link *link, struct flight *flight)
 {
     uint64_t at = sim_network_arrival(sim, link);
     if (at < link->arrival_us) {
         sim_count(sim, COUNT_REORDERED);
     }
     link->arrival_us = u64_max(link->arrival_us, at);
-    sim_push(sim,
-             (struct event){.time_us = at, .kind = EVENT_MESSAGE, .node = to, .object = flight});
+    sim_push(sim, (struct event){.time_us = at,
+                                 .kind = EVENT_MESSAGE,
+                                 .node = sim->homes[flight->to],
+                                 .object = flight});
     return at;
 }
 
@@ -102,6 +108,7 @@ static struct flight *flight_new(struct sim *sim, const struct message *m,
 {
     struct flight *flight = xcalloc(1, sizeof *flight);
     flight->envelope = *envelope;
+    flight->to = m->to;
     if (sim->scenario->options[OPTION_WIRE] != 0) {
         flight->wire = encode(sim, m, envelope);
     } else {
@@ -114,8 +121,7 @@ static struct flight *flight_new(struct sim *sim, const struct message *m,
 static void send_stray(struct sim *sim, const struct message *m, struct envelope envelope)
 {
     envelope.from_key.bytes[0]++;
-    ERR_IGNORE((int) deliver_later(sim, &sim->links[m->from][m->to], m->to,
-                                   flight_new(sim, m, &envelope)));
+    ERR_IGNORE((int) deliver_later(sim, link_of(sim, m), flight_new(sim, m, &envelope)));
 }
 
 enum forgery { SIGNATURE_KEPT, STRANGER_AS_MEMBER, STRANGER_AS_ITSELF, FORGERIES };
@@ -132,13 +138,14 @@ static void send_forged(struct sim *sim, const struct message *m, const struct e
     uint8_t bytes[STOP_SIGN_SIZE_MAX];
     int err = stop_sign_decode(m->entries[0].value->bytes, &sign);
     ASSERT(err == OK);
-    replica_status(sim->nodes[m->to].replica, &status);
+    replica_status(sim->nodes[sim->homes[m->to]].replica, &status);
     stop_sign_configuration(&sign, &next);
     if (sign.index == status.consensus.commit + 1) {
         next.change++;
     }
+    size_t size = configuration_encode(&next, bytes); /* its texts are in the old value */
     value_unref(sign.value);
-    sign.value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
+    sign.value = value_new_config(bytes_of(bytes, size));
     sign.index = status.consensus.commit + 1;
     uint64_t forgery = rng_between(&sim->network_rng, 0, FORGERIES - 1);
     if (forgery != SIGNATURE_KEPT) {
@@ -150,8 +157,7 @@ static void send_forged(struct sim *sim, const struct message *m, const struct e
     value_unref(entry->value);
     entry->value = value_new_config(bytes_of(bytes, stop_sign_encode(&sign, bytes)));
     entry->index = sign.index;
-    (void) deliver_later(sim, &sim->links[m->from][m->to], m->to,
-                         flight_new(sim, forged, envelope));
+    (void) deliver_later(sim, link_of(sim, m), flight_new(sim, forged, envelope));
     send_stray(sim, forged, *envelope);
     message_free(forged);
     value_unref(sign.value);
@@ -159,7 +165,7 @@ static void send_forged(struct sim *sim, const struct message *m, const struct e
 
 void sim_network_post(struct sim *sim, struct node *n, struct message *m)
 {
-    struct link *link = &sim->links[n->id][m->to];
+    struct link *link = link_of(sim, m);
     uint32_t twice = link->state.duplicate_permyriad;
     uint64_t at = 0;
     struct envelope envelope = replica_envelope(n->replica, m->to);
@@ -170,25 +176,27 @@ void sim_network_post(struct sim *sim, struct node *n, struct message *m)
     observer_send(sim->observer, n->id, m);
     if (link->state.cut) {
         sim_count(sim, COUNT_CUT_OFF);
-    } else if (!take_turn(sim, link, bytes)) {
+    } else if (sim_greet_peer(n, m->to) == NULL || !take_turn(sim, link, bytes)) {
         sim_count(sim, COUNT_DROPPED);
     } else if (sim_network_loses(sim, link)) {
         sim_count(sim, COUNT_DROPPED);
     } else {
         if (twice != 0 && rng_chance(&sim->network_rng, twice, 10000)) {
             sim_count(sim, COUNT_DUPLICATED);
-            ERR_IGNORE((int) deliver_later(sim, link, m->to, flight_new(sim, m, &envelope)));
+            ERR_IGNORE((int) deliver_later(sim, link, flight_new(sim, m, &envelope)));
         }
-        at = deliver_later(sim, link, m->to, flight_new(sim, m, &envelope));
+        at = deliver_later(sim, link, flight_new(sim, m, &envelope));
         if (rng_chance(&sim->network_rng, 1, STRAYS_ONE_IN)) {
             send_stray(sim, m, envelope);
         }
-        if (m->type == MSG_STOP_SIGN && sim->nodes[m->to].replica != NULL &&
+        if (m->type == MSG_STOP_SIGN && sim->nodes[sim->homes[m->to]].replica != NULL &&
             rng_chance(&sim->network_rng, 1, FORGED_ONE_IN)) {
             send_forged(sim, m, &envelope);
         }
     }
     if (sim->hooks->message != NULL) {
+        m->from = n->number;
+        m->to = sim->homes[m->to];
         sim->hooks->message(sim->hooks->message_ctx, m, sim->now_us, at);
     }
     message_free(m);
@@ -199,17 +207,21 @@ void sim_network_arrive(struct sim *sim, struct node *n, struct flight *flight)
     struct message *m = flight->message;
     struct envelope envelope = flight->envelope;
     int err = OK;
+    if (flight->to != n->id) {
+        return; /* another member has that address now */
+    }
     if (flight->wire != NULL) {
         arena_reset(&sim->arena);
         err = wire_peer_decode(flight->wire, &sim->arena, &m, &envelope);
         if (err != OK) {
-            run_fail(sim->run, "", "a message to node %u does not decode: %s", n->id,
+            run_fail(sim->run, "", "a message to node %u does not decode: %s", n->number,
                      err_name(err));
             return;
         }
         envelope.from_key = flight->envelope.from_key;
     }
     sim_node_enter(sim, n);
+    n->heard_us[m->from] = sim->now_us;
     err = replica_receive(n->replica, m, &envelope);
     if (flight->wire != NULL) {
         message_free(m);

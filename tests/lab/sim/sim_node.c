@@ -49,8 +49,8 @@ static void set_wake(struct sim *sim, struct node *n)
     }
     if (at != UINT64_MAX && (n->wake_us <= sim->now_us || at < n->wake_us)) {
         n->wake_us = at;
-        sim_push(sim,
-                 (struct event){.time_us = at, .kind = EVENT_WAKE, .node = n->id, .life = n->life});
+        sim_push(sim, (struct event){
+                          .time_us = at, .kind = EVENT_WAKE, .node = n->number, .life = n->life});
     }
 }
 
@@ -67,25 +67,18 @@ void sim_node_clock(struct sim *sim, struct node *n, uint64_t jump_us, int64_t p
 
 /* The turn. */
 
-/* Only the stop-sign says whose change has won. */
-static void tell_winner(struct sim *sim, const struct node *n, const struct stop_sign *sign)
-{
-    struct configuration next;
-    stop_sign_configuration(sign, &next);
-    run_configuration(sim->run, n->id,
-                      &(struct run_configuration){next.number, next.engine, sign->index,
-                                                  next.change});
-}
-
 static void carry_out(struct sim *sim, struct node *n, struct replica_output *out)
 {
     struct list_node *node;
     if (!n->table.begun && (!list_empty(&out->writes) || !list_empty(&out->messages) ||
                             out->flush != NULL || out->replies_count > 0)) {
-        run_fail(sim->run, "D3", "node %u takes part before it has begun", n->id);
+        run_fail(sim->run, "D3", "node %u takes part before it has begun", n->number);
     }
     if (out->configuration != NULL) {
         sim_io_configure(sim, n, out->configuration);
+    }
+    if (out->peers) {
+        sim_greet_peers(sim, n);
     }
     if (out->greet) {
         sim_greet_again(sim, n);
@@ -94,7 +87,7 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
         struct log_write *w = list_entry(node, struct log_write, node);
         observer_handed(sim->observer, n->id, w);
         if (w->stop_sign != NULL) {
-            tell_winner(sim, n, w->stop_sign);
+            sim_member_chosen(sim, n, w->stop_sign);
         }
         sim_io_write(n, w);
     }
@@ -142,12 +135,13 @@ void sim_node_leave(struct sim *sim, struct node *n)
         n->busy_until_us = sim->now_us + n->turn_us;
     }
     set_wake(sim, n);
+    sim_member_turn(sim, n);
 }
 
 void sim_node_event(struct sim *sim, struct event *event)
 {
     struct node *n = &sim->nodes[event->node];
-    if (n->replica == NULL || (event->life != 0 && event->life != n->life)) {
+    if ((n->replica == NULL && !n->applies) || (event->life != 0 && event->life != n->life)) {
         return;
     }
     uint64_t free_us = u64_max(n->paused_until_us, n->busy_until_us);
@@ -158,6 +152,10 @@ void sim_node_event(struct sim *sim, struct event *event)
         event->time_us = free_us;
         sim_push(sim, *event);
         event->object = NULL;
+        return;
+    }
+    if (n->applies) {
+        sim_member_event(sim, n, event);
         return;
     }
     switch (event->kind) {
@@ -188,12 +186,9 @@ static void options_fill(const struct sim *sim, const struct node *n, struct rep
     o->engine = sim->scenario->engine;
     o->name = CLUSTER_NAME;
     o->incarnation = n->incarnation;
-    o->consensus.self = n->id;
-    o->consensus.members.count = sim->scenario->nodes;
-    for (uint32_t i = 0; i < sim->scenario->nodes; i++) {
-        o->consensus.members.ids[i] = i + 1;
-    }
-    o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->id << 32 ^ n->life << 40;
+    o->file = n->command.made ? NULL : &sim->file;
+    o->consensus.members = sim->file.members;
+    o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
     o->consensus.trace = sim_sink((struct sim *) sim);
     scenario_replica_options(sim->scenario, o);
 }
@@ -205,7 +200,6 @@ static bool disk_has(void *ctx, const char *path)
     return key ? !node_key_none(&n->key) : sim_disk_has(n->disk, path);
 }
 
-/* Keys are opaque here: the node's number and how many it had. */
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
                     struct buf *error)
 {
@@ -213,8 +207,7 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     (void) path;
     (void) error;
     if (create) {
-        n->keys++;
-        n->key = (struct node_key){{(uint8_t) n->id, (uint8_t) n->keys, (uint8_t) (n->keys >> 8)}};
+        n->key = sim_new_key(n);
     }
     *ret_key = n->key;
     return OK;
@@ -229,7 +222,7 @@ static int observe(struct sim *sim, struct node *n, const struct node_data *data
     if (err == OK && !n->restored &&
         (n->table.begun > table->begun ||
          (n->table.members.count > 0 && table->members.count == 0))) {
-        run_fail(sim->run, "D4", "node %u forgot whom it agreed with", n->id);
+        run_fail(sim->run, "D4", "node %u forgot whom it agreed with", n->number);
     }
     if (err == OK) {
         sim_greet_table(sim, n, table);
@@ -239,17 +232,18 @@ static int observe(struct sim *sim, struct node *n, const struct node_data *data
     return err;
 }
 
-static int open_data(struct sim *sim, struct node *n, const struct replica_options *options,
-                     struct node_data *data, struct buf *error)
+static struct node_data_options data_options(struct sim *sim, struct node *n,
+                                             const struct replica_options *options,
+                                             struct identity *identity)
 {
-    const struct identity identity = {.node = n->id,
-                                      .engine = engine_number(sim->scenario->engine),
-                                      .name = CLUSTER_NAME};
-    const struct node_data_options open = {
+    *identity = (struct identity){.node = n->number,
+                                  .engine = engine_number(sim->scenario->engine),
+                                  .name = CLUSTER_NAME};
+    return (struct node_data_options){
         .dir = DISK,
         .log_store = &sim_store_ops,
         .state_store = &sim_store_ops,
-        .identity = &identity,
+        .identity = identity,
         .members = &options->consensus.members,
         .machine = &options->state,
         .create = true,
@@ -258,12 +252,12 @@ static int open_data(struct sim *sim, struct node *n, const struct replica_optio
         .exists = disk_has,
         .ctx = n,
     };
-    return node_data_open(&open, data, error);
 }
 
 static int make_replica(struct node *n, struct replica_options *options, struct node_data *data)
 {
     options->incarnation = data->incarnation;
+    options->consensus.self = data->id;
     options->key = data->key;
     options->consensus.signer = test_signer(&n->key);
     int err = replica_new(options, &data->recovery, data->machine, &n->replica);
@@ -271,6 +265,14 @@ static int make_replica(struct node *n, struct replica_options *options, struct 
         data->machine = NULL; /* the replica's now */
     }
     return err;
+}
+
+static void give_up(struct sim *sim, struct node *n)
+{
+    observer_lost(sim->observer, n->id);
+    if (sim->scenario->options[OPTION_HEAL] != 0) {
+        sim_member_heal(sim, n);
+    }
 }
 
 /* A node that does not start, or died of an error, must have a reason that was given to it. */
@@ -281,43 +283,58 @@ static void judge(struct sim *sim, struct node *n, int err, const char *where, c
                        : err == ERR_CORRUPT || err == ERR_NOT_FOUND ? REASON_DAMAGED
                        : err == ERR_IO || err == ERR_NO_SPACE       ? REASON_DISK_FAILS
                                                                     : 0;
-    switch (run_node_ended(sim->run, n->id, reasons)) {
+    switch (run_node_ended(sim->run, n->number, reasons)) {
     case REASON_DAMAGED:
         if (!n->table.begun) { /* it has promised nothing: its operator makes it anew */
             sim_wipe(sim, n);
-            run_node_wiped(sim->run, n->id);
+            run_node_wiped(sim->run, n->number);
             break;
         }
-        observer_lost(sim->observer, n->id);
+        give_up(sim, n);
         break;
     case REASON_OLD_IMAGE:
-        observer_lost(sim->observer, n->id);
+        give_up(sim, n);
         break;
     case REASON_WIPED:
     case REASON_DISK_FAILS:
         break;
     default: {
         const char *property = err == ERR_DIVERGED ? "R5" : err == ERR_CORRUPT ? "D4" : "";
-        run_fail(sim->run, property, "node %u ended at %s without a reason: %s %s", n->id, where,
-                 err_name(err), text);
+        run_fail(sim->run, property, "node %u ended at %s without a reason: %s %s", n->number,
+                 where, err_name(err), text);
         break;
     }
     }
 }
 
+static void does_not_start(struct sim *sim, struct node *n, int err, struct buf *error)
+{
+    sim_disk_kill(n->disk);
+    run_note(sim->run, n->number, "does not start");
+    ERR_IGNORE(buf_append(error, (const uint8_t *) "", 1)); /* ends the text */
+    judge(sim, n, err, "start", error->size == 0 ? "" : (const char *) error->data);
+}
+
 void sim_node_start(struct sim *sim, struct node *n)
 {
     struct replica_options options;
+    struct identity identity;
     struct node_data data = {0};
     struct buf error;
     if (n->replica != NULL || run_over(sim->run)) {
         return;
     }
+    if (n->claim.made) {
+        sim_member_apply(sim, n);
+        return;
+    }
     buf_init(&error, ERROR_MAX);
     n->life++;
     options_fill(sim, n, &options);
-    int err = open_data(sim, n, &options, &data, &error);
+    const struct node_data_options open = data_options(sim, n, &options, &identity);
+    int err = node_data_open(&open, &data, &error);
     if (err == OK) {
+        n->id = data.id;
         err = observe(sim, n, &data, &error);
     }
     if (err == OK) {
@@ -328,16 +345,40 @@ void sim_node_start(struct sim *sim, struct node *n)
         n->data = data;
         n->wake_us = 0;
         n->busy_until_us = 0;
-        run_node_up(sim->run, n->id);
-        sim_greet_all(sim);
+        run_node_up(sim->run, n->number);
+        sim_greet_peers(sim, n);
         sim_node_enter(sim, n);
         sim_node_leave(sim, n);
     } else {
         node_data_close(&data); /* before the disk is as after the death of a process */
-        sim_disk_kill(n->disk);
-        run_note(sim->run, n->id, "does not start");
-        ERR_IGNORE(buf_append(&error, (const uint8_t *) "", 1)); /* ends the text */
-        judge(sim, n, err, "start", error.size == 0 ? "" : (const char *) error.data);
+        does_not_start(sim, n, err, &error);
+    }
+    buf_release(&error);
+}
+
+void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *answer,
+                   const struct welcome *welcome)
+{
+    struct replica_options options;
+    struct identity identity;
+    struct buf error;
+    buf_init(&error, ERROR_MAX);
+    options_fill(sim, n, &options);
+    const struct node_data_options open = data_options(sim, n, &options, &identity);
+    sim_disk_wipe(n->disk); /* what an earlier attempt has left */
+    int err = node_data_join(&open, &answer->configuration, welcome, &error);
+    if (err == OK) {
+        n->id = welcome->id;
+        n->key = n->claim.key;
+        n->claim = (struct claim){.since = answer->known};
+        n->restored = false;
+        sim_disk_image_free(n->saved);
+        n->saved = NULL;
+        run_node_is(sim->run, n->number, n->id);
+        sim_greet_table(sim, n, &answer->configuration);
+        sim_node_start(sim, n);
+    } else {
+        does_not_start(sim, n, err, &error);
     }
     buf_release(&error);
 }
@@ -346,6 +387,13 @@ void sim_node_start(struct sim *sim, struct node *n)
 
 void sim_node_stop(struct sim *sim, struct node *n, bool power)
 {
+    n->leaves = false;
+    n->paused_until_us = 0;
+    if (n->applies) {
+        n->applies = false;
+        run_node_down(sim->run, n->number);
+        return;
+    }
     sim_io_abandon(sim, n, power);
     observer_crashed(sim->observer, n->id);
     replica_free(n->replica);
@@ -356,30 +404,29 @@ void sim_node_stop(struct sim *sim, struct node *n, bool power)
         sim_disk_kill(n->disk);
     }
     node_data_close(&n->data);
-    n->paused_until_us = 0;
-    run_node_down(sim->run, n->id);
+    run_node_down(sim->run, n->number);
     sim_greet_gone(sim, n);
     sim_calls_break(sim, n);
 }
 
 void sim_node_fatal(struct sim *sim, struct node *n, int err, const char *where)
 {
-    run_note(sim->run, n->id, err_name(err));
+    run_note(sim->run, n->number, err_name(err));
     sim_node_stop(sim, n, false);
     judge(sim, n, err, where, "");
 }
 
-void sim_node_init(struct sim *sim, uint32_t id)
+void sim_node_init(struct sim *sim, uint32_t number)
 {
-    struct node *n = &sim->nodes[id];
+    struct node *n = &sim->nodes[number];
     const struct scenario *s = sim->scenario;
-    const struct sim_disk_options disk = {.seed = s->seed ^ (uint64_t) id << 48,
+    const struct sim_disk_options disk = {.seed = s->seed ^ (uint64_t) number << 48,
                                           .buffer_bytes = s->options[OPTION_DISK_BUFFER]};
-    n->id = id;
+    n->number = number;
     n->disk = sim_disk_new(&disk);
     n->factor = 1;
     n->anchor_us = sim->now_us;
-    rng_init(&n->rng, s->seed ^ (uint64_t) id << 40);
+    rng_init(&n->rng, s->seed ^ (uint64_t) number << 40);
     n->local_us = rng_between(&n->rng, 1, 1000000000); /* clocks agree in nothing */
     list_init(&n->log_queue);
     list_init(&n->log_group);
