@@ -84,16 +84,6 @@ static void error_text(struct buf *error, const struct transport_options *option
 
 static bool options_valid(const struct transport_options *o)
 {
-    for (uint32_t i = 0; i < o->peers_count; i++) {
-        for (uint32_t j = 0; j < i; j++) {
-            if (o->peers[i].id == o->peers[j].id) {
-                return false;
-            }
-        }
-        if (o->peers[i].id == o->self) {
-            return false;
-        }
-    }
     return o->identity != NULL && o->make_hello != NULL && o->on_hello != NULL &&
            (o->on_frame != NULL || o->listen_host == NULL) && o->queue_bytes_max > 0 &&
            o->queue_frames_max > 0 && o->frame_size_max > 0 && o->reconnect_min_ms > 0 &&
@@ -147,7 +137,6 @@ int transport_new(struct uv_loop_s *loop, const struct transport_options *option
     struct transport *t = xcalloc(1, sizeof *t);
     t->shared.loop = loop;
     t->shared.options = *options;
-    t->shared.options.peers = NULL;
     t->shared.options.listen_host = NULL;
     t->shared.on_idle = transport_idle;
     rng_init(&t->shared.rng, options->seed);
@@ -163,9 +152,6 @@ int transport_new(struct uv_loop_s *loop, const struct transport_options *option
     t->acceptor = acceptor_new(&t->shared, &t->listener);
     const char *why = "";
     int err = options->listen_host == NULL ? OK : transport_listen(t, options, &why);
-    for (uint32_t i = 0; err == OK && i < options->peers_count; i++) {
-        err = transport_add_peer(t, &options->peers[i]);
-    }
     if (err != OK) {
         error_text(error, options, why);
         transport_close(t, NULL, NULL);

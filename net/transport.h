@@ -57,8 +57,6 @@ struct transport_options {
     const char *listen_host; /* numeric, "::" for all; NULL: it only dials, without on_frame */
     uint16_t listen_port;    /* 0: any, see transport_port */
     uint32_t self;
-    const struct transport_peer *peers; /* without self */
-    uint32_t peers_count;
     size_t queue_bytes_max;    /* per peer, bytes waiting to be written */
     uint32_t queue_frames_max; /* per peer */
     uint32_t frame_size_max;   /* larger frames received cost the connection */
@@ -108,7 +106,7 @@ struct transport_stats {
 /*
  * Binds and listens at once. `error` (NULL legal) gets one line on failure. After a failure the
  * next turns of the loop close what the call has opened.
- * Errors: ERR_ADDRESS_IN_USE, ERR_INVALID (address, limits, two peers of one id), ERR_IO.
+ * Errors: ERR_ADDRESS_IN_USE, ERR_INVALID (address, limits), ERR_IO.
  */
 int transport_new(struct uv_loop_s *loop, const struct transport_options *options,
                   struct transport **ret_transport, struct buf *error) MUST_USE;

@@ -30,7 +30,7 @@ enum { READ_SIZE = 64 * 1024, HOMES_COUNT = 64 };
 /* What all connections of a transport share. The buffers are for the length of one call. */
 struct transport_shared {
     struct uv_loop_s *loop;
-    struct transport_options options; /* without the borrowed texts and peers */
+    struct transport_options options; /* without the borrowed text */
     struct transport_stats stats;
     struct rng rng;
     uint64_t homes[HOMES_COUNT]; /* origins of the addresses dialled last, by peer; 0: none */

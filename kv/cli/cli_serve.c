@@ -133,7 +133,8 @@ static int choose_joined(struct cli *cli, struct config *c, const struct cli_arg
     const char *name = args->values[SERVE_NAME].text;
     if (name == NULL && dir != NULL) {
         struct node_card card;
-        node_card_load(&card, dir);
+        bool settling = node_dir_has(dir, "joining/members");
+        node_card_load(&card, settling ? node_dir_path(dir, "joining").text : dir);
         name = card.id == 0
                    ? NULL
                    : arena_strdup(&cli->arena, configuration_member(&card.members, card.id)->name);

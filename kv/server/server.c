@@ -497,7 +497,7 @@ static int start(struct server *s, struct buf *error)
         return err;
     }
     s->disk_size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
-    api.seed = s->options->transport.seed + s->data.id;
+    api.seed = s->options->transport.seed + s->data.id + (s->data.incarnation << 32);
     api.figures = figures;
     api.ctx = s;
     s->api = api_new(&api, s->replica);

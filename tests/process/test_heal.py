@@ -159,4 +159,84 @@ def test_the_only_voter_does_not_heal():
         refused(usual(c[1]), "CURRENT is damaged", "no other voter", "restore a copy")
 
 
+# ---- Joining
+
+def test_the_printed_commands_bring_back_a_node_that_cannot_heal():
+    with Cluster(sections=FAST) as c:
+        begin(c)
+        damage(c[3])
+        for i in range(3):
+            os.mkdir(os.path.join(c[3].data_dir, f"damaged-{i}"))
+        refused(usual(c[3]), "damaged too often")
+        os.unlink(files(c[3], "key")[0])
+        line = refused(usual(c[3]), "its key is lost")
+        serve(c[3], *member(c, *re.search("'synod member (.*?)'", line).group(1).split()))
+        back(c, c[3], 4)
+        c.restart(3)  # by the command that the machine had before
+
+        c.kill(2)
+        shutil.rmtree(c[2].data_dir)
+        refused([*usual(c[2]), "--init"], "comes empty", "synod member replace n2")
+        join = member(c, "replace", "n2")
+        serve(c[2], *join, "--config", c.config_path)
+        back(c, c[2], 5)
+        damage(c[2])
+        serve(c[2], *join, "--config", c.config_path)  # the secret is spent, so it heals
+        back(c, c[2], 6)
+
+        c.kill(2)
+        serve(c[2], *member(c, "replace", "n2"))  # over sound data that does not know it yet
+        back(c, c[2], 7)
+        assert files(c[2], "removed-*/log")
+
+
+def test_a_member_joins_restarts_and_leaves():
+    with Cluster(nodes=1, sections={"limits": {"sessions_max": 99}}) as c, Cluster(nodes=1) as other:
+        begin(c)
+        begin(other)
+        n = c.nodes[2] = Node(c, 2, *free_ports(2))
+        add = ["add", "--name", "n2", "--peer", f"{n.host}:{n.peer_port}", "--client", n.endpoint]
+        join = member(c, *add)
+        here = ["--data-dir", n.data_dir]
+        refused(["--join", join[1][1:], *here], "mistyped", code=USAGE)
+        refused(["--join", f"{join[1].split('@')[0]}@{n.host}:{other[1].peer_port}", *here],
+                "another cluster")
+        refused([*join, "--data-dir", "/proc/synod"], "cannot make the directory")
+        other.stop()
+        refused([*join[:2], "--data-dir", other[1].data_dir], "belongs to member n1")
+        with socket.create_server((n.host, n.client_port)):
+            refused([*join, *here], n.endpoint, "in use")
+        assert "has joined" not in c[1].log()
+        for flags in (join, join, [], ["--config", c.config_path]):
+            n.kill()
+            serve(n, *flags)
+            c.wait_ready(2)
+        assert not files(n, "damaged-*")
+        refused([*join[:2], "--data-dir", os.path.join(c.dir, "second")], "was used before")
+        member(c, "remove", "n2")
+        assert n.wait() == OK and "the cluster has removed this node" in n.log()
+        refused([*join, *here], "has removed", "synod member add")
+        serve(n, *member(c, *add))
+        c.wait_ready(2)
+        assert c.get("old", node=2) == "kept" and files(n, "removed-*/key")
+
+
+def test_a_member_joins_after_etcdctl():
+    if not shutil.which("etcdctl"):
+        raise Skip("etcdctl is not there")
+    with Cluster(nodes=1, sections=FAST) as c:
+        begin(c)
+        n = c.nodes[2] = Node(c, 2, *free_ports(2))
+        peer = f"{n.host}:{n.peer_port}"
+        join = ["--join", f"{n.host}:{c[1].peer_port}", "--peer", peer, "--client", n.endpoint]
+        refused([*join, "--name", "n2", "--data-dir", n.data_dir], "expects no new member", peer)
+        subprocess.run(["etcdctl", "--endpoints", c[1].endpoint, "member", "add", "n2", "--peer-urls",
+                        f"http://{peer}"], check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE)
+        refused([*join, "--name", "n1", "--data-dir", n.data_dir], "another member has this name")
+        for _ in range(2):
+            n.kill()
+            serve(n, *join, "--name", "n2")
+            back(c, n, 2)
+
+
 run_cases(globals())

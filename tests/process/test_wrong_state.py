@@ -88,6 +88,18 @@ def one_against_one(engine):
         assert c.running() == [1, 2]
 
 
+def test_the_odd_node_heals():
+    with cluster("raft") as c:
+        c.kill(ODD)
+        state_of_another_cluster(c)
+        c.sections = {"timing": TIMING["timing"]}
+        c.write_config()
+        c[ODD].start()
+        wait_for(lambda: f"node 4 (n{ODD}) is promoted" in c[1].log(), "its new vote")
+        assert "a majority of the members has another state" in c[ODD].log()
+        check(c)
+
+
 def test_raft_majority_goes_on():
     majority_goes_on("raft")
 
