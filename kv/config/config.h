@@ -128,9 +128,6 @@ MUST_USE int config_set_node(struct config *c, uint32_t id, struct buf *error);
  * addresses. Errors: ERR_INVALID (a placeholder). */
 MUST_USE int config_set_unlisted(struct config *c, const char *name, struct buf *error);
 
-/* Whether this may be the name of a member or a cluster. */
-bool config_name_valid(const char *text);
-
 /* The member with this id, or NULL. */
 const struct config_member *config_find_member(const struct config *c, uint32_t id);
 

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "process"))
 
+from commands import Newcomer, wait_members
 from synod_cluster import OK, PATIENCE, ROOT, Cluster, run_cases, synod
 
 LOAD = os.path.join(ROOT, "build", "clients", "go-load")
@@ -21,14 +22,16 @@ EVERY_CHANGE = ("multipaxos", "raft", "paxos", "raft", "multipaxos", "paxos")
 
 @contextlib.contextmanager
 def go_load(cluster):
-    """Writes during the block. Gives a function that waits for more writes at every node."""
+    """Writes during the block. Gives a function that waits for more writes at every node, or
+    makes a call of go/members.go and checks its answer."""
     load = subprocess.Popen([LOAD, *cluster.endpoints], stdin=subprocess.PIPE,
                             stdout=subprocess.PIPE, bufsize=0)
 
-    def more_writes():
+    def more_writes(call="", expected="ok"):
         with contextlib.suppress(BrokenPipeError):
-            load.stdin.write(b"\n")
-        assert load.stdout.readline() == b"ok\n", "the Go client has failed"
+            load.stdin.write(f"{call}\n".encode())
+        answer = load.stdout.readline().decode().strip()
+        assert answer == expected, (call, answer or "the Go client has failed")
 
     try:
         yield more_writes
@@ -85,6 +88,36 @@ def test_engine_changes_all_through_a_rolling_restart():
                 for engine in EVERY_CHANGE:
                     change_engine(c, engine)
             rolling.result()
+
+
+def test_members_change_under_load():
+    for engine in ("raft", "multipaxos", "paxos"):
+        with Cluster(engine=engine) as c:
+            c.start()
+            with go_load(c) as go:
+                at, new = c[1].endpoint, Newcomer(c)
+                go(f"{at} add 0 http://127.0.0.1:1", "1 2 3 4:unstarted")
+                go(f"{at} update 4 http://{new.peer}", "1 2 3 4:unstarted")
+                go(f"{at} learner 0 http://{new.peer}", "etcdserver: Peer URLs already exists")
+                go(f"{at} remove 4", "1 2 3")
+                go(f"{at} remove 4", "etcdserver: member not found")
+                new = Newcomer(c)
+                go(f"{at} learner 0 http://{new.peer}", "1 2 3 5:unstarted:learner")
+                new.start()
+                wait_members(c, [1, 2, 3], [5])
+                go(f"{new.endpoint} list", "etcdserver: rpc not supported for learner")
+                go(f"{at} promote 5", "1 2 3 5")
+                go(f"{c[2].endpoint} list", "1 2 3 5")
+                go()
+                if engine != "paxos":
+                    go(f"{c[c.wait_leader()].endpoint} lead 5", "")
+                    assert c.status()[5]["synod_role"] == "leader"
+                go(f"{at} lead 2", "etcdserver: not leader")
+                go(f"{at} remove 5", "1 2 3")
+                new.wait()
+                go()
+                go(f"{at} remove 1", "2 3")  # the writers are using it
+                c[1].wait()
 
 
 if not shutil.which("go"):

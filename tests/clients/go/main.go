@@ -2,10 +2,11 @@
 //
 //	load ENDPOINT...
 //
-// The client has its default settings, and nothing here repeats a write. For each line on standard
-// input, the program waits until every writer has finished another write and every node has
-// answered one, and prints "ok". At the end of the input it checks that the cluster has applied
-// each write exactly once. The first failure ends it with exit code 1.
+// The client has its default settings, and nothing here repeats a write. For each empty line on
+// standard input, the program waits until every writer has finished another write and every node
+// has answered one, and prints "ok". Other lines are calls: see members.go. At the end of the input
+// it checks that the cluster has applied each write exactly once. The first failed write ends it
+// with exit code 1.
 package main
 
 import (
@@ -121,6 +122,10 @@ func main() {
 		})
 	}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		if input.Text() != "" {
+			fmt.Println(memberCall(input.Text()))
+			continue
+		}
 		waitForProgress(writers, len(endpoints))
 		fmt.Println("ok")
 	}
