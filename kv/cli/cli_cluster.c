@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/server/node_data.h"
+#include "kv/server/node_dir.h"
 
 enum {
     NODES_DEFAULT = 3,
@@ -86,10 +87,20 @@ int cluster_use_endpoints(struct cluster *c)
         return cli_fail(cli, CLI_LOCAL, "the cluster in %s has more than %d nodes", c->dir,
                         (int) CLIENT_ENDPOINTS_MAX);
     }
+    const struct config_member *members = c->config->cluster.members;
+    struct config_member *left = arena_alloc(&cli->arena, count * sizeof *left);
+    uint32_t kept = 0;
     for (uint32_t i = 0; i < count; i++) {
-        cli->endpoints[i] = cli_address(cli, "", &c->config->cluster.members[i].client);
+        const char *name = members[i].name;
+        bool gone = node_dir_has(cluster_path(c, name, ""), "removed") && cluster_pid(c, name) == 0;
+        if (!gone || (kept == 0 && i == count - 1)) { /* if all are gone, the last one says so */
+            cli->endpoints[kept] = cli_address(cli, "", &members[i].client);
+            left[kept++] = members[i];
+        }
     }
-    cli->endpoints_count = count;
+    c->config->cluster.members = left;
+    c->config->cluster.members_count = kept;
+    cli->endpoints_count = kept;
     return CLI_OK;
 }
 
@@ -342,7 +353,8 @@ const struct cli_command cli_cluster_up = {
         "Starts each node that does not run as a process of its own, waits until all serve, and\n"
         "shows them. Then it watches the nodes it started: it reports one that ends, and Ctrl-C\n"
         "stops them. Without --config, --nodes and --engine it starts the cluster in DIR.\n"
-        "A cluster with data keeps the engine it ran last; 'synod cluster engine' changes it.\n",
+        "A cluster with data keeps the engine it ran last; 'synod cluster engine' changes it.\n"
+        "The command knows only the nodes and addresses of its file, and skips removed members.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
                 "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",

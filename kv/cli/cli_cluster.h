@@ -29,7 +29,8 @@ struct cluster {
 /* DIR/NAME + suffix; lives as long as the command. */
 const char *cluster_path(const struct cluster *c, const char *name, const char *suffix);
 
-/* Sets cli->endpoints to those of the members. Gives an enum cli_exit. */
+/* Drops removed members from c->config, and sets cli->endpoints to those of the others. Gives an
+ * enum cli_exit. */
 int cluster_use_endpoints(struct cluster *c);
 
 /* Whether no node has data yet. */

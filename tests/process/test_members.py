@@ -14,7 +14,7 @@ from commands import Newcomer, done, etcdctl, intercept, member, relay, said, wa
 from load import BENCH, Load, check
 from raw_grpc import Caller
 from synod_cluster import (LOCAL, OK, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, run_cases,
-                           wait_for)
+                           synod, wait_for)
 
 LONG = "LONG" in os.environ
 NOWHERE = ["--peer", "127.0.0.1:1", "--client", "127.0.0.1:2"]
@@ -72,6 +72,20 @@ def test_one_node_grows_and_shrinks_and_each_write_counts_once(c):
         wait_members(c, c.ids[:i - 1])
     said(member(c, "remove", 1, "--force"), REFUSED, "member 1 is the last voter", "first add")
     finish(c, load)
+
+
+@story("raft")
+def test_local_cluster_starts_without_its_removed_members(c):
+    for i in (1, 3):
+        done(c, "remove", i, "--force")
+        assert c[i].wait() == OK
+    c.stop()
+    try:
+        for words in (["up", "--detach"], ["status"]):
+            result = synod("cluster", *words, "--dir", c.dir)
+            assert result.returncode == OK, result
+    finally:
+        synod("cluster", "down", "--dir", c.dir)
 
 
 @story("multipaxos")
