@@ -29,8 +29,8 @@ void join_hello(const struct applicant *a, struct peer_hello *ret_hello);
  * founders' table, their engine and the cluster's name.
  * Errors: ERR_AGAIN (the change needs a moment, and a quorum), ERR_MEMBER_UNKNOWN (configuration
  * answer->known has no place for this proof: it was used or removed, or is of a later one),
- * ERR_EXISTS (the member with this key still runs; without a proof: another member has the name or
- * the client address), ERR_VERSION, ERR_MALFORMED.
+ * ERR_EXISTS (the member with this key still runs; without a proof: the name or the client address
+ * is taken or not valid), ERR_VERSION, ERR_MALFORMED.
  */
 MUST_USE int join_hear(const struct applicant *a, const struct peer_hello *answer,
                        struct welcome *ret_welcome);

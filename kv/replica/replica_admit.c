@@ -27,6 +27,12 @@ static uint32_t claimed(const struct replica *r, const struct node_key *key,
     return 0;
 }
 
+/* Names and addresses appear in commands that nodes print for people to run. */
+static bool is_plain(const char *text)
+{
+    return text[strspn(text, NAME_CHARACTERS ":%[]")] == '\0';
+}
+
 enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,
                                  const struct peer_claim *claim)
 {
@@ -43,9 +49,9 @@ enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,
         replica_mark(r, new ? MARK_MEMBER_WELCOMED : MARK_MEMBER_CLAIM_REFUSED);
         return new ? CLAIM_WELCOME : CLAIM_IN_USE;
     }
-    /* No rule of room: an observer does not count, and a lost disk does not answer. */
+    /* C6: the old member may still run unheard, and help to choose voters that have no quorum. */
     struct change change = {.kind = CHANGE_JOIN,
-                            .rules = RULES_FORCE,
+                            .rules = RULES_ROOM,
                             .member = claimed(r, key, claim),
                             .key = *key};
     if (change.member == 0) {
@@ -57,6 +63,10 @@ enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,
         return CLAIM_IN_USE; /* the claim may come from a copy of its directory */
     }
     if (node_key_none(&claim->proof)) {
+        if (!is_plain(claim->name) || !is_plain(claim->client) ||
+            strcmp(claim->client, claim->peer) == 0) {
+            return CLAIM_IN_USE;
+        }
         change.attributes =
             (struct member_attributes){.name = claim->name, .client = claim->client};
     }

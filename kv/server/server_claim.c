@@ -123,7 +123,8 @@ static int hear_in_use(const struct claim *c, uint64_t waited_ms, struct buf *wh
     uint64_t patience_us = ALIVE_ELECTIONS * c->server->options->replica.consensus.election_us;
     if (c->ticket != NULL && c->ticket->pins_count == 0) {
         ERR_IGNORE(buf_printf(
-            why, "another member has this name or client address; correct --name or --client"));
+            why, "another member has this name or client address, or one of them is not valid; "
+                 "correct --name or --client"));
         return ERR_EXISTS;
     }
     ERR_IGNORE(buf_printf(

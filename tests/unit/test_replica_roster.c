@@ -78,13 +78,16 @@ TEST(test_replica_is_removed_only_when_a_quorum_has_gone_on)
     assert_true(node_status().removed);
 }
 
-TEST(test_replica_claim_needs_the_key_of_a_silent_member)
+TEST(test_replica_claim_needs_the_key_of_a_silent_member_and_a_quorum)
 {
     node_start_leading();
     assert_int_equal(claim(node_key_of(3)), ERR_EXISTS);
     node_pass(node.options.gossip_us + 2 * node.options.consensus.election_us);
     assert_int_equal(claim(node_key_of(4)), ERR_MEMBER_UNKNOWN);
+    /* C6: if node 3 came back with its data, it would help to choose voters 1 and 2. */
+    assert_int_equal(claim(node_key_of(3)), ERR_AGAIN);
     assert_int_equal(node.engine.proposed_count, 0);
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = 9));
     assert_int_equal(claim(node_key_of(3)), ERR_AGAIN);
     assert_int_equal(node.engine.proposed_count, 1);
 }
