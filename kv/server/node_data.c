@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
+#include "kv/server/node_dir.h"
 
 #define UNUSED_REMEDY                                                                              \
     "this directory is unused, as its cluster has never begun: if the configuration is right "     \
@@ -53,15 +54,16 @@ int node_data_make_dirs(const char *dir, struct buf *error)
             continue;
         }
         *p = '\0';
-        if (mkdir(path, 0755) != 0 && (errno != EEXIST || !is_dir(path))) {
+        if (mkdir(path, 0755) == 0) {
+            err = node_dir_sync(node_dir_path(path, "..").text, error);
+        } else if (errno != EEXIST || !is_dir(path)) {
             err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
             int number = c == '/' && errno == EEXIST ? ENOTDIR : errno; /* as for `dir` itself */
             ERR_IGNORE(
                 buf_printf(error, "cannot make the directory %s: %s", dir, strerror(number)));
-            break;
         }
         *p = c;
-        if (c == '\0') {
+        if (c == '\0' || err != OK) {
             break;
         }
     }

@@ -105,7 +105,7 @@ MUST_USE int node_data_join(const struct node_data_options *options,
                             const struct configuration *founders, const struct welcome *welcome,
                             struct buf *error);
 
-/* Makes a directory and its missing parents. `error` gets one line. Errors: ERR_NO_SPACE,
+/* Makes a directory and its missing parents, durably. `error` gets one line. Errors: ERR_NO_SPACE,
  * ERR_IO. */
 MUST_USE int node_data_make_dirs(const char *dir, struct buf *error);
 

@@ -123,9 +123,10 @@ void node_card_load(struct node_card *card, const char *dir)
 static int failed(struct buf *error, const char *doing, const char *dir, const char *name)
 {
     bool full = errno == ENOSPC || errno == EDQUOT;
-    ERR_IGNORE(
-        buf_printf(error, "cannot %s %s/%s: %s; %s", doing, dir, name, strerror(errno),
-                   full ? "free space on that file system" : "check the permissions and the disk"));
+    ERR_IGNORE(buf_printf(error, "cannot %s %s/%s: %s; %s", doing, dir, name, strerror(errno),
+                          full             ? "free space on that file system"
+                          : errno == EBUSY ? "unmount it, and start the node again"
+                                           : "check the permissions and the disk"));
     return full ? ERR_NO_SPACE : ERR_IO;
 }
 
@@ -260,13 +261,18 @@ int node_dir_settle(const char *dir, struct buf *error)
 
 uint32_t node_dir_damaged(const char *dir)
 {
+    return node_dir_count(dir, "damaged-");
+}
+
+uint32_t node_dir_count(const char *dir, const char *prefix)
+{
     uint32_t count = 0;
     DIR *list = opendir(dir);
     if (list == NULL) {
         return 0;
     }
     for (const struct dirent *e = readdir(list); e != NULL; e = readdir(list)) {
-        count += bytes_has_prefix(bytes_str(e->d_name), bytes_str("damaged-"));
+        count += e->d_name[0] != '.' && bytes_has_prefix(bytes_str(e->d_name), bytes_str(prefix));
     }
     (void) closedir(list); /* nothing was written */
     return count;

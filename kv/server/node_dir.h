@@ -50,6 +50,9 @@ struct node_path node_dir_path(const char *dir, const char *name);
 
 bool node_dir_has(const char *dir, const char *name);
 
+/* How many names in the directory begin with the prefix. Hidden ones do not count. */
+uint32_t node_dir_count(const char *dir, const char *prefix);
+
 /* Makes the names in the directory durable. */
 MUST_USE int node_dir_sync(const char *dir, struct buf *error);
 

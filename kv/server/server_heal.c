@@ -58,6 +58,7 @@ static const char *obstacle(struct server *s)
 {
     const struct server_options *o = s->options;
     const struct node_card *card = &s->found;
+    const struct node_path log_path = node_dir_path(o->data_dir, "log");
     struct stat dir;
     struct stat log;
     if (!o->heal) {
@@ -74,9 +75,11 @@ static const char *obstacle(struct server *s)
     if (is_volatile(o)) {
         return "it keeps its data in memory";
     }
-    if (stat(o->data_dir, &dir) == 0 && lstat(node_dir_path(o->data_dir, "log").text, &log) == 0 &&
-        (S_ISLNK(log.st_mode) || log.st_dev != dir.st_dev)) {
-        return "its log is on another disk, which may only need mounting";
+    /* A mount point without its disk is an empty directory. */
+    if (stat(o->data_dir, &dir) == 0 && lstat(log_path.text, &log) == 0 &&
+        (S_ISLNK(log.st_mode) || log.st_dev != dir.st_dev ||
+         node_dir_count(log_path.text, "") == 0)) {
+        return "its log seems to be on another disk, which may only need mounting";
     }
     if (node_dir_damaged(o->data_dir) >= DAMAGED_MAX) {
         return "it was damaged too often (check the disk, then delete its damaged-*)";

@@ -112,9 +112,23 @@ def test_an_old_copy_heals_while_it_runs_and_synod_cluster_finds_it():
             synod("cluster", "down", "--dir", c.dir)
 
 
-def test_kill_at_every_rename_of_a_healing():
+def need_strace():
     if not shutil.which("strace") or subprocess.run(["strace", "-o", os.devnull, "true"]).returncode:
         raise Skip("strace does not work here")
+
+
+def test_the_names_of_new_directories_are_synced():
+    need_strace()
+    with Cluster(nodes=1) as c:
+        top = os.path.realpath(c.dir)
+        calls = subprocess.run(["strace", "-y", "-e", "fsync", SYNOD, "serve", *usual(c[1])[:-1],
+                                f"{top}/a/b", "--init", "--trace", "/no/such/trace"],
+                               stderr=subprocess.PIPE, text=True, timeout=PATIENCE).stderr
+        assert f"<{top}>" in calls and f"<{top}/a>" in calls, calls
+
+
+def test_kill_at_every_rename_of_a_healing():
+    need_strace()
     with Cluster(sections=FAST) as c:
         begin(c)
         damage(c[3])
@@ -150,6 +164,20 @@ def test_a_damaged_copy_does_not_displace_the_original():
         refused([*usual(c[3])[:4], "--data-dir", copy, "--listen-peer", peer, "--listen-client", client],
                 "has no log", "runs elsewhere")
         assert "is removed" not in c[1].log()
+
+
+def test_a_log_that_may_only_need_mounting_does_not_heal():
+    with Cluster(sections=FAST) as c:
+        begin(c)
+        c.kill(3)
+        log = files(c[3], "log")[0]
+        shutil.rmtree(log)
+        os.symlink("/no/such/disk", log)
+        refused(usual(c[3]), "may only need mounting")
+        os.unlink(log)
+        os.mkdir(log)
+        for _ in range(2):
+            refused(usual(c[3]), "may only need mounting")
 
 
 def test_the_only_voter_does_not_heal():
@@ -233,6 +261,9 @@ def test_a_member_joins_after_etcdctl():
         subprocess.run(["etcdctl", "--endpoints", c[1].endpoint, "member", "add", "n2", "--peer-urls",
                         f"http://{peer}"], check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE)
         refused([*join, "--name", "n1", "--data-dir", n.data_dir], "another member has this name")
+        for client in (peer, "$(reboot):1"):
+            refused([*join[:-1], client, "--listen-client", n.endpoint, "--name", "n2", "--data-dir",
+                     n.data_dir], "correct --name or --client")
         for _ in range(2):
             n.kill()
             serve(n, *join, "--name", "n2")
