@@ -282,9 +282,7 @@ TEST(test_process_config_says_what_the_scenario_does)
     fixture_open(f, false);
     char path[TEMPDIR_PATH_MAX + 16];
     struct config *c = NULL;
-    char host[64];
-    uint16_t port = 0;
-    (void) snprintf(path, sizeof path, "%s/n2.yaml", f->dir);
+    (void) snprintf(path, sizeof path, "%s/cluster.yaml", f->dir);
     CHECK_OK(f, config_load(path, &c, &f->error));
     assert_int_equal(c->timing.election_ms, 7000);
     assert_int_equal(c->timing.request_timeout_ms, 9000);
@@ -294,8 +292,6 @@ TEST(test_process_config_says_what_the_scenario_does)
     assert_true(c->consensus.check_quorum);
     assert_int_equal(c->timing.reconnect_max_ms, 100);
     assert_int_equal(c->cluster.members[1].peer.port, f->peers[1]);
-    f->links->ops->address(f->links, 2, 3, host, &port);
-    assert_int_equal(c->cluster.members[2].peer.port, port);
     assert_int_equal(c->cluster.members[2].client.port, f->clients[2]);
     config_free(c);
 }

@@ -31,6 +31,7 @@ struct processes {
     struct processes_options options;
     uv_signal_t children; /* SIGCHLD */
     char *folder;         /* absolute, without symbolic links */
+    char *config;         /* path */
     struct process *nodes;
     uint32_t count;
     bool closing;
@@ -66,7 +67,7 @@ static int write_file(const char *path, struct bytes text, struct buf *error)
     return OK;
 }
 
-static int make_config(const struct processes *p, const struct process *n, struct buf *error)
+static int make_config(const struct processes *p, struct buf *error)
 {
     const char *hosts[SCENARIO_NODES_MAX];
     struct buf text;
@@ -74,9 +75,9 @@ static int make_config(const struct processes *p, const struct process *n, struc
         hosts[i] = p->nodes[i].host;
     }
     buf_init(&text, CONFIG_BYTES_MAX);
-    int rc = process_config(&p->options, hosts, n->number, &text, error);
+    int rc = process_config(&p->options, hosts, &text, error);
     if (rc == OK) {
-        rc = write_file(n->config, buf_bytes(&text), error);
+        rc = write_file(p->config, buf_bytes(&text), error);
     }
     buf_release(&text);
     return rc;
@@ -100,17 +101,28 @@ static int make_data(const struct processes *p, struct process *n, struct buf *e
     return rc;
 }
 
+static void make_routes(const struct processes *p, const struct process *n)
+{
+    STATIC_ASSERT((int) SCENARIO_NODES_MAX <= (int) SHIM_ROUTES_MAX, "a route for each node");
+    struct link_layer *links = p->options.links;
+    for (uint32_t to = 1; to <= p->count && links != NULL; to++) {
+        struct shim_route *route = &n->page->routes[to - 1];
+        char host[64]; /* that of the node itself, in both layers */
+        if (to != n->number) {
+            route->port = p->options.peer_ports[to - 1];
+            links->ops->address(links, n->number, to, host, &route->via);
+        }
+    }
+}
+
 static int make_node(const struct processes *p, struct process *n, struct buf *error)
 {
-    n->config = process_text("%s/n%u.yaml", p->folder, n->number);
     n->log = process_text("%s/n%u.log", p->folder, n->number);
     n->trace = process_text("%s/n%u.trace", p->folder, n->number);
     n->page_path = process_text("%s/n%u.shim", p->folder, n->number);
-    int rc = make_config(p, n, error);
+    int rc = shim_page_new(n->page_path, &n->page, error);
     if (rc == OK) {
-        rc = shim_page_new(n->page_path, &n->page, error);
-    }
-    if (rc == OK) {
+        make_routes(p, n);
         rc = make_data(p, n, error);
     }
     return rc;
@@ -131,13 +143,13 @@ static void release(struct processes *p)
         struct process *n = &p->nodes[i];
         loop_disk_free(n->disk);
         shim_page_free(n->page);
-        free(n->config);
         free(n->log);
         free(n->trace);
         free(n->data);
         free(n->page_path);
     }
     free(p->nodes);
+    free(p->config);
     free(p->folder);
     free(p);
 }
@@ -182,6 +194,8 @@ int processes_new(struct uv_loop_s *loop, const struct processes_options *option
         p->nodes[i].number = i + 1;
         place(p, &p->nodes[i]);
     }
+    p->config = process_text("%s/cluster.yaml", p->folder);
+    rc = make_config(p, error);
     for (uint32_t i = 0; i < p->count && rc == OK; i++) {
         rc = make_node(p, &p->nodes[i], error);
     }
@@ -219,7 +233,7 @@ int processes_start(struct processes *p, uint32_t node, struct buf *error)
     }
     (void) snprintf(number, sizeof number, "%u", node);
     const char *const command[] = {
-        p->options.real->synod, "serve", "--config", n->config, "--node", number,
+        p->options.real->synod, "serve", "--config", p->config, "--node", number,
         "--data-dir",           n->data, "--trace",  n->trace};
     for (size_t i = 0; i < ARRAY_SIZE(command); i++) {
         argv[count++] = command[i];

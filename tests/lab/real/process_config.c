@@ -1,5 +1,5 @@
 /*
- * process_config.c - the configuration file of a node, made of a scenario.
+ * process_config.c - the configuration file of the nodes, made of a scenario.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -168,34 +168,27 @@ static int put_section(const struct processes_options *o, const char *section, s
     return OK;
 }
 
-/* Who the members are, as node `number` is to reach them. */
 static void put_members(const struct processes_options *o, const char *const *hosts,
-                        uint32_t number, struct buf *out)
+                        struct buf *out)
 {
     int rc = buf_printf(out, "cluster:\n  name: compare\n  engine: %s\n  members:\n",
                         engine_name(o->scenario->engine));
     ASSERT(rc == OK);
     for (uint32_t i = 1; i <= o->scenario->nodes; i++) {
-        char host[64] = "";
-        uint16_t port = o->peer_ports[i - 1];
-        if (i == number || o->links == NULL) {
-            memcpy(host, hosts[i - 1], strlen(hosts[i - 1]) + 1);
-        } else {
-            o->links->ops->address(o->links, number, i, host, &port);
-        }
-        rc = buf_printf(out, "    - {id: %u, name: n%u, peer: \"%s:%u\", client: \"%s:%u\"}\n", i,
-                        i, host, port, hosts[i - 1], o->client_ports[i - 1]);
+        rc =
+            buf_printf(out, "    - {id: %u, name: n%u, peer: \"%s:%u\", client: \"%s:%u\"}\n", i, i,
+                       hosts[i - 1], o->peer_ports[i - 1], hosts[i - 1], o->client_ports[i - 1]);
         ASSERT(rc == OK);
     }
     rc = buf_printf(out, "node:\n  log_level: info\n");
     ASSERT(rc == OK);
 }
 
-int process_config(const struct processes_options *o, const char *const *hosts, uint32_t number,
-                   struct buf *out, struct buf *error)
+int process_config(const struct processes_options *o, const char *const *hosts, struct buf *out,
+                   struct buf *error)
 {
     static const char *const sections[] = {"timing", "consensus", "limits", "storage"};
-    put_members(o, hosts, number, out);
+    put_members(o, hosts, out);
     for (size_t i = 0; i < ARRAY_SIZE(sections); i++) {
         int rc = put_section(o, sections[i], out, error);
         if (rc != OK) {
@@ -229,7 +222,7 @@ int processes_supported(const struct scenario *scenario, struct buf *error)
         copy.engine = engine_at(0); /* any: options are the same for all */
     }
     buf_init(&out, CONFIG_TEXT_MAX);
-    int rc = process_config(&o, hosts, 1, &out, error);
+    int rc = process_config(&o, hosts, &out, error);
     buf_release(&out);
     return rc;
 }

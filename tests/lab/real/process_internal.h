@@ -16,8 +16,7 @@ struct process {
     pid_t pid; /* 0: down */
     bool paused;
     bool started; /* once at least: later starts are without --init */
-    char *config; /* paths */
-    char *log;
+    char *log;    /* paths */
     char *trace;
     char *data;
     char *page_path;
@@ -32,10 +31,10 @@ struct process {
 /* A text that the caller frees. */
 char *process_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* The configuration of node `number` as text; hosts by node - 1. Errors: ERR_UNSUPPORTED (an option
+/* The configuration of all nodes as text; hosts by node - 1. Errors: ERR_UNSUPPORTED (an option
  * has a value that a configuration cannot have), with a line. */
 MUST_USE int process_config(const struct processes_options *o, const char *const *hosts,
-                            uint32_t number, struct buf *out, struct buf *error);
+                            struct buf *out, struct buf *error);
 
 /* process_spawn.c: starts `argv` with the environment for a preloaded shim. All bytes it says are
  * appended to `log`. It is killed when the thread that called this ends. Errors: ERR_IO,

@@ -1,7 +1,7 @@
 /*
  * proxy.h - all directed links of a cluster as one user-space proxy on a libuv loop.
  *
- * A listener on 127.0.0.1 for each ordered pair (from, to): node `from` is configured to dial it
+ * A listener on 127.0.0.1 for each ordered pair (from, to): the shim makes node `from` dial it
  * instead of node `to`. Nodes send their messages on the connections they open and only there
  * (net/transport.h); what comes back on those are answers to the connection itself, as of a
  * handshake. What the bytes say is not looked at.

@@ -6,6 +6,9 @@
  * what opens, copies and closes descriptors, of the node and looks at files below the node's data
  * directory only. It also counts, so that durable writes per
  * operation are counted and not guessed. Everything works without root.
+ *
+ * It also stands before connect. Nodes tell each other their true addresses, so this is the only
+ * place where each can be led to its own links (link.h).
  */
 #ifndef SYNOD_TESTS_LAB_REAL_SHIM_H
 #define SYNOD_TESTS_LAB_REAL_SHIM_H
@@ -20,12 +23,19 @@
 #define SHIM_ENV_PAGE "SYNOD_SHIM_PAGE" /* path of the file that is mapped */
 #define SHIM_ENV_ROOT "SYNOD_SHIM_ROOT" /* data directory: absolute, no symbolic links in it */
 
-enum { SHIM_VERSION = 1 };
+enum { SHIM_VERSION = 2, SHIM_ROUTES_MAX = 8 };
+
+/* A connection to `port` of an IPv4 host goes to port `via` of that host. */
+struct shim_route {
+    uint16_t port;
+    uint16_t via;
+};
 
 /* Shared; written by the harness, but for the counts. */
 struct shim_page {
     uint32_t version;
-    _Atomic uint64_t sync_delay_us;    /* before each fsync and fdatasync */
+    struct shim_route routes[SHIM_ROUTES_MAX]; /* set before the node starts */
+    _Atomic uint64_t sync_delay_us;            /* before each fsync and fdatasync */
     _Atomic uint64_t hang_until_us;    /* CLOCK_MONOTONIC; writes and syncs wait until then */
     _Atomic uint32_t lie;              /* syncs return 0 and do nothing */
     _Atomic uint32_t fail_sync_errno;  /* the next sync fails with it (once); 0: none */

@@ -14,12 +14,14 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
 #include <sys/uio.h>
@@ -319,6 +321,22 @@ ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t offset)
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset)
 {
     return write_vector(fd, parts, count, offset);
+}
+
+/* ---- Connections */
+
+int connect(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
+{
+    const struct sockaddr_in *to = address.__sockaddr_in__;
+    bool ipv4 = size >= sizeof *to && to->sin_family == AF_INET;
+    for (uint32_t i = 0; page != NULL && ipv4 && i < SHIM_ROUTES_MAX; i++) {
+        if (page->routes[i].port == ntohs(to->sin_port)) {
+            struct sockaddr_in via = *to;
+            via.sin_port = htons(page->routes[i].via);
+            return (int) syscall(SYS_connect, fd, &via, sizeof via);
+        }
+    }
+    return (int) syscall(SYS_connect, fd, to, size);
 }
 
 /* ---- Descriptors */
