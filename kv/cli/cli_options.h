@@ -15,7 +15,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-enum { CLI_FLAGS_MAX = 24 };
+enum { CLI_FLAGS_MAX = 32 };
 
 enum cli_flag_kind {
     FLAG_SWITCH,   /* --prefix */

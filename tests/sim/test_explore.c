@@ -110,25 +110,48 @@ TEST(test_explore_small_clusters_break_nothing)
 enum when { NEVER, LONG, ALWAYS };
 
 /* What a search must have reached, beside all nodes under the next configuration. */
-enum { SERVED = 1, PULLED = 2, CUT = 4, RESTARTED = 8 };
+enum { SERVED = 1, PULLED = 2, CUT = 4, RESTARTED = 8, AWAITED = 16 };
 
 static uint32_t reached(const struct explore_result *r, const struct engine_ops *next)
 {
     bool restarted =
         engine_has_leader(next) ? r->marks[MARK_BORDER_APPOINTMENT_LOST] > 0 : r->crashed > 0;
     return (r->served > 0 ? SERVED : 0u) | (r->marks[MARK_BORDER_PULLED] > 0 ? PULLED : 0u) |
-           (r->marks[MARK_BORDER_CUT] > 0 ? CUT : 0u) | (restarted ? RESTARTED : 0u);
+           (r->marks[MARK_BORDER_CUT] > 0 ? CUT : 0u) | (restarted ? RESTARTED : 0u) |
+           (r->marks[MARK_MEMBER_PULL_AWAITED] > 0 ? AWAITED : 0u);
+}
+
+struct walk {
+    const char *options;
+    enum when leader; /* from an engine that has one */
+    enum when leaderless;
+    uint32_t wanted;
+};
+
+/* The long tests have seed 1. The other seeds of a soak would only repeat these searches. */
+static bool is_due(const struct walk *w)
+{
+    enum when when = engine_has_leader(engine) ? w->leader : w->leaderless;
+    return when == ALWAYS || (when == LONG && seed_offset() == 1);
+}
+
+static void walk(const struct walk *w, const struct engine_ops *next)
+{
+    struct explore_options o = options_of(w->options);
+    o.next = next;
+    struct explore_result r = explored(&o);
+    bool appoints = o.removed != 1; /* else no engine may have a reason to speak early */
+    if (!r.complete || r.changed == 0 || r.marks[MARK_BORDER_TOLD] == 0 ||
+        (appoints && r.marks[MARK_BORDER_EARLY] == 0) || (w->wanted & ~reached(&r, next)) != 0) {
+        fail_msg("%s to %s: it saw too little", w->options, engine_name(next));
+    }
+    explore_result_release(&r);
 }
 
 /* To each engine. docs/testing.md has the sizes. */
 TEST(test_explore_one_change_is_walked_to_the_end)
 {
-    static const struct {
-        const char *options;
-        enum when leader; /* from an engine that has one */
-        enum when leaderless;
-        uint32_t wanted;
-    } cases[] = {
+    static const struct walk cases[] = {
         {"led-bare-n3c0r0t0x0d0", ALWAYS, ALWAYS, 0},
         {"led-bare-n3c0r0t0x1d0p1", ALWAYS, LONG, RESTARTED},
         {"led-bare-n3c1r0t0x0d0p1", LONG, NEVER, SERVED | PULLED | CUT},
@@ -140,20 +163,37 @@ TEST(test_explore_one_change_is_walked_to_the_end)
         {"led-bare+fifo+instant-n3c0r0t0x0d0p2-paxos2", NEVER, LONG, CUT},
     };
     for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
-        enum when when = engine_has_leader(engine) ? cases[k].leader : cases[k].leaderless;
-        /* The long tests have seed 1. The other seeds of a soak would only repeat these searches.
-         */
-        if (when == NEVER || (when == LONG && seed_offset() != 1)) {
-            continue;
+        for (uint32_t n = 0; engine_at(n) != NULL && is_due(&cases[k]); n++) {
+            walk(&cases[k], engine_at(n));
         }
-        struct explore_options o = options_of(cases[k].options);
-        for (uint32_t n = 0; (o.next = engine_at(n)) != NULL; n++) {
-            struct explore_result r = explored(&o);
-            if (!r.complete || r.changed == 0 || r.marks[MARK_BORDER_TOLD] == 0 ||
-                r.marks[MARK_BORDER_EARLY] == 0 || (cases[k].wanted & ~reached(&r, o.next)) != 0) {
-                fail_msg("%s to %s: it saw too little", cases[k].options, engine_name(o.next));
-            }
-            explore_result_release(&r);
+    }
+}
+
+/* The engine stays, whichever the codes name. Node 1 leads at first. */
+TEST(test_explore_one_change_of_members_is_walked_to_the_end)
+{
+    static const struct walk cases[] = {
+        /* The voters 1 2 3 become 1 2. */
+        {"led-bare-n3c0r0t0x0d0p1-raft1s0m3", NEVER, ALWAYS, 0},
+        {"led-bare-n3c0r0t0x1d0p1-raft1s0m3", ALWAYS, LONG, RESTARTED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s0m3", ALWAYS, LONG, SERVED | PULLED | CUT},
+        /* 2 3: the proposer removes itself. */
+        {"led-bare-n3c0r0t0x0d0p1-raft1s0m1", NEVER, ALWAYS, 0},
+        {"led-bare-n3c0r0t0x1d0p1-raft1s0m1", ALWAYS, LONG, RESTARTED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s0m1", ALWAYS, LONG, PULLED | CUT},
+        {"led-bare+fifo+instant-n3c1r0t1x0d0p2-raft1s0m1", LONG, NEVER, PULLED | CUT},
+        {"led-bare+fifo+instant-n3c0r0t0x0d0p2-raft2s0m1", NEVER, LONG, CUT},
+        /* 1 2 become 1 2 3, and node 2 may pull from one that is no voter to it. */
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s1m0", ALWAYS, ALWAYS, SERVED | AWAITED},
+        /* Old and new quorums need not meet: 1 becomes 1 2 3; 1 becomes 2; 1 2 3 become 2 3 4. */
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s2m0", ALWAYS, ALWAYS, SERVED | AWAITED},
+        {"led-bare-n3c0r0t0x1d0p1-raft1s2m0", LONG, ALWAYS, RESTARTED},
+        {"led-bare-n3c1r0t1x1d0p2-raft1s2m1", ALWAYS, ALWAYS, SERVED | AWAITED | CUT},
+        {"led-bare+fifo+instant-n4c0r0t0x0d0p1-raft1s1m1", ALWAYS, ALWAYS, AWAITED},
+    };
+    for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
+        if (is_due(&cases[k])) {
+            walk(&cases[k], engine);
         }
     }
 }
@@ -181,6 +221,12 @@ TEST(test_explore_drawn_budgets_break_nothing)
     o.small_messages = rng_chance(&rng, 1, 3);
     o.next = engine_at((uint32_t) rng_below(&rng, 6)); /* half of the time none */
     o.callers = (uint32_t) rng_between(&rng, 1, 2);
+    o.removed = (uint32_t) rng_below(&rng, o.nodes + 1);
+    o.standbys = (uint32_t) rng_below(&rng, o.nodes - 1);
+    if (!explore_change_valid(&o) || rng_chance(&rng, 1, 3)) {
+        o.removed = 0;
+        o.standbys = 0;
+    }
     o.states_max = STATES_SOAK;
     struct explore_result r = explored(&o);
     explore_result_release(&r);
@@ -227,6 +273,8 @@ TEST(test_explore_reductions_lose_nothing)
         {"led-bare+fifo-n2c0r0t1x1d0p1-multipaxos1", 0},
         {"led-bare-n2c0r0t0x1d0p1-paxos1", 14},
         {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1", 9},
+        {"led-bare+fifo+instant-n3c0r0t0x0d0p1-raft1s0m3", 0},
+        {"led-bare+instant-n3c1r0t0x1d0p2-paxos1s2m1", 9},
     };
     for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
         struct explore_options o = options_of(cases[k].options);
@@ -407,6 +455,44 @@ TEST(test_explore_broken_changes_are_found)
     expect_broken_change(&broken, "R8");
 }
 
+/* R8: a quorum of the old voters is none of the new ones. */
+static void keep_old_quorum(struct engine *e, const struct hard_state *hard)
+{
+    e->options.members.count = e->options.self == 1 ? 1 : e->options.members.count;
+    engine->start(e, hard);
+}
+
+/* R8: a removed node is no voter. */
+static void keep_removed(struct engine *e, const struct hard_state *hard)
+{
+    e->options.members.ids[e->options.members.count++] = 3;
+    engine->start(e, hard);
+}
+
+TEST(test_explore_wrong_voters_are_found)
+{
+    const struct {
+        void (*start)(struct engine *e, const struct hard_state *hard);
+        const char *options;
+        const char *property;
+    } cases[] = {
+        {keep_old_quorum, "led-bare-n3c1r0t0x0d0p1-raft1s2m0",
+         engine == &engine_raft_ops ? "R7" : "P3"},
+        {keep_removed, "led-bare-n3c0r0t0x0d0p1-raft1s0m3", "R8"},
+    };
+    for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
+        struct explore_options o = options_of(cases[k].options);
+        struct engine_ops broken = *engine;
+        struct explore_result r;
+        broken.start = cases[k].start;
+        o.next = &broken;
+        o.observe = 0;
+        explore_run(&o, &r);
+        assert_string_equal(r.property, cases[k].property);
+        explore_result_release(&r);
+    }
+}
+
 /* A path's code leads to the same states again; what is no code is refused in one line. */
 TEST(test_explore_replay_follows_the_code)
 {
@@ -432,6 +518,7 @@ TEST(test_explore_replay_follows_the_code)
                                         "raft-led-bare-n3c2r0t2x1d0.",
                                         "raft-led-bare-n3c2r0t2x1d0.0x",
                                         "raft-led-bare-n3c2r0t2x1d0-craft1.0",
+                                        "raft-led-bare-n3c2r0t2x1d0-raft1s0m4",
                                         "raft-led-bare+flow-n3c2r0t2x1d0.0",
                                         "craft-led-bare-n3c2r0t2x1d0.0"};
     for (uint32_t k = 0; k < ARRAY_SIZE(wrong); k++) {

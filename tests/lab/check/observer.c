@@ -25,6 +25,8 @@ struct observer *observer_new(const struct observer_options *options)
     struct configuration founders = {.engine = engine_number(options->engine)};
     for (uint32_t id = 1; id <= options->nodes; id++) {
         founders.members.ids[founders.members.count++] = id;
+        founders.attributes[id - 1].suffrage =
+            id + options->standbys > options->nodes ? SUFFRAGE_STANDBY : SUFFRAGE_VOTER;
     }
     o->founders = observer_era_new(NULL, &founders);
     o->id_max = options->nodes;

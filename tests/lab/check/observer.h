@@ -40,7 +40,8 @@ struct observer;
 
 struct observer_options {
     const struct engine_ops *engine; /* of configuration 0 */
-    uint32_t nodes; /* the founders are 1..nodes; other nodes begin with observer_recovered */
+    uint32_t nodes;    /* the founders are 1..nodes; other nodes begin with observer_recovered */
+    uint32_t standbys; /* the last so many founders have no vote; only the explorer begins so */
     /* once, at the first violation: property is "R6", text one line naming node, index, epoch */
     void (*fail)(void *ctx, const char *property, const char *text);
     void *ctx;

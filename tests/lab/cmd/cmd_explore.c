@@ -22,6 +22,9 @@ static const struct cmd_flag flags[] = {
              "all in turn; renew keeps the engine"},
     CMD_NUMBER("callers", 0, 1, EXPLORE_BUDGET_MAX,
                "proposals of that change, by any nodes, of which one wins: 1 to 15 (1)"),
+    CMD_NUMBER("remove", 0, 1, EXPLORE_NODES_MAX, "that change removes node N; node 1 leads first"),
+    CMD_NUMBER("standbys", 0, 0, EXPLORE_NODES_MAX - 1,
+               "the last N nodes observe; that change promotes those that are due (0)"),
     {"start", 0, FLAG_CHOICE, "START",
      .help = "empty; quiet: what the nodes say at the start is delivered; led: a node leads and "
              "nothing is under way (default); split: two nodes stand, or propose, at the same "
@@ -87,7 +90,7 @@ static void print_red(const struct explore_result *r)
 
 static void print_change(const struct explore_result *r)
 {
-    printf("  all nodes run the next configuration in %llu states, and have committed a "
+    printf("  all nodes run the next configuration in %llu states, and its voters have committed a "
            "command there in %llu\n",
            llu(r->changed), llu(r->served));
     printf("  single nodes: %llu pulls, %llu stop-signs from peers, %llu cuts, %llu early "
@@ -113,6 +116,12 @@ static bool explore_one(struct explore_options o, uint64_t limit_us)
            o.crashes, o.duplicates);
     if (o.next != NULL) {
         printf("  one change to %s, %u callers\n", engine_name(o.next), o.callers);
+    }
+    if (o.removed != 0) {
+        printf("  it removes node %u\n", o.removed);
+    }
+    if (o.standbys != 0) {
+        printf("  only nodes 1 to %u vote before it\n", o.nodes - o.standbys);
     }
     if (o.proposers != 0) {
         printf("  only nodes 1 to %u propose\n", o.proposers);
@@ -174,7 +183,8 @@ static int run(const struct cmd_args *args, struct buf *error)
                    {"reads", &o.reads},     {"timeouts", &o.timeouts},
                    {"crashes", &o.crashes}, {"duplicates", &o.duplicates},
                    {"depth", &o.depth},     {"observe", &o.observe},
-                   {"callers", &o.callers}, {"proposers", &o.proposers}};
+                   {"callers", &o.callers}, {"proposers", &o.proposers},
+                   {"remove", &o.removed},  {"standbys", &o.standbys}};
     uint64_t limit_us =
         cmd_given(args, "seconds") ? cmd_number(args, "seconds", 0) * MILLION : UINT64_MAX;
     if (cmd_given(args, "replay")) {
@@ -199,11 +209,20 @@ static int run(const struct cmd_args *args, struct buf *error)
     o.small_messages = cmd_given(args, "small-messages");
     o.unreduced = cmd_given(args, "unreduced");
     o.histories = cmd_given(args, "histories");
-    if (o.nodes < 2 && o.start == EXPLORE_SPLIT) {
-        return cmd_wrong(error, "--nodes 1: at least 2 with --start split");
+    if (o.nodes < 2 + o.standbys && o.start == EXPLORE_SPLIT) {
+        return cmd_wrong(error, "--nodes %u: at least %u with --start split", o.nodes,
+                         2 + o.standbys);
     }
     if (change == NULL && cmd_given(args, "callers")) {
         return cmd_wrong(error, "--callers: only with --change");
+    }
+    o.next = renew ? engines[0] : nexts[0];
+    if (!explore_change_valid(&o)) {
+        return cmd_wrong(
+            error,
+            "--remove and --standbys need --change, and a voter before and after it; remove "
+            "one of the %u nodes, or let standbys make the number of voters odd",
+            o.nodes);
     }
     cmd_catch_interrupts();
     for (uint32_t i = 0; i < count * nexts_count && cmd_interrupts() == 0; i++) {

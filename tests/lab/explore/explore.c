@@ -315,7 +315,7 @@ static void split(struct explorer *x, struct ex_state *s, bool leaders)
 {
     if (leaders) {
         until_role(x, s, ROLE_CANDIDATE);
-        uint32_t node = node_with(x, s, ROLE_CANDIDATE) % x->options.nodes + 1;
+        uint32_t node = node_with(x, s, ROLE_CANDIDATE) % x->voters[0].count + 1;
         for (uint32_t k = 0; k < SPLIT_MAX; k++) {
             if (x->locals[s->local[node - 1]].role != ROLE_CANDIDATE) {
                 move(x, s, EX_INPUT(EX_TIMEOUT, node, 0)); /* if it may */

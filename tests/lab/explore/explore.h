@@ -52,6 +52,10 @@ struct explore_options {
     const struct engine_ops *next;
     uint32_t callers;
     uint32_t nodes;
+    /* The change removes this node (0: none), and gives votes to the standbys that are due. These
+     * are the last nodes, and observe until then. */
+    uint32_t removed;
+    uint32_t standbys;
     uint32_t proposers;  /* only nodes 1 to this get commands and changes; 0: all */
     uint32_t commands;   /* proposed by any node that takes them, in order */
     uint32_t reads;      /* linearizable, by any node */
@@ -81,6 +85,9 @@ struct explore_options {
 
 void explore_options_init(struct explore_options *o, const struct engine_ops *engine);
 
+/* Whether a cluster can make the change that these options ask for, if any. */
+bool explore_change_valid(const struct explore_options *o);
+
 struct explore_result {
     bool red;
     char property[8];
@@ -104,7 +111,7 @@ struct explore_result {
     uint64_t led_max;      /* epochs led in a path, the most */
     uint64_t crashed;      /* states with a crash behind them */
     uint64_t changed;      /* states in which all nodes run the next configuration */
-    uint64_t served;       /* and all have committed a command behind the stop-sign */
+    uint64_t served;       /* and its voters have committed a command behind the stop-sign */
     uint64_t marks[MARKS]; /* how often the inputs of local_steps took each rare path */
     uint64_t views;        /* different (a node's role, epoch, log, disk; all commits; monitor) */
     uint64_t views_hash;   /* of the set of them; both if options.count_views */

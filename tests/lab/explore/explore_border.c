@@ -1,7 +1,7 @@
 /*
- * explore_border.c - C2, C3 and C4 (docs/configurations.md), which one node can break alone.
+ * explore_border.c - the rules of docs/configurations.md that one node can break alone.
  *
- * C1, R8 and agreement across the border need to know what is chosen: explore_rules.c.
+ * C1, most of R8, and agreement across the border need to know what is chosen: explore_rules.c.
  */
 #include <inttypes.h>
 
@@ -13,9 +13,9 @@ static uint32_t configuration_of(const struct ex_disk *d)
 }
 
 /* The epoch in which the first leader leads without an election. */
-static uint64_t epoch_appointed(const struct ex_disk *d)
+static uint64_t epoch_appointed(const struct ex_instance *i)
 {
-    return epoch_first(1) | ex_first_leader(d->values[d->end]);
+    return epoch_first(1) | ex_first_leader(i->x, i->disk.values[i->disk.end]);
 }
 
 /* What is wrong with the disk after the write of C2; NULL: nothing. */
@@ -47,14 +47,17 @@ static void check_beginning(struct ex_instance *i, const struct ex_disk *before)
 {
     const struct ex_disk *d = &i->disk;
     const char *flaw = flaw_of(i, before);
-    uint32_t leader = ex_first_leader(d->values[d->end]);
+    uint32_t leader = ex_first_leader(i->x, d->values[d->end]);
     if (flaw != NULL) {
         ex_bad(i->x, "C2", "node %u begins behind slot %" PRIu64 " %s", i->node, d->end, flaw);
     }
-    if (d->epoch != epoch_appointed(d) ||
+    if (d->epoch != epoch_appointed(i) ||
         (ex_engine(i->x, 1)->id == ENGINE_RAFT && d->vote != leader)) {
         ex_bad(i->x, "C4", "node %u begins without its word for the first leader %u", i->node,
                leader);
+    }
+    if (!ex_votes(i->x, 0, (uint32_t) d->end_signer)) {
+        ex_bad(i->x, "C10", "node %u keeps a stop-sign that no voter has signed", i->node);
     }
 }
 
@@ -67,7 +70,7 @@ void ex_border_stored(struct ex_instance *i, const struct log_write *w,
     }
     bool own = epoch_configuration(d->epoch) == configuration_of(d);
     for (uint64_t slot = 1; slot < EX_SLOTS; slot++) {
-        if (d->end == 0 && slot <= d->commit && ex_first_leader(d->values[slot]) != 0) {
+        if (d->end == 0 && slot <= d->commit && ex_stopper(d->values[slot]) != 0) {
             ex_bad(i->x, "C2", "node %u: commit on disk reaches a stop-sign without its record",
                    i->node);
         }
@@ -91,8 +94,8 @@ void ex_border_trace(struct ex_instance *i, const struct trace_event *event)
         ex_bad(i->x, "C2", "node %u runs configuration %u, and its disk holds %u", i->node,
                event->configuration, configuration_of(d));
     }
-    if (event->kind == TRACE_BECAME_LEADER && d->end != 0 && event->epoch <= epoch_appointed(d) &&
-        (!i->proposed || i->node != ex_first_leader(d->values[d->end]))) {
+    if (event->kind == TRACE_BECAME_LEADER && d->end != 0 && event->epoch <= epoch_appointed(i) &&
+        (!i->proposed || i->node != ex_first_leader(i->x, d->values[d->end]))) {
         ex_bad(i->x, "C4", "node %u leads by a stop-sign that this process has not proposed",
                i->node);
     }
@@ -103,6 +106,10 @@ void ex_border_send(struct ex_instance *i, const struct message *m)
     if (m->stamp.number != configuration_of(&i->disk)) {
         ex_bad(i->x, "C3", "node %u sends %s under configuration %u, which is not its durable one",
                i->node, message_name(m->type), m->stamp.number);
+    } else if (m->type < MSG_STOP_SIGN && (!ex_votes(i->x, m->stamp.number, m->from) ||
+                                           !ex_votes(i->x, m->stamp.number, m->to))) {
+        ex_bad(i->x, "R8", "node %u sends %s to %u, and one of them is no voter", i->node,
+               message_name(m->type), m->to);
     }
 }
 
@@ -121,7 +128,7 @@ void ex_border_step(struct ex_instance *i, const struct message *m)
 
 void ex_border_stepped(struct ex_instance *i, const struct message *m)
 {
-    if (m->type == MSG_PULL_REPLY && i->c->engine->ops->id == ENGINE_RAFT &&
+    if (m->type == MSG_PULL_REPLY && i->c->engine->protocol->id == ENGINE_RAFT &&
         i->c->out.hard.epoch < m->epoch) {
         ex_bad(i->x, "C11", "node %u takes pulled entries without the giver's term", i->node);
     }

@@ -66,6 +66,7 @@ static void write_words(const struct ex_instance *i, const struct log_write *lw,
     ex_word(w, lw->truncate_from);
     ex_word(w, lw->stop_sign == NULL ? 0 : lw->stop_sign->index);
     ex_word(w, lw->stop_sign == NULL ? 0 : lw->stop_sign->epoch);
+    ex_word(w, lw->stop_sign == NULL ? 0 : lw->stop_sign->signer);
     ex_word(w, lw->entries_count);
     for (uint32_t k = 0; k < lw->entries_count; k++) {
         ex_word(w, lw->entries[k].index);
@@ -113,7 +114,9 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
     }
     if (c->phase == PHASE_ENDED) {
         ex_word(w, c->past.epoch);
-        return; /* it pulls no more, and border_announce resets the rest */
+        if (i->x->options.standbys == 0 && ex_votes(i->x, 1, i->node)) {
+            return; /* no pull crosses the border, and border_announce resets the rest */
+        }
     }
     ex_word(w, b->giver);
     uint64_t ahead = b->pull_write > c->out.write_id; /* writes that hold up the next pull */
@@ -126,7 +129,7 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
         for (uint32_t k = 0; k < b->peers_met; k++) {
             p = b->peers[k].id == id ? b->peers[k] : p;
         }
-        const uint64_t peer[] = {p.number, p.tell_us, p.load_id, p.awaits, p.pull_us};
+        const uint64_t peer[] = {p.id, p.number, p.tell_us, p.load_id, p.awaits, p.pull_us};
         ex_words_raw(w, peer, sizeof peer);
     }
 }
@@ -260,8 +263,8 @@ void ex_instance_words(const struct ex_instance *i, struct ex_words *w)
     log_words(i, w);
     base_words(i->c->engine, w);
     facade_words(i, w);
-    if (i->c->phase == PHASE_ENDED) {
-        return; /* the engine gets no more calls */
+    if (i->c->phase == PHASE_ENDED || i->c->engine->self_rank < 0) {
+        return; /* the engine gets no more calls, or has no fields of its own */
     }
     switch (engine_number(i->c->engine->ops)) {
     case ENGINE_RAFT:

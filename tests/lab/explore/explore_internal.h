@@ -5,6 +5,7 @@
  *     explore_engine.c   what a state of an instance is made of
  *     explore_rules.c    the properties
  *     explore_border.c   those that one node can break when its configuration changes
+ *     explore_member.c   who votes before and after the change
  *     explore.c          states of the cluster and the search
  *     explore_reduce.c   the states that the search keeps, and why it may leave out the others
  *     explore_observe.c  paths run again under the observer
@@ -51,6 +52,7 @@ struct ex_disk {
     uint64_t commit;
     uint64_t end;       /* the record of the stop-sign: its slot; 0: none */
     uint64_t end_epoch; /* and the last epoch before it */
+    uint64_t end_signer;
     uint64_t epochs[EX_SLOTS];
     uint64_t values[EX_SLOTS]; /* numbers; 0: empty */
     uint64_t promises[EX_SLOTS];
@@ -194,6 +196,8 @@ struct explorer {
     struct explore_options options;
     struct explore_result *result;
     struct engine_ops spies[EX_CONFIGURATIONS]; /* the engines, with a step that checks C3 */
+    struct engine_ops spy_observer;
+    struct membership voters[EX_CONFIGURATIONS];
     struct value *values[EX_VALUE_OTHER];
     struct intern tables[EX_TABLES];
     struct ex_local *locals; /* by number in EX_LOCALS; so with the next three */
@@ -258,7 +262,7 @@ const struct ex_outcome *ex_outcome_of(struct explorer *x, uint32_t local, uint3
 const struct engine_ops *ex_engine(const struct explorer *x, uint32_t configuration);
 
 /* The node whose stop-sign has this number; 0: the value is no stop-sign. */
-uint32_t ex_first_leader(uint64_t value);
+uint32_t ex_stopper(uint64_t value);
 
 /* The hash of a log that ends with this entry. It starts anew with each configuration. */
 uint64_t ex_chain(uint64_t before, uint64_t epoch, uint64_t value);
@@ -273,6 +277,26 @@ void ex_instance_free(struct ex_instance *i);
 
 /* Any input but those that begin a life. */
 void ex_instance_give(struct ex_instance *i, uint32_t input);
+
+/* ---- explore_member.c ---- */
+
+/* Fills in the voters, and the stop-sign that each node must propose. */
+void ex_members_init(struct explorer *x);
+
+/* Configuration 0. */
+struct configuration ex_founders(const struct explore_options *o);
+
+/* Whether the node is a voter of that configuration. */
+bool ex_votes(const struct explorer *x, uint32_t configuration, uint32_t node);
+
+/* C4: whom the stop-sign of this number appoints. */
+uint32_t ex_first_leader(const struct explorer *x, uint64_t value);
+
+/* Tells an instance of the standbys, before its first tick. */
+void ex_members_found(struct ex_instance *i);
+
+/* The node proposes the change. */
+void ex_members_propose(struct ex_instance *i);
 
 /* ---- explore_reduce.c ---- */
 

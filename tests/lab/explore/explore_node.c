@@ -68,7 +68,7 @@ uint8_t ex_value_number(const struct explorer *x, const struct value *v)
     return EX_VALUE_OTHER;
 }
 
-uint32_t ex_first_leader(uint64_t value)
+uint32_t ex_stopper(uint64_t value)
 {
     return value > EX_VALUE_STOP && value < EX_VALUE_OTHER ? (uint32_t) (value - EX_VALUE_STOP) : 0;
 }
@@ -91,28 +91,6 @@ static struct value *value_of(uint64_t command)
     struct value *v = value_builder_detach(&b);
     value_builder_release(&b);
     return v;
-}
-
-static struct membership members_of(const struct explorer *x)
-{
-    static const uint32_t ids[EXPLORE_NODES_MAX] = {1, 2, 3, 4, 5};
-    struct membership members;
-    int err = membership_init(&members, ids, x->options.nodes);
-    ASSERT(err == OK);
-    return members;
-}
-
-/* What the node must propose when it is asked for the change. */
-static struct value *stop_sign_of(const struct explorer *x, uint32_t node)
-{
-    uint8_t bytes[CONFIGURATION_SIZE_MAX];
-    const struct configuration next = {.members = members_of(x),
-                                       .begun = true,
-                                       .number = 1,
-                                       .engine = x->options.next->id,
-                                       .first_leader = node,
-                                       .change = node};
-    return value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
 }
 
 /* Tables. */
@@ -156,7 +134,7 @@ static void spy_step(struct engine *e, const struct message *m)
     struct ex_instance *i = e->options.trace.ctx;
     ex_border_step(i, m);
     if (i->x->bad.text[0] == '\0') {
-        ex_engine(i->x, e->stamp.number)->step(e, m);
+        (e->self_rank < 0 ? &engine_observer_ops : ex_engine(i->x, e->stamp.number))->step(e, m);
         ex_border_stepped(i, m);
     }
 }
@@ -166,8 +144,8 @@ static void spy_on(struct ex_instance *i)
 {
     struct engine *e = i->c->engine;
     ASSERT(e->stamp.number < EX_CONFIGURATIONS);
-    ASSERT(e->ops->id == i->x->spies[e->stamp.number].id);
-    e->ops = &i->x->spies[e->stamp.number];
+    ASSERT(e->protocol->id == i->x->spies[e->stamp.number].id);
+    e->ops = e->self_rank < 0 ? &i->x->spy_observer : &i->x->spies[e->stamp.number];
 }
 
 static void on_trace(void *ctx, const struct trace_event *event)
@@ -197,7 +175,7 @@ static struct consensus_options options_of(const struct explorer *x, struct ex_i
 {
     struct consensus_options o;
     consensus_options_init(&o);
-    o.members = members_of(x);
+    o.members = ex_founders(&x->options).members;
     o.self = i->node;
     o.seed = seed_of(i);
     o.election_us = 100000;
@@ -271,7 +249,7 @@ struct ex_instance *ex_instance_new(struct explorer *x, uint32_t node, uint32_t 
     struct stop_sign sign = {.index = disk->end,
                              .epoch = disk->end_epoch,
                              .value = x->values[disk->values[disk->end]],
-                             .signer = node};
+                             .signer = (uint32_t) disk->end_signer};
     recover(i, &sign);
     if (x->bad.text[0] != '\0') {
         log_free(i->log);
@@ -285,8 +263,12 @@ struct ex_instance *ex_instance_new(struct explorer *x, uint32_t node, uint32_t 
                                     .commit = disk->commit};
     int err = consensus_new(x->options.engine, &o, &hard, i->log, &i->c);
     ASSERT(err == OK);
+    ex_members_found(i);
     spy_on(i);
     consensus_tick(i->c, i->now_us);
+    if (!ex_votes(x, o.lineage.count, node)) { /* as a replica does at the first gossip */
+        consensus_pull(i->c, x->voters[o.lineage.count].ids[0]);
+    }
     pump(i);
     return i;
 }
@@ -400,6 +382,7 @@ static void disk_write(struct ex_instance *i, const struct log_write *w)
     if (w->stop_sign != NULL) {
         d->end = w->stop_sign->index;
         d->end_epoch = w->stop_sign->epoch;
+        d->end_signer = w->stop_sign->signer;
     }
     if (w->hard_set) {
         d->epoch = w->hard.epoch;
@@ -495,15 +478,9 @@ void ex_instance_give(struct ex_instance *i, uint32_t input)
         }
         ERR_IGNORE(consensus_propose(i->c, i->x->values[EX_VALUE_NOOP + arg])); /* refused: lost */
         break;
-    case EX_CHANGE: {
-        struct configuration next;
-        (void) consensus_configuration(i->c, 0, &next);
-        next.number = 1;
-        next.change = i->node;
-        next.engine = i->x->options.next->id;
-        i->proposed = consensus_propose_change(i->c, &next) == OK || i->proposed;
+    case EX_CHANGE:
+        ex_members_propose(i);
         break;
-    }
     case EX_READ:
         ERR_IGNORE(consensus_read(i->c, arg)); /* refused: not answered */
         break;
@@ -693,9 +670,9 @@ void ex_nodes_init(struct explorer *x)
     for (uint32_t k = 1; k <= x->options.commands + 1; k++) { /* one for the start */
         x->values[EX_VALUE_NOOP + k] = value_of(k);
     }
-    for (uint32_t node = 1; node <= x->options.nodes && x->options.next != NULL; node++) {
-        x->values[EX_VALUE_STOP + node] = stop_sign_of(x, node);
-    }
+    ex_members_init(x);
+    x->spy_observer = engine_observer_ops;
+    x->spy_observer.step = spy_step;
     for (uint32_t k = 0; k < EX_CONFIGURATIONS; k++) {
         x->spies[k] = *ex_engine(x, k);
         x->spies[k].step = spy_step;

@@ -49,6 +49,7 @@ bool ex_observe(struct explorer *x, const uint32_t *path, uint32_t length)
     struct ex_instance *nodes[EXPLORE_NODES_MAX] = {NULL};
     const struct observer_options o = {.engine = x->options.engine,
                                        .nodes = x->options.nodes,
+                                       .standbys = x->options.standbys,
                                        .fail = on_fail,
                                        .ctx = x};
     x->observer = observer_new(&o);

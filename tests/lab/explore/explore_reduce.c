@@ -19,7 +19,8 @@
  * it crashes, and a crash takes them along. To a message of the old configuration it at most
  * answers with those two (border_pull.c). That is in vain if the sender has ended for good. And
  * unless the message is a pull, the node needs a time-out before it answers again. The search drops
- * such a message, but only after the real node has taken it without a change.
+ * such a message, but only after the real node has taken it without a change. All this holds
+ * only between two nodes that always vote: an observer pulls under both configurations.
  */
 #include <string.h>
 
@@ -29,6 +30,11 @@
 
 enum { CORE_SIZE = offsetof(struct ex_state, net.at) };
 
+static bool always_votes(const struct explorer *x, uint32_t node)
+{
+    return ex_votes(x, 0, node) && ex_votes(x, 1, node);
+}
+
 static bool spent(struct explorer *x, const struct ex_state *s, uint32_t message)
 {
     const struct message *m = x->messages[message].message;
@@ -37,7 +43,7 @@ static bool spent(struct explorer *x, const struct ex_state *s, uint32_t message
     bool ignored = m->type == MSG_STOP_SIGN || m->type == MSG_PULL_REPLY;
     bool in_vain = sender->end != 0 || (sender->ended && s->crashes == 0);
     bool unanswered = m->type != MSG_PULL && s->timeouts == 0;
-    return x->locals[local].ended &&
+    return x->locals[local].ended && always_votes(x, m->from) && always_votes(x, m->to) &&
            (ignored || (m->stamp.number == 0 && (in_vain || unanswered))) &&
            ex_outcome_of(x, local, EX_INPUT(EX_DELIVER, m->to, message))->to == local;
 }
@@ -105,7 +111,8 @@ static void count(struct explorer *x, const struct ex_state *s, bool fresh)
     bool served = true;
     for (uint32_t k = 0; k < x->options.nodes; k++) {
         changed = changed && x->locals[s->local[k]].end != 0;
-        served = served && changed && has_served(x, &x->locals[s->local[k]]);
+        served =
+            served && changed && (!ex_votes(x, 1, k + 1) || has_served(x, &x->locals[s->local[k]]));
     }
     r->changed += changed ? 1 : 0;
     r->served += served ? 1 : 0;

@@ -11,8 +11,8 @@
  * a majority of disks is not yet safe (Raft 5.4.2, figure 8): there a node counts only if it was in
  * the entry's own term when it wrote it, and with the entry all before it are chosen.
  *
- * Each configuration chooses for itself, by the rules of its engine. The log that nodes may commit
- * is that of the first up to its lowest chosen stop-sign, and that of the second behind it.
+ * Each configuration chooses for itself, by its own voters and engine. The log that nodes may
+ * commit is that of the first up to its lowest chosen stop-sign, and that of the second behind it.
  *
  *     R1 R2 R3 R4 R5 R6 R7 R8 R9    P1 P2 P3 P4 P5 P6 P7 P14    D4    C1
  */
@@ -271,7 +271,7 @@ uint32_t ex_monitor_new(struct explorer *x)
 static uint64_t end_of(const struct monitor *m)
 {
     for (uint64_t slot = 1; slot < EX_SLOTS && m->chosen[slot][0].value != 0; slot++) {
-        if (ex_first_leader(m->chosen[slot][0].value) != 0) {
+        if (ex_stopper(m->chosen[slot][0].value) != 0) {
             return slot;
         }
     }
@@ -339,9 +339,10 @@ static void choose(struct explorer *x, struct monitor *m, uint64_t slot, struct 
     m->chosen_to = u64_max(m->chosen_to, slot);
 }
 
-static bool quorum(const struct explorer *x, uint64_t nodes)
+static bool quorum(const struct explorer *x, const struct held *h)
 {
-    return (uint32_t) __builtin_popcountll(nodes) > x->options.nodes / 2;
+    return (uint32_t) __builtin_popcountll(h->nodes) >
+           x->voters[epoch_configuration(h->epoch)].count / 2;
 }
 
 /* Raft: with this entry all before it in its configuration, as they stand on this disk. */
@@ -392,9 +393,14 @@ static bool on_held(struct explorer *x, struct monitor *m, const struct ex_local
                l->node, f->value, f->slot, llu(f->epoch));
         return true;
     }
-    if (f->counts) {
+    if (!ex_votes(x, epoch_configuration(f->epoch), l->node)) {
+        if (c->value != f->value) {
+            ex_bad(x, "R8", "node %u is no voter, and holds slot %u before it is chosen", l->node,
+                   f->slot);
+        }
+    } else if (f->counts) {
         h->nodes |= UINT64_C(1) << l->node;
-        if (quorum(x, h->nodes)) {
+        if (quorum(x, h)) {
             h->nodes = UINT64_MAX; /* it no longer matters which quorum it was */
             if (is_raft(x, f->epoch)) {
                 choose_prefix(x, m, l, f);

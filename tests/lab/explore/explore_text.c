@@ -3,6 +3,7 @@
  *
  *     raft-led-bare-n3c2r0t2x1d0.4.0.17      options, then which of the choices was made each time
  *     raft-led-bare-n3c2r0t2x1d0p2-paxos1.4  two proposers; a change to paxos with one caller
+ *     raft-led-bare-n3c2r0t2x1d0-raft1s2m1   two standbys; the change removes member 1
  */
 #include <stdio.h>
 #include <string.h>
@@ -22,8 +23,8 @@ static void value_text(uint64_t number, struct buf *out)
 {
     if (number == EX_VALUE_NOOP) {
         PUT(out, "noop");
-    } else if (ex_first_leader(number) != 0) {
-        PUT(out, "stop%u", ex_first_leader(number));
+    } else if (ex_stopper(number) != 0) {
+        PUT(out, "stop%u", ex_stopper(number));
     } else if (number == EX_VALUE_OTHER) {
         PUT(out, "?");
     } else {
@@ -171,14 +172,18 @@ void ex_text_code(const struct explore_options *o, struct buf *out)
     if (o->next != NULL) {
         PUT(out, "-%s%u", engine_name(o->next), o->callers);
     }
+    if (o->standbys != 0 || o->removed != 0) {
+        PUT(out, "s%um%u", o->standbys, o->removed);
+    }
 }
 
 static bool within(const struct explore_options *o)
 {
-    return o->nodes >= (o->start == EXPLORE_SPLIT ? 2 : 1) && o->nodes <= EXPLORE_NODES_MAX &&
-           o->commands <= EXPLORE_COMMANDS_MAX && o->reads <= EXPLORE_READS_MAX &&
-           o->timeouts <= EXPLORE_BUDGET_MAX && o->crashes <= EXPLORE_BUDGET_MAX &&
-           o->duplicates <= EXPLORE_BUDGET_MAX && o->callers <= EXPLORE_BUDGET_MAX;
+    return o->nodes >= o->standbys + (o->start == EXPLORE_SPLIT ? 2 : 1) &&
+           o->nodes <= EXPLORE_NODES_MAX && o->commands <= EXPLORE_COMMANDS_MAX &&
+           o->reads <= EXPLORE_READS_MAX && o->timeouts <= EXPLORE_BUDGET_MAX &&
+           o->crashes <= EXPLORE_BUDGET_MAX && o->duplicates <= EXPLORE_BUDGET_MAX &&
+           o->callers <= EXPLORE_BUDGET_MAX && explore_change_valid(o);
 }
 
 /* Takes a word from the front of the text, if it is there. */
@@ -230,6 +235,9 @@ int ex_text_parse(const char *code, struct explore_options *ret_options, const c
     if (good && sscanf(code + used, "-%15[a-z]%u%n", engine, &o.callers, &more) == 2) {
         o.next = engine_by_name(engine);
         good = o.next != NULL;
+        used += more;
+    }
+    if (good && sscanf(code + used, "s%um%u%n", &o.standbys, &o.removed, &more) == 2) {
         used += more;
     }
     if (o.engine == NULL || o.start == EXPLORE_STARTS || !within(&o) || !good) {
