@@ -241,7 +241,8 @@ TEST(test_trigger_pending_is_ordered_and_bounded)
 
 TEST(test_trigger_change_strikes_the_node_that_ends_or_begins)
 {
-    begin("when configuration ends times 2 crash it\nwhen configuration begins isolate it\n");
+    begin("when configuration ends times 2 crash it\nwhen configuration begins isolate it\n"
+          "when configuration is 1 crash 1\nwhen configuration is 2 crash 2\n");
     leads(1, (struct node_epoch){1, 5});
     event(SECOND, TRACE_END, (struct node_epoch){4, 5});
     event(SECOND, TRACE_END, (struct node_epoch){2, 5});
@@ -251,7 +252,7 @@ TEST(test_trigger_change_strikes_the_node_that_ends_or_begins)
                                                   .kind = TRACE_BEGIN,
                                                   .node = 3,
                                                   .configuration = 1});
-    assert_due(2 * SECOND, "2s isolate 3");
+    assert_due(2 * SECOND, "2s isolate 3; 2s crash 1");
     leads(3 * SECOND, (struct node_epoch){5, 6});
     assert_int_equal(trigger_leader(&trigger), 0); /* nobody of the old configuration counts */
     end();

@@ -118,6 +118,7 @@ enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_R
     X(STOPS, "stops PEER")                                                                         \
     X(ENDS, "configuration ends")                                                                  \
     X(BEGINS, "configuration begins")                                                              \
+    X(CONFIGURATION_IS, "configuration is COUNT")                                                  \
     X(CHUNK_LEAVES, "chunk leaves")                                                                \
     X(CHUNK_ARRIVES, "chunk arrives")                                                              \
     X(INSTALLS, "snapshot installs")                                                               \
@@ -135,7 +136,7 @@ enum scenario_when_kind {
 struct scenario_when {
     uint8_t kind;      /* enum scenario_when_kind */
     uint32_t node;     /* LEADER_IS, STOPS */
-    uint64_t count;    /* COMMIT, WRITES */
+    uint64_t count;    /* COMMIT, WRITES, CONFIGURATION_IS */
     uint64_t after_us; /* from then on */
     uint32_t times;    /* 0: once */
 };

@@ -96,6 +96,8 @@ static bool holds(const struct scenario_when *when, const struct happened *h, ui
     case WHEN_LEADER_IS:
     case WHEN_STOPS:
         return when->node == h->node;
+    case WHEN_CONFIGURATION_IS:
+        return when->count == h->count;
     case WHEN_COMMIT:
     case WHEN_WRITES:
         /* the next multiple; without an overflow */
@@ -180,6 +182,8 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
         break;
     case TRACE_BEGIN:
         fire(t, WHEN_BEGINS, &h);
+        h.count = event->configuration;
+        fire(t, WHEN_CONFIGURATION_IS, &h);
         break;
     case TRACE_SEND:
     case TRACE_RECEIVE:

@@ -24,6 +24,8 @@
  *     configuration ends, configuration begins
  *                      at a node: it hands out the write of C2, or that write is durable. So one
  *                      change makes each of them true once for every node
+ *     configuration is C
+ *                      a node begins the configuration of this number
  *     chunk leaves, chunk arrives
  *                      a node sends, or receives, a part of a snapshot
  *     snapshot installs
