@@ -177,6 +177,38 @@ TEST(test_real_switch_engine_fails_no_call)
     bench_release(&b);
 }
 
+/* When the node began configuration 2, which a join has made; 0: never. */
+static uint64_t joined_us(const struct bench *b, uint32_t node)
+{
+    for (size_t i = 0; i < b->record.events_count; i++) {
+        const struct trace_event *e = &b->record.events[i];
+        if (e->node == node && e->kind == TRACE_BEGIN && e->configuration == 2) {
+            return e->time_us;
+        }
+    }
+    return 0;
+}
+
+/* Machine 5 gets id 4, and stands in no file. It joins when it is heard, catches up when it hears,
+ * and steps in for a founder. tests/process/test_real_members.py runs the fault scripts. */
+TEST(test_real_new_member_obeys_its_links)
+{
+    struct bench b;
+    bench_init(&b, "multipaxos",
+               "nodes 5 spare 2\nlength 10s\nat 0 isolate 5 for 4s\nat 0 add 5 as standby via 1\n"
+               "at 1s promote 1\nat 1s remove 4 via 1\nat 2s join 5->1\n"
+               "when configuration is 1 from 4s after 1s remove 1\nexpect voters 3\n");
+    execute(&b);
+    assert_green(&b);
+    assert_true(joined_us(&b, 1) >= 2000000);
+    assert_true(joined_us(&b, 5) >= 4000000);
+    assert_true(b.record.result.counts[COUNT_REFUSED] >= 2);
+    assert_int_equal(b.record.result.counts[COUNT_JOINS], 1);
+    assert_int_equal(b.record.result.counts[COUNT_REMOVED], 1);
+    assert_true(b.record.result.settle_us > 0);
+    bench_release(&b);
+}
+
 /* K1: the old leader is cut off, and nobody reads from it what is old by then. */
 TEST(test_real_isolated_leader_serves_nothing_old)
 {

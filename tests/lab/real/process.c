@@ -117,6 +117,7 @@ static void make_routes(const struct processes *p, const struct process *n)
 
 static int make_node(const struct processes *p, struct process *n, struct buf *error)
 {
+    n->command = process_text("synod serve --node %u", n->number);
     n->log = process_text("%s/n%u.log", p->folder, n->number);
     n->trace = process_text("%s/n%u.trace", p->folder, n->number);
     n->page_path = process_text("%s/n%u.shim", p->folder, n->number);
@@ -143,6 +144,7 @@ static void release(struct processes *p)
         struct process *n = &p->nodes[i];
         loop_disk_free(n->disk);
         shim_page_free(n->page);
+        free(n->command);
         free(n->log);
         free(n->trace);
         free(n->data);
@@ -219,8 +221,8 @@ int processes_new(struct uv_loop_s *loop, const struct processes_options *option
 int processes_start(struct processes *p, uint32_t node, struct buf *error)
 {
     struct process *n = node_of(p, node);
-    char number[16];
-    const char *argv[16];
+    const char *const files[] = {"--config", p->config, "--data-dir", n->data, "--trace", n->trace};
+    const char *argv[32];
     uint32_t count = 0;
     struct stat log;
     ASSERT(!p->closing);
@@ -231,12 +233,14 @@ int processes_start(struct processes *p, uint32_t node, struct buf *error)
     for (uint32_t i = 0; n->prefix[i] != NULL; i++) {
         argv[count++] = n->prefix[i];
     }
-    (void) snprintf(number, sizeof number, "%u", node);
-    const char *const command[] = {
-        p->options.real->synod, "serve", "--config", p->config, "--node", number,
-        "--data-dir",           n->data, "--trace",  n->trace};
-    for (size_t i = 0; i < ARRAY_SIZE(command); i++) {
-        argv[count++] = command[i];
+    char *words = xstrdup(strchr(n->command, ' ') + 1);
+    argv[count++] = p->options.real->synod;
+    for (char *rest = words; rest != NULL;) {
+        ASSERT(count + ARRAY_SIZE(files) + 2 < ARRAY_SIZE(argv));
+        argv[count++] = strsep(&rest, " ");
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+        argv[count++] = files[i];
     }
     argv[count++] = n->started ? NULL : "--init";
     argv[count] = NULL;
@@ -250,7 +254,16 @@ int processes_start(struct processes *p, uint32_t node, struct buf *error)
     };
     int rc = process_spawn(&c, &n->pid, error);
     n->started = n->started || rc == OK;
+    free(words);
     return rc;
+}
+
+void processes_command(struct processes *p, uint32_t node, struct bytes command)
+{
+    struct process *n = node_of(p, node);
+    free(n->command);
+    n->command = process_text("%.*s", (int) command.size, (const char *) command.data);
+    n->started = true;
 }
 
 static uint64_t time_us(struct timeval t)

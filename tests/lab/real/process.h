@@ -58,9 +58,12 @@ MUST_USE int processes_ports(uint32_t count, uint16_t *ret_ports, struct buf *er
 MUST_USE int processes_new(struct uv_loop_s *loop, const struct processes_options *options,
                            struct processes **ret_processes, struct buf *error);
 
-/* Starts a node that is down (the first time with --init); it dies with the thread that calls this.
- * Errors: ERR_IO, ERR_NOT_FOUND, ERR_EXISTS (it is up), with a line. */
+/* Starts a node that is down (a founder first with --init); it dies with the thread that calls
+ * this. Errors: ERR_IO, ERR_NOT_FOUND, ERR_EXISTS (it is up), with a line. */
 MUST_USE int processes_start(struct processes *p, uint32_t node, struct buf *error);
+/* From now on the node starts by this command ("synod serve --join ..."), with its files added.
+ * Single spaces part the words, and nothing is quoted. */
+void processes_command(struct processes *p, uint32_t node, struct bytes command);
 /* SIGKILL, and waits for the end; on_exit does not come. Legal when it is down. */
 void processes_kill(struct processes *p, uint32_t node);
 /* As kill, then loop_disk_power_loss. Errors: ERR_IO, ERR_UNSUPPORTED (there are no loop disks:

@@ -81,7 +81,7 @@ static const struct config_key *option_key(enum scenario_option option)
 
 bool process_option_supported(enum scenario_option option)
 {
-    return option_key(option) != NULL;
+    return option == OPTION_HEAL || option_key(option) != NULL;
 }
 
 /* The value of an option as its key counts it. */
@@ -174,13 +174,14 @@ static void put_members(const struct processes_options *o, const char *const *ho
     int rc = buf_printf(out, "cluster:\n  name: compare\n  engine: %s\n  members:\n",
                         engine_name(o->scenario->engine));
     ASSERT(rc == OK);
-    for (uint32_t i = 1; i <= o->scenario->nodes; i++) {
+    for (uint32_t i = 1; i <= scenario_founders(o->scenario); i++) {
         rc =
             buf_printf(out, "    - {id: %u, name: n%u, peer: \"%s:%u\", client: \"%s:%u\"}\n", i, i,
                        hosts[i - 1], o->peer_ports[i - 1], hosts[i - 1], o->client_ports[i - 1]);
         ASSERT(rc == OK);
     }
-    rc = buf_printf(out, "node:\n  log_level: info\n");
+    rc = buf_printf(out, "node:\n  log_level: info\n  heal: %s\n",
+                    o->scenario->options[OPTION_HEAL] != 0 ? "auto" : "ask");
     ASSERT(rc == OK);
 }
 

@@ -15,8 +15,9 @@ struct process {
     uint32_t number;
     pid_t pid; /* 0: down */
     bool paused;
-    bool started; /* once at least: later starts are without --init */
-    char *log;    /* paths */
+    char *command; /* see processes_command */
+    bool started;  /* once at least: later starts are without --init */
+    char *log;     /* paths */
     char *trace;
     char *data;
     char *page_path;

@@ -123,10 +123,10 @@ static bool is_role(const struct trace_event *e)
     return e->kind == TRACE_BECAME_LEADER || e->kind == TRACE_BECAME_FOLLOWER;
 }
 
-static void take_event(struct real *r, const struct trace_event *event)
+static void take_event(struct real *r, uint32_t node, const struct trace_event *event)
 {
     struct trace_event e = *event;
-    struct real_node *n = &r->nodes[e.node <= r->scenario->nodes ? e.node : 0];
+    struct real_node *n = &r->nodes[node];
     if (r->run == NULL || e.time_us < r->start_us) {
         if (is_role(&e)) {
             n->role = e;
@@ -135,6 +135,7 @@ static void take_event(struct real *r, const struct trace_event *event)
         return;
     }
     e.time_us -= r->start_us;
+    real_member_event(r, node, &e);
     run_take_event(r->run, &e);
 }
 
@@ -184,7 +185,7 @@ void real_events(struct real *r)
         if (first == 0) {
             return;
         }
-        take_event(r, &r->events[at[first]++]);
+        take_event(r, first, &r->events[at[first]++]);
     }
 }
 
@@ -248,7 +249,14 @@ static void tell(struct real *r)
 
 static void call(struct world *w, const struct run_call *call)
 {
-    real_calls_begin(((struct real *) w)->calls, call);
+    struct real *r = (struct real *) w;
+    struct run_call whole = *call;
+    struct change change;
+    if (call->change != NULL) {
+        change = real_member_change(r, call);
+        whole.change = &change;
+    }
+    real_calls_begin(r->calls, &whole);
 }
 
 static void cancel(struct world *w, uint32_t client)
@@ -259,8 +267,12 @@ static void cancel(struct world *w, uint32_t client)
 static void on_answer(void *ctx, uint32_t client, const struct run_answer *answer)
 {
     struct real *r = ctx;
+    struct run_answer whole = *answer;
+    if (client >= SCENARIO_CLIENTS_MAX && answer->err == OK) {
+        real_member_answered(r, client, &whole);
+    }
     if (goes_on(r)) {
-        run_answered(r->run, client, answer);
+        run_answered(r->run, client, &whole);
     }
 }
 
@@ -272,6 +284,7 @@ static const struct world_ops ops = {
     .ask = real_ask,
     .start = real_start,
     .stop = real_stop,
+    .invite = real_invite,
     .fault = real_fault,
     .mend = real_mend,
     .link = real_link,
@@ -294,7 +307,9 @@ void real_begin(struct real *r)
     r->start_us = uv_hrtime() / 1000;
     r->run = run_new(r->scenario, &r->world, r->hooks, r->result);
     run_begun(r->run);
-    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+    for (uint32_t i = 1; i <= scenario_founders(r->scenario); i++) {
+        r->nodes[i].member = i;
+        r->homes[i] = (uint8_t) i;
         run_node_up(r->run, i);
     }
     tell_roles(r);
@@ -340,6 +355,7 @@ static void on_tick(uv_timer_t *timer)
     } else if (goes_on(r)) {
         uint64_t now = real_now_us(r);
         real_faults_end(r);
+        real_member_turn(r);
         watch_disks(r, now);
         sample(r, now);
         if (now >= r->run_us) {

@@ -48,6 +48,17 @@ static const struct {
     [TAG_RANGE] = {CLIENT_RANGE, &api__range_response__descriptor},
 };
 
+/* Their codes alone do not tell them apart. */
+static const struct {
+    const char *words;
+    int err;
+} member_refusals[] = {
+    {"the cluster would", ERR_ROOM},           {"name is in use", ERR_MEMBER_NAME},
+    {"address is in use", ERR_MEMBER_ADDRESS}, {"there is no member", ERR_MEMBER_UNKNOWN},
+    {"is a voter already", ERR_MEMBER_VOTES},  {"has not caught up", ERR_MEMBER_BEHIND},
+    {"is the last voter", ERR_LAST_VOTER},     {"not supported for learner", ERR_UNREACHABLE},
+};
+
 static bool says(const struct client_result *r, const char *text)
 {
     return strncmp(r->text, text, strlen(text)) == 0;
@@ -56,6 +67,11 @@ static bool says(const struct client_result *r, const char *text)
 /* What a refusal means to the run, see struct run_answer. */
 static int refusal(const struct client_result *r)
 {
+    for (size_t i = 0; i < ARRAY_SIZE(member_refusals); i++) {
+        if (strstr(r->text, member_refusals[i].words) != NULL) {
+            return member_refusals[i].err;
+        }
+    }
     switch (r->status) {
     case GRPC_UNAVAILABLE:
     case GRPC_RESOURCE_EXHAUSTED:
@@ -90,11 +106,11 @@ static int err_of(const struct caller *c, const struct client_result *r)
     }
 }
 
-static void take_configuration(const Api__ConfigurationResponse *told, struct run_answer *answer)
+struct run_configuration real_calls_configuration(const struct ProtobufCMessage *response)
 {
+    const Api__ConfigurationResponse *told = (const Api__ConfigurationResponse *) response;
     const struct engine_ops *engine = engine_by_name(told->engine);
-    answer->err = told->superseded ? ERR_SUPERSEDED : OK;
-    answer->configuration = (struct run_configuration){
+    return (struct run_configuration){
         .number = told->number,
         .engine = engine == NULL ? 0 : engine_number(engine),
         .index = told->index,
@@ -117,9 +133,29 @@ static void on_done(void *ctx, const struct client_result *r)
                                 .text = r->text,
                                 .response = response};
     if (err == OK && c->response == &api__configuration_response__descriptor) {
-        take_configuration((const Api__ConfigurationResponse *) response, &answer);
+        answer.err = ((Api__ConfigurationResponse *) response)->superseded ? ERR_SUPERSEDED : OK;
+        answer.configuration = real_calls_configuration(response);
     }
     calls->options.on_answer(calls->options.ctx, c->id, &answer);
+}
+
+static struct blob *encode_change(const struct change *change)
+{
+    const struct member_attributes *a = &change->attributes;
+    Api__ChangeRequest *request =
+        API_NEW(ChangeRequest, change_request, .id = change->id, .from = change->from,
+                .kind = change->kind, .member = change->member,
+                .learner = a->suffrage == SUFFRAGE_LEARNER, .force = change->rules == RULES_FORCE);
+    if (change->engine != 0) {
+        request->engine = PB_TEXT(engine_name(engine_by_id(change->engine)));
+    }
+    if (!node_key_none(&change->key)) {
+        request->name = PB_TEXT(a->name);
+        request->peer = PB_TEXT(a->peer);
+        request->client = PB_TEXT(a->client);
+        request->ticket = PB_DATA(bytes_of(change->key.bytes, NODE_KEY_SIZE));
+    }
+    return pb_blob(&request->base);
 }
 
 /* Sets the path and the message, and returns what answers them. */
@@ -132,15 +168,12 @@ static const ProtobufCMessageDescriptor *encode(const struct run_call *call,
         request->message = blob_copy(call->request);
         return methods[call->tag].response;
     }
-    if (change->engine == 0) {
+    if (change->id == 0) {
         request->path = CLIENT_CONFIGURATION;
         request->message = pb_blob(&API_NEW(ConfigurationRequest, configuration_request)->base);
     } else {
-        char *engine = (char *) engine_name(engine_by_id(change->engine));
         request->path = CLIENT_CHANGE;
-        request->message = pb_blob(&API_NEW(ChangeRequest, change_request, .id = change->id,
-                                            .from = change->from, .engine = engine)
-                                        ->base);
+        request->message = encode_change(change);
     }
     return &api__configuration_response__descriptor;
 }

@@ -31,4 +31,7 @@ void real_calls_begin(struct real_calls *calls, const struct run_call *call);
 void real_calls_cancel(struct real_calls *calls, uint32_t client);
 void real_calls_close(struct real_calls *calls); /* later turns of the loop close what is open */
 
+/* What a ConfigurationResponse says, without the members. */
+struct run_configuration real_calls_configuration(const struct ProtobufCMessage *response);
+
 #endif

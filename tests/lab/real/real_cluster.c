@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "base/blob.h"
+#include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/lab/real/netns.h"
@@ -58,7 +59,9 @@ static void judge(struct real *r, uint32_t node, bool crashed, const char *how, 
 {
     uint32_t reasons = REASON_DAMAGED | REASON_WIPED | REASON_OLD_IMAGE;
     reasons |= real_disk_failed(r, node) ? REASON_DISK_FAILS : 0;
-    if (crashed || run_node_ended(r->run, node, reasons) == 0) {
+    if (!crashed && real_member_removed(r, node, said)) {
+        run_node_removed(r->run, node);
+    } else if (crashed || run_node_ended(r->run, node, reasons) == 0) {
         run_fail(r->run, "", "node %u ended %s: %s", node, how, said);
     }
     r->nodes[node].failing = false;
@@ -109,7 +112,7 @@ static int make_processes(struct real *r)
     for (uint32_t i = 1; i <= r->scenario->nodes && err == OK; i++) {
         r->nodes[i].trace = trace_read_new(processes_trace(r->processes, i));
         real_mend(&r->world, i);
-        err = processes_start(r->processes, i, r->error);
+        err = i > scenario_founders(r->scenario) ? OK : processes_start(r->processes, i, r->error);
     }
     return err;
 }
@@ -122,9 +125,11 @@ static void name_endpoints(struct real *r)
         if (r->options->netns) {
             netns_node(r->links, i + 1, host, prefix);
         }
-        (void) snprintf(r->endpoints_text[i], sizeof r->endpoints_text[i], "%s:%u", host,
-                        r->client_ports[i]);
-        r->endpoints[i] = r->endpoints_text[i];
+        struct real_node *n = &r->nodes[i + 1];
+        (void) snprintf(n->name, sizeof n->name, "n%u", n->id);
+        n->peer = address_text(host, r->peer_ports[i]);
+        n->client = address_text(host, r->client_ports[i]);
+        r->endpoints[i] = n->client.text;
     }
 }
 
@@ -196,22 +201,42 @@ void real_stop(struct world *w, uint32_t node, bool power)
 
 /* Asking. */
 
+/* NULL: the node has given none. */
+static const ProtobufCMessage *answer_of(struct real_node *n, const struct client_result *result,
+                                         const ProtobufCMessageDescriptor *type)
+{
+    struct real *r = n->real;
+    ProtobufCMessage *message = NULL;
+    n->asked = false;
+    arena_reset(&r->arena);
+    if (result->outcome == CLIENT_OK &&
+        pb_unpack(type, blob_bytes(result->message), &r->arena, &message) != OK) {
+        run_fail(r->run, "", "node %u answers with what is no %s", n->id, type->short_name);
+    }
+    return message;
+}
+
+static void on_members(void *ctx, const struct client_result *result)
+{
+    struct real_node *n = ctx;
+    struct real *r = n->real;
+    const ProtobufCMessage *answer = answer_of(n, result, &api__configuration_response__descriptor);
+    if (answer != NULL) {
+        const struct run_configuration told = real_member_list(r, answer);
+        run_configuration(r->run, n->id, &told);
+        r->listed = (uint32_t) u64_max(r->listed, told.number);
+    }
+}
+
 static void on_status(void *ctx, const struct client_result *result)
 {
     struct real_node *n = ctx;
     struct real *r = n->real;
-    ProtobufCMessage *message;
-    n->asked = false;
-    if (result->outcome != CLIENT_OK) {
+    const Api__StatusResponse *answer =
+        (const Api__StatusResponse *) answer_of(n, result, &api__status_response__descriptor);
+    if (answer == NULL || n->configuration > r->listed) {
         return;
     }
-    arena_reset(&r->arena);
-    if (pb_unpack(&api__status_response__descriptor, blob_bytes(result->message), &r->arena,
-                  &message) != OK) {
-        run_fail(r->run, "", "node %u answers Status with what is none", n->id);
-        return;
-    }
-    const Api__StatusResponse *answer = (const Api__StatusResponse *) message;
     run_status(r->run, n->id,
                &(struct run_status){.busy = real_disk_failed(r, n->id),
                                     .commit = answer->raftindex,
@@ -243,6 +268,12 @@ void real_ask(struct world *w, uint32_t node)
     ask((struct real *) w, node, CLIENT_STATUS, API_NEW(StatusRequest, status_request), on_status);
 }
 
+void real_ask_members(struct real *r, uint32_t node)
+{
+    ask(r, node, CLIENT_CONFIGURATION,
+        API_NEW(ConfigurationRequest, configuration_request, .local = true), on_members);
+}
+
 /* Ready. */
 
 static void on_read(void *ctx, const struct client_result *result)
@@ -256,7 +287,7 @@ void real_ready(struct real *r)
 {
     uint64_t now = uv_hrtime() / 1000;
     uint32_t silent = 0;
-    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+    for (uint32_t i = 1; i <= scenario_founders(r->scenario); i++) {
         if (r->nodes[i].answers) {
             continue;
         }

@@ -4,6 +4,7 @@
  *     real.c          the world: its folder, its loop, its clock, the traces
  *     real_cluster.c  nodes, links and clients: bringing them up, asking nodes how they are
  *     real_call.c     calls of clients
+ *     real_member.c   members that come and go
  *     real_fault.c    what can break
  *     real_supports.c which steps can be carried out here
  *     real_files.c    what is done to directories: removed, copied, damaged
@@ -14,6 +15,7 @@
 #include "base/arena.h"
 #include "base/rng.h"
 #include "kv/client/client.h"
+#include "kv/server/ticket.h"
 #include "tests/lab/real/link.h"
 #include "tests/lab/real/process.h"
 #include "tests/lab/real/real.h"
@@ -24,7 +26,13 @@ struct uv_loop_s;
 
 struct real_node {
     struct real *real;
-    uint32_t id;
+    uint32_t id;            /* of the machine */
+    uint32_t member;        /* the highest id that has run on it */
+    uint32_t configuration; /* of its last event */
+    bool applies;           /* for a new id */
+    char name[16];
+    struct address_text peer;
+    struct address_text client;
     struct trace_read *trace;
     bool answers;            /* a linearizable read, before the run begins */
     bool asked;              /* an answer is under way */
@@ -45,6 +53,12 @@ struct real_node {
     bool role_known;
 };
 
+struct real_operator {
+    uint64_t change; /* the id in its last call; 0: that only reads */
+    struct ticket ticket;
+    struct node_key key; /* of the ticket */
+};
+
 struct real {
     struct world world; /* first: the run has a pointer to it */
     const struct scenario *scenario;
@@ -57,7 +71,6 @@ struct real {
     char folder[PROCESS_PATH_MAX];
     uint16_t peer_ports[SCENARIO_NODES_MAX];
     uint16_t client_ports[SCENARIO_NODES_MAX];
-    char endpoints_text[SCENARIO_NODES_MAX][80];
     const char *endpoints[SCENARIO_NODES_MAX];
 
     struct uv_loop_s *loop;
@@ -73,6 +86,9 @@ struct real {
     struct real_node nodes[SCENARIO_NODES_MAX + 1]; /* by id */
     struct trace_event *events;                     /* read by this poll */
     size_t events_count, events_capacity;
+    struct real_operator operators[RUN_OPERATORS_MAX];
+    uint8_t homes[UINT16_MAX + 1]; /* by the id of a member: its machine; 0: not known yet */
+    uint32_t listed;               /* the newest configuration whose members the run knows */
 
     uint64_t start_us;  /* uv_hrtime / 1000 at time 0 */
     uint64_t up_us;     /* by the same clock: when the nodes must answer */
@@ -103,7 +119,22 @@ void real_count(struct world *w, uint64_t counts[RUN_COUNTS]);
 void real_start(struct world *w, uint32_t node);
 void real_stop(struct world *w, uint32_t node, bool power);
 void real_ask(struct world *w, uint32_t node);
+void real_ask_members(struct real *r, uint32_t node); /* raises `listed` if the node answers */
 bool real_disk_failed(struct real *r, uint32_t node); /* as it was told to: the node is to stop */
+
+/* real_member.c */
+/* An operator's change, with the ticket and the addresses of its newcomer. */
+struct change real_member_change(struct real *r, const struct run_call *call);
+/* Its answer is OK: completes that, or the ticket. */
+void real_member_answered(struct real *r, uint32_t client, struct run_answer *answer);
+void real_invite(struct world *w, uint32_t node, const struct change *change);
+/* What a ConfigurationResponse says, with the members. */
+struct run_configuration real_member_list(struct real *r, const struct ProtobufCMessage *response);
+/* The node has traced this: tells the run of a new id, and puts machines in the place of ids. */
+void real_member_event(struct real *r, uint32_t node, struct trace_event *e);
+void real_member_turn(struct real *r); /* looks for nodes that heal, and for other members */
+/* Has the process ended, with these last words, because the cluster has no place for it? */
+bool real_member_removed(const struct real *r, uint32_t node, const char *said);
 
 /* real_supports.c */
 bool real_loses_power(const struct scenario *s);

@@ -10,6 +10,9 @@
 /* Why a step cannot be carried out; NULL: it can. */
 static const char *refusal(const struct scenario_step *step, const struct real_options *o)
 {
+    if (step->rules == RULES_ETCD || (step->kind == STEP_ADD && step->what == SUFFRAGE_STAGING)) {
+        return "only etcd's calls do that, and an operator cannot repeat those safely";
+    }
     switch (step->kind) {
     case STEP_TRANSFER:
         return "a process cannot be asked to hand over the lead";
