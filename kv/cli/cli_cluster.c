@@ -13,7 +13,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/server/node_data.h"
-#include "kv/server/node_dir.h"
 
 enum {
     NODES_DEFAULT = 3,
@@ -51,8 +50,10 @@ int64_t cluster_pid(const struct cluster *c, const char *name)
 
 bool cluster_is_new(const struct cluster *c)
 {
-    for (uint32_t i = 0; c->config != NULL && i < c->config->cluster.members_count; i++) {
-        if (access(cluster_path(c, c->config->cluster.members[i].name, "/log"), F_OK) == 0) {
+    const char *names[NODES_MAX];
+    uint32_t count = cluster_directories(c, names);
+    for (uint32_t i = 0; i < count; i++) {
+        if (access(cluster_path(c, names[i], "/log"), F_OK) == 0) {
             return false;
         }
     }
@@ -79,31 +80,6 @@ const char *cluster_last_log(const struct cluster *c, const char *name)
     return line == NULL ? tail : line + 1;
 }
 
-int cluster_use_endpoints(struct cluster *c)
-{
-    struct cli *cli = c->cli;
-    uint32_t count = c->config->cluster.members_count;
-    if (count > CLIENT_ENDPOINTS_MAX) {
-        return cli_fail(cli, CLI_LOCAL, "the cluster in %s has more than %d nodes", c->dir,
-                        (int) CLIENT_ENDPOINTS_MAX);
-    }
-    const struct config_member *members = c->config->cluster.members;
-    struct config_member *left = arena_alloc(&cli->arena, count * sizeof *left);
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        const char *name = members[i].name;
-        bool gone = node_dir_has(cluster_path(c, name, ""), "removed") && cluster_pid(c, name) == 0;
-        if (!gone || (kept == 0 && i == count - 1)) { /* if all are gone, the last one says so */
-            cli->endpoints[kept] = cli_address(cli, "", &members[i].client);
-            left[kept++] = members[i];
-        }
-    }
-    c->config->cluster.members = left;
-    c->config->cluster.members_count = kept;
-    cli->endpoints_count = kept;
-    return CLI_OK;
-}
-
 /* Reads DIR/cluster.yaml, if there is one. */
 static int load(struct cluster *c)
 {
@@ -127,10 +103,12 @@ static int remove_one(const char *path, const struct stat *stat, int type, struc
 /* Deletes the data and logs of the members. */
 static int delete_data(struct cluster *c)
 {
-    for (uint32_t i = 0; c->config != NULL && i < c->config->cluster.members_count; i++) {
+    const char *names[NODES_MAX];
+    uint32_t count = cluster_directories(c, names);
+    for (uint32_t i = 0; i < count; i++) {
         static const char *const suffixes[] = {"", ".log"};
         for (size_t k = 0; k < ARRAY_SIZE(suffixes); k++) {
-            const char *path = cluster_path(c, c->config->cluster.members[i].name, suffixes[k]);
+            const char *path = cluster_path(c, names[i], suffixes[k]);
             /* Links are removed, never followed. */
             if (nftw(path, remove_one, NFTW_FILES, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT) {
                 return cli_fail(c->cli, CLI_LOCAL, "cannot delete %s: %s", path, strerror(errno));
@@ -253,8 +231,10 @@ static bool same_cluster(const struct config *a, const struct config *b)
 static bool runs(const struct cluster *c)
 {
     bool found = false;
-    for (uint32_t i = 0; c->config != NULL && i < c->config->cluster.members_count; i++) {
-        found = found || cluster_pid(c, c->config->cluster.members[i].name) != 0;
+    const char *names[NODES_MAX];
+    uint32_t count = cluster_directories(c, names);
+    for (uint32_t i = 0; i < count; i++) {
+        found = found || cluster_pid(c, names[i]) != 0;
     }
     return found;
 }
@@ -354,7 +334,7 @@ const struct cli_command cli_cluster_up = {
         "shows them. Then it watches the nodes it started: it reports one that ends, and Ctrl-C\n"
         "stops them. Without --config, --nodes and --engine it starts the cluster in DIR.\n"
         "A cluster with data keeps the engine it ran last; 'synod cluster engine' changes it.\n"
-        "The command knows only the nodes and addresses of its file, and skips removed members.\n",
+        "The command follows changes of the members. Let a new one join with --data-dir DIR/NAME.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
                 "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",

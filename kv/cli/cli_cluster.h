@@ -24,13 +24,18 @@ struct cluster {
     const char *dir;       /* as the user wrote it */
     struct config *config; /* NULL: there is none yet */
     const char *engine;    /* that --engine asked for; NULL: none */
+    bool changed;          /* a node knows a later configuration than the first */
 };
 
 /* DIR/NAME + suffix; lives as long as the command. */
 const char *cluster_path(const struct cluster *c, const char *name, const char *suffix);
 
-/* Drops removed members from c->config, and sets cli->endpoints to those of the others. Gives an
- * enum cli_exit. */
+/* The NAME of each node that the file lists or that has joined in DIR/NAME, removed ones too. Gives
+ * how many there are. */
+uint32_t cluster_directories(const struct cluster *c, const char *ret_names[NODES_MAX]);
+
+/* Replaces the members of c->config by those that DIR has now, each named as its directory. Sets
+ * cli->endpoints to theirs, and c->changed. Gives an enum cli_exit. */
 int cluster_use_endpoints(struct cluster *c);
 
 /* Whether no node has data yet. */

@@ -39,11 +39,13 @@ struct node {
     int64_t pid; /* 0: it does not run */
     bool ours;   /* a child of this process */
     bool ready;
+    const char *listen_client; /* a node that was moved while it was down must be told */
+    const char *listen_peer;
 };
 
 struct run {
     struct cluster *cluster;
-    struct node nodes[CLIENT_ENDPOINTS_MAX];
+    struct node nodes[NODES_MAX];
     uint32_t count;
     sigset_t signals;
     bool stopping;
@@ -135,19 +137,18 @@ static int stop(struct run *r, bool ours)
 
 /* ---- Starting ---- */
 
-static int run_init(struct run *r, struct cluster *c)
+/* Finds the processes of the named nodes. Gives an enum cli_exit. */
+static int run_begin(struct run *r)
 {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD};
-    int code = cluster_use_endpoints(c);
-    *r = (struct run){.cluster = c, .count = c->cli->endpoints_count};
+    const struct cluster *c = r->cluster;
     for (uint32_t i = 0; i < r->count; i++) {
-        const struct config_member *m = &c->config->cluster.members[i];
-        r->nodes[i] = (struct node){m->name, m->id, cluster_pid(c, m->name), false, false};
+        r->nodes[i].pid = cluster_pid(c, r->nodes[i].name);
         if (r->nodes[i].pid < 0) {
             return cli_fail(c->cli, CLI_LOCAL,
                             "%s runs in another container or on another machine: use 'synod "
                             "cluster' there",
-                            m->name);
+                            r->nodes[i].name);
         }
     }
     (void) sigemptyset(&r->signals); /* these fail only for a signal that does not exist */
@@ -156,7 +157,7 @@ static int run_init(struct run *r, struct cluster *c)
     }
     (void) signal(SIGCHLD, SIG_DFL);
     (void) sigprocmask(SIG_BLOCK, &r->signals, NULL);
-    return code;
+    return CLI_OK;
 }
 
 static bool in_use(const struct config_address *a)
@@ -169,13 +170,15 @@ static bool in_use(const struct config_address *a)
 }
 
 /* Whoever listens where a node should would answer in its place, and look like this cluster. */
-static int check_addresses(struct run *r, const struct node *n)
+static int check_addresses(struct run *r, struct node *n)
 {
     struct cli *cli = r->cluster->cli;
     struct config *config = r->cluster->config;
     if (config_set_node(config, n->id, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
+    n->listen_client = cli_address(cli, "", &config->listen_client);
+    n->listen_peer = cli_address(cli, "", &config->listen_peer);
     const struct config_address *const addresses[] = {&config->listen_client, &config->listen_peer};
     for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
         for (uint32_t polls = 0; in_use(addresses[i]); polls++) {
@@ -197,13 +200,18 @@ static int spawn(struct run *r, struct node *n)
     const char *const args[] = {
         "synod",
         "serve",
-        "--init",
         "--config",
         cluster_path(c, "cluster", ".yaml"),
         "--node",
         n->name,
         "--data-dir",
         cluster_path(c, n->name, ""),
+        "--listen-client",
+        n->listen_client,
+        "--listen-peer",
+        n->listen_peer,
+        /* Founders that lost their data would begin a second cluster beside the later members. */
+        c->changed ? NULL : "--init",
         NULL,
     };
     posix_spawn_file_actions_t files;
@@ -344,12 +352,15 @@ static void tell_ready(struct run *r, uint32_t running)
     cli_print(cli,
               "\n  %s put greeting hello\n  %s get greeting\n  %s status\n"
               "  etcdctl --endpoints $SYNOD_ENDPOINTS get greeting\n"
-              "  %s cluster engine %s    # changes the engine while the cluster serves\n"
-              "  kill -9 %" PRId64 "    # %s dies; now put, get and status again\n"
-              "  %s cluster up --detach%s    # starts it again\n"
-              "  %s cluster down%s    # stops all nodes\n",
-              program, program, program, program, other, r->nodes[0].pid, r->nodes[0].name, program,
-              dir, program, dir);
+              "  %s cluster engine %s    # changes the engine while the cluster serves\n",
+              program, program, program, program, other);
+    if (running == r->count) {
+        cli_print(cli,
+                  "  kill -9 %" PRId64 "    # %s dies; now put, get and status again\n"
+                  "  %s cluster up --detach%s    # starts it again\n",
+                  r->nodes[0].pid, r->nodes[0].name, program, dir);
+    }
+    cli_print(cli, "  %s cluster down%s    # stops all nodes\n", program, dir);
 }
 
 /* Nodes that another command started, also in place of one of ours. */
@@ -386,8 +397,13 @@ static int watch(struct run *r)
 
 int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
 {
-    struct run r;
-    int code = run_init(&r, c);
+    int code = cluster_use_endpoints(c);
+    struct run r = {.cluster = c};
+    for (; code == CLI_OK && r.count < c->config->cluster.members_count; r.count++) {
+        const struct config_member *m = &c->config->cluster.members[r.count];
+        r.nodes[r.count] = (struct node){.name = m->name, .id = m->id};
+    }
+    code = code != CLI_OK ? code : run_begin(&r);
     if (code != CLI_OK) {
         return code;
     }
@@ -424,8 +440,12 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
 
 int cluster_stop(struct cluster *c)
 {
-    struct run r;
-    int code = run_init(&r, c);
+    const char *names[NODES_MAX];
+    struct run r = {.cluster = c, .count = cluster_directories(c, names)};
+    for (uint32_t i = 0; i < r.count; i++) {
+        r.nodes[i].name = names[i];
+    }
+    int code = run_begin(&r);
     if (code == CLI_OK && look(&r, false) == 0) {
         cli_note("no node of %s runs", c->dir);
     }

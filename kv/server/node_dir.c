@@ -18,7 +18,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 
-enum { CARD_VERSION = 1 };
+enum { CARD_VERSION = 1, CARD_INVITED = 1, CARD_MOVED = 2 };
 
 /* ---- The card */
 
@@ -72,7 +72,9 @@ static bool card_decode(struct node_card *card)
         c->members.ids[c->members.count++] = (uint32_t) reader_varint(&in);
         get_key(&in, &c->keys[i]);
         c->attributes[i].suffrage = reader_u8(&in);
-        c->attributes[i].invited = reader_u8(&in) != 0;
+        uint8_t flags = reader_u8(&in);
+        c->attributes[i].invited = (flags & CARD_INVITED) != 0;
+        c->attributes[i].moved = (flags & CARD_MOVED) != 0;
         c->attributes[i].name = get_text(&in);
         c->attributes[i].peer = get_text(&in);
         c->attributes[i].client = get_text(&in);
@@ -95,7 +97,7 @@ void node_card_set(struct node_card *card, const struct configuration *members)
         put_number(card, members->members.ids[i]);
         put(card, members->keys[i].bytes, NODE_KEY_SIZE);
         put_number(card, m->suffrage);
-        put_number(card, m->invited);
+        put_number(card, (m->invited ? CARD_INVITED : 0U) | (m->moved ? CARD_MOVED : 0U));
         put_text(card, m->name);
         put_text(card, m->peer);
         put_text(card, m->client);

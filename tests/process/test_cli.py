@@ -458,6 +458,42 @@ def test_cluster_up_keeps_the_data_of_nodes_in_another_container():
         assert l.pid("n1") and os.path.exists(os.path.join(l.dir, "n1", "log", "CURRENT"))
 
 
+def test_cluster_follows_its_members():
+    with Local() as l:
+        def ask(*args):
+            return synod(*args, "--endpoints", l.endpoints)
+
+        def change(*args):
+            return wait_for(lambda: ask("member", *args).stdout, "the change").decode()
+
+        expect(l.up("--nodes", "1"), OK)
+        expect(ask("put", "a", "1"), OK)
+        nodes = []
+        for name, port in (("n2", l.port + 2), ("n3", l.port + 4)):
+            said = change("add", "--peer", f"127.0.0.1:{port + 1}", "--client", f"127.0.0.1:{port}")
+            nodes.append(subprocess.Popen([SYNOD, *said.splitlines()[-1].split()[1:], "--data-dir", name],
+                                          cwd=l.dir, stderr=subprocess.DEVNULL))
+        wait_for(lambda: b"3 of 3 voters" in ask("member", "list").stdout, "three voters")
+        change("update", "n1", "--client", moved := f"127.0.0.1:{free_ports(1)[0]}")
+        expect(l.down(), OK)
+        assert [node.wait(20) for node in nodes] == [0, 0]
+        shutil.copytree(os.path.join(l.dir, "n2"), os.path.join(l.dir, "n2.copy"))
+        up = expect(l.up("--nodes", "1"), OK).stdout.decode()
+        assert "3 nodes are ready" in up and moved in up, up
+        expect(l.down(), OK)
+
+        shutil.rmtree(os.path.join(l.dir, "n1"))  # the only founder must not begin a second cluster
+        up = l.up("--nodes", "1")
+        assert b"has no data" in up.stderr and b"2 nodes are ready" in up.stdout, up
+        assert b"kill -9 0" not in up.stdout
+        change("remove", "n1")
+        wait_for(lambda: l.status().returncode == OK, "status to forget n1")
+        expect(ask("get", "a"), OK, "a\n1\n")
+        expect(l.down(), OK)
+        expect(l.up("--nodes", "1", "--fresh"), OK)
+        assert sorted(os.listdir(l.dir)) == ["cluster.yaml", "n1", "n1.log", "n2.copy"]
+
+
 def test_cluster_finds_a_node_that_was_started_by_hand():
     with Local() as l:
         expect(l.up("--nodes", "1"), OK)
