@@ -334,7 +334,7 @@ const struct cli_command cli_cluster_up = {
         "shows them. Then it watches the nodes it started: it reports one that ends, and Ctrl-C\n"
         "stops them. Without --config, --nodes and --engine it starts the cluster in DIR.\n"
         "A cluster with data keeps the engine it ran last; 'synod cluster engine' changes it.\n"
-        "The command follows changes of the members. Let a new one join with --data-dir DIR/NAME.\n",
+        "It follows changes of the members. Let a new one join with --data-dir DIR/NAME.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
                 "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",

@@ -114,6 +114,13 @@ static void print_change(struct cli *cli, const struct order *o)
     }
     print_room(cli, "before:", o->after->before);
     print_room(cli, "after:", o->after->after);
+    const Api__ConfigurationMember *now = member_by_id(o->after, o->request.member);
+    if (o->request.kind == API__CHANGE_REQUEST__KIND__UPDATE && !o->request.dry_run &&
+        now != NULL && !now->invited &&
+        (o->request.peer[0] != '\0' || o->request.client[0] != '\0')) {
+        cli_print(cli, "Start that node again, and add: --listen-peer %s --listen-client %s\n",
+                  now->peer, now->client);
+    }
 }
 
 /* False: a later change has taken the invitation back. */
@@ -155,7 +162,8 @@ static int tell(struct cli *cli, struct order *o)
     } else {
         print_change(cli, o);
         if (invited) {
-            cli_print(cli, "Run this on the new machine. It holds a secret that works once:\n");
+            cli_print(cli, "Run this on the new machine, and add --data-dir DIR. "
+                           "It holds a secret that works once:\n");
             cli_print_bytes(cli, buf_bytes(&command));
             cli_print(cli, "\n");
         }
@@ -264,7 +272,7 @@ const struct cli_command cli_member_remove = {
         "The node finishes its calls and ends; its data directory cannot serve again. A standby\n"
         "that has caught up takes its vote in the same change. The cluster refuses if it would\n"
         "survive fewer failures afterwards. It counts only the members that answer, so you can\n"
-        "always remove a dead one.\n",
+        "remove a dead one as long as a majority of the voters runs.\n",
     .examples = "  synod member remove n3 --dry-run\n"
                 "  synod member remove 5 --force\n",
     .flags_count = F_FORCE + 1,
@@ -320,7 +328,7 @@ const struct cli_command cli_member_update = {
     .summary = "change the addresses or the name of a member",
     .description =
         "For a node that moves with its data. Stop it, run this command, and start it with the\n"
-        "new addresses. The other members dial those at once, whatever their files say.\n",
+        "flags that this prints. The others dial it there at once, whatever their files say.\n",
     .examples = "  synod member update n2 --peer 10.0.1.2:2380 --client 10.0.1.2:2379\n",
     .flags_count = F_NAME + 1,
     .run = run_update,

@@ -449,6 +449,14 @@ static int run_serve(struct cli *cli, const struct cli_args *args)
         dir != NULL && (node_dir_has(dir, "members") || node_dir_has(dir, "joining/members") ||
                         (path == NULL && node_dir_has(dir, "log")));
     bool joined = !args->values[SERVE_CHECK].set && (used || s.options.join != NULL);
+    if (path == NULL && dir != NULL && !used && s.options.join == NULL) {
+        return cli_fail(
+            cli, CLI_USAGE,
+            "data directory %s has no data; correct the path, or mount its disk; if the "
+            "data is lost, run 'synod member replace NAME'; for a new node, "
+            "--config FILE is needed, or --join",
+            dir);
+    }
     if (path == NULL && (!joined || args->values[SERVE_NODE].set)) {
         return cli_fail(cli, CLI_USAGE,
                         "--config FILE is needed, or --join, or only the --data-dir of a member; "
@@ -473,11 +481,11 @@ const struct cli_command cli_serve = {
         "second\nsignal stops at once. One configuration file describes the whole cluster and "
         "is the same on\nall nodes. The log goes to stderr.\n\n"
         "A new cluster begins when all its members are up and list the same members; "
-        "from then on a\nmajority is enough. --init may stay in the command of a cluster of "
+        "from then on a\nmajority is enough. --init may stay in the command if the file lists "
         "several: the others refuse a\nnode that comes back empty, because it has forgotten its "
         "votes and promises. But members who all\ncome back empty begin a new cluster, so start "
         "them only when their disks are mounted.\n\n"
-        "A cluster of one begins at once: give --init only the first time, or a disk that is not "
+        "A sole founder begins at once: give --init only the first time, or a disk that is not "
         "mounted\nlooks like a new, empty store. Give --data-dir, too: the default path holds the "
         "names of cluster and\nnode, so a renamed node would start in an empty directory.\n\n"
         "A later member starts with the command that 'synod member add' or 'replace' prints. "

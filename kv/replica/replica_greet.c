@@ -48,18 +48,19 @@ static const char *engine_text(uint8_t id)
 static int check_places(const struct replica *r, const struct peer_hello *h, uint32_t dialled,
                         struct buf *why)
 {
+    const char *remedy =
+        h->known == 0 && r->roster.newest.number == 0
+            ? "correct the addresses in the configuration"
+            : "that passes if one has replaced the other; else correct the addresses";
     if (dialled != 0 && h->from != dialled) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u answers at the address of node %u; correct the addresses in "
-                              "the configuration",
-                              h->from, dialled));
+        ERR_IGNORE(buf_printf(why, "node %u answers at the address of node %u; %s", h->from,
+                              dialled, remedy));
         return ERR_MISMATCH;
     }
     if (h->to != 0 && h->to != r->self) {
         ERR_IGNORE(buf_printf(why,
-                              "node %u dialled node %u and reached this node, which is node %u; "
-                              "correct the addresses in the configuration",
-                              h->from, h->to, r->self));
+                              "node %u dialled node %u and reached this node, which is node %u; %s",
+                              h->from, h->to, r->self, remedy));
         return ERR_MISMATCH;
     }
     if (h->from == r->self) {

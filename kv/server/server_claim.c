@@ -214,7 +214,8 @@ static void tell(uv_timer_t *timer)
     for (uint32_t i = 0; i < c->contacts_count; i++) {
         ERR_IGNORE(buf_printf(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason));
     }
-    DIAG_WARN("waiting to join the cluster: %.*sstart the members that are down; trying again",
+    DIAG_WARN("waiting to join the cluster: %.*sthese must be the peer addresses of members, "
+              "and a majority must run; trying again",
               (int) line.size, (const char *) line.data);
     buf_release(&line);
     c->pending = false; /* another node may have taken the invitation meanwhile */

@@ -78,6 +78,12 @@ void server_members_dial(struct server *s)
 
 /* ---- What the log says */
 
+/* Whether the node may already listen at an address that has changed from `was` to `is`. */
+static bool listens(const char *listen, const char *was, const char *is)
+{
+    return strcmp(was, is) == 0 || (listen[0] != '\0' && strcmp(listen, was) != 0);
+}
+
 static void log_member(const struct server *s, uint32_t id, const struct member_attributes *was,
                        const struct member_attributes *is)
 {
@@ -90,9 +96,12 @@ static void log_member(const struct server *s, uint32_t id, const struct member_
     } else if (votes && was->suffrage != SUFFRAGE_VOTER) {
         DIAG_INFO("node %u (%s) is promoted: it votes", id, is->name);
     } else if (strcmp(was->peer, is->peer) != 0 || strcmp(was->client, is->client) != 0) {
-        DIAG_INFO("node %u (%s) has moved: peers reach it at %s, clients at %s%s", id, is->name,
-                  is->peer, is->client,
-                  id == s->data.id ? "; restart this node, so that it listens there" : "");
+        DIAG_INFO("node %u (%s) has moved: peers reach it at %s, clients at %s", id, is->name,
+                  is->peer, is->client);
+        if (id == s->data.id && (!listens(s->options->listen_peer, was->peer, is->peer) ||
+                                 !listens(s->options->listen_client, was->client, is->client))) {
+            DIAG_WARN("this node still listens where it did; restart it at its new addresses");
+        }
     }
 }
 
@@ -136,6 +145,11 @@ void server_members_note(struct server *s)
         log_file(s->options->replica.file, now);
     } else {
         log_change(s, &card->members, now);
+    }
+    if (s->options->create && s->options->replica.consensus.members.count == 1 &&
+        card->members.members.count <= 1 && now->members.count > 1) {
+        DIAG_WARN("do not start this node with --init again: its file lists only itself, so on an "
+                  "empty disk it would begin a second cluster");
     }
     card->id = s->data.id;
     card->identity = *logstore_identity(s->data.log);

@@ -189,10 +189,21 @@ static int check_ticket(const struct server *s, const struct configuration *memb
     if (!ours || (name[0] != '\0' && strcmp(name, s->name) != 0)) {
         return server_not_ours(s, s->name, logstore_identity(s->data.log)->name, error);
     }
-    DIAG_INFO(
-        "%s holds the data of node %u; --join counts only if the cluster has removed that node",
-        s->options->data_dir, s->data.id);
+    if (s->data.incarnation > 1) { /* else this very command has made the data */
+        DIAG_INFO(
+            "%s holds the data of node %u; --join counts only if the cluster has removed that node",
+            s->options->data_dir, s->data.id);
+    }
     return OK;
+}
+
+static void warn_unused(const char *flag, const char *given, const char *real)
+{
+    if (given[0] != '\0' && strcmp(given, real) != 0) {
+        DIAG_WARN("--%s %s does not count: this node knows its address as %s; 'synod member "
+                  "update' changes that, and --listen-%s says where to listen",
+                  flag, given, real, flag);
+    }
 }
 
 /* Name and addresses of this member. One that is removed finds them in its card. */
@@ -206,7 +217,12 @@ static int find_self(struct server *s, struct buf *error)
     }
     (void) snprintf(s->name, sizeof s->name, "%s", self->name); /* it fits */
     int err = s->options->join != NULL ? check_ticket(s, members, error) : OK;
-    return err != OK ? err : server_listen_find(s, self, error);
+    if (err != OK) {
+        return err;
+    }
+    warn_unused("peer", s->options->self.peer, self->peer);
+    warn_unused("client", s->options->self.client, self->client);
+    return server_listen_find(s, self, error);
 }
 
 int server_open(struct server *s, struct buf *error)

@@ -474,8 +474,11 @@ def test_cluster_follows_its_members():
             nodes.append(subprocess.Popen([SYNOD, *said.splitlines()[-1].split()[1:], "--data-dir", name],
                                           cwd=l.dir, stderr=subprocess.DEVNULL))
         wait_for(lambda: b"3 of 3 voters" in ask("member", "list").stdout, "three voters")
-        change("update", "n1", "--client", moved := f"127.0.0.1:{free_ports(1)[0]}")
+        moved = f"127.0.0.1:{free_ports(1)[0]}"
+        assert f"--listen-client {moved}" in change("update", "n1", "--client", moved)
         expect(l.down(), OK)
+        with open(os.path.join(l.dir, "n1.log")) as log:
+            assert log.read().count("do not start this node with --init") == 1
         assert [node.wait(20) for node in nodes] == [0, 0]
         shutil.copytree(os.path.join(l.dir, "n2"), os.path.join(l.dir, "n2.copy"))
         up = expect(l.up("--nodes", "1"), OK).stdout.decode()
