@@ -16,8 +16,9 @@ static struct engine *create(void)
 
 static void start(struct engine *e, const struct hard_state *hard)
 {
-    (void) e;
-    (void) hard; /* the facade holds it */
+    engine_trace(e, (struct trace_event){.kind = TRACE_START,
+                                         .epoch = hard->epoch,
+                                         .index = log_last(e->log)});
 }
 
 static void destroy(struct engine *e)

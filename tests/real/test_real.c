@@ -202,6 +202,7 @@ TEST(test_real_new_member_obeys_its_links)
     assert_green(&b);
     assert_true(joined_us(&b, 1) >= 2000000);
     assert_true(joined_us(&b, 5) >= 4000000);
+    assert_true(events(&b, TRACE_START, NULL) > events(&b, TRACE_BEGIN, NULL)); /* observers, too */
     assert_true(b.record.result.counts[COUNT_REFUSED] >= 2);
     assert_int_equal(b.record.result.counts[COUNT_JOINS], 1);
     assert_int_equal(b.record.result.counts[COUNT_REMOVED], 1);
