@@ -148,10 +148,8 @@ static void check_promotion(struct observer *o, const struct obs_era *era,
     bool by_name = asks(change, CHANGE_PROMOTE, n);
     bool due =
         was == SUFFRAGE_STAGING || (was == SUFFRAGE_STANDBY && era->next->voters.count % 2 == 1);
-    (void) (MEMBER_RULE(o,
-                        n->reached >= era->configuration.number ||
-                            (by_name && change->rules == RULES_FORCE),
-                        "C6", n, "gets a vote before it has caught up") &&
+    (void) (MEMBER_RULE(o, n->reached >= era->configuration.number, "C6", n,
+                        "gets a vote before it has caught up") &&
             MEMBER_RULE(o, by_name || due, "C6", n,
                         "gets a vote unasked, as a learner or for an even number of voters"));
 }
