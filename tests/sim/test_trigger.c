@@ -275,3 +275,18 @@ TEST(test_trigger_snapshot_strikes_sender_and_receiver)
     assert_due(SECOND, "1s crash 2; 1s isolate 3; 1s power-loss 4");
     end();
 }
+
+TEST(test_trigger_read_strikes_the_observer)
+{
+    begin("when observer reads crash it\n");
+    struct trace_event ask = {.time_us = SECOND,
+                              .kind = TRACE_RECEIVE,
+                              .node = 2,
+                              .message = MSG_REPLICA_READ};
+    trigger_event(&trigger, &ask);
+    ask.kind = TRACE_SEND;
+    ask.node = 3;
+    trigger_event(&trigger, &ask);
+    assert_due(SECOND, "1s crash 3");
+    end();
+}

@@ -122,6 +122,7 @@ enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_R
     X(CHUNK_LEAVES, "chunk leaves")                                                                \
     X(CHUNK_ARRIVES, "chunk arrives")                                                              \
     X(INSTALLS, "snapshot installs")                                                               \
+    X(OBSERVER_READS, "observer reads")                                                            \
     X(COMMIT, "commit COUNT")                                                                      \
     X(WRITES, "writes COUNT")
 

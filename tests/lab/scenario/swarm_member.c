@@ -7,7 +7,7 @@
 #include "tests/lab/scenario/scenario_step.h"
 #include "tests/lab/scenario/swarm_internal.h"
 
-enum { MEMBERS_PERCENT = 35, OCCASIONS_MAX = 10 };
+enum { MEMBERS_PERCENT = 35, OCCASIONS_MAX = 10, READS_MAX = 24 };
 
 struct guess {
     bool member[SCENARIO_NODES_MAX + 1];
@@ -95,6 +95,25 @@ static void replace_lost(struct swarm *w)
     }
 }
 
+/* An observer restarts while its read point is under way (R9). */
+static void aim_at_reads(struct swarm *w)
+{
+    struct scenario_step step = {.at_us = w->begin_us, .kind = STEP_CRASH, .a = SCENARIO_NODE_IT};
+    step.when.kind = WHEN_OBSERVER_READS;
+    step.when.times = (uint32_t) swarm_draw(w, 2, READS_MAX);
+    step.for_us = 1;
+    step.when.after_us = w->s->delay.max;
+    swarm_emit(w, step);
+    step.kind = STEP_PAUSE; /* the voter may need this node for its answer */
+    step.for_us = 8 * swarm_moment(w);
+    step.when.after_us = 0;
+    for (step.a = 1; step.a <= w->s->nodes; step.a++) {
+        if (swarm_chance(w, 50)) {
+            swarm_emit(w, step);
+        }
+    }
+}
+
 void swarm_members(struct swarm *w)
 {
     struct scenario *s = w->s;
@@ -131,4 +150,7 @@ void swarm_members(struct swarm *w)
         }
     }
     replace_lost(w);
+    if (!old && swarm_chance(w, 25)) {
+        aim_at_reads(w);
+    }
 }

@@ -189,6 +189,8 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
     case TRACE_RECEIVE:
         if (event->message == MSG_REPLICA_CHUNK) {
             fire(t, event->kind == TRACE_SEND ? WHEN_CHUNK_LEAVES : WHEN_CHUNK_ARRIVES, &h);
+        } else if (event->message == MSG_REPLICA_READ && event->kind == TRACE_SEND) {
+            fire(t, WHEN_OBSERVER_READS, &h);
         }
         break;
     case TRACE_INSTALL:

@@ -30,6 +30,7 @@
  *                      a node sends, or receives, a part of a snapshot
  *     snapshot installs
  *                      a node hands out the write that switches to a snapshot
+ *     observer reads   an observer asks a voter for a read point
  *     commit C         an index of C or more is committed somewhere; the k-th time: k * C
  *     writes C         that many writes have been answered; the k-th time: k * C
  *
