@@ -46,6 +46,9 @@ struct run_member {
     bool invited;
 };
 
+/* Is it there, and a voter? */
+bool run_votes(const struct run_member *m);
+
 /* What a node says of a configuration. A world lists the members at least when it answers a
  * change that only reads, and through run_configuration before each run_status. */
 struct run_configuration {

@@ -17,7 +17,7 @@ const struct run_member *run_member(const struct run *r, uint32_t node)
     return &run_members(r, r->newest)[node];
 }
 
-static bool votes(const struct run_member *m)
+bool run_votes(const struct run_member *m)
 {
     return m->id != 0 && m->suffrage == SUFFRAGE_VOTER;
 }
@@ -112,11 +112,11 @@ bool run_majority(const struct run *r)
     }
     const struct run_member *members = run_members(r, number);
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        bool good = votes(&members[i]) && members[i].id == r->nodes[i].id && counts(r, i);
+        bool good = run_votes(&members[i]) && members[i].id == r->nodes[i].id && counts(r, i);
         if (i == hub && !good) {
             return false;
         }
-        voters += votes(&members[i]) ? 1 : 0;
+        voters += run_votes(&members[i]) ? 1 : 0;
         there += good ? 1 : 0;
     }
     return there > voters / 2;
@@ -128,7 +128,7 @@ const char *run_members_owed(const struct run *r)
     uint32_t voters = 0;
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         const struct run_node *n = &r->nodes[i];
-        voters += votes(run_member(r, i)) ? 1 : 0;
+        voters += run_votes(run_member(r, i)) ? 1 : 0;
         if (n->up && run_is_member(r, i)) {
             running[run_member(r, i)->suffrage]++;
         } else if (n->up && !(n->known && n->status.stranded)) {

@@ -65,19 +65,23 @@ static uint64_t turn_over(struct swarm *w, struct guess *g, uint64_t at_us)
     return at_us;
 }
 
-/* A newcomer loses its disk, and shows its ticket again with another key (C12). */
-static void join_twice(struct swarm *w, uint32_t node, uint64_t at_us)
+/* A node loses its log and heals, or its disk and shows its ticket again with another key (C12).
+ * Often that happens while it joins. */
+static void lose_again(struct swarm *w, uint32_t node, uint64_t at_us)
 {
-    struct scenario_step step = {.at_us = at_us, .kind = STEP_REPLACE, .a = node};
-    ask(w, step, 75);
-    step.at_us += swarm_magnitude(w, 2 * swarm_moment(w), 4 * w->election_us);
-    if (step.at_us < w->end_us) {
-        swarm_add(w, (struct scenario_step){.at_us = step.at_us,
-                                            .kind = STEP_CRASH,
-                                            .a = node,
-                                            .for_us = swarm_draw(w, 1, swarm_moment(w))});
-        step.kind = STEP_DISK_WIPE;
+    if (swarm_chance(w, 50)) {
+        ask(w, (struct scenario_step){.at_us = at_us, .kind = STEP_REPLACE, .a = node}, 75);
+    }
+    at_us += swarm_magnitude(w, 2 * swarm_moment(w), 4 * w->election_us);
+    struct scenario_step step = {.at_us = at_us, .kind = STEP_CRASH, .a = node};
+    step.for_us = swarm_draw(w, 1, swarm_moment(w));
+    if (at_us < w->end_us) {
+        bool heals = swarm_chance(w, 60);
         swarm_add(w, step);
+        swarm_add(w, (struct scenario_step){.at_us = at_us,
+                                            .kind = heals ? STEP_DISK_LOSE : STEP_DISK_WIPE,
+                                            .what = heals ? SCENARIO_FILE_LOG : 0,
+                                            .a = node});
     }
 }
 
@@ -122,11 +126,10 @@ void swarm_members(struct swarm *w)
     if (!swarm_chance(w, MEMBERS_PERCENT) || s->nodes == 1) {
         return;
     }
-    /* Only the peers that an old image knows can tell that it is old. So they stay until then. */
-    bool old = w->reserved_us != 0;
-    uint64_t at_us = old ? w->reserved_at_us : w->begin_us;
+    bool old = w->reserved_us != 0; /* no other disk is lost then */
+    uint64_t at_us = w->begin_us;
     s->options[OPTION_HEAL] = swarm_chance(w, 75);
-    s->spare = old || swarm_chance(w, 50) ? 0 : (uint32_t) swarm_draw(w, 1, s->nodes - 1);
+    s->spare = swarm_chance(w, 50) ? 0 : (uint32_t) swarm_draw(w, 1, s->nodes - 1);
     for (uint32_t i = 1; i <= s->nodes; i++) {
         g.member[i] = i <= scenario_founders(s);
         if (!g.member[i] && swarm_chance(w, 67)) {
@@ -141,13 +144,17 @@ void swarm_members(struct swarm *w)
         for (uint64_t k = swarm_draw(w, 0, aimed_max); k > 0; k--) {
             swarm_aim(w, at_us);
         }
-        if (w->victim[node] && !old && swarm_chance(w, 50)) {
-            join_twice(w, node, at_us);
+        if (w->victim[node] && !old && swarm_chance(w, 75)) {
+            lose_again(w, node, at_us);
         } else if (s->nodes > 3 && swarm_chance(w, 15)) {
             at_us = turn_over(w, &g, at_us);
         } else {
             change(w, &g, node, at_us);
         }
+    }
+    if (swarm_chance(w, 50)) { /* those who heal have to finish it (R11) */
+        at_us = w->end_us - swarm_magnitude(w, swarm_moment(w), 2 * w->election_us);
+        change(w, &g, swarm_node(w), at_us);
     }
     replace_lost(w);
     if (!old && swarm_chance(w, 25)) {

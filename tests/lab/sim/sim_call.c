@@ -26,7 +26,7 @@ static void judge_room(struct sim *sim, const struct call *call, const struct re
     struct room heard = {0};
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
         uint32_t id = members[i].id;
-        if (id != 0 && members[i].suffrage == SUFFRAGE_VOTER) {
+        if (run_votes(&members[i])) {
             heard.voters++;
             heard.ready += id == n->id || n->heard_us[id] >= call->asked_us ? 1 : 0;
         }

@@ -22,9 +22,23 @@ static void save(struct node *n)
     n->saved_key = n->key;
 }
 
-static bool restore(struct node *n)
+/* D9: only peers can tell that an image is old, and a voter that is alone asks nobody. */
+static bool was_alone(const struct sim *sim, const struct node *n)
 {
-    if (n->saved == NULL || n->claim.made) {
+    bool alone = false;
+    for (uint32_t number = 0; number <= sim->newest.number && !alone; number++) {
+        const struct run_member *members = run_members(sim->run, number);
+        alone = sim->scenario->nodes > 1;
+        for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+            alone = alone && (members[i].id == n->id || !run_votes(&members[i]));
+        }
+    }
+    return alone;
+}
+
+static bool restore(const struct sim *sim, struct node *n)
+{
+    if (n->saved == NULL || n->claim.made || was_alone(sim, n)) {
         return false;
     }
     sim_disk_restore(n->disk, n->saved);
@@ -118,7 +132,7 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
         return wipe(sim, n);
     default:
         ASSERT(step->kind == STEP_DISK_RESTORE);
-        return restore(n);
+        return restore(sim, n);
     }
 }
 
