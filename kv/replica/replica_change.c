@@ -308,10 +308,11 @@ static bool hands_over(struct replica *r, const struct configuration *next)
         next->number != r->configuration + 1) {
         return false;
     }
-    for (uint32_t i = 0; i < r->peers_count && r->successor_epoch != r->epoch; i++) {
+    for (uint32_t i = 0; i < r->peers_count && r->handed_over_for != next->number; i++) {
         const struct peer *peer = &r->peers[i];
         if (configuration_votes(next, peer->id) && replica_ready(r, peer) &&
             replica_hand_over(r, peer->id)) {
+            r->handed_over_for = next->number;
             replica_mark(r, MARK_MEMBER_HANDS_OVER);
         }
     }

@@ -369,6 +369,7 @@ struct replica {
     uint32_t successor;       /* whom the lead was handed to last; 0 nobody */
     uint64_t successor_epoch; /* in which epoch */
     uint64_t successor_until_us;
+    uint32_t handed_over_for; /* the configuration that was to remove this node then */
 
     /* Output. */
     struct list out_messages;
