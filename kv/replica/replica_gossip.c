@@ -109,7 +109,9 @@ void replica_gossip_send(struct replica *r)
         m->reject = r->stopping;
         m->pos.index = log_trimmed(r->log).index;
         m->ctx = r->roster.settled;
-        m->hint = (struct log_pos){.index = r->leader, .epoch = r->epoch};
+        /* An observer that is not heard here must take its calls elsewhere. */
+        m->hint.index = replica_silent(r, &r->peers[i]) ? 0 : r->leader;
+        m->hint.epoch = r->epoch;
         replica_send(r, m);
     }
 }
