@@ -193,9 +193,8 @@ static uint32_t choose_node(struct run *r, struct run_client *c)
     uint32_t id = (uint32_t) rng_between(&c->rng, 1, nodes);
     for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
         bool core = !strict || r->scenario->core[id];
-        bool serves = r->nodes[id].up && run_is_member(r, id);
         bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
-        if (core && (strict || r->stopping ? serves : known)) {
+        if (core && (strict || r->stopping ? run_serves(r, id) : known)) {
             break;
         }
     }

@@ -207,6 +207,7 @@ const struct run_member *run_member(const struct run *r, uint32_t node); /* as l
 bool run_is_member(const struct run *r, uint32_t node); /* does it have that member's id? */
 /* The change has won: the operator switches the machine off, or lets it join. */
 void run_member_changed(struct run *r, const struct run_operator *o);
+bool run_serves(const struct run *r, uint32_t node); /* must it answer, once it has healed? */
 /* Are the nodes that heal a quorum of the newest configuration that one of them runs? If not,
  * "safely unavailable" is the right answer. */
 bool run_majority(const struct run *r);

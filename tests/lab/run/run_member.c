@@ -101,6 +101,15 @@ static bool counts(const struct run *r, uint32_t node)
     return (n->up || n->restart_us != UINT64_MAX) && heals && !empty;
 }
 
+/* A leader moves for a voter that cannot reach it (consensus/reach.h), but not for an observer. */
+bool run_serves(const struct run *r, uint32_t node)
+{
+    bool apart = engine_has_leader(run_engine(r)) &&
+                 (r->links[node][r->leader].cut || r->links[r->leader][node].cut);
+    return r->nodes[node].up && run_is_member(r, node) &&
+           (run_votes(run_member(r, node)) || !apart);
+}
+
 bool run_majority(const struct run *r)
 {
     uint32_t hub = r->scenario->hub;
