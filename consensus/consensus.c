@@ -299,6 +299,13 @@ bool consensus_epoch_believed(struct consensus *c, uint64_t epoch)
     return epoch <= c->epoch_limit;
 }
 
+/* The rounds of another configuration are measured like those of this one. */
+bool consensus_label_believed(struct consensus *c, const struct snapshot_label *label)
+{
+    uint64_t rounds = u64_max(epoch_local(label->epoch), epoch_local(label->pos.epoch));
+    return consensus_epoch_believed(c, epoch_first(c->border.count) + rounds);
+}
+
 bool consensus_numbers_valid(struct consensus *c, const struct message *m)
 {
     const struct engine *e = c->engine;

@@ -220,6 +220,9 @@ void consensus_pull(struct consensus *c, uint32_t from);
  * engine runs: ask again. */
 uint64_t consensus_last_epoch(const struct consensus *c, uint32_t number);
 
+/* Ask before taking a snapshot: may its epochs get in? As with messages, the limit rises slowly. */
+bool consensus_label_believed(struct consensus *c, const struct snapshot_label *label);
+
 /* Adds, as an entry, the encoded stop-sign that ended this earlier configuration (asserted). */
 void consensus_add_stop_sign(const struct consensus *c, uint32_t number, struct message *m);
 

@@ -160,6 +160,15 @@ static void ask(struct replica *r)
     in->ask_us = r->now_us + (r->options.consensus.resend_us << u64_min(in->asks++, 2));
 }
 
+/* A snapshot is of use only while a log has the entries behind it. If the logs have outrun the last
+ * one, the same rate would fail again. */
+static uint64_t rate(const struct replica *r)
+{
+    const struct install *in = &r->install;
+    bool hurry = replica_peer(r, in->from)->trimmed > u64_max(in->hurry_index, log_commit(r->log));
+    return doubled(r->options.snapshot_rate, hurry ? DOUBLINGS_MAX : in->in_a_row);
+}
+
 static bool signs_take(struct snapshot_label *label, const struct message *m)
 {
     for (uint32_t i = 0; i < m->entries_count; i++) {
@@ -191,10 +200,12 @@ void replica_chunk_receive(struct replica *r, const struct message *m)
         in->life = life;
         in->label.pos = m->pos;
         in->label.epoch = m->epoch;
+        in->hurry_index = (replica_peer(r, m->from)->trimmed + m->pos.index) / 2;
     }
     bool rows = m->entries_count == 1 && m->entries[0].value->kind == VALUE_CHUNK &&
                 m->entries[0].value->bytes.size > 0;
-    if (m->reject || life != in->life || (!rows && !signs_take(&in->label, m))) {
+    if (m->reject || life != in->life || (!rows && !signs_take(&in->label, m)) ||
+ (m->last == 0 && !consensus_label_believed(r->consensus, &in->label))) {
         give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         return;
     }
@@ -212,9 +223,7 @@ void replica_chunk_receive(struct replica *r, const struct message *m)
     job->last = m->commit != 0;
     in->stage = INSTALL_WRITING;
     in->bytes += job->chunk->bytes.size;
-    /* If the logs have outrun the last snapshot, the same rate would fail again. */
-    uint64_t rate = doubled(r->options.snapshot_rate, in->in_a_row);
-    in->ask_us = in->asked_us + job->chunk->bytes.size * 1000000 / rate;
+    in->ask_us = in->asked_us + job->chunk->bytes.size * 1000000 / rate(r);
 }
 
 /* The switch. */

@@ -173,6 +173,7 @@ struct install {
     uint64_t commit;    /* at the last round of gossip */
     uint32_t stalls;    /* rounds for which it has not moved */
     struct snapshot_label label;
+    uint64_t hurry_index; /* half the way from the start of the sender's log to the label */
     struct state *state; /* from COMPLETE on */
     uint64_t write;      /* LOGGING: its id; 0 until the engine hands it over */
     uint64_t count;

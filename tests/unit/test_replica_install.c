@@ -26,20 +26,25 @@ static void gossip(uint32_t peer, uint64_t trimmed, uint32_t rounds)
     }
 }
 
-/* Node 3 is asked, and its first chunk comes. */
-static void start_writing(void)
+/* Node 3 was asked for a chunk, and answers. */
+static void chunk_comes(struct log_pos pos)
 {
     static const uint8_t rows[CHUNK];
-    node.options.snapshot_rate = CHUNK;
-    start();
-    gossip(3, FAR, 1);
     const struct message *ask = node_sent(MSG_REPLICA_CHUNK_ASK);
     assert_non_null(ask);
     struct entry chunk = {.index = 1, .value = value_new_chunk(bytes_of(rows, sizeof rows))};
-    assert_ok(node_hear(3, REPLICA_CHUNK, .ctx = ask->ctx, .pos = {FAR, 1}, .entries = &chunk,
+    assert_ok(node_hear(3, REPLICA_CHUNK, .ctx = ask->ctx, .last = ask->last, .pos = pos, .entries = &chunk,
                         .entries_count = 1));
     value_unref(chunk.value);
     node_turn();
+}
+
+static void start_writing(void)
+{
+    node.options.snapshot_rate = CHUNK;
+    start();
+    gossip(3, FAR, 1);
+    chunk_comes((struct log_pos){FAR + 100, 1});
 }
 
 static void written(int err)
@@ -67,6 +72,29 @@ TEST(test_replica_install_keeps_to_its_rate)
     assert_null(node_sent(MSG_REPLICA_CHUNK_ASK));
     node_pass(1);
     assert_non_null(node_sent(MSG_REPLICA_CHUNK_ASK));
+}
+
+TEST(test_replica_install_hurries_when_the_log_of_its_sender_nears_the_snapshot)
+{
+    start_writing();
+    written(OK);
+    for (uint64_t trimmed = 50; trimmed <= 51; trimmed++) {
+        node_pass(1000000);
+        assert_ok(node_hear(3, REPLICA_GOSSIP, .pos.index = FAR + trimmed, .applied = FAR + 200,
+                            .hash_index = FAR));
+        chunk_comes((struct log_pos){FAR + 100, 1});
+        written(OK);
+        node_pass(1000000 / 16);
+        assert_int_equal(node_sent(MSG_REPLICA_CHUNK_ASK) != NULL, trimmed > 50);
+    }
+}
+
+TEST(test_replica_install_with_an_absurd_epoch_is_given_up)
+{
+    start();
+    gossip(3, FAR, 1);
+    chunk_comes((struct log_pos){FAR, epoch_first(1) + (UINT64_C(1) << 46)});
+    assert_int_equal(node_status().snapshot_from, 0);
 }
 
 TEST(test_replica_install_outlasts_a_cut_but_not_a_dead_sender)
