@@ -83,7 +83,8 @@
     X(ERR_DIVERGED, -1005, "the state differs from that of the other nodes")                       \
     X(ERR_STALE, -1006, "the data directory is stale: it lacks writes that other nodes saw")       \
     X(ERR_EMPTY, -1007, "this node comes empty to a cluster that has data")                        \
-    X(ERR_FORKED, -1008, "another node has another configuration of the same number")
+    X(ERR_FORKED, -1008, "another node has another configuration of the same number")              \
+    X(ERR_STATE_DAMAGED, -1009, "the state database is damaged")
 
 #define ERR_ENUMERATOR(name, value, text) name = (value),
 

@@ -391,6 +391,23 @@ int consensus_install(struct consensus *c, const struct snapshot_label *label)
     return err;
 }
 
+int consensus_switch_state(struct consensus *c, struct log_pos pos)
+{
+    const struct log *log = c->engine->log;
+    ASSERT(!c->busy);
+    ASSERT(pos.index >= log_trimmed(log).index);
+    ASSERT(pos.index <= log_commit(log));
+    if (!running(c) || pos.index > log_stable(log)) {
+        return ERR_BUSY;
+    }
+    if (epoch_configuration(pos.epoch) > c->border.count) {
+        return ERR_INVALID;
+    }
+    engine_mark(c->engine, MARK_SNAPSHOT_BELOW_COMMIT);
+    consensus_writing(c->engine)->switches = true;
+    return OK;
+}
+
 int consensus_propose_change(struct consensus *c, const struct configuration *next)
 {
     (void) enter(c);

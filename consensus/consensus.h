@@ -235,6 +235,11 @@ void consensus_add_stop_sign(const struct consensus *c, uint32_t number, struct 
  */
 MUST_USE int consensus_install(struct consensus *c, const struct snapshot_label *label);
 
+/* The same for a caller without a state, whose snapshot lies between the log's trimmed position and
+ * commit (asserted). The engine goes on, and the next write only `switches`. Errors: ERR_BUSY (the
+ * log is not durable that far, or no engine runs), ERR_INVALID (an unknown configuration). */
+MUST_USE int consensus_switch_state(struct consensus *c, struct log_pos pos);
+
 /*
  * Proposes the stop-sign for `next` (change.h), with this node as the first leader if it stays a
  * voter. Only consensus_configuration tells which change won. Errors: those of consensus_propose;

@@ -129,6 +129,9 @@
     X(SNAPSHOT_WITHIN, "snapshot_within", MARK_ANY)                                                \
     X(SNAPSHOT_KEEPS_ENTRIES, "snapshot_keeps_entries", MARK_BOTH_PAXOS)                           \
     X(SNAPSHOT_ACROSS, "snapshot_across", MARK_ANY)                                                \
+    /* a node has lost its state, and its log is trimmed; it keeps that log under a snapshot */ \
+    X(REPLICA_STATELESS, "replica_stateless", MARK_ANY) \
+    X(SNAPSHOT_BELOW_COMMIT, "snapshot_below_commit", MARK_ANY) \
     X(SNAPSHOT_CHUNK_AGAIN, "snapshot_chunk_again", MARK_ANY)                                      \
     /* the sender is silent or has forgotten it; the log got there first */                        \
     X(SNAPSHOT_SENDER_LOST, "snapshot_sender_lost", MARK_ANY)                                      \

@@ -128,7 +128,8 @@ void log_write_truncate(struct log_write *w, uint64_t from)
 
 bool log_write_empty(const struct log_write *w)
 {
-    return !w->hard_set && w->truncate_from == 0 && w->entries_count == 0 && w->promises_count == 0;
+    return !w->hard_set && w->truncate_from == 0 && w->entries_count == 0 &&
+           w->promises_count == 0 && !w->switches;
 }
 
 const char *message_name(uint8_t type)

@@ -102,6 +102,7 @@ struct log_write {
     /* Owned. Not NULL: last of all the log drops everything up to the snapshot, keeps its
      * stop-signs, and names the other of the two state databases. */
     struct snapshot_label *snapshot;
+    bool switches; /* the log names the other state database, and drops nothing */
 };
 
 struct log_write *log_write_new(void);

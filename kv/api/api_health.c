@@ -31,6 +31,9 @@ const char *api_unhealthy(const struct api *a)
     if (status.snapshot_from != 0) {
         return "this node is catching up by a snapshot";
     }
+    if (status.stateless) {
+        return "this node has lost its state, and waits for a peer that has one";
+    }
     if (a->learner) {
         return "this node is a learner";
     }

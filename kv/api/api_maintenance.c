@@ -41,6 +41,8 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
                         "catching up: %" PRIu64 " MB of a snapshot from node %u",
                         status.snapshot_bytes / 1000000, status.snapshot_from); /* it fits */
         errors[response.n_errors++] = catching_up;
+    } else if (status.stateless) {
+        errors[response.n_errors++] = "state lost: waiting for a peer that has one";
     }
     response.storageversion = SYNOD_API_VERSION;
     response.synod_engine = PB_TEXT(engine_name(engine_by_id(c->engine)));

@@ -253,7 +253,6 @@ static void add_snapshot(struct logstore *s, struct log_cursors *at,
     for (uint32_t i = 0; i < label->signs_count; i++) {
         add_stop_sign(s, &label->signs[i]);
     }
-    put_number(s->batch, LOGROW_SNAPSHOTS, 0, ++at->snapshots);
 }
 
 /* Makes the batch durable, and `at` true. */
@@ -289,6 +288,9 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
         }
         if (w->snapshot != NULL) {
             add_snapshot(s, &at, w->snapshot);
+        }
+        if (w->snapshot != NULL || w->switches) {
+            put_number(s->batch, LOGROW_SNAPSHOTS, 0, ++at.snapshots);
         }
         hard = w->hard_set ? &w->hard : hard;
         entries += w->entries_count;

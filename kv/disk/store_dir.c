@@ -353,8 +353,7 @@ static int dir_remove(const char *path, struct buf *error)
     int rc = dir_lock(d, path, error);
     if (rc == OK) {
         int number = dir_visit(d->fd, visit_unlink, NULL);
-        /* It may be a link to another disk. */
-        if (number == 0 && rmdir(path) != 0 && (errno != ENOTDIR || unlink(path) != 0)) {
+        if (number == 0 && rmdir(path) != 0) {
             number = errno;
         }
         rc = number == 0 ? OK : dir_fail(error, "delete the unused database", path, number);

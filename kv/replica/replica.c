@@ -74,7 +74,7 @@ static bool member_as_agreed(const struct replica_options *o,
 static int recovery_check(const struct logstore_recovery *recovery, const struct state *state)
 {
     uint64_t applied = state_applied(state);
-    if (applied > recovery->last || applied < recovery->trimmed.index) {
+    if (applied > recovery->last || (applied != 0 && applied < recovery->trimmed.index)) {
         DIAG_ERROR("the state is at index %llu, but the log holds %llu to %llu: one of the two "
                    "databases was replaced or damaged",
                    (unsigned long long) applied, (unsigned long long) recovery->trimmed.index + 1,
@@ -102,6 +102,8 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
         return ERR_CORRUPT;
     }
     log_apply_to(r->log, applied);
+    r->stateless = applied < recovery->trimmed.index;
+    r->replay_to = log_commit(r->log);
     ERR_IGNORE(log_epoch_at(r->log, applied, &r->entry_epoch)); /* else the next flush knows it */
     r->flush_epoch = r->entry_epoch;
     struct consensus_options options = r->options.consensus;
@@ -300,7 +302,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
         r->gossip_at_us = now_us;
         r->dirty = true; /* what was recovered may have to be applied */
         if (log_commit(r->log) > state_applied(r->state)) {
-            replica_mark(r, MARK_REPLICA_REPLAY);
+            replica_mark(r, r->stateless ? MARK_REPLICA_STATELESS : MARK_REPLICA_REPLAY);
         }
     }
     consensus_tick(r->consensus, now_us);
@@ -371,7 +373,9 @@ static void collect(struct replica *r)
     consensus_take(r->consensus, &ready);
     if (ready.write != NULL) {
         list_push_back(&r->out_writes, &ready.write->node);
-        r->install.write = ready.write->snapshot != NULL ? ready.write->id : r->install.write;
+        if (ready.write->snapshot != NULL || ready.write->switches) {
+            r->install.write = ready.write->id;
+        }
     }
     for (uint32_t i = 0; i < ready.loads_count; i++) {
         struct load load = ready.loads[i];
@@ -590,6 +594,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .timeouts = r->timeouts,
         .refused = r->refused,
         .log_first = log_first(r->log),
+        .stateless = r->stateless,
         .snapshot_from = r->install.stage != INSTALL_IDLE ? r->install.from : 0,
         .snapshot_bytes = r->install.bytes,
         .snapshots = r->install.count,

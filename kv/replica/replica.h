@@ -77,7 +77,7 @@ void replica_options_init(struct replica_options *o);
  * recovery is emptied) and from a state machine whose rows were restored (taken over on success).
  * Recover from state_applied(state) or below, so that the last entry is among those given.
  * Errors: ERR_INVALID (options; the last entry is missing), ERR_CORRUPT (log and state contradict:
- * applied is beyond the log's end, or the log begins after applied + 1).
+ * applied is beyond the log's end, or the log begins after applied + 1 and the state is not empty).
  */
 MUST_USE int replica_new(const struct replica_options *options, struct logstore_recovery *recovery,
                          struct state *state, struct replica **ret_replica);
@@ -304,6 +304,7 @@ struct replica_status {
     bool refusing;  /* for so long that they are refused: ERR_CONTESTED */
     uint64_t writes, reads, retries, forwards, strays, timeouts, refused; /* counters */
     uint64_t log_first;
+    bool stateless;          /* it has lost its state, and calls wait for a snapshot */
     uint32_t snapshot_from;  /* the peer whose snapshot is on its way here; 0: none */
     uint64_t snapshot_bytes; /* that have come of it, or of the last one */
     uint64_t snapshots;      /* installed since the start */

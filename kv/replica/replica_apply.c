@@ -148,13 +148,17 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
             state_result_provide(f->result, i, rows[i]);
         }
         state_result_complete(r->state, f->result);
+        if (f->result->err == ERR_CORRUPT) {
+            err = ERR_CORRUPT;
+            r->fatal = err;
+        }
         f->call->fetch = NULL;
         result_reply(r, f->call, f->result);
         f->result = NULL;
     }
     fetch_free(f);
     fetches_push(r);
-    return OK;
+    return err;
 }
 
 /* Gives the answers that waited until the space of a compaction was released. */
@@ -362,6 +366,14 @@ int replica_apply(struct replica *r, bool *ret_progress)
 {
     uint64_t before = state_applied(r->state);
     int err = OK;
+    if (r->stateless) {
+        /* The engine's window must move on. The entries are loaded again behind the snapshot. */
+        if (log_applied(r->log) < log_commit(r->log)) {
+            consensus_applied(r->consensus, log_commit(r->log));
+            *ret_progress = true;
+        }
+        return OK;
+    }
     while (r->entry_open || state_applied(r->state) < log_commit(r->log)) {
         if (r->wanted_by != WANTED_NONE || replica_contest_waits(r) ||
             (!r->entry_open && (flush_waits(r) || replica_switching(r)))) {

@@ -165,7 +165,7 @@ static int judge(struct replica *r)
 
 bool replica_state_confirmed(const struct replica *r)
 {
-    return confirmed(r, r->found);
+    return !r->stateless && confirmed(r, r->found);
 }
 
 bool replica_level_with_peers(const struct replica *r)
@@ -177,7 +177,7 @@ bool replica_level_with_peers(const struct replica *r)
         }
         told = told || r->peers[i].gossip_life != 0;
     }
-    return told && replica_state_confirmed(r);
+    return told && state_applied(r->state) >= r->replay_to && replica_state_confirmed(r);
 }
 
 bool replica_contest_waits(const struct replica *r)

@@ -6,6 +6,8 @@
  * The node votes, accepts and applies as before until the snapshot is complete and durable in the
  * spare database. Then the work on the old state runs out, and one write of the log switches to the
  * new one. Before that write, the node may give the snapshot up at any moment.
+ *
+ * A stateless node takes any snapshot from which its log can go on, also one below its commit.
  */
 #include <stdlib.h>
 
@@ -47,8 +49,14 @@ bool replica_switching(const struct replica *r)
 
 /* Whether to begin, and with whom. */
 
-/* A peer whose log begins behind our commit; 0 none. At first not the leader, which has the most
- * to do; then each in turn. */
+/* Has the peer a state that this node cannot get from logs? */
+static bool may_send(const struct replica *r, const struct peer *peer)
+{
+    return r->stateless ? peer->applied >= log_trimmed(r->log).index
+                        : peer->trimmed > log_commit(r->log) && peer->applied != 0;
+}
+
+/* 0: none. At first not the leader, which has the most to do; then each in turn. */
 static uint32_t next_sender(const struct replica *r)
 {
     uint32_t count = r->peers_count;
@@ -56,11 +64,16 @@ static uint32_t next_sender(const struct replica *r)
     uint32_t first = last == NULL ? 0 : (uint32_t) (last - r->peers) + 1;
     for (uint32_t i = 0; i < count; i++) {
         const struct peer *peer = &r->peers[(first + i) % count];
-        if (replica_present(r, peer) && peer->trimmed > log_commit(r->log)) {
+        if (replica_present(r, peer) && may_send(r, peer)) {
             return peer->id;
         }
     }
     return 0;
+}
+
+bool replica_stranded(const struct replica *r)
+{
+    return r->stateless && !replica_switching(r) && next_sender(r) == 0;
 }
 
 /* Asks the peers whose logs still reach back to our commit; false: there is none. */
@@ -105,7 +118,7 @@ void replica_install_consider(struct replica *r)
 {
     struct install *in = &r->install;
     uint32_t sender = next_sender(r);
-    bool moves = in->commit != log_commit(r->log);
+    bool moves = !r->stateless && in->commit != log_commit(r->log);
     in->commit = log_commit(r->log);
     in->stalls = moves || sender == 0 ? 0 : in->stalls + 1;
     if (in->stage == INSTALL_ASKING && replica_peer(r, in->from) == NULL) {
@@ -114,7 +127,7 @@ void replica_install_consider(struct replica *r)
     if (in->stage == INSTALL_ASKING) {
         uint64_t patience_us =
             doubled(SENDER_PATIENCE * r->options.consensus.election_us, in->failures);
-        if (sender == 0 && (moves || replica_peer(r, in->from)->trimmed <= in->commit)) {
+        if (sender == 0 && (moves || !may_send(r, replica_peer(r, in->from)))) {
             give_up(r, MARK_SNAPSHOT_OVERTAKEN);
         } else if (sender == 0 || sender == in->from) {
             in->silent_us =
@@ -123,7 +136,7 @@ void replica_install_consider(struct replica *r)
             give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         }
     }
-    if (sender == 0 || (pull(r) && in->stalls < PULL_PATIENCE) || moves ||
+    if (sender == 0 || (!r->stateless && pull(r) && in->stalls < PULL_PATIENCE) || moves ||
         in->stage != INSTALL_IDLE) {
         return;
     }
@@ -205,11 +218,11 @@ void replica_chunk_receive(struct replica *r, const struct message *m)
     bool rows = m->entries_count == 1 && m->entries[0].value->kind == VALUE_CHUNK &&
                 m->entries[0].value->bytes.size > 0;
     if (m->reject || life != in->life || (!rows && !signs_take(&in->label, m)) ||
- (m->last == 0 && !consensus_label_believed(r->consensus, &in->label))) {
+        (m->last == 0 && !consensus_label_believed(r->consensus, &in->label))) {
         give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         return;
     }
-    if (in->label.pos.index <= log_commit(r->log)) {
+    if (in->label.pos.index < (r->stateless ? log_trimmed(r->log).index : log_commit(r->log) + 1)) {
         give_up(r, MARK_SNAPSHOT_OVERTAKEN);
         return;
     }
@@ -240,7 +253,9 @@ bool replica_install_run(struct replica *r)
     if (r->now_us >= replica_install_deadline(r)) {
         ask(r);
     } else if (in->stage == INSTALL_COMPLETE && at_rest(r)) {
-        int err = consensus_install(r->consensus, &in->label);
+        int err = r->stateless && in->label.pos.index <= log_commit(r->log)
+                      ? consensus_switch_state(r->consensus, in->label.pos)
+                      : consensus_install(r->consensus, &in->label);
         if (err == OK) {
             in->stage = INSTALL_LOGGING;
             in->write = 0;
@@ -260,6 +275,7 @@ static void switched(struct replica *r)
     struct install *in = &r->install;
     state_free(r->state);
     r->state = in->state;
+    r->stateless = false;
     r->flush_index = in->label.pos.index;
     r->flush_epoch = in->label.pos.epoch;
     r->entry_epoch = in->label.pos.epoch;
@@ -267,7 +283,9 @@ static void switched(struct replica *r)
     r->gossip_at_us = r->now_us;
     replica_gossip_init(r);
     replica_batches_skipped(r);
-    log_ruler_init(&r->ruler, in->label.pos);
+    if (in->label.pos.index == log_trimmed(r->log).index) {
+        log_ruler_init(&r->ruler, in->label.pos);
+    }
     replica_trace(r, (struct trace_event){.kind = TRACE_RESTORED,
                                           .from = in->from,
                                           .index = r->flush_index,

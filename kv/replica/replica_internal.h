@@ -174,8 +174,8 @@ struct install {
     uint32_t stalls;    /* rounds for which it has not moved */
     struct snapshot_label label;
     uint64_t hurry_index; /* half the way from the start of the sender's log to the label */
-    struct state *state; /* from COMPLETE on */
-    uint64_t write;      /* LOGGING: its id; 0 until the engine hands it over */
+    struct state *state;  /* from COMPLETE on */
+    uint64_t write;       /* LOGGING: its id; 0 until the engine hands it over */
     uint64_t count;
 };
 
@@ -243,7 +243,7 @@ struct out_arrays {
 /*
  * Here trimmed, stable and commit are the log's, and applied is that of the state machine.
  *
- * Invariant: trimmed <= durable <= flush_index <= applied <= commit
+ * Invariant: trimmed <= durable <= flush_index <= applied <= commit; if stateless, applied = 0
  * Invariant: flush_index <= stable: the disk has no state whose entries it lacks
  * Invariant: trim_under_way <= durable
  * Invariant: found <= applied
@@ -361,6 +361,8 @@ struct replica {
     uint64_t trim_under_way; /* index; 0 none */
 
     /* State transfer. */
+    bool stateless;     /* the state is empty and the log trimmed: only a snapshot can help */
+    uint64_t replay_to; /* commit at the start: nothing is read from an older state */
     struct install install;
     uint32_t snapshot_jobs;   /* under way */
     uint32_t sources_opening; /* no flush begins meanwhile, so that their labels are true */
@@ -505,6 +507,7 @@ bool replica_install_run(struct replica *r);      /* true when the engine was gi
 uint64_t replica_install_deadline(const struct replica *r); /* of the next question */
 void replica_chunk_receive(struct replica *r, const struct message *m);
 bool replica_switching(const struct replica *r); /* the old state must come to rest */
+bool replica_stranded(const struct replica *r);  /* stateless, and no peer at hand can help */
 
 /* replica_source.c */
 void replica_chunk_ask_receive(struct replica *r, struct peer *peer, const struct message *m);

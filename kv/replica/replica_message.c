@@ -82,6 +82,13 @@ void replica_send(struct replica *r, struct message *m)
         message_free(m);
         return;
     }
+    /* It would tell the others that slots are chosen whose values nobody can give them. Without it
+     * they find those values among themselves. */
+    if (m->type < MSG_STOP_SIGN && replica_stranded(r)) {
+        trace_message(r, TRACE_DROP, m, 0, "no peer has a state for this node");
+        message_free(m);
+        return;
+    }
     trace_message(r, TRACE_SEND, m, 0, NULL);
     list_push_back(&r->out_messages, &m->node);
 }

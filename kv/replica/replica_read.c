@@ -183,6 +183,9 @@ static void rounds_release(struct replica *r)
 int replica_reads_run(struct replica *r)
 {
     rounds_release(r);
+    if (state_applied(r->state) < r->replay_to) {
+        return OK;
+    }
     struct list_node *node;
     while (r->wanted_by == WANTED_NONE && !replica_contest_waits(r) && !replica_switching(r) &&
            r->fetch_rows_waiting <= ROWS_WAITING * r->options.fetch_rows_max &&

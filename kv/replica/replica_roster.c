@@ -242,7 +242,7 @@ bool replica_present(const struct replica *r, const struct peer *peer)
 bool replica_ready(const struct replica *r, const struct peer *peer)
 {
     if (peer->id == r->self) {
-        return !r->stopping;
+        return !r->stopping && !r->stateless;
     }
     /* In a young or idle cluster, the level alone would pass an empty observer. */
     return replica_present(r, peer) && !peer->stopping && peer->applied >= r->roster.level &&
@@ -255,7 +255,7 @@ void replica_roster_tick(struct replica *r)
     if (r->now_us >= roster->level_us) {
         roster->level_us = r->now_us + patience_us(r);
         roster->level = roster->level_next;
-        roster->level_next = state_applied(r->state);
+        roster->level_next = log_applied(r->log);
     }
     settle(r);
 }

@@ -4,6 +4,7 @@
 #include "kv/server/node_data.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,6 +72,21 @@ int node_data_make_dirs(const char *dir, struct buf *error)
     return err;
 }
 
+/* A snapshot makes a new directory beside the state, and deletes the old one. */
+static int check_plain(const char *path, struct buf *error)
+{
+    struct statx st;
+    if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) != 0 ||
+        (!S_ISLNK(st.stx_mode) && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)) {
+        return OK;
+    }
+    ERR_IGNORE(buf_printf(error,
+                          "%s is a link or a mount point, which a snapshot could not replace; put "
+                          "the directory itself there; to use two disks, make 'log' a link",
+                          path));
+    return ERR_INVALID;
+}
+
 static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
                       struct buf *error)
 {
@@ -86,7 +102,12 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
     data->state_path = join(o->dir, second ? "state2" : "state");
     data->spare_path = join(o->dir, second ? "state" : "state2");
     options.create = create;
-    return store_open(o->state_store, data->state_path, &options, &data->state, error);
+    int err = o->device == NULL ? check_plain(data->state_path, error) : OK;
+    if (err == OK && o->device == NULL) {
+        err = check_plain(data->spare_path, error);
+    }
+    return err == OK ? store_open(o->state_store, data->state_path, &options, &data->state, error)
+                     : err;
 }
 
 /* `options`: what to create it with, if at all. */
@@ -298,6 +319,36 @@ static void tell_unused(const struct node_data *data, struct buf *error)
     logstore_recovery_release(&recovery);
 }
 
+void node_data_cut_advice(struct buf *error)
+{
+    const uint8_t *advice = memmem(error->data, error->size, "; ", 2);
+    buf_truncate(error, advice == NULL ? error->size : (size_t) (advice - error->data));
+}
+
+/* Takes the line out of `error`. */
+static void note_damage(struct node_data *data, struct buf *error)
+{
+    node_data_cut_advice(error);
+    data->damage = memcpy(xcalloc(error->size + 1, 1), error->data, error->size);
+    buf_clear(error);
+}
+
+/* Damage is no error yet: what can be done depends on the log. */
+static int read_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    int err = open_state(o, false, data, error);
+    if (err == OK) {
+        err = restore_state(o, data, error);
+    }
+    if (err == OK && o->state_damaged && data->rows > 0) {
+        ERR_IGNORE(buf_printf(error, "%s is marked as damaged", data->state_path));
+    } else if (err != ERR_CORRUPT && err != ERR_NOT_FOUND) {
+        return err;
+    }
+    note_damage(data, error);
+    return OK;
+}
+
 static int open_existing(const struct node_data_options *o, struct node_data *data,
                          struct buf *error)
 {
@@ -313,31 +364,95 @@ static int open_existing(const struct node_data_options *o, struct node_data *da
     if (err == ERR_MISMATCH) {
         tell_unused(data, error);
     }
-    if (err != OK) {
-        return err;
-    }
-    err = open_state(o, false, data, error);
-    if (err == ERR_NOT_FOUND) {
-        buf_clear(error); /* it does not say what that means */
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s has a log but no state database %s; " REMEDY,
-                              o->dir, data->state_path));
-        return ERR_CORRUPT;
-    }
-    if (err != OK) {
-        return err;
-    }
-    return restore_state(o, data, error);
+    return err == OK ? read_state(o, data, error) : err;
 }
 
-/* What a crash left of a snapshot, or of the state before it. If log and state do not fit, the
- * replica will refuse them, and the spare may be the one that somebody needs. */
-static int delete_spare(const struct node_data_options *o, const struct node_data *data,
-                        struct buf *error)
+/* An empty state gets the committed entries by loads: all at once might not fit into memory. */
+static int read_log(struct node_data *data, struct buf *error)
 {
-    uint64_t applied = state_applied(data->machine);
-    bool fits = data->recovery.trimmed.index <= applied && applied <= data->recovery.last;
-    return fits ? store_destroy(o->state_store, data->spare_path, o->device, error) : OK;
+    uint64_t from = data->damage == NULL ? state_applied(data->machine) : 0;
+    if (from == 0) {
+        int err = logstore_recover(data->log, UINT64_MAX, &data->recovery, error);
+        if (err != OK) {
+            return err;
+        }
+        from = u64_max(1, u64_min(data->recovery.hard.commit, data->recovery.last));
+        logstore_recovery_release(&data->recovery);
+    }
+    return logstore_recover(data->log, from, &data->recovery, error);
+}
+
+static bool is_alone(const struct node_data *data)
+{
+    const struct logstore_recovery *recovery = &data->recovery;
+    struct configuration now = recovery->configuration;
+    if (recovery->signs_count > 0) {
+        stop_sign_configuration(&recovery->signs[recovery->signs_count - 1], &now);
+    }
+    for (uint32_t i = 0; i < now.members.count; i++) {
+        if (now.members.ids[i] != data->id && !now.attributes[i].invited) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The spare goes first: without the other one, it would make the log look old. */
+static int renew_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    store_close(data->state);
+    data->state = NULL;
+    state_free(data->machine);
+    data->machine = state_new(o->machine);
+    data->rows = 0;
+    int err = exists(o, data->spare_path) ? o->set_aside(o->ctx, data->spare_path, error) : OK;
+    if (err == OK && exists(o, data->state_path)) {
+        err = o->set_aside(o->ctx, data->state_path, error);
+    }
+    struct store_options options = data->state_options;
+    options.create = true;
+    return err == OK ? store_open(o->state_store, data->state_path, &options, &data->state, error)
+                     : err;
+}
+
+/* Leaves a state that fits the log, or an empty one. An error moves nothing, unless it is the
+ * disk's. */
+static int mend_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    const struct logstore_recovery *log = &data->recovery;
+    uint64_t applied = data->machine == NULL ? 0 : state_applied(data->machine);
+    bool hopeless = log->trimmed.index > 0 && is_alone(data);
+    /* A log from before a snapshot names the database that the snapshot has replaced. */
+    if (applied > log->last ||
+        (data->state == NULL && !exists(o, data->state_path) && exists(o, data->spare_path))) {
+        ERR_IGNORE(buf_printf(error,
+                              "data directory %s: log and state do not fit together: the log is "
+                              "older, and may lack votes and promises; " REMEDY,
+                              o->dir));
+        return ERR_CORRUPT;
+    }
+    if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {
+        ERR_IGNORE(buf_printf(error, "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64,
+                              data->state_path, applied, log->trimmed.index + 1));
+        note_damage(data, error);
+    }
+    if (data->damage == NULL) {
+        /* What a crash left of a snapshot, or of the state before it. */
+        return store_destroy(o->state_store, data->spare_path, o->device, error);
+    }
+    if (hopeless) {
+        ERR_IGNORE(buf_printf(error,
+                              "%s; the state cannot be rebuilt, because the log is trimmed and the "
+                              "cluster has no other member; restore %s from a copy that reaches "
+                              "entry %" PRIu64,
+                              data->damage, data->state_path, log->trimmed.index));
+        return ERR_COMPACTED;
+    }
+    if (o->set_aside == NULL) {
+        ERR_IGNORE(buf_printf(error, "%s", data->damage));
+        return ERR_STATE_DAMAGED;
+    }
+    return renew_state(o, data, error);
 }
 
 int node_data_open(const struct node_data_options *o, struct node_data *ret_data, struct buf *error)
@@ -356,8 +471,7 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     if (err != OK) {
         goto out;
     }
-    uint64_t applied = state_applied(data.machine);
-    err = logstore_recover(data.log, applied == 0 ? 1 : applied, &data.recovery, error);
+    err = read_log(&data, error);
     if (err != OK) {
         goto out;
     }
@@ -373,14 +487,14 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     if (err != OK) {
         goto out;
     }
+    err = mend_state(o, &data, error);
+    if (err != OK) {
+        goto out;
+    }
     err = logstore_bump_incarnation(data.log, &data.incarnation);
     if (err != OK) {
         ERR_IGNORE(buf_printf(error, "data directory %s: %s: %s", o->dir, err_text(err),
                               logstore_last_error(data.log)));
-        goto out;
-    }
-    err = delete_spare(o, &data, error);
-    if (err != OK) {
         goto out;
     }
     *ret_data = data;
@@ -410,6 +524,7 @@ void node_data_close(struct node_data *data)
     store_close(data->state);
     free(data->state_path);
     free(data->spare_path);
+    free(data->damage);
     logstore_close(data->log);
     *data = (struct node_data){0};
 }

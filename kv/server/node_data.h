@@ -46,11 +46,16 @@ struct node_data_options {
     int (*open_key)(void *ctx, const char *path, bool create, struct node_key *ret_key,
                     struct buf *error);
 
+    /* Moves the closed database at this path out of the way, durably and as one atom. Then an empty
+     * state takes its place, which the replica fills. NULL: a damaged state is an error. */
+    int (*set_aside)(void *ctx, const char *path, struct buf *error);
+    bool state_damaged; /* whatever it looks like now */
+
     /* Given to both stores as their device. With it nothing here touches the file system: `exists`
      * says whether something is at a path. NULL: directories and files. */
     void *device;
     bool (*exists)(void *ctx, const char *path);
-    void *ctx; /* of the two functions */
+    void *ctx; /* of the functions */
 };
 
 /* The rows of a snapshot that goes to a peer. */
@@ -78,6 +83,7 @@ struct node_data {
     uint64_t incarnation;
     bool created;  /* the directory was made now */
     uint64_t rows; /* of the state store, read at start */
+    char *damage;  /* why the state was made anew at this start; NULL: it was not */
 
     const struct store_ops *state_store;
     struct store_options state_options;
@@ -92,8 +98,10 @@ struct node_data {
  * Creates the directory for a new node, or opens an existing one, and counts this start. `error`
  * gets one line. Errors: ERR_NOT_FOUND (there is none and !create), ERR_MISMATCH (data of another
  * cluster or node, of one that began with other members, or an unused directory of another engine),
- * ERR_LOCKED, ERR_CORRUPT (also: a store or the key is missing), ERR_VERSION, ERR_NO_SPACE, ERR_IO,
- * and those of open_key.
+ * ERR_LOCKED, ERR_CORRUPT (also: the log or the key is missing, or the log is older than the
+ * state), ERR_STATE_DAMAGED (the log is sound, but there is no set_aside), ERR_COMPACTED (the same,
+ * but the log is trimmed and the node has no peer), ERR_VERSION, ERR_NO_SPACE, ERR_IO, and those of
+ * open_key.
  */
 MUST_USE int node_data_open(const struct node_data_options *options, struct node_data *ret_data,
                             struct buf *error);
@@ -104,6 +112,9 @@ MUST_USE int node_data_open(const struct node_data_options *options, struct node
 MUST_USE int node_data_join(const struct node_data_options *options,
                             const struct configuration *founders, const struct welcome *welcome,
                             struct buf *error);
+
+/* Leaves only the cause in a line about a damaged state. A store's advice is meant for a log. */
+void node_data_cut_advice(struct buf *error);
 
 /* Makes a directory and its missing parents, durably. `error` gets one line. Errors: ERR_NO_SPACE,
  * ERR_IO. */

@@ -261,6 +261,25 @@ int node_dir_settle(const char *dir, struct buf *error)
     return err;
 }
 
+/* After a crash in between, node_dir_settle does the rest. */
+int node_dir_set_aside(const char *dir, const char *name, struct buf *error)
+{
+    const struct node_path joining = node_dir_path(dir, "joining");
+    const struct node_path old = node_dir_path(joining.text, "old");
+    if ((mkdir(joining.text, 0755) != 0 && errno != EEXIST) || mkdir(old.text, 0755) != 0 ||
+        !sync_dir(joining.text) || !sync_dir(dir)) {
+        return failed(error, "make", joining.text, "old");
+    }
+    int err = move(dir, old.text, name, error);
+    return err != OK ? err : node_dir_settle(dir, error);
+}
+
+int node_dir_delete(const char *dir, const char *name, struct buf *error)
+{
+    bool gone = unlink(node_dir_path(dir, name).text) == 0 && sync_dir(dir);
+    return gone ? OK : failed(error, "delete", dir, name);
+}
+
 uint32_t node_dir_damaged(const char *dir)
 {
     return node_dir_count(dir, "damaged-");

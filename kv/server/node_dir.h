@@ -4,8 +4,9 @@
  *     lock           locked by the process that uses the directory
  *     members        the node's card: who this node is, and where its cluster is
  *     removed        the cluster has removed this member
+ *     rebuild        the next start sets the state aside, and deletes this file
  *     joining/       a whole new directory in the making: key, then state and log, then members
- *     damaged-DATE/  what a new directory has displaced; removed-DATE/ for a removed member
+ *     damaged-DATE/  what new data has displaced; removed-DATE/ for a removed member
  *
  * Until joining/members exists, the old data counts. From then on the new data counts, and
  * node_dir_settle moves it into place before it serves. So the key in joining/ has never served.
@@ -67,6 +68,12 @@ MUST_USE int node_dir_lock(const char *dir, int *ret_fd, struct buf *error);
 /* If joining/ is complete, moves the old data aside and the new data into place. It goes on where a
  * crash has stopped it. */
 MUST_USE int node_dir_settle(const char *dir, struct buf *error);
+
+/* Moves DIR/NAME into a new damaged-DATE, durably. */
+MUST_USE int node_dir_set_aside(const char *dir, const char *name, struct buf *error);
+
+/* Deletes a file, durably. */
+MUST_USE int node_dir_delete(const char *dir, const char *name, struct buf *error);
 
 /* How many damaged-DATE there are. */
 uint32_t node_dir_damaged(const char *dir);

@@ -31,7 +31,7 @@ static int read_failed(const struct node_data *data, int err, struct buf *error)
 {
     ERR_IGNORE(buf_printf(error, "state database %s: read failed: %s: %s; " REMEDY,
                           data->state_path, err_text(err), store_last_error(data->state)));
-    return err;
+    return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
 static int view_open(struct node_data *data, uint32_t peer, struct buf *error)
@@ -207,8 +207,10 @@ void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct 
         err = spare_switch(data, error);
         break;
     }
-    /* Else somebody has locked, made or removed the spare database. */
-    job->err = err == OK || err == ERR_MALFORMED || err_is_fatal(err) ? err : ERR_IO;
+    /* Else somebody has locked, made, removed or damaged the spare database. */
+    job->err = err == OK || err == ERR_MALFORMED || (err_is_fatal(err) && err != ERR_CORRUPT)
+                   ? err
+                   : ERR_IO;
 }
 
 void node_snapshot_abandon(struct node_data *data)

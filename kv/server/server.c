@@ -84,6 +84,9 @@ void server_fail_replica(struct server *s, int err)
         server_fail(s, err,
                     "state database in %s: a majority of the members has another state; " REMEDY,
                     s->options->data_dir);
+    } else if (err == ERR_CORRUPT) {
+        server_fail(s, ERR_STATE_DAMAGED, "state database in %s: a row is damaged",
+                    s->options->data_dir);
     } else if (err == ERR_FORKED) {
         server_fail(s, err,
                     "data directory %s: another member has another configuration of the same "
@@ -158,7 +161,10 @@ static void log_snapshot_in(struct server *s, const struct replica_status *statu
         DIAG_INFO("gave up the snapshot of node %u (%s); this node keeps its state",
                   h->snapshot_from, server_node_name(s, h->snapshot_from));
     }
-    if (from != 0) {
+    if (from != 0 && status->stateless) {
+        DIAG_INFO("rebuilding the state by a snapshot from node %u (%s)", from,
+                  server_node_name(s, from));
+    } else if (from != 0) {
         DIAG_INFO("catching up by a snapshot from node %u (%s), whose log no longer has entry "
                   "%" PRIu64,
                   from, server_node_name(s, from), status->consensus.commit + 1);
@@ -530,6 +536,10 @@ static void log_start(struct server *s)
         DIAG_INFO("the file names engine %s, which counts only for a new cluster; this node goes "
                   "on with %s, as its data says; 'synod cluster engine' changes the engine",
                   engine_name(engine_by_id(o->identity.engine)), engine);
+    }
+    if (status.stateless) {
+        DIAG_WARN("this node has no state: calls wait for a peer that has applied entry %" PRIu64,
+                  status.log_first - 1);
     }
     DIAG_INFO("serving clients on %s, peers on %s",
               address_text(s->client_place.host.text, s->client_place.port).text,

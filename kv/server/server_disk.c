@@ -124,6 +124,12 @@ static void log_done(void *ctx, struct job *base)
     free(job);
 }
 
+/* ERR_CORRUPT would cost the node its id. */
+static int of_state(int err)
+{
+    return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
+}
+
 static void state_run(void *ctx, struct list *jobs)
 {
     struct server *s = ctx;
@@ -132,7 +138,7 @@ static void state_run(void *ctx, struct list *jobs)
         struct disk_job *job = job_of(node);
         store_batch_clear(batch);
         state_flush_fill(job->flush, batch);
-        job->err = store_write(s->data.state, batch, true);
+        job->err = of_state(store_write(s->data.state, batch, true));
     }
     store_batch_free(batch);
 }
@@ -180,7 +186,7 @@ static void read_run(void *ctx, struct list *jobs)
             job->err = logstore_read(s->data.log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
         } else {
-            job->err = fetch_rows(s, job);
+            job->err = of_state(fetch_rows(s, job));
         }
     }
 }
@@ -190,7 +196,7 @@ static void fetch_done(struct server *s, struct disk_job *job)
     if (job->err == OK && s->fatal == OK) {
         int err = replica_rows_fetched(s->replica, job->fetch, job->rows, job->rows_count);
         if (err != OK) {
-            server_fail(s, err,
+            server_fail(s, of_state(err),
                         "state database in %s: it lacks a row that its index names: %s; " REMEDY,
                         s->options->data_dir, err_text(err));
         }

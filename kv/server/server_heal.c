@@ -13,6 +13,7 @@
 
 /* A disk that fails so often needs a person. No program deletes the evidence. */
 enum { DAMAGED_MAX = 3 };
+#define TOO_OFTEN "it was damaged too often (check the disk, then delete its damaged-*)"
 
 static bool is_damage(int cause)
 {
@@ -82,7 +83,7 @@ static const char *obstacle(struct server *s)
         return "its log seems to be on another disk, which may only need mounting";
     }
     if (node_dir_damaged(o->data_dir) >= DAMAGED_MAX) {
-        return "it was damaged too often (check the disk, then delete its damaged-*)";
+        return TOO_OFTEN;
     }
     return NULL;
 }
@@ -180,15 +181,36 @@ static int heal_on(struct server *s, int cause, struct buf *error)
     return err;
 }
 
+/* The log is sound, so the node keeps its id (docs/state-transfer.md). */
+static int rebuild(const struct server *s, struct buf *error)
+{
+    const char *dir = s->options->data_dir;
+    node_data_cut_advice(error);
+    if (!s->options->heal || node_dir_damaged(dir) >= DAMAGED_MAX) {
+        ERR_IGNORE(buf_printf(error,
+                              "; this node does not rebuild its state by itself, because %s; run "
+                              "'touch %s/rebuild' and start it again, or " REMEDY_COPY,
+                              s->options->heal ? TOO_OFTEN : "node.heal is ask", dir));
+        return ERR_STATE_DAMAGED;
+    }
+    DIAG_ERROR("%.*s; this node keeps its id and its log, and rebuilds the state",
+               (int) error->size, (const char *) error->data);
+    buf_clear(error);
+    return node_dir_write(dir, "rebuild", bytes_str("The state is damaged.\n"), error);
+}
+
 bool server_heal_may(const struct server *s, int cause)
 {
-    return is_damage(cause) || cause == ERR_EMPTY || cause == ERR_MEMBER_UNKNOWN ||
-           (cause == ERR_NOT_FOUND && s->options->join != NULL);
+    return is_damage(cause) || cause == ERR_STATE_DAMAGED || cause == ERR_EMPTY ||
+           cause == ERR_MEMBER_UNKNOWN || (cause == ERR_NOT_FOUND && s->options->join != NULL);
 }
 
 int server_heal(struct server *s, int cause, struct buf *error)
 {
     const struct ticket *ticket = s->options->join;
+    if (cause == ERR_STATE_DAMAGED) {
+        return rebuild(s, error);
+    }
     if (ticket != NULL &&
         (cause == ERR_NOT_FOUND || ticket->pins_count == 0 || server_ticket_unspent(s))) {
         struct buf line;

@@ -152,13 +152,25 @@ int server_was_removed(const struct server *s, struct buf *error)
     return ERR_MEMBER_UNKNOWN;
 }
 
+static int set_aside(void *ctx, const char *path, struct buf *error)
+{
+    const struct server *s = ctx;
+    return node_dir_set_aside(s->options->data_dir, strrchr(path, '/') + 1, error);
+}
+
 static int open_data(struct server *s, struct buf *error)
 {
-    const struct node_data_options options = server_data_options(s);
+    struct node_data_options options = server_data_options(s);
     if (node_dir_has(options.dir, "removed")) {
         return server_was_removed(s, error);
     }
+    options.state_damaged = node_dir_has(options.dir, "rebuild");
+    options.set_aside = options.state_damaged ? set_aside : NULL;
     int err = node_data_open(&options, &s->data, error);
+    if (options.state_damaged && (err == OK || err == ERR_COMPACTED)) {
+        int deleted = node_dir_delete(options.dir, "rebuild", error);
+        err = err != OK ? err : deleted;
+    }
     if (err != OK) {
         return err;
     }

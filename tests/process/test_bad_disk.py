@@ -232,7 +232,7 @@ def test_lost_parts_are_told():
         data = c[VICTIM].data_dir
         for part, words in (("log", ("has no log", "promises", REMEDY)),
                             ("key", ("key is missing", "from a copy")),  # of any age
-                            ("state", ("has a log but no state database", REMEDY)),
+                            ("state", ("state: there is no such directory", "/rebuild", REMEDY)),
                             ("", ("has no data", "--init", "must not come back empty",
                                   REMEDY))):  # D3
             c.put_back()
@@ -248,11 +248,11 @@ def test_lost_parts_are_told():
             os.unlink(os.path.join(data, "log", name))
         assert not c.try_start()
         last_words(c[VICTIM], data, "has no log", "promises", REMEDY)
-        # A state from before the log was trimmed: what lies between is nowhere on this node.
+        # An empty state under a trimmed log: there is nothing to set aside, so nobody is asked.
         c.put_back()
         change_file(newest(c, "state", "*.log"), empty)
-        assert not c.try_start(), "a state that the log does not reach was served"
-        last_words(c[VICTIM], data, "log and state do not fit together", REMEDY)
+        assert c.try_start() and "this node has no state" in c[VICTIM].log()
+        serve_rightly(c)
 
 
 def test_a_node_that_lost_its_data_does_not_come_back_empty():

@@ -106,6 +106,7 @@ def test_multipaxos_catches_up_also_across_a_change():
 def test_start_deletes_the_other_state_only_if_its_own_fits():
     with cluster("raft") as c:
         c.start()
+        wait_for(lambda: metric(c[AWAY], "synod_state_durable_index"), "a state on disk")
         leave_behind(c, MB)
         state, state2, old = (os.path.join(c[AWAY].data_dir, n) for n in ("state", "state2", "old"))
         shutil.copytree(state, old)
@@ -113,6 +114,8 @@ def test_start_deletes_the_other_state_only_if_its_own_fits():
         c.kill(AWAY)
         os.rename(state2, state)
         os.rename(old, state2)
+        c.sections["node"] = {"heal": "ask"}
+        c.write_config()
         c[AWAY].start()
         assert c[AWAY].wait() == LOCAL
         for move in ((state2, old), (state, state2), (old, state)):

@@ -15,6 +15,8 @@ struct directory {
     struct sim_disk *disk;
     bool log, state, key;
     uint8_t keys; /* made so far */
+    bool heals, found_damage;
+    uint32_t moves, moves_max; /* of databases; then the process dies */
     char error[1024];
 };
 
@@ -23,6 +25,9 @@ static struct directory dir;
 static bool exists(void *ctx, const char *path)
 {
     (void) ctx;
+    if (dir.log && strstr(path, "state") != NULL) {
+        return sim_disk_has(dir.disk, path);
+    }
     return strcmp(path, "d/log") == 0 ? dir.log : strcmp(path, "d/key") == 0 ? dir.key : dir.state;
 }
 
@@ -36,6 +41,14 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     dir.key = true;
     *ret_key = (struct node_key){{dir.keys}};
     return OK;
+}
+
+static int set_aside(void *ctx, const char *path, struct buf *error)
+{
+    (void) ctx;
+    (void) error;
+    sim_disk_set_aside(dir.disk, path);
+    return ++dir.moves == dir.moves_max ? ERR_IO : OK;
 }
 
 static int open_with(const struct membership *members, const struct identity *identity,
@@ -53,6 +66,8 @@ static int open_with(const struct membership *members, const struct identity *id
         .open_key = open_key,
         .device = dir.disk,
         .exists = exists,
+        .set_aside = dir.heals ? set_aside : NULL,
+        .state_damaged = dir.found_damage,
     };
     struct node_data data;
     struct buf error;
@@ -159,4 +174,87 @@ TEST(test_node_data_of_another_node_or_cluster_is_refused)
     other.engine = ENGINE_PAXOS;
     assert_int_equal(open_with(&three, &other, NULL, false), OK); /* others may have begun */
     assert_int_equal(open_dir(false), OK);
+}
+
+/* A directory of a node that heals, whose log ends at entry 5 and is trimmed that far. */
+static void make_trimmed(const struct membership *members)
+{
+    const struct configuration table = {.members = *members, .keys = {{{1}}, {{1}}, {{1}}}};
+    struct logstore *log;
+    assert_ok(open_with(members, &second, &table, true));
+    assert_ok(logstore_open(&sim_store_ops, "d/log", &(struct logstore_options){.device = dir.disk},
+                            &log, NULL));
+    assert_ok(logstore_trim(log, (struct log_pos){5, 1}));
+    logstore_close(log);
+    dir.heals = true;
+}
+
+static void make_state(const char *path, uint64_t applied)
+{
+    struct state *machine = state_new(&(struct state_options){.sessions_max = 16});
+    struct store_batch *rows = store_batch_new();
+    struct store *store;
+    for (uint64_t index = 1; index <= applied; index++) {
+        state_apply_done(machine, index);
+    }
+    struct state_flush *flush = state_flush_begin(machine);
+    state_flush_fill(flush, rows);
+    state_flush_done(machine, flush);
+    state_free(machine);
+    sim_disk_set_aside(dir.disk, path);
+    const struct store_options options = {.create = true, .initial = rows, .device = dir.disk};
+    assert_ok(store_open(&sim_store_ops, path, &options, &store, NULL));
+    store_close(store);
+    store_batch_free(rows);
+}
+
+TEST(test_node_data_state_behind_the_log_is_set_aside_whenever_the_process_dies)
+{
+    make_trimmed(&three);
+    for (dir.moves_max = 1; dir.moves_max <= 3; dir.moves_max++) {
+        make_state("d/state", 4);
+        make_state("d/state2", 9);
+        dir.moves = 0;
+        dir.heals = false;
+        assert_int_equal(open_dir(false), ERR_STATE_DAMAGED);
+        dir.heals = true;
+        assert_int_equal(open_dir(false), dir.moves_max < 3 ? ERR_IO : OK);
+        sim_disk_crash(dir.disk);
+        assert_ok(open_dir(false));
+        assert_int_equal(dir.moves, 2);
+    }
+}
+
+TEST(test_node_data_state_that_failed_at_work_is_set_aside)
+{
+    make_trimmed(&three);
+    make_state("d/state", 5);
+    assert_ok(open_dir(false));
+    assert_int_equal(dir.moves, 0);
+    dir.found_damage = true;
+    assert_ok(open_dir(false));
+    assert_int_equal(dir.moves, 1);
+}
+
+TEST(test_node_data_old_log_is_no_damage_of_the_state)
+{
+    make_trimmed(&three);
+    make_state("d/state", 6);
+    dir.found_damage = true;
+    assert_int_equal(open_dir(false), ERR_CORRUPT);
+    sim_disk_set_aside(dir.disk, "d/state"); /* by a snapshot that this log has not seen */
+    make_state("d/state2", 9);
+    assert_int_equal(open_dir(false), ERR_CORRUPT);
+    assert_int_equal(dir.moves, 0);
+}
+
+TEST(test_node_data_alone_with_a_trimmed_log_moves_nothing)
+{
+    const struct membership one = {1, {2}};
+    make_trimmed(&one);
+    assert_int_equal(open_with(&one, &second, NULL, false), ERR_COMPACTED);
+    assert_true(sim_disk_lose(dir.disk, SCENARIO_FILE_STATE));
+    assert_int_equal(open_with(&one, &second, NULL, false), ERR_COMPACTED);
+    assert_non_null(strstr(dir.error, "restore d/state from a copy that reaches entry 5"));
+    assert_int_equal(dir.moves, 0);
 }

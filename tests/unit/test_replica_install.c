@@ -33,8 +33,8 @@ static void chunk_comes(struct log_pos pos)
     const struct message *ask = node_sent(MSG_REPLICA_CHUNK_ASK);
     assert_non_null(ask);
     struct entry chunk = {.index = 1, .value = value_new_chunk(bytes_of(rows, sizeof rows))};
-    assert_ok(node_hear(3, REPLICA_CHUNK, .ctx = ask->ctx, .last = ask->last, .pos = pos, .entries = &chunk,
-                        .entries_count = 1));
+    assert_ok(node_hear(3, REPLICA_CHUNK, .ctx = ask->ctx, .last = ask->last, .pos = pos,
+                        .entries = &chunk, .entries_count = 1));
     value_unref(chunk.value);
     node_turn();
 }
@@ -144,4 +144,55 @@ TEST(test_replica_install_is_given_up_by_a_node_that_caught_up_while_it_wrote)
     written(OK);
     gossip(2, 0, 10);
     assert_int_equal(node_status().snapshot_from, 0);
+}
+
+/* Starts with an empty state, and a log that is trimmed to entry 10. */
+static void start_stateless(void)
+{
+    node.options.log_slots_max = 64;
+    start();
+    assert_ok(logstore_trim(node.log, (struct log_pos){10, 1}));
+    assert_ok(node_restart());
+    node_lead(NODE_SELF);
+    assert_true(node_status().stateless);
+}
+
+TEST(test_replica_install_stateless_node_serves_nobody_and_follows_the_log)
+{
+    start_stateless();
+    assert_ok(node_get(1, "a", true));
+    assert_ok(node_put(2, "a", "1"));
+    assert_ok(node_hear(2, REPLICA_CHUNK_ASK, .ctx = 1));
+    for (uint32_t i = 0; i < 4; i++) { /* beyond its window */
+        node_choose_noops(50);
+        node_settle();
+    }
+    assert_int_equal(node_status().consensus.commit, 210);
+    assert_null(node_answer(1));
+    assert_int_equal(node.engine.proposed_count, 0);
+    assert_true(list_empty(&node.jobs));
+}
+
+TEST(test_replica_install_stateless_node_votes_only_while_a_peer_has_a_state)
+{
+    start_stateless();
+    for (uint64_t applied = 9; applied <= 10; applied++) {
+        assert_ok(node_hear(3, REPLICA_GOSSIP, .applied = applied, .hash_index = applied));
+        node_turn();
+        node_forget_sent();
+        node_engine_send(2, 1, true, false);
+        node_turn();
+        assert_int_equal(list_empty(&node.sent), applied == 9);
+    }
+}
+
+TEST(test_replica_install_stateless_node_takes_what_its_log_can_follow)
+{
+    start_stateless();
+    node_choose_noops(5);
+    for (uint64_t index = 9; index <= 10; index++) {
+        gossip(3, 0, 1);
+        chunk_comes((struct log_pos){index, 1});
+        assert_int_equal(list_empty(&node.jobs), index == 9);
+    }
 }

@@ -317,6 +317,7 @@ void observer_synced(struct observer *o, uint32_t node, const struct log_write *
     } else {
         o->era->protocol->synced(o, n, w);
     }
+    n->switched = n->switched || w->switches;
     drop_pending(n, 1);
 }
 
@@ -367,6 +368,7 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     memset(n->heard, 0, sizeof n->heard);
     n->applied = applied;
     n->flushed = applied;
+    n->switched = false;
     if (!o->failed) {
         observer_border_recovered(o, n, recovery);
     }
@@ -377,11 +379,16 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     if (check_known(o, n, known, "recovered as committed or applied; chosen is") &&
         RULE(o, known <= recovery->last, "R7", n, at(known, 0),
              "recovered as committed or applied; its log ends at", at(recovery->last, 0)) &&
-        RULE(o, applied >= recovery->trimmed.index, "R7", n, at(applied, 0),
-             "recovered as applied; its log is trimmed to", recovery->trimmed)) {
+        RULE(o, applied >= recovery->trimmed.index || (applied == 0 && n->state_harmed), "R7", n,
+             at(applied, 0), "recovered as applied; its log is trimmed to", recovery->trimmed)) {
         n->commit_checked = recovery->trimmed.index;
-        observer_note_commit(o, n, u64_max(recovery->hard.commit, applied));
+        observer_note_commit(o, n, known);
     }
+}
+
+void observer_state_harmed(struct observer *o, uint32_t node)
+{
+    observer_node(o, node)->state_harmed = true;
 }
 
 void observer_crashed(struct observer *o, uint32_t node)
@@ -431,6 +438,8 @@ void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64
 {
     const struct obs_node *n = observer_enter(o, node);
     if (!o->failed &&
+        RULE(o, applied > 0 || n->synced.trimmed == 0, "D5", n, at(0, 0),
+             "answered a client from an empty state", at(0, 0)) &&
         RULE(o, applied >= floor, "R9", n, at(applied, 0),
              "answered a client, which asked when this was committed:", at(floor, 0))) {
         bool held = !write || (applied <= o->era->chosen_prefix && observer_on_quorum(o, applied));

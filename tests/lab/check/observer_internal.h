@@ -120,6 +120,8 @@ struct obs_node {
     struct node_key key; /* none: not known yet */
     uint64_t heard_us;   /* when a node last got its message, or it a read point */
     enum obs_crossing crossing;
+    bool state_harmed;
+    bool switched;           /* in this life, a write that only switches the state became durable */
     struct log_pos snapshot; /* the last one that it began to install */
     bool appointed;          /* this life began the era, as its first leader */
     uint64_t read_us;        /* of its newest read point that is not void */

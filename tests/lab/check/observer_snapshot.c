@@ -119,10 +119,14 @@ void observer_snapshot_synced(struct observer *o, struct obs_node *n, const stru
 void observer_restored(struct observer *o, struct obs_node *n, const struct trace_event *e)
 {
     const struct log_pos where = at(e->index, 0);
-    if (RULE(o, e->index == n->synced.trimmed && e->index > n->applied, "R10", n, where,
+    bool named = n->switched && n->applied == 0
+                     ? e->index >= n->synced.trimmed && observer_holds(o, &n->synced, e->index)
+                     : e->index == n->synced.trimmed;
+    if (RULE(o, named && e->index > n->applied, "R10", n, where,
              "uses a snapshot that its durable log does not name", at(0, 0)) &&
         RULE(o, e->hash == observer_place_find(o, e->index)->state_hash, "R10", n, where,
              "has another state from a snapshot than the log gives", at(0, 0))) {
         n->applied = e->index;
+        n->flushed = e->index;
     }
 }

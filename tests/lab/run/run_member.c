@@ -92,13 +92,16 @@ void run_member_changed(struct run *r, const struct run_operator *o)
 
 /* The end. */
 
-/* A node that lost its disk does not count: it waits to be refused. */
+/* A node that lost its disk does not count: it waits to be refused. Nor does one without a state.
+ */
 static bool counts(const struct run *r, uint32_t node)
 {
     const struct run_node *n = &r->nodes[node];
     bool empty = r->begun && (n->reasons & REASON_WIPED) != 0;
     bool heals = r->scenario->mode == SCENARIO_SAFETY || r->scenario->core[node];
-    return (n->up || n->restart_us != UINT64_MAX) && heals && !empty;
+    bool stateless =
+        (n->reasons & REASON_DAMAGED) != 0 && n->status.applied == 0 && n->status.commit > 0;
+    return (n->up || n->restart_us != UINT64_MAX) && heals && !empty && !stateless;
 }
 
 /* A leader moves for a voter that cannot reach it (consensus/reach.h), but not for an observer. */

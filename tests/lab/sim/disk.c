@@ -213,6 +213,17 @@ void sim_disk_wipe(struct sim_disk *d)
     d->counts.wipes++;
 }
 
+void sim_disk_set_aside(struct sim_disk *d, const char *path)
+{
+    LIST_FOR_EACH(&d->dbs, node) {
+        struct sim_db *db = list_entry(node, struct sim_db, node);
+        if (db->deleted || strcmp(db->path, path) == 0) {
+            ASSERT(!db->open);
+            sim_db_forget(db);
+        }
+    }
+}
+
 bool sim_disk_has(struct sim_disk *d, const char *path)
 {
     const struct sim_db *db = sim_disk_db_at(d, path, false);

@@ -89,6 +89,9 @@ bool sim_disk_flip(struct sim_disk *d, enum scenario_file file);
 bool sim_disk_lose(struct sim_disk *d, enum scenario_file file);
 void sim_disk_wipe(struct sim_disk *d);
 
+/* The closed database at the path is moved away, and its directory synced. */
+void sim_disk_set_aside(struct sim_disk *d, const char *path);
+
 /* Whether there is a database, damaged or not, at the path. */
 bool sim_disk_has(struct sim_disk *d, const char *path);
 

@@ -125,8 +125,10 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
         save(n);
         return true;
     case STEP_DISK_FLIP:
+        n->harmed[step->what] = true;
         return sim_disk_flip(n->disk, step->what);
     case STEP_DISK_LOSE:
+        n->harmed[step->what] = true;
         return sim_disk_lose(n->disk, step->what);
     case STEP_DISK_WIPE:
         return wipe(sim, n);

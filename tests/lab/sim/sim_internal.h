@@ -124,6 +124,7 @@ struct node {
     struct configuration *configuring; /* under way */
     bool restored;                     /* an old image was put back */
     struct sim_disk *disk;
+    bool harmed[SCENARIO_FILE_STATE + 1]; /* by enum scenario_file: a fault has hit it */
     struct sim_disk_image *saved;
     struct node_key saved_key;
     struct node_data data;   /* open while it is up */

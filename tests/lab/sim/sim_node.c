@@ -213,6 +213,14 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     return OK;
 }
 
+static int set_aside(void *ctx, const char *path, struct buf *error)
+{
+    const struct node *n = ctx;
+    (void) error;
+    sim_disk_set_aside(n->disk, path);
+    return OK;
+}
+
 /* What the disk holds, told to the observer before the node says a word. */
 static int observe(struct sim *sim, struct node *n, const struct node_data *data, struct buf *error)
 {
@@ -226,6 +234,9 @@ static int observe(struct sim *sim, struct node *n, const struct node_data *data
     }
     if (err == OK) {
         sim_greet_table(sim, n, table);
+        if (n->harmed[SCENARIO_FILE_STATE]) {
+            observer_state_harmed(sim->observer, n->id);
+        }
         observer_recovered(sim->observer, n->id, &all, state_applied(data->machine), n->restored);
     }
     logstore_recovery_release(&all);
@@ -248,6 +259,7 @@ static struct node_data_options data_options(struct sim *sim, struct node *n,
         .machine = &options->state,
         .create = true,
         .open_key = open_key,
+        .set_aside = n->harmed[SCENARIO_FILE_STATE] ? set_aside : NULL,
         .device = n->disk,
         .exists = disk_has,
         .ctx = n,
@@ -278,11 +290,15 @@ static void give_up(struct sim *sim, struct node *n)
 /* A node that does not start, or died of an error, must have a reason that was given to it. */
 static void judge(struct sim *sim, struct node *n, int err, const char *where, const char *text)
 {
-    uint32_t reasons = err == ERR_STALE                             ? REASON_OLD_IMAGE
-                       : err == ERR_EMPTY                           ? REASON_WIPED
-                       : err == ERR_CORRUPT || err == ERR_NOT_FOUND ? REASON_DAMAGED
-                       : err == ERR_IO || err == ERR_NO_SPACE       ? REASON_DISK_FAILS
-                                                                    : 0;
+    /* Damage to the state alone is none, unless the node is alone with a trimmed log. */
+    bool damaged = err == ERR_COMPACTED ? n->harmed[SCENARIO_FILE_STATE]
+                                        : (err == ERR_CORRUPT || err == ERR_NOT_FOUND) &&
+                                              n->harmed[SCENARIO_FILE_LOG];
+    uint32_t reasons = err == ERR_STALE                       ? REASON_OLD_IMAGE
+                       : err == ERR_EMPTY                     ? REASON_WIPED
+                       : damaged                              ? REASON_DAMAGED
+                       : err == ERR_IO || err == ERR_NO_SPACE ? REASON_DISK_FAILS
+                                                              : 0;
     switch (run_node_ended(sim->run, n->number, reasons)) {
     case REASON_DAMAGED:
         if (!n->table.begun) { /* it has promised nothing: its operator makes it anew */
@@ -299,7 +315,9 @@ static void judge(struct sim *sim, struct node *n, int err, const char *where, c
     case REASON_DISK_FAILS:
         break;
     default: {
-        const char *property = err == ERR_DIVERGED ? "R5" : err == ERR_CORRUPT ? "D4" : "";
+        const char *property = err == ERR_DIVERGED                              ? "R5"
+                               : err == ERR_CORRUPT || err == ERR_STATE_DAMAGED ? "D4"
+                                                                                : "";
         run_fail(sim->run, property, "node %u ended at %s without a reason: %s %s", n->number,
                  where, err_name(err), text);
         break;
