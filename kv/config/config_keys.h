@@ -121,7 +121,7 @@
     N(limits, log_memory_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 64 * CONFIG_MIB,       \
       "recent entries of the log kept in memory")                                                  \
     N(limits, snapshot_bytes_per_second, CONFIG_SIZE, 64 * CONFIG_KIB, 64 * CONFIG_GIB,            \
-      32 * CONFIG_MIB, "a node that is far behind takes a peer's state at this rate")              \
+      16 * CONFIG_MIB, "a node that is far behind takes a peer's state at this rate")              \
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, 65536,                                    \
       "entries between the last one applied and the last one known")                               \
     N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,        \

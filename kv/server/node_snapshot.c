@@ -12,8 +12,9 @@
 #include "kv/disk/remedy.h"
 #include "kv/server/node_data.h"
 
-/* Rows that come in order make tables that do not overlap, so a small buffer costs nothing. */
-enum { SPARE_WRITE_BUFFER = 4 << 20 };
+/* Rows that come in order make tables that do not overlap, so a small buffer costs nothing. Each
+ * table is synced at once, and the syncs of a log on the same disk wait behind it. */
+enum { SPARE_WRITE_BUFFER = 1 << 20 };
 
 /* The sender. */
 
