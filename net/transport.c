@@ -233,6 +233,14 @@ void transport_redial(struct transport *t)
     }
 }
 
+void transport_hurry(struct transport *t, uint32_t peer)
+{
+    struct link *link = find_link(t, peer);
+    if (link != NULL) {
+        link_hurry(link);
+    }
+}
+
 bool transport_connected(const struct transport *t, uint32_t peer)
 {
     const struct link *link = find_link(t, peer);

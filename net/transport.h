@@ -138,6 +138,9 @@ void transport_flush(struct transport *t);
  * answers. A connection that has not said hello yet is left alone: it will say the newest. */
 void transport_redial(struct transport *t);
 
+/* The peer has shown that it runs: ends a back-off from it after reconnect_min_ms at the latest. */
+void transport_hurry(struct transport *t, uint32_t peer);
+
 /* Whether frames to the peer are queued rather than dropped now. */
 bool transport_connected(const struct transport *t, uint32_t peer);
 

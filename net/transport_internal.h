@@ -114,11 +114,12 @@ struct link {
 /* Starts to connect in the next turn of the loop. The caller links it into its list. */
 struct link *link_new(struct transport_shared *shared, const struct transport_peer *peer);
 
-/* As transport_send, transport_flush and transport_redial. */
+/* As transport_send, transport_flush, transport_redial and transport_hurry. */
 int link_send(struct link *link, struct bytes head, const struct bytes *parts,
               struct blob *const *owners, uint32_t count) MUST_USE;
 void link_flush(struct link *link);
 void link_redial(struct link *link);
+void link_hurry(struct link *link);
 
 bool link_connected(const struct link *link);
 

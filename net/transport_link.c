@@ -307,6 +307,15 @@ void link_redial(struct link *link)
     timer_start(o, 0);
 }
 
+void link_hurry(struct link *link)
+{
+    struct outgoing *o = outgoing_of(link);
+    if (o->state == LINK_WAITING) {
+        timer_start(o,
+                    u64_min(uv_timer_get_due_in(&o->timer), o->shared->options.reconnect_min_ms));
+    }
+}
+
 bool link_connected(const struct link *link)
 {
     return ((const struct outgoing *) (const void *) link)->state == LINK_UP;

@@ -419,8 +419,11 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
                                      "--name, --peer and --client need --join; "
                                      "--node chooses a member of a file");
     }
-    if (v[SERVE_NAME].set && !configuration_name_valid(v[SERVE_NAME].text)) {
-        return cli_fail(cli, CLI_USAGE, "--name must be 1 to 63 letters, digits, '.', '_' or '-'");
+    const char *name = v[SERVE_NAME].text;
+    if (v[SERVE_NAME].set &&
+        (!configuration_name_valid(name) || name[strspn(name, "0123456789")] == '\0')) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--name must be 1 to 63 letters, digits, '.', '_' or '-', and no number");
     }
     if (ticket_parse(v[SERVE_JOIN].text, &s->ticket, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_USAGE);

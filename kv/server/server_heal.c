@@ -108,17 +108,17 @@ static void advise(const struct server *s, struct buf *error)
                                  "or " REMEDY_COPY));
 }
 
-/* Whether another voter may have the data. */
-static bool is_replaceable(const struct server *s)
+/* How many voters there were, as far as this node knows; 0 if it had no vote, or knows nothing. */
+static uint32_t voters_with_it(const struct server *s)
 {
     const struct node_card *card = &s->found;
     const struct configuration *file = s->options->replica.file;
     struct membership voters;
     if (card->id == 0) {
-        return file == NULL || file->members.count > 1;
+        return file == NULL ? 0 : file->members.count;
     }
     configuration_voters(&card->members, &voters);
-    return voters.count > 1 || !configuration_votes(&card->members, card->id);
+    return configuration_votes(&card->members, card->id) ? voters.count : 0;
 }
 
 static int heal(struct server *s, int cause, struct buf *error)
@@ -127,7 +127,10 @@ static int heal(struct server *s, int cause, struct buf *error)
     struct buf refusal;
     const uint8_t *remedy = memmem(error->data, error->size, "; " REMEDY, sizeof REMEDY + 1);
     buf_truncate(error, remedy == NULL ? error->size : (size_t) (remedy - error->data));
-    if (!is_replaceable(s)) {
+    if (voters_with_it(s) == 2) {
+        DIAG_WARN(
+            "this node was one of two voters, and the other one alone cannot replace it; unless a third has come since, " REMEDY_COPY);
+    } else if (voters_with_it(s) == 1) {
         ERR_IGNORE(buf_printf(error, "; the cluster has no other voter: " REMEDY_COPY));
         return cause;
     }

@@ -140,6 +140,9 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
         server_fail(s, err, "data directory %s: %.*s", s->options->data_dir, (int) why->size,
                     (const char *) why->data);
     }
+    if (err == OK) {
+        transport_hurry(s->transport, hello.from); /* it counts only once this node reaches it */
+    }
     *ret_peer = hello.from;
     return err;
 }
