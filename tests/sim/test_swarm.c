@@ -122,7 +122,7 @@ TEST(test_swarm_atlas_damages_a_minority_at_most)
                                                 : victims(&s) > (s.nodes - 1) / 2);
         scenario_release(&s);
     }
-    assert_in_range(runs, SEEDS / 3, 2 * SEEDS / 3);
+    assert_in_range(runs, SEEDS / 5, SEEDS / 2);
 }
 
 /* Does the step break anything between the two moments, but for putting the image back? */

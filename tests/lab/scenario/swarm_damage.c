@@ -65,7 +65,6 @@ static void damage(struct swarm *w, uint32_t node, uint64_t at_us)
 /* The node comes back each time, so this may happen often. */
 static void lose_states(struct swarm *w, uint32_t node)
 {
-    w->victim[node] = true;
     for (uint64_t times = swarm_draw(w, 1, 6); times > 0; times--) {
         uint64_t at_us = swarm_draw(w, w->begin_us, w->s->length_us);
         go_down(w, at_us, node, swarm_draw(w, 1, w->election_us));
@@ -89,9 +88,6 @@ void swarm_atlas(struct swarm *w)
         count = swarm_draw(w, 1, minority);
     }
     swarm_shuffle(w, order);
-    if (count == 0 && minority > 0 && swarm_chance(w, 33)) {
-        lose_states(w, order[0]);
-    }
     bool old = count > 0 && nodes > 1 && swarm_chance(w, 33);
     if (old) {
         put_back(w, order[0]);
@@ -103,6 +99,9 @@ void swarm_atlas(struct swarm *w)
         for (uint64_t times = old && i == 0 ? 0 : swarm_draw(w, 1, 2); times > 0; times--) {
             damage(w, order[i], swarm_draw(w, first_us, w->s->length_us));
         }
+    }
+    if (count > 0 && !old) {
+        lose_states(w, order[0]);
     }
 }
 

@@ -50,11 +50,12 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
     if (err == ERR_NOT_BEGUN && n->table.begun) {
         run_fail(sim->run, "", "node %u has begun and says that it has not", n->number);
     }
-    if (err == OK && call->current) {
+    if (err == OK) {
         struct replica_status status;
         replica_status(n->replica, &status);
-        observer_answered(sim->observer, n->id, call->floor, status.applied, call->writes);
-        if (!call->writes) {
+        observer_answered(sim->observer, n->id, call->current ? call->floor : 0, status.applied,
+                          call->current && call->writes);
+        if (call->current && !call->writes) {
             observer_read(sim->observer, n->id, call->asked_us);
         }
     }
