@@ -98,6 +98,10 @@ static const struct observer_case cases[] = {
     {"hole in a log", RAFT, "R3", "write 1 1@1=7", "write 1 3@1=8"},
     {"trim at another term", RAFT, "R3", ONE "apply 1 1; flush 1 1", "trim 1 1@2"},
     {"cut of what is chosen", RAFT, "R4", ONE "write 3 1@1=7", "write 3 epoch=2 cut=1"},
+    {"slow cut of what a later term has chosen meanwhile", RAFT5, "R4",
+     "elect 1 epoch=1 by=124; write 14 1@1=7; elect 3 epoch=2 by=235; hand 4 epoch=2 cut=1 1@2=8;"
+     "elect 1 epoch=3 by=125; write 125 1@1=7 2@3=0; sync 4",
+     "hand 2 cut=1"},
     {"cut of what is chosen meanwhile", RAFT, "R4",
      "elect 1 epoch=1 by=12; write 1 1@1=7; hand 2 1@1=7; hand 2 cut=1; sync 2", "sync 2"},
     {"log trimmed before it is applied", RAFT, "R10",

@@ -141,11 +141,16 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
 
 /* Writes. */
 
-/* What is chosen is in the log of whoever makes others cut theirs (R4), so nobody does there. */
+/* What is chosen is in the log of whoever makes others cut theirs (R4), so nobody does there.
+ * Only a leader before the term that chose it may lack it, and a slow disk may obey that one late.
+ */
 static void check_cut(struct observer *o, const struct obs_node *n, const struct obs_image *image,
-                      uint64_t from)
+                      const struct log_write *w)
 {
-    bool chosen = from <= o->era->chosen_prefix && observer_holds(o, image, from);
+    uint64_t from = w->truncate_from;
+    uint64_t term = w->hard_set ? w->hard.epoch : image->hard.epoch;
+    bool chosen = from <= o->era->chosen_prefix && observer_holds(o, image, from) &&
+                  observer_place_find(o, from)->chosen_by <= term;
     (void) RULE(o, !chosen, word_of(n, "R4"), n, at(from, 0),
                 "cuts its log, which holds there what is chosen", at(0, 0));
 }
@@ -222,7 +227,7 @@ static void on_handed(struct observer *o, struct obs_node *n, const struct log_w
         const struct log_write cut = {.truncate_from = w->truncate_from};
         if (RULE(o, !n->leader || n->cut_ok || w->truncate_from > n->handed.last, "R2", n,
                  at(w->truncate_from, n->lead_epoch), "cuts its log as leader", at(0, 0))) {
-            check_cut(o, n, &n->handed, w->truncate_from);
+            check_cut(o, n, &n->handed, w);
         }
         observer_image_write(o, &n->handed, &cut);
         n->cut_ok = false;
@@ -289,7 +294,7 @@ static void on_synced(struct observer *o, struct obs_node *n, const struct log_w
         n->cut_from = 0; /* all answers of before the cut have left */
     }
     if (w->truncate_from != 0) {
-        check_cut(o, n, &n->synced, w->truncate_from);
+        check_cut(o, n, &n->synced, w);
         n->cut_from = n->cut_from == 0 ? w->truncate_from : u64_min(n->cut_from, w->truncate_from);
         n->cut_write = w->id;
     }
