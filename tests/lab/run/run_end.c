@@ -36,6 +36,11 @@ static uint64_t patience(const struct run *r)
     return run_elections(r, r->world->settle) + 4 * r->scenario->timeout_us + r->world->slack_us;
 }
 
+static bool must_serve(const struct run *r)
+{
+    return r->scenario->voters != 0 || run_majority(r);
+}
+
 static void finish(struct run *r)
 {
     const struct lincheck_options options = {.steps_max = LINCHECK_STEPS_MAX};
@@ -149,7 +154,7 @@ static void fail_unsettled(struct run *r, const char *what)
 static void settle(struct run *r, uint64_t now)
 {
     bool idle = run_clients_idle(r);
-    if (idle && now >= r->ask_us) {
+    if (idle ? now >= r->ask_us : now >= r->deadline_us) { /* a state may be lost for good */
         ask_all(r, now);
     }
     const char *owed = run_members_owed(r);
@@ -157,7 +162,7 @@ static void settle(struct run *r, uint64_t now)
         r->result->settle_us = u64_max(now - r->scenario->length_us, 1); /* 0: it never did */
         run_phase(r, PHASE_READ_BACK, patience(r));
         run_clients_final(r);
-    } else if (now >= r->deadline_us) {
+    } else if (now >= r->deadline_us && must_serve(r)) {
         fail_unsettled(r, owed != NULL ? owed : "not settled");
     }
 }
@@ -233,7 +238,7 @@ void run_end_turn(struct run *r, uint64_t now)
 {
     bool late = now >= r->deadline_us;
     bool due = r->phase == PHASE_SETTLE || r->phase == PHASE_READ_BACK || r->phase == PHASE_STRICT;
-    if (due && r->scenario->voters == 0 && !run_majority(r)) {
+    if (due && !must_serve(r)) {
         run_phase(r, PHASE_QUIET, run_elections(r, r->world->quiet));
     } else if (r->phase == PHASE_SETTLE) {
         settle(r, now);

@@ -161,8 +161,8 @@ void sim_member_turn(struct sim *sim, struct node *n)
 {
     const struct configuration *members = replica_members(n->replica);
     struct replica_status status;
-    if (!n->table.begun) {
-        return;
+    if (!n->table.begun || !sim->begun) {
+        return; /* the founders may still begin anew, with other keys */
     }
     observer_believes(sim->observer, n->id, &n->key, members);
     if (configuration_member(members, n->id) != NULL) {
