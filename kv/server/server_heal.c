@@ -128,8 +128,8 @@ static int heal(struct server *s, int cause, struct buf *error)
     const uint8_t *remedy = memmem(error->data, error->size, "; " REMEDY, sizeof REMEDY + 1);
     buf_truncate(error, remedy == NULL ? error->size : (size_t) (remedy - error->data));
     if (voters_with_it(s) == 2) {
-        DIAG_WARN(
-            "this node was one of two voters, and the other one alone cannot replace it; unless a third has come since, " REMEDY_COPY);
+        DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
+                  "unless a third has come since, " REMEDY_COPY);
     } else if (voters_with_it(s) == 1) {
         ERR_IGNORE(buf_printf(error, "; the cluster has no other voter: " REMEDY_COPY));
         return cause;
