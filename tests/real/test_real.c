@@ -122,8 +122,9 @@ static void keeps_every_write(const char *engine, uint32_t nodes)
     (void) snprintf(text, sizeof text,
                     "nodes %u\nlength 9s\nclients 24 keys 6 think 0..10ms timeout 4s retry 50%%\n"
                     "at 1s crash leader for 1500ms\n%s"
-                    "at 4s crash all for 100ms\nat 6s pause leader for 2s\nexpect gap 4\n",
-                    nodes, nodes == 5 ? "at 1s crash 5 for 1500ms\n" : "");
+                    "at 4s crash all for 100ms\n%s pause leader for 2s\nexpect gap 4\n",
+                    nodes, nodes == 5 ? "at 1s crash 5 for 1500ms\n" : "",
+                    leaders ? "when leader changes from 4s after 500ms" : "at 6s");
     bench_init(&b, engine, text);
     execute(&b);
     assert_green(&b);
