@@ -484,7 +484,7 @@ static int share_files(struct server *s, struct buf *error)
                               files, FILES_MIN));
         return ERR_LIMIT;
     }
-    uint64_t peers = UINT64_C(2) * u64_max(o->replica.consensus.members.count, VOTERS_MAX) +
+    uint64_t peers = UINT64_C(2) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
                      TRANSPORT_STRANGERS_MAX;
     files -= u64_min(files, FILES_OWN + files / 5 + peers);
     s->clients_max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
