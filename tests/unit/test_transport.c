@@ -300,6 +300,20 @@ TEST(test_transport_redial_says_hello_anew)
     run_until(b->frames == 1);
 }
 
+/* Left alone, the back-off would take hours for so many attempts. */
+TEST(test_transport_hurry_cuts_the_back_off_short)
+{
+    struct end *a = end_new(NOBODY);
+    struct end *b = end_start(2);
+    a->options.reconnect_max_ms = UINT32_MAX;
+    end_open(a);
+    end_dial(a, 2, "127.0.0.1", transport_port(b->t));
+    while (b->refused < 25) {
+        transport_hurry(a->t, 2);
+        turn();
+    }
+}
+
 /* ---- Closing ---- */
 
 TEST(test_transport_close_in_every_state)
