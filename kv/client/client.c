@@ -37,9 +37,23 @@ uint64_t client_call(struct client *c, const struct client_request *request)
     ASSERT(!c->closing);
     ASSERT(request->timeout_ms > 0);
     ASSERT(request->endpoint < (int32_t) c->servers_count);
+    ASSERT(request->on_message == NULL || !request->write);
     struct client_op *op = client_op_new(c, request);
     client_op_submit(op);
     return op->id;
+}
+
+int client_send(struct client *c, uint64_t id, struct blob *message)
+{
+    const struct client_op *op = map_get(&c->ops, id);
+    if (op == NULL || op->state == OP_DONE || op->state == OP_GIVEN) {
+        return ERR_CLOSED;
+    }
+    if (op->state != OP_STREAMING) {
+        return ERR_AGAIN;
+    }
+    int err = grpc_call_send(op->grpc, op->grpc_call, message, false);
+    return err == ERR_NOT_FOUND ? ERR_CLOSED : err;
 }
 
 void client_cancel(struct client *c, uint64_t id)
@@ -72,6 +86,9 @@ static void fire(struct timer *t)
     case OP_SENT:
         client_op_attempt_timed_out(op);
         return;
+    case OP_STREAMING:
+        client_op_silent(op);
+        return;
     case OP_WAITING: /* for the kind of the server */
         list_remove(&op->node);
         op->tried |= client_bit(op->endpoint);
@@ -83,21 +100,41 @@ static void fire(struct timer *t)
     }
 }
 
+/* Gives out the answers of streams, and drops those of canceled ones. */
+static void deliver_answers(struct client *c)
+{
+    while (!list_empty(&c->answers)) {
+        struct client_answer *a =
+            list_entry(list_pop_front(&c->answers), struct client_answer, node);
+        const struct client_op *op = map_get(&c->ops, a->call);
+        if (op != NULL) {
+            const struct client_result result = {
+                .outcome = CLIENT_OK,
+                .text = "",
+                .message = a->message,
+                .endpoint = op->endpoint,
+                .attempts = op->result.attempts,
+            };
+            op->request.on_message(op->request.ctx, &result);
+        }
+        blob_unref(a->message);
+        free(a);
+    }
+}
+
 /* Gives out results; false when the client was closed meanwhile. */
 static bool deliver(struct client *c)
 {
-    while (!list_empty(&c->done)) {
+    deliver_answers(c);
+    while (!c->closing && !list_empty(&c->done)) {
         struct client_op *op = list_entry(list_pop_front(&c->done), struct client_op, node);
         op->state = OP_GIVEN;
         if (op->request.on_done != NULL) {
             op->request.on_done(op->request.ctx, &op->result);
         }
         client_op_free(op);
-        if (c->closing) {
-            return false;
-        }
     }
-    return true;
+    return !c->closing;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -154,6 +191,7 @@ void client_options_init(struct client_options *o)
 static void client_free(struct client *c)
 {
     ASSERT(map_size(&c->ops) == 0);
+    deliver_answers(c); /* to nobody */
     map_release(&c->ops);
     while (!list_empty(&c->sessions)) {
         free(list_entry(list_pop_front(&c->sessions), struct client_session, node));
@@ -237,6 +275,7 @@ int client_new(struct uv_loop_s *loop, const struct client_options *options,
     c->current = options->first % options->endpoints_count;
     rng_init(&c->rng, options->seed);
     map_init(&c->ops, OPS_MAX);
+    list_init(&c->answers);
     list_init(&c->done);
     list_init(&c->sessions);
     timer_wheel_init(&c->wheel);

@@ -20,6 +20,11 @@
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint
  * as soon as it is back, so that a restart does not change how a load is spread.
  *
+ * Streams. A request with on_message opens a stream, and its `message` is the first one on it.
+ * Until the first answer, a stream is a read: it has a deadline and may go on to another endpoint.
+ * Then it stays where it is, without a deadline. If it breaks it ends: only its owner knows how to
+ * resume.
+ *
  * Loop thread only. The process ignores SIGPIPE.
  */
 #ifndef SYNOD_KV_CLIENT_CLIENT_H
@@ -43,6 +48,12 @@ struct client;
 #define CLIENT_DELETE "/etcdserverpb.KV/DeleteRange"
 #define CLIENT_TXN "/etcdserverpb.KV/Txn"
 #define CLIENT_COMPACT "/etcdserverpb.KV/Compact"
+#define CLIENT_WATCH "/etcdserverpb.Watch/Watch" /* a stream */
+#define CLIENT_LEASE_GRANT "/etcdserverpb.Lease/LeaseGrant"
+#define CLIENT_LEASE_REVOKE "/etcdserverpb.Lease/LeaseRevoke"
+#define CLIENT_LEASE_KEEP_ALIVE "/etcdserverpb.Lease/LeaseKeepAlive" /* a stream */
+#define CLIENT_LEASE_TTL "/etcdserverpb.Lease/LeaseTimeToLive"
+#define CLIENT_LEASE_LIST "/etcdserverpb.Lease/LeaseLeases"
 #define CLIENT_STATUS "/etcdserverpb.Maintenance/Status"
 #define CLIENT_LEAD "/synod.Configuration/Lead"
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
@@ -82,7 +93,7 @@ struct client_result {
     bool unknown;    /* a write that may be applied, now or later */
     int status; /* enum grpc_status: the server's last word, or Unavailable, DeadlineExceeded */
     const char *text;     /* never NULL: the server's, or what went wrong on the way */
-    struct blob *message; /* CLIENT_OK: the answer, else NULL */
+    struct blob *message; /* CLIENT_OK: the answer; else, and at the end of a stream, NULL */
     int32_t endpoint;     /* index of the one that answered or was tried last; -1: none */
     uint32_t attempts;    /* times it was sent */
 };
@@ -94,6 +105,12 @@ struct client_request {
     uint64_t timeout_ms;  /* for all attempts together; above 0. A write that was sent may end up to
                              100 ms later, as the server's last word says what became of it */
     int32_t endpoint;     /* CLIENT_ANY, or only this one */
+    bool needs_leader;    /* `hasleader`: a node without a leader refuses or ends the call */
+    bool half_close;      /* of a stream: `message` is the only one to send */
+    uint64_t silence_ms;  /* of a stream: so long after its last answer, the client closes the
+                             connection with all calls on it; 0: never */
+    /* Each answer of a stream, in order, from the loop, before on_done. NULL: not a stream. */
+    void (*on_message)(void *ctx, const struct client_result *result);
     void (*on_done)(void *ctx, const struct client_result *result);
     void *ctx;
 };
@@ -107,14 +124,21 @@ MUST_USE int client_new(struct uv_loop_s *loop, const struct client_options *opt
                         struct client **ret_client, struct buf *error);
 
 /* Ends all calls (without on_done) and closes; on_closed (NULL legal) comes from the loop when the
- * last handle is gone and the client is freed. Legal in on_done. */
+ * last handle is gone and the client is freed. Legal in on_done and on_message. */
 void client_close(struct client *c, void (*on_closed)(void *ctx), void *ctx);
 
 /* Begins a call; on_done comes later, exactly once, from the loop, never from in here. The result
  * names the call for client_cancel. */
 uint64_t client_call(struct client *c, const struct client_request *request);
 
-/* Drops a call: no on_done. A write may be applied all the same. One that ended is legal. */
+/*
+ * Sends one more message on a stream, and takes a reference to it.
+ * Errors: ERR_AGAIN (the stream has had no answer yet), ERR_CLOSED (it has ended or is half
+ * closed), ERR_LIMIT (64 MiB wait for a server that does not read).
+ */
+MUST_USE int client_send(struct client *c, uint64_t call, struct blob *message);
+
+/* Drops a call: no more callbacks. A write may be applied all the same. One that ended is legal. */
 void client_cancel(struct client *c, uint64_t call);
 
 /* As given, without the scheme. */

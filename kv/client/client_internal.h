@@ -7,6 +7,8 @@
  *                       `-> broke, Unavailable, no answer in time -> next endpoint, or
  *     PAUSED (all endpoints were tried: back-off) -> submit
  *
+ * A stream is STREAMING from its first answer until it is DONE.
+ *
  * client.c has the loop and the life cycle, client_op.c one call and its sending, client_retry.c
  * what happens when it does not go well.
  */
@@ -29,7 +31,7 @@ enum {
 
 STATIC_ASSERT(CLIENT_ENDPOINTS_MAX <= 32, "sets of endpoints are 32 bits");
 
-enum client_op_state { OP_WAITING, OP_SENT, OP_PAUSED, OP_DONE, OP_GIVEN };
+enum client_op_state { OP_WAITING, OP_SENT, OP_STREAMING, OP_PAUSED, OP_DONE, OP_GIVEN };
 enum client_timer { TIMER_OP, TIMER_STEP, TIMER_SERVER };
 enum client_server_kind { SERVER_UNKNOWN, SERVER_ETCD, SERVER_SYNOD };
 
@@ -55,15 +57,22 @@ struct client_op {
     uint32_t tried;       /* set: failed there in this round */
     uint32_t unreachable; /* set: could not connect there since the call began */
     uint32_t rounds;
-    struct grpc *grpc; /* OP_SENT */
+    struct grpc *grpc; /* OP_SENT, OP_STREAMING */
     uint32_t grpc_call;
     uint64_t deadline_us;
     struct timer timer; /* the deadline */
-    struct timer step;  /* the attempt's, or the pause's */
+    struct timer step;  /* ends an attempt, a pause or a stream's silence */
     struct client_session *session;
 
     struct client_result result;
     char text[CLIENT_TEXT_MAX];
+};
+
+/* An answer of a stream that waits for the prepare phase. */
+struct client_answer {
+    struct list_node node; /* in client.answers */
+    uint64_t call;
+    struct blob *message;
 };
 
 /* An endpoint. */
@@ -98,6 +107,7 @@ struct client {
 
     uint64_t next_id;
     struct map ops;       /* by id; probes too */
+    struct list answers;  /* of streams: at most what one turn of the loop has read */
     struct list done;     /* results to be given out */
     struct list sessions; /* free ones */
 };
@@ -141,6 +151,7 @@ uint64_t client_backoff_us(struct client *c, uint32_t failures);
 
 /* Timers. */
 void client_op_attempt_timed_out(struct client_op *op);
+void client_op_silent(struct client_op *op);
 void client_op_timed_out(struct client_op *op);
 
 /* Callbacks of connections; ctx is a struct client_server. */

@@ -170,7 +170,7 @@ static uint64_t attempt_us(const struct client_op *op)
 
 /* Two numbers as metadata; they tell the server which write this is. */
 struct session_metadata {
-    struct grpc_metadata headers[2];
+    struct grpc_metadata headers[3]; /* with room for `hasleader` */
     char id[24];
     char sequence[24];
 };
@@ -198,11 +198,17 @@ static int call_begin(struct client_op *op, struct grpc *g)
         session_metadata(op->session, &metadata);
         count = 2;
     }
-    int err = grpc_call(g, op->request.path, left, metadata.headers, count, op, &id);
+    if (op->request.needs_leader) {
+        metadata.headers[count++] =
+            (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true")};
+    }
+    bool stream = op->request.on_message != NULL;
+    int err = grpc_call(g, op->request.path, stream ? UINT64_MAX : left, metadata.headers, count,
+                        op, &id);
     if (err != OK) {
         return err;
     }
-    err = grpc_call_send(g, id, op->request.message, true);
+    err = grpc_call_send(g, id, op->request.message, !stream || op->request.half_close);
     if (err != OK) {
         grpc_call_set_user(g, id, NULL);
         grpc_cancel(g, id);

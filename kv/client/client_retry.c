@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "kv/client/client_internal.h"
 
 /* ---- Failures ---- */
@@ -15,6 +16,15 @@ static bool certainly_not_applied(const struct client_op *op, bool refused)
     const struct client_server *e = &op->client->servers[op->endpoint];
     return refused || strncmp(op->text, "synod: ", 7) == 0 ||
            (e->kind == SERVER_SYNOD && strcmp(op->text, "etcdserver: no leader") == 0);
+}
+
+/* New calls ask another endpoint first. */
+static void prefer_next(const struct client_server *e)
+{
+    struct client *c = e->client;
+    if (c->current == e->index) {
+        c->current = (c->current + 1) % c->servers_count;
+    }
 }
 
 /* The attempt ended without an answer that settles it. The text is set. refused: the server never
@@ -36,9 +46,7 @@ static void attempt_failed(struct client_op *op, bool refused)
         client_op_finish(op, CLIENT_REFUSED, op->maybe);
         return;
     }
-    if (c->current == e->index) {
-        c->current = (c->current + 1) % c->servers_count;
-    }
+    prefer_next(e);
     op->tried |= client_bit(op->endpoint);
     client_op_submit(op);
 }
@@ -99,11 +107,27 @@ static void answered_no(struct client_op *op)
     }
 }
 
+static void stream_answered(struct client_op *op, struct blob *message)
+{
+    struct client *c = op->client;
+    struct client_answer *a = xmalloc(sizeof *a);
+    *a = (struct client_answer){.call = op->id, .message = blob_ref(message)};
+    list_push_back(&c->answers, &a->node);
+    op->state = OP_STREAMING;
+    timer_clear(&c->wheel, &op->timer);
+    timer_clear(&c->wheel, &op->step);
+    if (op->request.silence_ms > 0) {
+        client_timer(c, &op->step, op->request.silence_ms * 1000);
+    }
+}
+
 void client_on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
 {
     struct client_op *op = grpc_call_user(g, id);
     (void) ctx;
-    if (op != NULL && op->result.message == NULL) {
+    if (op != NULL && op->request.on_message != NULL) {
+        stream_answered(op, message);
+    } else if (op != NULL && op->result.message == NULL) {
         op->result.message = blob_ref(message);
     }
 }
@@ -116,12 +140,12 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     if (op == NULL) {
         return;
     }
-    ASSERT(op->state == OP_SENT && op->grpc == g);
+    ASSERT(op->grpc == g);
     const struct client_server *e = &op->client->servers[op->endpoint];
     op->grpc = NULL;
     timer_clear(&op->client->wheel, &op->step);
     op->result.status = status;
-    if (status == GRPC_OK && op->result.message != NULL) {
+    if (status == GRPC_OK && (op->result.message != NULL || op->state == OP_STREAMING)) {
         client_op_finish(op, CLIENT_OK, false);
         return;
     }
@@ -131,7 +155,10 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     if (status == GRPC_UNAVAILABLE && client_conn_grpc(e->conn) != g && e->reason[0] != '\0') {
         client_op_text(op, bytes_str(e->reason)); /* says more than "lost" */
     }
-    if (status == GRPC_OK) {
+    if (op->state == OP_STREAMING) {
+        prefer_next(e);
+        client_op_finish(op, CLIENT_REFUSED, false);
+    } else if (status == GRPC_OK) {
         op->result.status = GRPC_INTERNAL;
         client_op_text(op, bytes_str("the answer has no message"));
         client_op_finish(op, CLIENT_REFUSED, op->request.write);
@@ -157,6 +184,18 @@ void client_op_attempt_timed_out(struct client_op *op)
     client_op_text(op, bytes_str("no answer"));
     op->result.status = GRPC_DEADLINE_EXCEEDED;
     attempt_failed(op, false);
+}
+
+void client_op_silent(struct client_op *op)
+{
+    struct client_conn *conn = op->client->servers[op->endpoint].conn;
+    bool current = client_conn_grpc(conn) == op->grpc;
+    client_op_text(op, bytes_str("no answer"));
+    op->result.status = GRPC_DEADLINE_EXCEEDED;
+    client_op_finish(op, CLIENT_TIMED_OUT, false);
+    if (current) {
+        client_conn_drop(conn, op->text); /* or the next call would prefer it, as it is up */
+    }
 }
 
 void client_op_timed_out(struct client_op *op)
@@ -226,9 +265,7 @@ void client_on_down(void *ctx, bool was_up, const char *reason)
     client_timer(c, &e->retry, client_backoff_us(c, was_up ? 0 : e->failures));
     e->failures += !was_up;
     (void) snprintf(e->reason, sizeof e->reason, "%s", reason); /* a longer one is cut */
-    if (c->current == e->index) {
-        c->current = (c->current + 1) % c->servers_count;
-    }
+    prefer_next(e);
     list_init(&waiting);
     list_splice_back(&waiting, &e->waiting);
     while (!list_empty(&waiting)) {

@@ -17,6 +17,7 @@
 
 enum { READ_SIZE = 64 * 1024, SCRIPT_MAX = 64, BACKLOG = 16 };
 
+#define WATCH_PATH "/etcdserverpb.Watch/Watch"
 #define STATUS_PATH "/etcdserverpb.Maintenance/Status"
 
 struct connection {
@@ -118,6 +119,9 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     ASSERT(f->calls_count < FAKE_CALLS_MAX);
     call = &f->calls[f->calls_count++];
+    if (bytes_equal(begin->path, bytes_str(WATCH_PATH))) {
+        grpc_call_set_user(g, begin->call, c); /* marks it */
+    }
     for (uint32_t i = 0; i < begin->metadata_count; i++) {
         if (bytes_equal(begin->metadata[i].name, bytes_str("synod-session"))) {
             call->session = parse_u64(begin->metadata[i].value);
@@ -125,6 +129,13 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         if (bytes_equal(begin->metadata[i].name, bytes_str("synod-sequence"))) {
             call->sequence = parse_u64(begin->metadata[i].value);
         }
+    }
+}
+
+static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
+{
+    if (grpc_call_user(g, id) == ctx) {
+        ERR_IGNORE(grpc_send(g, id, message)); /* the client may be gone */
     }
 }
 
@@ -224,6 +235,7 @@ static void on_connection(uv_stream_t *listener, int status)
     struct connection *c = xcalloc(1, sizeof *c);
     const struct grpc_callbacks callbacks = {
         .on_begin = on_begin,
+        .on_message = on_message,
         .on_half_close = on_half_close,
         .ctx = c,
     };

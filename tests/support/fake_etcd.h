@@ -3,7 +3,8 @@
  * what it received: for tests of clients. It runs on the test's loop.
  *
  * Status is always answered, as a Synod or a plain etcd; every other call gets the next answer of
- * the script, and when that has run out an empty message with OK.
+ * the script, and when that has run out an empty message with OK. A Watch echoes its messages
+ * until it is half closed.
  */
 #ifndef SYNOD_TESTS_SUPPORT_FAKE_ETCD_H
 #define SYNOD_TESTS_SUPPORT_FAKE_ETCD_H

@@ -548,6 +548,107 @@ TEST(test_client_refuses_endpoints_that_do_not_parse)
     }
 }
 
+/* ---- Streams ---- */
+
+static size_t echoed; /* a decimal digit for each answer: its size */
+
+static void on_echo(void *ctx, const struct client_result *result)
+{
+    const struct result *r = ctx;
+    echoed = r->done ? 0 : echoed * 10 + result->message->size;
+    uv_stop(&loop);
+}
+
+static void on_echo_close(void *ctx, const struct client_result *result)
+{
+    on_echo(ctx, result);
+    client_close(client, NULL, NULL);
+    client = NULL;
+}
+
+static struct blob *zeros(size_t size)
+{
+    struct blob *message = blob_new(size);
+    memset(message->data, 0, size);
+    return message;
+}
+
+static uint64_t open_stream(struct client_request request)
+{
+    request.path = CLIENT_WATCH;
+    request.message = zeros(1);
+    request.timeout_ms = TIMEOUT_MS;
+    request.endpoint = CLIENT_ANY;
+    request.on_done = on_done;
+    request.ctx = &results[results_count++];
+    open_calls++;
+    echoed = 0;
+    uint64_t stream = client_call(client, &request);
+    blob_unref(request.message);
+    return stream;
+}
+
+static int send_zeros(uint64_t stream, size_t size)
+{
+    struct blob *message = zeros(size);
+    int err = client_send(client, stream, message);
+    blob_unref(message);
+    return err;
+}
+
+static void run_until_echoed(size_t digits)
+{
+    while (echoed < digits && open_calls > 0) {
+        turn(UV_RUN_ONCE);
+    }
+    assert_int_equal(echoed, digits);
+}
+
+TEST(test_client_stream_moves_and_times_out_only_before_its_first_answer)
+{
+    start_servers(3, true);
+    fake_etcd_drop_unread(servers[0]);
+    start_client();
+    uint64_t stream = open_stream((struct client_request){.on_message = on_echo});
+    assert_int_equal(send_zeros(stream, 9), ERR_AGAIN);
+    run_until_echoed(1);
+    pass(TIMEOUT_MS);
+    assert_int_equal(send_zeros(stream, 2), OK);
+    assert_int_equal(send_zeros(stream, 3), OK);
+    run_until_echoed(123);
+    stop_server(1);
+    run();
+    assert_int_equal(results[0].r.status, GRPC_UNAVAILABLE);
+    assert_int_equal(fake_etcd_calls(servers[2]), 0);
+    assert_int_equal(send_zeros(stream, 9), ERR_CLOSED);
+}
+
+TEST(test_client_stream_ends_after_its_answers)
+{
+    start_servers(1, true);
+    start_client();
+    (void) open_stream((struct client_request){.on_message = on_echo, .half_close = true});
+    run();
+    assert_int_equal(echoed, 10);
+    assert_int_equal(results[0].r.outcome, CLIENT_OK);
+
+    (void) open_stream((struct client_request){.on_message = on_echo_close, .half_close = true});
+    run_until_echoed(1);
+    assert_false(results[1].done);
+}
+
+TEST(test_client_leaves_the_server_of_a_silent_stream)
+{
+    start_servers(2, true);
+    start_client();
+    (void) open_stream((struct client_request){.on_message = on_echo, .silence_ms = ATTEMPT_MS});
+    run_until_echoed(1);
+    pass(ATTEMPT_MS);
+    run();
+    assert_int_equal(results[0].r.outcome, CLIENT_TIMED_OUT);
+    assert_int_equal(call(false)->endpoint, 1);
+}
+
 TEST(test_client_blocking_calls_several_at_once)
 {
     struct client_options options;
