@@ -76,6 +76,8 @@
     X(ERR_TOO_MANY_REQUESTS, -109, "too many requests")                                            \
     X(ERR_NO_SPACE_QUOTA, -110, "the space quota of the database is exceeded")                     \
     X(ERR_LEARNER, -111, "a learner does not take this call")                                      \
+    X(ERR_LEASE_EXISTS, -112, "the lease exists already")                                          \
+    X(ERR_LEASE_TTL, -113, "the TTL of the lease is too large")                                    \
     X(ERR_IO, -1001, "a read or write failed")                                                     \
     X(ERR_NO_SPACE, -1002, "no space left on the device")                                          \
     X(ERR_CORRUPT, -1003, "stored data is corrupt")                                                \

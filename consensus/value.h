@@ -28,7 +28,7 @@ enum value_kind {
     VALUE_NOOP = 0,     /* fills a gap or opens a term; no commands */
     VALUE_COMMANDS = 1, /* commands for the state machine */
     VALUE_CONFIG = 2,   /* a stop-sign: the next configuration */
-    VALUE_CHUNK = 3,    /* rows of a snapshot on their way; never in a log */
+    VALUE_CHUNK = 3,    /* rows of a snapshot, or other bytes for a peer; never in a log */
 };
 
 enum {

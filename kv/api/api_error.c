@@ -22,6 +22,8 @@ static const struct {
     {ERR_SORT_OPTION, {GRPC_INVALID_ARGUMENT, "etcdserver: invalid sort option"}},
     {ERR_REQUEST_TOO_LARGE, {GRPC_INVALID_ARGUMENT, "etcdserver: request is too large"}},
     {ERR_LEASE_NOT_FOUND, {GRPC_NOT_FOUND, "etcdserver: requested lease not found"}},
+    {ERR_LEASE_EXISTS, {GRPC_FAILED_PRECONDITION, "etcdserver: lease already exists"}},
+    {ERR_LEASE_TTL, {GRPC_OUT_OF_RANGE, "etcdserver: too large lease TTL"}},
     {ERR_NO_SPACE_QUOTA, {GRPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"}},
     {ERR_TOO_MANY_REQUESTS, {GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}},
     {ERR_NOT_LEADER, {GRPC_FAILED_PRECONDITION, "etcdserver: not leader"}},

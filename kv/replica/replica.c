@@ -13,6 +13,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+#include "kv/state/lease.h"
 
 enum {
     DEFAULT_MEMORY = 64 * 1024 * 1024,
@@ -40,6 +41,7 @@ void replica_options_init(struct replica_options *o)
         .flush_us = 20000,
         .flush_operations = 4000,
         .flush_bytes = 1024 * 1024,
+        .leases_max = 1000000,
         .state = {.cache_bytes_max = DEFAULT_MEMORY, .sessions_max = 65536},
     };
     consensus_options_init(&o->consensus);
@@ -53,8 +55,8 @@ static bool options_valid(const struct replica_options *o)
            o->calls_max > 0 && o->call_bytes_max > 0 && o->apply_lag_max > 0 &&
            o->unwritten_max > 0 && o->fetch_rows_max > 0 && o->retry_us > 0 &&
            o->read_retry_us > 0 && o->gossip_us > 0 && o->snapshot_rate > 0 &&
-           o->flush_operations > 0 && o->flush_bytes > 0 && o->consensus.signer.sign != NULL &&
-           o->consensus.signer.verify != NULL;
+           o->flush_operations > 0 && o->flush_bytes > 0 && o->leases_max > 0 &&
+           o->consensus.signer.sign != NULL && o->consensus.signer.verify != NULL;
 }
 
 /* Is this node, as the options describe it, the one that the disk belongs to? */
@@ -125,6 +127,7 @@ static void lists_init(struct replica *r)
     list_init(&r->batches_free);
     list_init(&r->forwards);
     list_init(&r->changes);
+    list_init(&r->lessor.collected);
     list_init(&r->releases);
     list_init(&r->fetches_waiting);
     list_init(&r->held);
@@ -312,6 +315,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
         timer_fire(r, t);
         r->dirty = true;
     }
+    replica_leases_tick(r);
     if (now_us >= r->gossip_at_us) {
         r->gossip_at_us = now_us + r->options.gossip_us;
         replica_roster_tick(r);
@@ -333,6 +337,7 @@ uint64_t replica_deadline(const struct replica *r)
     }
     uint64_t at = u64_min(consensus_deadline(r->consensus), timer_wheel_deadline(&r->wheel));
     at = u64_min(at, r->gossip_at_us);
+    at = u64_min(at, replica_leases_deadline(r));
     if (r->flush_at_us > r->now_us) { /* else only a completion can help */
         at = u64_min(at, r->flush_at_us);
     }
@@ -463,6 +468,7 @@ static int settle(struct replica *r)
         replica_resign(r);
         progress |= replica_install_run(r);
         progress |= replica_changes_run(r); /* before writes fill the window again */
+        replica_leases_run(r);
         progress |= replica_writes_send(r);
         progress |= replica_reads_start(r);
         if (consensus_has_ready(r->consensus)) {
@@ -580,6 +586,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .compact_revision = state_compact_revision(r->state),
         .hash = replica_state_hash(r),
         .keys = state_keys(r->state),
+        .leases = leases_count(r->state),
         .size_in_use = state_size_in_use(r->state),
         .incarnation = r->options.incarnation,
         .calls = (uint32_t) map_size(&r->calls),

@@ -67,6 +67,7 @@ struct replica_options {
     uint64_t flush_us;         /* state is flushed so long after the first unflushed change */
     uint32_t flush_operations; /* or at so many operations */
     size_t flush_bytes;        /* or bytes */
+    uint32_t leases_max;       /* a grant through this node fails beyond: ERR_LIMIT */
     struct state_options state;
 };
 
@@ -154,6 +155,16 @@ struct replica_read_args {
 };
 MUST_USE int replica_read(struct replica *r, const struct replica_read_args *args);
 
+/* Renews a lease. With OK the answer has `renewed` and no result; the lease then lives for its TTL
+ * at least, counted from this call (K6). Answers may overtake each other. After any error the lease
+ * may or may not have been renewed. */
+struct replica_keep_alive_args {
+    uint64_t call;
+    uint64_t deadline_us;
+    int64_t lease;
+};
+MUST_USE int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args);
+
 /*
  * Ends configuration `change.from` as consensus/change.h says. The answer comes when a quorum runs
  * the next or a later one. It is OK, ERR_SUPERSEDED (another change won, C8), an error of
@@ -231,6 +242,10 @@ struct replica_reply {
         bool unasked; /* the cluster has made it by itself */
     } configuration;
     struct change_report report; /* of replica_change; a repeated call learns only the new id */
+    struct {
+        int64_t ttl; /* seconds; 0: there is no such lease */
+        int64_t revision;
+    } renewed; /* of replica_keep_alive */
 };
 
 /* Everything to be done since the last take. Arrays are borrowed until the next one, the objects in
@@ -295,6 +310,7 @@ struct replica_status {
     int64_t compact_revision;
     uint64_t hash;
     uint64_t keys;
+    uint64_t leases;
     uint64_t size_in_use;
     uint64_t incarnation;
     uint32_t calls;

@@ -12,7 +12,7 @@
 
 enum { CALL_CHUNK = 64 };
 
-static struct call *call_alloc(struct replica *r)
+static struct call *call_alloc(struct replica *r, uint64_t deadline_us)
 {
     struct list_node *node = list_pop_front(&r->calls_free);
     if (node == NULL) {
@@ -26,7 +26,9 @@ static struct call *call_alloc(struct replica *r)
         node = list_pop_front(&r->calls_free);
     }
     struct call *call = list_entry(node, struct call, node);
-    *call = (struct call){0};
+    *call = (struct call){.timer.kind = TIMER_CALL};
+    list_init(&call->riders);
+    timer_set(&r->wheel, &call->timer, deadline_us);
     return call;
 }
 
@@ -62,14 +64,19 @@ int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
 
 struct call *replica_call_open(struct replica *r, uint64_t id, uint64_t deadline_us)
 {
-    struct call *call = call_alloc(r);
+    struct call *call = call_alloc(r, deadline_us);
     call->id = id;
-    call->timer.kind = TIMER_CALL;
     int err = map_put(&r->calls, id, call);
     ASSERT(err == OK); /* replica_call_admit looked */
-    timer_set(&r->wheel, &call->timer, deadline_us);
     r->dirty = true;
     replica_trace(r, (struct trace_event){.kind = TRACE_REQUEST, .ctx = id});
+    return call;
+}
+
+struct call *replica_call_own(struct replica *r, uint64_t deadline_us)
+{
+    struct call *call = call_alloc(r, deadline_us);
+    call->own = true;
     return call;
 }
 
@@ -92,8 +99,12 @@ static void call_close(struct replica *r, struct call *call)
     }
     state_result_free(call->result);
     replica_change_free(call->change);
-    void *removed = map_remove(&r->calls, call->id);
-    ASSERT(removed == call);
+    while (list_pop_front(&call->riders) != NULL) { /* only when the replica is freed */
+    }
+    if (!call->own) {
+        void *removed = map_remove(&r->calls, call->id);
+        ASSERT(removed == call);
+    }
     *call = (struct call){0};
     list_push_front(&r->calls_free, &call->node);
 }
@@ -101,6 +112,12 @@ static void call_close(struct replica *r, struct call *call)
 struct replica_reply *replica_reply(struct replica *r, struct call *call, int err,
                                     struct state_result *result)
 {
+    if (call->own) {
+        state_result_free(result);
+        replica_lease_done(r, call, err);
+        call_close(r, call);
+        return NULL;
+    }
     struct out_arrays *out = &r->out[r->out_now];
     ARRAY_GROW(out->replies, out->replies_count, out->replies_capacity);
     out->replies[out->replies_count++] =

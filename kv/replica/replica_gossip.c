@@ -4,6 +4,7 @@
  *
  * Gossip carries the sender's applied index, a hash of its state, where its log begins, in `reject`
  * whether it is stopping, in `hint` its proposer and epoch, and in `ctx` the settled configuration.
+ * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease.h).
  * It is not part of any protocol: losing it costs time only.
  *
  * Whose state is right (R5, P9)? The hash is over all changes since the beginning: two nodes that
@@ -32,6 +33,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+#include "kv/state/lease.h"
 
 enum { HASH_MASK = HASH_RING_SIZE - 1 };
 
@@ -96,6 +98,7 @@ void replica_gossip_send(struct replica *r)
     if (r->contested != 0 && ++r->contested == CONTEST_PATIENCE) {
         replica_calls_refuse(r);
     }
+    struct value *ages = leases_ages_new(r->state);
     for (uint32_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].id == r->self) {
             continue;
@@ -112,8 +115,12 @@ void replica_gossip_send(struct replica *r)
         /* An observer that is not heard here must take its calls elsewhere. */
         m->hint.index = replica_silent(r, &r->peers[i]) ? 0 : r->leader;
         m->hint.epoch = r->epoch;
+        if (ages != NULL) {
+            message_add_entry(m, &(struct entry){.index = 1, .epoch = 1, .value = ages});
+        }
         replica_send(r, m);
     }
+    value_unref(ages);
 }
 
 /* Compares a peer's hash with ours at the same index. */
@@ -202,6 +209,9 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
 {
     if (peer->gossip_life != peer->incarnation) {
         r->gossip_at_us = r->now_us; /* one of the two has just started, and waits for our word */
+    }
+    if (m->entries_count == 1) {
+        leases_ages_hear(r->state, m->entries[0].value->bytes);
     }
     peer->gossip_life = peer->incarnation;
     peer->applied = m->applied;

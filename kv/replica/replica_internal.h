@@ -7,6 +7,7 @@
  *     replica_write.c   batches: built, proposed, forwarded, tried again
  *     replica_read.c    read rounds and the evaluation of reads
  *     replica_change.c  calls that change the configuration
+ *     replica_lease.c   keep-alives collected, expiries proposed
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_roster.c  the members and peers: who is ready, who has left
@@ -53,21 +54,24 @@ STATIC_ASSERT((HASH_RING_SIZE & (HASH_RING_SIZE - 1)) == 0, "the ring is indexed
 
 enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3 };
 
-enum call_kind { CALL_WRITE = 1, CALL_READ = 2, CALL_CHANGE = 3 };
+enum call_kind { CALL_WRITE = 1, CALL_READ = 2, CALL_CHANGE = 3, CALL_KEEP_ALIVE = 4 };
 
 /* A client call under way. From a pool; named by `id` towards the pump. */
 struct call {
     struct list_node node; /* the one list it waits in, or the free list */
     struct timer timer;    /* its deadline */
     uint64_t id;
-    uint8_t kind;                /* enum call_kind */
-    uint8_t tag;                 /* read: what the request is */
-    uint32_t position;           /* write: in its batch */
-    struct batch *batch;         /* write: not yet applied */
+    uint8_t kind;        /* enum call_kind */
+    uint8_t tag;         /* read: what the request is */
+    bool own;            /* write: the replica made it; it has no id, and the pump gets no answer */
+    uint32_t position;   /* write: in its batch */
+    struct batch *batch; /* write: not yet applied */
     struct blob *request;        /* read */
     struct change_call *change;  /* change */
     struct fetch *fetch;         /* its result waits for rows */
     struct state_result *result; /* write: waits until the space is released */
+    struct list riders;          /* own: the keep-alives that wait for it */
+    int64_t lease;               /* keep-alive */
 };
 
 enum batch_state { BATCH_OPEN = 0, BATCH_QUEUED = 1, BATCH_SENT = 2 };
@@ -193,6 +197,21 @@ struct roster {
     uint64_t level_us; /* when that takes its place */
 };
 
+/* See replica_lease.c. */
+struct lessor {
+    struct list collected;          /* keep-alives for the next renewal */
+    uint32_t collected_count;       /* those that have ended meanwhile included */
+    uint64_t collected_deadline_us; /* the latest of theirs */
+    uint64_t renew_at_us;           /* no renewal before */
+    struct call *expiry;            /* the one under way; NULL none */
+    uint64_t expire_at_us;          /* no expiry before */
+    uint64_t expiries;              /* leases_expiries, as far as accounted for */
+    uint64_t grace_us;              /* what is left of it */
+    uint64_t graced_us;             /* when it began */
+    uint64_t tick_us;               /* of the last tick, */
+    uint32_t leader;                /* and who led then */
+};
+
 /* A read point that this node gets for an observer. */
 struct peer_read {
     uint64_t ctx; /* ours, towards the engine */
@@ -309,6 +328,8 @@ struct replica {
     uint64_t changes_retry_us; /* when to ask for them again */
     struct value *change;      /* what any node has asked for, until the engine has room for it */
 
+    struct lessor lessor;
+
     /* Applying. */
     struct entry_list loaded; /* entries brought from the store, next one at loaded_at */
     uint32_t loaded_at;
@@ -408,8 +429,11 @@ void replica_hold_release(struct replica *r); /* after `stored` moved */
 /* replica_call.c */
 MUST_USE int replica_call_admit(struct replica *r, uint64_t id, size_t bytes);
 struct call *replica_call_open(struct replica *r, uint64_t id, uint64_t deadline_us);
+/* For a command of this node itself. It ends in replica_lease_done. */
+struct call *replica_call_own(struct replica *r, uint64_t deadline_us);
 void replica_call_expire(struct replica *r, struct call *call);
-/* Answers and forgets the call; the result is handed over. The reply is valid until the next. */
+/* Answers and forgets the call; the result is handed over. The reply is valid until the next;
+ * an own call has none. */
 struct replica_reply *replica_reply(struct replica *r, struct call *call, int err,
                                     struct state_result *result);
 void replica_calls_refuse(struct replica *r); /* ends all: the state is contested */
@@ -417,6 +441,8 @@ void replica_calls_close(struct replica *r);
 void replica_calls_release(struct replica *r);
 
 /* replica_write.c */
+/* Queues the command of an own call, or ends the call at once if there is no room. */
+void replica_propose_take(struct replica *r, struct call *call, uint8_t tag, struct blob *payload);
 void replica_batch_forget(struct batch *b, uint32_t position); /* nobody waits for this command */
 bool replica_writes_send(struct replica *r); /* true when the engine was given something */
 void replica_batch_retry(struct replica *r, struct batch *b); /* its timer fired */
@@ -457,11 +483,19 @@ void replica_chain_hear(struct replica *r, const struct peer_hello *hello);
 void replica_chain_tell(const struct replica *r, uint32_t known, struct peer_hello *hello);
 void replica_settled_hear(struct replica *r, uint32_t number); /* a peer says so */
 void replica_roster_release(struct replica *r);
-bool replica_removed(const struct replica *r);                          /* as in replica_status */
+uint64_t replica_patience_us(const struct replica *r); /* until a peer counts as silent */
+bool replica_removed(const struct replica *r);         /* as in replica_status */
 bool replica_silent(const struct replica *r, const struct peer *peer);  /* it had time to speak */
 bool replica_present(const struct replica *r, const struct peer *peer); /* its gossip counts */
 bool replica_ready(const struct replica *r, const struct peer *peer);   /* C6 */
 uint32_t replica_proposer_heard(const struct replica *r); /* for an observer; 0: none */
+
+/* replica_lease.c */
+struct blob *replica_grant_new(const struct replica *r, struct bytes request); /* for the log */
+void replica_lease_done(struct replica *r, struct call *call, int err); /* an own call ends */
+void replica_leases_tick(struct replica *r);
+uint64_t replica_leases_deadline(const struct replica *r);
+void replica_leases_run(struct replica *r);
 
 /* replica_admit.c */
 enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,

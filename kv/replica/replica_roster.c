@@ -223,7 +223,7 @@ bool replica_removed(const struct replica *r)
 
 /* C6. */
 
-static uint64_t patience_us(const struct replica *r)
+uint64_t replica_patience_us(const struct replica *r)
 {
     return r->options.gossip_us + r->options.consensus.election_us;
 }
@@ -231,7 +231,7 @@ static uint64_t patience_us(const struct replica *r)
 bool replica_silent(const struct replica *r, const struct peer *peer)
 {
     uint64_t since_us = u64_max(peer->heard_us, u64_max(peer->since_us, r->started_us));
-    return peer->id != r->self && r->now_us > since_us + patience_us(r);
+    return peer->id != r->self && r->now_us > since_us + replica_patience_us(r);
 }
 
 bool replica_present(const struct replica *r, const struct peer *peer)
@@ -253,7 +253,7 @@ void replica_roster_tick(struct replica *r)
 {
     struct roster *roster = &r->roster;
     if (r->now_us >= roster->level_us) {
-        roster->level_us = r->now_us + patience_us(r);
+        roster->level_us = r->now_us + replica_patience_us(r);
         roster->level = roster->level_next;
         roster->level_next = log_applied(r->log);
     }

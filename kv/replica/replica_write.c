@@ -532,6 +532,42 @@ static bool window_full(const struct replica *r)
     return next - first >= SEQUENCES_MAX;
 }
 
+static void command_add(struct replica *r, struct call *call, const struct replica_write_args *args)
+{
+    struct batch *b = batch_open(r, args->request.size);
+    struct command command = {
+        .tag = args->tag,
+        .session = args->session,
+        .sequence = args->sequence,
+        .payload = args->request,
+    };
+    if (args->session == 0) {
+        command.session = r->session;
+        command.sequence = b->first_sequence + b->own_count;
+    }
+    int err = value_builder_add(&r->builder, &command);
+    ASSERT(err == OK); /* batch_open made room */
+    if (args->session == 0) {
+        b->own_count++;
+        r->sequence_queued++;
+    }
+    b->bytes += args->request.size;
+    r->call_bytes += args->request.size;
+    call->kind = CALL_WRITE;
+    batch_append(b, call);
+}
+
+void replica_propose_take(struct replica *r, struct call *call, uint8_t tag, struct blob *payload)
+{
+    if (window_full(r)) {
+        replica_reply(r, call, ERR_TOO_MANY_REQUESTS, NULL);
+    } else {
+        command_add(r, call,
+                    &(struct replica_write_args){.tag = tag, .request = blob_bytes(payload)});
+    }
+    blob_unref(payload);
+}
+
 int replica_write(struct replica *r, const struct replica_write_args *args)
 {
     ASSERT(request_is_command(args->tag));
@@ -546,28 +582,14 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
         r->refused++;
         return ERR_TOO_MANY_REQUESTS;
     }
-    struct batch *b = batch_open(r, args->request.size);
-    struct command command = {
-        .tag = args->tag,
-        .session = args->session,
-        .sequence = args->sequence,
-        .payload = args->request,
-    };
-    if (args->session == 0) {
-        command.session = r->session;
-        command.sequence = b->first_sequence + b->own_count;
+    struct replica_write_args logged = *args;
+    struct blob *grant = NULL;
+    if (args->tag == TAG_LEASE_GRANT) {
+        grant = replica_grant_new(r, args->request);
+        logged.request = blob_bytes(grant);
     }
-    err = value_builder_add(&r->builder, &command);
-    ASSERT(err == OK); /* batch_open made room */
-    if (args->session == 0) {
-        b->own_count++;
-        r->sequence_queued++;
-    }
-    b->bytes += args->request.size;
-    r->call_bytes += args->request.size;
-    struct call *call = replica_call_open(r, args->call, args->deadline_us);
-    call->kind = CALL_WRITE;
-    batch_append(b, call);
+    command_add(r, replica_call_open(r, args->call, args->deadline_us), &logged);
+    blob_unref(grant);
     r->writes++;
     return OK;
 }

@@ -6,7 +6,8 @@
  * its key, so that a search reads a key only where those are equal. Per key it takes 40 bytes for
  * the entry and about 18 in the tree, beside the key itself; older revisions take 16 bytes each.
  *
- * Everything borrowed from the index is valid until its next change. Owner's thread only.
+ * Everything borrowed from the index is valid until its next change, but the bytes of a key stay
+ * in their place until a sweep removes the key. Owner's thread only.
  */
 #ifndef SYNOD_KV_STATE_INDEX_H
 #define SYNOD_KV_STATE_INDEX_H

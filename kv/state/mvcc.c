@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/state/lease_internal.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
@@ -74,7 +75,7 @@ uint64_t state_keys(const struct state *s)
 
 size_t state_unwritten(const struct state *s)
 {
-    return records_unwritten(&s->mvcc->records);
+    return records_unwritten(&s->mvcc->records) + s->leases->unwritten_bytes;
 }
 
 uint64_t state_size_in_use(const struct state *s)

@@ -5,6 +5,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "base/assert.h"
+#include "kv/state/lease_internal.h"
 #include "kv/state/mvcc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -26,17 +27,16 @@ static void add_event(struct run *run, const struct row_record *record)
     run->next.sub++;
 }
 
-/* Leases are not in this version: no lease but 0 exists. */
-static bool lease_exists(int64_t lease)
+static bool lease_exists(const struct state *s, int64_t lease)
 {
-    return lease == 0;
+    return lease == 0 || lease_find(s->leases, lease) != NULL;
 }
 
 int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool in_txn)
 {
     const Api__PutRequest *r = (const Api__PutRequest *) message;
     struct index_item item;
-    if (!in_txn && !lease_exists(r->lease)) {
+    if (!in_txn && !lease_exists(s, r->lease)) {
         return ERR_LEASE_NOT_FOUND;
     }
     if (r->ignore_value || r->ignore_lease) {
@@ -51,7 +51,7 @@ int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool 
             }
         }
     }
-    return lease_exists(r->lease) ? OK : ERR_LEASE_NOT_FOUND;
+    return lease_exists(s, r->lease) ? OK : ERR_LEASE_NOT_FOUND;
 }
 
 struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage *message)
@@ -74,6 +74,10 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
         }
     }
     index_put(m->index, record.key, run->next, record.lease, &old, &new);
+    if (old.lease != new.lease) {
+        lease_detach(run->state->leases, old.lease, new.key);
+        lease_attach(run->state->leases, new.lease, new.key);
+    }
     record.create = new.create;
     record.version = new.version;
     add_event(run, &record);
@@ -107,6 +111,7 @@ struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMess
         struct row_record record = {.tombstone = true, .key = item.key};
         bool was_live = index_delete(m->index, item.key, run->next, &old);
         ASSERT(was_live);
+        lease_detach(run->state->leases, old.lease, item.key);
         add_event(run, &record);
         deleted++;
         if (prevs) {

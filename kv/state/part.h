@@ -18,6 +18,7 @@
  * restored when those above it are (restore_done). */
 #define STATE_PARTS(X)                                                                             \
     X(mvcc)          /* keys, their values and their history */                                    \
+    X(leases)        /* leases, and which keys they hold */                                        \
     X(session_table) /* which commands were applied, and what was answered */
 
 struct ProtobufCMessageDescriptor;

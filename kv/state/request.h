@@ -30,6 +30,13 @@ enum request_tag {
     TAG_TXN = 3,     /* Api__TxnRequest */
     TAG_COMPACT = 4, /* Api__CompactionRequest */
     TAG_RANGE = 5,   /* Api__RangeRequest; reads only, so never in the log */
+
+    TAG_LEASE_GRANT = 6,  /* Api__LeaseGrantRequest; the log has it with the proposer's limits */
+    TAG_LEASE_REVOKE = 7, /* Api__LeaseRevokeRequest */
+    TAG_LEASE_TTL = 8,    /* Api__LeaseTimeToLiveRequest; reads only */
+    TAG_LEASE_LIST = 9,   /* Api__LeaseLeasesRequest; reads only */
+    TAG_LEASE_RENEW = 10, /* Api__LeaseBatch; nodes make this one and the next, not clients */
+    TAG_LEASE_EXPIRE = 11,
 };
 
 struct request {
@@ -47,8 +54,8 @@ bool request_is_command(uint8_t tag);
  * transaction in mvcc_check.c.
  * Errors: ERR_VERSION (no part of this program knows the tag), ERR_MALFORMED, ERR_LIMIT (the
  * arena's, or nested too deep), ERR_KEY_EMPTY, ERR_SORT_OPTION, ERR_VALUE_PROVIDED,
- * ERR_LEASE_PROVIDED, ERR_TOO_MANY_OPS, ERR_DUPLICATE_KEY, ERR_KEY_NOT_FOUND (an operation of a
- * transaction with nothing set).
+ * ERR_LEASE_PROVIDED, ERR_TOO_MANY_OPS, ERR_DUPLICATE_KEY, ERR_LEASE_TTL, ERR_KEY_NOT_FOUND (an
+ * operation of a transaction with nothing set).
  */
 MUST_USE int request_decode(uint8_t tag, struct bytes in, uint32_t txn_ops_max, struct arena *a,
                             struct request *ret_request);

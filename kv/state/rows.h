@@ -6,6 +6,7 @@
  *     'm'                          meta, one row, rewritten by each flush; first in the database
  *     'r' main be64, sub be32      record: what one change of one key left, in revision order
  *     's' id be64                  session
+ *     't' kind u8, be64            leases: see lease_rows.c
  *
  * Every value begins with
  *
@@ -57,6 +58,7 @@ enum {
     ROW_META = 'm',
     ROW_RECORD = 'r',
     ROW_SESSION = 's',
+    ROW_LEASE = 't',
 };
 
 struct row_meta {

@@ -121,7 +121,7 @@ struct item *result_item(struct result *res)
 static void result_gather(struct mvcc *m, struct result *res)
 {
     uint32_t capacity = 0;
-    res->pub.bytes = res->items_count * sizeof res->items[0];
+    res->pub.bytes += res->items_count * sizeof res->items[0];
     for (uint32_t i = 0; i < res->items_count; i++) {
         struct item *item = &res->items[i];
         if (!item->row_needed) {

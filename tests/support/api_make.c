@@ -106,6 +106,37 @@ static void print_records(Api__KeyValue *const *kvs, size_t count, struct buf *o
     }
 }
 
+static const Api__ResponseHeader *print_lease(const ProtobufCMessage *response, struct buf *out)
+{
+    if (response->descriptor == &api__lease_grant_response__descriptor) {
+        const Api__LeaseGrantResponse *r = (const Api__LeaseGrantResponse *) response;
+        print(out, "grant id=", r->id);
+        print(out, " ttl=", r->ttl);
+        return r->header;
+    }
+    if (response->descriptor == &api__lease_time_to_live_response__descriptor) {
+        const Api__LeaseTimeToLiveResponse *r = (const Api__LeaseTimeToLiveResponse *) response;
+        print(out, "ttl=", r->ttl);
+        print(out, " of ", r->grantedttl);
+        for (size_t i = 0; i < r->n_keys; i++) {
+            print_text(out, " ");
+            print_bytes(out, r->keys[i]);
+        }
+        return r->header;
+    }
+    if (response->descriptor == &api__lease_leases_response__descriptor) {
+        const Api__LeaseLeasesResponse *r = (const Api__LeaseLeasesResponse *) response;
+        print_text(out, "leases");
+        for (size_t i = 0; i < r->n_leases; i++) {
+            print(out, " ", r->leases[i]->id);
+        }
+        return r->header;
+    }
+    ASSERT(response->descriptor == &api__lease_revoke_response__descriptor);
+    print_text(out, "revoke");
+    return ((const Api__LeaseRevokeResponse *) response)->header;
+}
+
 /* Transactions in transactions: as deep as they nest. */
 static void print_response(const ProtobufCMessage *response, struct buf *out)
 {
@@ -134,10 +165,11 @@ static void print_response(const ProtobufCMessage *response, struct buf *out)
         }
         print_text(out, "}");
         header = r->header;
-    } else {
-        ASSERT(response->descriptor == &api__compaction_response__descriptor);
+    } else if (response->descriptor == &api__compaction_response__descriptor) {
         print_text(out, "compact");
         header = ((const Api__CompactionResponse *) response)->header;
+    } else {
+        header = print_lease(response, out);
     }
     print(out, " rev=", header->revision);
     print_text(out, "\n");

@@ -45,6 +45,12 @@ struct ProtobufCBinaryData api_data_text(const char *text);
 #define API_COMPACT(at, ...)                                                                       \
     API_NEW(CompactionRequest, compaction_request, .revision = (at), __VA_ARGS__)
 
+#define API_GRANT(lease, seconds, ...)                                                             \
+    API_NEW(LeaseGrantRequest, lease_grant_request, .id = (lease), .ttl = (seconds), __VA_ARGS__)
+#define API_REVOKE(lease) API_NEW(LeaseRevokeRequest, lease_revoke_request, .id = (lease))
+#define API_TTL(lease, ...)                                                                        \
+    API_NEW(LeaseTimeToLiveRequest, lease_time_to_live_request, .id = (lease), __VA_ARGS__)
+
 #define API_TXN(...) API_NEW(TxnRequest, txn_request, __VA_ARGS__)
 #define API_IF(...) API_LIST(compare, Api__Compare, __VA_ARGS__)
 #define API_THEN(...) API_LIST(success, Api__RequestOp, __VA_ARGS__)

@@ -325,7 +325,7 @@ static void collect(struct replica_output *out)
     for (uint32_t i = 0; i < out->replies_count; i++) {
         ASSERT(node.replies_count < NODE_MAX);
         ASSERT((out->replies[i].err == OK) == (out->replies[i].result != NULL) ||
-               out->replies[i].configuration.engine != 0);
+               out->replies[i].configuration.engine != 0 || out->replies[i].renewed.revision != 0);
         node.replies[node.replies_count++] = out->replies[i];
     }
     for (uint32_t i = 0; i < out->loads_count; i++) {

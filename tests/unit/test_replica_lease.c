@@ -1,0 +1,174 @@
+/*
+ * test_replica_lease.c - when a node proposes renewals and expiries, over a scripted engine.
+ */
+#include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
+#include "tests/support/test.h"
+#include "tests/support/test_replica.h"
+
+TEST_FIXTURE(node_setup, node_teardown)
+
+static void write_now(uint64_t call, const void *message)
+{
+    assert_ok(
+        node_write((struct replica_write_args){.call = call, .deadline_us = UINT64_MAX}, message));
+    node_turn();
+    node_choose_next();
+    node_settle();
+}
+
+/* The node leads and has lease 7 for 5 s. */
+static void start(void)
+{
+    node.options.gossip_us = 200000;
+    node_start();
+    node_lead(engine_has_leader(node.options.engine) ? NODE_SELF : 0);
+    write_now(1, API_GRANT(7, 5));
+}
+
+/* Time passes while node 2 is heard. */
+static void pass_ms(uint32_t ms)
+{
+    for (uint32_t i = 0; i < ms; i += 10) {
+        assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX));
+        node_pass(10000);
+    }
+}
+
+static void keep_alive(uint64_t call, int64_t lease)
+{
+    assert_ok(
+        replica_keep_alive(node.replica,
+                           &(struct replica_keep_alive_args){call, node.now_us + 1000000, lease}));
+}
+
+static uint32_t unchosen(void)
+{
+    return node.engine.proposed_count - node.engine.chosen;
+}
+
+TEST(test_replica_lease_grant_has_the_terms_of_the_node)
+{
+    node.options.leases_max = 2;
+    start();
+    write_now(2, API_GRANT(8, 0, .ttl_min = 1));
+    assert_string_equal(node_answer(2), "grant id=8 ttl=2 rev=1");
+    write_now(3, API_GRANT(9, 5, .leases_max = 100));
+    assert_string_equal(node_answer(3), "ERR_LIMIT");
+}
+
+TEST(test_replica_lease_keep_alives_wait_only_under_load)
+{
+    start();
+    for (uint64_t call = 2; call < 50; call++) {
+        keep_alive(call, call == 3 ? 8 : 7);
+    }
+    node_turn();
+    assert_int_equal(unchosen(), 1);
+    assert_int_equal(node.replies_count, 1);
+    replica_cancel(node.replica, 4);
+    node_choose_next();
+    assert_int_equal(node.replies_count, 48);
+    assert_int_equal(node.replies[1].renewed.ttl, 5);
+    assert_int_equal(node.replies[2].renewed.ttl, 0);
+    keep_alive(50, 7);
+    pass_ms(90);
+    assert_int_equal(unchosen(), 0);
+    pass_ms(10);
+    assert_int_equal(unchosen(), 1);
+}
+
+TEST(test_replica_lease_renewal_that_never_left_ends_with_its_calls)
+{
+    start();
+    node_lead(0);
+    keep_alive(2, 7);
+    pass_ms(1100);
+    assert_string_equal(node_answer(2), "ERR_TIMEOUT");
+    node_lead(NODE_SELF);
+    pass_ms(10);
+    assert_int_equal(unchosen(), 0);
+}
+
+TEST(test_replica_lease_leader_proposes_one_expiry_on_time)
+{
+    start();
+    pass_ms(4990);
+    assert_int_equal(unchosen(), 0);
+    pass_ms(40);
+    assert_int_equal(unchosen(), 1);
+    pass_ms(20000);
+    assert_int_equal(unchosen(), 1);
+    assert_true(replica_idle(node.replica));
+    node_choose_next();
+    assert_int_equal(node_status().leases, 0);
+}
+
+TEST(test_replica_lease_follower_waits_while_another_node_expires)
+{
+    start();
+    node_lead(2);
+    pass_ms(5600);
+    struct value_builder builder;
+    value_builder_init(&builder, 100, 1);
+    assert_ok(value_builder_add(&builder, &(struct command){.tag = TAG_LEASE_EXPIRE}));
+    struct value *expiry = value_builder_detach(&builder);
+    node_choose(expiry);
+    value_unref(expiry);
+    value_builder_release(&builder);
+    pass_ms(600);
+    assert_null(node_sent(MSG_REPLICA_FORWARD));
+    pass_ms(200);
+    assert_non_null(node_sent(MSG_REPLICA_FORWARD));
+}
+
+TEST(test_replica_lease_renewal_goes_first_when_the_quorum_is_back)
+{
+    node_make(&scripted_leaderless_ops, 3);
+    start();
+    for (uint32_t i = 0; i < 100; i++) {
+        node_pass(100000);
+    }
+    pass_ms(1300);
+    assert_int_equal(unchosen(), 0);
+    keep_alive(2, 7);
+    node_turn();
+    node_choose_next();
+    pass_ms(4900);
+    assert_int_equal(unchosen(), 0);
+    pass_ms(200);
+    assert_int_equal(unchosen(), 1);
+}
+
+TEST(test_replica_lease_expires_though_the_lead_flaps)
+{
+    start();
+    for (uint32_t i = 0; i < 16; i++) {
+        node_lead(0);
+        pass_ms(200);
+        node_lead(NODE_SELF);
+        pass_ms(300);
+    }
+    assert_true(unchosen() > 0);
+}
+
+TEST(test_replica_lease_gossip_tells_a_restarted_node_the_age)
+{
+    start();
+    pass_ms(2800);
+    node_forget_sent();
+    pass_ms(200);
+    node_settle();
+    struct entry ages = node_sent(MSG_REPLICA_GOSSIP)->entries[0];
+    value_ref(ages.value);
+    assert_ok(node_restart());
+    node_lead(NODE_SELF);
+    node_turn();
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX, .entries = &ages,
+                        .entries_count = 1));
+    value_unref(ages.value);
+    pass_ms(1900);
+    assert_int_equal(unchosen(), 0);
+    pass_ms(400);
+    assert_int_equal(unchosen(), 1);
+}
