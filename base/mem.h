@@ -45,6 +45,22 @@ char *xstrdup(const char *s) __attribute__((malloc, returns_nonnull));
 /* Doubles the capacity of an array whose elements have this size. For ARRAY_GROW. */
 void *array_grow(void *array, uint32_t *capacity, size_t size) __attribute__((returns_nonnull));
 
+/* Binary search: sets the uint32_t `at` to the first position below `count` at which `before`, an
+ * expression in `at`, is false; or to `count`. */
+#define LOWER_BOUND(at, count, before)                                                             \
+    do {                                                                                           \
+        uint32_t bound_low = 0;                                                                    \
+        for (uint32_t bound_high = (count); bound_low < bound_high;) {                             \
+            (at) = bound_low + (bound_high - bound_low) / 2;                                       \
+            if (before) {                                                                          \
+                bound_low = (at) + 1;                                                              \
+            } else {                                                                               \
+                bound_high = (at);                                                                 \
+            }                                                                                      \
+        }                                                                                          \
+        (at) = bound_low;                                                                          \
+    } while (0)
+
 /* The smaller of `a` and `b`. */
 static inline uint64_t u64_min(uint64_t a, uint64_t b)
 {

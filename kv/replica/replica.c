@@ -43,6 +43,11 @@ void replica_options_init(struct replica_options *o)
         .flush_bytes = 1024 * 1024,
         .leases_max = 1000000,
         .state = {.cache_bytes_max = DEFAULT_MEMORY, .sessions_max = 65536},
+        .watch = {.watchers_max = 1000000,
+                  .stream_bytes_max = 1024 * 1024,
+                  .bytes_max = DEFAULT_MEMORY,
+                  .fragment_bytes = 2 * 1024 * 1024 - 1024,
+                  .progress_us = 600000000},
     };
     consensus_options_init(&o->consensus);
 }
@@ -56,7 +61,8 @@ static bool options_valid(const struct replica_options *o)
            o->unwritten_max > 0 && o->fetch_rows_max > 0 && o->retry_us > 0 &&
            o->read_retry_us > 0 && o->gossip_us > 0 && o->snapshot_rate > 0 &&
            o->flush_operations > 0 && o->flush_bytes > 0 && o->leases_max > 0 &&
-           o->consensus.signer.sign != NULL && o->consensus.signer.verify != NULL;
+           o->watch.progress_us > 0 && o->consensus.signer.sign != NULL &&
+           o->consensus.signer.verify != NULL;
 }
 
 /* Is this node, as the options describe it, the one that the disk belongs to? */
@@ -142,6 +148,7 @@ static struct replica *replica_alloc(const struct replica_options *options, stru
     struct replica *r = xcalloc(1, sizeof *r);
     r->options = *options;
     r->state = state;
+    r->hub = watch_hub_new(&options->watch);
     r->self = options->consensus.self;
     r->engine = options->engine;
     r->session = session_of_node(r->self, options->incarnation);
@@ -266,6 +273,7 @@ void replica_free(struct replica *r)
     value_unref(r->change);
     consensus_free(r->consensus);
     log_free(r->log);
+    watch_hub_free(r->hub);
     state_free(r->state);
     state_free(r->install.state);
     snapshot_label_release(&r->install.label);
@@ -345,6 +353,7 @@ uint64_t replica_deadline(const struct replica *r)
         at = u64_min(at, r->reads_retry_us);
     }
     at = u64_min(at, replica_install_deadline(r));
+    at = u64_min(at, u64_max(r->now_us, replica_watches_deadline(r)));
     return list_empty(&r->changes) ? at : u64_min(at, r->changes_retry_us);
 }
 
@@ -433,21 +442,22 @@ void replica_push_fetch(struct replica *r, const struct fetch *fetch)
     ARRAY_GROW(out->fetches, out->fetches_count, out->fetches_capacity);
     out->fetches[out->fetches_count++] = (struct replica_fetch){.id = fetch->id,
                                                                 .revisions = fetch->revisions,
-                                                                .count = fetch->count};
+                                                                .count = fetch->count,
+                                                                .optional = fetch->optional};
 }
 
 bool replica_has_output(const struct replica *r)
 {
     const struct out_arrays *out = &r->out[r->out_now];
-    return r->dirty || r->busy || !list_empty(&r->out_messages) || !list_empty(&r->out_writes) ||
-           !list_empty(&r->loop) || !list_empty(&r->out_jobs) || r->out_trim.index != 0 ||
-           r->out_flush != NULL || out->loads_count > 0 || out->fetches_count > 0 ||
-           out->replies_count > 0 || consensus_has_ready(r->consensus);
+    return r->dirty || replica_busy(r) || !list_empty(&r->out_messages) ||
+           !list_empty(&r->out_writes) || !list_empty(&r->loop) || !list_empty(&r->out_jobs) ||
+           r->out_trim.index != 0 || r->out_flush != NULL || out->loads_count > 0 ||
+           out->fetches_count > 0 || out->replies_count > 0 || consensus_has_ready(r->consensus);
 }
 
 bool replica_busy(const struct replica *r)
 {
-    return r->busy;
+    return r->busy || replica_watches_deadline(r) <= r->now_us;
 }
 
 bool replica_overloaded(const struct replica *r)
@@ -536,7 +546,9 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
         r->fatal = err;
         return err;
     }
-    if (!r->entry_open && state_work(r->state, WORK_KEYS_MAX)) {
+    replica_watches_run(r);
+    if (!r->entry_open && !watch_hub_delays_sweep(r->hub, r->state) &&
+        state_work(r->state, WORK_KEYS_MAX)) {
         r->busy = true;
     }
     replica_flush(r);

@@ -34,6 +34,7 @@
 #include "kv/disk/logstore.h"
 #include "kv/replica/snapshot_job.h"
 #include "kv/state/state.h"
+#include "kv/watch/watch.h"
 #include "proto/wire_peer.h"
 
 struct replica;
@@ -69,6 +70,7 @@ struct replica_options {
     size_t flush_bytes;        /* or bytes */
     uint32_t leases_max;       /* a grant through this node fails beyond: ERR_LIMIT */
     struct state_options state;
+    struct watch_options watch;
 };
 
 void replica_options_init(struct replica_options *o);
@@ -190,6 +192,9 @@ MUST_USE int replica_change(struct replica *r, const struct replica_change_args 
  * until the next input. */
 const struct configuration *replica_members(const struct replica *r);
 
+/* For the streams of clients; valid for the replica's life. */
+struct watch_hub *replica_watch_hub(const struct replica *r);
+
 /* The client is gone: no answer wanted. The command may still be applied. */
 void replica_cancel(struct replica *r, uint64_t call);
 
@@ -223,8 +228,9 @@ bool replica_needed(const struct replica *r);
  * through replica_rows_fetched. */
 struct replica_fetch {
     uint64_t id;
-    const struct revision *revisions; /* borrowed until the next replica call: copy */
+    const struct revision *revisions; /* borrowed until the answer, or replica_free; any thread */
     uint32_t count;
+    uint32_t optional; /* the pump may leave out so many at the end, to save memory */
 };
 
 /* An answer. err OK: result is complete and owned by the receiver (state_result_free); else result
@@ -278,7 +284,8 @@ MUST_USE int replica_take(struct replica *r, struct replica_output *ret_output);
  * here and what was heard from the peer (D9). */
 struct envelope replica_envelope(const struct replica *r, uint32_t to);
 
-/* More work is waiting (applying, reads, compaction): call take again soon even without input. */
+/* More work is waiting (applying, reads, watches, compaction): call take again soon even without
+ * input. */
 bool replica_busy(const struct replica *r);
 
 /* A member that has joined, or one that the last change has removed. */

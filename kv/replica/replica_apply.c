@@ -17,12 +17,13 @@
 
 /* Rows from the state store. */
 
-static struct fetch *fetch_new(struct replica *r, uint32_t count)
+/* Takes the revisions over. */
+static struct fetch *fetch_new(struct replica *r, struct revision *revisions, uint32_t count)
 {
     struct fetch *f = xcalloc(1, sizeof *f);
     f->id = ++r->fetch_id;
     f->count = count;
-    f->revisions = xcalloc(count, sizeof *f->revisions);
+    f->revisions = revisions;
     int err = map_put(&r->fetches, f->id, f);
     ASSERT(err == OK);
     return f;
@@ -41,10 +42,7 @@ void replica_want(struct replica *r, enum wanted_by by)
     uint32_t count = state_wanted(r->state, &revisions);
     ASSERT(r->wanted_by == WANTED_NONE);
     ASSERT(count > 0);
-    struct fetch *f = fetch_new(r, count);
-    for (uint32_t i = 0; i < count; i++) {
-        f->revisions[i] = revisions[i];
-    }
+    struct fetch *f = fetch_new(r, xmemdup(revisions, count * sizeof *revisions), count);
     r->wanted_by = (uint8_t) by;
     replica_push_fetch(r, f);
 }
@@ -94,7 +92,7 @@ void replica_result(struct replica *r, struct call *call, struct state_result *r
         result_reply(r, call, result);
         return;
     }
-    struct fetch *f = fetch_new(r, result->missing);
+    struct fetch *f = fetch_new(r, xcalloc(result->missing, sizeof *f->revisions), result->missing);
     for (uint32_t i = 0; i < f->count; i++) {
         f->revisions[i] = state_result_missing(result, i);
     }
@@ -117,7 +115,6 @@ static int wanted_fetched(struct replica *r, const struct fetch *f, struct blob 
             DIAG_ERROR("node %u: the state database lacks the row of revision %lld/%lld",
                        (unsigned) r->self, (long long) f->revisions[i].main,
                        (long long) f->revisions[i].sub);
-            r->fatal = err;
             return err;
         }
     }
@@ -135,10 +132,12 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     struct fetch *f = map_remove(&r->fetches, fetch_id);
     int err = OK;
     ASSERT(f != NULL);
-    ASSERT(f->count == count);
+    ASSERT(f->count - count <= f->optional);
     r->dirty = true;
     if (f->result == NULL) {
-        err = wanted_fetched(r, f, rows);
+        err = f->reader != NULL ? watch_fetched(f->reader, r->state, rows, count)
+                                : wanted_fetched(r, f, rows);
+        r->fatal = err != OK ? err : r->fatal;
         fetch_free(f);
         return err;
     }
@@ -172,6 +171,40 @@ static void releases_check(struct replica *r)
             replica_result(r, call, result);
         }
     }
+}
+
+/* Watchers. */
+
+struct watch_hub *replica_watch_hub(const struct replica *r)
+{
+    return r->hub;
+}
+
+/* No event can be taken back, so watchers see only a state that a majority has confirmed. */
+static bool watchable(const struct replica *r)
+{
+    return r->started && state_applied(r->state) >= r->replay_to && !replica_switching(r) &&
+           r->contested == 0 && replica_state_confirmed(r);
+}
+
+void replica_watches_run(struct replica *r)
+{
+    struct watch_fetch wanted;
+    if (watchable(r)) {
+        watch_hub_run(r->hub, r->state, r->now_us);
+    }
+    while (watch_hub_next_fetch(r->hub, &wanted)) {
+        struct fetch *f = fetch_new(r, wanted.revisions, wanted.count);
+        f->reader = wanted.reader;
+        f->optional = wanted.optional;
+        replica_push_fetch(r, f);
+    }
+}
+
+uint64_t replica_watches_deadline(const struct replica *r)
+{
+    uint64_t at = watch_hub_deadline(r->hub);
+    return at != UINT64_MAX && watchable(r) ? at : UINT64_MAX;
 }
 
 /* Entries. */

@@ -33,6 +33,7 @@
 #include "kv/replica/formation.h"
 #include "kv/replica/replica.h"
 #include "kv/state/session.h"
+#include "kv/watch/watch_feed.h"
 
 enum {
     TAKE_ROUNDS_MAX = 1000,    /* engine <-> itself in one turn; the rest waits for the next */
@@ -117,14 +118,17 @@ struct read_round {
     uint8_t state;  /* enum round_state */
 };
 
-/* Rows from the state store; for a result, or (result NULL) for what the state wants. */
+/* Rows from the state store; for a result, for a reader of the watch hub, or else for what the
+ * state wants. */
 struct fetch {
     struct list_node node; /* for a result: until its turn comes, see replica_result */
     uint64_t id;
     struct state_result *result;
     struct call *call; /* NULL: nobody waits any more */
+    struct watch_reader *reader;
     struct revision *revisions;
     uint32_t count;
+    uint32_t optional;
 };
 
 /* Who asked the state for the rows that are under way: nothing is evaluated meanwhile. */
@@ -272,6 +276,7 @@ struct replica {
     struct log *log;
     struct consensus *consensus;
     struct state *state;
+    struct watch_hub *hub;
     uint64_t now_us;
     uint64_t started_us;
     uint32_t self;
@@ -508,6 +513,8 @@ void replica_fetch_forget(struct replica *r, struct fetch *f);
 /* Gives a result to the call, now or when its missing rows came. Takes the result over. */
 void replica_result(struct replica *r, struct call *call, struct state_result *result);
 void replica_want(struct replica *r, enum wanted_by by); /* after ERR_AGAIN */
+void replica_watches_run(struct replica *r);
+uint64_t replica_watches_deadline(const struct replica *r);
 void replica_flush(struct replica *r);
 void replica_apply_release(struct replica *r);
 

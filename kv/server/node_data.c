@@ -528,3 +528,29 @@ void node_data_close(struct node_data *data)
     logstore_close(data->log);
     *data = (struct node_data){0};
 }
+
+int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blob **rows)
+{
+    enum { READ_AHEAD_BYTES = 1024 * 1024 };
+    struct buf row;
+    size_t bytes = 0;
+    int err = OK;
+    buf_init(&row, SIZE_MAX / 4);
+    for (uint32_t i = 0; i < fetch->count && err == OK; i++) {
+        uint8_t key[STATE_ROW_KEY_SIZE];
+        if (bytes >= READ_AHEAD_BYTES && fetch->count - i <= fetch->optional) {
+            fetch->count = i;
+            break;
+        }
+        state_row_key(fetch->revisions[i], key);
+        err = store_get(state, bytes_of(key, sizeof key), &row);
+        if (err == OK) {
+            rows[i] = blob_copy(buf_bytes(&row));
+            bytes += row.size;
+        } else if (err == ERR_NOT_FOUND) {
+            err = OK; /* compacted meanwhile; the replica knows what that means */
+        }
+    }
+    buf_release(&row);
+    return err;
+}

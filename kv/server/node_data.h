@@ -23,7 +23,7 @@
 #include "base/err.h"
 #include "kv/disk/logstore.h"
 #include "kv/disk/store.h"
-#include "kv/replica/snapshot_job.h"
+#include "kv/replica/replica.h"
 #include "kv/state/state.h"
 
 struct node_data_options {
@@ -135,5 +135,10 @@ void node_snapshot_abandon(struct node_data *data);
 
 /* Part of node_data_close. Deletes nothing. */
 void node_snapshot_close(struct node_data *data);
+
+/* Reads the rows of a fetch from the state database into `rows`, which are NULL at first and stay
+ * so where there is none. The references are the caller's, also after an error. Lowers the fetch's
+ * count if optional rows would take much memory. Any thread. Errors: ERR_CORRUPT, ERR_IO. */
+MUST_USE int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blob **rows);
 
 #endif

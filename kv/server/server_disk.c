@@ -40,15 +40,13 @@ struct disk_job {
     struct job job;
     uint8_t kind; /* enum job_kind */
     int err;
-    struct log_write *write;   /* WRITE */
-    struct log_pos trim;       /* TRIM */
-    struct state_flush *flush; /* FLUSH */
-    struct load load;          /* LOAD */
-    struct entry_list entries; /* LOAD */
-    uint64_t fetch;            /* FETCH */
-    struct revision *revisions;
+    struct log_write *write;    /* WRITE */
+    struct log_pos trim;        /* TRIM */
+    struct state_flush *flush;  /* FLUSH */
+    struct load load;           /* LOAD */
+    struct entry_list entries;  /* LOAD */
+    struct replica_fetch fetch; /* FETCH */
     struct blob **rows;
-    uint32_t rows_count;
     struct snapshot_job *snapshot; /* SNAPSHOT */
     struct buf error;
     uint64_t size; /* SIZE, CARD */
@@ -157,25 +155,6 @@ static void state_done(void *ctx, struct job *base)
     free(job);
 }
 
-static int fetch_rows(struct server *s, struct disk_job *job)
-{
-    struct buf row;
-    int err = OK;
-    buf_init(&row, SIZE_MAX);
-    for (uint32_t i = 0; i < job->rows_count && err == OK; i++) {
-        uint8_t key[STATE_ROW_KEY_SIZE];
-        state_row_key(job->revisions[i], key);
-        err = store_get(s->data.state, bytes_of(key, sizeof key), &row);
-        if (err == OK) {
-            job->rows[i] = blob_copy(buf_bytes(&row));
-        } else if (err == ERR_NOT_FOUND) {
-            err = OK; /* compacted meanwhile; the replica knows what that means */
-        }
-    }
-    buf_release(&row);
-    return err;
-}
-
 static void read_run(void *ctx, struct list *jobs)
 {
     struct server *s = ctx;
@@ -186,7 +165,7 @@ static void read_run(void *ctx, struct list *jobs)
             job->err = logstore_read(s->data.log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
         } else {
-            job->err = of_state(fetch_rows(s, job));
+            job->err = of_state(node_fetch_rows(s->data.state, &job->fetch, job->rows));
         }
     }
 }
@@ -194,18 +173,17 @@ static void read_run(void *ctx, struct list *jobs)
 static void fetch_done(struct server *s, struct disk_job *job)
 {
     if (job->err == OK && s->fatal == OK) {
-        int err = replica_rows_fetched(s->replica, job->fetch, job->rows, job->rows_count);
+        int err = replica_rows_fetched(s->replica, job->fetch.id, job->rows, job->fetch.count);
         if (err != OK) {
             server_fail(s, of_state(err),
                         "state database in %s: it lacks a row that its index names: %s; " REMEDY,
                         s->options->data_dir, err_text(err));
         }
     }
-    for (uint32_t i = 0; i < job->rows_count; i++) {
+    for (uint32_t i = 0; i < job->fetch.count; i++) {
         blob_unref(job->rows[i]);
     }
     free(job->rows);
-    free(job->revisions);
 }
 
 static void read_done(void *ctx, struct job *base)
@@ -394,9 +372,7 @@ void server_disk_carry_out(struct server *s, struct replica_output *output)
     for (uint32_t i = 0; i < output->fetches_count; i++) {
         const struct replica_fetch *fetch = &output->fetches[i];
         job = job_new(JOB_FETCH);
-        job->fetch = fetch->id;
-        job->rows_count = fetch->count;
-        job->revisions = xmemdup(fetch->revisions, fetch->count * sizeof *fetch->revisions);
+        job->fetch = *fetch;
         job->rows = xcalloc(fetch->count, sizeof *job->rows);
         submit(s, s->read_worker, job);
     }

@@ -115,9 +115,9 @@ typedef void index_swept_fn(void *ctx, struct revision revision);
 
 /*
  * One step of a compaction at revision `at`: looks at up to `keys` keys behind the cursor, forgets
- * the revisions that no read at `at` or later can see, and names each to `fn`. The cursor holds the
- * last key looked at (empty: begins anew), so keys may come and go between two steps. Returns false
- * when the end was reached.
+ * the revisions that no read or watcher at `at` or later can see, and names each to `fn`. The
+ * cursor holds the last key looked at (empty: begins anew), so keys may come and go between two
+ * steps. Returns false when the end was reached.
  */
 bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys, index_swept_fn *fn,
                  void *ctx);

@@ -43,17 +43,18 @@ static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
 static bool key_compact(const struct sweep *s, struct index_key *k)
 {
     uint32_t count = k->past == NULL ? 0 : k->past->count;
-    uint32_t drop = 0; /* old revisions at or below `at`: all of those that are not seen there */
-    while (drop < count && k->past->revs[drop].main <= s->at) {
+    uint32_t drop = 0; /* the changes at `at` stay: a watcher may start there */
+    while (drop < count && k->past->revs[drop].main < s->at) {
         drop++;
     }
-    if (k->main > s->at && drop > 0 && k->past->revs[drop - 1].tombstone == 0) {
+    int64_t next = drop < count ? k->past->revs[drop].main : k->main;
+    if (next > s->at && drop > 0 && k->past->revs[drop - 1].tombstone == 0) {
         drop--; /* what a read at `at` sees */
     }
     for (uint32_t i = 0; i < drop; i++) {
         swept(s, k->past->revs[i].main, k->past->revs[i].sub);
     }
-    if (k->main <= s->at && k->version == 0) {
+    if (k->main < s->at && k->version == 0) {
         swept(s, k->main, k->sub);
         return false;
     }

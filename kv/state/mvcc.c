@@ -33,6 +33,7 @@ static void mvcc_open(struct state *s)
     list_init(&m->waiting);
     m->revision = 1; /* of an empty store, as etcd counts */
     m->compact = -1;
+    m->floor = -1;
     m->swept = -1;
     m->swept_flushed = -1;
     m->swept_durable = -1;
@@ -53,6 +54,7 @@ static void mvcc_close(struct state *s)
     buf_release(&m->path);
     buf_release(&m->sweep_cursor);
     free(m->garbage);
+    free(m->wide);
     free(m->wanted);
     free(m->provided);
     free(m);
@@ -88,17 +90,9 @@ uint64_t state_size_in_use(const struct state *s)
 /* Where a revision is among the provided rows, or belongs. */
 static uint32_t provided_position(const struct mvcc *m, struct revision revision)
 {
-    uint32_t low = 0;
-    uint32_t high = m->provided_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (revision_compare(m->provided[middle].revision, revision) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t at;
+    LOWER_BOUND(at, m->provided_count, revision_compare(m->provided[at].revision, revision) < 0);
+    return at;
 }
 
 static bool provided_at(const struct mvcc *m, uint32_t i, struct revision revision)
@@ -262,6 +256,7 @@ static void mvcc_restore_meta(struct state *s, const struct row_meta *meta)
     m->restore_next = (meta->compact_revision > 1 ? meta->compact_revision : 1) + 1;
     m->revision = meta->revision;
     m->compact = meta->compact_revision;
+    m->floor = meta->compact_revision;
     m->swept = meta->swept_revision;
     m->swept_flushed = meta->swept_revision;
     m->swept_durable = meta->swept_revision;
@@ -327,6 +322,7 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     }
     struct index_state state = {revision, record.create, record.version, record.lease};
     index_restore(m->index, record.key, &state, &old);
+    mvcc_history_add(m, revision);
     m->rows_count++;
     m->rows_bytes += key.size + row.size;
     return record_follows(m, revision, &record, &old) ? OK : ERR_CORRUPT;

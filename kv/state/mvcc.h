@@ -8,6 +8,7 @@
  *     mvcc_txn.c      transactions: which way, may it, do it
  *     mvcc_range.c    reads of the index into records of a result
  *     mvcc_compact.c  compaction and the sweep behind it
+ *     mvcc_history.c  the changes by revision, for watchers
  *     index*.c        keys and revisions, in memory
  *     records.c       rows in memory, by revision
  */
@@ -36,6 +37,11 @@ struct mvcc {
     struct records_batch flushing;
     struct buf path; /* of the transaction being run: one byte a Txn entered, 1: success */
     int64_t revision;
+
+    int64_t floor;         /* see history_floor */
+    struct revision *wide; /* the last change of each revision from there on that has several */
+    uint32_t wide_count;
+    uint32_t wide_capacity;
 
     /* Compaction. A sweep runs through all keys; a compaction that comes meanwhile takes effect at
      * once for the rest of the keys and has another sweep behind this one. */
@@ -103,6 +109,11 @@ struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMess
 struct ProtobufCMessage *mvcc_range(struct run *run, const struct ProtobufCMessage *message);
 /* Runs it the way that mvcc_plan_txn found. */
 struct ProtobufCMessage *mvcc_txn(struct run *run, const struct ProtobufCMessage *message);
+
+/* ---- mvcc_history.c ---- */
+
+void mvcc_history_add(struct mvcc *m, struct revision change); /* in order */
+void mvcc_history_forget(struct mvcc *m); /* raises the floor to the compact revision */
 
 /* ---- mvcc_compact.c ---- */
 

@@ -23,6 +23,7 @@ static void add_event(struct run *run, const struct row_record *record)
     state_mix(run->state, (uint64_t) run->next.main);
     state_mix(run->state, (uint64_t) run->next.sub << 32 ^ crc);
     records_add_take(&m->records, run->next, row);
+    mvcc_history_add(m, run->next);
     m->revision = run->next.main;
     run->next.sub++;
 }

@@ -88,6 +88,7 @@ bool state_work(struct state *s, uint32_t keys)
     if (!m->sweeping || m->garbage_count >= GARBAGE_MAX) {
         return false; /* at the maximum the next flush makes room, and its end is an event */
     }
+    mvcc_history_forget(m);
     if (index_sweep(m->index, &m->sweep_cursor, m->compact, keys, on_swept, m)) {
         return true;
     }
@@ -112,15 +113,7 @@ uint32_t mvcc_garbage_ready(const struct mvcc *m)
         return m->garbage_count;
     }
     uint64_t ticket = list_entry(first, const struct result, waiting)->ticket;
-    uint32_t low = 0;
-    uint32_t high = m->garbage_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (m->garbage[m->garbage_head + middle].ticket <= ticket) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t ready;
+    LOWER_BOUND(ready, m->garbage_count, m->garbage[m->garbage_head + ready].ticket <= ticket);
+    return ready;
 }

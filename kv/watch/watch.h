@@ -61,7 +61,8 @@ void watch_stream_free(struct watch_stream *stream); /* with its watchers; NULL 
  */
 MUST_USE int watch_create(struct watch_stream *stream,
                           const struct Api__WatchCreateRequest *request);
-void watch_cancel(struct watch_stream *stream, int64_t id); /* ignores an unknown id */
+/* Events that are queued still come, before `canceled`. It ignores an unknown id. */
+void watch_cancel(struct watch_stream *stream, int64_t id);
 /* The answer waits until all watchers have caught up. As in etcd, there is none if the stream has
  * no watcher, or one that starts in the future. */
 void watch_request_progress(struct watch_stream *stream);

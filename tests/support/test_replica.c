@@ -12,6 +12,7 @@
 #include "tests/support/test_signer.h"
 #include "kv/disk/store.h"
 #include "tests/lab/sim/disk.h"
+#include "kv/server/node_data.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 
@@ -257,9 +258,6 @@ static void close_all(void)
     for (uint32_t i = 0; i < node.replies_count; i++) {
         state_result_free(node.replies[i].result);
     }
-    for (uint32_t i = 0; i < node.fetches_count; i++) {
-        free(node.fetches[i].revisions);
-    }
     node.replies_count = 0;
     node.fetches_count = 0;
     node.loads_count = 0;
@@ -335,9 +333,7 @@ static void collect(struct replica_output *out)
     for (uint32_t i = 0; i < out->fetches_count; i++) {
         const struct replica_fetch *f = &out->fetches[i];
         ASSERT(node.fetches_count < NODE_MAX);
-        node.fetches[node.fetches_count++] =
-            (struct node_fetch){f->id, f->count,
-                                xmemdup(f->revisions, f->count * sizeof *f->revisions)};
+        node.fetches[node.fetches_count++] = *f;
     }
     if (out->flush != NULL) {
         ASSERT(node.flush == NULL);
@@ -529,27 +525,18 @@ void node_flush_done(void)
 void node_fetch_done(void)
 {
     ASSERT(node.fetches_count > 0);
-    const struct node_fetch f = node.fetches[0];
+    struct replica_fetch f = node.fetches[0];
     struct blob **rows = xcalloc(f.count, sizeof *rows);
-    struct buf row;
     node.fetches_count--;
     memmove(node.fetches, node.fetches + 1, node.fetches_count * sizeof node.fetches[0]);
-    buf_init(&row, 1 << 20);
-    for (uint32_t i = 0; i < f.count; i++) {
-        uint8_t key[STATE_ROW_KEY_SIZE];
-        state_row_key(f.revisions[i], key);
-        int err = store_get(node.state, bytes_of(key, sizeof key), &row);
-        ASSERT(err == OK);
-        rows[i] = blob_copy(buf_bytes(&row));
-    }
-    int err = replica_rows_fetched(node.replica, f.id, rows, f.count);
+    int err = node_fetch_rows(node.state, &f, rows);
+    ASSERT(err == OK);
+    err = replica_rows_fetched(node.replica, f.id, rows, f.count);
     ASSERT(err == OK);
     for (uint32_t i = 0; i < f.count; i++) {
         blob_unref(rows[i]);
     }
     free(rows);
-    free(f.revisions);
-    buf_release(&row);
     node_turn();
 }
 

@@ -40,12 +40,6 @@ struct scripted_engine {
     uint32_t transfer_to;
 };
 
-struct node_fetch {
-    uint64_t id;
-    uint32_t count;
-    struct revision *revisions;
-};
-
 struct test_replica {
     struct replica_options options;
     struct replica *replica;
@@ -62,7 +56,7 @@ struct test_replica {
     uint32_t replies_count;
     struct load loads[NODE_MAX];
     uint32_t loads_count;
-    struct node_fetch fetches[NODE_MAX]; /* waiting */
+    struct replica_fetch fetches[NODE_MAX]; /* waiting */
     uint32_t fetches_count;
     struct state_flush *flush;
     struct log_pos trim;

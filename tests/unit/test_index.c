@@ -284,7 +284,7 @@ static void check_swept(struct model *m, int64_t at)
         struct model_key *k = &m->keys[i];
         const struct model_rev *seen = model_at(k, at);
         for (uint32_t j = 0; j < k->count; j++) {
-            bool want = k->revs[j].mod.main <= at && &k->revs[j] != seen;
+            bool want = k->revs[j].mod.main < at && &k->revs[j] != seen;
             assert_int_equal(k->revs[j].swept, want);
         }
     }
@@ -375,7 +375,7 @@ TEST(test_index_sweep_of_all_keys_empties_tree)
         uint64_t size = index_size(m.x);
         while (more) {
             uint64_t before = index_size(m.x);
-            more = index_sweep(m.x, &m.cursor, m.main, 100, ignore_swept, NULL);
+            more = index_sweep(m.x, &m.cursor, ++m.main, 100, ignore_swept, NULL);
             assert_true(before - index_size(m.x) <= 100);
             index_verify(m.x);
         }
@@ -407,7 +407,7 @@ TEST(test_index_sweep_of_most_keys_merges_nodes)
             assert_true(index_delete(m.x, m.keys[i].key, mod, &old));
         }
     }
-    while (index_sweep(m.x, &m.cursor, m.main, 64, ignore_swept, NULL)) {
+    while (index_sweep(m.x, &m.cursor, m.main + 1, 64, ignore_swept, NULL)) {
         index_verify(m.x);
         assert_int_equal(index_live(m.x), kept);
     }

@@ -61,7 +61,7 @@ TEST(test_compact_is_finished_when_deletes_are_durable)
     del("a", "");
     settle();
     assert_int_equal(records(), 6);
-    assert_true(state_size_in_use(test.s) > 0);
+    uint64_t size = state_size_in_use(test.s);
     assert_ok(compact(7));
     assert_false(state_released(test.s, 7));
     while (state_work(test.s, 1)) {
@@ -73,8 +73,8 @@ TEST(test_compact_is_finished_when_deletes_are_durable)
     state_flush_done(test.s, f);
     assert_true(state_released(test.s, 7));
     assert_false(state_released(test.s, 8));
-    assert_int_equal(records(), 0);
-    assert_int_equal(state_size_in_use(test.s), 0);
+    assert_int_equal(records(), 1); /* a watcher may start at the delete */
+    assert_in_range(state_size_in_use(test.s), 1, size / 5);
     restart();
     assert_true(state_released(test.s, 7));
     assert_false(state_work(test.s, 100));

@@ -378,7 +378,7 @@ static void check_rows(struct model *m)
     for (uint32_t i = 0; i < m->k.count; i++) {
         const struct kv_change *c = &m->k.changes[i];
         visible +=
-            c->main > m->k.compact || kv_model_at(&m->k, c->key, m->k.compact, m->k.count) == c;
+            c->main >= m->k.compact || kv_model_at(&m->k, c->key, m->k.compact, m->k.count) == c;
     }
     assert_int_equal(records(), visible);
     assert_true(m->k.compact < 0 || state_released(test.s, m->k.compact));

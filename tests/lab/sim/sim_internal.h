@@ -51,7 +51,8 @@ struct event {
     uint32_t kind;   /* enum event_kind */
     uint32_t node;   /* or client */
     uint64_t life;   /* of the node; 0: any */
-    /* message: struct flight; fetch: struct fetch; load: struct load; hello: struct greeting */
+    /* message: struct flight; fetch: struct replica_fetch; load: struct load; hello: struct
+     * greeting */
     void *object;
 };
 
@@ -72,12 +73,6 @@ struct greeting {
     uint64_t life;       /* of that node */
     bool answer;
     bool refused; /* and the connection is closed by who answers */
-};
-
-struct fetch {
-    uint64_t id;
-    uint32_t count;
-    struct revision revisions[];
 };
 
 /* Log writes of one group or a trim, under way or waiting. */

@@ -338,38 +338,14 @@ static void load_done(struct sim *sim, struct node *n, const struct load *load)
 
 void sim_io_fetch(struct sim *sim, struct node *n, const struct replica_fetch *fetch)
 {
-    size_t size = fetch->count * sizeof *fetch->revisions;
-    struct fetch *f = xmalloc(sizeof *f + size);
-    f->id = fetch->id;
-    f->count = fetch->count;
-    memcpy(f->revisions, fetch->revisions, size);
     n->fetches++;
-    push(sim, n, EVENT_FETCH, sim->scenario->reads, f);
+    push(sim, n, EVENT_FETCH, sim->scenario->reads, xmemdup(fetch, sizeof *fetch));
 }
 
-static int fetch_rows(struct node *n, const struct fetch *f, struct blob **rows)
-{
-    struct buf row;
-    int err = OK;
-    buf_init(&row, SIZE_MAX / 4);
-    for (uint32_t i = 0; i < f->count && err == OK; i++) {
-        uint8_t key[STATE_ROW_KEY_SIZE];
-        state_row_key(f->revisions[i], key);
-        err = store_get(n->data.state, bytes_of(key, sizeof key), &row);
-        if (err == OK) {
-            rows[i] = blob_copy(buf_bytes(&row));
-        } else if (err == ERR_NOT_FOUND) {
-            err = OK; /* compacted meanwhile; the replica knows what that means */
-        }
-    }
-    buf_release(&row);
-    return err;
-}
-
-static void fetch_done(struct sim *sim, struct node *n, const struct fetch *f)
+static void fetch_done(struct sim *sim, struct node *n, struct replica_fetch *f)
 {
     struct blob **rows = xcalloc(f->count, sizeof *rows);
-    int err = fetch_rows(n, f, rows);
+    int err = node_fetch_rows(n->data.state, f, rows);
     n->fetches--;
     sim_count(sim, COUNT_FETCHES);
     if (err != OK) {

@@ -1,0 +1,42 @@
+/*
+ * watch_feed.h - the hub as the replica sees it: it reads the history of a state, and asks for the
+ * rows that are not in memory. It keeps no pointer to the state, so a snapshot may replace that
+ * while no rows are under way.
+ */
+#ifndef SYNOD_KV_WATCH_WATCH_FEED_H
+#define SYNOD_KV_WATCH_WATCH_FEED_H
+
+#include "kv/state/state.h"
+#include "kv/watch/watch.h"
+
+struct watch_reader;
+
+struct watch_hub *watch_hub_new(const struct watch_options *options);
+void watch_hub_free(struct watch_hub *hub); /* it has no streams */
+
+/* Takes new watchers in, and brings events to the streams: as many as fit into one turn. */
+void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us);
+
+/* When it has to run again, even if the state stays the same; UINT64_MAX: never. */
+uint64_t watch_hub_deadline(const struct watch_hub *hub);
+
+/* Whether state_work should wait, because it would sweep events that are about to be delivered. A
+ * client that does not read cannot cause this. */
+bool watch_hub_delays_sweep(const struct watch_hub *hub, const struct state *s);
+
+struct watch_fetch {
+    struct watch_reader *reader;
+    struct revision *revisions; /* the caller frees them */
+    uint32_t count;
+    uint32_t optional; /* so many at the end only read ahead */
+};
+
+/* After a run: rows that the hub wants from the store; false: no more. */
+bool watch_hub_next_fetch(struct watch_hub *hub, struct watch_fetch *ret_fetch);
+
+/* Brings the first `count` of them, borrowed; NULL: not found. Run the hub again.
+ * Errors: ERR_CORRUPT, ERR_VERSION (a row does not check, or lacks though it is not compacted). */
+MUST_USE int watch_fetched(struct watch_reader *reader, const struct state *s,
+                           struct blob *const *rows, uint32_t count);
+
+#endif

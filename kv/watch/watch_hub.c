@@ -1,0 +1,217 @@
+/*
+ * watch_hub.c - cohorts, and the turn of the hub.
+ *
+ * Watchers that wait for the same revision form a cohort. A cohort walks the history one revision
+ * at a time, and merges with the next one when it gets there. New events and old ones take this one
+ * way, so there is no hand-over between the two at which an event could be lost (K5).
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "kv/state/history.h"
+#include "kv/watch/watch_internal.h"
+
+enum {
+    JOINS_MAX = 2048,       /* in one turn */
+    SWEEP_PATIENCE = 65536, /* revisions that a cohort may lag and still delay a sweep */
+    REVISION_FIRST = 2,     /* that changes a key */
+};
+
+struct watch_hub *watch_hub_new(const struct watch_options *options)
+{
+    struct watch_hub *hub = xcalloc(1, sizeof *hub);
+    hub->options = *options;
+    rng_init(&hub->rng, 1);
+    list_init(&hub->streams);
+    list_init(&hub->ready);
+    list_init(&hub->asking);
+    list_init(&hub->joining);
+    return hub;
+}
+
+void watch_hub_free(struct watch_hub *hub)
+{
+    ASSERT(list_empty(&hub->streams));
+    for (uint32_t i = 0; i < READERS; i++) {
+        reader_close(&hub->readers[i]);
+    }
+    free(hub->cohorts);
+    free(hub->matches);
+    free(hub);
+}
+
+/* ---- cohorts ---- */
+
+static uint32_t cohort_position(const struct watch_hub *hub, int64_t next)
+{
+    uint32_t at;
+    LOWER_BOUND(at, hub->cohorts_count, hub->cohorts[at]->next < next);
+    return at;
+}
+
+struct cohort *cohort_at(const struct watch_hub *hub, int64_t next)
+{
+    uint32_t at = cohort_position(hub, next);
+    return at < hub->cohorts_count && hub->cohorts[at]->next == next ? hub->cohorts[at] : NULL;
+}
+
+static void cohort_enter(struct watcher *w, int64_t next)
+{
+    struct watch_hub *hub = w->stream->hub;
+    struct cohort *c = cohort_at(hub, next);
+    if (c == NULL) {
+        uint32_t at = cohort_position(hub, next);
+        c = xcalloc(1, sizeof *c);
+        c->next = next;
+        ARRAY_GROW(hub->cohorts, hub->cohorts_count, hub->cohorts_capacity);
+        memmove(hub->cohorts + at + 1, hub->cohorts + at, (hub->cohorts_count++ - at) * sizeof c);
+        hub->cohorts[at] = c;
+    }
+    w->cohort = c;
+    c->count++;
+    c->prev_kv_count += w->prev_kv;
+    interval_insert(&c->tree, &w->range);
+}
+
+void cohort_leave(struct watcher *w)
+{
+    struct watch_hub *hub = w->stream->hub;
+    struct cohort *c = w->cohort;
+    w->cohort = NULL;
+    w->next = w->next > c->next ? w->next : c->next;
+    interval_remove(&c->tree, &w->range);
+    c->prev_kv_count -= w->prev_kv;
+    hub->work += 16;
+    if (--c->count == 0) {
+        uint32_t at = cohort_position(hub, c->next);
+        memmove(hub->cohorts + at, hub->cohorts + at + 1, (--hub->cohorts_count - at) * sizeof c);
+        free(c);
+    }
+}
+
+static struct watcher *cohort_pop(struct cohort *c)
+{
+    struct watcher *w = container_of(c->tree, struct watcher, range);
+    cohort_leave(w);
+    return w;
+}
+
+void cohort_advance(struct watch_hub *hub, int64_t revision)
+{
+    struct cohort *c = cohort_at(hub, revision);
+    struct cohort *ahead = cohort_at(hub, revision + 1);
+    if (c == NULL) {
+        return; /* all were parked */
+    }
+    if (ahead != NULL) {
+        struct cohort *smaller = c->count < ahead->count ? c : ahead;
+        c = smaller == c ? ahead : c;
+        for (uint32_t left = smaller->count; left > 0; left--) {
+            cohort_enter(cohort_pop(smaller), c->next);
+        }
+    }
+    c->next = revision + 1;
+}
+
+/* Finds the place of a watcher that is new, was parked, or whose cohort cannot go on. */
+static void join(struct watch_hub *hub, struct watcher *w, const struct state *s)
+{
+    int64_t floor = history_floor(s);
+    if (w->created_at == 0) {
+        floor = state_compact_revision(s); /* so that all nodes answer alike */
+        w->created_at = hub->revision;
+        w->next = w->start == 0 ? hub->revision + 1 : w->start;
+        watcher_ready(w);
+    }
+    if (w->canceled) {
+        return;
+    }
+    if (w->next < floor) {
+        w->compact_revision = state_compact_revision(s);
+        watcher_cancel(w);
+        return;
+    }
+    int64_t next = w->next < REVISION_FIRST ? REVISION_FIRST : w->next;
+    cohort_enter(w, next <= hub->revision ? next : hub->revision + 1);
+}
+
+/* ---- the turn ---- */
+
+/* The revision at which this reader should open a page; 0: none. The newest cohort has a reader of
+ * its own, so that old events do not delay new ones. The second will catch up soonest. The oldest
+ * collects all others on its way, so that they read the history once. */
+static int64_t reader_task(const struct watch_hub *hub, uint32_t reader)
+{
+    if (hub->cohorts_count <= reader) {
+        return 0;
+    }
+    int64_t next =
+        hub->cohorts[reader == READER_OLDEST ? 0 : hub->cohorts_count - 1 - reader]->next;
+    for (const struct watch_reader *r = hub->readers; r < hub->readers + READERS; r++) {
+        if (r->count > 0 && r->page[r->head].now.revision.main == next) {
+            return 0;
+        }
+    }
+    return next <= hub->revision ? next : 0;
+}
+
+static bool reader_can_run(const struct watch_hub *hub, uint32_t i)
+{
+    const struct watch_reader *reader = &hub->readers[i];
+    return reader->wanted_count == 0 && (reader->count > 0 || reader_task(hub, i) != 0);
+}
+
+void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
+{
+    ASSERT(state_revision(s) >= hub->revision);
+    hub->revision = state_revision(s);
+    hub->now_us = now_us;
+    while (hub->cohorts_count > 0 && hub->cohorts[0]->next < history_floor(s)) {
+        join(hub, cohort_pop(hub->cohorts[0]), s);
+    }
+    for (uint32_t i = 0; i < JOINS_MAX && !list_empty(&hub->joining); i++) {
+        join(hub, list_entry(list_pop_front(&hub->joining), struct watcher, waits), s);
+    }
+    for (uint32_t i = 0; i < READERS; i++) {
+        struct watch_reader *reader = &hub->readers[i];
+        for (uint64_t end = hub->work + WORK_MAX; hub->work < end && reader_can_run(hub, i);) {
+            if (reader->count == 0) {
+                reader_open(reader, s, reader_task(hub, i));
+                hub->work += reader->count;
+            }
+            reader_step(hub, reader, s);
+        }
+    }
+    watch_streams_progress(hub);
+    hub->busy = false;
+}
+
+uint64_t watch_hub_deadline(const struct watch_hub *hub)
+{
+    bool busy = hub->busy || !list_empty(&hub->joining);
+    for (uint32_t i = 0; i < READERS; i++) {
+        busy = busy || reader_can_run(hub, i);
+    }
+    if (busy) {
+        return 0;
+    }
+    const struct list_node *first = list_first(&hub->streams);
+    return first == NULL ? UINT64_MAX
+                         : list_entry(first, const struct watch_stream, node)->progress_at_us;
+}
+
+bool watch_hub_delays_sweep(const struct watch_hub *hub, const struct state *s)
+{
+    uint32_t at = cohort_position(hub, state_revision(s) - SWEEP_PATIENCE);
+    int64_t compact = state_compact_revision(s);
+    return history_floor(s) < compact && at < hub->cohorts_count &&
+           hub->cohorts[at]->next <= compact;
+}
+
+struct watch_figures watch_hub_figures(const struct watch_hub *hub)
+{
+    struct watch_figures figures = hub->figures;
+    const struct cohort *level = cohort_at(hub, hub->revision + 1);
+    figures.behind = figures.watchers - (level == NULL ? 0 : level->count);
+    return figures;
+}

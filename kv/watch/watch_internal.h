@@ -1,0 +1,171 @@
+/*
+ * watch_internal.h - what the files of the hub share; nobody else includes it.
+ *
+ *     watch_stream.c  requests in, queues, responses out
+ *     watch_hub.c     cohorts: which watchers wait for which revision; the turn
+ *     watch_reader.c  rows of the history, matched with a cohort and encoded
+ *
+ * A watcher is in one of these places:
+ *
+ *     joining -> in a cohort -> parked (its stream is full) -> joining ...
+ *                            -> canceled, until its client has been told
+ */
+#ifndef SYNOD_KV_WATCH_WATCH_INTERNAL_H
+#define SYNOD_KV_WATCH_WATCH_INTERNAL_H
+
+#include "base/list.h"
+#include "base/map.h"
+#include "base/rng.h"
+#include "kv/state/rows.h"
+#include "kv/watch/interval_tree.h"
+#include "kv/watch/watch_feed.h"
+
+/* The events of one put, or of deletes of ascending keys in one revision. Each watcher gets one
+ * slice of a series, so a large delete costs it no more memory than a put. */
+struct series {
+    uint32_t refs;
+    uint32_t count;
+    int64_t revision;
+    size_t bytes;
+    struct blob *events[][2]; /* without and with prev_kv; NULL: nobody gets it */
+};
+
+struct slice {
+    struct series *series;
+    uint32_t first;
+    uint32_t end;
+};
+
+/* The watchers whose queues have everything before the revision `next`. Never empty. */
+struct cohort {
+    int64_t next;
+    struct interval *tree;
+    uint32_t count;
+    uint32_t prev_kv_count; /* of them */
+};
+
+struct watcher {
+    struct interval range;
+    struct watch_stream *stream;
+    struct cohort *cohort;  /* NULL: it is in none */
+    struct list_node node;  /* in stream.watchers */
+    struct list_node waits; /* in hub.joining or stream.parked */
+    struct list_node ready; /* in stream.ready */
+    int64_t id;
+    int64_t start;      /* as asked */
+    int64_t next;       /* it wants no revision before this one; its cohort may be further */
+    int64_t created_at; /* revision; 0 until it has joined once */
+    int64_t compact_revision;
+    struct slice *queue; /* each with a reference */
+    uint32_t queue_head, queue_count, queue_capacity;
+    int refusal;
+    bool no_put, no_delete, prev_kv, fragment, progress_notify; /* as asked */
+    bool announced;                                             /* `created` is out */
+    bool canceled;
+    bool active; /* it had events in this interval of progress */
+    uint8_t keys[];
+};
+
+struct watch_stream {
+    struct watch_hub *hub;
+    void *owner;
+    struct list_node node;     /* in hub.streams */
+    struct list_node announce; /* in hub.ready */
+    struct list_node asks;     /* in hub.asking */
+    struct list watchers;
+    struct list ready; /* those that have a response */
+    struct list parked;
+    struct map ids; /* of those that are not canceled */
+    int64_t id_next;
+    uint32_t refusals;
+
+    size_t bytes;           /* queued since it was empty last */
+    bool full;              /* decided once for a revision, which is atomic */
+    uint64_t revision_seen; /* hub.revisions at that time */
+    uint64_t series_seen;   /* hub.series of the last one in `bytes` */
+
+    uint64_t progress_at_us;
+    uint64_t progress_requests;
+    int64_t progress_min; /* the revision at the last of them */
+
+    struct blob **taken; /* the events of the last response, a reference each */
+    uint32_t taken_count, taken_capacity;
+};
+
+/* A row that a reader needs. */
+struct row_slot {
+    struct revision revision;
+    struct blob *row;
+    enum { SLOT_UNUSED = 0, SLOT_MISSING, SLOT_LOADED, SLOT_NONE } state;
+    bool tombstone; /* this and the key: once loaded */
+    struct bytes key;
+};
+
+struct key_change {
+    struct row_slot now;
+    struct row_slot before;
+};
+
+/* A page of whole revisions. It serves whichever cohort waits for the first of them. */
+struct watch_reader {
+    struct key_change *page;
+    uint32_t head, count, capacity;
+    struct row_slot **wanted; /* while it has any, it waits */
+    uint32_t wanted_count, wanted_capacity;
+    uint32_t needed; /* of them, for the first revision */
+    bool fetching;
+    int64_t floor; /* of the history, when the page was opened */
+};
+
+struct match {
+    struct watcher *watcher;
+    struct slice slice;
+};
+
+enum { WORK_MAX = 32768 }; /* of one reader in one turn, give or take a revision */
+
+/* See reader_task. */
+enum { READER_NEWEST, READER_SECOND, READER_OLDEST, READERS };
+
+struct watch_hub {
+    struct watch_options options;
+    struct rng rng;
+    uint64_t now_us;
+    int64_t revision;        /* of the state, at the last run */
+    bool busy;               /* a request came since */
+    struct list streams;     /* by progress_at_us */
+    struct list ready;       /* of streams */
+    struct list asking;      /* streams with progress_requests */
+    struct list joining;     /* of watchers */
+    struct cohort **cohorts; /* by `next`, which no two share */
+    uint32_t cohorts_count, cohorts_capacity;
+    struct watch_reader readers[READERS];
+    struct match *matches; /* of one series */
+    uint32_t matches_count, matches_capacity;
+    uint64_t revisions; /* delivered so far, as the next one */
+    uint64_t series;
+    uint64_t work;   /* done so far, in units of about 50 ns */
+    uint64_t weight; /* of all watchers: see watchers_max */
+    size_t bytes;    /* of all streams */
+    struct watch_figures figures;
+};
+
+/* watch_stream.c */
+void watcher_ready(struct watcher *w); /* it has a response */
+void watcher_cancel(struct watcher *w);
+void watcher_offer(struct watcher *w, struct slice slice); /* queues it, or parks the watcher */
+void watch_streams_progress(struct watch_hub *hub);
+void series_unref(struct series *series);
+
+/* watch_hub.c */
+struct cohort *cohort_at(const struct watch_hub *hub, int64_t next); /* NULL: there is none */
+void cohort_leave(struct watcher *w); /* frees the cohort with its last watcher */
+void cohort_advance(struct watch_hub *hub, int64_t revision); /* it was delivered */
+
+/* watch_reader.c */
+void reader_open(struct watch_reader *reader, const struct state *s, int64_t first);
+/* Delivers the first revision of the page, or wants rows, or drops a page that nobody waits for. */
+void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s);
+void reader_close(struct watch_reader *reader);
+
+#endif

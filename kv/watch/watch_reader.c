@@ -1,0 +1,320 @@
+/*
+ * watch_reader.c - from the rows of a revision to the queues of a cohort's watchers.
+ *
+ * A revision is delivered in one step, when all its rows are at hand. If one is on disk only, the
+ * reader asks for all that its page lacks. That may take two rounds, because only the row of a
+ * change names its key, and the key leads to the previous value.
+ */
+#include <stdlib.h>
+
+#include "kv/state/history.h"
+#include "kv/watch/watch_internal.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum { PAGE_CHANGES = 2048 }; /* give or take a revision */
+
+/* Changes of a page that belong together. */
+struct changes {
+    struct key_change *at;
+    uint32_t count;
+};
+
+void reader_open(struct watch_reader *reader, const struct state *s, int64_t first)
+{
+    reader->floor = history_floor(s);
+    for (int64_t main = first; main <= state_revision(s) && reader->count < PAGE_CHANGES; main++) {
+        for (uint32_t sub = 0, count = history_changes(s, main); sub < count; sub++) {
+            ARRAY_GROW(reader->page, reader->count, reader->capacity);
+            reader->page[reader->count++] =
+                (struct key_change){.now = {.revision = {main, sub}, .state = SLOT_MISSING}};
+        }
+    }
+}
+
+static void reader_consume(struct watch_reader *reader, uint32_t count)
+{
+    for (; count > 0; count--, reader->head++) {
+        blob_unref(reader->page[reader->head].now.row);
+        blob_unref(reader->page[reader->head].before.row);
+    }
+}
+
+void reader_close(struct watch_reader *reader)
+{
+    reader_consume(reader, reader->count - reader->head);
+    free(reader->page);
+    free(reader->wanted);
+    *reader = (struct watch_reader){0};
+}
+
+static struct changes revision_at(const struct watch_reader *reader, uint32_t first)
+{
+    struct changes revision = {reader->page + first, 1};
+    while (first + revision.count < reader->count &&
+           revision.at[revision.count].now.revision.sub > 0) {
+        revision.count++;
+    }
+    return revision;
+}
+
+/* ---- matching ---- */
+
+/* Cuts the first series off the rest of a revision. */
+static struct changes series_cut(struct changes *rest)
+{
+    struct key_change *at = rest->at;
+    uint32_t count = 1;
+    while (count < rest->count && at[0].now.tombstone && at[count].now.tombstone &&
+           bytes_compare(at[count - 1].now.key, at[count].now.key) < 0) {
+        count++;
+    }
+    *rest = (struct changes){at + count, rest->count - count};
+    return (struct changes){at, count};
+}
+
+/* Fills hub.matches, in the order of the slices' beginnings. */
+static void series_match(struct watch_hub *hub, const struct cohort *c, struct changes series)
+{
+    const struct row_slot *first = &series.at[0].now;
+    const struct row_slot *last = &series.at[series.count - 1].now;
+    struct interval *range = NULL;
+    hub->matches_count = 0;
+    hub->work += 8;
+    while (c != NULL && (range = interval_next(c->tree, first->key, last->key, range)) != NULL) {
+        struct watcher *w = container_of(range, struct watcher, range);
+        uint32_t from = 0;
+        uint32_t end = 1;
+        hub->work++;
+        if (series.count > 1) {
+            LOWER_BOUND(from, series.count,
+                        bytes_compare(series.at[from].now.key, range->begin) < 0);
+            LOWER_BOUND(end, series.count, interval_ends_after(range, series.at[end].now.key));
+        }
+        bool filtered = first->tombstone ? w->no_delete : w->no_put;
+        if (from < end && !filtered && w->next <= first->revision.main) {
+            ARRAY_GROW(hub->matches, hub->matches_count, hub->matches_capacity);
+            hub->matches[hub->matches_count++] = (struct match){w, {NULL, from, end}};
+        }
+    }
+}
+
+/* Walks the changes that any match with this prev_kv covers, each once. Begins zeroed. */
+struct coverage {
+    uint32_t match;
+    uint32_t next;
+};
+
+static bool covered_next(const struct watch_hub *hub, bool prev_kv, struct coverage *c,
+                         uint32_t *ret_i)
+{
+    for (; c->match < hub->matches_count; c->match++) {
+        const struct match *m = &hub->matches[c->match];
+        if (c->next < m->slice.end && m->watcher->prev_kv == prev_kv) {
+            *ret_i = (uint32_t) u64_max(c->next, m->slice.first);
+            c->next = *ret_i + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- rows ---- */
+
+static struct row_record slot_record(const struct row_slot *slot)
+{
+    struct row_record record;
+    int err = row_record_parse(blob_bytes(slot->row), &record);
+    ASSERT(err == OK); /* written here, or checked when it came */
+    return record;
+}
+
+static void slot_take(struct row_slot *slot, struct blob *row)
+{
+    slot->row = row;
+    slot->state = SLOT_LOADED;
+    const struct row_record record = slot_record(slot);
+    slot->key = record.key;
+    slot->tombstone = record.tombstone;
+}
+
+static void slot_need(struct watch_reader *reader, struct state *s, struct row_slot *slot)
+{
+    if (slot->state != SLOT_MISSING) {
+        return;
+    }
+    struct blob *row = history_row(s, slot->revision);
+    if (row != NULL) {
+        slot_take(slot, row);
+    } else {
+        ARRAY_GROW(reader->wanted, reader->wanted_count, reader->wanted_capacity);
+        reader->wanted[reader->wanted_count++] = slot;
+    }
+}
+
+static void previous_need(struct watch_reader *reader, struct state *s, struct key_change *change)
+{
+    struct row_slot *slot = &change->before;
+    if (slot->state == SLOT_UNUSED) {
+        bool found =
+            history_previous(s, change->now.key, change->now.revision.main, &slot->revision);
+        slot->state = found ? SLOT_MISSING : SLOT_NONE;
+    }
+    slot_need(reader, s, slot);
+}
+
+/* Takes from memory what the cohort needs of a revision, and wants the rest. */
+static void revision_need(struct watch_hub *hub, struct watch_reader *reader, struct state *s,
+                          const struct cohort *c, struct changes rest)
+{
+    uint32_t wanted = reader->wanted_count;
+    for (uint32_t i = 0; i < rest.count; i++) {
+        slot_need(reader, s, &rest.at[i].now);
+    }
+    hub->work += rest.count;
+    if (reader->wanted_count > wanted || c->prev_kv_count == 0) {
+        return;
+    }
+    while (rest.count > 0) {
+        const struct changes series = series_cut(&rest);
+        struct coverage coverage = {0};
+        series_match(hub, c, series);
+        for (uint32_t i; covered_next(hub, true, &coverage, &i);) {
+            previous_need(reader, s, &series.at[i]);
+        }
+    }
+}
+
+bool watch_hub_next_fetch(struct watch_hub *hub, struct watch_fetch *ret_fetch)
+{
+    for (struct watch_reader *r = hub->readers; r < hub->readers + READERS; r++) {
+        if (r->wanted_count > 0 && !r->fetching) {
+            struct revision *revisions = xcalloc(r->wanted_count, sizeof *revisions);
+            for (uint32_t i = 0; i < r->wanted_count; i++) {
+                revisions[i] = r->wanted[i]->revision;
+            }
+            r->fetching = true;
+            *ret_fetch =
+                (struct watch_fetch){r, revisions, r->wanted_count, r->wanted_count - r->needed};
+            return true;
+        }
+    }
+    return false;
+}
+
+int watch_fetched(struct watch_reader *reader, const struct state *s, struct blob *const *rows,
+                  uint32_t count)
+{
+    reader->fetching = false;
+    reader->wanted_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct row_slot *slot = reader->wanted[i];
+        struct row_record record;
+        if (rows[i] == NULL && reader->floor < history_floor(s)) {
+            reader_close(reader); /* a sweep has overtaken the page */
+            return OK;
+        }
+        if (rows[i] == NULL && slot->revision.main == history_floor(s)) {
+            slot->state = SLOT_NONE; /* versions without watches swept the deletes at the floor */
+            continue;
+        }
+        int err = rows[i] == NULL ? ERR_CORRUPT
+                                  : row_record_check(slot->revision, blob_bytes(rows[i]), &record);
+        if (err != OK) {
+            return err;
+        }
+        slot_take(slot, blob_ref(rows[i]));
+    }
+    return OK;
+}
+
+/* ---- events ---- */
+
+static Api__KeyValue *key_value(const struct row_slot *slot, Api__KeyValue *kv)
+{
+    const struct row_record record = slot_record(slot);
+    api__key_value__init(kv);
+    kv->key = PB_DATA(record.key);
+    kv->create_revision = record.create;
+    kv->mod_revision = slot->revision.main;
+    kv->version = record.version;
+    kv->value = PB_DATA(record.value);
+    kv->lease = record.lease;
+    return kv;
+}
+
+/* A response with nothing but one event is the field that watch.h promises. */
+static struct blob *event_new(const struct key_change *change, bool prev_kv)
+{
+    Api__WatchResponse response = API__WATCH_RESPONSE__INIT;
+    Api__Event event = API__EVENT__INIT;
+    Api__KeyValue now;
+    Api__KeyValue before;
+    event.type =
+        change->now.tombstone ? API__EVENT__EVENT_TYPE__DELETE : API__EVENT__EVENT_TYPE__PUT;
+    event.kv = key_value(&change->now, &now);
+    if (prev_kv && change->before.state == SLOT_LOADED) {
+        event.prev_kv = key_value(&change->before, &before);
+    }
+    response.events = (Api__Event *[]){&event};
+    response.n_events = 1;
+    return pb_blob(&response.base);
+}
+
+/* Encodes what the matches cover, and offers it to their watchers. */
+static void series_deliver(struct watch_hub *hub, struct changes changes)
+{
+    size_t size = sizeof(struct series) + changes.count * sizeof(struct blob *[2]);
+    struct series *series = xcalloc(1, size);
+    *series = (struct series){1, changes.count, changes.at->now.revision.main, size};
+    for (int prev_kv = false; prev_kv <= true; prev_kv++) {
+        struct coverage coverage = {0};
+        for (uint32_t i; covered_next(hub, prev_kv, &coverage, &i);) {
+            struct blob *event = event_new(&changes.at[i], prev_kv);
+            series->events[i][prev_kv] = event;
+            series->bytes += sizeof *event + event->size;
+            hub->work += 8 + event->size / 256;
+        }
+    }
+    hub->series++;
+    for (struct match *m = hub->matches; m < hub->matches + hub->matches_count; m++) {
+        m->slice.series = series;
+        watcher_offer(m->watcher, m->slice);
+    }
+    series_unref(series);
+}
+
+void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s)
+{
+    const struct changes changes = revision_at(reader, reader->head);
+    int64_t revision = changes.at->now.revision.main;
+    const struct cohort *c = cohort_at(hub, revision);
+    if (c == NULL) {
+        reader_close(reader);
+        return;
+    }
+    revision_need(hub, reader, s, c, changes);
+    reader->needed = reader->wanted_count;
+    if (reader->needed > 0) {
+        uint64_t end = hub->work + WORK_MAX;
+        for (uint32_t at = reader->head + changes.count; at < reader->count && hub->work < end;) {
+            const struct changes ahead = revision_at(reader, at);
+            revision_need(hub, reader, s, c, ahead);
+            at += ahead.count;
+        }
+        return;
+    }
+    hub->revisions++;
+    for (struct changes rest = changes; rest.count > 0;) {
+        const struct changes series = series_cut(&rest);
+        series_match(hub, cohort_at(hub, revision), series); /* parking may end the cohort */
+        if (hub->matches_count > 0) {
+            series_deliver(hub, series);
+        }
+    }
+    cohort_advance(hub, revision);
+    reader_consume(reader, changes.count);
+    if (reader->head == reader->count) {
+        reader_close(reader);
+    }
+}

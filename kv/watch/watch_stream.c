@@ -1,0 +1,396 @@
+/*
+ * watch_stream.c - a stream's requests, the queues of its watchers, and its responses.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "kv/watch/watch_internal.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    WATCHER_BYTES = 256,         /* see watchers_max */
+    REFUSALS_MAX = 4096,         /* unread, of one stream */
+    RESPONSE_BYTES = 128 * 1024, /* a response of this size takes no further revision */
+    SCARCE_SHARE = 32,           /* see bytes_max */
+};
+
+static void unlink_node(struct list_node *node)
+{
+    if (list_node_linked(node)) {
+        list_remove(node);
+    }
+}
+
+static void link_node(struct list *list, struct list_node *node)
+{
+    if (!list_node_linked(node)) {
+        list_push_back(list, node);
+    }
+}
+
+/* ---- queues ---- */
+
+void series_unref(struct series *series)
+{
+    if (--series->refs == 0) {
+        for (uint32_t i = 0; i < series->count; i++) {
+            blob_unref(series->events[i][false]);
+            blob_unref(series->events[i][true]);
+        }
+        free(series);
+    }
+}
+
+static void queue_clear(struct watcher *w)
+{
+    for (uint32_t i = w->queue_head; i < w->queue_count; i++) {
+        series_unref(w->queue[i].series);
+    }
+    free(w->queue);
+    w->queue = NULL;
+    w->queue_head = w->queue_count = w->queue_capacity = 0;
+}
+
+void watcher_ready(struct watcher *w)
+{
+    link_node(&w->stream->ready, &w->ready);
+    link_node(&w->stream->hub->ready, &w->stream->announce);
+}
+
+void watcher_offer(struct watcher *w, struct slice slice)
+{
+    struct watch_stream *stream = w->stream;
+    struct watch_hub *hub = stream->hub;
+    if (stream->revision_seen != hub->revisions) {
+        size_t share = hub->bytes > hub->options.bytes_max ? SCARCE_SHARE : 1;
+        stream->revision_seen = hub->revisions;
+        stream->full = stream->bytes > hub->options.stream_bytes_max / share;
+    }
+    if (stream->full) {
+        cohort_leave(w);
+        list_push_back(&stream->parked, &w->waits);
+        return;
+    }
+    size_t bytes = sizeof slice + (stream->series_seen == hub->series ? 0 : slice.series->bytes);
+    stream->series_seen = hub->series;
+    stream->bytes += bytes;
+    hub->bytes += bytes;
+    slice.series->refs++;
+    ARRAY_GROW(w->queue, w->queue_count, w->queue_capacity);
+    w->queue[w->queue_count++] = slice;
+    w->active = true;
+    watcher_ready(w);
+}
+
+/* ---- watchers ---- */
+
+static uint64_t weight_of(const struct interval *range)
+{
+    return 1 + (range->begin.size + range->end.size) / WATCHER_BYTES;
+}
+
+void watcher_cancel(struct watcher *w)
+{
+    (void) map_remove(&w->stream->ids, (uint64_t) w->id);
+    w->canceled = true;
+    if (w->cohort != NULL) {
+        cohort_leave(w);
+    }
+    if (w->created_at != 0) { /* else its `created` waits for those before it */
+        watcher_ready(w);
+    }
+}
+
+static void watcher_free(struct watcher *w)
+{
+    if (w->cohort != NULL) {
+        cohort_leave(w);
+    }
+    if (w->refusal != OK) {
+        w->stream->refusals--;
+    } else {
+        w->stream->hub->weight -= weight_of(&w->range);
+        w->stream->hub->figures.watchers--;
+    }
+    list_remove(&w->node);
+    unlink_node(&w->waits);
+    unlink_node(&w->ready);
+    queue_clear(w);
+    free(w);
+}
+
+static struct watcher *watcher_new(const Api__WatchCreateRequest *request)
+{
+    const struct bytes zero = bytes_of("", 1);
+    const struct bytes key = request->key.len > 0 ? PB_BYTES(request->key) : zero;
+    const struct bytes end = PB_BYTES(request->range_end);
+    struct watcher *w = xcalloc(1, sizeof *w + key.size + end.size + 1);
+    w->range.begin = bytes_of(memcpy(w->keys, key.data, key.size), key.size);
+    if (end.size == 0) {
+        w->range.end = bytes_of(w->keys, key.size + 1); /* the next key has a zero byte more */
+    } else if (!bytes_equal(end, zero)) {
+        w->range.end = bytes_of(memcpy(w->keys + key.size, end.data, end.size), end.size);
+    }
+    for (size_t i = 0; i < request->n_filters; i++) {
+        w->no_put |= request->filters[i] == API__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
+        w->no_delete |= request->filters[i] == API__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
+    }
+    w->id = request->watch_id;
+    w->start = request->start_revision;
+    w->prev_kv = request->prev_kv;
+    w->fragment = request->fragment;
+    w->progress_notify = request->progress_notify;
+    return w;
+}
+
+/* Gives the watcher its id. Errors: see watch_response.refusal. */
+static int watcher_admit(struct watch_stream *stream, struct watcher *w)
+{
+    if (w->start < 0) {
+        return ERR_COMPACTED;
+    }
+    if (!interval_ends_after(&w->range, w->range.begin)) {
+        return ERR_INVALID;
+    }
+    if (stream->hub->weight + weight_of(&w->range) > stream->hub->options.watchers_max) {
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    if (w->id == 0) {
+        do {
+            w->id = stream->id_next++;
+        } while (map_get(&stream->ids, (uint64_t) w->id) != NULL);
+    }
+    return map_put(&stream->ids, (uint64_t) w->id, w);
+}
+
+int watch_create(struct watch_stream *stream, const Api__WatchCreateRequest *request)
+{
+    struct watch_hub *hub = stream->hub;
+    if (stream->refusals == REFUSALS_MAX) {
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    struct watcher *w = watcher_new(request);
+    int err = watcher_admit(stream, w);
+    if (err == OK) {
+        w->range.priority = rng_u64(&hub->rng);
+        hub->weight += weight_of(&w->range);
+        hub->figures.watchers++;
+    } else {
+        w = xrealloc(w, sizeof *w); /* without its keys */
+        *w = (struct watcher){.id = WATCH_ID_NONE, .refusal = err, .canceled = true};
+        stream->refusals++;
+    }
+    w->stream = stream;
+    list_push_back(&stream->watchers, &w->node);
+    list_push_back(&hub->joining, &w->waits);
+    return OK;
+}
+
+void watch_cancel(struct watch_stream *stream, int64_t id)
+{
+    struct watcher *w = map_get(&stream->ids, (uint64_t) id);
+    if (w != NULL) {
+        watcher_cancel(w);
+        stream->hub->busy = true;
+    }
+}
+
+/* ---- progress ---- */
+
+static void progress_schedule(struct watch_stream *stream)
+{
+    stream->progress_at_us = stream->hub->now_us + stream->hub->options.progress_us;
+    list_push_back(&stream->hub->streams, &stream->node);
+}
+
+void watch_request_progress(struct watch_stream *stream)
+{
+    stream->progress_requests++;
+    stream->progress_min = stream->hub->revision;
+    stream->hub->busy = true;
+    link_node(&stream->hub->asking, &stream->asks);
+}
+
+void watch_streams_progress(struct watch_hub *hub)
+{
+    LIST_FOR_EACH(&hub->asking, node) {
+        struct watch_stream *stream = list_entry(node, struct watch_stream, asks);
+        if (list_empty(&stream->ready)) {
+            link_node(&hub->ready, &stream->announce);
+        }
+    }
+    while (!list_empty(&hub->streams)) {
+        struct watch_stream *stream =
+            list_entry(list_first(&hub->streams), struct watch_stream, node);
+        if (stream->progress_at_us > hub->now_us) {
+            break;
+        }
+        LIST_FOR_EACH(&stream->watchers, node) {
+            struct watcher *w = list_entry(node, struct watcher, node);
+            if (w->progress_notify && !w->active && w->cohort != NULL &&
+                w->start < w->cohort->next) {
+                watcher_ready(w);
+            }
+            w->active = false;
+        }
+        list_remove(&stream->node);
+        progress_schedule(stream);
+    }
+}
+
+/* Clients resume all watchers behind this revision. So all must be exactly there: one that is
+ * further would get events twice (K5). The queues are empty. */
+static bool progress_next(struct watch_stream *stream, struct watch_response *ret_response)
+{
+    const struct cohort *c = NULL;
+    bool future = false;
+    LIST_FOR_EACH(&stream->watchers, node) {
+        const struct watcher *w = list_entry(node, struct watcher, node);
+        c = c == NULL ? w->cohort : c;
+        if (c == NULL || c != w->cohort || c->next <= stream->progress_min) {
+            return false;
+        }
+        future = future || w->start >= c->next;
+    }
+    bool answered = c != NULL && !future;
+    stream->progress_requests = answered ? stream->progress_requests - 1 : 0;
+    if (stream->progress_requests == 0) {
+        list_remove(&stream->asks);
+    }
+    if (answered) {
+        *ret_response = (struct watch_response){.id = WATCH_ID_NONE, .revision = c->next - 1};
+    }
+    return answered;
+}
+
+/* ---- responses ---- */
+
+static void taken_clear(struct watch_stream *stream)
+{
+    while (stream->taken_count > 0) {
+        blob_unref(stream->taken[--stream->taken_count]);
+    }
+}
+
+static void events_take(struct watcher *w, struct watch_response *response)
+{
+    struct watch_stream *stream = w->stream;
+    while (w->queue_head < w->queue_count) {
+        struct slice *slice = &w->queue[w->queue_head];
+        struct blob *event = slice->series->events[slice->first][w->prev_kv];
+        size_t bytes = response->events_bytes + event->size;
+        bool inside = slice->series->revision == response->revision;
+        if (stream->taken_count > 0 &&
+            ((!inside && bytes > RESPONSE_BYTES) ||
+             (w->fragment && bytes > stream->hub->options.fragment_bytes))) {
+            response->fragment = inside;
+            break;
+        }
+        ARRAY_GROW(stream->taken, stream->taken_count, stream->taken_capacity);
+        stream->taken[stream->taken_count++] = blob_ref(event);
+        response->events_bytes = bytes;
+        response->revision = slice->series->revision;
+        if (++slice->first == slice->end) {
+            series_unref(slice->series);
+            w->queue_head++;
+        }
+    }
+    response->events = stream->taken;
+    response->events_count = stream->taken_count;
+    stream->hub->figures.events += stream->taken_count;
+}
+
+/* Watchers take turns, but nothing comes between two fragments, which clients join blindly. Nor
+ * may a new watcher of the same id overtake one that is canceled. */
+static struct watch_response watcher_respond(struct watcher *w)
+{
+    struct watch_stream *stream = w->stream;
+    struct watch_response response = {.id = w->id, .created = !w->announced, .refusal = w->refusal};
+    if (w->refusal != OK || (w->announced && w->canceled && w->queue == NULL)) {
+        response.canceled = true;
+        response.compact_revision = w->compact_revision;
+        response.revision = w->compact_revision == 0 ? stream->hub->revision : 0; /* as etcd */
+        watcher_free(w);
+        return response;
+    }
+    if (!w->announced) {
+        w->announced = true;
+        response.revision = w->created_at;
+    } else {
+        events_take(w, &response);
+        if (w->queue_head == w->queue_count) {
+            /* Some clients resume behind the header, so it tells the progress too. */
+            response.revision = (w->cohort != NULL ? w->cohort->next : w->next) - 1;
+            queue_clear(w);
+        }
+    }
+    if (!w->canceled && !response.fragment) {
+        list_remove(&w->ready);
+        if (w->queue != NULL) {
+            list_push_back(&stream->ready, &w->ready);
+        }
+    }
+    return response;
+}
+
+static void stream_emptied(struct watch_stream *stream)
+{
+    free(stream->taken);
+    stream->taken = NULL;
+    stream->taken_capacity = 0;
+    stream->hub->bytes -= stream->bytes;
+    stream->bytes = 0;
+    list_splice_back(&stream->hub->joining, &stream->parked);
+}
+
+bool watch_stream_next(struct watch_stream *stream, struct watch_response *ret_response)
+{
+    taken_clear(stream);
+    if (list_empty(&stream->ready)) {
+        stream_emptied(stream);
+        return stream->progress_requests > 0 && progress_next(stream, ret_response);
+    }
+    *ret_response = watcher_respond(list_entry(list_first(&stream->ready), struct watcher, ready));
+    return true;
+}
+
+void *watch_hub_next_ready(struct watch_hub *hub)
+{
+    struct list_node *node = list_pop_front(&hub->ready);
+    return node == NULL ? NULL : list_entry(node, struct watch_stream, announce)->owner;
+}
+
+/* ---- streams ---- */
+
+struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner)
+{
+    struct watch_stream *stream = xcalloc(1, sizeof *stream);
+    stream->hub = hub;
+    stream->owner = owner;
+    list_init(&stream->watchers);
+    list_init(&stream->ready);
+    list_init(&stream->parked);
+    map_init(&stream->ids, hub->options.watchers_max);
+    progress_schedule(stream);
+    hub->figures.streams++;
+    return stream;
+}
+
+void watch_stream_free(struct watch_stream *stream)
+{
+    if (stream == NULL) {
+        return;
+    }
+    LIST_FOR_EACH_SAFE(&stream->watchers, node, after) {
+        watcher_free(list_entry(node, struct watcher, node));
+    }
+    taken_clear(stream);
+    stream_emptied(stream);
+    map_release(&stream->ids);
+    list_remove(&stream->node);
+    unlink_node(&stream->announce);
+    unlink_node(&stream->asks);
+    stream->hub->figures.streams--;
+    free(stream);
+}

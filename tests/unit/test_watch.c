@@ -1,0 +1,313 @@
+/*
+ * test_watch.c - the watch hub over a state without a cache. The simulator judges K5 as a whole.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/rng.h"
+#include "kv/watch/interval_tree.h"
+#include "kv/watch/watch_feed.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
+#include "tests/support/test.h"
+#include "tests/support/test_state.h"
+
+enum { PROGRESS_US = 1000 };
+
+static struct watch_hub *hub;
+static struct watch_stream *stream; /* the one that the helpers use */
+static struct watch_stream *other;
+static uint64_t now_us;
+
+#define REQUEST(of, ...)                                                                           \
+    API_NEW(WatchCreateRequest, watch_create_request, .key = API_DATA(of), __VA_ARGS__)
+#define WATCH(...) assert_ok(watch_create(stream, REQUEST(__VA_ARGS__)))
+#define EXPECT(text) (run(), assert_string_equal(taken(stream), text))
+#define SAY(...) (at += sprintf(at, __VA_ARGS__))
+#define TEXT(field) (int) (field).len, (const char *) (field).data
+
+static int setup(void **state)
+{
+    hub = watch_hub_new(&(struct watch_options){.watchers_max = 100,
+                                                .stream_bytes_max = 1000,
+                                                .bytes_max = 5000,
+                                                .fragment_bytes = 20,
+                                                .progress_us = PROGRESS_US});
+    stream = watch_stream_new(hub, &stream);
+    other = watch_stream_new(hub, &other);
+    now_us = 0;
+    return test_state_setup(state);
+}
+
+static int teardown(void **state)
+{
+    watch_stream_free(stream);
+    watch_stream_free(other);
+    watch_hub_free(hub);
+    return test_state_teardown(state);
+}
+
+TEST_FIXTURE(setup, teardown)
+
+/* Brings the rows that are needed, and half of the others. */
+static int bring(struct watch_fetch f)
+{
+    struct blob *rows[256] = {0};
+    uint32_t count = f.count - f.optional / 2;
+    for (uint32_t i = 0; i < count; i++) {
+        rows[i] = row_of(f.revisions[i]);
+    }
+    int err = watch_fetched(f.reader, test.s, rows, count);
+    for (uint32_t i = 0; i < count; i++) {
+        blob_unref(rows[i]);
+    }
+    free(f.revisions);
+    return err;
+}
+
+static void run(void)
+{
+    do {
+        watch_hub_run(hub, test.s, now_us);
+        for (struct watch_fetch f; watch_hub_next_fetch(hub, &f);) {
+            assert_ok(bring(f));
+        }
+    } while (watch_hub_deadline(hub) <= now_us);
+}
+
+static struct watch_fetch run_until_fetch(void)
+{
+    struct watch_fetch f;
+    watch_hub_run(hub, test.s, now_us);
+    assert_true(watch_hub_next_fetch(hub, &f));
+    return f;
+}
+
+/* All responses, each as [ID@REVISION flags events]; an event is KEY+REVISION or KEY-REVISION, and
+ * then <PREVIOUS VALUE. */
+static const char *taken(struct watch_stream *from)
+{
+    static char text[65536];
+    char *at = text;
+    *at = 0;
+    for (struct watch_response r; watch_stream_next(from, &r); SAY("]")) {
+        SAY("[%d@%d%s%s%s", (int) r.id, (int) r.revision, r.created ? " created" : "",
+            r.canceled ? " canceled" : "", r.fragment ? " fragment" : "");
+        SAY(r.refusal != OK ? " %s" : "%.0s", err_name(r.refusal));
+        SAY(r.compact_revision != 0 ? " %d" : "%.0d", (int) r.compact_revision);
+        for (uint32_t i = 0; i < r.events_count; i++) {
+            ProtobufCMessage *m;
+            assert_ok(pb_unpack(&api__watch_response__descriptor, blob_bytes(r.events[i]),
+                                &test.arena, &m));
+            const Api__Event *e = ((Api__WatchResponse *) m)->events[0];
+            SAY(" %.*s%c%d", TEXT(e->kv->key), "+-"[e->type], (int) e -> kv -> mod_revision);
+            if (e->prev_kv != NULL) {
+                SAY("<%.*s", TEXT(e->prev_kv->value));
+            }
+        }
+    }
+    return text;
+}
+
+static void put_abc(void)
+{
+    (void) answer(API_TXN(
+        API_THEN(API_OP(API_PUT("c", "3")), API_OP(API_PUT("a", "1")), API_OP(API_PUT("b", "2")))));
+}
+
+static const char *filler(size_t size)
+{
+    static char text[32768];
+    memset(text, 'x', sizeof text - 1);
+    return text + sizeof text - 1 - size;
+}
+
+TEST(test_watch_creates_are_answered_in_order)
+{
+    WATCH("a", .watch_id = 1);
+    WATCH("a");
+    WATCH("a", .watch_id = 1);
+    WATCH("a");
+    watch_cancel(stream, 2);
+    watch_cancel(stream, 77);
+    WATCH("a", .watch_id = 2);
+    WATCH("a", API_TO("a"));
+    WATCH("a", .start_revision = -1);
+    WATCH(filler(13000));
+    EXPECT("[1@1 created][0@1 created][-1@1 created canceled ERR_EXISTS][2@1 created][2@1 canceled]"
+           "[2@1 created][-1@1 created canceled ERR_INVALID][-1@1 created canceled ERR_COMPACTED]"
+           "[-1@1 created canceled ERR_TOO_MANY_REQUESTS]");
+    for (uint32_t i = 0; watch_create(stream, REQUEST("a")) == OK; i++) {
+        assert_true(i < 5000);
+    }
+}
+
+TEST(test_watch_gets_its_slice_of_a_revision_from_disk)
+{
+    put_abc();
+    (void) answer(API_TXN(API_THEN(API_OP(API_DELETE("b", API_TO("d"))), API_OP(API_DELETE("a")))));
+    settle();
+    restart();
+    WATCH("", API_TO_LAST, .start_revision = 1);
+    WATCH("a", API_TO("c"), .start_revision = 3, .prev_kv = true);
+    WATCH("c", .start_revision = 2, .n_filters = 1,
+          .filters = &(Api__WatchCreateRequest__FilterType){0});
+    WATCH("bb", .start_revision = 2);
+    EXPECT("[0@3 created][1@3 created][2@3 created][3@3 created]"
+           "[0@3 c+2 a+2 b+2 b-3 c-3 a-3][1@3 b-3<2 a-3<1][2@3 c-3]");
+}
+
+TEST(test_watch_fragments_follow_each_other)
+{
+    put_abc();
+    WATCH("a", API_TO("c"), .start_revision = 2, .fragment = true);
+    WATCH("a", API_TO("c"), .start_revision = 2);
+    EXPECT("[0@2 created][1@2 created][0@2 fragment a+2][0@2 b+2][1@2 a+2 b+2]");
+}
+
+TEST(test_watch_from_the_compact_revision_sees_its_deletes)
+{
+    put_abc();
+    del("a", "c");
+    put("b", "again");
+    assert_ok(compact(3));
+    settle();
+    restart();
+    WATCH("a", .start_revision = 2);
+    WATCH("a", API_TO("z"), .start_revision = 3, .prev_kv = true);
+    EXPECT("[0@4 created][0@0 canceled 3][1@4 created][1@4 a-3 b-3 b+4]");
+}
+
+TEST(test_watch_that_waits_for_the_disk_delays_the_sweep)
+{
+    put("a", "1");
+    settle();
+    WATCH("a", .prev_kv = true);
+    EXPECT("[0@2 created]");
+    put("a", "2");
+    put("a", "3");
+    assert_ok(compact(4));
+    const struct watch_fetch f = run_until_fetch();
+    assert_true(watch_hub_delays_sweep(hub, test.s));
+    assert_ok(bring(f));
+    EXPECT("[0@4 a+3<1 a+4<2]");
+    assert_false(watch_hub_delays_sweep(hub, test.s));
+}
+
+TEST(test_watch_overtaken_by_a_sweep_is_canceled)
+{
+    put("a", "1");
+    put("a", "2");
+    settle();
+    WATCH("a", .start_revision = 2);
+    const struct watch_fetch f = run_until_fetch();
+    assert_ok(compact(3));
+    settle();
+    assert_ok(bring(f));
+    EXPECT("[0@3 created][0@0 canceled 3]");
+}
+
+TEST(test_watch_lost_row_is_damage)
+{
+    put("a", "1");
+    settle();
+    WATCH("a", .start_revision = 2);
+    const struct watch_fetch f = run_until_fetch();
+    f.revisions[0].main = 99;
+    assert_int_equal(bring(f), ERR_CORRUPT);
+}
+
+TEST(test_watch_full_stream_holds_back_only_itself)
+{
+    WATCH("a");
+    assert_ok(watch_create(other, REQUEST("a")));
+    for (uint32_t i = 0; i < 4; i++) {
+        run();
+        (void) taken(other);
+        put("a", filler(600));
+    }
+    run();
+    assert_string_equal(taken(other), "[0@5 a+5]");
+    assert_int_equal(watch_hub_figures(hub).behind, 1);
+    watch_request_progress(stream);
+    EXPECT("[0@1 created][0@3 a+2 a+3]");
+    assert_int_equal(watch_hub_deadline(hub), 0);
+    EXPECT("[0@5 a+4 a+5][-1@5]");
+}
+
+TEST(test_watch_streams_get_less_while_all_have_much)
+{
+    put("big", filler(6000));
+    put("a", "1");
+    put("a", "2");
+    assert_ok(watch_create(other, REQUEST("big", .start_revision = 2)));
+    WATCH("a", .start_revision = 2);
+    EXPECT("[0@4 created][0@3 a+3]");
+}
+
+TEST(test_watch_old_events_delay_progress_but_not_new_events)
+{
+    put("a", "1");
+    settle();
+    WATCH("a");
+    WATCH("a", .start_revision = 2);
+    watch_request_progress(stream);
+    const struct watch_fetch f = run_until_fetch();
+    put("a", "2");
+    EXPECT("[0@2 created][1@2 created][0@3 a+3]");
+    assert_ok(bring(f));
+    EXPECT("[1@3 a+2 a+3][-1@3]");
+}
+
+TEST(test_watch_progress_is_for_quiet_watchers_that_have_begun)
+{
+    WATCH("a", .progress_notify = true);
+    WATCH("b", .progress_notify = true);
+    WATCH("a", .progress_notify = true, .start_revision = 3);
+    WATCH("b");
+    run();
+    (void) taken(stream);
+    put("a", "1");
+    watch_request_progress(stream);
+    EXPECT("[0@2 a+2]");
+    now_us += PROGRESS_US;
+    EXPECT("[1@2]");
+    now_us += PROGRESS_US;
+    EXPECT("[0@2][1@2]");
+}
+
+TEST(test_interval_tree_finds_what_a_search_of_all_finds)
+{
+    static const char keys[] = "abcdefghijklmnopqrstuvwxyz";
+    struct interval all[64] = {0};
+    struct interval *tree = NULL;
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (uint32_t round = 0; round < 5000; round++) {
+        struct interval *i = &all[rng_below(&rng, ARRAY_SIZE(all))];
+        const char *key = keys + rng_below(&rng, 20);
+        if (i->begin.size > 0) {
+            interval_remove(&tree, i);
+            *i = (struct interval){0};
+        } else {
+            i->begin = bytes_of(key, 1);
+            i->end = bytes_of(key + 1 + rng_below(&rng, 5), round % 16 != 0);
+            i->priority = rng_u64(&rng);
+            interval_insert(&tree, i);
+        }
+        const struct bytes first = bytes_of(key, 1);
+        const struct bytes last = bytes_of(key + round % 3, 1);
+        uint64_t differ = 0;
+        for (i = NULL; (i = interval_next(tree, first, last, i)) != NULL;) {
+            differ ^= UINT64_C(1) << (i - all);
+        }
+        for (i = all; i < all + ARRAY_SIZE(all); i++) {
+            bool covers = i->begin.size > 0 && bytes_compare(i->begin, last) <= 0 &&
+                          interval_ends_after(i, first);
+            differ ^= (uint64_t) covers << (i - all);
+        }
+        assert_int_equal(differ, 0);
+    }
+}
