@@ -2,7 +2,7 @@
  * grpc.c - the life of a connection: its calls, nghttp2's callbacks, input and output.
  *
  * nghttp2 decides what is sent when. DATA bypasses its buffers (NGHTTP2_DATA_FLAG_NO_COPY): a
- * message is copied once, from its blob to the output.
+ * message is copied once, from its blob to the output. Only what on_pull writes goes through them.
  */
 
 #include "net/grpc.h"
@@ -17,7 +17,7 @@
 #include "net/grpc_internal.h"
 #include "net/grpc_text.h"
 
-/* nghttp2 is asked for more only below this; a message that waits costs no second copy. */
+/* The largest grpc.chunk; a message that waits costs no second copy. */
 #define OUT_CHUNK ((size_t) 256 * 1024)
 /* One frame more than the chunk: DATA is 16 KiB at most, a header block 64 KiB. */
 #define OUT_MAX (OUT_CHUNK + (size_t) 256 * 1024)
@@ -76,6 +76,8 @@ static void call_remove(struct grpc *g, struct grpc_call *call)
         g->last_call = NULL;
     }
     ASSERT(map_remove(&g->calls, call->id) == call);
+    g->pulled -= call->pulled ? 1 : 0;
+    g->out_ends_call = g->out_ends_call || !call->pulled;
     grpc_message_clear(g, call);
     free(call->text);
     call->text = NULL;
@@ -167,13 +169,18 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream,
                          const uint8_t *data, size_t size, void *user)
 {
-    (void) session;
     (void) flags;
     struct grpc *g = user;
     struct grpc_call *call = find(g, (uint32_t) stream);
     /* What comes with another :status than 200 is some proxy's page. */
     if (call != NULL && call->begun && (g->server || call->http_status == 200)) {
         grpc_message_receive(g, call, bytes_of(data, size));
+    }
+    if (call != NULL && call->held) {
+        call->unconsumed += size;
+        grpc_expect(g, nghttp2_session_consume_connection(session, size));
+    } else {
+        grpc_expect(g, nghttp2_session_consume(session, stream, size));
     }
     return g->broken ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
 }
@@ -300,7 +307,7 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
 {
     (void) session;
     struct grpc *g = user;
-    if (g->out.size >= OUT_CHUNK) {
+    if (g->out.size >= g->chunk) {
         return NGHTTP2_ERR_WOULDBLOCK;
     }
     ASSERT(frame->data.padlen == 0); /* no select_padding callback is set */
@@ -382,6 +389,7 @@ static int session_new(struct grpc *g)
     }
     /* Closed streams are of use to the priority tree of RFC 7540 only. */
     nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_no_auto_window_update(option, 1); /* for grpc_hold */
     /* Go's clients send the endpoint as :authority as the user wrote it, "http://127.0.0.1:2379"
      * with a scheme too, which nghttp2 takes for a malformed request: grpc_server.c checks what we
      * need. */
@@ -410,6 +418,7 @@ static int grpc_new(const struct grpc_callbacks *callbacks, const struct grpc_li
      * settings the client has acknowledged; twice is a limit that only nonsense reaches. */
     map_init(&g->calls, (size_t) limits->streams_max * 2);
     buf_init(&g->out, OUT_MAX);
+    g->chunk = OUT_CHUNK;
     arena_init(&g->block.arena, BLOCK_ARENA_CHUNK, limits->headers_max * (size_t) 2);
     int err = session_new(g);
     if (err != OK) {
@@ -527,7 +536,7 @@ struct bytes grpc_output(struct grpc *g)
         return bytes_of(NULL, 0);
     }
     g->inside = true;
-    while (g->out.size < OUT_CHUNK) {
+    while (g->out.size < g->chunk) {
         const uint8_t *data = NULL;
         ssize_t n = nghttp2_session_mem_send(g->session, &data);
         if (n < 0 || (n > 0 && buf_append(&g->out, data, (size_t) n) != OK)) {
@@ -539,7 +548,7 @@ struct bytes grpc_output(struct grpc *g)
     }
     g->inside = false;
     g->lost = g->lost || input_lost(g);
-    if (g->out.size == 0 && g->out.cap > OUT_KEEP) {
+    if (g->out.size == 0 && g->out.cap > u64_min(g->chunk, OUT_KEEP)) {
         buf_release(&g->out);
     }
     if (map_size(&g->calls) == 0) {
@@ -548,11 +557,18 @@ struct bytes grpc_output(struct grpc *g)
     return g->broken ? bytes_of(NULL, 0) : buf_bytes(&g->out);
 }
 
+void grpc_set_chunk(struct grpc *g, size_t size)
+{
+    ASSERT(size > 0);
+    g->chunk = u64_min(size, OUT_CHUNK);
+}
+
 void grpc_sent(struct grpc *g, size_t n)
 {
     ASSERT(!g->inside);
     ASSERT(n <= g->out.size);
     buf_consume(&g->out, n);
+    g->out_ends_call = g->out_ends_call && g->out.size > 0;
 }
 
 bool grpc_broken(const struct grpc *g)
@@ -583,6 +599,19 @@ void grpc_cancel(struct grpc *g, uint32_t id)
     }
 }
 
+void grpc_hold(struct grpc *g, uint32_t id, bool held)
+{
+    struct grpc_call *call = grpc_find_open(g, id);
+    if (call == NULL) {
+        return;
+    }
+    call->held = held;
+    if (!held && call->unconsumed > 0) {
+        grpc_expect(g, nghttp2_session_consume_stream(g->session, (int32_t) id, call->unconsumed));
+        call->unconsumed = 0;
+    }
+}
+
 void grpc_call_set_user(struct grpc *g, uint32_t id, void *user)
 {
     /* Also on a broken connection: the on_end of its calls is still to come and reads the pointer.
@@ -602,6 +631,11 @@ void *grpc_call_user(const struct grpc *g, uint32_t id)
 uint32_t grpc_calls(const struct grpc *g)
 {
     return (uint32_t) map_size(&g->calls);
+}
+
+bool grpc_busy(const struct grpc *g)
+{
+    return map_size(&g->calls) > g->pulled || (g->out_ends_call && g->out.size > 0);
 }
 
 size_t grpc_queued(const struct grpc *g)

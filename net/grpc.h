@@ -7,8 +7,9 @@
  * for a call whose client vanished is simply not found. All streaming shapes are supported: a call
  * carries any number of messages each way. Loop thread only.
  *
- * Callbacks run inside grpc_feed, and on_end also inside grpc_output and grpc_free; they may call
- * any function here except grpc_free, grpc_feed, grpc_output and grpc_sent.
+ * Callbacks run inside grpc_feed, and on_end also inside grpc_output and grpc_free, on_pull only
+ * inside grpc_output; they may call any function here except grpc_free, grpc_feed, grpc_output and
+ * grpc_sent.
  *
  * What the pump does: feed what it read; once per loop turn, and again whenever a write is done,
  * write grpc_output and tell grpc_sent until the output is empty; close when grpc_finished. There
@@ -49,6 +50,8 @@ enum grpc_status {
 /* "ResourceExhausted": the name as etcd's clients print it; "Code(n)" has no name: "Unknown". */
 const char *grpc_status_name(int status);
 
+enum { GRPC_PREFIX_SIZE = 5 }; /* of a message: compressed flag, then the size as u32 big-endian */
+
 struct grpc;
 
 struct grpc_metadata {
@@ -86,6 +89,12 @@ struct grpc_callbacks {
                    bool refused);
     /* Client: the server is going away; no new calls on this connection. May come twice. */
     void (*on_goaway)(void *ctx, struct grpc *g);
+    /*
+     * Server, after grpc_pull: the client has room for `max` more bytes of the call. Writes them at
+     * `to` and returns how many; fewer than `max`: no more until the next grpc_pull. The bytes are
+     * messages, each behind its prefix, and may be cut anywhere.
+     */
+    size_t (*on_pull)(void *ctx, struct grpc *g, uint32_t call, uint8_t *to, size_t max);
     void *ctx;
 };
 
@@ -132,6 +141,10 @@ int grpc_feed(struct grpc *g, struct bytes in) MUST_USE;
  */
 struct bytes grpc_output(struct grpc *g);
 
+/* Lowers those 256 KiB, and the buffer with them; one frame may exceed it. SIZE_MAX: as at first.
+ */
+void grpc_set_chunk(struct grpc *g, size_t size);
+
 /* The first `n` bytes of the output are gone. */
 void grpc_sent(struct grpc *g, size_t n);
 
@@ -148,6 +161,11 @@ bool grpc_broken(const struct grpc *g);
  * connection is finished, close it).
  */
 int grpc_send(struct grpc *g, uint32_t call, struct blob *message) MUST_USE;
+
+/* Server, in place of grpc_send: the call may have output, which on_pull will fetch. So nothing
+ * waits here for a slow client. The first one sends the response headers. A call that is gone is
+ * legal. */
+void grpc_pull(struct grpc *g, uint32_t call);
 
 /*
  * Server: ends a call. text: NULL or "" for none; percent-encoded on the wire. Without a message
@@ -185,12 +203,19 @@ int grpc_call_send(struct grpc *g, uint32_t call, struct blob *message, bool las
 /* Both: RST_STREAM; on_end is not called. A call that is gone is legal. */
 void grpc_cancel(struct grpc *g, uint32_t call);
 
+/* Both: while a call is held, its flow control window is not renewed: at most limits.window more
+ * bytes come. Other calls go on. A call that is gone is legal. */
+void grpc_hold(struct grpc *g, uint32_t call, bool held);
+
 /* Remembers a pointer with the call, also when grpc_broken; a call that is gone is legal. */
 void grpc_call_set_user(struct grpc *g, uint32_t call, void *user);
 void *grpc_call_user(const struct grpc *g, uint32_t call); /* NULL when the call is gone */
 
 /* Calls of the connection whose stream is not closed yet, finished ones with unsent output too. */
 uint32_t grpc_calls(const struct grpc *g);
+
+/* Whether a call is open or its last byte not sent yet. Those of grpc_pull do not count. */
+bool grpc_busy(const struct grpc *g);
 
 /* Bytes that wait for output. */
 size_t grpc_queued(const struct grpc *g);

@@ -27,8 +27,6 @@
 
 struct nghttp2_session;
 
-enum { GRPC_PREFIX_SIZE = 5 }; /* compressed flag, then the size as u32 big-endian */
-
 /* A message that waits for output. Pooled per connection. */
 struct grpc_out {
     struct grpc_out *next;
@@ -47,6 +45,10 @@ struct grpc_call {
     bool last;          /* nothing is queued after what is queued now */
     bool sent;          /* client: the request headers are in the output */
     bool has_status;    /* client: grpc-status was seen */
+    bool pulled;        /* server: its messages come from on_pull */
+    bool more;          /* which may have some */
+    bool held;          /* grpc_hold */
+    size_t unconsumed;  /* bytes received meanwhile */
 
     /* The message being received. */
     uint8_t prefix[GRPC_PREFIX_SIZE];
@@ -104,14 +106,17 @@ struct grpc {
 
     struct map calls;            /* by stream id */
     struct grpc_call *last_call; /* the latest one looked up, or NULL */
+    uint32_t pulled;             /* of the calls */
     struct grpc_call *free_calls;
     struct grpc_out *free_outs;
     struct grpc_block block;
 
     struct buf out;
-    size_t queued;   /* bytes in the calls' queues */
-    size_t kept;     /* of the messages there: each is whole until its last byte is gone */
-    size_t received; /* of messages that are not complete */
+    size_t chunk;       /* nghttp2 is asked for more only while `out` is smaller */
+    bool out_ends_call; /* `out` holds the end of a call that is not pulled */
+    size_t queued;      /* bytes in the calls' queues */
+    size_t kept;        /* of the messages there: each is whole until its last byte is gone */
+    size_t received;    /* of messages that are not complete */
 };
 
 /* ---- grpc.c */

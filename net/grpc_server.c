@@ -217,16 +217,25 @@ static ssize_t on_read(nghttp2_session *session, int32_t stream, uint8_t *to, si
 {
     (void) session;
     (void) stream;
-    (void) to;
+    struct grpc *g = user;
+    struct grpc_call *call = source->ptr;
     size_t size = 0;
     bool last = false;
-    if (grpc_message_pack(source->ptr, max, &size, &last) != OK) {
+    while (call->more && !call->ended) {
+        call->more = false; /* first, because the owner may set it again */
+        size = g->callbacks.on_pull(g->callbacks.ctx, g, call->id, to, max);
+        call->more = call->more || size == max;
+        if (size > 0) {
+            return (ssize_t) size;
+        }
+    }
+    if (grpc_message_pack(call, max, &size, &last) != OK) {
         return NGHTTP2_ERR_DEFERRED;
     }
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (last) {
         *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
-        send_trailers(user, source->ptr);
+        send_trailers(g, call);
     }
     return (ssize_t) size;
 }
@@ -262,6 +271,7 @@ static int answer(struct grpc *g, uint32_t id, struct blob *message, bool last)
     if (call == NULL) {
         return ERR_NOT_FOUND;
     }
+    ASSERT(!call->pulled);
     int err = grpc_message_queue(g, call, message);
     if (err != OK) {
         grpc_break(g);
@@ -283,6 +293,23 @@ static int answer(struct grpc *g, uint32_t id, struct blob *message, bool last)
 int grpc_send(struct grpc *g, uint32_t id, struct blob *message)
 {
     return answer(g, id, message, false);
+}
+
+void grpc_pull(struct grpc *g, uint32_t id)
+{
+    ASSERT(g->server);
+    struct grpc_call *call = grpc_find_open(g, id);
+    if (call == NULL) {
+        return;
+    }
+    if (!call->pulled) {
+        ASSERT(!call->submitted);
+        call->pulled = true;
+        g->pulled++;
+        respond_begin(g, call);
+    }
+    call->more = true;
+    grpc_message_resume(g, call);
 }
 
 int grpc_finish(struct grpc *g, uint32_t id, int status, const char *text)

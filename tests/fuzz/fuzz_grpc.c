@@ -146,7 +146,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct owner o = {.answer = (enum answer)((data[1] >> 2) & 3), .server = (data[1] & 1) == 0};
     map_init(&o.open, CALLS_MAX);
     o.reply = blob_copy(bytes_str("the answer"));
-    struct grpc_callbacks callbacks = {on_begin, on_message, on_half_close, on_end, on_goaway, &o};
+    struct grpc_callbacks callbacks = {on_begin, on_message, on_half_close, on_end, on_goaway,
+                                       NULL,     &o};
     struct grpc_limits limits;
     struct grpc *g = NULL;
     grpc_limits_init(&limits);

@@ -105,7 +105,7 @@ struct grpc_callbacks end_init(struct end *e)
     memset(e, 0, sizeof *e);
     buf_init(&e->events, EVENTS_MAX);
     buf_init(&e->out, WIRE_MAX);
-    struct grpc_callbacks c = {on_begin, on_message, on_half_close, on_end, on_goaway, e};
+    struct grpc_callbacks c = {on_begin, on_message, on_half_close, on_end, on_goaway, NULL, e};
     return c;
 }
 
