@@ -124,6 +124,15 @@ static size_t utf8_length(struct bytes in)
     return forms[i].length;
 }
 
+bool json_is_utf8(struct bytes text)
+{
+    size_t length = 1;
+    for (size_t i = 0; i < text.size && length > 0; i += length) {
+        length = utf8_length(bytes_of(text.data + i, text.size - i));
+    }
+    return length > 0;
+}
+
 void json_text(struct json *j, const char *key, struct bytes text)
 {
     begin(j, key);

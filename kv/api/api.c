@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/json.h"
 #include "base/mem.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
@@ -23,7 +24,7 @@ enum {
 
 static const struct api_method *const services[] = {
     api_kv_methods,     api_maintenance_methods,   api_cluster_methods,
-    api_health_methods, api_configuration_methods,
+    api_health_methods, api_configuration_methods, api_watch_methods,
 };
 
 struct api *api_new(const struct api_options *options, struct replica *replica)
@@ -32,10 +33,14 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     a->options = *options;
     a->replica = replica;
     a->next_id = 1;
+    a->leaderless_at_us = UINT64_MAX;
     rng_init(&a->rng, options->seed);
     map_init(&a->calls, API_CALLS_MAX);
     list_init(&a->connections);
     list_init(&a->dirty);
+    list_init(&a->streams);
+    list_init(&a->woken);
+    timer_wheel_init(&a->timeouts);
     arena_init(&a->arena, API_ARENA_CHUNK, API_ARENA_MAX);
     buf_init(&a->out, options->response_bytes_max);
     return a;
@@ -106,6 +111,13 @@ static void call_free(struct api_call *call)
     struct api *a = call->api;
     void *removed = map_remove(&a->calls, call->id);
     ASSERT(removed == call);
+    if (call->submitted) {
+        replica_cancel(a->replica, call->id);
+        api_returned(call);
+    }
+    if (call->stream != NULL) {
+        api_stream_free(call);
+    }
     /* The stream may live on until the client has read our status; it must not find us then. */
     grpc_call_set_user(call->connection->grpc, call->grpc_call, NULL);
     if (list_node_linked(&call->node)) {
@@ -115,16 +127,21 @@ static void call_free(struct api_call *call)
     free(call);
 }
 
-void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
-                const struct ProtobufCMessage *response)
+void api_header(const struct api *a, struct Api__ResponseHeader *header)
 {
-    struct api_connection *c = call->connection;
-    struct api *a = call->api;
     if (header != NULL) {
         header->cluster_id = a->cluster_id;
         header->member_id = a->self;
         header->raft_term = a->epoch;
     }
+}
+
+void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
+                const struct ProtobufCMessage *response)
+{
+    struct api_connection *c = call->connection;
+    struct api *a = call->api;
+    api_header(a, header);
     buf_clear(&a->out);
     if (pb_pack(response, &a->out) != OK) {
         api_finish(call, GRPC_RESOURCE_EXHAUSTED, "grpc: trying to send message larger than max");
@@ -150,7 +167,9 @@ void api_finish(struct api_call *call, int status, const char *text)
 void api_fail(struct api_call *call, int err)
 {
     struct api_error error = api_error_of(err);
-    api_finish(call, error.status, error.text);
+    if (call->stream == NULL || !api_stream_fail_later(call, err)) {
+        api_finish(call, error.status, error.text);
+    }
 }
 
 int api_refuse(struct api_call *call, int status, const char *format, ...)
@@ -239,6 +258,43 @@ void api_set_deadline(struct api_call *call, uint64_t timeout_us)
         call->api->now_us + u64_min(timeout_us, call->api->options.request_timeout_us);
 }
 
+/* Of etcd's calls (its packages end in "pb") a learner takes only Status and serializable reads,
+ * as in etcd. api_execute decides about reads. */
+static bool learner_takes(const struct api_method *m)
+{
+    return m->tag == TAG_RANGE || strstr(m->path, "pb.") == NULL ||
+           strcmp(m->path, "/etcdserverpb.Maintenance/Status") == 0;
+}
+
+/* The first value of that name; empty if there is none. */
+static struct bytes metadata(const struct grpc_begin *begin, const char *name)
+{
+    for (uint32_t i = 0; i < begin->metadata_count; i++) {
+        if (bytes_equal(begin->metadata[i].name, bytes_str(name))) {
+            return begin->metadata[i].value;
+        }
+    }
+    return bytes_of(NULL, 0);
+}
+
+/* What etcd checks before any method, in its order. */
+static int admit(struct api_call *call, const struct grpc_begin *begin)
+{
+    if (call->api->learner && !learner_takes(call->method)) {
+        return ERR_LEARNER;
+    }
+    if (!json_is_utf8(metadata(begin, "client-api-version"))) {
+        return ERR_CLIENT_VERSION;
+    }
+    call->needs_leader = bytes_equal(metadata(begin, "hasleader"), bytes_str("true"));
+    return call->needs_leader && !api_serving(call->api) ? ERR_NO_LEADER : OK;
+}
+
+static bool takes_many(const struct api_method *m)
+{
+    return m->stream != NULL && m->stream->requests;
+}
+
 static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
 {
     struct api_connection *c = ctx;
@@ -258,6 +314,8 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     call->connection = c;
     call->method = method;
+    call->tag = method->tag;
+    call->timeout_us = begin->timeout_us;
     call->grpc_call = begin->call;
     api_set_deadline(call, begin->timeout_us);
     if (!read_session(call, begin)) {
@@ -268,6 +326,29 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         return;
     }
     grpc_call_set_user(g, begin->call, call);
+    int err = admit(call, begin);
+    if (err == OK && takes_many(method)) {
+        err = api_stream_begin(call);
+    }
+    if (err != OK) {
+        api_fail(call, err);
+    }
+}
+
+static int execute(struct api_call *call, const struct blob *message)
+{
+    struct api *a = call->api;
+    const struct api_method *m = call->method;
+    struct ProtobufCMessage *request = NULL;
+    int err = OK;
+    arena_reset(&a->arena);
+    if (m->request != NULL) {
+        err = pb_unpack(m->request, blob_bytes(message), &a->arena, &request);
+    }
+    if (err == OK && m->stream != NULL && call->stream == NULL) {
+        err = api_stream_begin(call);
+    }
+    return err != OK ? err : m->execute(call, request);
 }
 
 static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
@@ -277,33 +358,17 @@ static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
     if (call == NULL) {
         return;
     }
-    if (call->message != NULL) {
+    if (takes_many(call->method)) {
+        int err = execute(call, message);
+        if (err != OK) {
+            api_fail(call, err);
+        }
+    } else if (call->message != NULL) {
         api_finish(call, GRPC_INTERNAL, "a unary call carries one request message");
-        return;
+    } else {
+        call->message = blob_ref(message);
+        call->connection->requests += message->size;
     }
-    call->message = blob_ref(message);
-    call->connection->requests += message->size;
-}
-
-/* Of etcd's calls a learner takes only Status and serializable reads, as in etcd. api_execute
- * decides about reads. */
-static bool learner_takes(const struct api_method *m)
-{
-    return m->tag == TAG_RANGE || strstr(m->path, "/etcdserverpb.") == NULL ||
-           strcmp(m->path, "/etcdserverpb.Maintenance/Status") == 0;
-}
-
-static int execute(struct api_call *call)
-{
-    struct api *a = call->api;
-    const struct api_method *m = call->method;
-    struct ProtobufCMessage *request = NULL;
-    int err = a->learner && !learner_takes(m) ? ERR_LEARNER : OK;
-    arena_reset(&a->arena);
-    if (err == OK && m->request != NULL) {
-        err = pb_unpack(m->request, blob_bytes(call->message), &a->arena, &request);
-    }
-    return err != OK ? err : m->execute(call, request);
 }
 
 static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
@@ -311,6 +376,11 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
     struct api_call *call = grpc_call_user(g, id);
     (void) ctx;
     if (call == NULL) {
+        return;
+    }
+    call->half_closed = true;
+    if (takes_many(call->method)) {
+        api_wake(call);
         return;
     }
     if (call->message == NULL) {
@@ -321,7 +391,7 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         api_fail(call, ERR_REQUEST_TOO_LARGE);
         return;
     }
-    int err = execute(call);
+    int err = execute(call, call->message);
     if (err != OK) {
         api_fail(call, err);
     }
@@ -338,11 +408,14 @@ static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     if (call == NULL) {
         return;
     }
-    if (call->submitted) {
-        replica_cancel(call->api->replica, call->id);
-        api_returned(call);
-    }
     call_free(call);
+}
+
+static size_t on_pull(void *ctx, struct grpc *g, uint32_t id, uint8_t *to, size_t max)
+{
+    struct api_call *call = grpc_call_user(g, id);
+    (void) ctx;
+    return call == NULL ? 0 : api_stream_pull(call, to, max);
 }
 
 int api_grpc_new(struct api_connection *c)
@@ -352,6 +425,7 @@ int api_grpc_new(struct api_connection *c)
         .on_message = on_message,
         .on_half_close = on_half_close,
         .on_end = on_end,
+        .on_pull = on_pull,
         .ctx = c,
     };
 

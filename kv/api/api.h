@@ -41,6 +41,8 @@ struct api_options {
     size_t bytes_max;           /* what all connections may cost, see api_greediest */
     struct grpc_limits grpc;
     uint64_t request_timeout_us; /* of a call whose client set none, and the longest any may wait */
+    uint32_t streams_max;        /* of all connections: calls that last, without that time-out */
+    uint64_t leaderless_us; /* a stream that requires a leader ends after so long without one */
     void (*figures)(void *ctx, struct api_figures *ret_figures); /* as they are now */
     void *ctx;
 };
@@ -55,11 +57,12 @@ struct api_connection {
     bool failed;            /* what came breaks the protocol */
     struct grpc *grpc;      /* NULL unless it speaks HTTP/2 */
     struct http1 http1;     /* empty unless it speaks HTTP/1.1 */
-    size_t requests;        /* bytes of messages kept here */
+    size_t requests;        /* bytes that its calls keep outside `grpc` */
     size_t bytes;           /* what it costs, as counted last */
     uint32_t submitted;     /* calls that the replica works on */
     uint32_t reads;         /* of them */
     uint32_t reads_max;
+    uint32_t streams;
     struct list reads_waiting; /* of struct api_call */
 };
 
@@ -68,6 +71,13 @@ void api_free(struct api *a); /* after all connections are gone */
 
 /* Time of this turn. */
 void api_tick(struct api *a, uint64_t now_us);
+
+/* Lets the streams go on. After each replica_take, behind its replies. */
+void api_work(struct api *a);
+
+/* When the next turn is due; UINT64_MAX: none is. Ask after the output was written, and ask the
+ * replica then too: a stream that was emptied may have given it work. */
+uint64_t api_deadline(const struct api *a);
 
 /* A new connection. The owner feeds what it read; whenever api_next_dirty gives the connection, and
  * when a write is done, it writes the output and says so with api_connection_sent until the output
@@ -90,17 +100,18 @@ bool api_connection_broken(const struct api_connection *c);
  * connection that is closed after one more flush. */
 void api_connection_goodbye(struct api_connection *c);
 
-/* Connections finish when their open calls are answered. */
+/* Streams end with the next api_work. Connections finish when their other calls are answered. */
 void api_shutdown(struct api *a);
 
-/* Whether a client is in the middle of a call: from its first byte in to its last byte out. */
+/* Whether a client is in the middle of a call: from its first byte in to its last byte out. The
+ * unread messages of a stream do not count: its client gets them from another node. */
 bool api_calls_open(const struct api *a);
 
 /* Any connection, or NULL. */
 struct api_connection *api_first_connection(const struct api *a);
 
 /* The connection on which nothing has been done for its client longest, among those for which
- * nothing is being done; or NULL. */
+ * nothing is being done and that have no stream; or NULL. */
 struct api_connection *api_longest_idle(const struct api *a);
 
 /* The connection that costs most, if all of them cost more than bytes_max: close it and ask again.

@@ -133,13 +133,14 @@ static int member_promote(struct api_call *call, const struct ProtobufCMessage *
 }
 
 const struct api_method api_cluster_methods[] = {
-    {"/etcdserverpb.Cluster/MemberList", member_list, &api__member_list_request__descriptor, 0},
-    {"/etcdserverpb.Cluster/MemberAdd", member_add, &api__member_add_request__descriptor, 0},
+    {"/etcdserverpb.Cluster/MemberList", member_list, &api__member_list_request__descriptor, 0,
+     NULL},
+    {"/etcdserverpb.Cluster/MemberAdd", member_add, &api__member_add_request__descriptor, 0, NULL},
     {"/etcdserverpb.Cluster/MemberUpdate", member_update, &api__member_update_request__descriptor,
-     0},
+     0, NULL},
     {"/etcdserverpb.Cluster/MemberRemove", member_remove, &api__member_remove_request__descriptor,
-     0},
+     0, NULL},
     {"/etcdserverpb.Cluster/MemberPromote", member_promote,
-     &api__member_promote_request__descriptor, 0},
+     &api__member_promote_request__descriptor, 0, NULL},
     {0},
 };

@@ -20,6 +20,7 @@
 
 /* An output that brings away so much shows a client that reads a large answer. */
 #define PROGRESS_BYTES ((size_t) 32 * 1024)
+#define CHUNK_MIN ((size_t) 8 * 1024)
 
 static const char preface[] = "PRI * HTTP/2.0";
 
@@ -72,7 +73,7 @@ struct api_connection *api_longest_idle(const struct api *a)
 {
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);
-        if (c->submitted == 0) {
+        if (c->submitted == 0 && c->streams == 0) {
             return c;
         }
     }
@@ -106,7 +107,7 @@ static int read_begin(struct api_call *call)
     const struct replica_read_args args = {
         .call = call->id,
         .deadline_us = call->deadline_us,
-        .tag = call->method->tag,
+        .tag = call->tag,
         .serializable = call->serializable,
         .request = blob_bytes(call->message),
     };
@@ -219,12 +220,22 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
     return err;
 }
 
+/* One event may fill the output buffers of all connections with streams at once. So they share a
+ * small part of bytes_max, which also bounds the time that a turn spends on them. */
+static size_t chunk_size(const struct api_connection *c)
+{
+    const struct api *a = c->api;
+    return c->streams == 0 ? SIZE_MAX
+                           : u64_max(CHUNK_MIN, a->options.bytes_max / 32 / a->streaming);
+}
+
 struct bytes api_connection_output(struct api_connection *c)
 {
     struct http1_request request;
     struct bytes out;
     if (c->protocol == HTTP_2) {
         reads_resume(c);
+        grpc_set_chunk(c->grpc, chunk_size(c));
         out = grpc_output(c->grpc);
     } else {
         while (http1_next(&c->http1, &request) == OK) {
@@ -272,8 +283,7 @@ bool api_calls_open(const struct api *a)
 {
     LIST_FOR_EACH(&a->connections, node) {
         const struct api_connection *c = container_of(node, struct api_connection, node);
-        if (c->protocol == HTTP_2 && !grpc_finished(c->grpc) &&
-            (grpc_calls(c->grpc) > 0 || grpc_queued(c->grpc) > 0)) {
+        if (c->protocol == HTTP_2 && !grpc_finished(c->grpc) && grpc_busy(c->grpc)) {
             return true;
         }
     }
@@ -282,6 +292,8 @@ bool api_calls_open(const struct api *a)
 
 void api_shutdown(struct api *a)
 {
+    a->stopping = true;
+    api_wake_all(a);
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);
         if (c->protocol == HTTP_2) {

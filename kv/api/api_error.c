@@ -19,6 +19,7 @@ static const struct {
     {ERR_LEASE_PROVIDED, {GRPC_INVALID_ARGUMENT, "etcdserver: lease is provided"}},
     {ERR_TOO_MANY_OPS, {GRPC_INVALID_ARGUMENT, "etcdserver: too many operations in txn request"}},
     {ERR_DUPLICATE_KEY, {GRPC_INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request"}},
+    {ERR_CLIENT_VERSION, {GRPC_INVALID_ARGUMENT, "etcdserver: invalid client api version"}},
     {ERR_SORT_OPTION, {GRPC_INVALID_ARGUMENT, "etcdserver: invalid sort option"}},
     {ERR_REQUEST_TOO_LARGE, {GRPC_INVALID_ARGUMENT, "etcdserver: request is too large"}},
     {ERR_LEASE_NOT_FOUND, {GRPC_NOT_FOUND, "etcdserver: requested lease not found"}},
@@ -51,6 +52,7 @@ static const struct {
     {ERR_FUTURE_REVISION,
      {GRPC_OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"}},
     {ERR_NO_LEADER, {GRPC_UNAVAILABLE, "etcdserver: no leader"}},
+    {ERR_STOPPED, {GRPC_UNAVAILABLE, "etcdserver: server stopped"}},
     {ERR_NOT_BEGUN,
      {GRPC_UNAVAILABLE,
       "synod: the cluster has not begun: not all of its members have met; the log of this node "

@@ -1,5 +1,5 @@
 /*
- * api_health.c - whether this node can serve, and grpc.health.v1.Health: Check, which asks for it.
+ * api_health.c - whether this node can serve, and grpc.health.v1.Health, which asks for it.
  */
 #include <string.h>
 
@@ -43,22 +43,62 @@ const char *api_unhealthy(const struct api *a)
     return api_serving(a) ? NULL : "no leader or no quorum";
 }
 
+static bool service_known(const struct ProtobufCMessage *request)
+{
+    const char *service = ((const Api__HealthCheckRequest *) request)->service;
+    return service[0] == '\0' || strcmp(service, "etcdserverpb.KV") == 0;
+}
+
+static Api__HealthCheckResponse__ServingStatus serving_status(bool healthy)
+{
+    return healthy ? API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
+                   : API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
+}
+
 static int health_check(struct api_call *call, const struct ProtobufCMessage *request)
 {
-    struct api *a = call->api;
     Api__HealthCheckResponse response = API__HEALTH_CHECK_RESPONSE__INIT;
-    const char *service = ((const Api__HealthCheckRequest *) request)->service;
-    if (service[0] != '\0' && strcmp(service, "etcdserverpb.KV") != 0) {
+    if (!service_known(request)) {
         return ERR_NOT_FOUND;
     }
-    response.status = api_unhealthy(a) == NULL
-                          ? API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
-                          : API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
+    response.status = serving_status(api_unhealthy(call->api) == NULL);
     api_answer(call, NULL, &response.base);
     return OK;
 }
 
+struct health_watch {
+    bool known;
+    Api__HealthCheckResponse__ServingStatus sent;
+};
+
+static int health_watch(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    struct health_watch *w = call->state;
+    w->known = service_known(request);
+    return OK;
+}
+
+static int health_pull(struct api_call *call)
+{
+    struct health_watch *w = call->state;
+    Api__HealthCheckResponse response = API__HEALTH_CHECK_RESPONSE__INIT;
+    response.status = w->known ? serving_status(call->api->healthy)
+                               : API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN;
+    if (response.status == w->sent) {
+        return ERR_AGAIN;
+    }
+    w->sent = response.status;
+    return api_send(call, NULL, &response.base);
+}
+
+static const struct api_stream_ops health_stream = {
+    .state_size = sizeof(struct health_watch),
+    .pull = health_pull,
+};
+
 const struct api_method api_health_methods[] = {
-    {"/grpc.health.v1.Health/Check", health_check, &api__health_check_request__descriptor, 0},
+    {"/grpc.health.v1.Health/Check", health_check, &api__health_check_request__descriptor, 0, NULL},
+    {"/grpc.health.v1.Health/Watch", health_watch, &api__health_check_request__descriptor, 0,
+     &health_stream},
     {0},
 };

@@ -8,20 +8,45 @@
 #include "base/buf.h"
 #include "base/map.h"
 #include "base/rng.h"
+#include "base/timer_wheel.h"
 #include "kv/api/api.h"
 
 struct Api__ResponseHeader;
 struct ProtobufCMessage;
 struct ProtobufCMessageDescriptor;
 struct api_call;
+struct api_stream;
+struct watch_stream;
 
-/* A unary method. `execute` gets the decoded request and either answers at once (api_answer,
- * api_finish) or hands the call to the replica; an error it returns is answered by the caller. */
+/*
+ * What makes a method a stream: a call that lasts until one side ends it, or the client's own
+ * time-out does. It may have a single request and a single answer, as Lock has. A node that stops
+ * ends it at once. Each function may be NULL.
+ */
+struct api_stream_ops {
+    size_t state_size; /* of api_call.state */
+    bool requests;     /* any number of them: `execute` gets each, and the half-close wakes */
+    /* After api_wake, whether the client reads or not. It may end the call; an error does. */
+    int (*work)(struct api_call *call);
+    /*
+     * After api_wake, again and again while the client has room: gives one message to api_send.
+     * A method that has this function ends its calls only by returning an error, or by api_fail
+     * from outside it. NULL: the one answer goes by api_answer.
+     * Errors: ERR_AGAIN (nothing until the next api_wake), ERR_CLOSED (that was all: status OK).
+     */
+    int (*pull)(struct api_call *call);
+    /* The call is over, for whatever reason: frees what the state holds. */
+    void (*release)(struct api_call *call);
+};
+
+/* `execute` gets the decoded request and either answers at once (api_answer, api_finish), hands the
+ * call to the replica, or lets a stream go on; an error it returns is answered by the caller. */
 struct api_method {
     const char *path;
     int (*execute)(struct api_call *call, const struct ProtobufCMessage *request);
     const struct ProtobufCMessageDescriptor *request; /* NULL: nothing is decoded for `execute` */
-    uint8_t tag; /* enum request_tag, for api_execute; else 0 */
+    uint8_t tag;                         /* enum request_tag, for api_execute; else 0 */
+    const struct api_stream_ops *stream; /* NULL: the request time-out ends the call */
 };
 
 struct api_call {
@@ -30,16 +55,23 @@ struct api_call {
     const struct api_method *method;
     uint64_t id; /* what the replica calls it */
     uint32_t grpc_call;
-    bool submitted; /* the replica owes an answer */
-    bool read;      /* the request only reads; and the state of any node may answer it: */
+    uint8_t tag;       /* of `message` */
+    bool needs_leader; /* metadata "hasleader" */
+    bool half_closed;  /* the last request has come */
+    bool submitted;    /* the replica owes an answer */
+    bool read;         /* the request only reads; and the state of any node may answer it: */
     bool serializable;
     struct list_node node; /* a read that waits for its turn */
-    uint64_t deadline_us;
-    uint64_t session; /* 0: none */
+    uint64_t timeout_us;   /* the client's; UINT64_MAX: none */
+    uint64_t deadline_us;  /* of what the replica is asked */
+    uint64_t session;      /* 0: none */
     uint64_t sequence;
     struct blob *message; /* the request, until the replica has it */
-    /* Of api_change. */
+    /* Gets the replica's reply, also an error, and borrows it. NULL: the client gets it. */
     void (*answer)(struct api_call *call, const struct replica_reply *reply);
+    struct api_stream *stream; /* NULL unless it is one */
+    void *state;               /* of a stream: its method's own, zeroed at first */
+    /* Of api_change. */
     uint8_t kind; /* enum change_kind */
     uint32_t member;
 };
@@ -52,18 +84,28 @@ struct api {
     uint64_t epoch;      /* term or ballot */
     uint32_t self;
     bool learner;
+    bool stopping;
+    bool healthy;              /* as the streams were told last */
+    bool leaderless;           /* the same: api_serving has been false for leaderless_us */
+    uint64_t leaderless_at_us; /* when that will be; UINT64_MAX while it is true */
     struct rng rng;
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */
     struct list connections; /* of struct api_connection */
     struct list dirty;       /* of struct api_connection */
-    size_t bytes;            /* what the connections cost */
-    struct arena arena;      /* reset per request */
-    struct buf out;          /* encoding of one answer */
+    struct list streams;     /* of struct api_stream */
+    struct list woken;       /* those of them that wait for api_work */
+    uint32_t streams_count;
+    uint32_t streaming;          /* connections that have any */
+    struct timer_wheel timeouts; /* of streams */
+    size_t bytes;                /* what the connections cost */
+    struct arena arena;          /* reset per request */
+    struct buf out;              /* encoding of one answer */
 };
 
 /* Tables of the service files, each ended by a NULL path. */
 extern const struct api_method api_kv_methods[];
+extern const struct api_method api_watch_methods[];
 extern const struct api_method api_maintenance_methods[];
 extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
@@ -89,6 +131,14 @@ void api_status(struct api *a, struct replica_status *ret_status);
  * to the replica (api_kv.c). */
 int api_execute(struct api_call *call, const struct ProtobufCMessage *none);
 
+/*
+ * Makes a request of the method's own, a read or a write, within the request time-out. One at a
+ * time; `answer` may make the next. Resets the arena, but `request` may lie in it.
+ * Errors: those of api_execute.
+ */
+MUST_USE int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessage *request,
+                         void (*answer)(struct api_call *, const struct replica_reply *));
+
 /* The request is not needed any more. */
 void api_message_drop(struct api_call *call);
 
@@ -112,6 +162,9 @@ const char *api_unhealthy(const struct api *a);
 /* Appends the metrics of this node as Prometheus reads them. */
 void api_metrics(struct api *a, struct buf *out);
 
+/* Fills in who answers; NULL is legal. */
+void api_header(const struct api *a, struct Api__ResponseHeader *header);
+
 /* Sends the response and ends the call; the call is gone. header: the one in the response, which
  * this fills in; NULL: it has none. */
 void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
@@ -120,12 +173,37 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
 /* Ends the call with this status; the call is gone. */
 void api_finish(struct api_call *call, int status, const char *text);
 
-/* Ends the call with an error; the call is gone. */
+/* Ends the call with an error; take it as gone. A stream completes its current message first. */
 void api_fail(struct api_call *call, int err);
 
 /* As api_finish, with a text of our own behind "synod: ". Returns OK, for a method to return. */
 int api_refuse(struct api_call *call, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* ---- api_stream.c ---- */
+
+/* The stream's `work` and `pull` are called soon, never from in here. A stream is also
+ * woken when it begins, and when the health of the node changes. */
+void api_wake(struct api_call *call);
+void api_wake_all(struct api *a);
+
+/* The stream's watchers, at first none. Their responses wake it, and they end with it. */
+struct watch_stream *api_watchers(struct api_call *call);
+
+/* The message of a `pull`; header: as in api_answer. Errors: ERR_LIMIT (response_bytes_max). */
+MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
+                      const struct ProtobufCMessage *response);
+
+/* Adds encoded fields to the message just given to api_send. They are borrowed until the next
+ * `pull` or the `release`, and copied only as the client reads. Errors: ERR_LIMIT (2 GiB). */
+MUST_USE int api_send_shared(struct api_call *call, struct blob *const *fields, uint32_t count);
+
+/* For api.c. Errors: ERR_STOPPED, ERR_TOO_MANY_REQUESTS (streams_max). */
+MUST_USE int api_stream_begin(struct api_call *call);
+void api_stream_free(struct api_call *call);
+size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max); /* as on_pull of grpc.h */
+/* Whether a message is half sent; the stream then ends with `err` behind it. */
+bool api_stream_fail_later(struct api_call *call, int err);
 
 /* ---- api_change.c ---- */
 

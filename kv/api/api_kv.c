@@ -5,6 +5,7 @@
  * the log as the very bytes the client sent.
  */
 #include "kv/api/api_internal.h"
+#include "proto/pb.h"
 
 int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
 {
@@ -13,7 +14,7 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
     const struct replica_write_args args = {
         .call = call->id,
         .deadline_us = call->deadline_us,
-        .tag = call->method->tag,
+        .tag = call->tag,
         .request = in,
         .session = call->session,
         .sequence = call->sequence,
@@ -40,11 +41,27 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
     return err;
 }
 
+int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessage *request,
+                void (*answer)(struct api_call *, const struct replica_reply *))
+{
+    ASSERT(!call->submitted);
+    api_message_drop(call);
+    call->message = pb_blob(request);
+    call->connection->requests += call->message->size;
+    call->tag = tag;
+    call->answer = answer;
+    call->session = 0; /* the client's sequence number names one command, not several */
+    call->sequence = 0;
+    api_set_deadline(call, UINT64_MAX);
+    arena_reset(&call->api->arena);
+    return api_execute(call, NULL);
+}
+
 const struct api_method api_kv_methods[] = {
-    {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE},
-    {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT},
-    {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE},
-    {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN},
-    {"/etcdserverpb.KV/Compact", api_execute, NULL, TAG_COMPACT},
+    {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE, NULL},
+    {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT, NULL},
+    {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE, NULL},
+    {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN, NULL},
+    {"/etcdserverpb.KV/Compact", api_execute, NULL, TAG_COMPACT, NULL},
     {0},
 };

@@ -102,9 +102,10 @@ static int maintenance_move_leader(struct api_call *call, const struct ProtobufC
 }
 
 const struct api_method api_maintenance_methods[] = {
-    {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0},
-    {"/etcdserverpb.Maintenance/Alarm", maintenance_alarm, &api__alarm_request__descriptor, 0},
+    {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0, NULL},
+    {"/etcdserverpb.Maintenance/Alarm", maintenance_alarm, &api__alarm_request__descriptor, 0,
+     NULL},
     {"/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader,
-     &api__move_leader_request__descriptor, 0},
+     &api__move_leader_request__descriptor, 0, NULL},
     {0},
 };

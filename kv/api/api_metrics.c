@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/api/api_internal.h"
+#include "kv/watch/watch.h"
 
 enum kind { GAUGE, COUNTER };
 
@@ -110,11 +111,26 @@ static void write_state(const struct api_figures *f, const struct replica_status
     write_all(out, metrics, ARRAY_SIZE(metrics));
 }
 
+static void write_watches(const struct api *a, struct buf *out)
+{
+    const struct watch_figures w = watch_hub_figures(replica_watch_hub(a->replica));
+    const struct metric metrics[] = {
+        {"etcd_debugging_mvcc_watch_stream_total", GAUGE, "Watch streams.", w.streams},
+        {"etcd_debugging_mvcc_watcher_total", GAUGE, "Watchers.", w.watchers},
+        {"etcd_debugging_mvcc_slow_watcher_total", GAUGE,
+         "Watchers that wait for their clients, or read the history.", w.behind},
+        {"etcd_debugging_mvcc_events_total", COUNTER, "Events sent to watchers.", w.events},
+    };
+
+    write_all(out, metrics, ARRAY_SIZE(metrics));
+}
+
 static void write_requests(const struct api *a, const struct api_figures *f,
                            const struct replica_status *s, struct buf *out)
 {
     const struct metric metrics[] = {
         {"synod_calls", GAUGE, "Requests under way.", s->calls},
+        {"synod_streams", GAUGE, "What counts towards limits.node_streams_max.", a->streams_count},
         {"synod_writes_total", COUNTER, "Writes taken.", s->writes},
         {"synod_reads_total", COUNTER, "Reads taken.", s->reads},
         {"synod_refused_total", COUNTER, "Requests refused because too many were under way.",
@@ -207,6 +223,7 @@ void api_metrics(struct api *a, struct buf *out)
     ASSERT(err == OK);
     write_consensus(a, &status, out);
     write_state(&figures, &status, out);
+    write_watches(a, out);
     write_requests(a, &figures, &status, out);
     write_transport(&figures, &status, out);
     write_peers(a, &status, out);

@@ -213,7 +213,9 @@ static void map_timing(const struct config *c, struct server_options *o)
     o->replica.read_retry_us = c->timing.read_retry_ms * 1000;
     o->replica.gossip_us = c->timing.gossip_ms * 1000;
     o->replica.flush_us = c->storage.flush_ms * 1000;
+    o->replica.watch.progress_us = c->timing.watch_progress_ms * 1000;
     o->api.request_timeout_us = c->timing.request_timeout_ms * 1000;
+    o->api.leaderless_us = 3 * c->timing.election_ms * 1000; /* as in etcd */
     o->transport.reconnect_min_ms = c->timing.reconnect_min_ms;
     o->transport.reconnect_max_ms = c->timing.reconnect_max_ms;
     o->transport.connect_timeout_ms = c->timing.connect_timeout_ms;
@@ -247,10 +249,15 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->flush_bytes = c->storage.flush_bytes;
     r->state.cache_bytes_max = c->limits.values_cache_bytes;
     r->state.sessions_max = (uint32_t) c->limits.sessions_max;
+    r->watch.watchers_max = (uint32_t) c->limits.watchers_max;
+    r->watch.stream_bytes_max = c->limits.watch_buffer_bytes;
+    r->watch.bytes_max = c->limits.clients_bytes_max / 4;
+    r->watch.fragment_bytes = c->limits.request_bytes_max;
     o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;
     o->api.request_bytes_max = (uint32_t) c->limits.request_bytes_max;
     o->api.response_bytes_max = c->limits.response_bytes_max;
     o->connections_max = (uint32_t) c->limits.connections_max;
+    o->api.streams_max = (uint32_t) c->limits.node_streams_max;
     o->api.grpc.message_max = (uint32_t) c->limits.receive_bytes_max;
     o->api.grpc.streams_max = (uint32_t) c->limits.streams_max;
     o->api.grpc.headers_max = (uint32_t) c->limits.headers_bytes_max;

@@ -63,6 +63,8 @@
       "a node gives up an attempt to connect to a peer after this")                                \
     N(timing, handshake_timeout_ms, CONFIG_DURATION, 10, 600000, 5000,                             \
       "a peer that connected must say who it is within this")                                      \
+    N(timing, watch_progress_ms, CONFIG_DURATION, 10, 86400000, 600000,                            \
+      "a watcher that asks for progress and gets no events is told the revision this often")       \
     N(timing, grace_ms, CONFIG_DURATION, 0, 3600000, 5000,                                         \
       "a node that is asked to stop waits this long for open requests and a new leader")
 
@@ -90,6 +92,12 @@
     N(limits, connections_max, CONFIG_COUNT, 1, 1000000, 4096, "client connections")               \
     N(limits, streams_max, CONFIG_COUNT, 1, 1000000, 1024,                                         \
       "concurrent calls on one client connection")                                                 \
+    N(limits, node_streams_max, CONFIG_COUNT, 1, 1000000, 32768,                                   \
+      "streams and waiting locks of all clients; one more gets \"too many requests\"")             \
+    N(limits, watchers_max, CONFIG_COUNT, 1, 100000000, 1000000,                                   \
+      "watchers of all clients; one more is refused with \"too many requests\"")                   \
+    N(limits, watch_buffer_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, CONFIG_MIB,             \
+      "unread events of one stream; above it its watchers catch up from the history later")        \
     N(limits, calls_max, CONFIG_COUNT, 1, 1000000, 32768,                                          \
       "requests under way; the answer to one more is \"too many requests\"")                       \
     N(limits, call_bytes_max, CONFIG_SIZE, CONFIG_KIB, 64 * CONFIG_GIB, 64 * CONFIG_MIB,           \

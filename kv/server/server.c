@@ -298,10 +298,10 @@ static void set_idle(struct server_loop *h, bool on)
     }
 }
 
-/* Wakes the loop at the replica's deadline; rounded up, so that it is due when we look. */
+/* Wakes the loop at the next deadline; rounded up, so that it is due when we look. */
 static void set_timer(struct server *s, uint64_t now)
 {
-    uint64_t deadline = replica_deadline(s->replica);
+    uint64_t deadline = u64_min(replica_deadline(s->replica), api_deadline(s->api));
     struct server_loop *h = s->handles;
     uint64_t wait_ms = 0;
     if (h->stopping) {
@@ -363,6 +363,7 @@ static void carry_out(struct server *s)
             server_clients_bound(s);
         }
         server_peer_send(s, &output.messages);
+        api_work(s->api);
     }
 }
 

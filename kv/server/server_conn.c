@@ -2,6 +2,7 @@
  * server_conn.c - the sockets of clients: bytes between libuv and the API, one write per loop turn
  * and connection; and who has to go when there are too many, or they cost too much.
  */
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <uv.h>
 
@@ -13,6 +14,8 @@ enum {
     READ_BUFFER_SIZE = 64 * 1024,
     LISTEN_BACKLOG = 1024,
     TURN_CONNECTIONS = 64, /* accepted in a turn of the loop; each costs 10 to 20 us */
+    KEEPALIVE_S = 30,      /* of silence before a probe, and between probes */
+    KEEPALIVE_PROBES = 3,
 };
 
 struct server_clients {
@@ -197,6 +200,19 @@ static bool make_room(struct server *s)
     return true;
 }
 
+/* Else the streams of a client whose machine is gone would stay for ever. A client that merely does
+ * not read still answers the probes. Without them the connection works too, so errors pass. */
+static void keep_alive(uv_tcp_t *tcp)
+{
+    const int interval = KEEPALIVE_S;
+    const int probes = KEEPALIVE_PROBES;
+    uv_os_fd_t fd;
+    if (uv_tcp_keepalive(tcp, 1, KEEPALIVE_S) == 0 && uv_fileno((uv_handle_t *) tcp, &fd) == 0) {
+        ERR_IGNORE(setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval));
+        ERR_IGNORE(setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes));
+    }
+}
+
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct server_clients *clients = listener->data;
@@ -223,6 +239,7 @@ static void on_connection(uv_stream_t *listener, int status)
         return;
     }
     ERR_IGNORE(uv_tcp_nodelay(&c->tcp, 1)); /* slower without, not wrong */
+    keep_alive(&c->tcp);
     api_connection_init(s->api, &c->api);
     s->clients_count++;
 }

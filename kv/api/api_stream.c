@@ -1,0 +1,267 @@
+/*
+ * api_stream.c - calls that last (struct api_stream_ops): their output, and what ends them.
+ *
+ * Output is pulled. When flow control and the socket allow a DATA frame for a stream, its method is
+ * asked for messages until the frame is full. Only the rest of the last message waits here, and its
+ * shared fields by reference. So a client that does not read costs one message, and holds up
+ * neither other streams nor the node.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/enc.h"
+#include "kv/api/api_internal.h"
+#include "kv/watch/watch.h"
+#include "proto/pb.h"
+
+enum { OWN_KEEP = 1024 }; /* a stream without output gives back a larger buffer */
+
+struct api_stream {
+    struct api_call *call;
+    struct list_node node;
+    struct list_node woken;
+    struct timer timeout;
+    struct watch_stream *watchers;
+    int err; /* ends the stream behind the current message */
+
+    /* The current message. */
+    struct buf own;             /* its prefix, and the fields that are not shared */
+    struct bytes piece;         /* what goes next: the rest of `own`, or of a shared field */
+    struct blob *const *shared; /* the fields behind that */
+    uint32_t shared_count;
+};
+
+void api_wake(struct api_call *call)
+{
+    if (!list_node_linked(&call->stream->woken)) {
+        list_push_back(&call->api->woken, &call->stream->woken);
+    }
+}
+
+int api_stream_begin(struct api_call *call)
+{
+    struct api *a = call->api;
+    if (a->stopping) {
+        return ERR_STOPPED;
+    }
+    if (a->streams_count >= a->options.streams_max) {
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    struct api_stream *s = xcalloc(1, sizeof *s + call->method->stream->state_size);
+    s->call = call;
+    buf_init(&s->own, GRPC_PREFIX_SIZE + a->options.response_bytes_max);
+    call->stream = s;
+    call->state = s + 1;
+    list_push_back(&a->streams, &s->node);
+    a->streams_count++;
+    a->streaming += call->connection->streams++ == 0 ? 1 : 0;
+    api_wake(call);
+    return OK;
+}
+
+static void own_release(struct api_stream *s)
+{
+    s->call->connection->requests -= s->own.cap;
+    buf_release(&s->own);
+}
+
+void api_stream_free(struct api_call *call)
+{
+    struct api *a = call->api;
+    struct api_stream *s = call->stream;
+    if (call->method->stream->release != NULL) {
+        call->method->stream->release(call);
+    }
+    watch_stream_free(s->watchers);
+    timer_clear(&a->timeouts, &s->timeout);
+    if (list_node_linked(&s->woken)) {
+        list_remove(&s->woken);
+    }
+    list_remove(&s->node);
+    a->streams_count--;
+    a->streaming -= --call->connection->streams == 0 ? 1 : 0;
+    own_release(s);
+    free(s);
+}
+
+struct watch_stream *api_watchers(struct api_call *call)
+{
+    if (call->stream->watchers == NULL) {
+        call->stream->watchers = watch_stream_new(replica_watch_hub(call->api->replica), call);
+    }
+    return call->stream->watchers;
+}
+
+/* ---- Output */
+
+int api_send(struct api_call *call, struct Api__ResponseHeader *header,
+             const struct ProtobufCMessage *response)
+{
+    static const uint8_t prefix[GRPC_PREFIX_SIZE];
+    struct api_stream *s = call->stream;
+    size_t cap = s->own.cap;
+    api_header(call->api, header);
+    buf_clear(&s->own);
+    int err = buf_append(&s->own, prefix, sizeof prefix);
+    if (err == OK) {
+        err = pb_pack(response, &s->own);
+    }
+    call->connection->requests += s->own.cap - cap;
+    if (err == OK) {
+        enc_put_be32(s->own.data + 1, (uint32_t) (s->own.size - sizeof prefix));
+        s->piece = buf_bytes(&s->own);
+    }
+    return err;
+}
+
+int api_send_shared(struct api_call *call, struct blob *const *fields, uint32_t count)
+{
+    struct api_stream *s = call->stream;
+    uint64_t size = s->own.size - GRPC_PREFIX_SIZE;
+    for (uint32_t i = 0; i < count; i++) {
+        size += fields[i]->size;
+    }
+    if (size > INT32_MAX) {
+        s->piece.size = 0;
+        return ERR_LIMIT;
+    }
+    enc_put_be32(s->own.data + 1, (uint32_t) size);
+    s->shared = fields;
+    s->shared_count = count;
+    return OK;
+}
+
+static bool half_sent(const struct api_stream *s)
+{
+    return s->piece.size > 0 || s->shared_count > 0;
+}
+
+size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max)
+{
+    struct api_stream *s = call->stream;
+    size_t size = 0;
+    int err = OK;
+    while (size < max && err == OK) {
+        if (s->piece.size > 0) {
+            size_t n = u64_min(s->piece.size, max - size);
+            memcpy(to + size, s->piece.data, n);
+            s->piece = bytes_of(s->piece.data + n, s->piece.size - n);
+            size += n;
+        } else if (s->shared_count > 0) {
+            s->piece = blob_bytes(*s->shared++);
+            s->shared_count--;
+        } else {
+            err = s->err != OK ? s->err : call->method->stream->pull(call);
+        }
+    }
+    if (err == ERR_CLOSED) {
+        api_finish(call, GRPC_OK, NULL);
+    } else if (err != OK && err != ERR_AGAIN) {
+        api_fail(call, err);
+    } else if (err == ERR_AGAIN && s->own.cap > OWN_KEEP) {
+        own_release(s);
+    }
+    return size;
+}
+
+/* Go's client would report a status that cuts a message as Internal. */
+bool api_stream_fail_later(struct api_call *call, int err)
+{
+    if (call->stream->err == OK) {
+        call->stream->err = err;
+    }
+    return half_sent(call->stream);
+}
+
+/* ---- Turns */
+
+static void time_out(struct api_stream *s)
+{
+    struct api_call *call = s->call;
+    if (call->method->stream->pull == NULL) {
+        api_fail(call, ERR_TIMEOUT); /* it may have written: see api_error.h */
+        return;
+    }
+    if (half_sent(s)) {
+        grpc_cancel(call->connection->grpc, call->grpc_call);
+    }
+    api_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+}
+
+/* Wakes all streams when the node has news for them. */
+static void follow_health(struct api *a)
+{
+    bool healthy = api_unhealthy(a) == NULL;
+    if (healthy || api_serving(a)) {
+        a->leaderless_at_us = UINT64_MAX;
+    } else {
+        a->leaderless_at_us = u64_min(a->leaderless_at_us, a->now_us + a->options.leaderless_us);
+    }
+    bool leaderless = a->now_us >= a->leaderless_at_us;
+    if (healthy != a->healthy || leaderless != a->leaderless) {
+        api_wake_all(a);
+    }
+    a->healthy = healthy;
+    a->leaderless = leaderless;
+}
+
+void api_wake_all(struct api *a)
+{
+    LIST_FOR_EACH(&a->streams, node) {
+        api_wake(container_of(node, struct api_stream, node)->call);
+    }
+}
+
+static int work(struct api_stream *s)
+{
+    struct api_call *call = s->call;
+    struct api *a = call->api;
+    const struct api_stream_ops *ops = call->method->stream;
+    /* Not when the call came: now_us was that of the turn before, and it would end too early. */
+    if (call->timeout_us != UINT64_MAX && !timer_is_set(&s->timeout)) {
+        timer_set(&a->timeouts, &s->timeout, a->now_us + call->timeout_us);
+    }
+    if (a->stopping) {
+        return ERR_STOPPED;
+    }
+    if (ops->pull != NULL) {
+        if (a->leaderless && call->needs_leader) {
+            return ERR_NO_LEADER;
+        }
+        grpc_pull(call->connection->grpc, call->grpc_call);
+        api_mark_dirty(call->connection);
+    }
+    return ops->work == NULL || s->err != OK ? OK : ops->work(call);
+}
+
+void api_work(struct api *a)
+{
+    timer_wheel_advance(&a->timeouts, a->now_us);
+    if (a->streams_count == 0) {
+        a->leaderless_at_us = UINT64_MAX;
+        return;
+    }
+    follow_health(a);
+    for (struct timer *t; (t = timer_wheel_pop(&a->timeouts)) != NULL;) {
+        time_out(container_of(t, struct api_stream, timeout));
+    }
+    for (void *call; (call = watch_hub_next_ready(replica_watch_hub(a->replica))) != NULL;) {
+        api_wake(call);
+    }
+    for (struct list_node *node; (node = list_pop_front(&a->woken)) != NULL;) {
+        struct api_stream *s = container_of(node, struct api_stream, woken);
+        int err = work(s);
+        if (err != OK) {
+            api_fail(s->call, err);
+        }
+    }
+}
+
+uint64_t api_deadline(const struct api *a)
+{
+    if (!list_empty(&a->woken)) {
+        return 0;
+    }
+    return u64_min(timer_wheel_deadline(&a->timeouts),
+                   a->leaderless ? UINT64_MAX : a->leaderless_at_us);
+}
