@@ -25,6 +25,7 @@ enum {
 static const struct api_method *const services[] = {
     api_kv_methods,     api_maintenance_methods,   api_cluster_methods,
     api_health_methods, api_configuration_methods, api_watch_methods,
+    api_lease_methods,
 };
 
 struct api *api_new(const struct api_options *options, struct replica *replica)
@@ -40,6 +41,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->dirty);
     list_init(&a->streams);
     list_init(&a->woken);
+    list_init(&a->renewing);
     timer_wheel_init(&a->timeouts);
     arena_init(&a->arena, API_ARENA_CHUNK, API_ARENA_MAX);
     buf_init(&a->out, options->response_bytes_max);
@@ -189,7 +191,9 @@ void api_reply(struct api *a, const struct replica_reply *reply)
 {
     struct api_call *call = map_get(&a->calls, reply->call);
     if (call != NULL) {
-        api_returned(call);
+        if (call->submitted) { /* else it has many calls of the replica, and counts them itself */
+            api_returned(call);
+        }
         if (call->answer != NULL) {
             arena_reset(&a->arena);
             call->answer(call, reply);

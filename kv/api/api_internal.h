@@ -61,7 +61,7 @@ struct api_call {
     bool submitted;    /* the replica owes an answer */
     bool read;         /* the request only reads; and the state of any node may answer it: */
     bool serializable;
-    struct list_node node; /* a read that waits for its turn */
+    struct list_node node; /* while a read, or a keep-alive, waits for its turn */
     uint64_t timeout_us;   /* the client's; UINT64_MAX: none */
     uint64_t deadline_us;  /* of what the replica is asked */
     uint64_t session;      /* 0: none */
@@ -98,6 +98,8 @@ struct api {
     uint32_t streams_count;
     uint32_t streaming;          /* connections that have any */
     struct timer_wheel timeouts; /* of streams */
+    struct list renewing;        /* of struct api_call: streams whose keep-alives wait */
+    uint32_t renewals;           /* keep-alives that the replica has */
     size_t bytes;                /* what the connections cost */
     struct arena arena;          /* reset per request */
     struct buf out;              /* encoding of one answer */
@@ -106,6 +108,7 @@ struct api {
 /* Tables of the service files, each ended by a NULL path. */
 extern const struct api_method api_kv_methods[];
 extern const struct api_method api_watch_methods[];
+extern const struct api_method api_lease_methods[];
 extern const struct api_method api_maintenance_methods[];
 extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
@@ -204,6 +207,11 @@ void api_stream_free(struct api_call *call);
 size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max); /* as on_pull of grpc.h */
 /* Whether a message is half sent; the stream then ends with `err` behind it. */
 bool api_stream_fail_later(struct api_call *call, int err);
+
+/* ---- api_lease.c ---- */
+
+/* Gives the replica as many waiting keep-alives as there is room for. */
+void api_renew(struct api *a);
 
 /* ---- api_change.c ---- */
 

@@ -93,6 +93,7 @@ static void write_state(const struct api_figures *f, const struct replica_status
         {"etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE,
          "Size of the rows of the state that are not garbage.", s->size_in_use},
         {"etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", s->keys},
+        {"synod_leases", GAUGE, "Leases.", s->leases},
         {"etcd_debugging_mvcc_current_revision", GAUGE, "Revision of the store.",
          (uint64_t) s->revision},
         {"etcd_debugging_mvcc_compact_revision", GAUGE, "Revision of the last compaction.",

@@ -245,6 +245,7 @@ void api_work(struct api *a)
     for (struct timer *t; (t = timer_wheel_pop(&a->timeouts)) != NULL;) {
         time_out(container_of(t, struct api_stream, timeout));
     }
+    api_renew(a);
     for (void *call; (call = watch_hub_next_ready(replica_watch_hub(a->replica))) != NULL;) {
         api_wake(call);
     }

@@ -252,7 +252,9 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->watch.watchers_max = (uint32_t) c->limits.watchers_max;
     r->watch.stream_bytes_max = c->limits.watch_buffer_bytes;
     r->watch.bytes_max = c->limits.clients_bytes_max / 4;
-    r->watch.fragment_bytes = c->limits.request_bytes_max;
+    r->watch.fragment_bytes = c->limits.request_bytes_max + 511 * CONFIG_KIB; /* as in etcd */
+    r->leases_max = (uint32_t) c->limits.leases_max;
+    o->api.renewals_max = (r->calls_max + 1) / 2;
     o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;
     o->api.request_bytes_max = (uint32_t) c->limits.request_bytes_max;
     o->api.response_bytes_max = c->limits.response_bytes_max;

@@ -98,6 +98,8 @@
       "watchers of all clients; one more is refused with \"too many requests\"")                   \
     N(limits, watch_buffer_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, CONFIG_MIB,             \
       "unread events of one stream; above it its watchers catch up from the history later")        \
+    N(limits, leases_max, CONFIG_COUNT, 1, 100000000, 1000000,                                     \
+      "leases of the cluster; one more grant at this node gets \"too many requests\"")             \
     N(limits, calls_max, CONFIG_COUNT, 1, 1000000, 32768,                                          \
       "requests under way; the answer to one more is \"too many requests\"")                       \
     N(limits, call_bytes_max, CONFIG_SIZE, CONFIG_KIB, 64 * CONFIG_GIB, 64 * CONFIG_MIB,           \
