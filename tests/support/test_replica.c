@@ -321,6 +321,10 @@ static void collect(struct replica_output *out)
     list_splice_back(&node.jobs, &out->snapshot_jobs);
     list_splice_back(&node.sent, &out->messages);
     for (uint32_t i = 0; i < out->replies_count; i++) {
+        if (node.on_reply != NULL) {
+            node.on_reply(&out->replies[i]);
+            continue;
+        }
         ASSERT(node.replies_count < NODE_MAX);
         ASSERT((out->replies[i].err == OK) == (out->replies[i].result != NULL) ||
                out->replies[i].configuration.engine != 0 || out->replies[i].renewed.revision != 0);

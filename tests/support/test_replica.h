@@ -66,6 +66,7 @@ struct test_replica {
     int take_err;
     bool greeted; /* the replica asked for new connections */
     /* For the test to set. */
+    void (*on_reply)(const struct replica_reply *reply); /* takes them, in place of `replies` */
     bool peers_silent;     /* start and restart: no peer says a word, so nothing is sent to any */
     bool new_cluster;      /* start: it has not begun */
     bool reached;          /* the connections of this node to its peers stand */
