@@ -25,7 +25,7 @@ enum {
 static const struct api_method *const services[] = {
     api_kv_methods,     api_maintenance_methods,   api_cluster_methods,
     api_health_methods, api_configuration_methods, api_watch_methods,
-    api_lease_methods,
+    api_lease_methods,  api_lock_methods,
 };
 
 struct api *api_new(const struct api_options *options, struct replica *replica)
@@ -37,6 +37,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     a->leaderless_at_us = UINT64_MAX;
     rng_init(&a->rng, options->seed);
     map_init(&a->calls, API_CALLS_MAX);
+    map_init(&a->abandoned, API_CALLS_MAX);
     list_init(&a->connections);
     list_init(&a->dirty);
     list_init(&a->streams);
@@ -55,6 +56,12 @@ void api_free(struct api *a)
     }
     ASSERT(map_size(&a->calls) == 0);
     map_release(&a->calls);
+    uint64_t id;
+    void *key;
+    for (size_t cursor = 0; map_next(&a->abandoned, &cursor, &id, &key);) {
+        blob_unref(key);
+    }
+    map_release(&a->abandoned);
     arena_release(&a->arena);
     buf_release(&a->out);
     free(a);
@@ -113,12 +120,12 @@ static void call_free(struct api_call *call)
     struct api *a = call->api;
     void *removed = map_remove(&a->calls, call->id);
     ASSERT(removed == call);
+    if (call->stream != NULL) {
+        api_stream_free(call);
+    }
     if (call->submitted) {
         replica_cancel(a->replica, call->id);
         api_returned(call);
-    }
-    if (call->stream != NULL) {
-        api_stream_free(call);
     }
     /* The stream may live on until the client has read our status; it must not find us then. */
     grpc_call_set_user(call->connection->grpc, call->grpc_call, NULL);
@@ -202,6 +209,8 @@ void api_reply(struct api *a, const struct replica_reply *reply)
         } else {
             api_answer(call, reply->result->header, reply->result->response);
         }
+    } else {
+        api_lock_abandoned(a, reply);
     }
     state_result_free(reply->result);
 }

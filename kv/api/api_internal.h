@@ -91,6 +91,7 @@ struct api {
     struct rng rng;
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */
+    struct map abandoned;    /* id -> blob: the key of a waiter that ended during its put */
     struct list connections; /* of struct api_connection */
     struct list dirty;       /* of struct api_connection */
     struct list streams;     /* of struct api_stream */
@@ -109,6 +110,7 @@ struct api {
 extern const struct api_method api_kv_methods[];
 extern const struct api_method api_watch_methods[];
 extern const struct api_method api_lease_methods[];
+extern const struct api_method api_lock_methods[];
 extern const struct api_method api_maintenance_methods[];
 extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
@@ -192,8 +194,10 @@ void api_wake_all(struct api *a);
 
 /* The stream's watchers, at first none. Their responses wake it, and they end with it. */
 struct watch_stream *api_watchers(struct api_call *call);
+void api_watchers_end(struct api_call *call); /* now, with their unread responses */
 
-/* The message of a `pull`; header: as in api_answer. Errors: ERR_LIMIT (response_bytes_max). */
+/* The message of a `pull`. Also legal outside, if `pull` was called since the last message; then
+ * api_wake must follow. header: as in api_answer. Errors: ERR_LIMIT (response_bytes_max). */
 MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
                       const struct ProtobufCMessage *response);
 
@@ -212,6 +216,11 @@ bool api_stream_fail_later(struct api_call *call, int err);
 
 /* Gives the replica as many waiting keep-alives as there is room for. */
 void api_renew(struct api *a);
+
+/* ---- api_lock.c ---- */
+
+/* Borrows a reply whose call has ended. If it has put a waiter's key, takes that back. */
+void api_lock_abandoned(struct api *a, const struct replica_reply *reply);
 
 /* ---- api_change.c ---- */
 

@@ -92,6 +92,12 @@ struct watch_stream *api_watchers(struct api_call *call)
     return call->stream->watchers;
 }
 
+void api_watchers_end(struct api_call *call)
+{
+    watch_stream_free(call->stream->watchers);
+    call->stream->watchers = NULL;
+}
+
 /* ---- Output */
 
 int api_send(struct api_call *call, struct Api__ResponseHeader *header,
