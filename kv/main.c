@@ -41,6 +41,7 @@ int main(int argc, char **argv)
 
     /* A peer or a reader of our output that is gone is an error code, not the end. */
     (void) signal(SIGPIPE, SIG_IGN); /* fails only for a bad signal */
+    (void) signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, we could not wait for a child */
     keep_memory();
     return cli_main(&env, argc, argv);
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -23,7 +24,6 @@ enum {
     READ_STEP = 64 * 1024,
     OUT_FLUSH = 1024 * 1024,
     ERROR_MAX = 4096,
-    COMMANDS_MAX = 32,
 };
 
 #define ENDPOINTS_DEFAULT "127.0.0.1:2379"
@@ -34,7 +34,15 @@ static const struct cli_command *const commands[] = {
     &cli_get,
     &cli_del,
     &cli_txn,
+    &cli_watch,
     &cli_compact,
+    &cli_lease_grant,
+    &cli_lease_revoke,
+    &cli_lease_ttl,
+    &cli_lease_list,
+    &cli_lease_keep_alive,
+    &cli_lock,
+    &cli_elect,
     &cli_cluster_up,
     &cli_cluster_down,
     &cli_cluster_status,
@@ -58,6 +66,11 @@ static const struct cli_command *const commands[] = {
 const struct cli_command *cli_command_at(uint32_t i)
 {
     return i < ARRAY_SIZE(commands) ? commands[i] : NULL;
+}
+
+uint64_t cli_now_ms(void)
+{
+    return uv_hrtime() / 1000000;
 }
 
 /* ---- Output ---- */
@@ -213,7 +226,7 @@ static bool is_group(const char *word)
 
 static int unknown_command(struct cli *cli, int argc, char **argv)
 {
-    const char *names[COMMANDS_MAX];
+    const char *names[ARRAY_SIZE(commands)];
     uint32_t count = 0;
     bool group = is_group(argv[1]);
     char word[64];
@@ -223,7 +236,7 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
     /* A longer word is cut and then resembles nothing. */
     (void) snprintf(word, sizeof word, "%s%s%s", argv[1], group && argc > 2 ? " " : "",
                     group && argc > 2 ? argv[2] : "");
-    for (uint32_t i = 0; cli_command_at(i) != NULL && count < COMMANDS_MAX; i++) {
+    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
         names[count++] = cli_command_at(i)->name;
     }
     if (group && (argc == 2 || argv[2][0] == '-')) {
@@ -239,6 +252,9 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
     }
     if (strcmp(word, "members") == 0) {
         meant = cli_member_list.name;
+    }
+    if (strcmp(word, "lease timetolive") == 0) {
+        meant = cli_lease_ttl.name;
     }
     if (meant != NULL) {
         return cli_fail(cli, CLI_USAGE, "unknown command '%s'; did you mean '%s'? see 'synod help'",
@@ -423,6 +439,7 @@ int cli_main(const struct cli_env *env, int argc, char **argv)
     buf_init(&cli.out, SIZE_MAX / 2);
     buf_init(&cli.error, ERROR_MAX);
     arena_init(&cli.arena, READ_STEP, ARENA_LIMIT);
+    arena_init(&cli.scratch, READ_STEP, ARENA_LIMIT);
     int code = dispatch(&cli, argc, argv);
     cli_flush(&cli);
     if (code == CLI_OK && cli.out_failed) {
@@ -430,6 +447,7 @@ int cli_main(const struct cli_env *env, int argc, char **argv)
     }
     client_blocking_free(cli.client);
     arena_release(&cli.arena);
+    arena_release(&cli.scratch);
     buf_release(&cli.out);
     buf_release(&cli.error);
     return code;

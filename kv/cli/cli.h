@@ -26,7 +26,8 @@ struct cli_env {
     uint64_t seed;
 };
 
-/* Runs one command; the result is an enum cli_exit. Reorders argv. */
+/* Runs one command; the result is an enum cli_exit, or the status of what `lock` ran. Reorders
+ * argv. */
 int cli_main(const struct cli_env *env, int argc, char **argv);
 
 #endif

@@ -29,8 +29,6 @@ int cli_connect(struct cli *cli)
 static int exit_of(const struct client_result *result)
 {
     switch (result->outcome) {
-    case CLIENT_OK:
-        return CLI_OK;
     case CLIENT_UNREACHABLE:
         return CLI_UNREACHABLE;
     case CLIENT_TIMED_OUT:
@@ -98,6 +96,17 @@ static void describe(const struct cli *cli, const struct client_result *result,
     }
 }
 
+static int fail(struct cli *cli, const struct client_result *result,
+                const struct cli_question *question)
+{
+    if (result->outcome == CLIENT_OK) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "the server's answer does not decode; is it an etcd v3 server?");
+    }
+    describe(cli, result, question, &cli->error);
+    return cli_fail_error(cli, exit_of(result));
+}
+
 int cli_ask(struct cli *cli, const struct cli_question *question,
             struct ProtobufCMessage **ret_answer)
 {
@@ -107,22 +116,15 @@ int cli_ask(struct cli *cli, const struct cli_question *question,
         .timeout_ms = cli->timeout_ms,
         .endpoint = CLIENT_ANY,
     };
-    struct client_result result;
     int code = cli_connect(cli);
 
     if (code != CLI_OK) {
         return code;
     }
-    call.message = pb_blob(question->request);
-    client_blocking_call(cli->client, &call, 1, &result);
-    blob_unref(call.message);
-    if (result.outcome != CLIENT_OK) {
-        describe(cli, &result, question, &cli->error);
-        return cli_fail_error(cli, exit_of(&result));
-    }
-    if (pb_unpack(question->answer, blob_bytes(result.message), &cli->arena, ret_answer) != OK) {
-        return cli_fail(cli, CLI_REFUSED,
-                        "the server's answer does not decode; is it an etcd v3 server?");
+    struct client_result result = cli_try(cli, call, question->request);
+    if (result.outcome != CLIENT_OK ||
+        pb_unpack(question->answer, blob_bytes(result.message), &cli->arena, ret_answer) != OK) {
+        return fail(cli, &result, question);
     }
     return CLI_OK;
 }
@@ -158,4 +160,39 @@ int cli_call(struct cli *cli, const char *path, bool write, const struct Protobu
         *ret_answer = message;
     }
     return CLI_OK;
+}
+
+struct client_result cli_try(struct cli *cli, struct client_request call,
+                             const struct ProtobufCMessage *request)
+{
+    struct client_result result;
+    call.message = pb_blob(request);
+    client_blocking_call(cli->client, &call, 1, &result);
+    blob_unref(call.message);
+    return result;
+}
+
+void *cli_decode(struct cli *cli, const struct client_result *result,
+                 const struct ProtobufCMessageDescriptor *type)
+{
+    struct ProtobufCMessage *message;
+    arena_reset(&cli->scratch);
+    if (result->message == NULL ||
+        pb_unpack(type, blob_bytes(result->message), &cli->scratch, &message) != OK) {
+        return NULL;
+    }
+    return message;
+}
+
+bool cli_is_final(const struct client_result *result)
+{
+    return result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
+           result->status == GRPC_RESOURCE_EXHAUSTED || result->status == GRPC_PERMISSION_DENIED ||
+           result->status == GRPC_UNAUTHENTICATED;
+}
+
+int cli_fail_result(struct cli *cli, const struct client_result *result)
+{
+    return fail(cli, result,
+                &(struct cli_question){.if_unknown = "you can safely repeat this command"});
 }

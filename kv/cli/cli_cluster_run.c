@@ -14,7 +14,6 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -53,11 +52,6 @@ struct run {
 };
 
 /* ---- Waiting ---- */
-
-static uint64_t now_ms(void)
-{
-    return uv_hrtime() / 1000000;
-}
 
 /* The next signal to this process, or 0 when none comes in time. */
 static int wait_signal(const struct run *r, uint64_t ms)
@@ -116,7 +110,7 @@ static void signal_nodes(const struct run *r, bool ours, int number)
 /* Stops all nodes, or only ours. Gives an enum cli_exit. */
 static int stop(struct run *r, bool ours)
 {
-    uint64_t began = now_ms();
+    uint64_t began = cli_now_ms();
     bool killed = false;
     r->stopping = true;
     signal_nodes(r, ours, SIGTERM);
@@ -124,11 +118,11 @@ static int stop(struct run *r, bool ours)
         /* A script that was interrupted with us may send its SIGTERM after the terminal's SIGINT:
          * only who presses Ctrl-C again means it. */
         bool again = wait_signal(r, POLL_MS) == SIGINT;
-        if (!killed && (again || now_ms() - began >= STOP_MS)) {
+        if (!killed && (again || cli_now_ms() - began >= STOP_MS)) {
             cli_note("some nodes still run: killing them");
             killed = true;
             signal_nodes(r, ours, SIGKILL);
-        } else if (now_ms() - began >= STOP_MS + KILL_MS) {
+        } else if (cli_now_ms() - began >= STOP_MS + KILL_MS) {
             return cli_fail(r->cluster->cli, CLI_LOCAL, "some nodes cannot be killed");
         }
     }
@@ -155,7 +149,6 @@ static int run_begin(struct run *r)
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
         (void) sigaddset(&r->signals, numbers[i]);
     }
-    (void) signal(SIGCHLD, SIG_DFL);
     (void) sigprocmask(SIG_BLOCK, &r->signals, NULL);
     return CLI_OK;
 }
@@ -273,7 +266,7 @@ static bool ask(struct run *r, struct blob *question)
 static int wait_ready(struct run *r, bool is_new_cluster, uint64_t wait_ms)
 {
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
-    uint64_t began = now_ms();
+    uint64_t began = cli_now_ms();
     int code = cli_connect(r->cluster->cli);
     range.key = PB_DATA(bytes_str(READY_KEY));
     struct blob *question = pb_blob(&range.base);
@@ -286,7 +279,7 @@ static int wait_ready(struct run *r, bool is_new_cluster, uint64_t wait_ms)
             code = CLI_LOCAL;
         } else if (running < r->count && (is_new_cluster || running <= r->count / 2)) {
             code = CLI_LOCAL;
-        } else if (!ready && now_ms() - began >= wait_ms) {
+        } else if (!ready && cli_now_ms() - began >= wait_ms) {
             code = CLI_TIMED_OUT;
         }
     }

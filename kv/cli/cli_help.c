@@ -184,7 +184,7 @@ static const char bash_head[] =
     "_synod() {\n"
     "  local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
     "  local command=${COMP_WORDS[1]} words=\n"
-    "  case $command in cluster | member) command=\"$command ${COMP_WORDS[2]}\" ;; esac\n"
+    "  case $command in cluster | member | lease) command=\"$command ${COMP_WORDS[2]}\" ;; esac\n"
     "  case $previous in\n"
     "    --config | --trace) COMPREPLY=($(compgen -f -- \"$current\")); return ;;\n"
     "    --dir | --data-dir) COMPREPLY=($(compgen -d -- \"$current\")); return ;;\n"
@@ -218,6 +218,8 @@ static void print_bash(struct cli *cli)
     print_command_words(cli, "cluster");
     cli_print(cli, "' ;;\n    member) words='");
     print_command_words(cli, "member");
+    cli_print(cli, "' ;;\n    lease) words='");
+    print_command_words(cli, "lease");
     cli_print_bytes(cli, bytes_str(bash_commands));
     for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
         const struct cli_command *c = cli_command_at(i);

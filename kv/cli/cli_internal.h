@@ -18,6 +18,10 @@
 #include "kv/client/client.h"
 
 enum { CLI_WORDS_ANY = UINT32_MAX };
+enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
+
+/* The timeout of a call that waits for other clients: a year. */
+#define CLI_FOREVER_MS (UINT64_C(365) * 24 * 3600 * 1000)
 
 struct cli;
 struct config_address;
@@ -27,6 +31,7 @@ struct Api__DeleteRangeResponse;
 struct Api__KeyValue;
 struct Api__PutResponse;
 struct Api__StatusResponse;
+struct ProtobufCBinaryData;
 struct ProtobufCMessage;
 struct ProtobufCMessageDescriptor;
 
@@ -49,10 +54,11 @@ struct cli_command {
 struct cli {
     const struct cli_env *env;
     const struct cli_command *command;
-    struct buf out;     /* stdout, see cli_flush */
-    bool out_failed;    /* nobody reads it any more, or the disk is full */
-    struct buf error;   /* for functions that explain a failure in a buffer: see cli_fail_error */
-    struct arena arena; /* decoded answers, and what has to live as long as the command */
+    struct buf out;       /* stdout, see cli_flush */
+    bool out_failed;      /* nobody reads it any more, or the disk is full */
+    struct buf error;     /* for functions that explain a failure in a buffer: see cli_fail_error */
+    struct arena arena;   /* decoded answers, and what has to live as long as the command */
+    struct arena scratch; /* the answer that cli_decode gave last */
 
     /* Of a client's command. */
     bool json;
@@ -68,12 +74,16 @@ extern const struct cli_command cli_member_list, cli_member_add, cli_member_remo
 extern const struct cli_command cli_member_replace, cli_member_promote, cli_member_update;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
 extern const struct cli_command cli_cluster_engine, cli_cluster_renew;
-extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_compact;
+extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_watch, cli_compact;
+extern const struct cli_command cli_lease_grant, cli_lease_revoke, cli_lease_ttl, cli_lease_list;
+extern const struct cli_command cli_lease_keep_alive, cli_lock, cli_elect;
 
 /* All commands; NULL past the end. */
 const struct cli_command *cli_command_at(uint32_t i);
 
 /* ---- cli.c ---- */
+
+uint64_t cli_now_ms(void); /* monotonic */
 
 /* "synod get: TEXT" on stderr, and gives `code` back. */
 int cli_fail(struct cli *cli, int code, const char *format, ...)
@@ -140,6 +150,39 @@ void cli_print_json(struct cli *cli, const struct ProtobufCMessage *message);
  * it, for the command to print. */
 int cli_call(struct cli *cli, const char *path, bool write, const struct ProtobufCMessage *request,
              const struct ProtobufCMessageDescriptor *answer, struct ProtobufCMessage **ret_answer);
+
+/* For commands that run for long and outlast failures. They call cli_connect first. */
+
+/* Makes `call` with `request` as its message, and prints nothing. The result lives until the next
+ * call. */
+struct client_result cli_try(struct cli *cli, struct client_request call,
+                             const struct ProtobufCMessage *request);
+
+/* The message of a result, in cli->scratch. NULL if the call failed or the message is malformed. */
+void *cli_decode(struct cli *cli, const struct client_result *result,
+                 const struct ProtobufCMessageDescriptor *type);
+
+/* Whether a server refused the call in a way that no retry will change. */
+bool cli_is_final(const struct client_result *result);
+
+/* Says why cli_decode gave NULL, and gives the exit code. */
+int cli_fail_result(struct cli *cli, const struct client_result *result);
+
+/* ---- cli_kv.c ---- */
+
+/* KEY [RANGE_END] and the flags --prefix and --from-key to a range of keys. Gives an exit code. */
+int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bool from_key,
+                   struct ProtobufCBinaryData *ret_key, struct ProtobufCBinaryData *ret_end);
+
+/* ---- cli_lease.c ---- */
+
+/* The hexadecimal id of a lease. Gives an exit code. */
+int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id);
+
+/* ---- cli_watch.c ---- */
+
+/* Prints the leaders of an election, until that fails. Gives an exit code. */
+int cli_listen(struct cli *cli, const char *name);
 
 /* ---- cli_change.c ---- */
 

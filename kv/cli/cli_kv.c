@@ -16,9 +16,8 @@ enum {
     STDIN_MAX = 256 * 1024 * 1024, /* the server's limit (1.5 MiB by default) is the real one */
 };
 
-/* KEY [RANGE_END] and the flags --prefix and --from-key to a range of keys. Gives an exit code. */
-static int make_range(struct cli *cli, const struct cli_args *args, bool prefix, bool from_key,
-                      ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end)
+int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bool from_key,
+                   ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end)
 {
     struct cli_range range = {
         .key = bytes_str(args->words[0]),
@@ -37,10 +36,11 @@ static int make_range(struct cli *cli, const struct cli_args *args, bool prefix,
 
 /* ---- put ---- */
 
-enum { PUT_PREV_KV };
+enum { PUT_PREV_KV, PUT_LEASE };
 
 static const struct cli_flag put_flags[] = {
     [PUT_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "also print the previous value", NULL},
+    [PUT_LEASE] = {"lease", 0, FLAG_TEXT, "ID", "delete the key when this lease ends", NULL},
 };
 
 static int run_put(struct cli *cli, const struct cli_args *args)
@@ -49,6 +49,10 @@ static int run_put(struct cli *cli, const struct cli_args *args)
     struct Api__PutRequest put = API__PUT_REQUEST__INIT;
     struct ProtobufCMessage *answer = NULL;
     struct buf value;
+    if (args->values[PUT_LEASE].set &&
+        cli_parse_lease(cli, args->values[PUT_LEASE].text, &put.lease) != CLI_OK) {
+        return CLI_USAGE;
+    }
     buf_init(&value, 0);
     if (from_stdin) {
         int err = cli_read_stdin(STDIN_MAX, &value);
@@ -149,7 +153,6 @@ static int run_get(struct cli *cli, const struct cli_args *args)
     const struct cli_value *v = args->values;
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
     struct ProtobufCMessage *answer = NULL;
-    int code;
     range.limit = v[GET_LIMIT].number;
     range.revision = v[GET_REV].number;
     range.keys_only = v[GET_KEYS_ONLY].set;
@@ -160,8 +163,8 @@ static int run_get(struct cli *cli, const struct cli_args *args)
     if (range.keys_only && v[GET_PRINT_VALUE_ONLY].set) {
         return cli_fail(cli, CLI_USAGE, "give only one of --keys-only and --print-value-only");
     }
-    code =
-        make_range(cli, args, v[GET_PREFIX].set, v[GET_FROM_KEY].set, &range.key, &range.range_end);
+    int code = cli_make_range(cli, args, v[GET_PREFIX].set, v[GET_FROM_KEY].set, &range.key,
+                              &range.range_end);
     if (code == CLI_OK) {
         code = cli_call(cli, CLIENT_RANGE, false, &range.base, &api__range_response__descriptor,
                         &answer);
@@ -210,7 +213,7 @@ static int run_del(struct cli *cli, const struct cli_args *args)
     struct Api__DeleteRangeRequest del = API__DELETE_RANGE_REQUEST__INIT;
     struct ProtobufCMessage *answer = NULL;
     int code =
-        make_range(cli, args, v[DEL_PREFIX].set, v[DEL_FROM_KEY].set, &del.key, &del.range_end);
+        cli_make_range(cli, args, v[DEL_PREFIX].set, v[DEL_FROM_KEY].set, &del.key, &del.range_end);
 
     del.prev_kv = v[DEL_PREV_KV].set;
     if (code == CLI_OK) {

@@ -54,6 +54,9 @@ struct client;
 #define CLIENT_LEASE_KEEP_ALIVE "/etcdserverpb.Lease/LeaseKeepAlive" /* a stream */
 #define CLIENT_LEASE_TTL "/etcdserverpb.Lease/LeaseTimeToLive"
 #define CLIENT_LEASE_LIST "/etcdserverpb.Lease/LeaseLeases"
+#define CLIENT_LOCK "/v3lockpb.Lock/Lock"
+#define CLIENT_CAMPAIGN "/v3electionpb.Election/Campaign"
+#define CLIENT_OBSERVE "/v3electionpb.Election/Observe" /* a stream */
 #define CLIENT_STATUS "/etcdserverpb.Maintenance/Status"
 #define CLIENT_LEAD "/synod.Configuration/Lead"
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
@@ -160,7 +163,12 @@ void client_blocking_free(struct client_blocking *b); /* NULL is legal */
 void client_blocking_call(struct client_blocking *b, const struct client_request *requests,
                           uint32_t count, struct client_result *ret_results);
 
-/* The client inside, for its names of endpoints. */
+/* Runs the loop for `ms`, or until `fd` is readable or a callback calls client_blocking_wake.
+ * fd: -1, or always the same descriptor, which epoll accepts; it becomes non-blocking. */
+void client_blocking_wait(struct client_blocking *b, uint64_t ms, int fd);
+void client_blocking_wake(struct client_blocking *b);
+
+/* The client inside. Calls that are begun on it go on during the calls and waits above. */
 struct client *client_blocking_client(struct client_blocking *b);
 
 #endif

@@ -18,6 +18,8 @@ struct kept {
 
 struct client_blocking {
     uv_loop_t loop;
+    uv_timer_t timer; /* these two end a wait */
+    uv_poll_t poll;   /* its loop is NULL until a wait has a descriptor */
     struct client *client;
     struct kept *kept;
     uint32_t kept_count;
@@ -61,6 +63,7 @@ int client_blocking_new(const struct client_options *options, struct client_bloc
         free(b);
         return err;
     }
+    ERR_IGNORE(uv_timer_init(&b->loop, &b->timer)); /* cannot fail */
     *ret_blocking = b;
     return OK;
 }
@@ -71,6 +74,10 @@ void client_blocking_free(struct client_blocking *b)
         return;
     }
     client_close(b->client, NULL, NULL);
+    uv_close((uv_handle_t *) &b->timer, NULL);
+    if (b->poll.loop != NULL) {
+        uv_close((uv_handle_t *) &b->poll, NULL);
+    }
     loop_close(b);
     drop_kept(b);
     free(b);
@@ -109,6 +116,39 @@ void client_blocking_call(struct client_blocking *b, const struct client_request
     for (uint32_t i = 0; i < count; i++) {
         ret_results[i] = b->kept[i].result;
     }
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    uv_stop(timer->loop);
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    (void) status;
+    (void) events;
+    uv_stop(poll->loop);
+}
+
+void client_blocking_wait(struct client_blocking *b, uint64_t ms, int fd)
+{
+    if (fd >= 0) {
+        int err = b->poll.loop == NULL ? uv_poll_init(&b->loop, &b->poll, fd) : 0;
+        ASSERT(err == 0);
+        ERR_IGNORE(uv_poll_start(&b->poll, UV_READABLE, on_readable)); /* none of these can fail */
+    }
+    uv_update_time(&b->loop);
+    ERR_IGNORE(uv_timer_start(&b->timer, on_timer, ms, 0));
+    ERR_IGNORE(uv_run(&b->loop, UV_RUN_DEFAULT));
+    ERR_IGNORE(uv_timer_stop(&b->timer));
+    if (fd >= 0) {
+        ERR_IGNORE(uv_poll_stop(&b->poll));
+    }
+}
+
+void client_blocking_wake(struct client_blocking *b)
+{
+    uv_stop(&b->loop);
 }
 
 struct client *client_blocking_client(struct client_blocking *b)

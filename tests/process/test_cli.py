@@ -21,7 +21,8 @@ from synod_cluster import (Cluster, Skip, run_cases, synod, wait_for, free_ports
 COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
             "cluster engine", "cluster renew", "serve", "status", "member list", "member add",
             "member remove", "member replace", "member promote", "member update", "member lead",
-            "help", "version", "completion"]
+            "watch", "lease grant", "lease revoke", "lease ttl", "lease list", "lease keep-alive",
+            "lock", "elect", "help", "version", "completion"]
 
 shared = None  # one node for the cases that only need a server
 

@@ -1,0 +1,226 @@
+/*
+ * cli_lease.c - lease grant, revoke, ttl, list, keep-alive. They print the lines that scripts
+ * expect of etcdctl.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kv/cli/cli_internal.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+#define LEASE "lease %016" PRIx64
+#define OF_A_LEASE .group = "Leases and locks", .words_min = 1, .words_max = 1, .client = true
+
+int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id)
+{
+    size_t digits = strspn(text, "0123456789abcdefABCDEF");
+    if (digits == 0 || digits > 16 || text[digits] != '\0') {
+        return cli_fail(cli, CLI_USAGE,
+                        "'%.60s' is not a lease: give its hexadecimal id, as in 'synod lease list'",
+                        text);
+    }
+    *ret_id = (int64_t) strtoull(text, NULL, 16);
+    return CLI_OK;
+}
+
+static int run_grant(struct cli *cli, const struct cli_args *args)
+{
+    struct Api__LeaseGrantRequest grant = API__LEASE_GRANT_REQUEST__INIT;
+    struct ProtobufCMessage *answer = NULL;
+    int64_t ms;
+    if (cli_parse_duration(args->words[0], &ms) != OK) {
+        return cli_fail(cli, CLI_USAGE, "'%.60s' is not a TTL: give a time like 60, 60s or 5m",
+                        args->words[0]);
+    }
+    grant.ttl = (ms + 999) / 1000;
+    int code = cli_call(cli, CLIENT_LEASE_GRANT, true, &grant.base,
+                        &api__lease_grant_response__descriptor, &answer);
+    if (answer != NULL) {
+        const struct Api__LeaseGrantResponse *lease = (void *) answer;
+        cli_print(cli, LEASE " granted with TTL(%" PRId64 "s)\n", lease->id, lease->ttl);
+    }
+    return code;
+}
+
+const struct cli_command cli_lease_grant = {
+    OF_A_LEASE,
+    .name = "lease grant",
+    .arguments = "TTL",
+    .summary = "create a lease, for keys that expire",
+    .description =
+        "Prints the id for 'synod put --lease'. The cluster deletes the lease and its keys when\n"
+        "nobody has renewed it for TTL seconds. It raises a TTL that is too short.\n",
+    .examples = "  synod lease grant 60\n"
+                "  synod put session/ada here --lease $(synod lease grant 5m | cut -d' ' -f2)\n",
+    .run = run_grant,
+};
+
+static int run_revoke(struct cli *cli, const struct cli_args *args)
+{
+    struct Api__LeaseRevokeRequest revoke = API__LEASE_REVOKE_REQUEST__INIT;
+    struct ProtobufCMessage *answer = NULL;
+    int code = cli_parse_lease(cli, args->words[0], &revoke.id);
+    if (code == CLI_OK) {
+        code = cli_call(cli, CLIENT_LEASE_REVOKE, true, &revoke.base,
+                        &api__lease_revoke_response__descriptor, &answer);
+    }
+    if (answer != NULL) {
+        cli_print(cli, LEASE " revoked\n", revoke.id);
+    }
+    return code;
+}
+
+const struct cli_command cli_lease_revoke = {
+    OF_A_LEASE,
+    .name = "lease revoke",
+    .arguments = "ID",
+    .summary = "delete a lease and its keys",
+    .description = "Deletes all its keys in one revision.\n",
+    .examples = "  synod lease revoke 1f6c0a94d2e7b305\n",
+    .run = run_revoke,
+};
+
+static const struct cli_flag keys_flag = {"keys", 0, FLAG_SWITCH, NULL, "also print its keys",
+                                          NULL};
+
+static void print_ttl(struct cli *cli, const struct Api__LeaseTimeToLiveResponse *lease, bool keys)
+{
+    if (lease->grantedttl == 0) {
+        cli_print(cli, LEASE " already expired\n", lease->id);
+        return;
+    }
+    cli_print(cli, LEASE " granted with TTL(%" PRId64 "s), remaining(%" PRId64 "s)%s", lease->id,
+              lease->grantedttl, lease->ttl, keys ? ", attached keys([" : "");
+    for (size_t i = 0; i < lease->n_keys; i++) {
+        cli_print(cli, "%s", i == 0 ? "" : " ");
+        cli_print_bytes(cli, PB_BYTES(lease->keys[i]));
+    }
+    cli_print(cli, "%s\n", keys ? "])" : "");
+}
+
+static int run_ttl(struct cli *cli, const struct cli_args *args)
+{
+    struct Api__LeaseTimeToLiveRequest ttl = API__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    struct ProtobufCMessage *answer = NULL;
+    ttl.keys = args->values[0].set;
+    int code = cli_parse_lease(cli, args->words[0], &ttl.id);
+    if (code == CLI_OK) {
+        code = cli_call(cli, CLIENT_LEASE_TTL, false, &ttl.base,
+                        &api__lease_time_to_live_response__descriptor, &answer);
+    }
+    if (answer != NULL) {
+        print_ttl(cli, (void *) answer, ttl.keys);
+    }
+    return code;
+}
+
+const struct cli_command cli_lease_ttl = {
+    OF_A_LEASE,
+    .name = "lease ttl",
+    .arguments = "ID",
+    .summary = "print how long a lease has left",
+    .description = "A lease that has ended is no error. In JSON its TTL is -1.\n",
+    .examples = "  synod lease ttl 1f6c0a94d2e7b305 --keys\n",
+    .flags = &keys_flag,
+    .flags_count = 1,
+    .run = run_ttl,
+};
+
+static int run_list(struct cli *cli, const struct cli_args *args)
+{
+    const struct Api__LeaseLeasesRequest request = API__LEASE_LEASES_REQUEST__INIT;
+    struct ProtobufCMessage *answer = NULL;
+    (void) args;
+    int code = cli_call(cli, CLIENT_LEASE_LIST, false, &request.base,
+                        &api__lease_leases_response__descriptor, &answer);
+    if (answer != NULL) {
+        const struct Api__LeaseLeasesResponse *list = (void *) answer;
+        cli_print(cli, "found %zu leases\n", list->n_leases);
+        for (size_t i = 0; i < list->n_leases; i++) {
+            cli_print(cli, "%016" PRIx64 "\n", list->leases[i]->id);
+        }
+    }
+    return code;
+}
+
+const struct cli_command cli_lease_list = {
+    .group = "Leases and locks",
+    .name = "lease list",
+    .arguments = "",
+    .summary = "print the ids of all leases",
+    .description = "Ids are hexadecimal, but decimal in JSON.\n",
+    .examples = "  synod lease list\n",
+    .client = true,
+    .run = run_list,
+};
+
+static const struct cli_flag once_flag = {"once", 0, FLAG_SWITCH, NULL, "renew once and end", NULL};
+
+/* Each renewal is a call of its own, so the client finds a node that serves. */
+static int keep_alive(struct cli *cli, const struct Api__LeaseKeepAliveRequest *renew, bool once)
+{
+    struct client_request call = {.path = CLIENT_LEASE_KEEP_ALIVE,
+                                  .timeout_ms = cli->timeout_ms,
+                                  .endpoint = CLIENT_ANY};
+    uint64_t ttl_ms = 0;
+    bool waits = false;
+    for (;;) {
+        struct client_result result = cli_try(cli, call, &renew->base);
+        const struct Api__LeaseKeepAliveResponse *lease =
+            cli_decode(cli, &result, &api__lease_keep_alive_response__descriptor);
+        if (lease == NULL && ttl_ms == 0) {
+            return cli_fail_result(cli, &result);
+        }
+        if (lease == NULL && !waits) {
+            cli_note("synod lease keep-alive: cannot renew (%s); still trying", result.text);
+        }
+        waits = lease == NULL;
+        if (waits) {
+            client_blocking_wait(cli->client, CLI_RETRY_MS, -1);
+            continue;
+        }
+        if (lease->ttl <= 0) {
+            return cli_fail(cli, CLI_REFUSED, LEASE " has expired or was revoked; grant a new one",
+                            renew->id);
+        }
+        if (cli->json) {
+            cli_print_json(cli, &lease->base);
+        } else {
+            cli_print(cli, LEASE " keepalived with TTL(%" PRId64 ")\n", lease->id, lease->ttl);
+        }
+        cli_flush(cli);
+        if (once || cli->out_failed) {
+            return CLI_OK;
+        }
+        ttl_ms = (uint64_t) lease->ttl * 1000;
+        call.timeout_ms = u64_min(cli->timeout_ms, ttl_ms / 2);
+        client_blocking_wait(cli->client, ttl_ms / 3, -1);
+    }
+}
+
+static int run_keep_alive(struct cli *cli, const struct cli_args *args)
+{
+    struct Api__LeaseKeepAliveRequest renew = API__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    int code = cli_parse_lease(cli, args->words[0], &renew.id);
+    if (code == CLI_OK) {
+        code = cli_connect(cli);
+    }
+    return code == CLI_OK ? keep_alive(cli, &renew, args->values[0].set) : code;
+}
+
+const struct cli_command cli_lease_keep_alive = {
+    OF_A_LEASE,
+    .name = "lease keep-alive",
+    .arguments = "ID",
+    .summary = "renew a lease until Ctrl-C",
+    .description =
+        "Renews after each third of the TTL, at any endpoint that serves. Exits with 1 when the\n"
+        "lease has ended.\n",
+    .examples = "  synod lease keep-alive 1f6c0a94d2e7b305\n",
+    .flags = &once_flag,
+    .flags_count = 1,
+    .run = run_keep_alive,
+};

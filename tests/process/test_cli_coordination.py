@@ -1,0 +1,318 @@
+#!/usr/bin/env python3
+"""synod watch, lease, lock and elect: with each other, with etcdctl, and while nodes fail."""
+
+import json
+import os
+import pty
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import ExitStack, contextmanager
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from commands import etcdctl, intercept, said  # noqa: E402
+from synod_cluster import (Cluster, Skip, free_ports, run_cases, synod, wait_for, PATIENCE,  # noqa: E402
+                           SYNOD, OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
+
+# Goes on after SIGTERM, and prints the pid of a grandchild that has left its process group.
+STUBBORN = ["sh", "-c", "trap 'echo TERM' TERM; (setsid sleep 99 & echo $!; wait) & wait; wait"]
+
+
+class Job:
+    """A command that runs in the background, at most as long as its cluster."""
+
+    def __init__(self, c, *args, program=SYNOD, stdout=None, at=None):
+        self.out = c.jobs.enter_context(tempfile.TemporaryFile())
+        self.process = c.jobs.enter_context(subprocess.Popen(
+            [program, "--endpoints", at or ",".join(c.endpoints), *args], stdin=subprocess.DEVNULL,
+            stdout=stdout or self.out, stderr=subprocess.PIPE))
+        c.jobs.callback(self.process.kill)
+
+    def printed(self):
+        return os.pread(self.out.fileno(), 1 << 24, 0).decode().split("\n")[:-1]
+
+    def lines(self, count):
+        wait_for(lambda: len(self.printed()) >= count, f"{count} lines of {self.process.args}")
+        return self.printed()
+
+    def ends(self, code, text="", by=None):
+        if by:
+            self.process.send_signal(by)
+        error = self.process.communicate(timeout=PATIENCE)[1].decode()
+        assert self.process.returncode == code and text in error, (self.process, error)
+
+
+@contextmanager
+def cluster(nodes=1, engine="raft"):
+    with Cluster(nodes, engine) as c, ExitStack() as c.jobs:
+        c.start()
+        yield c
+
+
+def run(c, *args):
+    return synod("--endpoints", ",".join(c.endpoints), *args)
+
+
+def answer(c, *args):
+    return json.loads(run(c, "-w", "json", *args).stdout)
+
+
+def wait_queue(c, name, count):
+    wait_for(lambda: answer(c, "get", "--prefix", name).get("count", 0) == count, f"{count} keys")
+
+
+def wait_watchers(node, count):
+    wait_for(lambda: node.metric("etcd_debugging_mvcc_watcher_total") >= count, "the watchers")
+
+
+def relayed(c, *args, spare=""):
+    """A job that reaches node 1 through forward(); gives it and the two sockets."""
+    client, job = c.jobs.enter_context(intercept(lambda at: Job(c, *args, at=f"{at},{spare}")))
+    server = c.jobs.enter_context(socket.create_connection((c[1].host, c[1].client_port)))
+    return job.result(), client, server
+
+
+def forward(client, server, word):
+    """Passes bytes both ways, up to the client's next request with this word."""
+    while True:
+        source = select.select([client, server], [], [], PATIENCE)[0][0]
+        data = source.recv(65536)
+        assert data
+        (server if source is client else client).sendall(data)
+        if source is client and word in data:
+            return
+
+
+def alive(pid):
+    return os.path.exists(f"/proc/{pid}")
+
+
+def test_wrong_usage_and_no_server():
+    said(synod("put", "k", "v", "--lease", "0x1"), USAGE, "hexadecimal")
+    said(synod("lease", "grant", "soon"), USAGE, "not a TTL")
+    said(synod("lease", "timetolive", "1"), USAGE, "lease ttl")
+    said(synod("lock", ""), USAGE, "empty")
+    said(synod("elect", "e"), USAGE, "--listen")
+    for words in ("watch k", "lock l", "elect e v", "elect -l e", "lease keep-alive 1"):
+        said(synod(*words.split(), "--endpoints", "127.0.0.1:1"), UNREACHABLE)
+
+
+def test_watch_prints_events_until_compacted_or_unread():
+    with cluster() as c:
+        for words in ("put a 1", "put a 2", "put b 3", "del a"):
+            run(c, *words.split())
+        assert Job(c, "watch", "a", "b", "--rev", "3", "--prev-kv").lines(10) == [
+            "PUT", "a", "1", "a", "2", "DELETE", "a", "2", "a", ""]
+        first = json.loads(Job(c, "watch", "b", "--rev", "1", "-w", "json").lines(1)[0])
+        assert first["Events"][0]["kv"]["mod_revision"] == 4, first
+        said(run(c, "watch", "b", "a"), REFUSED, "range is empty")
+        run(c, "compact", 4)
+        said(run(c, "watch", "a", "--rev", 2), REFUSED, "revision 2 has been compacted", "--rev 4")
+        piped = Job(c, "watch", "b", "--rev", "4", stdout=subprocess.PIPE).process
+        assert piped.stdout.readline() == b"PUT\n"
+        piped.stdout.close()
+        assert piped.wait(PATIENCE) == LOCAL
+
+
+def test_watch_of_a_quiet_key_resumes_after_a_compaction():
+    with cluster() as c:
+        job, client, server = relayed(c, "watch", "quiet", "--rev", "1", spare=c[1].endpoint)
+        forward(client, server, b"quiet")
+        c.put("other", "1")
+        c.put("other", "2")
+        for _ in range(2):  # it asks for the progress between two checks
+            forward(client, server, b"health")
+        said(run(c, "compact", 3), OK)
+        c.put("quiet", "v")
+        client.close()
+        assert job.lines(3) == ["PUT", "quiet", "v"]
+
+
+def test_watch_exec_gets_each_event():
+    with cluster() as c:
+        for value in ("$(x) y", "a\0b", "v" * 200_000):
+            c.put("k", value)
+        run(c, "del", "k")
+        r = run(c, "watch", "k", "--rev", 1, "--exec",
+                'echo "$SYNOD_WATCH_REVISION $SYNOD_WATCH_KEY ${SYNOD_WATCH_VALUE-unset} $(wc -c)" >&2;'
+                "test $SYNOD_WATCH_EVENT_TYPE = PUT")
+        *events, last = r.stderr.decode().splitlines()
+        assert events == ["2 k $(x) y 6", "3 k unset 3", "4 k unset 200000", "5 k  0"], events
+        assert r.returncode == LOCAL and "--rev 5" in last, last
+
+
+def test_lease_commands():
+    with cluster() as c:
+        kept, left = (said(run(c, "lease", "grant", ttl), OK).split()[1] for ttl in (2, 3))
+        keeper = Job(c, "lease", "keep-alive", kept, "-w", "json")
+        said(run(c, "put", "k/kept", "v", "--lease", kept), OK)
+        said(run(c, "put", "k/left", "v", "--lease", left), OK)
+        wait_queue(c, "k/left", 0)
+        assert json.loads(keeper.lines(2)[1])["TTL"] == 2
+        assert run(c, "lease", "list").stdout.decode() == f"found 1 leases\n{kept}\n"
+        said(run(c, "lease", "ttl", left), OK, f"lease {left} already expired")
+        said(run(c, "lease", "ttl", kept, "--keys"), OK, "TTL(2s)", "attached keys([k/kept])")
+        said(run(c, "lease", "revoke", kept), OK, "revoked")
+        keeper.ends(REFUSED, "expired or was revoked")
+        said(run(c, "lease", "revoke", kept), REFUSED, "lease not found")
+
+
+def test_lock_runs_one_command_at_a_time_and_passes_its_status():
+    with cluster() as c:
+        script = 'echo $SYNOD_LOCK_REV >> $0; sleep 0.02; echo $ETCD_LOCK_REV >> $0; exit 42'
+        for job in [Job(c, "lock", "l", "--", "sh", "-c", script, c.dir + "/f") for _ in range(8)]:
+            job.ends(42)
+        with open(c.dir + "/f") as f:
+            tokens = [int(line) for line in f]
+        assert tokens == sorted(tokens) and len(set(tokens)) == 8, tokens
+        said(run(c, "lock", "l", "no-such-program"), 127, "cannot run 'no-such-program'")
+        assert "leases" not in answer(c, "lease", "list")
+
+
+def test_lock_is_released_on_signals():
+    with cluster() as c:
+        holder = Job(c, "lock", "l", "--ttl", "1h", "-w", "json")
+        assert json.loads(holder.lines(1)[0])["header"]["revision"] == 2
+        quitter = Job(c, "lock", "l", "--ttl", "1h")
+        heir = Job(c, "lock", "l", "--ttl", "1h", "--", "sh", "-c", "sleep 99 & echo $!; wait")
+        wait_queue(c, "l/", 3)
+        quitter.ends(128 + signal.SIGTERM, by=signal.SIGTERM)
+        holder.ends(OK, by=signal.SIGTERM)
+        pid, = heir.lines(1)
+        heir.ends(128 + signal.SIGTERM, by=signal.SIGTERM)
+        assert not alive(pid) and "leases" not in answer(c, "lease", "list")
+
+
+def test_lock_leaves_the_terminal_to_its_command():
+    with cluster() as c:
+        pid, terminal = pty.fork()
+        if pid == 0:
+            signal.signal(signal.SIGINT, signal.SIG_DFL)
+            os.execv(SYNOD, [SYNOD, "lock", "l", "--endpoints", c[1].endpoint, "--", "sh", "-c",
+                             "trap 'exit 9' INT; read x; echo got $x; while :; do :; done"])
+        with open(terminal, "r+b", buffering=0) as f:
+            f.write(b"it\n")
+            assert b"got it\r\n" in f
+            f.write(b"\x03")
+            assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9
+
+
+def test_lock_stops_its_command_before_the_next_holder_begins():
+    with cluster() as c:
+        killed, frozen, robbed = jobs = [Job(c, "lock", name, "--ttl", "3", "--", *STUBBORN)
+                                         for name in "abc"]
+        pids = [job.lines(1)[0] for job in jobs]
+        killed.ends(-signal.SIGKILL, by=signal.SIGKILL)
+        assert killed.printed() == pids[:1] and not alive(pids[0])
+        frozen.process.send_signal(signal.SIGSTOP)
+        run(c, "del", "--prefix", "c/")
+        assert run(c, "lock", "b", "--", "test", "!", "-e", f"/proc/{pids[1]}").returncode == OK
+        frozen.ends(TIMED_OUT, "could not renew", by=signal.SIGCONT)
+        robbed.ends(REFUSED, "deleted its key")
+        assert robbed.printed()[1:] == ["TERM"] and not alive(pids[2])
+
+
+def test_lock_counts_from_the_sending_of_a_keep_alive():
+    with cluster() as c:
+        job, client, server = relayed(c, "lock", "late", "--ttl", "3", "--", *STUBBORN)
+        for _ in range(5):  # it reads its key after each keep-alive: this takes the whole TTL
+            forward(client, server, b"late/")
+        pid, = job.lines(1)
+        forward(client, server, b"")  # the next keep-alive
+        time.sleep(1.2)  # the fault: a slow answer, and then none
+        client.sendall(server.recv(65536))
+        assert run(c, "lock", "late", "--", "test", "!", "-e", f"/proc/{pid}").returncode == OK
+
+
+def test_holders_give_up_without_a_cluster():
+    with cluster() as c:
+        jobs = [Job(c, "lock", "l", "--ttl", "2", "--", *STUBBORN),
+                Job(c, "elect", "e", "v", "--ttl", "2", "--timeout", "1h")]
+        pid, _ = [job.lines(1)[0] for job in jobs]
+        c[1].pause()
+        for job in jobs:
+            job.ends(TIMED_OUT, "could not renew")
+        assert not alive(pid)
+
+
+def test_etcdctl_shares_watches_leases_locks_and_elections():
+    if not shutil.which("etcdctl"):
+        raise Skip("etcdctl is not there")
+    with cluster() as c:
+        lease = etcdctl(c, "lease", "grant", "600").split()[1]
+        run(c, "put", "k", "v", "--lease", lease)
+        for words in (["list"], ["keep-alive", "--once", lease]):
+            assert run(c, "lease", *words).stdout.decode() == etcdctl(c, "lease", *words)
+        etcdctl(c, "lease", "revoke", lease)
+        watch = ["watch", "k", "--rev", "1", "--prev-kv"]
+        assert Job(c, *watch).lines(8) == Job(c, *watch, program="etcdctl").lines(8)
+        for words in (["lock", "l"], ["elect", "e", "v"]):
+            queue = []
+            for program in (SYNOD, "etcdctl", SYNOD):
+                queue.append(Job(c, *words, program=program))
+                wait_queue(c, words[1], len(queue))
+            while queue:
+                first = queue.pop(0)
+                for program in (SYNOD, "etcdctl"):
+                    leader = Job(c, "elect", "-l", words[1], program=program).lines(1)[0]
+                    assert leader == first.lines(1)[0]
+                assert not any(job.printed() for job in queue)
+                first.ends(OK, by=signal.SIGTERM)
+
+
+def candidates(c):
+    return set(c.cli("get", "e/", "--prefix", "--keys-only", node=2).stdout.split())
+
+
+def outlast(engine, fault):
+    """All commands begin at node 1, which then fails."""
+    with cluster(3, engine) as c:
+        busy, quiet = Job(c, "watch", "k", "--prefix"), Job(c, "watch", "k2")
+        wait_watchers(c[1], 2)
+        leader, listener = Job(c, "elect", "e", "first"), Job(c, "elect", "e", "--listen")
+        leader.lines(2), listener.lines(2)
+        heir = Job(c, "elect", "e", "second")
+        holder = Job(c, "lock", "l", "--", *STUBBORN)
+        wait_queue(c, "e/", 2)
+        c.put("k1", "1")
+        busy.lines(3), holder.lines(1)
+        before = candidates(c)
+        fault(c)
+        c.put("k2", "2", node=2)
+        assert quiet.lines(3) == ["PUT", "k2", "2"]
+        assert busy.lines(6) == ["PUT", "k1", "1", "PUT", "k2", "2"]
+        wait_for(lambda: candidates(c) - before, "the heir to queue with a new lease")
+        assert not heir.printed()
+        leader.ends(OK, by=signal.SIGTERM)
+        assert listener.lines(4) == leader.lines(2) + heir.lines(2)
+        Job(c, "lease", "keep-alive", heir.printed()[0][2:], "--once").ends(OK)
+        assert alive(*holder.printed())
+
+
+def cut_off(c):
+    """Nodes 2 and 3 move to ports that node 1 does not know, and look for it in the wrong place."""
+    for node, port in zip(c.nodes.values(), free_ports(3)):
+        node.peer_port = port
+    c.write_config()
+    c.restart(2, 3)
+
+
+def test_commands_outlast_a_killed_node():
+    outlast("raft", lambda c: c.kill(1))
+
+
+def test_commands_outlast_a_frozen_node():
+    outlast("multipaxos", lambda c: c[1].pause())
+
+
+def test_commands_outlast_a_node_that_is_cut_off():
+    outlast("paxos", cut_off)
+
+
+run_cases(globals())
