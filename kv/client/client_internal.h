@@ -83,6 +83,7 @@ struct client_server {
     struct list waiting; /* of calls */
     uint8_t kind;        /* enum client_server_kind, of this connection */
     bool probing;
+    bool silent;                    /* a call has timed out there, and no message has come since */
     uint32_t failures;              /* to connect, in a row */
     char reason[CLIENT_REASON_MAX]; /* why the last connection ended */
     struct timer retry;             /* set: no attempt to connect before it fires */

@@ -284,7 +284,7 @@ static int32_t pick(const struct client_op *op)
         if ((op->tried & client_bit(e)) != 0) {
             continue;
         }
-        if (client_conn_grpc(c->servers[e].conn) != NULL) {
+        if (client_conn_grpc(c->servers[e].conn) != NULL && !c->servers[e].silent) {
             return e;
         }
         if (first < 0) {

@@ -125,9 +125,13 @@ void client_on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
 {
     struct client_op *op = grpc_call_user(g, id);
     (void) ctx;
-    if (op != NULL && op->request.on_message != NULL) {
+    if (op == NULL) {
+        return;
+    }
+    op->client->servers[op->endpoint].silent = false;
+    if (op->request.on_message != NULL) {
         stream_answered(op, message);
-    } else if (op != NULL && op->result.message == NULL) {
+    } else if (op->result.message == NULL) {
         op->result.message = blob_ref(message);
     }
 }
@@ -215,6 +219,10 @@ void client_op_timed_out(struct client_op *op)
         /* The last try stands last: the result names its endpoint. A longer text is cut. */
         (void) snprintf(op->text, CLIENT_TEXT_MAX, "an earlier try: %.400s; the last: no answer",
                         before);
+    }
+    if (op->state == OP_SENT && op->client->options.retry) {
+        op->client->servers[op->endpoint].silent = true;
+        prefer_next(&op->client->servers[op->endpoint]);
     }
     if (op->state == OP_SENT) {
         op->result.status = GRPC_DEADLINE_EXCEEDED;

@@ -278,6 +278,7 @@ TEST(test_client_write_to_hanging_etcd_is_unknown)
     assert_int_equal(results[1].r.outcome, CLIENT_TIMED_OUT);
     assert_true(results[1].r.unknown);
     assert_int_equal(fake_etcd_calls(servers[1]), 0);
+    assert_int_equal(call(true)->endpoint, 1); /* the next write does not hang there, too */
 }
 
 /* A node that is stopped does not say what it is either; the next one does. */
