@@ -86,9 +86,6 @@ static void fire(struct timer *t)
     case OP_SENT:
         client_op_attempt_timed_out(op);
         return;
-    case OP_STREAMING:
-        client_op_silent(op);
-        return;
     case OP_WAITING: /* for the kind of the server */
         list_remove(&op->node);
         op->tried |= client_bit(op->endpoint);

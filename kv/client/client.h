@@ -110,8 +110,6 @@ struct client_request {
     int32_t endpoint;     /* CLIENT_ANY, or only this one */
     bool needs_leader;    /* `hasleader`: a node without a leader refuses or ends the call */
     bool half_close;      /* of a stream: `message` is the only one to send */
-    uint64_t silence_ms;  /* of a stream: so long after its last answer, the client closes the
-                             connection with all calls on it; 0: never */
     /* Each answer of a stream, in order, from the loop, before on_done. NULL: not a stream. */
     void (*on_message)(void *ctx, const struct client_result *result);
     void (*on_done)(void *ctx, const struct client_result *result);

@@ -208,11 +208,6 @@ static void go_down(struct client_conn *c, const char *format, const char *detai
     c->options.on_down(c->options.ctx, was_up, reason);
 }
 
-void client_conn_drop(struct client_conn *c, const char *reason)
-{
-    go_down(c, "%s", reason);
-}
-
 /* ---- Bytes ---- */
 
 static void socket_flush(struct conn_socket *s);

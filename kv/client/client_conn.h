@@ -39,9 +39,6 @@ MUST_USE int client_conn_new(const struct client_conn_options *options,
 /* Begins to connect; on_up or on_down follow from the loop. Does nothing unless idle. */
 void client_conn_connect(struct client_conn *c);
 
-/* Closes the socket as if it broke: on_down comes from in here, with `reason`. */
-void client_conn_drop(struct client_conn *c, const char *reason);
-
 /* Where new calls go; NULL when it is not up. */
 struct grpc *client_conn_grpc(const struct client_conn *c);
 

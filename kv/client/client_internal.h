@@ -61,7 +61,7 @@ struct client_op {
     uint32_t grpc_call;
     uint64_t deadline_us;
     struct timer timer; /* the deadline */
-    struct timer step;  /* ends an attempt, a pause or a stream's silence */
+    struct timer step;  /* the attempt's, or the pause's */
     struct client_session *session;
 
     struct client_result result;
@@ -152,7 +152,6 @@ uint64_t client_backoff_us(struct client *c, uint32_t failures);
 
 /* Timers. */
 void client_op_attempt_timed_out(struct client_op *op);
-void client_op_silent(struct client_op *op);
 void client_op_timed_out(struct client_op *op);
 
 /* Callbacks of connections; ctx is a struct client_server. */

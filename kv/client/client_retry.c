@@ -116,9 +116,6 @@ static void stream_answered(struct client_op *op, struct blob *message)
     op->state = OP_STREAMING;
     timer_clear(&c->wheel, &op->timer);
     timer_clear(&c->wheel, &op->step);
-    if (op->request.silence_ms > 0) {
-        client_timer(c, &op->step, op->request.silence_ms * 1000);
-    }
 }
 
 void client_on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
@@ -188,18 +185,6 @@ void client_op_attempt_timed_out(struct client_op *op)
     client_op_text(op, bytes_str("no answer"));
     op->result.status = GRPC_DEADLINE_EXCEEDED;
     attempt_failed(op, false);
-}
-
-void client_op_silent(struct client_op *op)
-{
-    struct client_conn *conn = op->client->servers[op->endpoint].conn;
-    bool current = client_conn_grpc(conn) == op->grpc;
-    client_op_text(op, bytes_str("no answer"));
-    op->result.status = GRPC_DEADLINE_EXCEEDED;
-    client_op_finish(op, CLIENT_TIMED_OUT, false);
-    if (current) {
-        client_conn_drop(conn, op->text); /* or the next call would prefer it, as it is up */
-    }
 }
 
 void client_op_timed_out(struct client_op *op)

@@ -638,18 +638,6 @@ TEST(test_client_stream_ends_after_its_answers)
     assert_false(results[1].done);
 }
 
-TEST(test_client_leaves_the_server_of_a_silent_stream)
-{
-    start_servers(2, true);
-    start_client();
-    (void) open_stream((struct client_request){.on_message = on_echo, .silence_ms = ATTEMPT_MS});
-    run_until_echoed(1);
-    pass(ATTEMPT_MS);
-    run();
-    assert_int_equal(results[0].r.outcome, CLIENT_TIMED_OUT);
-    assert_int_equal(call(false)->endpoint, 1);
-}
-
 TEST(test_client_blocking_calls_several_at_once)
 {
     struct client_options options;
