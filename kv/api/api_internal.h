@@ -201,9 +201,11 @@ void api_watchers_end(struct api_call *call); /* now, with their unread response
 MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
                       const struct ProtobufCMessage *response);
 
-/* Adds encoded fields to the message just given to api_send. They are borrowed until the next
- * `pull` or the `release`, and copied only as the client reads. Errors: ERR_LIMIT (2 GiB). */
-MUST_USE int api_send_shared(struct api_call *call, struct blob *const *fields, uint32_t count);
+/* The same for encoded fields: `own` is copied now, `shared` behind it only as the client reads.
+ * Those are borrowed until the next `pull` or the `release`. Errors: ERR_LIMIT (also 2 GiB in all).
+ */
+MUST_USE int api_send_encoded(struct api_call *call, struct bytes own, struct blob *const *shared,
+                              uint32_t shared_count);
 
 /* For api.c. Errors: ERR_STOPPED, ERR_TOO_MANY_REQUESTS (streams_max). */
 MUST_USE int api_stream_begin(struct api_call *call);

@@ -103,38 +103,36 @@ void api_watchers_end(struct api_call *call)
 int api_send(struct api_call *call, struct Api__ResponseHeader *header,
              const struct ProtobufCMessage *response)
 {
-    static const uint8_t prefix[GRPC_PREFIX_SIZE];
+    struct api *a = call->api;
+    api_header(a, header);
+    buf_clear(&a->out);
+    int err = pb_pack(response, &a->out);
+    return err != OK ? err : api_send_encoded(call, buf_bytes(&a->out), NULL, 0);
+}
+
+int api_send_encoded(struct api_call *call, struct bytes own, struct blob *const *shared,
+                     uint32_t shared_count)
+{
     struct api_stream *s = call->stream;
+    uint64_t size = own.size;
+    for (uint32_t i = 0; i < shared_count; i++) {
+        size += shared[i]->size;
+    }
+    uint8_t prefix[GRPC_PREFIX_SIZE] = {0};
+    enc_put_be32(prefix + 1, (uint32_t) size);
     size_t cap = s->own.cap;
-    api_header(call->api, header);
     buf_clear(&s->own);
-    int err = buf_append(&s->own, prefix, sizeof prefix);
+    int err = size > INT32_MAX ? ERR_LIMIT : buf_append(&s->own, prefix, sizeof prefix);
     if (err == OK) {
-        err = pb_pack(response, &s->own);
+        err = buf_append_bytes(&s->own, own);
     }
     call->connection->requests += s->own.cap - cap;
     if (err == OK) {
-        enc_put_be32(s->own.data + 1, (uint32_t) (s->own.size - sizeof prefix));
         s->piece = buf_bytes(&s->own);
+        s->shared = shared;
+        s->shared_count = shared_count;
     }
     return err;
-}
-
-int api_send_shared(struct api_call *call, struct blob *const *fields, uint32_t count)
-{
-    struct api_stream *s = call->stream;
-    uint64_t size = s->own.size - GRPC_PREFIX_SIZE;
-    for (uint32_t i = 0; i < count; i++) {
-        size += fields[i]->size;
-    }
-    if (size > INT32_MAX) {
-        s->piece.size = 0;
-        return ERR_LIMIT;
-    }
-    enc_put_be32(s->own.data + 1, (uint32_t) size);
-    s->shared = fields;
-    s->shared_count = count;
-    return OK;
 }
 
 static bool half_sent(const struct api_stream *s)

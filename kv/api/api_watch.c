@@ -3,6 +3,7 @@
  *
  * A client that has sent its last request keeps getting events, as in etcd.
  */
+#include "base/enc.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
 #include "kv/watch/watch.h"
@@ -41,11 +42,40 @@ static const char *cancel_reason(int refusal)
     }
 }
 
+/* Writes a varint field, unless it is zero; returns its end. */
+static uint8_t *put_field(uint8_t *at, uint8_t number, uint64_t value)
+{
+    if (value == 0) {
+        return at;
+    }
+    *at++ = (uint8_t) (number << 3);
+    return at + enc_put_varint(at, value);
+}
+
+/* Encoded by hand, with the numbers of rpc.proto: protobuf-c took an eighth of an event's cost. */
+static int send_events(struct api_call *call, const struct watch_response *r)
+{
+    enum { HEADER_TAG = 1 << 3 | 2, WATCH_ID = 2, FRAGMENT = 7 };
+    enum { CLUSTER_ID = 1, MEMBER_ID, REVISION, RAFT_TERM };
+    uint8_t own[2 + 6 * (1 + ENC_VARINT_MAX)] = {HEADER_TAG};
+    uint8_t *at = put_field(own + 2, CLUSTER_ID, call->api->cluster_id);
+    at = put_field(at, MEMBER_ID, call->api->self);
+    at = put_field(at, REVISION, (uint64_t) r->revision);
+    at = put_field(at, RAFT_TERM, call->api->epoch);
+    own[1] = (uint8_t) (at - own - 2);
+    at = put_field(at, WATCH_ID, (uint64_t) r->id);
+    at = put_field(at, FRAGMENT, r->fragment);
+    return api_send_encoded(call, bytes_of(own, (size_t) (at - own)), r->events, r->events_count);
+}
+
 static int watch_pull(struct api_call *call)
 {
     struct watch_response next;
     if (!watch_stream_next(api_watchers(call), &next)) {
         return ERR_AGAIN;
+    }
+    if (next.events_count > 0) {
+        return send_events(call, &next);
     }
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
     Api__WatchResponse response = API__WATCH_RESPONSE__INIT;
@@ -54,11 +84,9 @@ static int watch_pull(struct api_call *call)
     response.watch_id = next.id;
     response.created = next.created;
     response.canceled = next.canceled;
-    response.fragment = next.fragment;
     response.compact_revision = next.compact_revision;
     response.cancel_reason = PB_TEXT(cancel_reason(next.refusal));
-    int err = api_send(call, &header, &response.base);
-    return err != OK ? err : api_send_shared(call, next.events, next.events_count);
+    return api_send(call, &header, &response.base);
 }
 
 static const struct api_stream_ops watch_ops = {.requests = true, .pull = watch_pull};

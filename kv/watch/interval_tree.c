@@ -89,6 +89,7 @@ static struct interval *leftmost(struct interval *i, struct bytes key)
     struct interval *found = NULL;
     for (; i != NULL && interval_ends_after(i->highest, key); i = i->child[LEFT]) {
         found = i;
+        __builtin_prefetch(i->child[RIGHT]); /* a walk waits for memory, and little else */
     }
     return found;
 }

@@ -57,6 +57,7 @@ struct watcher {
     int64_t created_at; /* revision; 0 until it has joined once */
     int64_t compact_revision;
     struct slice *queue; /* each with a reference */
+    struct slice single; /* is the queue while one is enough, as for most watchers */
     uint32_t queue_head, queue_count, queue_capacity;
     int refusal;
     bool no_put, no_delete, prev_kv, fragment, progress_notify; /* as asked */

@@ -42,12 +42,26 @@ void series_unref(struct series *series)
     }
 }
 
+static void queue_push(struct watcher *w, struct slice slice)
+{
+    if (w->queue == NULL) {
+        w->queue = &w->single;
+        w->queue_capacity = 1;
+    } else if (w->queue == &w->single) {
+        w->queue = xmemdup(&w->single, sizeof w->single);
+    }
+    ARRAY_GROW(w->queue, w->queue_count, w->queue_capacity);
+    w->queue[w->queue_count++] = slice;
+}
+
 static void queue_clear(struct watcher *w)
 {
     for (uint32_t i = w->queue_head; i < w->queue_count; i++) {
         series_unref(w->queue[i].series);
     }
-    free(w->queue);
+    if (w->queue != &w->single) {
+        free(w->queue);
+    }
     w->queue = NULL;
     w->queue_head = w->queue_count = w->queue_capacity = 0;
 }
@@ -77,8 +91,7 @@ void watcher_offer(struct watcher *w, struct slice slice)
     stream->bytes += bytes;
     hub->bytes += bytes;
     slice.series->refs++;
-    ARRAY_GROW(w->queue, w->queue_count, w->queue_capacity);
-    w->queue[w->queue_count++] = slice;
+    queue_push(w, slice);
     w->active = true;
     watcher_ready(w);
 }

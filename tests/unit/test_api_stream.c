@@ -97,6 +97,22 @@ TEST(test_api_watch_outlives_half_close_and_request_timeout)
     assert_int_equal(watch_hub_figures(replica_watch_hub(node.replica)).watchers, 0);
 }
 
+TEST(test_api_watch_events_come_with_all_fields)
+{
+    node.options.watch.fragment_bytes = 1;
+    front_start();
+    struct front_call *w = front_open(CLIENT_WATCH);
+    front_send(w, API_WATCH("a", API_TO("c"), .watch_id = -5, .fragment = true));
+    const Api__ResponseHeader *created = take(w)->header;
+    front_unary(CLIENT_TXN, API_TXN(API_THEN(API_OP(API_PUT("a", "")), API_OP(API_PUT("b", "")))));
+    const Api__WatchResponse *r = take(w);
+    assert_int_equal(r->header->cluster_id, created->cluster_id);
+    assert_int_equal(r->header->raft_term, created->raft_term);
+    assert_int_equal(r->watch_id, -5);
+    assert_true(r->fragment);
+    assert_false(take(w)->fragment);
+}
+
 TEST(test_api_watch_refusals_have_the_texts_of_etcd)
 {
     node.options.watch.watchers_max = 2;
