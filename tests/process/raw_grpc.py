@@ -57,6 +57,7 @@ class Caller:
         self.socket.sendall(HELLO)
         self._stream = -1
         self._buffered = b""
+        self.payload = b""
         while self.frame()[:2] != (SETTINGS, 0):
             pass
         self.socket.sendall(frame(SETTINGS, 1, 0))  # now its windows are as large as it said
@@ -68,11 +69,12 @@ class Caller:
         self.socket.close()
 
     def frame(self):
-        """The next frame from the server: kind, flags, stream."""
+        """The next frame from the server: kind, flags, stream. Its bytes are in `payload`."""
         while True:
             size = int.from_bytes(self._buffered[:3], "big")
             if len(self._buffered) >= 9 + size:
                 head = struct.unpack(">BBI", self._buffered[3:9])
+                self.payload = self._buffered[9:9 + size]
                 self._buffered = self._buffered[9 + size:]
                 return head
             more = self.socket.recv(65536)

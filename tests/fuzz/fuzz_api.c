@@ -1,0 +1,111 @@
+/*
+ * fuzz_api.c - a client that opens streams, sends anything on them, stops reading and breaks them
+ * off at any moment, while the node writes, loses its leader and stops. The input is a program.
+ *
+ * Every answer must decode, the loop must come to rest, and nothing may be left behind.
+ */
+#include "tests/fuzz/fuzz.h"
+
+#include "kv/client/client.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
+#include "tests/support/test_api.h"
+
+enum { STEPS_MAX = 64, SLOTS = 4 };
+
+static const struct {
+    const char *path;
+    const ProtobufCMessageDescriptor *answer;
+} slots[SLOTS] = {
+    {CLIENT_WATCH, &api__watch_response__descriptor},
+    {CLIENT_WATCH, &api__watch_response__descriptor},
+    {CLIENT_LEASE_KEEP_ALIVE, &api__lease_keep_alive_response__descriptor},
+    {CLIENT_LEASE_KEEP_ALIVE, &api__lease_keep_alive_response__descriptor},
+};
+
+static void send_request(struct front_call *call, uint8_t slot, uint8_t n)
+{
+    if (slot >= 2) {
+        front_send(call, API_KEEP_ALIVE(n % 4));
+    } else if (n < 200) {
+        front_send(call, API_WATCH("a", .start_revision = n % 7 - 1, .watch_id = n % 3,
+                                   .prev_kv = n & 1, .fragment = n & 2));
+    } else {
+        front_send(call, n < 240 ? API_WATCH_CANCEL(n % 3) : API_WATCH_PROGRESS);
+    }
+}
+
+static void step(struct fuzz_input *in, struct front_call **calls)
+{
+    static const uint8_t zeros[70000];
+    uint8_t op = fuzz_next(in);
+    uint8_t n = fuzz_next(in);
+    uint8_t slot = op % SLOTS;
+    if (calls[slot] == NULL || calls[slot]->status != FRONT_OPEN) {
+        front.timeout_us = n & 1 ? UINT64_MAX : n * UINT64_C(10000);
+        front.metadata = (struct grpc_metadata){bytes_str("hasleader"), bytes_of("true", n & 4)};
+        calls[slot] = front_open(slots[slot].path);
+    }
+    struct front_call *call = calls[slot];
+    switch (op / SLOTS % 16) {
+    case 0:
+        grpc_cancel(front.client, call->id);
+        calls[slot] = NULL;
+        break;
+    case 1: /* any bytes, and perhaps a half-close */
+    {
+        struct blob *any = blob_copy(bytes_of(in->at, u64_min(in->left, n / 8)));
+        ERR_IGNORE(grpc_call_send(front.client, call->id, any, n & 1)); /* it may be closed */
+        blob_unref(any);
+        break;
+    }
+    case 2:
+        grpc_hold(front.client, call->id, n & 3);
+        break;
+    case 3:
+    case 4:
+        front_unary(CLIENT_PUT,
+                    API_PUT("a", bytes_of(zeros, n > 220 ? sizeof zeros : n), .lease = n == 1));
+        break;
+    case 5:
+        front_unary(CLIENT_COMPACT, API_COMPACT(n % 8));
+        front_unary(CLIENT_LEASE_GRANT, API_GRANT(n % 4, 2));
+        break;
+    case 6:
+        node.now_us += n * UINT64_C(10000);
+        break;
+    case 7:
+        node_lead(n & 3 ? NODE_SELF : 0);
+        front.stalled = n < 64;
+        if (n > 240) {
+            api_shutdown(front.api);
+        }
+        break;
+    default:
+        send_request(call, slot, n);
+    }
+    if (op < 192) {
+        front_turn();
+    }
+    while (front_take(call, slots[slot].answer) != NULL) {
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct fuzz_input in = {data, size};
+    struct front_call *calls[SLOTS] = {0};
+    front_make(1);
+    front.options.renewals_max = 3;
+    node.options.watch.stream_bytes_max = 4096;
+    front_start();
+    for (uint32_t i = 0; i < STEPS_MAX && in.left > 0 && node.engine.proposed_count < NODE_MAX / 2;
+         i++) {
+        step(&in, calls);
+    }
+    if (size % 2 == 0) {
+        front_settle();
+    }
+    front_end();
+    return 0;
+}

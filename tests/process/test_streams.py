@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+"""Streams on real sockets: clients that do not read, a node that stops, a cluster without quorum."""
+
+from raw_grpc import DATA, END_HEADERS, HEADERS, OPEN_WINDOWS, Caller, frame, headers, message
+from synod_cluster import Cluster, run_cases, synod, wait_for
+
+MB = 1000 * 1000
+HAS_LEADER = b"\0\x09hasleader\x04true"
+
+
+def watch(node, metadata=b""):
+    """A connection with a watcher of the key "a"."""
+    c = Caller(node.client_port)
+    c.socket.sendall(OPEN_WINDOWS +
+                     frame(HEADERS, END_HEADERS, 1, headers("/etcdserverpb.Watch/Watch") + metadata))
+    while c.frame()[0] != HEADERS:  # some clients send nothing before
+        pass
+    c.socket.sendall(frame(DATA, 0, 1, message(b"\x0a\x03\x0a\x01a")))
+    assert answer(c)
+    return c
+
+
+def answer(c):
+    """The bytes of the stream's next frame; None at its end."""
+    while True:
+        kind, _, stream = c.frame()
+        if stream == 1:
+            return c.payload if kind == DATA else None
+
+
+def test_clients_that_do_not_read_stay_connected_and_hold_up_no_stop():
+    limits = {"clients_bytes_max": "4MiB", "response_bytes_max": "2MiB"}
+    with Cluster(nodes=1, sections={"limits": limits}) as c:
+        c.start()
+        deaf = [watch(c[1]) for _ in range(20)]
+        for _ in range(12):
+            c.put("a", b"\xfe" * MB)
+        wait_for(lambda: c[1].metric("etcd_debugging_mvcc_slow_watcher_total") == 20, "full sockets")
+        assert c[1].metric("synod_connections_greedy_total") == 0
+        got = 0
+        while got < 12 * MB:
+            got += answer(deaf[0]).count(b"\xfe")
+        assert c[1].stop() == 0
+        assert "grace_ms is over" not in c[1].log()
+        while answer(deaf[0]) is not None:
+            pass
+
+
+def test_hasleader_outlasts_changes_of_the_engine_but_not_the_quorum():
+    with Cluster(nodes=3) as c:
+        c.start()
+        w = watch(c[1], HAS_LEADER)
+        for engine in ("multipaxos", "paxos"):
+            assert synod("cluster", "engine", engine, "--endpoints", c[1].endpoint).returncode == 0
+            c.put("a", engine)
+            assert engine.encode() in answer(w)
+        watch(c[1], HAS_LEADER)  # Basic Paxos has no leader: a quorum counts
+        c.kill(2, 3)
+        assert answer(w) is None
+
+
+run_cases(globals())
