@@ -4,6 +4,7 @@
  */
 #include "kv/bench/bench_load.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,12 +15,11 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "kv/bench/bench_watch.h"
 #include "kv/client/client.h"
 #include "net/grpc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
-
-enum { KEY_SIZE_MAX = 1024 };
 
 /* One call under way at most. */
 struct caller {
@@ -61,16 +61,23 @@ static uint64_t now_us(void)
     return uv_hrtime() / 1000;
 }
 
+void bench_key(const struct bench_options *options, uint64_t number, uint8_t *ret_key)
+{
+    memset(ret_key, '0', options->key_size);
+    ret_key[0] = 'k';
+    for (uint32_t i = options->key_size; i > 0 && number > 0; i--) {
+        ret_key[i - 1] = (uint8_t) ('0' + number % 10);
+        number /= 10;
+    }
+}
+
 /* The next call's request: the template with its key. */
 static struct blob *make_request(struct load *l)
 {
     const struct bench_options *o = l->options;
     uint64_t key = o->sequential ? l->begun % o->key_space : rng_below(&l->rng, o->key_space);
     struct blob *blob = blob_copy(buf_bytes(&l->request));
-    for (uint32_t i = o->key_size; i > 0 && key > 0; i--) {
-        blob->data[l->key_offset + i - 1] = (uint8_t) ('0' + key % 10);
-        key /= 10;
-    }
+    bench_key(o, key, blob->data + l->key_offset);
     return blob;
 }
 
@@ -181,16 +188,15 @@ static void turn(uv_prepare_t *prepare)
 static int make_template(struct load *l)
 {
     const struct bench_options *o = l->options;
-    uint8_t key[KEY_SIZE_MAX];
+    uint8_t key[BENCH_KEY_SIZE_MAX];
     uint8_t *value = xmalloc(o->value_size + 1);
     int err;
-    memset(key, '0', o->key_size);
-    key[0] = 'k';
+    bench_key(o, 0, key);
     for (uint32_t i = 0; i < o->value_size; i++) {
         value[i] = (uint8_t) rng_below(&l->rng, 256);
     }
-    buf_init(&l->request, (size_t) o->value_size + KEY_SIZE_MAX + 64);
-    if (o->kind == BENCH_PUT) {
+    buf_init(&l->request, (size_t) o->value_size + BENCH_KEY_SIZE_MAX + 64);
+    if (o->kind != BENCH_GET) {
         struct Api__PutRequest put = API__PUT_REQUEST__INIT;
         put.key = PB_DATA(bytes_of(key, o->key_size));
         put.value = PB_DATA(bytes_of(value, o->value_size));
@@ -229,11 +235,9 @@ static int connect_all(struct load *l)
 static void run(struct load *l)
 {
     const struct bench_options *o = l->options;
-    ERR_IGNORE(uv_prepare_init(&l->loop, &l->prepare)); /* these four make no system call */
-    ERR_IGNORE(uv_timer_init(&l->loop, &l->timer));
+    ERR_IGNORE(uv_prepare_init(&l->loop, &l->prepare)); /* these two make no system call */
     l->prepare.data = l;
-    ERR_IGNORE(uv_prepare_start(&l->prepare, turn)); /* the last one that is started runs first */
-    ERR_IGNORE(uv_timer_start(&l->timer, on_timer, 1, o->rate > 0 ? 1 : 100));
+    ERR_IGNORE(uv_prepare_start(&l->prepare, turn));  /* the last one that is started runs first */
     ERR_IGNORE(uv_signal_init(&l->loop, &l->signal)); /* the loop has made what it needs */
     l->signal.data = l;
     ERR_IGNORE(uv_signal_start_oneshot(&l->signal, on_signal, SIGINT)); /* the second one kills */
@@ -252,15 +256,46 @@ static void run(struct load *l)
     }
     ERR_IGNORE(uv_run(&l->loop, UV_RUN_DEFAULT)); /* until the load is over */
     uv_close((uv_handle_t *) &l->prepare, NULL);
-    uv_close((uv_handle_t *) &l->timer, NULL);
     uv_close((uv_handle_t *) &l->signal, NULL);
+}
+
+/* Runs the loop until a count of the watchers is reached, or stands still for the time-out. */
+static void await_count(struct load *l, struct bench_watch *w, const uint64_t *count, uint64_t goal)
+{
+    uint64_t moved_us = now_us();
+    while (*count < goal && w->failure[0] == '\0' &&
+           now_us() - moved_us < l->options->timeout_ms * 1000) {
+        uint64_t before = *count;
+        ERR_IGNORE(uv_run(&l->loop, UV_RUN_ONCE)); /* the timer ends it */
+        moved_us = *count > before ? now_us() : moved_us;
+    }
+    if (*count != goal && l->result->failed++ == 0) {
+        (void) snprintf(l->result->first_error, sizeof l->result->first_error,
+                        "watchers got %" PRIu64 " of %" PRIu64 " answers. %.150s", *count, goal,
+                        w->failure); /* it fits */
+    }
+}
+
+/* The puts begin when all watchers are there, and the load ends when each has all its events. */
+static void run_watched(struct load *l)
+{
+    const struct bench_options *o = l->options;
+    struct bench_watch w;
+    bench_watch_init(&w, o, l->connections);
+    await_count(l, &w, &w.created, o->key_space * o->watchers);
+    if (l->result->failed == 0) {
+        run(l);
+        await_count(l, &w, &w.events, l->begun * o->watchers);
+        l->last_us = now_us();
+    }
+    bench_watch_release(&w);
 }
 
 int bench_run(const struct bench_options *options, struct bench_result *ret_result,
               struct buf *error)
 {
     struct load l = {.options = options, .result = ret_result, .error = error};
-    ASSERT(options->key_size >= 2 && options->key_size <= KEY_SIZE_MAX);
+    ASSERT(options->key_size >= 2 && options->key_size <= BENCH_KEY_SIZE_MAX);
     if (uv_loop_init(&l.loop) != 0) {
         ERR_IGNORE(buf_printf(error, "cannot make an event loop: raise the limit of open files"));
         return ERR_IO;
@@ -273,7 +308,10 @@ int bench_run(const struct bench_options *options, struct bench_result *ret_resu
     ASSERT(err == OK); /* the buffer is large enough */
     l.err = connect_all(&l);
     if (l.err == OK) {
-        run(&l);
+        ERR_IGNORE(uv_timer_init(&l.loop, &l.timer)); /* these two make no system call */
+        ERR_IGNORE(uv_timer_start(&l.timer, on_timer, 1, options->rate > 0 ? 1 : 100));
+        (options->kind == BENCH_WATCH ? run_watched : run)(&l);
+        uv_close((uv_handle_t *) &l.timer, NULL);
         ret_result->elapsed_us = l.last_us > l.measure_us ? l.last_us - l.measure_us : 0;
     }
     for (uint32_t i = 0; i < options->connections && l.connections[i] != NULL; i++) {

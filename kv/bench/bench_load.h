@@ -20,7 +20,8 @@
 #include "base/err.h"
 #include "kv/bench/bench_histogram.h"
 
-enum bench_kind { BENCH_PUT, BENCH_GET };
+enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH };
+enum { BENCH_KEY_SIZE_MAX = 1024 };
 
 struct bench_options {
     uint8_t kind;                 /* enum bench_kind */
@@ -31,6 +32,8 @@ struct bench_options {
     uint32_t value_size;
     uint32_t key_size; /* 2 to 1024 */
     uint64_t key_space;
+    uint32_t watchers; /* BENCH_WATCH: of each key that is put */
+    uint32_t streams;  /* that carry them; not more than there are watchers */
     bool sequential;   /* keys in order instead of at random */
     bool serializable; /* gets */
     uint64_t total;    /* calls; 0: by duration */
@@ -53,6 +56,9 @@ struct bench_result {
     struct histogram latency_us;
     char first_error[256];
 };
+
+/* Writes the key_size bytes of the key with this number. */
+void bench_key(const struct bench_options *options, uint64_t number, uint8_t *ret_key);
 
 /* Runs the load; *ret_result is zero before. `error` gets a line. Errors: ERR_UNREACHABLE (an
  * endpoint does not answer), ERR_INVALID (an endpoint does not parse), ERR_IO. */

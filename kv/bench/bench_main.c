@@ -18,11 +18,12 @@
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
 
 static const char usage[] =
-    "usage: synod-bench put|get [FLAG...]\n"
+    "usage: synod-bench put|get|watch [FLAG...]\n"
     "\n"
     "Puts load on a Synod or etcd cluster; reports throughput, latency and the servers' CPU time.\n"
     "With --rate, latency counts from the moment a call was due, so stalls are not hidden.\n"
     "It repeats no call. While an endpoint is away, its calls go to the next one.\n"
+    "watch puts keys that have watchers, and fails unless as many events come as are due.\n"
     "Ctrl-C ends the load early and prints the report.\n"
     "\n"
     "Flags:\n";
@@ -42,6 +43,8 @@ enum {
     VALUE_SIZE,
     KEY_SIZE,
     KEY_SPACE,
+    WATCHERS,
+    STREAMS,
     SEQUENTIAL,
     TOTAL,
     DURATION,
@@ -55,6 +58,8 @@ enum {
     HELP,
 };
 
+static const char *const kinds[] = {
+    [BENCH_PUT] = "put", [BENCH_GET] = "get", [BENCH_WATCH] = "watch"};
 static const char *const consistencies[] = {"l", "s", NULL};
 static const char *const formats[] = {"simple", "json", NULL};
 
@@ -66,7 +71,11 @@ static const struct cli_flag flags[] = {
                  "calls under way at most, spread over the connections (256)", NULL},
     [VALUE_SIZE] = {"value-size", 0, FLAG_NUMBER, "BYTES", "size of each value (256)", NULL},
     [KEY_SIZE] = {"key-size", 0, FLAG_NUMBER, "BYTES", "size of each key (16)", NULL},
-    [KEY_SPACE] = {"key-space", 0, FLAG_NUMBER, "N", "number of different keys (100000)", NULL},
+    [KEY_SPACE] = {"key-space", 0, FLAG_NUMBER, "N",
+                   "number of different keys (100000; watch: 100)", NULL},
+    [WATCHERS] = {"watchers", 0, FLAG_NUMBER, "N", "watch: watchers of each key (1000)", NULL},
+    [STREAMS] = {"streams", 0, FLAG_NUMBER, "N",
+                 "watch: streams over which those of each key are spread (100)", NULL},
     [SEQUENTIAL] = {"sequential", 0, FLAG_SWITCH, NULL, "keys in order instead of at random", NULL},
     [TOTAL] = {"total", 0, FLAG_NUMBER, "N", "stop after N calls and measure all of them", NULL},
     [DURATION] = {"duration", 0, FLAG_DURATION, "TIME", "measure for this long (10s)", NULL},
@@ -147,7 +156,7 @@ static int check_ranges(const struct cli_value *values)
     } ranges[] = {
         {CONNECTIONS, 1, 10000},     {CLIENTS, 1, 1000000},     {VALUE_SIZE, 0, 64 << 20},
         {KEY_SIZE, 2, 1024},         {KEY_SPACE, 1, INT64_MAX}, {TOTAL, 1, INT64_MAX},
-        {RATE, 0, 10 * 1000 * 1000},
+        {RATE, 0, 10 * 1000 * 1000}, {WATCHERS, 1, 1000000},    {STREAMS, 1, 1000000},
     };
     for (size_t i = 0; i < ARRAY_SIZE(ranges); i++) {
         const struct cli_value *v = &values[ranges[i].flag];
@@ -169,8 +178,12 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
     const char *word = args->words_count == 1 ? args->words[0] : "";
     const char *warmup = v[WARMUP].text;
     int64_t warmup_ms = v[TOTAL].set || warmup != NULL ? 0 : 1000;
-    if (strcmp(word, "put") != 0 && strcmp(word, "get") != 0) {
-        return wrong("say put or get");
+    uint8_t kind = 0;
+    while (kind < ARRAY_SIZE(kinds) && strcmp(word, kinds[kind]) != 0) {
+        kind++;
+    }
+    if (kind == ARRAY_SIZE(kinds)) {
+        return wrong("say put, get or watch");
     }
     if (warmup != NULL && strcmp(warmup, "0") != 0 &&
         cli_parse_duration(warmup, &warmup_ms) != OK) {
@@ -180,12 +193,13 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
         return EXIT_USAGE;
     }
     b->options = (struct bench_options){
-        .kind = strcmp(word, "get") == 0 ? BENCH_GET : BENCH_PUT,
+        .kind = kind,
         .endpoints = b->endpoints,
         .clients = (uint32_t) number(&v[CLIENTS], 256),
         .value_size = (uint32_t) number(&v[VALUE_SIZE], 256),
         .key_size = (uint32_t) number(&v[KEY_SIZE], 16),
-        .key_space = number(&v[KEY_SPACE], 100000),
+        .key_space = number(&v[KEY_SPACE], kind == BENCH_WATCH ? 100 : 100000),
+        .watchers = (uint32_t) number(&v[WATCHERS], 1000),
         .sequential = v[SEQUENTIAL].set,
         .serializable = v[CONSISTENCY].number == 1,
         .total = number(&v[TOTAL], 0),
@@ -195,7 +209,12 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
         .timeout_ms = number(&v[TIMEOUT], 10000),
         .seed = number(&v[SEED], 1),
     };
-    b->options.connections = (uint32_t) u64_min(number(&v[CONNECTIONS], 8), b->options.clients);
+    struct bench_options *o = &b->options;
+    if (kind == BENCH_WATCH) {
+        o->streams = (uint32_t) u64_min(number(&v[STREAMS], 100), o->key_space * o->watchers);
+    }
+    o->connections =
+        (uint32_t) u64_min(number(&v[CONNECTIONS], 8), u64_max(o->clients, o->streams));
     b->json = v[WRITE_OUT].number == 1;
     return set_lists(b, v[ENDPOINTS].set ? (char *) (uintptr_t) v[ENDPOINTS].text : usual,
                      (char *) (uintptr_t) v[SERVER_PIDS].text);
@@ -218,8 +237,8 @@ static void print_json(const struct bench_setup *b, const struct bench_result *r
     const struct histogram *h = &r->latency_us;
     json_t *out =
         json_pack("{s:s, s:I, s:I, s:I, s:I, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:f, s:f}",
-                  "op", b->options.kind == BENCH_GET ? "get" : "put", "done", (json_int_t) r->done,
-                  "failed", (json_int_t) r->failed, "moved", (json_int_t) r->moved, "late",
+                  "op", kinds[b->options.kind], "done", (json_int_t) r->done, "failed",
+                  (json_int_t) r->failed, "moved", (json_int_t) r->moved, "late",
                   (json_int_t) r->late, "seconds", (double) r->elapsed_us / 1e6, "ops_per_second",
                   rate, "mean_us", (json_int_t) histogram_mean(h), "p50_us",
                   (json_int_t) histogram_quantile(h, 500000), "p99_us",
@@ -238,8 +257,7 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
 {
     const struct histogram *h = &r->latency_us;
     (void) printf("%s: %" PRIu64 " done, %" PRIu64 " failed in %.2f s: %.0f a second\n",
-                  b->options.kind == BENCH_GET ? "get" : "put", r->done, r->failed,
-                  (double) r->elapsed_us / 1e6, rate);
+                  kinds[b->options.kind], r->done, r->failed, (double) r->elapsed_us / 1e6, rate);
     (void) printf("latency: mean %.2f ms, p50 %.2f, p99 %.2f, p99.9 %.2f, max %.2f\n",
                   (double) histogram_mean(h) / 1e3, (double) histogram_quantile(h, 500000) / 1e3,
                   (double) histogram_quantile(h, 990000) / 1e3,
@@ -250,6 +268,10 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
     } else {
         (void) printf("CPU per operation: %.1f us in this client%s\n", per_op(b->self_us, r->done),
                       r->moved > 0 ? "" : "; no server process found here");
+    }
+    if (b->pids.count > 0 && b->options.kind == BENCH_WATCH) {
+        (void) printf("CPU per event: %.2f us in the servers, with its share of the put\n",
+                      per_op(b->servers_us, r->done * b->options.watchers));
     }
     if (r->moved > 0) {
         (void) printf("%" PRIu64 " calls went to another endpoint while theirs was away\n",
