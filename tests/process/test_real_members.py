@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # run-tests: long
-"""The fault scripts about members, on real processes and in each engine."""
+"""The fault scripts that change members, on real processes and in each engine."""
 
 import os
 import sys
@@ -30,6 +30,12 @@ def test_lost_disk():
 
 def test_grow_3_to_5():
     run("grow-3-to-5", crashes=2, changes=5)
+
+
+def test_watches_and_leases():
+    for engine in ("paxos", "multipaxos", "raft"):
+        result = sim("run", "--real", "--engine", engine, "--scenario", f"{ROOT}/tests/fault/watches-and-leases.fault")
+        expect(result, GREEN, r"(?s) \d{4,} events watched, [1-9]\d* leases expired.* 1 joined.*all running nodes agreed")
 
 
 run_cases(globals(), need=(SIM,))

@@ -77,7 +77,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "election-timeouts, or two as in A..B or A+-B, is expected"},
         {"scenario 2\nclients 3 speed 4",
          "line 2: `speed`: not expected here; one of keys, think, rate, value, timeout, "
-         "retry, reads"},
+         "retry, reads, streams, holders"},
         {"scenario 2\nclients 3 value 1kb",
          "line 2: `1kb`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
          "is expected"},
@@ -95,7 +95,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, lie, eio, enospc, "
          "flip, lose, wipe, save, restore"},
-        {"scenario 2\nat 1s clock 1 hang", "line 2: `hang`: unknown fault; one of jump, drift"},
+        {"scenario 2\nat 1s clock 1 hang",
+         "line 2: `hang`: unknown fault; one of jump, stop, drift"},
         {"scenario 2\nat 1s power-loss 8",
          "line 2: `8`: a node is expected: 1 to 7, leader, all or it"},
         {"scenario 2\nat 1s power-loss 2 3 2", "line 2: `2`: each node is named once"},

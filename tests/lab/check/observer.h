@@ -118,6 +118,7 @@ void observer_removed(struct observer *o, uint32_t node);
 
 /* The highest index that any node knew to be committed so far, verified. */
 uint64_t observer_committed(const struct observer *o);
+uint32_t observer_chosen_crc(const struct observer *o, uint64_t index); /* of a value up to there */
 
 /* The highest epoch that had a leader, how many leaders there were (R11: bounded), and how many of
  * them fell to a higher epoch instead of stepping down (R12: without faults, none). */

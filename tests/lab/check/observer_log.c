@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "kv/state/request.h"
 #include "tests/lab/check/observer_internal.h"
 
 enum { SIZE_MIN = 1024 };
@@ -59,6 +60,15 @@ bool observer_is_chosen(const struct observer *o, uint64_t index)
 bool observer_has_chosen(const struct observer *o, uint64_t index, uint32_t crc)
 {
     return observer_is_chosen(o, index) && observer_place_find(o, index)->chosen_crc == crc;
+}
+
+uint32_t observer_chosen_crc(const struct observer *o, uint64_t index)
+{
+    const struct obs_era *era = o->founders;
+    while (index > era->end) {
+        era = era->next;
+    }
+    return era->places[index - era->base].chosen_crc;
 }
 
 struct obs_record *observer_record_find(const struct observer *o, struct log_pos pos)
@@ -116,8 +126,12 @@ void observer_walk(struct observer *o, struct obs_record *r, const struct obs_no
     }
     while (value_next(entry->value, &cursor, &command)) {
         uint64_t hash = hash64_bytes(command.tag, command.payload);
-        if (!RULE(o, map_get(&o->commands, hash) != NULL, "P2", n, at(entry->index, entry->epoch),
-                  "writes a command that no client submitted", at(0, 0))) {
+        /* Nodes make these themselves, or complete them. K6 judges what they do. */
+        bool own = command.tag == TAG_LEASE_GRANT || command.tag == TAG_LEASE_RENEW ||
+                   command.tag == TAG_LEASE_EXPIRE;
+        if (!RULE(o, own || map_get(&o->commands, hash) != NULL, "P2", n,
+                  at(entry->index, entry->epoch), "writes a command that no client submitted",
+                  at(0, 0))) {
             return;
         }
     }

@@ -22,7 +22,7 @@ static const struct {
     {"network cut", "s", COUNT_CUTS, COUNT_PARTITIONS},
     {"lost message", "s", COUNT_DROPPED, COUNT_DROPPED},
     {"delayed message", "s", COUNT_CLOGGED, COUNT_CLOGGED},
-    {"wrong clock", "s", COUNT_CLOCK_JUMPS, COUNT_CLOCK_DRIFTS},
+    {"wrong clock", "s", COUNT_CLOCK_JUMPS, COUNT_CLOCK_STOPS},
     {"slow disk", "s", COUNT_SLOW_DISKS, COUNT_SLOW_DISKS},
     {"hung disk", "s", COUNT_HUNG_DISKS, COUNT_HUNG_DISKS},
     {"lying disk", "s", COUNT_LYING_DISKS, COUNT_LYING_DISKS},
@@ -161,6 +161,10 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
         print_red(story, r, out);
     }
     print_clients(r, out);
+    if (scenario_coordinates(s)) {
+        (void) fprintf(out, "             %" PRIu64 " events watched, %" PRIu64 " leases expired\n",
+                       r->counts[COUNT_WATCHED], r->counts[COUNT_EXPIRED]);
+    }
     print_broken(r, out);
     if (r->counts[COUNT_CHANGES] > 0) {
         (void) fprintf(out, "  changes    %" PRIu64 " made, %" PRIu64 " superseded; %s ran last\n",

@@ -268,7 +268,7 @@ static void on_answer(void *ctx, uint32_t client, const struct run_answer *answe
 {
     struct real *r = ctx;
     struct run_answer whole = *answer;
-    if (client >= SCENARIO_CLIENTS_MAX && answer->err == OK) {
+    if (client >= SCENARIO_CLIENTS_MAX && client < RUN_HOLDERS_FIRST && answer->err == OK) {
         real_member_answered(r, client, &whole);
     }
     if (goes_on(r)) {
@@ -282,6 +282,9 @@ static const struct world_ops ops = {
     .call = call,
     .cancel = cancel,
     .ask = real_ask,
+    .watch = real_watch,
+    .send = real_send,
+    .read = real_read,
     .start = real_start,
     .stop = real_stop,
     .invite = real_invite,
@@ -329,6 +332,9 @@ static void on_closed(void *ctx)
 static void close_all(struct real *r)
 {
     r->closing = true;
+    for (uint32_t i = 0; i < r->scenario->streams; i++) {
+        real_stream_free(r->streams[i]);
+    }
     run_free(r->run);
     uv_close((uv_handle_t *) &r->handles->timer, NULL);
     if (r->calls != NULL) {
@@ -356,6 +362,7 @@ static void on_tick(uv_timer_t *timer)
         uint64_t now = real_now_us(r);
         real_faults_end(r);
         real_member_turn(r);
+        real_streams_turn(r);
         watch_disks(r, now);
         sample(r, now);
         if (now >= r->run_us) {

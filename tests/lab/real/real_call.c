@@ -46,6 +46,11 @@ static const struct {
     [TAG_TXN] = {CLIENT_TXN, &api__txn_response__descriptor},
     [TAG_COMPACT] = {CLIENT_COMPACT, &api__compaction_response__descriptor},
     [TAG_RANGE] = {CLIENT_RANGE, &api__range_response__descriptor},
+    [TAG_LEASE_GRANT] = {CLIENT_LEASE_GRANT, &api__lease_grant_response__descriptor},
+    [TAG_LEASE_REVOKE] = {CLIENT_LEASE_REVOKE, &api__lease_revoke_response__descriptor},
+    [TAG_LEASE_TTL] = {CLIENT_LEASE_TTL, &api__lease_time_to_live_response__descriptor},
+    [TAG_LEASE_LIST] = {CLIENT_LEASE_LIST, &api__lease_leases_response__descriptor},
+    [TAG_LEASE_RENEW] = {CLIENT_LEASE_KEEP_ALIVE, &api__lease_keep_alive_response__descriptor},
 };
 
 /* Their codes alone do not tell them apart. */
@@ -85,6 +90,8 @@ static int refusal(const struct client_result *r)
         return ERR_TIMEOUT;
     case GRPC_FAILED_PRECONDITION:
         return says(r, "synod: session expired") ? ERR_SESSION_EXPIRED : ERR_INVALID;
+    case GRPC_NOT_FOUND:
+        return ERR_LEASE_NOT_FOUND;
     case GRPC_OUT_OF_RANGE:
         return ERR_COMPACTED;
     default:
@@ -235,8 +242,9 @@ int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *opti
     rng_init(&calls->rng, options->scenario->seed ^ UINT64_C(0x7265747279));
     arena_init(&calls->arena, 1 << 16, SIZE_MAX / 4);
     for (uint32_t i = 0; i < RUN_CALLERS_MAX && err == OK; i++) {
-        if (i >= options->scenario->clients && i < SCENARIO_CLIENTS_MAX) {
-            continue; /* neither a client nor an operator */
+        if (i >= (i < SCENARIO_CLIENTS_MAX ? options->scenario->clients
+                                           : RUN_HOLDERS_FIRST + options->scenario->holders)) {
+            continue; /* nobody has this number */
         }
         calls->callers[i].calls = calls;
         calls->callers[i].id = i;

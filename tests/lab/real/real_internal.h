@@ -4,6 +4,7 @@
  *     real.c          the world: its folder, its loop, its clock, the traces
  *     real_cluster.c  nodes, links and clients: bringing them up, asking nodes how they are
  *     real_call.c     calls of clients
+ *     real_watch.c    their Watch streams
  *     real_member.c   members that come and go
  *     real_fault.c    what can break
  *     real_supports.c which steps can be carried out here
@@ -79,6 +80,7 @@ struct real {
     struct processes *processes;
     struct run *run; /* NULL: the nodes are starting */
     struct real_calls *calls;
+    struct real_stream *streams[SCENARIO_STREAMS_MAX];
     struct client *asker;  /* of statuses */
     struct keeper *keeper; /* of the folder */
     struct rng rng;        /* of damage */
@@ -135,6 +137,13 @@ void real_member_event(struct real *r, uint32_t node, struct trace_event *e);
 void real_member_turn(struct real *r); /* looks for nodes that heal, and for other members */
 /* Has the process ended, with these last words, because the cluster has no place for it? */
 bool real_member_removed(const struct real *r, uint32_t node, const char *said);
+
+/* real_watch.c */
+void real_watch(struct world *w, uint32_t stream, uint32_t node);
+void real_send(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
+void real_read(struct world *w, uint32_t stream, uint64_t responses);
+void real_streams_turn(struct real *r);
+void real_stream_free(struct real_stream *s); /* NULL is legal */
 
 /* real_supports.c */
 bool real_loses_power(const struct scenario *s);

@@ -17,6 +17,7 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
     case STEP_TRANSFER:
         return "a process cannot be asked to hand over the lead";
     case STEP_CLOCK_JUMP:
+    case STEP_CLOCK_STOP:
     case STEP_CLOCK_DRIFT:
         return "a process has the clock of the machine";
     case STEP_QUALITY:

@@ -31,6 +31,7 @@
     X(HEALS, "heals")                                                                              \
     X(CLOCK_JUMPS, "clock jumps")                                                                  \
     X(CLOCK_DRIFTS, "clock drifts")                                                                \
+    X(CLOCK_STOPS, "stopped clocks")                                                               \
     X(SLOW_DISKS, "slow disks")                                                                    \
     X(HUNG_DISKS, "hung disks")                                                                    \
     X(LYING_DISKS, "lying disks")                                                                  \
@@ -62,6 +63,10 @@
     X(UNKNOWN, "calls with unknown outcome")                                                       \
     X(RETRIES, "retries through another node")                                                     \
     X(ABANDONED, "calls abandoned by their client")                                                \
+    X(WATCHED, "events watched")                                                                   \
+    X(OUTRUN, "watchers outrun by a compaction")                                                   \
+    X(RENEWED, "leases granted or renewed")                                                        \
+    X(EXPIRED, "leases expired")                                                                   \
     X(UNDECIDED, "histories that took the checker too long")                                       \
     X(LOG_SYNCS, "log writes made durable") /* groups: one sync each */                            \
     X(STATE_SYNCS, "state writes made durable")                                                    \

@@ -62,7 +62,7 @@ const char *run_phase_name(const struct run *r)
 {
     static const char *const names[PHASES] = {"nodes start",  "faults",      "settling",
                                               "reading back", "no majority", "core heals",
-                                              "watching",     "over"};
+                                              "watching",     "draining",    "over"};
     return names[r->phase];
 }
 
@@ -313,6 +313,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->configurations = xcalloc(1, sizeof *r->configurations);
     r->configurations[0].engine = engine_number(scenario->engine);
     r->configurations[0].listed = true;
+    run_ledger_begin(r);
     trigger_init(&r->trigger, scenario);
     rng_init(&r->rate_rng, scenario->seed ^ UINT64_C(0x72617465));
     map_init(&r->seen, SEEN_MAX);
@@ -362,6 +363,7 @@ void run_free(struct run *r)
     r->result->virtual_us = run_now(r);
     r->result->engine = engine_number(run_engine(r));
     free(r->configurations);
+    free(r->ledger.cells);
     run_clients_release(r);
     trigger_release(&r->trigger);
     map_release(&r->seen);

@@ -22,6 +22,9 @@
 #include "base/bytes.h"
 #include "tests/lab/run/result.h"
 
+struct Api__RangeResponse;
+struct Api__WatchRequest;
+struct Api__WatchResponse;
 struct ProtobufCMessage;
 struct run;
 struct world;
@@ -36,8 +39,13 @@ struct link_state {
     uint64_t clog_until_us; /* what is sent before then arrives after it */
 };
 
-/* Operators change the configuration. To a world they are clients, numbered behind the others. */
-enum { RUN_OPERATORS_MAX = 8, RUN_CALLERS_MAX = SCENARIO_CLIENTS_MAX + RUN_OPERATORS_MAX };
+/* Operators change the configuration, and holders have leases. To a world they are clients,
+ * numbered behind the others. */
+enum {
+    RUN_OPERATORS_MAX = 8,
+    RUN_HOLDERS_FIRST = SCENARIO_CLIENTS_MAX + RUN_OPERATORS_MAX,
+    RUN_CALLERS_MAX = RUN_HOLDERS_FIRST + SCENARIO_HOLDERS_MAX,
+};
 
 /* The member that has a node's address. */
 struct run_member {
@@ -69,7 +77,7 @@ struct run_call {
     bool again;   /* the same write as in the client's last call */
     bool local;   /* a read that the node answers from its own state, without a quorum */
     bool current; /* the answer must show all that was answered before the call */
-    uint8_t tag;  /* enum request_tag */
+    uint8_t tag;  /* enum request_tag; TAG_LEASE_RENEW: one LeaseKeepAliveRequest */
     struct bytes request;
     const struct change *change; /* not NULL: in place of a request, as for replica_change */
     /* ADD, REPLACE: the world adds this node's name and addresses to the change. Unless the rules
@@ -107,6 +115,13 @@ struct world_ops {
     /* run_status comes if the node answers. */
     void (*ask)(struct world *w, uint32_t node);
 
+    /* Opens a Watch stream in place of the last one of that number. run_watched comes for each
+     * response, until run_stream_ended. After that the next two do nothing. */
+    void (*watch)(struct world *w, uint32_t stream, uint32_t node);
+    void (*send)(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
+    /* The client stalls after about so many more responses; at first UINT64_MAX. */
+    void (*read)(struct world *w, uint32_t stream, uint64_t responses);
+
     /* The node is down, and up: run_node_up, run_node_down come when its process begins, ends. */
     void (*start)(struct world *w, uint32_t node);
     void (*stop)(struct world *w, uint32_t node, bool power); /* power loss or kill -9 */
@@ -131,6 +146,7 @@ struct world {
     /* Calls carry names (session, sequence), under which a client repeats them. False: the world
      * repeats them at other nodes, as `retry` has it, and names them itself. */
     bool names;
+    bool shows_log;                 /* by run_log_revision and run_log_compacted */
     uint32_t settle;                /* to agree, above what calls may take */
     uint32_t quiet;                 /* how long a minority is watched doing nothing */
     uint32_t grace;                 /* liveness: until every call must be answered */
@@ -156,6 +172,12 @@ void run_take_event(struct run *r, const struct trace_event *event);
 void run_note(struct run *r, uint32_t node, const char *note); /* TRACE_FAULT; static */
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer);
 void run_status(struct run *r, uint32_t node, const struct run_status *status);
+void run_watched(struct run *r, uint32_t stream, const struct Api__WatchResponse *response);
+void run_stream_ended(struct run *r, uint32_t stream);
+/* If scenario_coordinates: what the chosen log does, before any client hears of it. All keys at
+ * the next revision; and how far the history is compacted. */
+void run_log_revision(struct run *r, const struct Api__RangeResponse *all);
+void run_log_compacted(struct run *r, int64_t revision);
 /* Fails the run if anybody has said something else of that number (C8). */
 void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told);
 void run_node_up(struct run *r, uint32_t node);

@@ -64,6 +64,17 @@ static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t v
         run_fail(r, "K4", "key %s at revision %" PRId64 " was %" PRIu64 " and is %" PRIu64, text,
                  revision, had, value);
     }
+    run_ledger_wrote(r, key, revision, DEED_PUT);
+}
+
+void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
+{
+    uint64_t number =
+        key.space == KEY_LIST ? hash64_bytes(1, value) | 1 : run_value_number(r, key, value);
+    if (number == 0) {
+        run_fail(r, "P2", "revision %" PRId64 " has a value that nobody wrote", revision);
+    }
+    seen(r, key, revision, number);
 }
 
 /* Keeps what a client saw of a list. Lists are compared as text by the checker. */
@@ -79,7 +90,7 @@ static void saw_list(struct run *r, struct run_client *c, struct run_key key,
     c->list_text[key.number] = text;
     c->list_mod[key.number] = told->mod;
     if (told->there) {
-        seen(r, key, told->mod, hash64_bytes(1, told->value) | 1);
+        run_saw(r, key, told->mod, told->value);
     }
 }
 
@@ -193,6 +204,9 @@ static bool answer_op(struct run *r, struct run_client *c, const struct told *to
         break;
     case SCENARIO_OP_DEL:
         h->ok = told->deleted > 0;
+        if (h->ok) {
+            run_ledger_wrote(r, op->key, told->revision, DEED_DELETE);
+        }
         break;
     case SCENARIO_OP_TXN:
         answer_txn(r, c, told);

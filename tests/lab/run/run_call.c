@@ -24,7 +24,7 @@ enum {
 
 struct bytes run_key_text(char text[KEY_SIZE], struct run_key key)
 {
-    static const char *const forms[KEY_SPACES] = {"r%u", "l%u", "t%ua", "t%ub"};
+    static const char *const forms[KEY_SPACES] = {"r%u", "l%u", "t%ua", "t%ub", "e%02u"};
     int size = snprintf(text, KEY_SIZE, forms[key.space], key.number);
     return bytes_of(text, (size_t) size);
 }
@@ -53,8 +53,8 @@ static uint64_t value_size(const struct run *r, struct run_key key, uint64_t val
     return u64_max(span.min + drawn, digits);
 }
 
-static struct bytes value_text(const struct run *r, struct buf *out, struct run_key key,
-                               uint64_t value)
+struct bytes run_value_text(const struct run *r, struct buf *out, struct run_key key,
+                            uint64_t value)
 {
     buf_clear(out);
     int err = buf_printf(out, "%" PRIu64 ":", value);
@@ -79,8 +79,8 @@ uint64_t run_value_number(struct run *r, struct run_key key, struct bytes bytes)
         }
         value = value * 10 + (uint64_t) (bytes.data[i] - '0');
     }
-    bool ours =
-        value <= r->value_number && bytes_equal(value_text(r, &r->values[0], key, value), bytes);
+    bool ours = value <= r->value_number &&
+                bytes_equal(run_value_text(r, &r->values[0], key, value), bytes);
     return ours ? value : 0;
 }
 
@@ -114,9 +114,9 @@ struct bytes run_list_extended(const struct run_client *c, char text[LIST_SIZE])
 
 static void ask_cas(struct run *r, const struct run_op *op, struct bytes key)
 {
-    struct ask_put_if ask = {key, value_text(r, &r->values[0], op->key, op->value), .mod = 0};
+    struct ask_put_if ask = {key, run_value_text(r, &r->values[0], op->key, op->value), .mod = 0};
     if (op->expected != 0) {
-        ask.expected = value_text(r, &r->values[1], op->key, op->expected);
+        ask.expected = run_value_text(r, &r->values[1], op->key, op->expected);
     }
     ask_put_if(&r->request, &ask);
 }
@@ -127,8 +127,8 @@ static void ask_txn(struct run *r, const struct run_op *op, struct bytes key)
     struct run_key pair = run_pair_of(op->key);
     ask_pair(&r->request,
              &(struct ask_pair){.keys = {key, run_key_text(text, pair)},
-                                .values = {value_text(r, &r->values[0], op->key, op->value),
-                                           value_text(r, &r->values[1], pair, op->value + 1)},
+                                .values = {run_value_text(r, &r->values[0], op->key, op->value),
+                                           run_value_text(r, &r->values[1], pair, op->value + 1)},
                                 .reads = op->variant != TXN_WRITE,
                                 .writes = op->variant != TXN_READ});
 }
@@ -143,7 +143,7 @@ uint8_t run_op_encode(struct run *r, const struct run_client *c, bool local)
     buf_clear(out);
     switch (op->kind) {
     case SCENARIO_OP_PUT:
-        ask_put(out, key, value_text(r, &r->values[0], op->key, op->value));
+        ask_put(out, key, run_value_text(r, &r->values[0], op->key, op->value));
         return TAG_PUT;
     case SCENARIO_OP_DEL:
         ask_delete(out, key);
@@ -183,6 +183,9 @@ static void begin_compact(struct run *r, struct run_client *c)
     uint64_t behind = rng_chance(&c->rng, 1, 2) ? 0 : rng_below(&c->rng, COMPACT_BEHIND_MAX);
     uint64_t revision = (uint64_t) r->revision_floor;
     c->op.value = revision > behind ? revision - behind : 1;
+    if (!r->world->shows_log) {
+        run_log_compacted(r, (int64_t) c->op.value);
+    }
 }
 
 static void record(struct run *r, struct run_client *c)

@@ -24,10 +24,12 @@ enum {
     PAST_MAX = SESSION_ANSWERS / 2, /* what is kept for certain, with some under way */
 };
 
-/* How many keys of a kind there are. */
-static uint32_t keys_of(const struct run *r, uint8_t space)
+uint32_t run_keys_of(const struct run *r, uint8_t space)
 {
     uint32_t keys = r->scenario->keys;
+    if (space == KEY_LEASED) {
+        return HOLDER_KEYS * r->scenario->holders;
+    }
     return space == KEY_REGISTER ? keys : space == KEY_LIST ? (keys + 1) / 2 : (keys + 3) / 4;
 }
 
@@ -167,7 +169,7 @@ static void choose(struct run *r, struct run_client *c)
         space = KEY_LIST;
     }
     op->key.space = space;
-    op->key.number = (uint32_t) rng_below(&c->rng, keys_of(r, space));
+    op->key.number = (uint32_t) rng_below(&c->rng, run_keys_of(r, space));
 }
 
 /* The reads of the end: every key once, from the last to the first. */
@@ -175,30 +177,36 @@ static void choose_final(struct run *r, struct run_client *c)
 {
     uint32_t number = --c->finals;
     uint8_t space = 0;
-    while (number >= keys_of(r, space)) {
-        number -= keys_of(r, space++);
+    while (number >= run_keys_of(r, space)) {
+        number -= run_keys_of(r, space++);
         ASSERT(space < KEY_SPACES);
     }
     c->op = (struct run_op){.kind = SCENARIO_OP_GET, .final = true, .key = {space, number}};
 }
 
-/* Local reads stay with one node; at the end only nodes are asked that must answer. */
-static uint32_t choose_node(struct run *r, struct run_client *c)
+bool run_is_well(const struct run *r, uint32_t node)
+{
+    return (r->scenario->mode == SCENARIO_SAFETY || r->scenario->core[node]) && run_serves(r, node);
+}
+
+uint32_t run_any_node(const struct run *r, struct rng *rng)
 {
     uint32_t nodes = r->scenario->nodes;
-    bool strict = r->phase == PHASE_STRICT;
-    if (c->op.kind == SCENARIO_OP_LOCAL && !strict) {
-        return c->id % nodes + 1;
-    }
-    uint32_t id = (uint32_t) rng_between(&c->rng, 1, nodes);
+    uint32_t id = (uint32_t) rng_between(rng, 1, nodes);
     for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
-        bool core = !strict || r->scenario->core[id];
         bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
-        if (core && (strict || r->stopping ? run_serves(r, id) : known)) {
+        if (r->phase == PHASE_STRICT || r->stopping ? run_is_well(r, id) : known) {
             break;
         }
     }
     return id;
+}
+
+/* Local reads stay with one node. */
+static uint32_t choose_node(struct run *r, struct run_client *c)
+{
+    bool stays = c->op.kind == SCENARIO_OP_LOCAL && r->phase != PHASE_STRICT;
+    return stays ? c->id % r->scenario->nodes + 1 : run_any_node(r, &c->rng);
 }
 
 /* Calls. */
@@ -399,6 +407,10 @@ static void leave(struct run *r, struct run_client *c)
 
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer)
 {
+    if (client >= RUN_HOLDERS_FIRST) {
+        run_holder_answered(r, &r->holders[client - RUN_HOLDERS_FIRST], answer);
+        return;
+    }
     if (client >= SCENARIO_CLIENTS_MAX) {
         run_operator_answered(r, &r->operators[client - SCENARIO_CLIENTS_MAX], answer);
         return;
@@ -451,6 +463,16 @@ void run_clients_begin(struct run *r)
         think(r, c);
         c->wake_us = u64_max(c->wake_us, r->scenario->answers_us);
     }
+    for (uint32_t i = 0; i < r->scenario->streams; i++) {
+        r->streams[i].number = i;
+        rng_init(&r->streams[i].rng,
+                 r->scenario->seed ^ UINT64_C(0x7761746368) ^ (uint64_t) i << 50);
+    }
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        r->holders[i].number = i;
+        rng_init(&r->holders[i].rng,
+                 r->scenario->seed ^ UINT64_C(0x6c65617365) ^ (uint64_t) i << 50);
+    }
     if (by_rate(r)) {
         next_moment(r);
     }
@@ -482,6 +504,16 @@ void run_clients_turn(struct run *r, uint64_t now)
             leave(r, c);
         }
     }
+    for (uint32_t i = 0; i < r->scenario->streams && !run_over(r); i++) {
+        if (r->streams[i].wake_us <= now) {
+            run_stream_turn(r, &r->streams[i]);
+        }
+    }
+    for (uint32_t i = 0; i < r->scenario->holders && !run_over(r); i++) {
+        if (r->holders[i].wake_us <= now) {
+            run_holder_turn(r, &r->holders[i]);
+        }
+    }
 }
 
 uint64_t run_clients_due(const struct run *r)
@@ -489,6 +521,12 @@ uint64_t run_clients_due(const struct run *r)
     uint64_t due_us = by_rate(r) ? r->moment_us : UINT64_MAX;
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         due_us = u64_min(due_us, r->clients[i].wake_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->streams; i++) {
+        due_us = u64_min(due_us, r->streams[i].wake_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        due_us = u64_min(due_us, r->holders[i].wake_us);
     }
     return due_us;
 }
@@ -535,8 +573,8 @@ bool run_clients_idle(const struct run *r)
 void run_clients_final(struct run *r)
 {
     struct run_client *c = &r->clients[0];
-    for (uint8_t space = 0; space < KEY_SPACES && r->scenario->clients > 0; space++) {
-        c->finals += keys_of(r, space);
+    for (uint8_t space = 0; space < KEY_LEASED && r->scenario->clients > 0; space++) {
+        c->finals += run_keys_of(r, space);
     }
     think(r, c);
 }

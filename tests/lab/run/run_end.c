@@ -7,6 +7,7 @@
  * every call to a core node is answered, without a new leader every other moment (R11). Both: the
  * history of the clients is linearizable (K1, K2, K3, D1), every operator has its answer, and the
  * nodes that healed run the newest configuration. run_member.c says what is due about the members.
+ * Last, every watcher catches up (K5) and every lease ends (K6).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -54,6 +55,27 @@ static void finish(struct run *r)
     } else if (verdict == LINCHECK_GAVE_UP) {
         run_count(r, COUNT_UNDECIDED);
     }
+}
+
+static void drain(struct run *r, bool late)
+{
+    bool done = run_streams_done(r, late);
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        done = done && r->holders[i].done;
+    }
+    if (done) {
+        finish(r);
+    } else if (late) {
+        run_fail(r, "R11", "the cluster does not say which leases are left");
+    }
+}
+
+static void begin_drain(struct run *r)
+{
+    r->well_us = run_now(r);
+    run_phase(r, PHASE_DRAIN, run_leases_bound_us(r) + patience(r));
+    run_clients_stop(r);
+    drain(r, false);
 }
 
 /* The faults are over. */
@@ -168,10 +190,12 @@ static void settle(struct run *r, uint64_t now)
 }
 
 /* If every write was answered, each revision but the first belongs to one of them. That shows a
- * lost or doubled write even if nobody read its key before the next one. */
+ * lost or doubled write even if nobody read its key before the next one. Leases make revisions
+ * that nobody is told of. */
 static void check_revisions(struct run *r)
 {
-    if (r->scenario->answers_us != 0 && r->revisions > 0 && r->revision_floor != r->revisions + 1) {
+    if (r->scenario->answers_us != 0 && r->scenario->holders == 0 && r->revisions > 0 &&
+        r->revision_floor != r->revisions + 1) {
         run_fail(r, "K2", "%" PRId64 " writes made %" PRId64 " revisions", r->revisions,
                  r->revision_floor - 1);
     }
@@ -181,7 +205,7 @@ static void read_back(struct run *r, uint64_t now)
 {
     if (run_clients_idle(r)) {
         check_revisions(r);
-        finish(r);
+        begin_drain(r);
     } else if (now >= r->deadline_us) {
         fail_unsettled(r, "the keys are not read back");
     }
@@ -230,20 +254,23 @@ static void end_watch(struct run *r, uint64_t now)
                  r->world->strict);
     }
     if (!run_over(r)) {
-        finish(r);
+        begin_drain(r);
     }
 }
 
 void run_end_turn(struct run *r, uint64_t now)
 {
     bool late = now >= r->deadline_us;
-    bool due = r->phase == PHASE_SETTLE || r->phase == PHASE_READ_BACK || r->phase == PHASE_STRICT;
+    bool due = r->phase == PHASE_SETTLE || r->phase == PHASE_READ_BACK ||
+               r->phase == PHASE_STRICT || r->phase == PHASE_DRAIN;
     if (due && !must_serve(r)) {
         run_phase(r, PHASE_QUIET, run_elections(r, r->world->quiet));
     } else if (r->phase == PHASE_SETTLE) {
         settle(r, now);
     } else if (r->phase == PHASE_READ_BACK) {
         read_back(r, now);
+    } else if (r->phase == PHASE_DRAIN) {
+        drain(r, late);
     } else if (r->phase == PHASE_FAULTS && late) {
         heal(r);
     } else if (r->phase == PHASE_GRACE && late && r->begun) {

@@ -9,6 +9,9 @@
  *     run_member.c  who is a member, and what that makes due
  *     run_call.c    keys, values, requests, and the begin of an operation in the history
  *     run_answer.c  what an answer means, and the end of an operation in the history
+ *     run_watch.c   clients that watch
+ *     run_lease.c   clients that hold leases
+ *     run_ledger.c  what each revision has done
  */
 #ifndef SYNOD_TESTS_LAB_RUN_RUN_INTERNAL_H
 #define SYNOD_TESTS_LAB_RUN_RUN_INTERNAL_H
@@ -20,11 +23,16 @@
 #include "tests/lab/run/run.h"
 #include "tests/lab/scenario/trigger.h"
 
+struct Api__KeyValue;
+
 enum {
     KEY_SIZE = 16,
     LIST_MAX = 300, /* bytes; the client that would extend a longer list deletes it */
     LIST_SIZE = LIST_MAX + 32,
     PATIENCE_US = 200000, /* beyond the deadline of a call: the node is gone */
+    STREAM_WATCHERS = 4,
+    HOLDER_KEYS = 2,
+    LEDGER_KEYS_MAX = 2 * SCENARIO_KEYS_MAX + HOLDER_KEYS * SCENARIO_HOLDERS_MAX,
     NEVER_RECORDED = UINT32_MAX,
 };
 
@@ -36,6 +44,7 @@ enum run_phase {
     PHASE_QUIET,     /* no majority is left: nothing is due, and must not go wrong */
     PHASE_GRACE,     /* liveness: the core may take its time */
     PHASE_STRICT,    /* every call to the core is answered */
+    PHASE_DRAIN,     /* both modes: watchers catch up, and leases expire */
     PHASE_OVER,
     PHASES
 };
@@ -53,8 +62,8 @@ struct run_node {
     struct run_status status;
 };
 
-/* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use. */
-enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_SPACES };
+/* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 .. */
+enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_LEASED, KEY_SPACES };
 
 struct run_key {
     uint8_t space; /* enum key_space */
@@ -129,6 +138,73 @@ struct run_operator {
     struct change change; /* READS: zero */
 };
 
+/* What a revision does to a key. Several bits: one of these. */
+enum deed { DEED_NOTHING = 1, DEED_PUT = 2, DEED_DELETE = 4, DEED_ANY = 7 };
+
+struct ledger_key {
+    struct run_key key;
+    char text[KEY_SIZE];
+    struct bytes name; /* in `text` */
+    bool there;        /* as the log shows */
+};
+
+struct ledger {
+    struct ledger_key keys[LEDGER_KEYS_MAX];
+    uint32_t width;             /* so many keys, and cells of a revision */
+    uint32_t first[KEY_SPACES]; /* in `keys` */
+    struct ledger_cell *cells;
+    uint64_t cells_count;
+    int64_t revision;  /* the last one that the log shows */
+    int64_t compacted; /* as the log shows; without it, the highest that a client has asked for */
+};
+
+enum watcher_state { WATCHER_FREE, WATCHER_WANTED, WATCHER_ASKED, WATCHER_CREATED };
+
+struct run_watcher {
+    uint8_t state; /* enum watcher_state */
+    bool cancels;
+    int64_t id;
+    char name[80];
+    struct bytes key, end;
+    bool covers[LEDGER_KEYS_MAX];
+    uint8_t deeds; /* that pass its filter */
+    bool prev_kv, fragment;
+    uint64_t next; /* it knows all before this cell; 0: it starts where its node is */
+};
+
+struct run_stream {
+    uint32_t number;
+    struct rng rng;
+    uint64_t wake_us;
+    uint32_t node; /* 0: it is not open */
+    int64_t ids;   /* the last one given to a watcher */
+    struct run_watcher watchers[STREAM_WATCHERS];
+};
+
+/* Its times are those of the fastest clock. */
+struct run_lease {
+    int64_t id;  /* 0: a node will choose one */
+    int64_t ttl; /* seconds; 0: it is not granted */
+    bool abandoned;
+    int64_t attached[HOLDER_KEYS]; /* at these revisions; 0: not for certain */
+    uint64_t promised_us;          /* it lives until then */
+    uint64_t ended_us;             /* when its end showed first; 0: not yet */
+};
+
+struct run_holder {
+    uint32_t number;
+    struct rng rng;
+    uint64_t wake_us;
+    struct run_lease lease;
+    int64_t mods[HOLDER_KEYS]; /* of its keys, as last seen */
+    uint8_t tag;               /* of the open call; 0: none */
+    struct run_key key;        /* that the call attaches */
+    uint64_t sent_us;          /* by the fastest clock */
+    bool overdue;              /* the call began when all leases had to be gone */
+    bool none_listed;          /* PHASE_DRAIN: it has seen that no lease is left, */
+    bool done;                 /* and then that no key is */
+};
+
 struct run {
     const struct scenario *scenario;
     struct world *world;
@@ -155,6 +231,13 @@ struct run {
     uint32_t newest;
     uint32_t told;    /* the newest one that an operator was told of */
     uint64_t changes; /* the last id given to one */
+
+    struct ledger ledger;
+    struct run_stream streams[SCENARIO_STREAMS_MAX];
+    struct run_holder holders[SCENARIO_HOLDERS_MAX];
+    int64_t ppm[SCENARIO_NODES_MAX + 1]; /* by node: the drift of its clock */
+    uint64_t fastest_us, fastest_at_us;  /* what the fastest clock showed, and when */
+    uint64_t well_us;                    /* when PHASE_DRAIN began */
 
     struct run_client clients[SCENARIO_CLIENTS_MAX];
     bool stopping;              /* no new operations */
@@ -216,6 +299,9 @@ const char *run_members_owed(const struct run *r);
 
 /* run_client.c */
 bool run_unavailable(int err); /* may any call end so, while something is broken? */
+uint32_t run_keys_of(const struct run *r, uint8_t space); /* how many there are */
+bool run_is_well(const struct run *r, uint32_t node);     /* has it healed, and must it answer? */
+uint32_t run_any_node(const struct run *r, struct rng *rng); /* at the end one that is well */
 void run_clients_begin(struct run *r);
 void run_clients_release(struct run *r);
 void run_clients_turn(struct run *r, uint64_t now);
@@ -232,6 +318,8 @@ bool run_op_writes(const struct run_op *op);
 struct bytes run_key_text(char text[KEY_SIZE], struct run_key key);
 uint32_t run_key_number(struct run *r, struct run_key key); /* in the history */
 struct run_key run_pair_of(struct run_key key);
+struct bytes run_value_text(const struct run *r, struct buf *out, struct run_key key,
+                            uint64_t value);
 uint64_t run_value_number(struct run *r, struct run_key key, struct bytes bytes); /* 0: not ours */
 struct history_value run_value(struct run *r, uint64_t value); /* in the history */
 /* The list as it is when the element of `op` is at its end. */
@@ -250,5 +338,28 @@ enum op_end {
 enum op_end run_op_answer(struct run *r, struct run_client *c,
                           const struct ProtobufCMessage *response, bool current);
 void run_op_end(struct run *r, struct run_client *c, uint8_t result); /* enum history_result */
+/* Fails the run if nobody wrote this, or if somebody has seen it otherwise (P2, K2, K4). */
+void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value);
+
+/* run_watch.c */
+void run_stream_turn(struct run *r, struct run_stream *s);
+bool run_streams_done(struct run *r, bool late); /* PHASE_DRAIN; if late, "no" fails the run */
+
+/* run_lease.c */
+void run_holder_turn(struct run *r, struct run_holder *h);
+void run_holder_answered(struct run *r, struct run_holder *h, const struct run_answer *answer);
+void run_holder_misses(struct run *r, struct run_key key, int64_t revision); /* it is not there */
+void run_clock_fault(struct run *r, uint32_t node, const struct scenario_step *step);
+uint64_t run_leases_bound_us(const struct run *r); /* in a cluster that is well, all end by then */
+
+/* run_ledger.c. What cannot be true fails the run, which then names the witness `who`. */
+void run_ledger_begin(struct run *r);
+uint64_t run_ledger_row(const struct run *r, int64_t revision); /* its first cell */
+bool run_ledger_has(struct run *r, int64_t revision, const char *who);
+uint64_t run_ledger_find(struct run *r, const struct Api__KeyValue *kv, const char *who);
+uint8_t run_ledger_deeds(const struct run *r, uint64_t cell); /* that are still possible */
+void run_ledger_say(struct run *r, uint64_t cell, uint8_t deeds, const char *who);
+void run_ledger_put(struct run *r, uint64_t cell, const struct Api__KeyValue *kv, const char *who);
+void run_ledger_wrote(struct run *r, struct run_key key, int64_t revision, enum deed deed);
 
 #endif

@@ -28,6 +28,7 @@ static const struct {
     [STEP_DISK_WIPE] = {COUNT_WIPES, REASON_WIPED, NODE_DOWN},
     [STEP_DISK_SAVE] = {0, 0, ANY_NODE},
     [STEP_DISK_RESTORE] = {COUNT_ROLLBACKS, REASON_OLD_IMAGE, NODE_DOWN},
+    [STEP_CLOCK_STOP] = {COUNT_CLOCK_STOPS, 0, ANY_NODE},
     [STEP_CLOCK_JUMP] = {COUNT_CLOCK_JUMPS, 0, ANY_NODE},
     [STEP_CLOCK_DRIFT] = {COUNT_CLOCK_DRIFTS, 0, ANY_NODE},
 };
@@ -139,6 +140,9 @@ static void fault(struct run *r, const struct scenario_step *step, uint32_t node
     if (possible && r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
         note(r, node, step, ends ? 0 : faults[step->kind].count);
         r->nodes[node].reasons |= faults[step->kind].reason;
+        if (step->kind == STEP_CLOCK_JUMP || step->kind == STEP_CLOCK_DRIFT) {
+            run_clock_fault(r, node, step);
+        }
     }
 }
 

@@ -46,6 +46,11 @@ uint32_t scenario_founders(const struct scenario *s)
     return s->nodes - s->spare;
 }
 
+bool scenario_coordinates(const struct scenario *s)
+{
+    return s->streams > 0 || s->holders > 0;
+}
+
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)
 {
     return s->core[a] && s->core[b] && (s->hub == 0 || s->hub == a || s->hub == b);

@@ -34,6 +34,8 @@ struct replica_options;
 enum {
     SCENARIO_NODES_MAX = 7,
     SCENARIO_CLIENTS_MAX = 64,
+    SCENARIO_STREAMS_MAX = 8,
+    SCENARIO_HOLDERS_MAX = 8,
     SCENARIO_KEYS_MAX = 64,
     SCENARIO_STEPS_MAX = 4096,
     SCENARIO_NODE_IT = 0xfffd,     /* the node that made the step's condition true */
@@ -91,6 +93,7 @@ struct scenario_span {
     X(DISK_SAVE, "disk NODE save", "save", NONE, 0) /* keeps a copy of what is synced */           \
     X(DISK_RESTORE, "disk NODE restore", "old image", NONE, HARMS | DOWN)                          \
     X(CLOCK_JUMP, "clock NODE jump TIME", "clock jump", NONE, HARMS | LEADER)                      \
+    X(CLOCK_STOP, "clock NODE stop FOR", "stopped clock", NONE, HARMS | LEADER)                    \
     X(CLOCK_DRIFT, "clock NODE drift PPM", "clock drift", CLOCK_DRIFT, HARMS | LEADER)
 
 enum scenario_step_kind {
@@ -192,6 +195,9 @@ struct scenario_step {
     X(APPLY_LAG, "apply-lag", COUNT, 1, SCENARIO_TERA, apply_lag_max)                              \
     X(UNWRITTEN, "unwritten", BYTES, 1, SCENARIO_TERA, unwritten_max)                              \
     X(SESSIONS, "sessions", COUNT, 16, 1 << 24, state.sessions_max)                                \
+    X(WATCH_BUFFER, "watch-buffer", BYTES, 1, 1 << 30, watch.stream_bytes_max)                     \
+    X(WATCH_FRAGMENT, "watch-fragment", BYTES, 1, 1 << 30, watch.fragment_bytes)                   \
+    X(WATCH_PROGRESS, "watch-progress", TIME, 1000, SCENARIO_HOUR_US, watch.progress_us)           \
     X(ELECTION_SPREAD, "election-spread", TIME, 0, SCENARIO_HOUR_US, consensus.election_spread_us) \
     X(CANDIDATE, "candidate", TIME, 0, SCENARIO_HOUR_US, consensus.candidate_us)                   \
     X(CANDIDATE_SPREAD, "candidate-spread", TIME, 0, SCENARIO_HOUR_US,                             \
@@ -254,6 +260,8 @@ struct scenario {
                      quorum; 0: all of them do */
     uint64_t options[SCENARIO_OPTIONS];
     uint32_t clients;
+    uint32_t streams; /* further clients, which watch */
+    uint32_t holders; /* and which hold leases */
     uint32_t keys;
     struct scenario_span think; /* between two calls of a client; not looked at with a rate */
     uint32_t rate; /* calls a second of all clients together, begun at random moments that do
@@ -308,6 +316,9 @@ uint64_t scenario_start_us(const struct scenario *s);
 
 /* Nodes 1 to this one found the cluster, each under its number as its id. */
 uint32_t scenario_founders(const struct scenario *s);
+
+/* Does anybody watch, or hold leases? */
+bool scenario_coordinates(const struct scenario *s);
 
 /* LIVENESS: does the link between the two heal at the end? */
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b);

@@ -35,6 +35,8 @@ const struct field scenario_fields[] = {
     {"clients", "timeout", UNIT_TIME, IN(timeout_us), 1, SCENARIO_HOUR_US, false},
     {"clients", "retry", UNIT_PERCENT, IN(retry_percent), 0, 100, false},
     {"clients", "reads", UNIT_READS, IN(reads_local), 1, 1, true},
+    {"clients", "streams", UNIT_COUNT, IN(streams), 1, SCENARIO_STREAMS_MAX, true},
+    {"clients", "holders", UNIT_COUNT, IN(holders), 1, SCENARIO_HOLDERS_MAX, true},
 #define X(name, word) {"mix", word, UNIT_COUNT, IN(mix[SCENARIO_OP_##name]), 0, MILLION, true},
     SCENARIO_OP_MAP(X)
 #undef X

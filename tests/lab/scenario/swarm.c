@@ -250,6 +250,37 @@ static void draw_clocks(struct swarm *w)
     }
 }
 
+/* Watchers that fall behind, and leases on nodes that miss renewals or lose track of time. */
+static void draw_coordination(struct swarm *w)
+{
+    struct scenario *s = w->s;
+    swarm_domain(w, DOMAIN_COORDINATION);
+    if (!swarm_chance(w, 30)) {
+        return;
+    }
+    s->streams = (uint32_t) swarm_draw(w, 1, 4);
+    s->holders = (uint32_t) swarm_draw(w, 1, SCENARIO_HOLDERS_MAX);
+    s->options[OPTION_WATCH_BUFFER] = swarm_magnitude(w, 1024, 1 << 16);
+    s->options[OPTION_WATCH_FRAGMENT] = swarm_magnitude(w, 16, 1 << 12);
+    s->options[OPTION_WATCH_PROGRESS] = swarm_magnitude(w, w->election_us / 4, 8 * w->election_us);
+    bool calm = true; /* a seed without faults stays so */
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        calm = calm &&
+               (s->steps[i].kind == STEP_CLOCK_DRIFT || !scenario_step_harms(s->steps[i].kind));
+    }
+    for (uint64_t i = calm ? 0 : swarm_draw(w, 0, 4); i > 0; i--) {
+        struct scenario_step step = {.at_us = swarm_draw(w, w->begin_us, w->end_us)};
+        step.a = swarm_chance(w, 50) ? SCENARIO_NODE_LEADER : swarm_node(w);
+        step.for_us = swarm_draw(w, 1, 4 * SECOND);
+        step.kind = s->nodes > 1 && swarm_chance(w, 33) ? STEP_ISOLATE : STEP_CLOCK_STOP;
+        swarm_emit(w, step);
+        if (swarm_chance(w, 33)) { /* as a suspended machine */
+            step.kind = STEP_PAUSE;
+            swarm_emit(w, step);
+        }
+    }
+}
+
 /* ---- Take-overs: a leader is cut off a moment after it began, with much under way ---- */
 
 /* More is under way than an election leaves time for. It costs, so the run is short. */
@@ -374,6 +405,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     } else {
         draw_faults(&w);
     }
+    draw_coordination(&w);
     if (ret_scenario->mode == SCENARIO_LIVENESS) {
         swarm_end_liveness(&w);
     }

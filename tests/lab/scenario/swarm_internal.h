@@ -34,6 +34,7 @@ enum swarm_domain {
     DOMAIN_CHANGES = DOMAIN_FAULTS + FAULTS_MAX,
     DOMAIN_SNAPSHOTS,
     DOMAIN_MEMBERS,
+    DOMAIN_COORDINATION,
 };
 
 struct swarm {

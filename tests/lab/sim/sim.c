@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/watch/watch.h"
 #include "tests/lab/sim/sim_internal.h"
 
 enum {
@@ -176,6 +177,9 @@ static const struct world_ops ops = {
     .call = sim_call,
     .cancel = sim_cancel,
     .ask = sim_ask,
+    .watch = sim_watch,
+    .send = sim_send,
+    .read = sim_read,
     .start = start_node,
     .stop = stop_node,
     .invite = sim_invite,
@@ -201,6 +205,7 @@ static void start(struct sim *sim)
                                          .loss_permyriad = s->loss_permyriad,
                                          .duplicate_permyriad = s->duplicate_permyriad},
                                 .names = true,
+                                .shows_log = true,
                                 .settle = 100,
                                 .quiet = 10,
                                 .grace = 40,
@@ -211,6 +216,8 @@ static void start(struct sim *sim)
     rng_init(&sim->network_rng, s->seed ^ UINT64_C(0x6e6574));
     rng_init(&sim->fault_rng, s->seed ^ UINT64_C(0x6661756c74));
     arena_init(&sim->arena, 1 << 14, SIZE_MAX / 4);
+    arena_init(&sim->scratch, 1 << 14, SIZE_MAX / 4);
+    sim_replay_init(sim);
     buf_init(&sim->head, SIZE_MAX / 4);
     for (uint32_t a = 1; a <= s->nodes; a++) {
         for (uint32_t b = 1; b <= s->nodes; b++) {
@@ -232,6 +239,9 @@ static void start(struct sim *sim)
 static void release(struct sim *sim)
 {
     run_free(sim->run);
+    for (uint32_t i = 0; i < sim->scenario->streams; i++) {
+        watch_stream_free(sim->streams[i].stream);
+    }
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
         sim_node_release(&sim->nodes[i]);
     }
@@ -240,6 +250,8 @@ static void release(struct sim *sim)
     }
     free(sim->heap);
     arena_release(&sim->arena);
+    arena_release(&sim->scratch);
+    sim_replay_release(sim);
     buf_release(&sim->head);
     observer_free(sim->observer);
     free(sim);

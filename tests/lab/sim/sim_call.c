@@ -2,7 +2,10 @@
  * sim_call.c - calls of clients: straight into the replica of a node, and its answers back.
  */
 #include "base/assert.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 #include "tests/lab/sim/sim_internal.h"
+#include "tests/support/api_make.h"
 
 enum { RECONNECT_MAX_US = 50000 };
 
@@ -65,12 +68,14 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
     if (call->change.kind != CHANGE_ENGINE && reply->report.before.voters != 0) {
         judge_room(sim, call, reply);
     }
+    const Api__LeaseKeepAliveResponse *renewed =
+        API_NEW(LeaseKeepAliveResponse, lease_keep_alive_response, .ttl = reply->renewed.ttl);
     call->id = 0;
     run_answered(sim->run, client,
                  &(struct run_answer){.node = n->number,
                                       .err = err,
-                                      .response =
-                                          reply->result != NULL ? reply->result->response : NULL,
+                                      .response = reply->result != NULL ? reply->result->response
+                                                                        : &renewed->base,
                                       .configuration = {.number = reply->configuration.number,
                                                         .engine = reply->configuration.engine,
                                                         .index = reply->configuration.index}});
@@ -85,6 +90,16 @@ static int submit(struct sim *sim, struct node *n, const struct run_call *call, 
                                                             .deadline_us = deadline,
                                                             .change =
                                                                 sim->calls[call->client].change});
+    }
+    if (call->tag == TAG_LEASE_RENEW) {
+        ProtobufCMessage *request = NULL;
+        arena_reset(&sim->scratch);
+        int err = pb_unpack(&api__lease_keep_alive_request__descriptor, call->request,
+                            &sim->scratch, &request);
+        ASSERT(err == OK);
+        int64_t lease = ((Api__LeaseKeepAliveRequest *) request)->id;
+        return replica_keep_alive(n->replica,
+                                  &(struct replica_keep_alive_args){id, deadline, lease});
     }
     if (!call->writes) {
         return replica_read(n->replica, &(struct replica_read_args){.call = id,

@@ -99,6 +99,9 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
     case STEP_CLOCK_JUMP:
         sim_node_clock(sim, n, (uint64_t) step->amount, n->ppm);
         return true;
+    case STEP_CLOCK_STOP:
+        sim_node_stop_clock(sim, n, until_us);
+        return true;
     case STEP_CLOCK_DRIFT:
         sim_node_clock(sim, n, 0, step->amount);
         return true;
@@ -140,7 +143,11 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
 
 void sim_mend(struct world *w, uint32_t node)
 {
-    struct node *n = &((struct sim *) w)->nodes[node];
+    struct sim *sim = (struct sim *) w;
+    struct node *n = &sim->nodes[node];
+    if (n->anchor_us > sim->now_us) {
+        sim_node_stop_clock(sim, n, sim->now_us);
+    }
     n->factor = 1;
     n->delay_us = 0;
     n->lies_until_us = 0;

@@ -11,6 +11,7 @@
  *     sim_member.c   how a machine gets an id and loses it
  *     sim_fault.c    what can break
  *     sim_call.c     calls of clients
+ *     sim_watch.c    their Watch streams, and the chosen log that these are judged by
  *
  * Every domain draws from a generator of its own, so that a scenario with one fault less is still
  * much the same run.
@@ -139,7 +140,8 @@ struct node {
     uint64_t slow_until_us;
     uint64_t turn_us; /* while slow: what a turn takes */
     uint64_t busy_until_us;
-    /* its clock: local = local_us + (now - anchor_us) * (1 + ppm / 10^6) */
+    /* its clock: local = local_us + (now - anchor_us) * (1 + ppm / 10^6); it stands still
+     * until anchor_us */
     uint64_t anchor_us;
     uint64_t local_us;
     int64_t ppm;
@@ -163,6 +165,13 @@ struct call {
     struct change change; /* id 0: the call is none */
 };
 
+struct sim_stream {
+    struct node *node; /* NULL: it is not open */
+    struct watch_stream *stream;
+    bool named;      /* by the hub, and not emptied since */
+    uint64_t credit; /* responses that its client will read */
+};
+
 struct sim {
     struct world world; /* first: the run has a pointer to it */
     const struct scenario *scenario;
@@ -178,6 +187,10 @@ struct sim {
     struct node nodes[SCENARIO_NODES_MAX + 1];                         /* by number */
     struct link links[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
     struct call calls[RUN_CALLERS_MAX];                                /* by client */
+    struct sim_stream streams[SCENARIO_STREAMS_MAX];
+    struct state *replayed; /* the chosen log, applied; NULL unless scenario_coordinates */
+    struct map proposed;    /* index and checksum -> value, until that is replayed */
+    struct arena scratch;   /* of one message of the client API */
     uint64_t call_number;
     uint64_t connection_number;
     struct configuration file;          /* the founders, as their file lists them */
@@ -211,8 +224,10 @@ void sim_node_event(struct sim *sim, struct event *event);
  * once when the node is gone meanwhile. */
 void sim_node_enter(struct sim *sim, struct node *n);
 void sim_node_leave(struct sim *sim, struct node *n);
+void sim_node_wake(struct sim *sim, struct node *n, uint64_t at_us); /* a turn then, or earlier */
 uint64_t sim_node_local(const struct sim *sim, const struct node *n);
 void sim_node_clock(struct sim *sim, struct node *n, uint64_t jump_us, int64_t ppm);
+void sim_node_stop_clock(struct sim *sim, struct node *n, uint64_t until_us);
 
 /* sim_io.c */
 void sim_io_write(struct node *n, struct log_write *write);
@@ -285,5 +300,16 @@ void sim_ask(struct world *w, uint32_t node);
 void sim_call_reply(struct sim *sim, struct node *n, const struct replica_reply *reply);
 void sim_call_broken(struct sim *sim, uint32_t client, uint64_t id); /* EVENT_BROKEN */
 void sim_calls_break(struct sim *sim, const struct node *n);         /* the node is gone */
+
+/* sim_watch.c */
+void sim_replay_init(struct sim *sim);
+void sim_replay_release(struct sim *sim);
+void sim_replay_keep(struct sim *sim, const struct log_write *w); /* its values may be chosen */
+void sim_replay(struct sim *sim);                              /* tells the run what is committed */
+void sim_streams_turn(struct sim *sim, const struct node *n);  /* after each replica_take */
+void sim_streams_break(struct sim *sim, const struct node *n); /* before its replica is freed */
+void sim_watch(struct world *w, uint32_t stream, uint32_t node);
+void sim_send(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
+void sim_read(struct world *w, uint32_t stream, uint64_t responses);
 
 #endif

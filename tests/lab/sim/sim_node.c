@@ -21,7 +21,7 @@ enum {
 
 uint64_t sim_node_local(const struct sim *sim, const struct node *n)
 {
-    uint64_t passed = sim->now_us - n->anchor_us;
+    uint64_t passed = sim->now_us - u64_min(n->anchor_us, sim->now_us);
     return n->local_us + passed * (uint64_t) (1000000 + n->ppm) / 1000000;
 }
 
@@ -47,22 +47,36 @@ static void set_wake(struct sim *sim, struct node *n)
     if (replica_busy(n->replica) || replica_has_output(n->replica)) {
         at = sim->now_us + TURN_US;
     }
-    if (at != UINT64_MAX && (n->wake_us <= sim->now_us || at < n->wake_us)) {
-        n->wake_us = at;
-        sim_push(sim, (struct event){
-                          .time_us = at, .kind = EVENT_WAKE, .node = n->number, .life = n->life});
+    sim_node_wake(sim, n, at);
+}
+
+void sim_node_wake(struct sim *sim, struct node *n, uint64_t at_us)
+{
+    if (at_us != UINT64_MAX && (n->wake_us <= sim->now_us || at_us < n->wake_us)) {
+        n->wake_us = at_us;
+        sim_push(sim, (struct event){.time_us = at_us,
+                                     .kind = EVENT_WAKE,
+                                     .node = n->number,
+                                     .life = n->life});
     }
 }
 
 void sim_node_clock(struct sim *sim, struct node *n, uint64_t jump_us, int64_t ppm)
 {
     n->local_us = sim_node_local(sim, n) + jump_us;
-    n->anchor_us = sim->now_us;
+    n->anchor_us = u64_max(n->anchor_us, sim->now_us);
     n->ppm = ppm;
     if (n->replica != NULL) {
         n->wake_us = 0; /* the one planned is of the old clock */
         set_wake(sim, n);
     }
+}
+
+void sim_node_stop_clock(struct sim *sim, struct node *n, uint64_t until_us)
+{
+    n->local_us = sim_node_local(sim, n);
+    n->anchor_us = until_us;
+    sim_node_clock(sim, n, 0, n->ppm);
 }
 
 /* The turn. */
@@ -86,6 +100,7 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     while ((node = list_pop_front(&out->writes)) != NULL) {
         struct log_write *w = list_entry(node, struct log_write, node);
         observer_handed(sim->observer, n->id, w);
+        sim_replay_keep(sim, w);
         if (w->stop_sign != NULL) {
             sim_member_chosen(sim, n, w->stop_sign);
         }
@@ -107,6 +122,8 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     while ((node = list_pop_front(&out->snapshot_jobs)) != NULL) {
         sim_io_snapshot(sim, n, list_entry(node, struct snapshot_job, node));
     }
+    sim_replay(sim);
+    sim_streams_turn(sim, n);
     for (uint32_t i = 0; i < out->replies_count; i++) {
         sim_call_reply(sim, n, &out->replies[i]);
     }
@@ -414,6 +431,7 @@ void sim_node_stop(struct sim *sim, struct node *n, bool power)
     }
     sim_io_abandon(sim, n, power);
     observer_crashed(sim->observer, n->id);
+    sim_streams_break(sim, n);
     replica_free(n->replica);
     n->replica = NULL;
     if (power) {
