@@ -106,13 +106,11 @@ static struct api_call *call_new(struct api *a)
     return call;
 }
 
-void api_message_drop(struct api_call *call)
+void api_retain(struct api_call *call, struct blob **slot, struct blob *take)
 {
-    if (call->message != NULL) {
-        call->connection->requests -= call->message->size;
-        blob_unref(call->message);
-        call->message = NULL;
-    }
+    call->connection->requests += blob_bytes(take).size - blob_bytes(*slot).size;
+    blob_unref(*slot);
+    *slot = take;
 }
 
 static void call_free(struct api_call *call)
@@ -132,7 +130,7 @@ static void call_free(struct api_call *call)
     if (list_node_linked(&call->node)) {
         list_remove(&call->node);
     }
-    api_message_drop(call);
+    api_retain(call, &call->message, NULL);
     free(call);
 }
 
@@ -379,8 +377,7 @@ static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
     } else if (call->message != NULL) {
         api_finish(call, GRPC_INTERNAL, "a unary call carries one request message");
     } else {
-        call->message = blob_ref(message);
-        call->connection->requests += message->size;
+        api_retain(call, &call->message, blob_ref(message));
     }
 }
 

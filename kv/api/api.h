@@ -101,11 +101,11 @@ bool api_connection_broken(const struct api_connection *c);
  * connection that is closed after one more flush. */
 void api_connection_goodbye(struct api_connection *c);
 
-/* Streams end with the next api_work. Connections finish when their other calls are answered. */
+/* Endless streams end with api_work. Connections finish when their other calls are answered. */
 void api_shutdown(struct api *a);
 
 /* Whether a client is in the middle of a call: from its first byte in to its last byte out. The
- * unread messages of a stream do not count: its client gets them from another node. */
+ * unread messages of an endless stream do not count: its client gets them from another node. */
 bool api_calls_open(const struct api *a);
 
 /* Any connection, or NULL. */

@@ -145,7 +145,7 @@ static void reads_resume(struct api_connection *c)
 
 void api_submitted(struct api_call *call)
 {
-    api_message_drop(call);
+    api_retain(call, &call->message, NULL);
     call->submitted = true;
     call->connection->submitted++;
     call->connection->reads += call->read ? 1 : 0;
@@ -287,7 +287,7 @@ bool api_calls_open(const struct api *a)
             return true;
         }
     }
-    return false;
+    return a->finite_count > 0;
 }
 
 void api_shutdown(struct api *a)

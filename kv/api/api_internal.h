@@ -21,15 +21,17 @@ struct watch_stream;
 /*
  * What makes a method a stream: a call that lasts until one side ends it, or the client's own
  * time-out does. It may have a single request and a single answer, as Lock has. A node that stops
- * ends it at once. Each function may be NULL.
+ * ends it at once, unless it is finite. Each function may be NULL.
  */
 struct api_stream_ops {
     size_t state_size; /* of api_call.state */
     bool requests;     /* any number of them: `execute` gets each, and the half-close wakes */
+    bool finite;       /* it ends by itself, so a node that stops waits for it */
     /* After api_wake, whether the client reads or not. It may end the call; an error does. */
     int (*work)(struct api_call *call);
     /*
-     * After api_wake, again and again while the client has room: gives one message to api_send.
+     * After api_wake, again and again while the client has room: gives one message to api_send, or
+     * asks for it by api_request.
      * A method that has this function ends its calls only by returning an error, or by api_fail
      * from outside it. NULL: the one answer goes by api_answer.
      * Errors: ERR_AGAIN (nothing until the next api_wake), ERR_CLOSED (that was all: status OK).
@@ -97,6 +99,7 @@ struct api {
     struct list streams;     /* of struct api_stream */
     struct list woken;       /* those of them that wait for api_work */
     uint32_t streams_count;
+    uint32_t finite_count;       /* of them */
     uint32_t streaming;          /* connections that have any */
     struct timer_wheel timeouts; /* of streams */
     struct list renewing;        /* of struct api_call: streams whose keep-alives wait */
@@ -144,8 +147,8 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none);
 MUST_USE int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessage *request,
                          void (*answer)(struct api_call *, const struct replica_reply *));
 
-/* The request is not needed any more. */
-void api_message_drop(struct api_call *call);
+/* Replaces the blob in `slot`, which counts as memory of the connection. Either may be NULL. */
+void api_retain(struct api_call *call, struct blob **slot, struct blob *take);
 
 /* The replica has the call and its own copy of the request, or has it no more. */
 void api_submitted(struct api_call *call);

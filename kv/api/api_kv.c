@@ -1,11 +1,12 @@
 /*
- * api_kv.c - etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact.
+ * api_kv.c - etcdserverpb.KV: Range, RangeStream, Put, DeleteRange, Txn, Compact.
  *
  * A request is decoded and checked here, at the node the client talks to; a write then goes into
  * the log as the very bytes the client sent.
  */
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 
 int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
 {
@@ -45,9 +46,7 @@ int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessag
                 void (*answer)(struct api_call *, const struct replica_reply *))
 {
     ASSERT(!call->submitted);
-    api_message_drop(call);
-    call->message = pb_blob(request);
-    call->connection->requests += call->message->size;
+    api_retain(call, &call->message, pb_blob(request));
     call->tag = tag;
     call->answer = answer;
     call->session = 0; /* the client's sequence number names one command, not several */
@@ -57,8 +56,119 @@ int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessag
     return api_execute(call, NULL);
 }
 
+/* ---- RangeStream: pages at one revision, each read when the client has room for it */
+
+enum { PAGE_KEYS_FIRST = 16, PAGE_KEYS_MAX = 8192, PAGE_BYTES = 1024 * 1024 };
+
+struct pager {
+    Api__RangeRequest range; /* of the next page, without its keys: */
+    struct blob *key;        /* NULL behind the last page */
+    struct blob *end;
+    bool reading;
+    int64_t left;     /* of the client's limit */
+    int64_t revision; /* this and the next: as the first page had them */
+    int64_t count;
+};
+
+static void pager_send(struct api_call *call, const struct replica_reply *reply)
+{
+    struct pager *p = call->state;
+    if (reply->err != OK) {
+        api_fail(call, reply->err);
+        return;
+    }
+    const Api__RangeResponse *found = (const Api__RangeResponse *) reply->result->response;
+    if (p->revision == 0) {
+        p->revision = found->header->revision;
+        p->count = found->count;
+        p->range.revision = p->range.revision > 0 ? p->range.revision : p->revision;
+        p->range.serializable = true;
+    }
+    Api__RangeResponse page = API__RANGE_RESPONSE__INIT;
+    size_t bytes = 0;
+    for (page.kvs = found->kvs; page.n_kvs < found->n_kvs && bytes < PAGE_BYTES; page.n_kvs++) {
+        bytes += api__key_value__get_packed_size(page.kvs[page.n_kvs]);
+    }
+    p->left -= (int64_t) page.n_kvs;
+    struct blob *next = NULL;
+    if (p->left > 0 && (found->more || page.n_kvs < found->n_kvs)) {
+        const struct bytes last = PB_BYTES(page.kvs[page.n_kvs - 1]->key);
+        next = blob_resize(blob_copy(last), last.size + 1);
+        next->data[last.size] = 0;
+        p->range.limit =
+            (int64_t) u64_min(page.n_kvs * (bytes < PAGE_BYTES ? 2 : 1), PAGE_KEYS_MAX);
+    } else {
+        page.header = found->header;
+        page.header->revision = p->revision;
+        page.count = p->count;
+        page.more = found->more;
+    }
+    api_retain(call, &p->key, next);
+    p->reading = false;
+    api_wake(call);
+
+    Api__RangeStreamResponse response = API__RANGE_STREAM_RESPONSE__INIT;
+    response.range_response = &page;
+    int err = api_send(call, page.header, &response.base);
+    if (err != OK) {
+        api_fail(call, err);
+    }
+}
+
+static int pager_pull(struct api_call *call)
+{
+    struct pager *p = call->state;
+    if (p->reading || p->key == NULL) {
+        return p->reading ? ERR_AGAIN : ERR_CLOSED;
+    }
+    Api__RangeRequest range = p->range;
+    range.key = PB_DATA(blob_bytes(p->key));
+    range.range_end = PB_DATA(blob_bytes(p->end));
+    range.limit = p->left < range.limit ? p->left : range.limit;
+    p->reading = true;
+    return api_request(call, TAG_RANGE, &range.base, pager_send);
+}
+
+static void pager_release(struct api_call *call)
+{
+    struct pager *p = call->state;
+    api_retain(call, &p->key, NULL);
+    api_retain(call, &p->end, NULL);
+}
+
+static int range_stream(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__RangeRequest *r = (const Api__RangeRequest *) message;
+    struct pager *p = call->state;
+    if (r->sort_target != API__RANGE_REQUEST__SORT_TARGET__KEY ||
+        r->sort_order == API__RANGE_REQUEST__SORT_ORDER__DESCEND) {
+        api_finish(call, GRPC_UNIMPLEMENTED, "RangeStream does not support custom sort orders");
+        return OK;
+    }
+    if (r->min_mod_revision != 0 || r->max_mod_revision != 0 || r->min_create_revision != 0 ||
+        r->max_create_revision != 0) {
+        api_finish(call, GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters");
+        return OK;
+    }
+    p->range = *r;
+    p->range.base.n_unknown_fields = 0; /* they lie in the arena */
+    p->range.limit = PAGE_KEYS_FIRST;
+    p->left = r->limit > 0 ? r->limit : INT64_MAX;
+    api_retain(call, &p->key, blob_copy(PB_BYTES(r->key)));
+    api_retain(call, &p->end, blob_copy(PB_BYTES(r->range_end)));
+    return pager_pull(call);
+}
+
+static const struct api_stream_ops pager_ops = {
+    .state_size = sizeof(struct pager),
+    .finite = true,
+    .pull = pager_pull,
+    .release = pager_release,
+};
+
 const struct api_method api_kv_methods[] = {
     {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE, NULL},
+    {"/etcdserverpb.KV/RangeStream", range_stream, &api__range_request__descriptor, 0, &pager_ops},
     {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT, NULL},
     {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE, NULL},
     {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN, NULL},

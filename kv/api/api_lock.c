@@ -38,7 +38,6 @@ struct waiter {
 struct observer {
     struct blob *key; /* NAME/0 */
     int64_t at;       /* the revision that is being read; 0: the newest */
-    bool unread;      /* the last message has not left yet */
 };
 
 /* ---- Keys and requests. What they point to lies in the arena. */
@@ -121,21 +120,6 @@ static bool failed(struct api_call *call, int err)
 static bool timed_out(const struct replica_reply *reply)
 {
     return reply->err == ERR_TIMEOUT || reply->err == ERR_NO_LEADER;
-}
-
-/* A copy that counts as memory of the connection until `drop`. */
-static struct blob *keep(struct api_call *call, struct bytes bytes)
-{
-    call->connection->requests += bytes.size;
-    return blob_copy(bytes);
-}
-
-static void drop(struct api_call *call, struct blob *kept)
-{
-    if (kept != NULL) {
-        call->connection->requests -= kept->size;
-        blob_unref(kept);
-    }
 }
 
 /* Ends the call's watcher at its first event, which lies in the arena; NULL: it is compacted.
@@ -271,8 +255,7 @@ static void waiter_granted(struct api_call *call, const struct replica_reply *re
     if (!failed(call, reply->err)) {
         w->lease = ((const Api__LeaseGrantResponse *) reply->result->response)->id;
         const struct bytes key = key_of(call->api, name_of(blob_bytes(w->key)), w->lease);
-        drop(call, w->key);
-        w->key = keep(call, key);
+        api_retain(call, &w->key, blob_copy(key));
         failed(call, waiter_put(call));
     }
 }
@@ -283,7 +266,7 @@ static int waiter_begin(struct api_call *call, struct bytes name, int64_t lease)
     if (name.size > call->api->options.request_bytes_max / 4) {
         return ERR_REQUEST_TOO_LARGE; /* the request of waiter_leave has it four times */
     }
-    w->key = keep(call, key_of(call->api, name, lease));
+    api_retain(call, &w->key, blob_copy(key_of(call->api, name, lease)));
     w->lease = lease;
     if (lease != 0) {
         return waiter_put(call);
@@ -342,8 +325,8 @@ static void waiter_release(struct api_call *call)
     } else if (w->put != 0) {
         waiter_leave(call->api, w);
     }
-    drop(call, w->key);
-    drop(call, w->value);
+    api_retain(call, &w->key, NULL);
+    api_retain(call, &w->value, NULL);
 }
 
 void api_lock_abandoned(struct api *a, const struct replica_reply *reply)
@@ -366,7 +349,7 @@ static int campaign(struct api_call *call, const struct ProtobufCMessage *messag
 {
     const Api__CampaignRequest *request = (const Api__CampaignRequest *) message;
     struct waiter *w = call->state;
-    w->value = keep(call, PB_BYTES(request->value));
+    api_retain(call, &w->value, blob_copy(PB_BYTES(request->value)));
     return waiter_begin(call, PB_BYTES(request->name), request->lease);
 }
 
@@ -485,8 +468,6 @@ static int observer_tell(struct api_call *call, Api__KeyValue *leader, int64_t r
     header.revision = revision;
     response.header = &header;
     response.kv = leader;
-    o->unread = true;
-    api_wake(call);
     return api_send(call, &header, &response.base);
 }
 
@@ -509,19 +490,19 @@ static void observer_looked(struct api_call *call, const struct replica_reply *r
         const Api__RangeResponse *found = (const Api__RangeResponse *) reply->result->response;
         err = observer_tell(call, found->n_kvs > 0 ? found->kvs[0] : NULL,
                             o->at != 0 ? o->at : found->header->revision);
+        api_wake(call);
     } else if (err == ERR_COMPACTED || timed_out(reply)) {
         err = observer_look(call, err == ERR_COMPACTED ? 0 : o->at);
     }
     failed(call, err);
 }
 
-static int observer_work(struct api_call *call)
+static int observer_pull(struct api_call *call)
 {
-    const struct observer *o = call->state;
     Api__Event *event;
-    int err = o->unread ? ERR_AGAIN : next_event(call, &event);
+    int err = next_event(call, &event);
     if (err != OK) {
-        return err == ERR_AGAIN ? OK : err;
+        return err;
     }
     if (event != NULL && event->type == API__EVENT__EVENT_TYPE__PUT) {
         return observer_tell(call, event->kv, event->kv->mod_revision);
@@ -529,26 +510,16 @@ static int observer_work(struct api_call *call)
     return observer_look(call, event != NULL ? event->kv->mod_revision : 0);
 }
 
-static int observer_pull(struct api_call *call)
-{
-    struct observer *o = call->state;
-    if (o->unread) {
-        o->unread = false;
-        api_wake(call);
-    }
-    return ERR_AGAIN;
-}
-
 static void observer_release(struct api_call *call)
 {
-    drop(call, ((struct observer *) call->state)->key);
+    api_retain(call, &((struct observer *) call->state)->key, NULL);
 }
 
 static int observe(struct api_call *call, const struct ProtobufCMessage *message)
 {
     const struct bytes name = PB_BYTES(((const Api__LeaderRequest *) message)->name);
     struct observer *o = call->state;
-    o->key = keep(call, key_of(call->api, name, 0));
+    api_retain(call, &o->key, blob_copy(key_of(call->api, name, 0)));
     return observer_look(call, 0);
 }
 
@@ -560,7 +531,6 @@ static const struct api_stream_ops waiter_ops = {
 
 static const struct api_stream_ops observer_ops = {
     .state_size = sizeof(struct observer),
-    .work = observer_work,
     .pull = observer_pull,
     .release = observer_release,
 };

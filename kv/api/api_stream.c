@@ -41,7 +41,7 @@ void api_wake(struct api_call *call)
 int api_stream_begin(struct api_call *call)
 {
     struct api *a = call->api;
-    if (a->stopping) {
+    if (a->stopping && !call->method->stream->finite) {
         return ERR_STOPPED;
     }
     if (a->streams_count >= a->options.streams_max) {
@@ -54,6 +54,7 @@ int api_stream_begin(struct api_call *call)
     call->state = s + 1;
     list_push_back(&a->streams, &s->node);
     a->streams_count++;
+    a->finite_count += call->method->stream->finite ? 1 : 0;
     a->streaming += call->connection->streams++ == 0 ? 1 : 0;
     api_wake(call);
     return OK;
@@ -79,6 +80,7 @@ void api_stream_free(struct api_call *call)
     }
     list_remove(&s->node);
     a->streams_count--;
+    a->finite_count -= call->method->stream->finite ? 1 : 0;
     a->streaming -= --call->connection->streams == 0 ? 1 : 0;
     own_release(s);
     free(s);
@@ -225,7 +227,7 @@ static int work(struct api_stream *s)
     if (call->timeout_us != UINT64_MAX && !timer_is_set(&s->timeout)) {
         timer_set(&a->timeouts, &s->timeout, a->now_us + call->timeout_us);
     }
-    if (a->stopping) {
+    if (a->stopping && !ops->finite) {
         return ERR_STOPPED;
     }
     if (ops->pull != NULL) {

@@ -127,6 +127,13 @@ bool front_turn(void)
         node_choose_next();
         moved = true;
     }
+    while (!front.reads_stalled && node.engine.reads_count > 0) {
+        struct replica_status status;
+        replica_status(node.replica, &status);
+        node_read_done((struct read_state){.ctx = node.engine.reads[--node.engine.reads_count],
+                                           .index = status.applied});
+        moved = true;
+    }
     api_work(front.api);
     while (api_next_dirty(front.api) != NULL) {
         while ((bytes = api_connection_output(&front.connection)).size > 0) {

@@ -48,6 +48,7 @@ struct test_api {
     struct grpc *client; /* its windows are 64 KiB */
     /* For the test to set. */
     bool stalled;                  /* the engine chooses nothing */
+    bool reads_stalled;            /* it confirms no read */
     uint64_t timeout_us;           /* of new calls */
     struct grpc_metadata metadata; /* of new calls; no name: none */
 };

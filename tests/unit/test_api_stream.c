@@ -1,6 +1,6 @@
 /*
- * test_api_stream.c - streams of the client API as a gRPC client sees them: Watch, LeaseKeepAlive
- * and Health/Watch.
+ * test_api_stream.c - streams of the client API as a gRPC client sees them: Watch, LeaseKeepAlive,
+ * RangeStream and Health/Watch.
  */
 #include <string.h>
 
@@ -183,6 +183,33 @@ TEST(test_api_stop_ends_streams_between_messages_and_waits_for_none)
     grpc_hold(front.client, deaf->id, false);
     assert_int_equal(take(deaf)->n_events, 1);
     assert_ended(deaf, GRPC_UNAVAILABLE, "etcdserver: server stopped");
+}
+
+TEST(test_api_range_stream_keeps_its_revision_and_outlasts_a_stop)
+{
+    front_start();
+    for (char key[] = "a"; key[0] < 'f'; key[0]++) {
+        put(key, LARGE);
+    }
+    struct front_call *call =
+        front_unary("/etcdserverpb.KV/RangeStream", API_RANGE("a", API_TO("z")));
+    grpc_hold(front.client, call->id, true);
+    front_settle();
+    put("f", 1);
+    api_shutdown(front.api);
+    front_settle();
+    assert_true(api_calls_open(front.api));
+
+    grpc_hold(front.client, call->id, false);
+    front_settle();
+    assert_int_equal(call->status, GRPC_OK);
+    assert_false(api_calls_open(front.api));
+    const Api__RangeStreamResponse *page =
+        front_take(call, &api__range_stream_response__descriptor);
+    assert_int_equal(page->range_response->n_kvs, 3);
+    page = front_take(call, &api__range_stream_response__descriptor);
+    assert_int_equal(page->range_response->n_kvs, 2);
+    assert_int_equal(page->range_response->count, 5);
 }
 
 TEST(test_api_stream_ends_at_its_timeout_and_not_before)
