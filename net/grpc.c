@@ -30,6 +30,7 @@
 
 #define BLOCK_ARENA_CHUNK ((size_t) 2048)
 #define FRAME_HEADER 9
+#define RESETS_PER_SECOND 4096
 #define WINDOW_MIN 65535
 #define WINDOW_MAX INT32_MAX
 #define MESSAGE_MAX ((uint32_t) INT32_MAX)
@@ -390,6 +391,8 @@ static int session_new(struct grpc *g)
     /* Closed streams are of use to the priority tree of RFC 7540 only. */
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_no_auto_window_update(option, 1); /* for grpc_hold */
+    /* A reset is the normal end of a watch. nghttp2 would take 33 a second for an attack. */
+    nghttp2_option_set_stream_reset_rate_limit(option, RESETS_PER_SECOND, RESETS_PER_SECOND);
     /* Go's clients send the endpoint as :authority as the user wrote it, "http://127.0.0.1:2379"
      * with a scheme too, which nghttp2 takes for a malformed request: grpc_server.c checks what we
      * need. */
