@@ -34,7 +34,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     a->options = *options;
     a->replica = replica;
     a->next_id = 1;
-    a->leaderless_at_us = UINT64_MAX;
+    a->lost_us = UINT64_MAX;
     rng_init(&a->rng, options->seed);
     map_init(&a->calls, API_CALLS_MAX);
     map_init(&a->abandoned, API_CALLS_MAX);
@@ -291,14 +291,17 @@ static struct bytes metadata(const struct grpc_begin *begin, const char *name)
 /* What etcd checks before any method, in its order. */
 static int admit(struct api_call *call, const struct grpc_begin *begin)
 {
-    if (call->api->learner && !learner_takes(call->method)) {
+    const struct api *a = call->api;
+    if (a->learner && !learner_takes(call->method)) {
         return ERR_LEARNER;
     }
     if (!json_is_utf8(metadata(begin, "client-api-version"))) {
         return ERR_CLIENT_VERSION;
     }
     call->needs_leader = bytes_equal(metadata(begin, "hasleader"), bytes_str("true"));
-    return call->needs_leader && !api_serving(call->api) ? ERR_NO_LEADER : OK;
+    /* Not at once, as etcd does: a hand-over or a restart must fail no call (docs/restarts.md). */
+    bool lost = a->lost_us <= a->now_us && a->now_us - a->lost_us >= a->options.election_us;
+    return call->needs_leader && lost ? ERR_NO_LEADER : OK;
 }
 
 static bool takes_many(const struct api_method *m)

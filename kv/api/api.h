@@ -43,7 +43,7 @@ struct api_options {
     uint64_t request_timeout_us; /* of a call whose client set none, and the longest any may wait */
     uint32_t streams_max;        /* of all connections: calls that last, without that time-out */
     uint32_t renewals_max;       /* keep-alives at the replica; further ones wait */
-    uint64_t leaderless_us; /* a stream that requires a leader ends after so long without one */
+    uint64_t election_us;        /* measures the patience of calls that require a leader */
     void (*figures)(void *ctx, struct api_figures *ret_figures); /* as they are now */
     void *ctx;
 };

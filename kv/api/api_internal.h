@@ -87,9 +87,9 @@ struct api {
     uint32_t self;
     bool learner;
     bool stopping;
-    bool healthy;              /* as the streams were told last */
-    bool leaderless;           /* the same: api_serving has been false for leaderless_us */
-    uint64_t leaderless_at_us; /* when that will be; UINT64_MAX while it is true */
+    bool healthy;     /* as the streams were told last */
+    bool leaderless;  /* the same: those that require a leader must end */
+    uint64_t lost_us; /* since when api_serving is false; UINT64_MAX: it is true */
     struct rng rng;
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */

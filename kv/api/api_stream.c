@@ -194,16 +194,17 @@ static void time_out(struct api_stream *s)
     api_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
 }
 
+/* Streams that require a leader wait for three election time-outs, as in etcd. */
+static uint64_t leaderless_at_us(const struct api *a)
+{
+    return a->lost_us == UINT64_MAX ? UINT64_MAX : a->lost_us + 3 * a->options.election_us;
+}
+
 /* Wakes all streams when the node has news for them. */
 static void follow_health(struct api *a)
 {
     bool healthy = api_unhealthy(a) == NULL;
-    if (healthy || api_serving(a)) {
-        a->leaderless_at_us = UINT64_MAX;
-    } else {
-        a->leaderless_at_us = u64_min(a->leaderless_at_us, a->now_us + a->options.leaderless_us);
-    }
-    bool leaderless = a->now_us >= a->leaderless_at_us;
+    bool leaderless = a->now_us >= leaderless_at_us(a);
     if (healthy != a->healthy || leaderless != a->leaderless) {
         api_wake_all(a);
     }
@@ -243,8 +244,8 @@ static int work(struct api_stream *s)
 void api_work(struct api *a)
 {
     timer_wheel_advance(&a->timeouts, a->now_us);
+    a->lost_us = api_serving(a) ? UINT64_MAX : u64_min(a->lost_us, a->now_us);
     if (a->streams_count == 0) {
-        a->leaderless_at_us = UINT64_MAX;
         return;
     }
     follow_health(a);
@@ -270,5 +271,5 @@ uint64_t api_deadline(const struct api *a)
         return 0;
     }
     return u64_min(timer_wheel_deadline(&a->timeouts),
-                   a->leaderless ? UINT64_MAX : a->leaderless_at_us);
+                   a->leaderless || a->streams_count == 0 ? UINT64_MAX : leaderless_at_us(a));
 }

@@ -246,9 +246,10 @@ def test_etcdctl_gets_the_rules_and_words_of_etcd(c):
     new.start()
     wait_members(c, [1, 2, 3], [4])
     assert etcdctl(c, "get", "first", "--consistency=s", node=4) == "first\n1\n"
-    for words in (["get", "first"], ["put", "a", "1"]):
+    for words in (["get", "first"], ["put", "a", "1"], ["lease", "list"]):
         said(c.cli(*words, node=4), REFUSED, "etcdserver: rpc not supported for learner")
         assert c.cli(*words, endpoints=c.endpoints[::-1]).returncode == OK
+    said(c.cli("watch", "a", node=4), REFUSED, "etcdserver: rpc not supported for learner")
     assert c.status()[4]["isLearner"] and not new.ready()
     if c.engine != "paxos":
         refused("bad leader transferee", "move-leader", "4", node=c.wait_leader())

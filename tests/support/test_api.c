@@ -53,7 +53,7 @@ void front_make(uint32_t nodes)
         .request_timeout_us = 5000000,
         .streams_max = 1000,
         .renewals_max = 16384,
-        .leaderless_us = 1500000,
+        .election_us = 500000,
     };
     grpc_limits_init(&front.options.grpc);
 }

@@ -242,6 +242,14 @@ TEST(test_api_stream_beyond_the_limit_is_refused)
     watch("a");
 }
 
+TEST(test_api_many_canceled_streams_are_no_attack)
+{
+    front_start();
+    for (uint32_t i = 0; i < 2000; i++) {
+        grpc_cancel(front.client, watch("a")->id);
+    }
+}
+
 TEST(test_api_client_version_must_be_utf8)
 {
     front_start();
@@ -253,14 +261,15 @@ TEST(test_api_client_version_must_be_utf8)
     watch("a");
 }
 
-TEST(test_api_hasleader_refuses_at_once_and_ends_streams_later)
+TEST(test_api_hasleader_waits_for_a_hand_over_then_refuses_then_ends_streams)
 {
     front_start();
     struct front_call *patient = watch("a");
     front.metadata = (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true")};
     struct front_call *w = watch("a");
     node_lead(0);
-    front_pass(SECOND);
+    front_pass(400 * MS);
+    watch("a");
     node_lead(NODE_SELF);
     front_pass(SECOND);
     node_lead(0);
