@@ -377,7 +377,8 @@ const struct cli_command cli_lock = {
     .summary = "hold a lock while a command runs, or until Ctrl-C",
     .description =
         "Waits for the lock, runs COMMAND, releases the lock and exits with the command's status.\n"
-        "The command gets SIGINT, SIGTERM, SIGHUP and SIGQUIT. Without one, prints the key.\n"
+        "Without COMMAND, prints the lock's key. --timeout limits each request, not the wait.\n"
+        "Passes on SIGINT, SIGTERM, SIGHUP and SIGQUIT, and kills what the command then leaves.\n"
         "If a node fails, its holders keep their locks and its waiters queue again.\n"
         "\n"
         "If synod cannot renew the lease, the command gets SIGTERM at 80% of the TTL. At 90%\n"
