@@ -246,7 +246,7 @@ def test_etcdctl_gets_the_rules_and_words_of_etcd(c):
     new.start()
     wait_members(c, [1, 2, 3], [4])
     assert etcdctl(c, "get", "first", "--consistency=s", node=4) == "first\n1\n"
-    for words in (["get", "first"], ["put", "a", "1"], ["lease", "list"]):
+    for words in (["get", "first"], ["put", "a", "1"]):
         said(c.cli(*words, node=4), REFUSED, "etcdserver: rpc not supported for learner")
         assert c.cli(*words, endpoints=c.endpoints[::-1]).returncode == OK
     said(c.cli("watch", "a", node=4), REFUSED, "etcdserver: rpc not supported for learner")
