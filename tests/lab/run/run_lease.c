@@ -20,6 +20,7 @@
 enum {
     SECOND_US = 1000000,
     TTL_MAX = 3,        /* seconds that a holder asks for */
+    BEAT_US = 200000,   /* holders often call together, at one node, so renewals share a command */
     ROUNDING_US = 1000, /* of the nodes' clocks */
 };
 
@@ -136,8 +137,10 @@ static void take_time_to_live(struct run *r, struct run_holder *h,
     for (uint32_t k = 0; k < HOLDER_KEYS; k++) {
         attached += h->lease.attached[k] != 0 ? 1 : 0;
     }
-    if (response->ttl > response->grantedttl ||
-        (response->ttl >= 0 && response->n_keys < attached)) {
+    /* Its seconds are rounded down. */
+    uint64_t end_us = fastest_us(r) + (uint64_t) (response->ttl + 1) * SECOND_US;
+    bool too_little = end_us + ROUNDING_US < h->lease.promised_us || response->n_keys < attached;
+    if (response->ttl > response->grantedttl || (response->ttl >= 0 && too_little)) {
         run_fail(r, "K6", "lease %" PRId64 " has %" PRId64 " of %" PRId64 " s, and %zu of %zu keys",
                  h->lease.id, response->ttl, response->grantedttl, response->n_keys, attached);
     }
@@ -189,6 +192,8 @@ void run_holder_answered(struct run *r, struct run_holder *h, const struct run_a
     uint64_t now = fastest_us(r);
     if (now + pause_us < h->lease.promised_us && rng_chance(&h->rng, 1, 12)) {
         pause_us = h->lease.promised_us - now - pause_us / 2; /* a race with the expiry */
+    } else if (rng_chance(&h->rng, 3, 4)) {
+        pause_us = BEAT_US - run_now(r) % BEAT_US;
     }
     h->tag = 0;
     h->wake_us = run_now(r) + pause_us;
@@ -199,6 +204,8 @@ void run_holder_answered(struct run *r, struct run_holder *h, const struct run_a
 
 static void call(struct run *r, struct run_holder *h, uint8_t tag, const void *request)
 {
+    struct rng beat;
+    rng_init(&beat, r->scenario->seed ^ run_now(r) / BEAT_US);
     buf_clear(&r->request);
     int err = pb_pack(request, &r->request);
     ASSERT(err == OK);
@@ -207,7 +214,7 @@ static void call(struct run *r, struct run_holder *h, uint8_t tag, const void *r
     h->wake_us = run_now(r) + r->scenario->timeout_us + PATIENCE_US;
     run_count(r, COUNT_CALLS);
     r->world->ops->call(r->world, &(struct run_call){.client = RUN_HOLDERS_FIRST + h->number,
-                                                     .node = run_any_node(r, &h->rng),
+                                                     .node = run_any_node(r, &beat),
                                                      .bound = true,
                                                      .writes = request_is_command(tag),
                                                      .current = true,
