@@ -21,14 +21,24 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
+/* The keep-alives of a connection. A server answers them in order. */
+struct stream {
+    uint64_t call;
+    bool open;
+    struct list unsent; /* of struct caller: they wait for the first answer */
+    struct list sent;
+};
+
 /* One call under way at most. */
 struct caller {
     struct load *load;
     struct client *connection;
+    struct stream *stream;
+    uint64_t key;     /* its number */
     int32_t endpoint; /* the connection's own */
     uint64_t due_us;
     bool measured;
-    struct list_node node; /* free: open loop */
+    struct list_node node; /* free (open loop), or in its stream */
 };
 
 struct load {
@@ -41,6 +51,8 @@ struct load {
     bool interrupted;
     struct client **connections;
     struct caller *callers;
+    struct stream *streams;
+    struct arena arena;
     struct list free;
     struct rng rng;
     struct buf request; /* template; the key is at key_offset */
@@ -71,13 +83,30 @@ void bench_key(const struct bench_options *options, uint64_t number, uint8_t *re
     }
 }
 
-/* The next call's request: the template with its key. */
-static struct blob *make_request(struct load *l)
+/* The request for the key with this number. */
+static struct blob *make_request(struct load *l, uint64_t key)
 {
     const struct bench_options *o = l->options;
-    uint64_t key = o->sequential ? l->begun % o->key_space : rng_below(&l->rng, o->key_space);
+    int64_t lease = o->lease_first + (int64_t) key;
+    if (o->kind == BENCH_GRANT) {
+        Api__LeaseGrantRequest grant = API__LEASE_GRANT_REQUEST__INIT;
+        grant.id = lease;
+        grant.ttl = o->ttl;
+        return pb_blob(&grant.base);
+    }
+    if (o->kind == BENCH_LEASE) {
+        Api__LeaseKeepAliveRequest keep_alive = API__LEASE_KEEP_ALIVE_REQUEST__INIT;
+        keep_alive.id = lease;
+        return pb_blob(&keep_alive.base);
+    }
     struct blob *blob = blob_copy(buf_bytes(&l->request));
     bench_key(o, key, blob->data + l->key_offset);
+    if (o->lease_first != 0) { /* protobuf merges two messages in a row */
+        Api__PutRequest put = API__PUT_REQUEST__INIT;
+        put.lease = lease;
+        blob = blob_resize(blob, blob->size + protobuf_c_message_get_packed_size(&put.base));
+        (void) protobuf_c_message_pack(&put.base, blob->data + l->request.size);
+    }
     return blob;
 }
 
@@ -129,12 +158,100 @@ static void on_done(void *ctx, const struct client_result *r)
     }
 }
 
+static void stream_send(struct stream *s)
+{
+    LIST_FOR_EACH_SAFE(&s->unsent, node, after) {
+        struct caller *c = container_of(node, struct caller, node);
+        struct blob *message = make_request(c->load, c->key);
+        int err = client_send(c->connection, s->call, message);
+        blob_unref(message);
+        if (err != OK) {
+            return; /* until the next answer, or the end */
+        }
+        list_remove(node);
+        list_push_back(&s->sent, node);
+    }
+}
+
+static void on_renewed(void *ctx, const struct client_result *r)
+{
+    static const struct client_result gone = {
+        .outcome = CLIENT_REFUSED,
+        .status = GRPC_NOT_FOUND,
+        .text = "a lease has expired; raise --ttl, --rate or --clients"};
+    struct stream *s = ctx;
+    if (list_empty(&s->sent)) {
+        return;
+    }
+    struct caller *c = container_of(list_pop_front(&s->sent), struct caller, node);
+    ProtobufCMessage *answer;
+    arena_reset(&c->load->arena);
+    int err = pb_unpack(&api__lease_keep_alive_response__descriptor, blob_bytes(r->message),
+                        &c->load->arena, &answer);
+    stream_send(s);
+    on_done(c, err == OK && ((Api__LeaseKeepAliveResponse *) answer)->ttl > 0 ? r : &gone);
+}
+
+/* Its keep-alives have failed. The next one opens it again. */
+static void on_stream_end(void *ctx, const struct client_result *r)
+{
+    struct stream *s = ctx;
+    struct client_result failure = *r;
+    failure.outcome = r->outcome == CLIENT_OK ? CLIENT_REFUSED : r->outcome;
+    struct list callers;
+    list_init(&callers);
+    list_splice_back(&callers, &s->sent);
+    list_splice_back(&callers, &s->unsent);
+    s->open = false;
+    while (!list_empty(&callers)) {
+        on_done(container_of(list_pop_front(&callers), struct caller, node), &failure);
+    }
+}
+
+/* The client gives an open stream no deadline. */
+static void streams_expire(struct load *l, uint64_t now)
+{
+    static const struct client_result late = {.outcome = CLIENT_TIMED_OUT,
+                                              .status = GRPC_DEADLINE_EXCEEDED,
+                                              .text = "no answer within --timeout"};
+    for (uint32_t i = 0; i < l->options->connections; i++) {
+        struct stream *s = &l->streams[i];
+        struct list_node *oldest = s->open ? list_first(&s->sent) : NULL;
+        if (oldest != NULL && now > container_of(oldest, struct caller, node)->due_us +
+                                        l->options->timeout_ms * 1000) {
+            client_cancel(l->connections[i], s->call);
+            on_stream_end(s, &late);
+        }
+    }
+}
+
+/* `request` opens the stream if need be. */
+static void keep_alive(struct caller *c, struct client_request *request)
+{
+    struct stream *s = c->stream;
+    if (s->open) {
+        list_push_back(&s->unsent, &c->node);
+        stream_send(s);
+        return;
+    }
+    request->path = CLIENT_LEASE_KEEP_ALIVE;
+    request->on_message = on_renewed;
+    request->on_done = on_stream_end;
+    request->ctx = s;
+    *s = (struct stream){.call = client_call(c->connection, request), .open = true};
+    list_init(&s->unsent);
+    list_init(&s->sent);
+    list_push_back(&s->sent, &c->node);
+}
+
 static void begin_call(struct caller *c, uint64_t due_us)
 {
     struct load *l = c->load;
+    const struct bench_options *o = l->options;
+    c->key = o->sequential ? l->begun % o->key_space : rng_below(&l->rng, o->key_space);
     struct client_request request = {
         .path = l->path,
-        .message = make_request(l),
+        .message = make_request(l, c->key),
         .timeout_ms = l->options->timeout_ms,
         /* The first call of each connection finds a wrong address. */
         .endpoint = l->begun < l->options->connections ? c->endpoint : CLIENT_ANY,
@@ -150,7 +267,11 @@ static void begin_call(struct caller *c, uint64_t due_us)
     c->measured = l->measure_us != 0;
     l->begun++;
     l->under_way++;
-    (void) client_call(c->connection, &request); /* never canceled: its name is not needed */
+    if (o->kind == BENCH_LEASE) {
+        keep_alive(c, &request);
+    } else {
+        (void) client_call(c->connection, &request); /* never canceled: its name is not needed */
+    }
     blob_unref(request.message);
 }
 
@@ -171,6 +292,9 @@ static void turn(uv_prepare_t *prepare)
 {
     struct load *l = prepare->data;
     uint64_t now = now_us();
+    if (l->options->kind == BENCH_LEASE) {
+        streams_expire(l, now);
+    }
     while (l->options->rate > 0 && l->next_due_us <= now && !load_over(l, l->next_due_us)) {
         struct list_node *node = list_pop_front(&l->free);
         if (node == NULL) {
@@ -200,7 +324,7 @@ static int make_template(struct load *l)
         struct Api__PutRequest put = API__PUT_REQUEST__INIT;
         put.key = PB_DATA(bytes_of(key, o->key_size));
         put.value = PB_DATA(bytes_of(value, o->value_size));
-        l->path = CLIENT_PUT;
+        l->path = o->kind == BENCH_GRANT ? CLIENT_LEASE_GRANT : CLIENT_PUT;
         err = pb_pack(&put.base, &l->request);
     } else {
         struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
@@ -247,6 +371,7 @@ static void run(struct load *l)
         struct caller *c = &l->callers[i];
         *c = (struct caller){.load = l,
                              .connection = l->connections[i % o->connections],
+                             .stream = &l->streams[i % o->connections],
                              .endpoint = (int32_t) (i % o->connections % o->endpoints_count)};
         if (o->rate > 0) {
             list_push_back(&l->free, &c->node);
@@ -291,8 +416,8 @@ static void run_watched(struct load *l)
     bench_watch_release(&w);
 }
 
-int bench_run(const struct bench_options *options, struct bench_result *ret_result,
-              struct buf *error)
+static int run_load(const struct bench_options *options, struct bench_result *ret_result,
+                    struct buf *error)
 {
     struct load l = {.options = options, .result = ret_result, .error = error};
     ASSERT(options->key_size >= 2 && options->key_size <= BENCH_KEY_SIZE_MAX);
@@ -303,6 +428,8 @@ int bench_run(const struct bench_options *options, struct bench_result *ret_resu
     rng_init(&l.rng, options->seed);
     list_init(&l.free);
     l.connections = xcalloc(options->connections, sizeof(struct client *));
+    l.streams = xcalloc(options->connections, sizeof *l.streams);
+    arena_init(&l.arena, 1024, 65536);
     l.callers = xcalloc(options->clients, sizeof *l.callers);
     int err = make_template(&l);
     ASSERT(err == OK); /* the buffer is large enough */
@@ -322,5 +449,32 @@ int bench_run(const struct bench_options *options, struct bench_result *ret_resu
     buf_release(&l.request);
     free(l.connections);
     free(l.callers);
+    free(l.streams);
+    arena_release(&l.arena);
     return l.err;
+}
+
+int bench_run(const struct bench_options *options, struct bench_result *ret_result,
+              struct buf *error)
+{
+    static const uint8_t setup[] = {BENCH_GRANT, BENCH_PUT};
+    if (options->kind != BENCH_LEASE) {
+        return run_load(options, ret_result, error);
+    }
+    struct bench_options leased = *options;
+    leased.sequential = true;
+    leased.lease_first = (int64_t) uv_hrtime(); /* apart from those of an earlier run */
+    for (size_t i = 0; i < ARRAY_SIZE(setup); i++) {
+        struct bench_options step = leased;
+        step.kind = setup[i];
+        step.total = step.key_space;
+        step.rate = 0;
+        step.warmup_us = 0;
+        int err = run_load(&step, ret_result, error);
+        if (err != OK || ret_result->done < step.total) {
+            return err;
+        }
+        memset(ret_result, 0, sizeof *ret_result);
+    }
+    return run_load(&leased, ret_result, error);
 }

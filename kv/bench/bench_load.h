@@ -9,6 +9,9 @@
  *
  * No server sees a call twice. Every endpoint must answer at the start. While one is away later,
  * its connections use the next. SIGINT ends the load after the calls that are under way.
+ *
+ * BENCH_LEASE first grants a lease for each key (BENCH_GRANT) and puts the key. Its calls are then
+ * keep-alives for the leases in turn, on one stream for each connection.
  */
 #ifndef SYNOD_KV_BENCH_BENCH_LOAD_H
 #define SYNOD_KV_BENCH_BENCH_LOAD_H
@@ -20,7 +23,7 @@
 #include "base/err.h"
 #include "kv/bench/bench_histogram.h"
 
-enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH };
+enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH, BENCH_LEASE, BENCH_GRANT };
 enum { BENCH_KEY_SIZE_MAX = 1024 };
 
 struct bench_options {
@@ -32,11 +35,13 @@ struct bench_options {
     uint32_t value_size;
     uint32_t key_size; /* 2 to 1024 */
     uint64_t key_space;
-    uint32_t watchers; /* BENCH_WATCH: of each key that is put */
-    uint32_t streams;  /* that carry them; not more than there are watchers */
-    bool sequential;   /* keys in order instead of at random */
-    bool serializable; /* gets */
-    uint64_t total;    /* calls; 0: by duration */
+    uint32_t watchers;   /* BENCH_WATCH: of each key that is put */
+    uint32_t streams;    /* that carry them; not more than there are watchers */
+    int64_t lease_first; /* key n has the lease with this id + n; 0: keys have none */
+    int64_t ttl;         /* of each, in seconds */
+    bool sequential;     /* keys in order instead of at random */
+    bool serializable;   /* gets */
+    uint64_t total;      /* calls; 0: by duration */
     uint64_t duration_us;
     uint64_t warmup_us; /* calls begun before are not measured */
     uint64_t rate;      /* calls a second, 0: closed loop */

@@ -18,12 +18,13 @@
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
 
 static const char usage[] =
-    "usage: synod-bench put|get|watch [FLAG...]\n"
+    "usage: synod-bench put|get|watch|lease [FLAG...]\n"
     "\n"
     "Puts load on a Synod or etcd cluster; reports throughput, latency and the servers' CPU time.\n"
     "With --rate, latency counts from the moment a call was due, so stalls are not hidden.\n"
     "It repeats no call. While an endpoint is away, its calls go to the next one.\n"
     "watch puts keys that have watchers, and fails unless as many events come as are due.\n"
+    "lease gives each key a lease of its own, then measures keep-alives for them in turn.\n"
     "Ctrl-C ends the load early and prints the report.\n"
     "\n"
     "Flags:\n";
@@ -45,6 +46,7 @@ enum {
     KEY_SPACE,
     WATCHERS,
     STREAMS,
+    TTL,
     SEQUENTIAL,
     TOTAL,
     DURATION,
@@ -59,7 +61,7 @@ enum {
 };
 
 static const char *const kinds[] = {
-    [BENCH_PUT] = "put", [BENCH_GET] = "get", [BENCH_WATCH] = "watch"};
+    [BENCH_PUT] = "put", [BENCH_GET] = "get", [BENCH_WATCH] = "watch", [BENCH_LEASE] = "lease"};
 static const char *const consistencies[] = {"l", "s", NULL};
 static const char *const formats[] = {"simple", "json", NULL};
 
@@ -76,6 +78,7 @@ static const struct cli_flag flags[] = {
     [WATCHERS] = {"watchers", 0, FLAG_NUMBER, "N", "watch: watchers of each key (1000)", NULL},
     [STREAMS] = {"streams", 0, FLAG_NUMBER, "N",
                  "watch: streams over which those of each key are spread (100)", NULL},
+    [TTL] = {"ttl", 0, FLAG_NUMBER, "SECONDS", "lease: time to live of each (60)", NULL},
     [SEQUENTIAL] = {"sequential", 0, FLAG_SWITCH, NULL, "keys in order instead of at random", NULL},
     [TOTAL] = {"total", 0, FLAG_NUMBER, "N", "stop after N calls and measure all of them", NULL},
     [DURATION] = {"duration", 0, FLAG_DURATION, "TIME", "measure for this long (10s)", NULL},
@@ -157,6 +160,7 @@ static int check_ranges(const struct cli_value *values)
         {CONNECTIONS, 1, 10000},     {CLIENTS, 1, 1000000},     {VALUE_SIZE, 0, 64 << 20},
         {KEY_SIZE, 2, 1024},         {KEY_SPACE, 1, INT64_MAX}, {TOTAL, 1, INT64_MAX},
         {RATE, 0, 10 * 1000 * 1000}, {WATCHERS, 1, 1000000},    {STREAMS, 1, 1000000},
+        {TTL, 1, INT64_MAX},
     };
     for (size_t i = 0; i < ARRAY_SIZE(ranges); i++) {
         const struct cli_value *v = &values[ranges[i].flag];
@@ -183,7 +187,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
         kind++;
     }
     if (kind == ARRAY_SIZE(kinds)) {
-        return wrong("say put, get or watch");
+        return wrong("say put, get, watch or lease");
     }
     if (warmup != NULL && strcmp(warmup, "0") != 0 &&
         cli_parse_duration(warmup, &warmup_ms) != OK) {
@@ -200,6 +204,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
         .key_size = (uint32_t) number(&v[KEY_SIZE], 16),
         .key_space = number(&v[KEY_SPACE], kind == BENCH_WATCH ? 100 : 100000),
         .watchers = (uint32_t) number(&v[WATCHERS], 1000),
+        .ttl = (int64_t) number(&v[TTL], 60),
         .sequential = v[SEQUENTIAL].set,
         .serializable = v[CONSISTENCY].number == 1,
         .total = number(&v[TOTAL], 0),

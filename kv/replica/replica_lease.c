@@ -1,6 +1,5 @@
 /*
- * replica_lease.c - keep-alives become renewals in the log, and timers that ran out become
- * expiries.
+ * replica_lease.c - proposes renewals for keep-alives, and expiries for timers that ran out.
  *
  * Any node may propose an expiry as soon as its timer has run out: the state machine ignores it if
  * the lease was renewed meanwhile (K6). So the rules here only save work and spare leases whose

@@ -10,9 +10,8 @@
 #include "kv/state/state.h"
 
 uint64_t leases_count(const struct state *s);
-int64_t leases_ttl(const struct state *s,
-                   int64_t id);                  /* as granted, in seconds; 0: no such lease */
-uint64_t leases_expiries(const struct state *s); /* such commands that this object has applied */
+int64_t leases_ttl(const struct state *s, int64_t id); /* seconds granted; 0: no such lease */
+uint64_t leases_expiries(const struct state *s);       /* expiry commands applied by this object */
 
 /* Payloads of commands; each is the caller's reference. A grant carries the terms of the node that
  * proposes it, so nodes with different options apply it alike. None of the terms is 0. */

@@ -1,9 +1,9 @@
 /*
  * lease_rows.c - the leases on disk. Behind its frame (rows.h), each row is a list of u64:
  *
- *     't' 'h' 0 be64         head: last renewal number, count of leases, count of ids in the
- * journal 't' 'l' id be64        lease: TTL, renewal number 't' 'r' number be64    journal: the ids
- * that this renewal named
+ *     't' 'h' 0 be64         head: last renewal number, counts of leases and of journal ids
+ *     't' 'l' id be64        lease: TTL, renewal number
+ *     't' 'r' number be64    journal: the ids that this renewal named
  *
  * A renewal of many leases writes one row of the journal and leaves their own rows alone. The
  * number of a lease is the highest that any row gives it. When the journal is too long, its oldest

@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""Many leases, each with a key, are renewed, and then expire at once while puts go on.
+
+It prints what both cost. The figures of docs/leases.md:
+
+    ENGINES="raft multipaxos paxos" LEASES=100000 TTL=60 tests/process/test_leases.py
+"""
+
+import json
+import os
+import signal
+import subprocess
+import time
+
+from load import BENCH
+from synod_cluster import PATIENCE, SYNOD, Cluster, run_cases, wait_for
+
+LEASES = int(os.environ.get("LEASES", 1000))
+TTL = int(os.environ.get("TTL", 4))
+KEYS = "etcd_debugging_mvcc_keys_total"
+
+
+def bench(c, words):
+    return subprocess.Popen([BENCH, *words.split(), "--endpoints", ",".join(c.endpoints),
+                             "--warmup", "0", "-w", "json"], stdout=subprocess.PIPE)
+
+
+def report(process):
+    out = process.communicate()[0]
+    assert process.returncode == 0, out
+    r = json.loads(out)
+    cpu = r["server_cpu_us_per_op"] * r["ops_per_second"] / 1e4
+    return (f"{r['ops_per_second']:.0f} a second, {cpu:.1f} % of a core; ms: "
+            + ", ".join(f"{name} {r[name + '_us'] / 1000:.1f}" for name in ("p50", "p99", "max")))
+
+
+def renew_and_expire(c):
+    renewals = bench(c, f"lease --key-space {LEASES} --ttl {TTL} --rate {3 * LEASES // TTL} "
+                        f"--duration {TTL + 1}s --clients 2000")
+    print(f"    {c.engine}: keep-alives: {report(renewals)}")
+    for i in c.ids:
+        c[i].pause()
+    time.sleep(TTL)  # all timers run out
+    for i in c.ids:
+        c[i].resume()
+    c.wait_ready()
+    put_for = "put --key-size 8 --key-space 1 --rate 1000 --duration"
+    puts = bench(c, f"{put_for} {3 * PATIENCE:.0f}s")
+    try:
+        wait_for(lambda: c[1].metric("synod_leases") < LEASES, "the first expiry")
+        began = time.monotonic()
+        wait_for(lambda: c[1].metric("synod_leases") == 0 and c[1].metric(KEYS) == 1,
+                 "the last expiry, and a put")
+    finally:
+        puts.send_signal(signal.SIGINT)
+    print(f"    {c.engine}: expiry in {time.monotonic() - began:.1f} s; puts: {report(puts)}")
+    puts = bench(c, f"{put_for} {TTL * 100}ms")
+    print(f"    {c.engine}: puts afterwards: {report(puts)}")
+    c.wait_equal()
+
+
+def test_leases_are_renewed_and_expire_at_once():
+    for engine in os.environ.get("ENGINES", "paxos").split():
+        with Cluster(nodes=3, engine=engine) as c:
+            c.start()
+            renew_and_expire(c)
+
+
+run_cases(globals(), need=(SYNOD, BENCH))
