@@ -11,7 +11,7 @@
 
 enum {
     RENEW_IDS_MAX = 2048,
-    COLLECT_EACH_US = 5000,  /* the next renewal waits so long for each keep-alive of the last, */
+    COLLECT_MIN_US = 5000,   /* after a renewal of n leases, the next waits n * n times this, */
     COLLECT_MAX_US = 100000, /* up to this */
     EXPIRE_PAUSE_US = 10000,
     TTL_MIN = 2, /* seconds; what etcd grants with its default election time-out */
@@ -46,7 +46,7 @@ static void renew(struct replica *r)
     }
     l->collected_count = 0;
     l->collected_deadline_us = 0;
-    l->renew_at_us = r->now_us + u64_min(count * COLLECT_EACH_US, COLLECT_MAX_US);
+    l->renew_at_us = r->now_us + u64_min((uint64_t) count * count * COLLECT_MIN_US, COLLECT_MAX_US);
 }
 
 int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args)

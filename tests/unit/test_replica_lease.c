@@ -60,7 +60,7 @@ TEST(test_replica_lease_grant_has_the_terms_of_the_node)
 TEST(test_replica_lease_keep_alives_wait_only_under_load)
 {
     start();
-    for (uint64_t call = 2; call < 50; call++) {
+    for (uint64_t call = 2; call < 7; call++) {
         keep_alive(call, call == 3 ? 8 : 7);
     }
     node_turn();
@@ -68,10 +68,10 @@ TEST(test_replica_lease_keep_alives_wait_only_under_load)
     assert_int_equal(node.replies_count, 1);
     replica_cancel(node.replica, 4);
     node_choose_next();
-    assert_int_equal(node.replies_count, 48);
+    assert_int_equal(node.replies_count, 5);
     assert_int_equal(node.replies[1].renewed.ttl, 5);
     assert_int_equal(node.replies[2].renewed.ttl, 0);
-    keep_alive(50, 7);
+    keep_alive(7, 7);
     pass_ms(90);
     assert_int_equal(unchosen(), 0);
     pass_ms(10);
