@@ -186,7 +186,7 @@ help:
 	@echo 'make check              build everything, tests too, and each header alone'
 	@echo 'make test               deps, build, and all tests'
 	@echo 'make test-unit          the C tests of unit, contract, paper, scenario'
-	@echo 'make test-clients       the official Go client of etcd against real nodes; needs Go'
+	@echo 'make test-clients       the Go client of etcd and the storage tests of Kubernetes; needs Go'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make fuzz [CC=clang]    longer fuzzing; FUZZ_ITERATIONS=$(FUZZ_ITERATIONS)'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'

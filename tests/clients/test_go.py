@@ -3,19 +3,14 @@
 (D1, K2). go/main.go is the load, and checks that."""
 
 import contextlib
-import os
-import shutil
 import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "process"))
-
+from go_tests import build, change_engine  # first: it finds the next two
 from commands import Newcomer, wait_members
-from synod_cluster import OK, PATIENCE, ROOT, Cluster, run_cases, synod
+from synod_cluster import OK, PATIENCE, Cluster, run_cases
 
-LOAD = os.path.join(ROOT, "build", "clients", "go-load")
+LOAD = build("go-load", ".", "build")
 # From paxos on, each engine follows each other one once.
 EVERY_CHANGE = ("multipaxos", "raft", "paxos", "raft", "multipaxos", "paxos")
 
@@ -60,11 +55,6 @@ def test_multipaxos_rolls_under_load():
 
 def test_paxos_rolls_under_load():
     roll_under_load("paxos")
-
-
-def change_engine(cluster, engine):
-    result = synod("cluster", "engine", engine, "--endpoints", ",".join(cluster.endpoints))
-    assert result.returncode == OK, result.stderr
 
 
 def test_engine_changes_under_load():
@@ -120,9 +110,4 @@ def test_members_change_under_load():
                 c[1].wait()
 
 
-if not shutil.which("go"):
-    print("skipped: go is not in PATH; install Go 1.26 or later from https://go.dev/dl")
-    sys.exit(77)
-if subprocess.run(["go", "build", "-buildvcs=false", "-o", LOAD], cwd=f"{HERE}/go").returncode != 0:
-    sys.exit("cannot build tests/clients/go: it needs Go 1.26 or later, and a Go module proxy")
 run_cases(globals())

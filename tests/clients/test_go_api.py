@@ -1,0 +1,6 @@
+#!/usr/bin/env python3
+"""Watches, leases, locks and elections, as etcd's official Go client sees them: go/api."""
+
+from go_tests import build, run_tests
+
+run_tests(build("go-api", "api", "test", "-c", "-vet=off"), on_every_engine="TestFault")
