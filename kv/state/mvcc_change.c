@@ -28,16 +28,12 @@ static void add_event(struct run *run, const struct row_record *record)
     run->next.sub++;
 }
 
-static bool lease_exists(const struct state *s, int64_t lease)
-{
-    return lease == 0 || lease_find(s->leases, lease) != NULL;
-}
-
 int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool in_txn)
 {
     const Api__PutRequest *r = (const Api__PutRequest *) message;
     struct index_item item;
-    if (!in_txn && !lease_exists(s, r->lease)) {
+    (void) in_txn;
+    if (r->lease != 0 && lease_find(s->leases, r->lease) == NULL) {
         return ERR_LEASE_NOT_FOUND;
     }
     if (r->ignore_value || r->ignore_lease) {
@@ -52,7 +48,7 @@ int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool 
             }
         }
     }
-    return lease_exists(s, r->lease) ? OK : ERR_LEASE_NOT_FOUND;
+    return OK;
 }
 
 struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage *message)

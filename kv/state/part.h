@@ -36,7 +36,7 @@ struct request_type {
     int (*check)(struct request *request, uint32_t txn_ops_max);
 
     /* Whether it may run at this state; changes nothing. It runs when this is OK and no value is
-     * wanted (mvcc_record). in_txn: etcd gives some errors in another order there. NULL: it always
+     * wanted (mvcc_record). in_txn: etcd refuses more revisions of a range there. NULL: it always
      * may. Errors: ERR_CORRUPT; all others are the request's own outcome. */
     int (*plan)(struct state *s, const struct ProtobufCMessage *message, bool in_txn);
 

@@ -274,15 +274,15 @@ static int check_range(const struct kv_model *m, const Api__RangeRequest *r, boo
     return asked && r->revision < m->compact ? ERR_COMPACTED : OK;
 }
 
-static int check_put(const struct kv_model *m, const Api__PutRequest *r, bool in_txn)
+static int check_put(const struct kv_model *m, const Api__PutRequest *r)
 {
-    if (!in_txn && r->lease != 0) {
+    if (r->lease != 0) {
         return ERR_LEASE_NOT_FOUND;
     }
     if ((r->ignore_value || r->ignore_lease) && newest(m, key_number(r->key)) == NULL) {
         return ERR_KEY_NOT_FOUND;
     }
-    return r->lease != 0 ? ERR_LEASE_NOT_FOUND : OK;
+    return OK;
 }
 
 /* Of one kind of operations. */
@@ -295,7 +295,7 @@ static int check_ops(const struct kv_model *m, const Api__TxnRequest *t, bool pu
         if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
             err = check_ops(m, op->request_txn, puts);
         } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT && puts) {
-            err = check_put(m, op->request_put, true);
+            err = check_put(m, op->request_put);
         } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE && !puts) {
             err = check_range(m, op->request_range, true);
         }
@@ -309,7 +309,7 @@ static int check(const struct kv_model *m, const ProtobufCMessage *message)
         return check_range(m, (const Api__RangeRequest *) message, false);
     }
     if (message->descriptor == &api__put_request__descriptor) {
-        return check_put(m, (const Api__PutRequest *) message, false);
+        return check_put(m, (const Api__PutRequest *) message);
     }
     if (message->descriptor == &api__compaction_request__descriptor) {
         int64_t revision = ((const Api__CompactionRequest *) message)->revision;

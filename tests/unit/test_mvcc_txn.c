@@ -59,8 +59,8 @@ TEST(test_txn_failing_check_changes_nothing)
     EXPECT("ERR_LEASE_NOT_FOUND", PUT("a", "9"), lease);
     EXPECT("ERR_LEASE_NOT_FOUND", PUT("a", "9"), TXN(API_THEN(lease)));
     EXPECT("ERR_KEY_NOT_FOUND", PUT("a", "9"), PUT("b", "", .ignore_value = true));
-    /* (obs) in a Txn before the lease */
-    EXPECT("ERR_KEY_NOT_FOUND", PUT("a", "9"), PUT("b", "", .ignore_value = true, .lease = 77));
+    /* (obs) etcd 3.7 checks the lease before the key */
+    EXPECT("ERR_LEASE_NOT_FOUND", PUT("a", "9"), PUT("b", "", .ignore_value = true, .lease = 77));
     EXPECT("ERR_FUTURE_REVISION", PUT("a", "9"), GET("a", 5));
     EXPECT("ERR_COMPACTED", PUT("a", "9"), GET("a", 2));
     EXPECT("ERR_COMPACTED", PUT("a", "9"), GET("a", -5)); /* (obs) */
