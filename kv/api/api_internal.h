@@ -27,6 +27,7 @@ struct api_stream_ops {
     size_t state_size; /* of api_call.state */
     bool requests;     /* any number of them: `execute` gets each, and the half-close wakes */
     bool finite;       /* it ends by itself, so a node that stops waits for it */
+    bool reserve;      /* it may exceed streams_max by a quarter */
     /* After api_wake, whether the client reads or not. It may end the call; an error does. */
     int (*work)(struct api_call *call);
     /*

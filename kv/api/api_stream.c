@@ -44,7 +44,8 @@ int api_stream_begin(struct api_call *call)
     if (a->stopping && !call->method->stream->finite) {
         return ERR_STOPPED;
     }
-    if (a->streams_count >= a->options.streams_max) {
+    uint32_t reserve = call->method->stream->reserve ? (a->options.streams_max + 3) / 4 : 0;
+    if (a->streams_count >= a->options.streams_max + reserve) {
         return ERR_TOO_MANY_REQUESTS;
     }
     struct api_stream *s = xcalloc(1, sizeof *s + call->method->stream->state_size);

@@ -93,7 +93,7 @@
     N(limits, streams_max, CONFIG_COUNT, 1, 1000000, 1024,                                         \
       "concurrent calls on one client connection")                                                 \
     N(limits, node_streams_max, CONFIG_COUNT, 1, 1000000, 32768,                                   \
-      "streams and waiting locks of all clients; one more gets \"too many requests\"")             \
+      "streams and waiting locks of all clients; keep-alive streams may add a quarter")            \
     N(limits, watchers_max, CONFIG_COUNT, 1, 100000000, 1000000,                                   \
       "watchers of all clients; one more is refused with \"too many requests\"")                   \
     N(limits, watch_buffer_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, CONFIG_MIB,             \

@@ -242,6 +242,18 @@ TEST(test_api_stream_beyond_the_limit_is_refused)
     watch("a");
 }
 
+TEST(test_api_keep_alive_streams_have_a_reserve)
+{
+    front.options.streams_max = 1;
+    front_start();
+    watch("a");
+    struct front_call *first = front_open(CLIENT_LEASE_KEEP_ALIVE);
+    struct front_call *second = front_open(CLIENT_LEASE_KEEP_ALIVE);
+    front_settle();
+    assert_int_not_equal(first->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_ended(second, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+}
+
 TEST(test_api_many_canceled_streams_are_no_attack)
 {
     front_start();
