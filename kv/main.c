@@ -2,6 +2,7 @@
  * main.c - the program `synod`: node, client and local clusters in one binary. Everything is in
  * kv/cli/; here is what only a main may do.
  */
+#include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -30,6 +31,18 @@ static void keep_memory(void)
     (void) mallopt(M_TOP_PAD, STEP);
 }
 
+/* Else a socket or a file would take the number of a closed one, and get our output. */
+static void fill_standard_descriptors(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0) {
+            /* Takes the lowest free number. In the wrong direction, so that using it still fails.
+             */
+            (void) open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct cli_env env = {
@@ -42,6 +55,7 @@ int main(int argc, char **argv)
     /* A peer or a reader of our output that is gone is an error code, not the end. */
     (void) signal(SIGPIPE, SIG_IGN); /* fails only for a bad signal */
     (void) signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, we could not wait for a child */
+    fill_standard_descriptors();
     keep_memory();
     return cli_main(&env, argc, argv);
 }

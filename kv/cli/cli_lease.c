@@ -1,6 +1,6 @@
 /*
  * cli_lease.c - lease grant, revoke, ttl, list, keep-alive. They print the lines that scripts
- * expect of etcdctl.
+ * expect of etcdctl. JSON has the names of the API's messages, which etcdctl changes.
  */
 #include <inttypes.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
  *     8/10 TTL          the deadline: we give up, and the command gets SIGTERM
  *     9/10 TTL          SIGKILL; the rest is for clocks that drift
  *
- * A node deletes the key of a Lock or Campaign call that broke, and a frozen node does so late. A
- * second call with the same lease could lose its key to that. So each call gets a lease of its own.
+ * A node deletes the key of a Lock or Campaign call that broke, and a frozen node does so late. At
+ * etcd, a second call with the same lease could lose its key to that. So each gets its own lease.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -84,6 +84,16 @@ static int open_signals(void)
     }
     (void) sigprocmask(SIG_BLOCK, &set, NULL);
     return signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+}
+
+/* A shell stops its script at Ctrl-C only if the command dies of the signal. */
+static void die_of_sigint(void)
+{
+    sigset_t set;
+    (void) sigemptyset(&set); /* these fail only for a signal that does not exist */
+    (void) sigaddset(&set, SIGINT);
+    (void) sigprocmask(SIG_UNBLOCK, &set, NULL);
+    (void) raise(SIGINT);
 }
 
 /* A signal or the end of the Lock call cuts it short. */
@@ -361,6 +371,9 @@ static int run(struct lock *l, const struct cli_args *args)
         cli_note("synod %s: cannot release '%s'; it is free when the lease expires",
                  l->cli->command->name, l->name);
     }
+    if (l->code == CLI_SIGNALED + SIGINT) {
+        die_of_sigint();
+    }
     return l->code;
 }
 
@@ -380,12 +393,14 @@ const struct cli_command cli_lock = {
         "Without COMMAND, prints the lock's key. --timeout limits each request, not the wait.\n"
         "Passes on SIGINT, SIGTERM, SIGHUP and SIGQUIT, and kills what the command then leaves.\n"
         "If a node fails, its holders keep their locks and its waiters queue again.\n"
+        "Every key below NAME/ counts as a waiter, so keep no data there.\n"
         "\n"
         "If synod cannot renew the lease, the command gets SIGTERM at 80% of the TTL. At 90%\n"
         "it is killed with all its children, and synod exits with 4. The command is also stopped\n"
         "if synod is killed, or finds the key deleted (exit code 1).\n"
         "\n"
-        "A machine that is suspended can stop nothing. So give SYNOD_LOCK_REV, which rises with\n"
+        "A second process, lock-guard, does this. If that is killed, the command's children go\n"
+        "on, and a suspended machine stops nothing. So give SYNOD_LOCK_REV, which rises with\n"
         "each holder, to the resource as a fencing token. SYNOD_LOCK_KEY is the lock's key.\n"
         "ETCD_LOCK_REV and ETCD_LOCK_KEY have the same values.\n",
     .examples = "  synod lock backup -- rsync -a data/ archive/\n"

@@ -74,7 +74,7 @@ const struct cli_command cli_txn = {
         "\n"
         "  compares    mod, create, version, lease or value of a key: = != < >\n"
         "              mod(\"key\") > \"0\"      create(\"key\") = \"0\": the key does not exist\n"
-        "  operations  put KEY VALUE [--prev-kv]\n"
+        "  operations  put KEY VALUE [--prev-kv] [--lease=ID]\n"
         "              get KEY [RANGE_END] [--prefix] [--from-key] [--limit=N] [--rev=N]\n"
         "                  [--keys-only] [--count-only]\n"
         "              del KEY [RANGE_END] [--prefix] [--from-key] [--prev-kv]\n"

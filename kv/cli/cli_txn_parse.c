@@ -317,14 +317,15 @@ struct op_words {
     bool prev_kv, keys_only, count_only;
     int64_t limit;
     int64_t revision;
+    int64_t lease;
 };
 
-/* --limit=N and --rev=N. */
-static int number_flag(struct parser *p, const struct word *w, const char *name,
+/* --limit=N, --rev=N and --lease=ID. */
+static int number_flag(struct parser *p, const struct word *w, const char *name, int base,
                        int64_t *ret_number)
 {
     size_t size = strlen(name);
-    if (parse_i64(bytes_of(w->text.data + size, w->text.size - size), 10, ret_number) != OK ||
+    if (parse_i64(bytes_of(w->text.data + size, w->text.size - size), base, ret_number) != OK ||
         *ret_number < 0) {
         return fail(p, "a number is needed", w->text);
     }
@@ -347,9 +348,11 @@ static int take_flag(struct parser *p, const struct word *w, Api__RequestOp__Req
     } else if (get && word_is(w, "--count-only")) {
         o->count_only = true;
     } else if (get && bytes_has_prefix(w->text, bytes_str("--limit="))) {
-        return number_flag(p, w, "--limit=", &o->limit);
+        return number_flag(p, w, "--limit=", 10, &o->limit);
     } else if (get && bytes_has_prefix(w->text, bytes_str("--rev="))) {
-        return number_flag(p, w, "--rev=", &o->revision);
+        return number_flag(p, w, "--rev=", 10, &o->revision);
+    } else if (!range && bytes_has_prefix(w->text, bytes_str("--lease="))) {
+        return number_flag(p, w, "--lease=", 16, &o->lease);
     } else {
         return fail(p, "unknown flag; quote it if it is a key or a value", w->text);
     }
@@ -388,6 +391,7 @@ static int parse_put(struct parser *p, const struct op_words *o, struct bytes li
     put->key = PB_DATA(o->arguments[0]);
     put->value = PB_DATA(o->arguments[1]);
     put->prev_kv = o->prev_kv;
+    put->lease = o->lease;
     *ret_put = put;
     return OK;
 }

@@ -338,7 +338,8 @@ const struct cli_command cli_watch = {
         "\n"
         "--exec runs one command at a time, and a command that fails ends the watch. It gets\n"
         "SYNOD_WATCH_EVENT_TYPE, SYNOD_WATCH_REVISION, SYNOD_WATCH_KEY and SYNOD_WATCH_VALUE.\n"
-        "The value is also on its stdin, and only there if it has a zero byte or exceeds 64 KiB.\n",
+        "The value is also on its stdin, and only there if it has a zero byte or exceeds 64 KiB.\n"
+        "Unlike in etcdctl, a word after -- is a key, not a command.\n",
     .examples = "  synod watch greeting\n"
                 "  synod watch --prefix user/ --rev 5 --prev-kv -w json\n"
                 "  synod watch config --exec 'cat > app.conf && systemctl reload app'\n",

@@ -103,6 +103,12 @@ def test_wrong_usage_and_no_server():
         said(synod(*words.split(), "--endpoints", "127.0.0.1:1"), UNREACHABLE)
 
 
+def test_closed_standard_descriptors_are_not_reused():
+    for closed in ("<&-", ">&-", "2>&-", "<&- >&- 2>&-"):
+        script = f"$0 watch k --endpoints 127.0.0.1:1 {closed}"
+        assert subprocess.run(["sh", "-c", script, SYNOD], capture_output=True).returncode == UNREACHABLE
+
+
 def test_watch_prints_events_until_compacted_or_unread():
     with cluster() as c:
         for words in ("put a 1", "put a 2", "put b 3", "del a"):
@@ -152,7 +158,7 @@ def test_lease_commands():
         kept, left = (said(run(c, "lease", "grant", ttl), OK).split()[1] for ttl in (2, 3))
         keeper = Job(c, "lease", "keep-alive", kept, "-w", "json")
         said(run(c, "put", "k/kept", "v", "--lease", kept), OK)
-        said(run(c, "put", "k/left", "v", "--lease", left), OK)
+        assert c.cli("txn", stdin=f"\nput k/left v --lease={left}\n").returncode == OK
         wait_queue(c, "k/left", 0)
         assert json.loads(keeper.lines(2)[1])["TTL"] == 2
         assert run(c, "lease", "list").stdout.decode() == f"found 1 leases\n{kept}\n"
@@ -187,6 +193,15 @@ def test_lock_is_released_on_signals():
         pid, = heir.lines(1)
         heir.ends(128 + signal.SIGTERM, by=signal.SIGTERM)
         assert not alive(pid) and "leases" not in answer(c, "lease", "list")
+
+
+def test_lock_dies_of_ctrl_c_so_that_a_script_stops():
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a job would inherit SIG_IGN
+    with cluster() as c:
+        job = Job(c, "lock", "l", "--", "sh", "-c", "echo; exec sleep 99")
+        job.lines(1)
+        job.ends(-signal.SIGINT, by=signal.SIGINT)
+        assert "leases" not in answer(c, "lease", "list")
 
 
 def test_lock_leaves_the_terminal_to_its_command():
