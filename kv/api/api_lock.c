@@ -320,8 +320,7 @@ static void waiter_release(struct api_call *call)
     struct waiter *w = call->state;
     if (w->putting && map_put(&call->api->abandoned, call->id, w->key) == OK) {
         blob_ref(w->key);
-        api_returned(
-            call); /* so the put is not cancelled, and api_lock_abandoned learns its fate */
+        api_returned(call); /* so the put goes on, and api_lock_abandoned learns its fate */
     } else if (w->put != 0) {
         waiter_leave(call->api, w);
     }

@@ -62,7 +62,7 @@ static void cohort_enter(struct watcher *w, int64_t next)
     if (c == NULL) {
         uint32_t at = cohort_position(hub, next);
         c = xcalloc(1, sizeof *c);
-        c->next = next;
+        c->next = c->first = next;
         ARRAY_GROW(hub->cohorts, hub->cohorts_count, hub->cohorts_capacity);
         memmove(hub->cohorts + at + 1, hub->cohorts + at, (hub->cohorts_count++ - at) * sizeof c);
         hub->cohorts[at] = c;
@@ -176,7 +176,7 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
         struct watch_reader *reader = &hub->readers[i];
         for (uint64_t end = hub->work + WORK_MAX; hub->work < end && reader_can_run(hub, i);) {
             if (reader->count == 0) {
-                reader_open(reader, s, reader_task(hub, i));
+                reader_open(reader, s, cohort_at(hub, reader_task(hub, i)));
                 hub->work += reader->count;
             }
             reader_step(hub, reader, s);

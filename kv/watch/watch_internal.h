@@ -39,6 +39,7 @@ struct slice {
 /* The watchers whose queues have everything before the revision `next`. Never empty. */
 struct cohort {
     int64_t next;
+    int64_t first; /* where it began */
     struct interval *tree;
     uint32_t count;
     uint32_t prev_kv_count; /* of them */
@@ -164,7 +165,7 @@ void cohort_leave(struct watcher *w); /* frees the cohort with its last watcher 
 void cohort_advance(struct watch_hub *hub, int64_t revision); /* it was delivered */
 
 /* watch_reader.c */
-void reader_open(struct watch_reader *reader, const struct state *s, int64_t first);
+void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c);
 /* Delivers the first revision of the page, or wants rows, or drops a page that nobody waits for. */
 void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s);
 void reader_close(struct watch_reader *reader);

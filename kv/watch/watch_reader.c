@@ -12,7 +12,7 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { PAGE_CHANGES = 2048 }; /* give or take a revision */
+enum { PAGE_MIN = 16, PAGE_MAX = 2048 }; /* changes, give or take a revision */
 
 /* Changes of a page that belong together. */
 struct changes {
@@ -20,10 +20,13 @@ struct changes {
     uint32_t count;
 };
 
-void reader_open(struct watch_reader *reader, const struct state *s, int64_t first)
+void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c)
 {
+    /* The rest of a page is read in vain when the cohort's streams fill up. So pages begin small.
+     */
+    uint64_t size = u64_min(PAGE_MIN + (uint64_t) (c->next - c->first), PAGE_MAX);
     reader->floor = history_floor(s);
-    for (int64_t main = first; main <= state_revision(s) && reader->count < PAGE_CHANGES; main++) {
+    for (int64_t main = c->next; main <= state_revision(s) && reader->count < size; main++) {
         for (uint32_t sub = 0, count = history_changes(s, main); sub < count; sub++) {
             ARRAY_GROW(reader->page, reader->count, reader->capacity);
             reader->page[reader->count++] =

@@ -237,6 +237,17 @@ TEST(test_watch_full_stream_holds_back_only_itself)
     EXPECT("[0@5 a+4 a+5][-1@5]");
 }
 
+TEST(test_watch_full_stream_wastes_few_reads)
+{
+    for (uint32_t i = 0; i < 200; i++) {
+        put("a", filler(600));
+    }
+    settle();
+    WATCH("a", .start_revision = 2);
+    run();
+    assert_in_range(test.fetched, 2, 16);
+}
+
 TEST(test_watch_streams_get_less_while_all_have_much)
 {
     put("big", filler(6000));
