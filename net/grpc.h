@@ -102,7 +102,7 @@ struct grpc_limits {
     uint32_t message_max; /* bytes of a received message: beyond, the call ends with
                              ResourceExhausted "grpc: received message larger than max (N vs. M)",
                              at a client "grpc: the answer is larger than max (N vs. M)" */
-    uint32_t streams_max; /* concurrent calls of a connection */
+    uint32_t streams_max; /* concurrent calls of a connection, until grpc_make_room */
     uint32_t headers_max; /* bytes of a header list, counted as HTTP/2 does: 32 more per header */
     size_t output_max;    /* bytes waiting for output beyond which grpc_send answers ERR_LIMIT; a
                              single message may be larger */
@@ -176,6 +176,10 @@ int grpc_finish(struct grpc *g, uint32_t call, int status, const char *text) MUS
 
 /* Server: message and OK in one go, the common case. Errors: as grpc_send. */
 int grpc_reply(struct grpc *g, uint32_t call, struct blob *message) MUST_USE;
+
+/* Server: so many calls may stay open for ever. If that is more than half of limits.streams_max,
+ * doubles the limit: a client that has reached it sends no further call. */
+void grpc_make_room(struct grpc *g, uint32_t lasting);
 
 /* Server: graceful shutdown: GOAWAY with the highest id, a PING round trip, then the real GOAWAY;
  * grpc_finished() once calls are done. A second call does nothing. */

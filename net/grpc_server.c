@@ -330,6 +330,18 @@ int grpc_reply(struct grpc *g, uint32_t id, struct blob *message)
     return answer(g, id, message, true);
 }
 
+void grpc_make_room(struct grpc *g, uint32_t lasting)
+{
+    ASSERT(g->server);
+    if (lasting > g->limits.streams_max / 2) {
+        g->limits.streams_max *= 2;
+        g->calls.capacity_max *= 2;
+        const nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                              g->limits.streams_max};
+        grpc_expect(g, nghttp2_submit_settings(g->session, NGHTTP2_FLAG_NONE, &entry, 1));
+    }
+}
+
 void grpc_server_fail(struct grpc *g, struct grpc_call *call, int status, const char *text)
 {
     if (call->ended) {

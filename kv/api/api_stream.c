@@ -57,6 +57,9 @@ int api_stream_begin(struct api_call *call)
     a->streams_count++;
     a->finite_count += call->method->stream->finite ? 1 : 0;
     a->streaming += call->connection->streams++ == 0 ? 1 : 0;
+    if (!call->method->stream->finite) {
+        grpc_make_room(call->connection->grpc, call->connection->streams);
+    }
     api_wake(call);
     return OK;
 }
@@ -263,6 +266,12 @@ void api_work(struct api *a)
         if (err != OK) {
             api_fail(s->call, err);
         }
+    }
+    /* Even inside a message, whose rest would keep the memory. */
+    for (void *call; (call = watch_hub_overdrawn(replica_watch_hub(a->replica))) != NULL;) {
+        api_refuse(call, GRPC_UNAVAILABLE,
+                   "unread events exceed limits.clients_bytes_max, and this stream has the oldest: "
+                   "watch again, and read faster");
     }
 }
 

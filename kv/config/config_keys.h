@@ -91,7 +91,7 @@
       "HTTP/2 flow control window")                                                                \
     N(limits, connections_max, CONFIG_COUNT, 1, 1000000, 4096, "client connections")               \
     N(limits, streams_max, CONFIG_COUNT, 1, 1000000, 1024,                                         \
-      "concurrent calls on one client connection")                                                 \
+      "concurrent calls on one client connection; it doubles when streams take half of it")        \
     N(limits, node_streams_max, CONFIG_COUNT, 1, 1000000, 32768,                                   \
       "streams and waiting locks of all clients; keep-alive streams may add a quarter")            \
     N(limits, watchers_max, CONFIG_COUNT, 1, 100000000, 1000000,                                   \

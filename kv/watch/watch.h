@@ -71,6 +71,10 @@ void watch_request_progress(struct watch_stream *stream);
  * each replica_take. A stream that was not emptied need not be named again. */
 void *watch_hub_next_ready(struct watch_hub *hub);
 
+/* The owner of a stream that has to be freed now, or NULL. Each stream may queue a revision of any
+ * size. So the one with the oldest events goes when the others hold 4 * bytes_max beside them. */
+void *watch_hub_overdrawn(const struct watch_hub *hub);
+
 /* Takes the next response; false: there is none now. Its events are borrowed until the next call of
  * this function for the stream. Emptying a stream may give the replica work (replica_busy). */
 bool watch_stream_next(struct watch_stream *stream, struct watch_response *ret_response);

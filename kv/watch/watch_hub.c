@@ -25,6 +25,7 @@ struct watch_hub *watch_hub_new(const struct watch_options *options)
     list_init(&hub->streams);
     list_init(&hub->ready);
     list_init(&hub->asking);
+    list_init(&hub->holding);
     list_init(&hub->joining);
     return hub;
 }
@@ -32,6 +33,7 @@ struct watch_hub *watch_hub_new(const struct watch_options *options)
 void watch_hub_free(struct watch_hub *hub)
 {
     ASSERT(list_empty(&hub->streams));
+    ASSERT(hub->bytes == 0);
     for (uint32_t i = 0; i < READERS; i++) {
         reader_close(&hub->readers[i]);
     }

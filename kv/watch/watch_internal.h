@@ -57,7 +57,7 @@ struct watcher {
     int64_t next;       /* it wants no revision before this one; its cohort may be further */
     int64_t created_at; /* revision; 0 until it has joined once */
     int64_t compact_revision;
-    struct slice *queue; /* each with a reference */
+    struct slice *queue;
     struct slice single; /* is the queue while one is enough, as for most watchers */
     uint32_t queue_head, queue_count, queue_capacity;
     int refusal;
@@ -74,6 +74,7 @@ struct watch_stream {
     struct list_node node;     /* in hub.streams */
     struct list_node announce; /* in hub.ready */
     struct list_node asks;     /* in hub.asking */
+    struct list_node holds;    /* in hub.holding */
     struct list watchers;
     struct list ready; /* those that have a response */
     struct list parked;
@@ -84,13 +85,16 @@ struct watch_stream {
     size_t bytes;           /* queued since it was empty last */
     bool full;              /* decided once for a revision, which is atomic */
     uint64_t revision_seen; /* hub.revisions at that time */
-    uint64_t series_seen;   /* hub.series of the last one in `bytes` */
+    struct series **held;   /* those in `bytes`, a reference each; queues and `taken` borrow them */
+    uint32_t held_count, held_capacity;
 
     uint64_t progress_at_us;
     uint64_t progress_requests;
-    int64_t progress_min; /* the revision at the last of them */
+    int64_t progress_min;      /* the revision at the last of them */
+    uint64_t progress_answers; /* that go before all other responses, */
+    int64_t progress_revision; /* with this revision */
 
-    struct blob **taken; /* the events of the last response, a reference each */
+    struct blob **taken; /* the events of the last response */
     uint32_t taken_count, taken_capacity;
 };
 
@@ -138,6 +142,7 @@ struct watch_hub {
     struct list streams;     /* by progress_at_us */
     struct list ready;       /* of streams */
     struct list asking;      /* streams with progress_requests */
+    struct list holding;     /* streams that hold a series, by the age of their first */
     struct list joining;     /* of watchers */
     struct cohort **cohorts; /* by `next`, which no two share */
     uint32_t cohorts_count, cohorts_capacity;
@@ -145,10 +150,9 @@ struct watch_hub {
     struct match *matches; /* of one series */
     uint32_t matches_count, matches_capacity;
     uint64_t revisions; /* delivered so far, as the next one */
-    uint64_t series;
-    uint64_t work;   /* done so far, in units of about 50 ns */
-    uint64_t weight; /* of all watchers: see watchers_max */
-    size_t bytes;    /* of all streams */
+    uint64_t work;      /* done so far, in units of about 50 ns */
+    uint64_t weight;    /* of all watchers: see watchers_max */
+    size_t bytes;       /* of all streams; a series counts once */
     struct watch_figures figures;
 };
 
@@ -157,7 +161,7 @@ void watcher_ready(struct watcher *w); /* it has a response */
 void watcher_cancel(struct watcher *w);
 void watcher_offer(struct watcher *w, struct slice slice); /* queues it, or parks the watcher */
 void watch_streams_progress(struct watch_hub *hub);
-void series_unref(struct series *series);
+void series_unref(struct watch_hub *hub, struct series *series);
 
 /* watch_hub.c */
 struct cohort *cohort_at(const struct watch_hub *hub, int64_t next); /* NULL: there is none */

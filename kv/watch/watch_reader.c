@@ -279,12 +279,12 @@ static void series_deliver(struct watch_hub *hub, struct changes changes)
             hub->work += 8 + event->size / 256;
         }
     }
-    hub->series++;
     for (struct match *m = hub->matches; m < hub->matches + hub->matches_count; m++) {
         m->slice.series = series;
         watcher_offer(m->watcher, m->slice);
     }
-    series_unref(series);
+    hub->bytes += series->bytes;
+    series_unref(hub, series);
 }
 
 void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s)

@@ -13,6 +13,8 @@ enum {
     REFUSALS_MAX = 4096,         /* unread, of one stream */
     RESPONSE_BYTES = 128 * 1024, /* a response of this size takes no further revision */
     SCARCE_SHARE = 32,           /* see bytes_max */
+    OVERDRAFT = 4,               /* see watch_hub_overdrawn */
+    ARRAYS_KEEP = 64,            /* elements; an empty stream gives back more */
 };
 
 static void unlink_node(struct list_node *node)
@@ -31,13 +33,14 @@ static void link_node(struct list *list, struct list_node *node)
 
 /* ---- queues ---- */
 
-void series_unref(struct series *series)
+void series_unref(struct watch_hub *hub, struct series *series)
 {
     if (--series->refs == 0) {
         for (uint32_t i = 0; i < series->count; i++) {
             blob_unref(series->events[i][false]);
             blob_unref(series->events[i][true]);
         }
+        hub->bytes -= series->bytes;
         free(series);
     }
 }
@@ -56,9 +59,6 @@ static void queue_push(struct watcher *w, struct slice slice)
 
 static void queue_clear(struct watcher *w)
 {
-    for (uint32_t i = w->queue_head; i < w->queue_count; i++) {
-        series_unref(w->queue[i].series);
-    }
     if (w->queue != &w->single) {
         free(w->queue);
     }
@@ -86,11 +86,15 @@ void watcher_offer(struct watcher *w, struct slice slice)
         list_push_back(&stream->parked, &w->waits);
         return;
     }
-    size_t bytes = sizeof slice + (stream->series_seen == hub->series ? 0 : slice.series->bytes);
-    stream->series_seen = hub->series;
-    stream->bytes += bytes;
-    hub->bytes += bytes;
-    slice.series->refs++;
+    if (stream->held_count == 0 || stream->held[stream->held_count - 1] != slice.series) {
+        ARRAY_GROW(stream->held, stream->held_count, stream->held_capacity);
+        stream->held[stream->held_count++] = slice.series;
+        slice.series->refs++;
+        stream->bytes += slice.series->bytes;
+        link_node(&hub->holding, &stream->holds);
+    }
+    stream->bytes += sizeof slice;
+    hub->bytes += sizeof slice;
     queue_push(w, slice);
     w->active = true;
     watcher_ready(w);
@@ -253,8 +257,8 @@ void watch_streams_progress(struct watch_hub *hub)
 }
 
 /* Clients resume all watchers behind this revision. So all must be exactly there: one that is
- * further would get events twice (K5). The queues are empty. */
-static bool progress_next(struct watch_stream *stream, struct watch_response *ret_response)
+ * further would get events twice (K5). The queues are empty. One walk serves all requests. */
+static void progress_check(struct watch_stream *stream)
 {
     const struct cohort *c = NULL;
     bool future = false;
@@ -262,33 +266,24 @@ static bool progress_next(struct watch_stream *stream, struct watch_response *re
         const struct watcher *w = list_entry(node, struct watcher, node);
         c = c == NULL ? w->cohort : c;
         if (c == NULL || c != w->cohort || c->next <= stream->progress_min) {
-            return false;
+            return;
         }
         future = future || w->start >= c->next;
     }
-    bool answered = c != NULL && !future;
-    stream->progress_requests = answered ? stream->progress_requests - 1 : 0;
-    if (stream->progress_requests == 0) {
-        list_remove(&stream->asks);
+    if (c != NULL && !future) {
+        stream->progress_answers = stream->progress_requests;
+        stream->progress_revision = c->next - 1;
     }
-    if (answered) {
-        *ret_response = (struct watch_response){.id = WATCH_ID_NONE, .revision = c->next - 1};
-    }
-    return answered;
+    stream->progress_requests = 0;
+    list_remove(&stream->asks);
 }
 
 /* ---- responses ---- */
 
-static void taken_clear(struct watch_stream *stream)
-{
-    while (stream->taken_count > 0) {
-        blob_unref(stream->taken[--stream->taken_count]);
-    }
-}
-
 static void events_take(struct watcher *w, struct watch_response *response)
 {
     struct watch_stream *stream = w->stream;
+    stream->taken_count = 0;
     while (w->queue_head < w->queue_count) {
         struct slice *slice = &w->queue[w->queue_head];
         struct blob *event = slice->series->events[slice->first][w->prev_kv];
@@ -301,11 +296,10 @@ static void events_take(struct watcher *w, struct watch_response *response)
             break;
         }
         ARRAY_GROW(stream->taken, stream->taken_count, stream->taken_capacity);
-        stream->taken[stream->taken_count++] = blob_ref(event);
+        stream->taken[stream->taken_count++] = event;
         response->events_bytes = bytes;
         response->revision = slice->series->revision;
         if (++slice->first == slice->end) {
-            series_unref(slice->series);
             w->queue_head++;
         }
     }
@@ -349,9 +343,19 @@ static struct watch_response watcher_respond(struct watcher *w)
 
 static void stream_emptied(struct watch_stream *stream)
 {
-    free(stream->taken);
-    stream->taken = NULL;
-    stream->taken_capacity = 0;
+    while (stream->held_count > 0) {
+        struct series *series = stream->held[--stream->held_count];
+        stream->bytes -= series->bytes;
+        series_unref(stream->hub, series);
+    }
+    if (stream->held_capacity + stream->taken_capacity > ARRAYS_KEEP) {
+        free(stream->held);
+        free(stream->taken);
+        stream->held = NULL;
+        stream->taken = NULL;
+        stream->held_capacity = stream->taken_capacity = 0;
+    }
+    unlink_node(&stream->holds);
     stream->hub->bytes -= stream->bytes;
     stream->bytes = 0;
     list_splice_back(&stream->hub->joining, &stream->parked);
@@ -359,10 +363,20 @@ static void stream_emptied(struct watch_stream *stream)
 
 bool watch_stream_next(struct watch_stream *stream, struct watch_response *ret_response)
 {
-    taken_clear(stream);
-    if (list_empty(&stream->ready)) {
+    if (stream->progress_answers == 0 && list_empty(&stream->ready)) {
         stream_emptied(stream);
-        return stream->progress_requests > 0 && progress_next(stream, ret_response);
+        if (stream->progress_requests > 0) {
+            progress_check(stream);
+        }
+    }
+    if (stream->progress_answers > 0) {
+        stream->progress_answers--;
+        *ret_response =
+            (struct watch_response){.id = WATCH_ID_NONE, .revision = stream->progress_revision};
+        return true;
+    }
+    if (list_empty(&stream->ready)) {
+        return false;
     }
     *ret_response = watcher_respond(list_entry(list_first(&stream->ready), struct watcher, ready));
     return true;
@@ -372,6 +386,16 @@ void *watch_hub_next_ready(struct watch_hub *hub)
 {
     struct list_node *node = list_pop_front(&hub->ready);
     return node == NULL ? NULL : list_entry(node, struct watch_stream, announce)->owner;
+}
+
+void *watch_hub_overdrawn(const struct watch_hub *hub)
+{
+    if (list_empty(&hub->holding)) {
+        return NULL;
+    }
+    const struct watch_stream *oldest =
+        list_entry(list_first(&hub->holding), struct watch_stream, holds);
+    return (hub->bytes - oldest->bytes) / OVERDRAFT > hub->options.bytes_max ? oldest->owner : NULL;
 }
 
 /* ---- streams ---- */
@@ -398,8 +422,9 @@ void watch_stream_free(struct watch_stream *stream)
     LIST_FOR_EACH_SAFE(&stream->watchers, node, after) {
         watcher_free(list_entry(node, struct watcher, node));
     }
-    taken_clear(stream);
     stream_emptied(stream);
+    free(stream->held);
+    free(stream->taken);
     map_release(&stream->ids);
     list_remove(&stream->node);
     unlink_node(&stream->announce);

@@ -167,6 +167,35 @@ TEST(test_api_unread_streams_cost_little_and_get_everything_later)
     }
 }
 
+TEST(test_api_unread_streams_that_share_nothing_end_oldest_first)
+{
+    struct front_call *deaf[8];
+    node.options.watch.bytes_max = LARGE;
+    front_start();
+    struct front_call *reader = watch("a");
+    put("a", LARGE);
+    for (uint32_t i = 0; i < ARRAY_SIZE(deaf); i++) {
+        deaf[i] = deaf_watch("b");
+        front_send(deaf[i], API_WATCH("a", .start_revision = 2));
+    }
+    front_settle();
+    for (uint32_t i = 0; i < ARRAY_SIZE(deaf); i++) {
+        grpc_hold(front.client, deaf[i]->id, false);
+        front_settle();
+        assert_int_equal(deaf[i]->status, i < 4 ? GRPC_UNAVAILABLE : FRONT_OPEN);
+    }
+    assert_int_equal(reader->status, FRONT_OPEN);
+}
+
+TEST(test_api_revision_beyond_all_limits_ends_no_stream)
+{
+    node.options.watch.bytes_max = 1000;
+    front_start();
+    struct front_call *first = watch("a"), *second = watch("a");
+    put("a", LARGE);
+    assert_int_equal(take(first)->n_events + take(second)->n_events, 2);
+}
+
 TEST(test_api_stop_ends_streams_between_messages_and_waits_for_none)
 {
     front_start();
@@ -390,6 +419,32 @@ TEST(test_api_keep_alives_leave_room_for_writes_and_other_streams)
     await_end(one);
     assert_int_equal(one->count, 1);
     assert_in_range(many->count, 1, 100);
+}
+
+TEST(test_api_keep_alive_that_overtakes_is_answered_in_its_turn)
+{
+    front_start();
+    front_unary(CLIENT_LEASE_GRANT, API_GRANT(1, 100));
+    front_unary(CLIENT_LEASE_GRANT, API_GRANT(2, 200));
+    front_settle();
+    front.stalled = true;
+    struct front_call *k = front_open(CLIENT_LEASE_KEEP_ALIVE);
+    for (int64_t lease = 1; lease <= 2; lease++) {
+        front_send(k, API_KEEP_ALIVE(lease));
+        front_pass(10 * MS);
+    }
+    node_choose(node.engine.proposed[node.engine.chosen + 1]);
+    front_settle();
+    assert_int_equal(node_status().calls, 1);
+    assert_int_equal(k->count, 0);
+    node_choose_next();
+    front_settle();
+    for (int64_t lease = 1; lease <= 2; lease++) {
+        const Api__LeaseKeepAliveResponse *r =
+            front_take(k, &api__lease_keep_alive_response__descriptor);
+        assert_int_equal(r->id, lease);
+        assert_int_equal(r->ttl, 100 * lease);
+    }
 }
 
 TEST(test_api_keep_alive_without_a_quorum_ends_the_stream)

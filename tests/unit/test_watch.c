@@ -289,6 +289,22 @@ TEST(test_watch_progress_is_for_quiet_watchers_that_have_begun)
     EXPECT("[0@2][1@2]");
 }
 
+/* Else each of thousands of requests would walk all watchers, in one turn of the loop. */
+TEST(test_watch_requests_for_progress_share_one_check)
+{
+    struct watch_response first;
+    WATCH("a");
+    EXPECT("[0@1 created]");
+    for (uint32_t i = 0; i < 3; i++) {
+        watch_request_progress(stream);
+    }
+    assert_true(watch_stream_next(stream, &first));
+    put("a", "1");
+    run();
+    watch_request_progress(stream);
+    EXPECT("[-1@1][-1@1][0@2 a+2][-1@2]");
+}
+
 TEST(test_interval_tree_finds_what_a_search_of_all_finds)
 {
     static const char keys[] = "abcdefghijklmnopqrstuvwxyz";

@@ -37,6 +37,21 @@ func (f *fixture) campaign(node int, lease v3.LeaseID, value []byte) func() (*ep
 	return later(func() (*epb.CampaignResponse, error) { return client.Campaign(f.ctx, request) })
 }
 
+func TestUnlockPassesManyWaitersOfItsConnection(t *testing.T) {
+	const waiters = 2500 // more than limits.streams_max
+	f := start(t)
+	c := f.node(0)
+	held := must(lock(f.ctx, c, v3.NoLease)())
+	next := lock(f.ctx, c, v3.NoLease)
+	f.untilKeys("l/", 2)
+	for range waiters {
+		lock(f.ctx, c, v3.NoLease)
+	}
+	f.untilKeys("l/", 2+waiters)
+	must(locks(c).Unlock(f.ctx, &lpb.UnlockRequest{Key: held.Key}))
+	must(next())
+}
+
 func TestLockKeysAndErrors(t *testing.T) {
 	f := start(t)
 	lease := f.grant(30)
