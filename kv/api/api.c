@@ -56,9 +56,8 @@ void api_free(struct api *a)
     }
     ASSERT(map_size(&a->calls) == 0);
     map_release(&a->calls);
-    uint64_t id;
     void *key;
-    for (size_t cursor = 0; map_next(&a->abandoned, &cursor, &id, &key);) {
+    for (size_t cursor = 0; map_next(&a->abandoned, &cursor, NULL, &key);) {
         blob_unref(key);
     }
     map_release(&a->abandoned);
@@ -225,6 +224,17 @@ static const struct api_method *find_method(struct bytes path)
     return NULL;
 }
 
+/* The first value of that name, or else `absent`. */
+static struct bytes metadata(const struct grpc_begin *begin, const char *name, const char *absent)
+{
+    for (uint32_t i = 0; i < begin->metadata_count; i++) {
+        if (bytes_equal(begin->metadata[i].name, bytes_str(name))) {
+            return begin->metadata[i].value;
+        }
+    }
+    return bytes_str(absent);
+}
+
 /* Decimal number of a metadata value; false when it is none. */
 static bool parse_number(struct bytes value, uint64_t *ret_number)
 {
@@ -247,19 +257,9 @@ static bool parse_number(struct bytes value, uint64_t *ret_number)
  * through other nodes (docs/engines.md). */
 static bool read_session(struct api_call *call, const struct grpc_begin *begin)
 {
-    for (uint32_t i = 0; i < begin->metadata_count; i++) {
-        const struct grpc_metadata *md = &begin->metadata[i];
-        if (bytes_equal(md->name, bytes_str("synod-session"))) {
-            if (!parse_number(md->value, &call->session)) {
-                return false;
-            }
-        } else if (bytes_equal(md->name, bytes_str("synod-sequence"))) {
-            if (!parse_number(md->value, &call->sequence)) {
-                return false;
-            }
-        }
-    }
-    return (call->session == 0) == (call->sequence == 0) &&
+    return parse_number(metadata(begin, "synod-session", "0"), &call->session) &&
+           parse_number(metadata(begin, "synod-sequence", "0"), &call->sequence) &&
+           (call->session == 0) == (call->sequence == 0) &&
            (call->session == 0 || call->session >> 63 == 1);
 }
 
@@ -277,17 +277,6 @@ static bool learner_takes(const struct api_method *m)
            strcmp(m->path, "/etcdserverpb.Maintenance/Status") == 0;
 }
 
-/* The first value of that name; empty if there is none. */
-static struct bytes metadata(const struct grpc_begin *begin, const char *name)
-{
-    for (uint32_t i = 0; i < begin->metadata_count; i++) {
-        if (bytes_equal(begin->metadata[i].name, bytes_str(name))) {
-            return begin->metadata[i].value;
-        }
-    }
-    return bytes_of(NULL, 0);
-}
-
 /* What etcd checks before any method, in its order. */
 static int admit(struct api_call *call, const struct grpc_begin *begin)
 {
@@ -295,10 +284,10 @@ static int admit(struct api_call *call, const struct grpc_begin *begin)
     if (a->learner && !learner_takes(call->method)) {
         return ERR_LEARNER;
     }
-    if (!json_is_utf8(metadata(begin, "client-api-version"))) {
+    if (!json_is_utf8(metadata(begin, "client-api-version", ""))) {
         return ERR_CLIENT_VERSION;
     }
-    call->needs_leader = bytes_equal(metadata(begin, "hasleader"), bytes_str("true"));
+    call->needs_leader = bytes_equal(metadata(begin, "hasleader", ""), bytes_str("true"));
     /* Not at once, as etcd does: a hand-over or a restart must fail no call (docs/restarts.md). */
     bool lost = a->lost_us <= a->now_us && a->now_us - a->lost_us >= a->options.election_us;
     return call->needs_leader && lost ? ERR_NO_LEADER : OK;
