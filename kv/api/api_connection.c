@@ -156,6 +156,9 @@ void api_returned(struct api_call *call)
     call->submitted = false;
     call->connection->submitted--;
     call->connection->reads -= call->read ? 1 : 0;
+    if (!list_empty(&call->connection->reads_waiting)) {
+        api_mark_dirty(call->connection); /* for reads_resume: the call may go on without output */
+    }
 }
 
 void api_answered(struct api_connection *c)

@@ -38,7 +38,7 @@
 enum {
     TAKE_ROUNDS_MAX = 1000,    /* engine <-> itself in one turn; the rest waits for the next */
     APPLY_COMMANDS_MAX = 1024, /* applied in one turn, give or take an entry */
-    READS_MAX = 1024,          /* evaluated in one turn; a large one counts once for each KiB */
+    READS_MAX = 1024,          /* evaluated in one turn; each KiB, and 64 keys walked, count too */
     ROWS_WAITING = 64,         /* times fetch_rows_max, that evaluated reads may wait for */
     WORK_KEYS_MAX = 128,       /* keys looked at by compaction in one turn */
     READ_ROUNDS_MAX = 8,       /* read points asked for at a time */

@@ -186,6 +186,7 @@ static uint64_t collect_all(const struct mvcc *m, struct result *res,
         }
         item_take(res, &item);
     }
+    res->pub.walked += count;
     return count;
 }
 

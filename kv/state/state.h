@@ -73,6 +73,7 @@ struct state_result {
     int err;
     uint32_t missing; /* rows still to be brought */
     size_t bytes;     /* of memory behind it when it was made */
+    uint64_t walked;  /* keys that its ranges filtered, sorted or counted one by one */
     int64_t released; /* answer only when state_released(this), as the client asked; 0: at once */
     const struct ProtobufCMessage *response; /* the message of the API, complete but for: */
     struct Api__ResponseHeader *header;      /* of the response: it says only the revision */

@@ -128,6 +128,64 @@ TEST(test_api_lock_late_put_and_clean_up_spare_a_holder_only)
     assert_int_equal(queue()->kvs[0]->version, 2);
 }
 
+TEST(test_api_lock_waiter_holds_up_no_read_of_its_connection)
+{
+    front.connection.reads_max = 1; /* as on a new one */
+    front.reads_stalled = true;
+    lock(2);
+    struct front_call *read = ask(CLIENT_RANGE, API_RANGE("a"));
+    front.reads_stalled = false;
+    front_settle();
+    assert_int_equal(read->status, GRPC_OK);
+}
+
+TEST(test_api_lock_waiters_leave_room_for_the_unlock)
+{
+    front_end();
+    front_make(1);
+    front.options.grpc.streams_max = 2;
+    front_start();
+    ask(CLIENT_PUT, API_PUT("l/1", ""));
+    struct front_call *next = lock(0);
+    for (uint32_t i = 0; i < 20; i++) {
+        assert_int_equal(lock(0)->status, FRONT_OPEN);
+    }
+    ask("/v3lockpb.Lock/Unlock", API_NEW(UnlockRequest, unlock_request, .key = API_DATA("l/1")));
+    assert_int_equal(next->status, GRPC_OK);
+}
+
+/* The look is answered, and its watcher finds the holder's delete compacted. */
+TEST(test_api_lock_waiter_looks_again_after_a_compaction)
+{
+    front.reads_stalled = true;
+    struct front_call *next = lock(2);
+    front.stalled = true;
+    front_unary(CLIENT_DELETE, API_DELETE("l/1"));
+    front_unary(CLIENT_PUT, API_PUT("a", ""));
+    ask(CLIENT_COMPACT, API_COMPACT(node_status().revision + 2));
+    node_read_done((struct read_state){.ctx = node.engine.reads[--node.engine.reads_count]});
+    node_choose_next();
+    front.reads_stalled = false;
+    front_settle();
+    assert_int_equal(next->status, GRPC_OK);
+    assert_int_equal(watch_hub_figures(replica_watch_hub(node.replica)).events, 0);
+}
+
+TEST(test_api_lock_looks_at_a_long_queue_take_several_turns)
+{
+    enum { WAITERS = 500 };
+    front.connection.reads_max = WAITERS;
+    front.reads_stalled = true;
+    for (uint32_t i = 0; i < WAITERS; i++) {
+        front_unary(CLIENT_LOCK, API_NEW(LockRequest, lock_request, .name = API_DATA("l")));
+    }
+    front_settle();
+    node_read_done((struct read_state){.ctx = node.engine.reads[--node.engine.reads_count]});
+    assert_in_range(watch_hub_figures(replica_watch_hub(node.replica)).watchers, 1, WAITERS / 2);
+    front_settle();
+    assert_int_equal(watch_hub_figures(replica_watch_hub(node.replica)).watchers, WAITERS);
+}
+
 TEST(test_api_observer_that_lags_gets_each_leader)
 {
     static const uint8_t large[200000];
