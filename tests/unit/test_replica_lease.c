@@ -90,6 +90,18 @@ TEST(test_replica_lease_renewal_that_never_left_ends_with_its_calls)
     assert_int_equal(unchosen(), 0);
 }
 
+TEST(test_replica_lease_renewal_that_fails_is_not_answered_ok)
+{
+    node.options.calls_max = 1000000;
+    start();
+    node.engine.full = true;
+    for (uint64_t call = 100; node_put(call, "a", "") == OK; call++) { /* fills the window */
+    }
+    keep_alive(2, 7);
+    node_turn();
+    assert_string_equal(node_answer(2), "ERR_TOO_MANY_REQUESTS");
+}
+
 TEST(test_replica_lease_leader_proposes_one_expiry_on_time)
 {
     start();
