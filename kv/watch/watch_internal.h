@@ -8,6 +8,7 @@
  * A watcher is in one of these places:
  *
  *     joining -> in a cohort -> parked (its stream is full) -> joining ...
+ *                            -> joining (a revision is too much for one turn)
  *                            -> canceled, until its client has been told
  */
 #ifndef SYNOD_KV_WATCH_WATCH_INTERNAL_H

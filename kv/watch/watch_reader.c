@@ -13,6 +13,7 @@
 #include "proto/rpc.pb-c.h"
 
 enum { PAGE_MIN = 16, PAGE_MAX = 2048 }; /* changes, give or take a revision */
+enum { MATCHES_MAX = 1 << 18 }; /* of watchers with the series of a revision, in one step */
 
 /* Changes of a page that belong together. */
 struct changes {
@@ -102,6 +103,25 @@ static void series_match(struct watch_hub *hub, const struct cohort *c, struct c
     }
 }
 
+/* Many series for many watchers would stop the node for seconds. So the surplus of the watchers
+ * leaves the cohort before it has got any of this revision, and joins again in later turns. */
+static void cohort_thin(struct watch_hub *hub, const struct cohort *c, struct changes revision)
+{
+    uint32_t series_count = 0;
+    for (struct changes rest = revision; rest.count > 0; series_count++) {
+        (void) series_cut(&rest);
+    }
+    ASSERT(series_count > 0);
+    uint32_t share = 1 + MATCHES_MAX / series_count;
+    while (c->count > share && revision.count > 0) {
+        series_match(hub, c, series_cut(&revision));
+        for (uint32_t i = share; i < hub->matches_count; i++) {
+            cohort_leave(hub->matches[i].watcher);
+            list_push_back(&hub->joining, &hub->matches[i].watcher->waits);
+        }
+    }
+}
+
 /* Walks the changes that any match with this prev_kv covers, each once. Begins zeroed. */
 struct coverage {
     uint32_t match;
@@ -175,10 +195,11 @@ static void revision_need(struct watch_hub *hub, struct watch_reader *reader, st
         slot_need(reader, s, &rest.at[i].now);
     }
     hub->work += rest.count;
-    if (reader->wanted_count > wanted || c->prev_kv_count == 0) {
+    if (reader->wanted_count > wanted) {
         return;
     }
-    while (rest.count > 0) {
+    cohort_thin(hub, c, rest);
+    while (c->prev_kv_count > 0 && rest.count > 0) {
         const struct changes series = series_cut(&rest);
         struct coverage coverage = {0};
         series_match(hub, c, series);

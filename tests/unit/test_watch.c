@@ -248,6 +248,37 @@ TEST(test_watch_full_stream_wastes_few_reads)
     assert_in_range(test.fetched, 2, 16);
 }
 
+TEST(test_watch_wide_revision_for_many_takes_several_turns)
+{
+    enum { PUTS = 4000, WATCHERS = 100 };
+    static struct {
+        Api__RequestOp op;
+        Api__PutRequest put;
+        char key[8];
+    } puts[PUTS];
+    static Api__RequestOp *ops[PUTS];
+    for (uint32_t i = 0; i < PUTS; i++) {
+        (void) sprintf(puts[i].key, "%u", i);
+        puts[i].put = *API_PUT(puts[i].key, "");
+        puts[i].op = *API_OP(&puts[i].put);
+        ops[i] = &puts[i].op;
+    }
+    const struct command txn = command_of(API_TXN(.n_success = PUTS, .success = ops));
+    apply_quiet(&txn);
+    for (uint32_t i = 0; i < WATCHERS; i++) {
+        WATCH("", API_TO_LAST, .start_revision = 2);
+    }
+    uint32_t turns = 0;
+    for (; watch_hub_deadline(hub) == 0; turns++) {
+        watch_hub_run(hub, test.s, now_us);
+        for (struct watch_response r; watch_stream_next(stream, &r);) {
+            assert_int_equal(r.events_count, r.created ? 0 : PUTS);
+        }
+    }
+    assert_int_equal(turns, 2);
+    assert_int_equal(watch_hub_figures(hub).events, PUTS * WATCHERS);
+}
+
 TEST(test_watch_streams_get_less_while_all_have_much)
 {
     put("big", filler(6000));
