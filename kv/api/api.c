@@ -125,7 +125,7 @@ static void call_free(struct api_call *call)
         api_returned(call);
     }
     /* The stream may live on until the client has read our status; it must not find us then. */
-    grpc_call_set_user(call->connection->grpc, call->grpc_call, NULL);
+    api_wire_set_user(call->connection, call->grpc_call, NULL);
     if (list_node_linked(&call->node)) {
         list_remove(&call->node);
     }
@@ -154,9 +154,7 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
         return;
     }
     struct blob *message = blob_copy(buf_bytes(&a->out));
-    /* A call that is gone was removed by on_end; what is left to fail is the output limit, which
-     * ends the connection. */
-    ERR_IGNORE(grpc_reply(c->grpc, call->grpc_call, message));
+    api_wire_reply(c, call->grpc_call, message);
     blob_unref(message);
     call_free(call);
     api_answered(c);
@@ -165,7 +163,7 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
 void api_finish(struct api_call *call, int status, const char *text)
 {
     struct api_connection *c = call->connection;
-    ERR_IGNORE(grpc_finish(c->grpc, call->grpc_call, status, text)); /* as above */
+    api_wire_finish(c, call->grpc_call, status, text);
     call_free(call);
     api_answered(c);
 }
@@ -304,15 +302,15 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     struct api *a = c->api;
     const struct api_method *method = find_method(begin->path);
     struct api_call *call;
+    (void) g;
     if (method == NULL) {
-        ERR_IGNORE(grpc_finish(g, begin->call, GRPC_UNIMPLEMENTED, "unknown service or method"));
+        api_wire_finish(c, begin->call, GRPC_UNIMPLEMENTED, "unknown service or method");
         return;
     }
     call = call_new(a);
     if (map_put(&a->calls, call->id, call) != OK) {
         free(call);
-        ERR_IGNORE(
-            grpc_finish(g, begin->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"));
+        api_wire_finish(c, begin->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
         return;
     }
     call->connection = c;
@@ -328,7 +326,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
             "together, as decimal numbers");
         return;
     }
-    grpc_call_set_user(g, begin->call, call);
+    api_wire_set_user(c, begin->call, call);
     int err = admit(call, begin);
     if (err == OK && takes_many(method)) {
         err = api_stream_begin(call);
@@ -356,8 +354,8 @@ static int execute(struct api_call *call, const struct blob *message)
 
 static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
 {
-    struct api_call *call = grpc_call_user(g, id);
-    (void) ctx;
+    struct api_call *call = api_wire_user(ctx, id);
+    (void) g;
     if (call == NULL) {
         return;
     }
@@ -375,8 +373,8 @@ static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
 
 static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
 {
-    struct api_call *call = grpc_call_user(g, id);
-    (void) ctx;
+    struct api_call *call = api_wire_user(ctx, id);
+    (void) g;
     if (call == NULL) {
         return;
     }
@@ -402,8 +400,8 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
 static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct bytes text,
                    bool refused)
 {
-    struct api_call *call = grpc_call_user(g, id);
-    (void) ctx;
+    struct api_call *call = api_wire_user(ctx, id);
+    (void) g;
     (void) status;
     (void) text;
     (void) refused;
@@ -415,14 +413,14 @@ static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
 
 static size_t on_pull(void *ctx, struct grpc *g, uint32_t id, uint8_t *to, size_t max)
 {
-    struct api_call *call = grpc_call_user(g, id);
-    (void) ctx;
+    struct api_call *call = api_wire_user(ctx, id);
+    (void) g;
     return call == NULL ? 0 : api_stream_pull(call, to, max);
 }
 
-int api_grpc_new(struct api_connection *c)
+struct grpc_callbacks api_callbacks(struct api_connection *c)
 {
-    const struct grpc_callbacks callbacks = {
+    return (struct grpc_callbacks){
         .on_begin = on_begin,
         .on_message = on_message,
         .on_half_close = on_half_close,
@@ -430,6 +428,4 @@ int api_grpc_new(struct api_connection *c)
         .on_pull = on_pull,
         .ctx = c,
     };
-
-    return grpc_new_server(&callbacks, &c->api->options.grpc, &c->grpc);
 }

@@ -204,7 +204,8 @@ static int begin(struct api_connection *c, struct bytes in)
         return OK;
     }
     if (protocol == HTTP_2) {
-        err = api_grpc_new(c);
+        const struct grpc_callbacks callbacks = api_callbacks(c);
+        err = grpc_new_server(&callbacks, &c->api->options.grpc, &c->grpc);
         if (err != OK) {
             return err;
         }

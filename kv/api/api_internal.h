@@ -120,8 +120,8 @@ extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
 extern const struct api_method api_configuration_methods[];
 
-/* api.c: makes the gRPC connection of c. Errors: those of grpc_new_server. */
-MUST_USE int api_grpc_new(struct api_connection *c);
+/* api.c: how the protocol of c tells of its calls. They do not use their `struct grpc`. */
+struct grpc_callbacks api_callbacks(struct api_connection *c);
 
 /* There may be output. */
 void api_mark_dirty(struct api_connection *c);
@@ -188,6 +188,19 @@ void api_fail(struct api_call *call, int err);
 /* As api_finish, with a text of our own behind "synod: ". Returns OK, for a method to return. */
 int api_refuse(struct api_call *call, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* ---- api_wire.c: as their namesakes in net/grpc.h, for whatever protocol c speaks ---- */
+
+void api_wire_reply(struct api_connection *c, uint32_t call, struct blob *message);
+void api_wire_finish(struct api_connection *c, uint32_t call, int status, const char *text);
+void api_wire_pull(struct api_connection *c, uint32_t call);
+void api_wire_cancel(struct api_connection *c, uint32_t call);
+void api_wire_hold(struct api_connection *c, uint32_t call, bool held);
+void api_wire_set_user(struct api_connection *c, uint32_t call, struct api_call *user);
+struct api_call *api_wire_user(const struct api_connection *c, uint32_t call);
+
+/* One more call may stay open for ever. */
+void api_wire_lasting(struct api_connection *c);
 
 /* ---- api_stream.c ---- */
 

@@ -51,8 +51,8 @@ static void settle(struct api_call *call)
     }
     call->connection->requests += k->waiting.cap + k->open.cap - k->counted;
     k->counted = k->waiting.cap + k->open.cap;
-    grpc_hold(call->connection->grpc, call->grpc_call,
-              k->waiting.size >= WAITING_HOLD * sizeof(uint64_t));
+    api_wire_hold(call->connection, call->grpc_call,
+                  k->waiting.size >= WAITING_HOLD * sizeof(uint64_t));
     if (k->waiting.size > 0 && open_count(k) < OPEN_MAX && !list_node_linked(&call->node)) {
         list_push_back(&call->api->renewing, &call->node);
         api_wake(call); /* for a turn */

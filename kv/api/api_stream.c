@@ -58,7 +58,7 @@ int api_stream_begin(struct api_call *call)
     a->finite_count += call->method->stream->finite ? 1 : 0;
     a->streaming += call->connection->streams++ == 0 ? 1 : 0;
     if (!call->method->stream->finite) {
-        grpc_make_room(call->connection->grpc, call->connection->streams);
+        api_wire_lasting(call->connection);
     }
     api_wake(call);
     return OK;
@@ -193,7 +193,7 @@ static void time_out(struct api_stream *s)
         return;
     }
     if (half_sent(s)) {
-        grpc_cancel(call->connection->grpc, call->grpc_call);
+        api_wire_cancel(call->connection, call->grpc_call);
     }
     api_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
 }
@@ -239,7 +239,7 @@ static int work(struct api_stream *s)
         if (a->leaderless && call->needs_leader) {
             return ERR_NO_LEADER;
         }
-        grpc_pull(call->connection->grpc, call->grpc_call);
+        api_wire_pull(call->connection, call->grpc_call);
         api_mark_dirty(call->connection);
     }
     return ops->work == NULL || s->err != OK ? OK : ops->work(call);
