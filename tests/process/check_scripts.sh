@@ -113,6 +113,7 @@ style kv/a.c '' "${good}const char *s = \"$no_id $no_page\"; /* 0xD1, P2c */\n"
 style scripts/a "$no_page is not in the tree" "# docs/$no_page\n"
 style docs/properties.md '' '| R1 | as in R1 |\n'
 style docs/properties.md "$no_id is not in docs" "| R1 | not $no_id |\n"
+style docs/properties.md 'test_gone is no test' '`test_gone`\n'
 style README.md '' "See README.md and https://example.org/$no_page.\n"
 
 # The own header comes first; this needs two files.
