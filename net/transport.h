@@ -92,15 +92,12 @@ struct transport_options {
 
 struct transport_stats {
     uint64_t frames_sent; /* hellos too, as in frames_received */
-    uint64_t bytes_sent;  /* encrypted, as in bytes_received */
+    uint64_t bytes_sent;  /* encrypted */
     uint64_t writes;      /* system calls */
     uint64_t frames_received;
-    uint64_t bytes_received;
     uint64_t dropped_full; /* frames: queue limit */
-    uint64_t dropped_down; /* frames: no connection, or lost with it */
     uint64_t bad_frames;   /* of peers: size, or refused by on_frame */
     uint64_t refused;      /* calls of on_refused */
-    uint64_t reconnects;
 };
 
 /*

@@ -360,7 +360,6 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     c->turn_size += (size_t) n;
-    c->shared->stats.bytes_received += (uint64_t) n;
     struct bytes in = bytes_of(buf->base, (size_t) n);
     int err = OK;
     while (err == OK && !c->closing) {
@@ -525,7 +524,6 @@ void conn_close(struct conn *c)
 {
     ASSERT(!c->closing);
     c->closing = true;
-    c->shared->stats.dropped_down += c->queue_frames;
     uv_close((uv_handle_t *) &c->tcp, on_closed);
 }
 

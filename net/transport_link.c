@@ -47,7 +47,6 @@ struct outgoing {
     struct conn *conn;         /* from CONNECTING to UP */
     uint64_t backoff_ms;       /* the next one */
     uint64_t up_since_ms;
-    bool was_up;
     bool reported_up; /* what on_link was called with last */
     char reported[REASON_SIZE];
 };
@@ -159,8 +158,6 @@ static void link_up(struct outgoing *o)
     (void) uv_timer_stop(&o->timer); /* never fails */
     o->state = LINK_UP;
     o->up_since_ms = uv_now(shared->loop);
-    shared->stats.reconnects += o->was_up ? 1 : 0;
-    o->was_up = true;
     report(o, true, "connected");
 }
 
@@ -281,7 +278,6 @@ int link_send(struct link *link, struct bytes head, const struct bytes *parts,
 {
     struct outgoing *o = outgoing_of(link);
     if (o->state != LINK_UP) {
-        o->shared->stats.dropped_down++;
         return ERR_CLOSED;
     }
     return conn_send(o->conn, head, parts, owners, count);

@@ -93,6 +93,8 @@ static void message_dump(const struct message *m, const struct envelope *env,
     pb->to_incarnation = env->to_incarnation;
     pb->from_written = env->from_written;
     pb->to_seen = env->to_seen;
+    pb->ping_us = env->ping_us;
+    pb->echo_us = env->echo_us;
     pb->configuration = m->stamp.number;
     pb->configuration_checksum = m->stamp.checksum;
     pb->epoch = m->epoch;
@@ -314,6 +316,8 @@ int wire_peer_decode(struct blob *body, struct arena *arena, struct message **re
     ret_envelope->to_incarnation = pb->to_incarnation;
     ret_envelope->from_written = pb->from_written;
     ret_envelope->to_seen = pb->to_seen;
+    ret_envelope->ping_us = pb->ping_us;
+    ret_envelope->echo_us = pb->echo_us;
     *ret_message = m;
     return OK;
 }

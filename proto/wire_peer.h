@@ -32,6 +32,10 @@ struct envelope {
     /* The highest number of that kind that the sender had from the receiver. A receiver that is not
      * as far has lost writes that it promised by (D9). 0: none known. */
     uint64_t to_seen;
+    /* For round-trip times; each may be 0. The sender's clock; and an earlier ping of the receiver
+     * plus the time for which the sender has held it. */
+    uint64_t ping_us;
+    uint64_t echo_us;
 };
 
 /* Why a node without an id should get one (kv/replica/join.h). */

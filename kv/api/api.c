@@ -28,6 +28,17 @@ static const struct api_method *const services[] = {
     api_lease_methods,  api_lock_methods,
 };
 
+static void tallies_new(struct api *a)
+{
+    uint32_t capacity = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(services); i++) {
+        for (const struct api_method *m = services[i]; m->path != NULL; m++) {
+            ARRAY_GROW(a->tallies, a->tallies_count, capacity);
+            a->tallies[a->tallies_count++] = (struct api_tally){.method = m};
+        }
+    }
+}
+
 struct api *api_new(const struct api_options *options, struct replica *replica)
 {
     struct api *a = xcalloc(1, sizeof *a);
@@ -35,6 +46,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     a->replica = replica;
     a->next_id = 1;
     a->lost_us = UINT64_MAX;
+    tallies_new(a);
     rng_init(&a->rng, options->seed);
     map_init(&a->calls, API_CALLS_MAX);
     map_init(&a->abandoned, API_CALLS_MAX);
@@ -63,6 +75,7 @@ void api_free(struct api *a)
     map_release(&a->abandoned);
     arena_release(&a->arena);
     buf_release(&a->out);
+    free(a->tallies);
     free(a);
 }
 
@@ -82,6 +95,12 @@ void api_tick(struct api *a, uint64_t now_us)
     struct replica_status status;
     api_status(a, &status);
     a->now_us = now_us;
+    a->clock_us = now_us;
+}
+
+void api_clock(struct api *a, uint64_t now_us)
+{
+    a->clock_us = now_us;
 }
 
 void api_mark_dirty(struct api_connection *c)
@@ -112,11 +131,12 @@ void api_retain(struct api_call *call, struct blob **slot, struct blob *take)
     *slot = take;
 }
 
-static void call_free(struct api_call *call)
+static void call_free(struct api_call *call, int status)
 {
     struct api *a = call->api;
     void *removed = map_remove(&a->calls, call->id);
     ASSERT(removed == call);
+    api_count_end(call, status);
     if (call->stream != NULL) {
         api_stream_free(call);
     }
@@ -156,7 +176,8 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
     struct blob *message = blob_copy(buf_bytes(&a->out));
     api_wire_reply(c, call->grpc_call, message);
     blob_unref(message);
-    call_free(call);
+    a->sent_bytes += a->out.size;
+    call_free(call, GRPC_OK);
     api_answered(c);
 }
 
@@ -164,7 +185,7 @@ void api_finish(struct api_call *call, int status, const char *text)
 {
     struct api_connection *c = call->connection;
     api_wire_finish(c, call->grpc_call, status, text);
-    call_free(call);
+    call_free(call, status);
     api_answered(c);
 }
 
@@ -210,13 +231,11 @@ void api_reply(struct api *a, const struct replica_reply *reply)
     state_result_free(reply->result);
 }
 
-static const struct api_method *find_method(struct bytes path)
+static struct api_tally *find_method(const struct api *a, struct bytes path)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(services); i++) {
-        for (const struct api_method *m = services[i]; m->path != NULL; m++) {
-            if (bytes_equal(path, bytes_str(m->path))) {
-                return m;
-            }
+    for (uint32_t i = 0; i < a->tallies_count; i++) {
+        if (bytes_equal(path, bytes_str(a->tallies[i].method->path))) {
+            return &a->tallies[i];
         }
     }
     return NULL;
@@ -300,10 +319,10 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
 {
     struct api_connection *c = ctx;
     struct api *a = c->api;
-    const struct api_method *method = find_method(begin->path);
+    struct api_tally *tally = find_method(a, begin->path);
     struct api_call *call;
     (void) g;
-    if (method == NULL) {
+    if (tally == NULL) {
         api_wire_finish(c, begin->call, GRPC_UNIMPLEMENTED, "unknown service or method");
         return;
     }
@@ -314,8 +333,11 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         return;
     }
     call->connection = c;
-    call->method = method;
-    call->tag = method->tag;
+    tally->started++;
+    call->tally = tally;
+    call->began_us = a->clock_us;
+    call->method = tally->method;
+    call->tag = call->method->tag;
     call->timeout_us = begin->timeout_us;
     call->grpc_call = begin->call;
     api_set_deadline(call, begin->timeout_us);
@@ -328,7 +350,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     api_wire_set_user(c, begin->call, call);
     int err = admit(call, begin);
-    if (err == OK && takes_many(method)) {
+    if (err == OK && takes_many(call->method)) {
         err = api_stream_begin(call);
     }
     if (err != OK) {
@@ -359,6 +381,7 @@ static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
     if (call == NULL) {
         return;
     }
+    call->api->received_bytes += message->size;
     if (takes_many(call->method)) {
         int err = execute(call, message);
         if (err != OK) {
@@ -402,13 +425,12 @@ static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
 {
     struct api_call *call = api_wire_user(ctx, id);
     (void) g;
-    (void) status;
     (void) text;
     (void) refused;
     if (call == NULL) {
         return;
     }
-    call_free(call);
+    call_free(call, status);
 }
 
 static size_t on_pull(void *ctx, struct grpc *g, uint32_t id, uint8_t *to, size_t max)

@@ -18,19 +18,12 @@
 #include "kv/replica/replica.h"
 #include "net/grpc.h"
 #include "net/http1.h"
-#include "net/transport.h"
 
 struct api;
 
 /* What the owner knows and the replica does not. */
 struct api_figures {
     uint64_t disk_size; /* bytes, of log and state */
-    uint32_t connections;
-    uint64_t connections_refused; /* since the start, as those below */
-    uint64_t connections_idle;    /* closed to make room for others */
-    uint64_t connections_greedy;  /* closed by api_greediest */
-    uint64_t peer_frames_refused;
-    struct transport_stats transport;
 };
 
 struct api_options {
@@ -45,6 +38,7 @@ struct api_options {
     uint32_t renewals_max;       /* keep-alives at the replica; further ones wait */
     uint64_t election_us;        /* measures the patience of calls that require a leader */
     void (*figures)(void *ctx, struct api_figures *ret_figures); /* as they are now */
+    void (*metrics)(void *ctx, struct buf *out); /* appends the owner's own (net/metrics.h) */
     void *ctx;
 };
 
@@ -72,6 +66,10 @@ void api_free(struct api *a); /* after all connections are gone */
 
 /* Time of this turn. */
 void api_tick(struct api *a, uint64_t now_us);
+
+/* Time within a turn, by which the durations of calls are measured; deadlines do not follow it.
+ * Before input from a client, and after each replica_take. */
+void api_clock(struct api *a, uint64_t now_us);
 
 /* Lets the streams go on. After each replica_take, behind its replies. */
 void api_work(struct api *a);

@@ -10,6 +10,7 @@
 #include "base/rng.h"
 #include "base/timer_wheel.h"
 #include "kv/api/api.h"
+#include "net/metrics.h"
 
 struct Api__ResponseHeader;
 struct ProtobufCMessage;
@@ -52,11 +53,21 @@ struct api_method {
     const struct api_stream_ops *stream; /* NULL: the request time-out ends the call */
 };
 
+/* The calls of one method, since the start. */
+struct api_tally {
+    const struct api_method *method;
+    uint64_t started;
+    uint64_t handled[GRPC_UNAUTHENTICATED + 1]; /* by status */
+    struct metric_histogram durations;
+};
+
 struct api_call {
     struct api *api;
     struct api_connection *connection;
     const struct api_method *method;
-    uint64_t id; /* what the replica calls it */
+    struct api_tally *tally;
+    uint64_t began_us; /* by api.clock_us */
+    uint64_t id;       /* what the replica calls it */
     uint32_t grpc_call;
     uint8_t tag;       /* of `message` */
     bool needs_leader; /* metadata "hasleader" */
@@ -83,6 +94,7 @@ struct api {
     struct api_options options;
     struct replica *replica;
     uint64_t now_us;
+    uint64_t clock_us;   /* for durations only; never before now_us */
     uint64_t cluster_id; /* this and the next three: as of the last api_status */
     uint64_t epoch;      /* term or ballot */
     uint32_t self;
@@ -106,8 +118,12 @@ struct api {
     struct list renewing;        /* of struct api_call: streams whose keep-alives wait */
     uint32_t renewals;           /* keep-alives that the replica has */
     size_t bytes;                /* what the connections cost */
-    struct arena arena;          /* reset per request */
-    struct buf out;              /* encoding of one answer */
+    struct api_tally *tallies;   /* one for each method */
+    uint32_t tallies_count;
+    uint64_t received_bytes; /* of messages, as the next one */
+    uint64_t sent_bytes;
+    struct arena arena; /* reset per request */
+    struct buf out;     /* encoding of one answer */
 };
 
 /* Tables of the service files, each ended by a NULL path. */
@@ -167,6 +183,9 @@ bool api_serving(const struct api *a);
 
 /* Why clients should go to another node; NULL: they need not. */
 const char *api_unhealthy(const struct api *a);
+
+/* Counts a call that ends with this enum grpc_status. */
+void api_count_end(const struct api_call *call, int status);
 
 /* Appends the metrics of this node as Prometheus reads them. */
 void api_metrics(struct api *a, struct buf *out);

@@ -2,40 +2,14 @@
  * api_metrics.c - the figures of a node in Prometheus' text format: etcd's names where the meaning
  * is the same, so that its dashboards and alerts work, and synod_... for the rest.
  */
-#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/api/api_internal.h"
 #include "kv/watch/watch.h"
-
-enum kind { GAUGE, COUNTER };
-
-struct metric {
-    const char *name;
-    enum kind kind;
-    const char *help;
-    uint64_t value;
-};
-
-static void head(struct buf *out, const char *name, enum kind kind, const char *help)
-{
-    int err = buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name,
-                         kind == COUNTER ? "counter" : "gauge");
-
-    ASSERT(err == OK); /* no limit but memory */
-}
-
-static void write_all(struct buf *out, const struct metric *metrics, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct metric *m = &metrics[i];
-        head(out, m->name, m->kind, m->help);
-        int err = buf_printf(out, "%s %" PRIu64 "\n", m->name, m->value);
-        ASSERT(err == OK);
-    }
-}
+#include "net/metrics.h"
 
 static void write_consensus(const struct api *a, const struct replica_status *s, struct buf *out)
 {
@@ -55,10 +29,11 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
          c->commit},
         {"etcd_server_proposals_applied_total", GAUGE, "Index of the last entry applied.",
          s->applied},
-        {"etcd_server_proposals_pending", GAUGE, "Entries in the log that are not committed.",
-         c->last - c->commit},
-        {"etcd_server_proposals_failed_total", COUNTER, "Requests that ran out of time.",
-         s->timeouts},
+        {"etcd_server_proposals_pending", GAUGE, "Writes of clients that wait to be applied.",
+         s->writes_pending},
+        {"etcd_server_proposals_failed_total", COUNTER,
+         "Writes that ran out of time before they were applied, or whose clients gave up.",
+         s->writes_failed},
         {"synod_configuration", GAUGE, "Number of the configuration that runs here.",
          c->configuration},
         {"synod_epoch", GAUGE, "Term or highest ballot within that configuration.",
@@ -76,13 +51,15 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
          "Basic Paxos: values that lost their slot to another.", c->displaced},
         {"synod_messages_dropped_total", COUNTER,
          "Messages of another engine, of no member, or for another node.", c->messages_dropped},
+        {"synod_peer_strays_total", COUNTER, "Messages that were not for this cluster or node.",
+         s->strays},
         {"synod_log_writes_total", COUNTER, "Atomic writes of the log.", c->writes},
         {"synod_log_first_index", GAUGE, "Oldest entry kept.", s->log_first},
         {"synod_log_last_index", GAUGE, "Newest entry.", c->last},
         {"synod_log_stable_index", GAUGE, "Newest entry that is durable here.", c->stable},
     };
 
-    write_all(out, metrics, ARRAY_SIZE(metrics));
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
 static void write_state(const struct api_figures *f, const struct replica_status *s,
@@ -93,7 +70,16 @@ static void write_state(const struct api_figures *f, const struct replica_status
         {"etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE,
          "Size of the rows of the state that are not garbage.", s->size_in_use},
         {"etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", s->keys},
+        {"etcd_mvcc_put_total", COUNTER, "Puts applied.", s->counts.puts},
+        {"etcd_mvcc_delete_total", COUNTER, "Deletes of a key or a range applied.",
+         s->counts.deletes},
         {"synod_leases", GAUGE, "Leases.", s->leases},
+        {"etcd_debugging_lease_granted_total", COUNTER, "Leases granted.", s->counts.granted},
+        {"etcd_debugging_lease_renewed_total", COUNTER, "Leases renewed.", s->counts.renewed},
+        {"etcd_debugging_lease_revoked_total", COUNTER, "Leases revoked or expired.",
+         s->counts.revoked},
+        {"etcd_debugging_server_lease_expired_total", COUNTER, "Leases expired.",
+         s->counts.expired},
         {"etcd_debugging_mvcc_current_revision", GAUGE, "Revision of the store.",
          (uint64_t) s->revision},
         {"etcd_debugging_mvcc_compact_revision", GAUGE, "Revision of the last compaction.",
@@ -109,7 +95,7 @@ static void write_state(const struct api_figures *f, const struct replica_status
         {"synod_incarnation", GAUGE, "How many times this node has started.", s->incarnation},
     };
 
-    write_all(out, metrics, ARRAY_SIZE(metrics));
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
 static void write_watches(const struct api *a, struct buf *out)
@@ -123,13 +109,16 @@ static void write_watches(const struct api *a, struct buf *out)
         {"etcd_debugging_mvcc_events_total", COUNTER, "Events sent to watchers.", w.events},
     };
 
-    write_all(out, metrics, ARRAY_SIZE(metrics));
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
-static void write_requests(const struct api *a, const struct api_figures *f,
-                           const struct replica_status *s, struct buf *out)
+static void write_requests(const struct api *a, const struct replica_status *s, struct buf *out)
 {
     const struct metric metrics[] = {
+        {"etcd_network_client_grpc_received_bytes_total", COUNTER, "Bytes of messages of clients.",
+         a->received_bytes},
+        {"etcd_network_client_grpc_sent_bytes_total", COUNTER, "Bytes of messages to clients.",
+         a->sent_bytes},
         {"synod_calls", GAUGE, "Requests under way.", s->calls},
         {"synod_streams", GAUGE, "What counts towards limits.node_streams_max.", a->streams_count},
         {"synod_writes_total", COUNTER, "Writes taken.", s->writes},
@@ -140,50 +129,74 @@ static void write_requests(const struct api *a, const struct api_figures *f,
          s->retries},
         {"synod_forwards_total", COUNTER, "Batches of writes forwarded to another node.",
          s->forwards},
-        {"synod_connections", GAUGE, "Client connections.", f->connections},
-        {"synod_connections_refused_total", COUNTER,
-         "Client connections refused because all others had requests under way.",
-         f->connections_refused},
-        {"synod_connections_idle_total", COUNTER,
-         "Idle client connections closed to make room for new ones.", f->connections_idle},
-        {"synod_connections_greedy_total", COUNTER,
-         "Client connections closed because limits.clients_bytes_max was exceeded.",
-         f->connections_greedy},
         {"synod_clients_bytes", GAUGE, "What counts towards limits.clients_bytes_max.", a->bytes},
     };
 
-    write_all(out, metrics, ARRAY_SIZE(metrics));
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
-static void write_transport(const struct api_figures *f, const struct replica_status *s,
-                            struct buf *out)
+/* ---- Calls by method */
+
+static const struct metric_bounds call_bounds = {
+    11,
+    {5000, 10000, 25000, 50000, 100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000},
+};
+
+void api_count_end(const struct api_call *call, int status)
 {
-    const struct transport_stats *t = &f->transport;
-    const struct metric metrics[] = {
-        {"synod_peer_frames_sent_total", COUNTER, "Frames sent to peers.", t->frames_sent},
-        {"synod_peer_bytes_sent_total", COUNTER, "Bytes sent to peers.", t->bytes_sent},
-        {"synod_peer_writes_total", COUNTER, "System calls that sent them.", t->writes},
-        {"synod_peer_frames_received_total", COUNTER, "Frames of peers.", t->frames_received},
-        {"synod_peer_bytes_received_total", COUNTER, "Bytes of peers.", t->bytes_received},
-        {"synod_peer_dropped_full_total", COUNTER, "Frames dropped: the queue to a peer was full.",
-         t->dropped_full},
-        {"synod_peer_dropped_down_total", COUNTER, "Frames dropped: no connection to the peer.",
-         t->dropped_down},
-        {"synod_peer_bad_frames_total", COUNTER, "Frames of peers that were damaged or refused.",
-         t->bad_frames},
-        {"synod_peer_refused_connections_total", COUNTER,
-         "Connections to the peer port that were not let in.", t->refused},
-        {"synod_peer_reconnects_total", COUNTER, "Times that a peer was connected again.",
-         t->reconnects},
-        {"synod_peer_frames_refused_total", COUNTER,
-         "Frames of peers dropped because the disk of the log was far behind.",
-         f->peer_frames_refused},
-        {"synod_peer_strays_total", COUNTER, "Messages that were not for this cluster or node.",
-         s->strays},
-    };
-
-    write_all(out, metrics, ARRAY_SIZE(metrics));
+    struct api_tally *t = call->tally;
+    t->handled[(size_t) status < ARRAY_SIZE(t->handled) ? status : GRPC_UNKNOWN]++;
+    metric_observe(&t->durations, &call_bounds, call->api->clock_us - call->began_us);
 }
+
+/* `code`: NULL for none. */
+static const char *method_labels(const struct api_method *m, const char *code,
+                                 char labels[METRIC_LABELS_SIZE])
+{
+    const char *slash = strrchr(m->path, '/');
+    const char *type = m->stream == NULL || m->stream->pull == NULL ? "unary"
+                       : m->stream->requests                        ? "bidi_stream"
+                                                                    : "server_stream";
+    int size = code == NULL ? 0 : snprintf(labels, METRIC_LABELS_SIZE, "grpc_code=\"%s\",", code);
+    (void) snprintf(labels + size, METRIC_LABELS_SIZE - (size_t) size,
+                    "grpc_method=\"%s\",grpc_service=\"%.*s\",grpc_type=\"%s\"", slash + 1,
+                    (int) (slash - m->path - 1), m->path + 1, type); /* it fits */
+    return labels;
+}
+
+/* A query for failures must find a series also while there are none, so two statuses are always
+ * there. All of them would make a scrape five times as long. */
+static void write_methods(const struct api *a, struct buf *out)
+{
+    const struct api_tally *end = a->tallies + a->tallies_count;
+    char labels[METRIC_LABELS_SIZE];
+    const char *name = "grpc_server_started_total";
+    metric_head(out, name, COUNTER, "Calls begun, by gRPC or JSON.");
+    for (const struct api_tally *t = a->tallies; t < end; t++) {
+        metric_series(out, name, method_labels(t->method, NULL, labels), t->started);
+    }
+    name = "grpc_server_handled_total";
+    metric_head(out, name, COUNTER, "Calls ended.");
+    for (const struct api_tally *t = a->tallies; t < end; t++) {
+        for (int i = 0; i < (int) ARRAY_SIZE(t->handled); i++) {
+            if (t->handled[i] > 0 || i == GRPC_OK || i == GRPC_UNAVAILABLE) {
+                metric_series(out, name, method_labels(t->method, grpc_status_name(i), labels),
+                              t->handled[i]);
+            }
+        }
+    }
+    name = "grpc_server_handling_seconds";
+    metric_head(out, name, HISTOGRAM, "Time of calls that do not wait for other clients.");
+    for (const struct api_tally *t = a->tallies; t < end; t++) {
+        /* Clients decide how long a watch lasts or a lock waits. That must raise no alert. */
+        if (t->started > 0 && (t->method->stream == NULL || t->method->stream->finite)) {
+            metric_buckets(out, name, method_labels(t->method, NULL, labels), &t->durations,
+                           &call_bounds);
+        }
+    }
+}
+
+/* ---- Members */
 
 /* One series a peer; nothing of those that were never heard, or were removed. */
 static void write_peers(const struct api *a, const struct replica_status *s, struct buf *out)
@@ -191,23 +204,40 @@ static void write_peers(const struct api *a, const struct replica_status *s, str
     static const char *const names[][2] = {
         {"synod_peer_applied_index", "Last entry the peer has applied, as it said."},
         {"synod_peer_silent_seconds", "Time since it said so."},
-        {"synod_peer_snapshot_sending", "1 while this node sends it a snapshot."},
     };
+    char labels[METRIC_LABELS_SIZE];
 
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        head(out, names[i][0], GAUGE, names[i][1]);
+        metric_head(out, names[i][0], GAUGE, names[i][1]);
         for (uint32_t k = 0; k < s->peers_count; k++) {
             const struct replica_peer_status *p = &s->peers[k];
-            const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000,
-                                       p->snapshot};
-            int err = OK;
+            const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000};
             if (p->heard_us != 0 && !p->leaving) {
-                err =
-                    buf_printf(out, "%s{peer=\"%u\"} %" PRIu64 "\n", names[i][0], p->id, values[i]);
+                (void) snprintf(labels, sizeof labels, "peer=\"%u\"", p->id); /* it fits */
+                metric_series(out, names[i][0], labels, values[i]);
             }
-            ASSERT(err == OK);
         }
     }
+}
+
+/* A metric whose labels are all that it says. */
+static void write_fact(struct buf *out, const char *name, const char *labels, const char *help)
+{
+    metric_head(out, name, GAUGE, help);
+    metric_series(out, name, labels, 1);
+}
+
+static void write_identity(const struct consensus_status *c, struct buf *out)
+{
+    char labels[METRIC_LABELS_SIZE]; /* all fit */
+    (void) snprintf(labels, sizeof labels, "version=\"%s\",engine=\"%s\",role=\"%s\",member=\"%u\"",
+                    SYNOD_VERSION, engine_name(engine_by_id(c->engine)),
+                    consensus_role_name(c->role), c->self);
+    write_fact(out, "synod_info", labels, "What runs here.");
+    (void) snprintf(labels, sizeof labels, "server_id=\"%x\"", c->self);
+    write_fact(out, "etcd_server_id", labels, "The id of this member, hexadecimal.");
+    write_fact(out, "etcd_server_version", "server_version=\"" SYNOD_API_VERSION "\"",
+               "The version of etcd whose API this node serves.");
 }
 
 void api_metrics(struct api *a, struct buf *out)
@@ -216,16 +246,12 @@ void api_metrics(struct api *a, struct buf *out)
     struct api_figures figures;
     replica_status(a->replica, &status);
     a->options.figures(a->options.ctx, &figures);
-    head(out, "synod_info", GAUGE, "What runs here.");
-    int err =
-        buf_printf(out, "synod_info{version=\"%s\",engine=\"%s\",role=\"%s\",member=\"%u\"} 1\n",
-                   SYNOD_VERSION, engine_name(engine_by_id(status.consensus.engine)),
-                   consensus_role_name(status.consensus.role), status.consensus.self);
-    ASSERT(err == OK);
+    write_identity(&status.consensus, out);
     write_consensus(a, &status, out);
     write_state(&figures, &status, out);
     write_watches(a, out);
-    write_requests(a, &figures, &status, out);
-    write_transport(&figures, &status, out);
+    write_requests(a, &status, out);
+    write_methods(a, out);
     write_peers(a, &status, out);
+    a->options.metrics(a->options.ctx, out);
 }

@@ -137,6 +137,7 @@ int api_send_encoded(struct api_call *call, struct bytes own, struct blob *const
         s->piece = buf_bytes(&s->own);
         s->shared = shared;
         s->shared_count = shared_count;
+        call->api->sent_bytes += size;
     }
     return err;
 }

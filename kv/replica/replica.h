@@ -325,7 +325,10 @@ struct replica_status {
         caught_up; /* since its start or snapshot, it has once applied all that its peers told of */
     bool contested; /* a member has another state, and no majority has decided: calls wait */
     bool refusing;  /* for so long that they are refused: ERR_CONTESTED */
-    uint64_t writes, reads, retries, forwards, strays, timeouts, refused; /* counters */
+    uint64_t writes, reads, retries, forwards, strays, refused; /* counters */
+    uint64_t writes_pending; /* calls of replica_write whose commands are not applied yet */
+    uint64_t writes_failed;  /* those that have ended so: by their deadlines, or replica_cancel */
+    struct state_counts counts;
     uint64_t log_first;
     bool stateless;          /* it has lost its state, and calls wait for a snapshot */
     uint32_t snapshot_from;  /* the peer whose snapshot is on its way here; 0: none */

@@ -303,6 +303,7 @@ static void command_reply(struct replica *r, struct state_result *result)
     }
     ASSERT(result != NULL);
     replica_batch_forget(b, r->entry_position);
+    r->writes_applied += !call->own;
     if (result->err == OK && result->released > 0) {
         call->result = result;
         list_push_back(&r->releases, &call->node);

@@ -89,6 +89,7 @@ static void call_close(struct replica *r, struct call *call)
     }
     if (call->batch != NULL) {
         replica_batch_forget(call->batch, call->position);
+        r->writes_failed += !call->own;
     }
     if (call->fetch != NULL) {
         replica_fetch_forget(r, call->fetch);
@@ -151,7 +152,6 @@ void replica_call_expire(struct replica *r, struct call *call)
     } else if (call->batch != NULL) {
         replica_mark(r, MARK_REPLICA_TIMEOUT_UNKNOWN);
     }
-    r->timeouts++;
     replica_reply(r, call, err, NULL);
 }
 

@@ -410,7 +410,8 @@ struct replica {
     struct out_arrays out[2];
     uint32_t out_now; /* which of the two is being filled */
 
-    uint64_t writes, reads, retries, forwards_sent, strays, timeouts, refused;
+    uint64_t writes, reads, retries, forwards_sent, strays, refused;
+    uint64_t writes_applied, writes_failed; /* of `writes` */
 };
 
 /* replica.c */

@@ -58,7 +58,7 @@ struct server_loop {
     bool refusing; /* as last logged */
 };
 
-static uint64_t now_us(void)
+uint64_t server_now_us(void)
 {
     return uv_hrtime() / 1000;
 }
@@ -105,16 +105,8 @@ void server_fail_replica(struct server *s, int err)
 static void figures(void *ctx, struct api_figures *ret_figures)
 {
     struct server *s = ctx;
-    server_disk_ask_size(s, now_us());
-    *ret_figures = (struct api_figures){
-        .disk_size = s->disk_size,
-        .connections = s->clients_count,
-        .connections_refused = s->clients_refused,
-        .connections_idle = s->clients_idle,
-        .connections_greedy = s->clients_greedy,
-        .peer_frames_refused = s->peer_frames_refused,
-    };
-    transport_stats(s->transport, &ret_figures->transport);
+    server_disk_ask_size(s, server_now_us());
+    *ret_figures = (struct api_figures){.disk_size = s->disk_size};
 }
 
 static void on_idle(uv_idle_t *idle)
@@ -259,8 +251,8 @@ static void begin_stop(struct server *s, const char *why)
     }
     DIAG_INFO("%s: stopping after the open requests", why);
     h->stopping = true;
-    h->grace_end_us = now_us() + s->options->grace_us;
-    h->goodbye_end_us = u64_min(h->grace_end_us, now_us() + GOODBYE_US);
+    h->grace_end_us = server_now_us() + s->options->grace_us;
+    h->goodbye_end_us = u64_min(h->grace_end_us, server_now_us() + GOODBYE_US);
     replica_stop(s->replica);
     server_clients_shutdown(s);
 }
@@ -358,6 +350,7 @@ static void carry_out(struct server *s)
             transport_redial(s->transport);
         }
         server_disk_carry_out(s, &output);
+        api_clock(s->api, server_now_us());
         for (uint32_t i = 0; i < output.replies_count; i++) {
             api_reply(s->api, &output.replies[i]);
             server_clients_bound(s);
@@ -387,7 +380,7 @@ static void turn(uv_prepare_t *prepare)
 {
     struct server *s = prepare->data;
     struct server_loop *h = s->handles;
-    uint64_t now = now_us();
+    uint64_t now = server_now_us();
     if (h->closed) {
         return;
     }
@@ -506,14 +499,15 @@ static int start(struct server *s, struct buf *error)
     s->disk_size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
     api.seed = s->options->transport.seed + s->data.id + (s->data.incarnation << 32);
     api.figures = figures;
+    api.metrics = server_metrics;
     api.ctx = s;
     s->api = api_new(&api, s->replica);
     err = server_disk_start(s, error);
     if (err != OK) {
         return err;
     }
-    replica_tick(s->replica, now_us());
-    api_tick(s->api, now_us());
+    replica_tick(s->replica, server_now_us());
+    api_tick(s->api, server_now_us());
     err = server_peer_start(s, error);
     if (err != OK) {
         return err;
@@ -631,6 +625,7 @@ int server_run(const struct server_options *options, struct buf *error)
 {
     static const int numbers[] = {SIGINT, SIGTERM};
     uv_loop_t loop;
+    uv_timeval64_t started;
     uv_signal_t signals[ARRAY_SIZE(numbers)];
     struct server_process process = {0};
     struct server_loop handles = {0};
@@ -647,6 +642,8 @@ int server_run(const struct server_options *options, struct buf *error)
         ERR_IGNORE(uv_signal_start(&signals[i], on_signal, numbers[i])); /* the number is legal */
         uv_unref((uv_handle_t *) &signals[i]); /* they outlast each life */
     }
+    ERR_IGNORE(uv_gettimeofday(&started)); /* fails only without a place for it */
+    process.started_s = (uint64_t) started.tv_sec;
     int err = live_on(&s, error);
     for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
         uv_close((uv_handle_t *) &signals[i], NULL);

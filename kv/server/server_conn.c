@@ -161,6 +161,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n == 0 || n == UV_ENOBUFS) {
         return;
     }
+    api_clock(c->clients->server->api, server_now_us());
     if (n < 0) {
         client_close(c);
         return;

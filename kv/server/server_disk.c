@@ -40,6 +40,7 @@ struct disk_job {
     struct job job;
     uint8_t kind; /* enum job_kind */
     int err;
+    uint64_t sync_us;           /* FLUSH, and the first WRITE of a group; else 0 */
     struct log_write *write;    /* WRITE */
     struct log_pos trim;        /* TRIM */
     struct state_flush *flush;  /* FLUSH */
@@ -94,8 +95,10 @@ static void log_run(void *ctx, struct list *jobs)
         uint32_t count = take_group(jobs, node, writes);
         if (err == OK) {
             server_space_pace(s, writes, count);
+            uint64_t began_us = server_now_us();
             err = count > 0 ? logstore_write(s->data.log, writes, count)
                             : logstore_trim(s->data.log, job->trim);
+            job->sync_us = count > 0 ? u64_max(server_now_us() - began_us, 1) : 0;
         }
         for (uint32_t i = 0; i < (count > 0 ? count : 1); i++) {
             job_of(node)->err = err;
@@ -118,6 +121,9 @@ static void log_done(void *ctx, struct job *base)
     } else {
         replica_log_trimmed(s->replica, job->trim);
     }
+    if (job->sync_us != 0) {
+        metric_observe(&s->log_syncs, &server_sync_bounds, job->sync_us);
+    }
     log_write_free(job->write);
     free(job);
 }
@@ -136,7 +142,9 @@ static void state_run(void *ctx, struct list *jobs)
         struct disk_job *job = job_of(node);
         store_batch_clear(batch);
         state_flush_fill(job->flush, batch);
+        uint64_t began_us = server_now_us();
         job->err = of_state(store_write(s->data.state, batch, true));
+        job->sync_us = server_now_us() - began_us;
     }
     store_batch_free(batch);
 }
@@ -151,6 +159,7 @@ static void state_done(void *ctx, struct job *base)
                     "log has it; mend the disk and start the node again",
                     s->options->data_dir, err_text(job->err), store_last_error(s->data.state));
     }
+    metric_observe(&s->state_syncs, &server_sync_bounds, job->sync_us);
     replica_state_flushed(s->replica, job->flush, job->err);
     free(job);
 }

@@ -16,6 +16,7 @@
 #include "kv/server/trace_json.h"
 #include "kv/server/worker.h"
 #include "net/address.h"
+#include "net/metrics.h"
 
 #define REMEDY_REMOVED                                                                             \
     "to bring it back, run the command that 'synod member add' or 'replace' prints, "              \
@@ -44,6 +45,13 @@ struct server_peer {
     bool sending; /* it gets a snapshot */
     bool odd;     /* it has a wrong state */
     struct server_news news;
+    uint64_t sent_bytes; /* since it has this address, as the next four */
+    uint64_t received_bytes;
+    uint64_t send_failures;
+    uint64_t disconnects;
+    struct metric_histogram round_trips;
+    uint64_t ping_us;      /* its oldest ping that has no echo yet; 0: none */
+    uint64_t ping_came_us; /* on this node's clock */
 };
 
 /* Where the node listens. */
@@ -57,6 +65,7 @@ struct server_process {
     bool signalled;
     bool locked; /* the data directory */
     int lock_fd;
+    uint64_t started_s; /* since 1970 */
 };
 
 /* Rounds in which the log's space is given back. The atomic ones are shared with the log writer. */
@@ -113,11 +122,18 @@ struct server {
     uint64_t disk_size;           /* of both stores, refreshed by a worker now and then */
     uint64_t disk_size_asked_us;
     bool disk_size_pending;
+    struct metric_histogram log_syncs;
+    struct metric_histogram state_syncs;
+    uint64_t files; /* open, as counted last */
+    uint64_t files_due_ms;
     int fatal;                    /* first fatal error; stops the loop */
     uint64_t stale_seen;          /* with ERR_STALE: the writes that a peer has seen */
     uint32_t stale_configuration; /* and that peer's configuration */
     struct buf error;             /* its line */
 };
+
+/* Microseconds of the monotonic clock. Any thread. */
+uint64_t server_now_us(void);
 
 /* Stops the node with one line. Only the first call counts. */
 void server_fail(struct server *s, int err, const char *format, ...)
@@ -196,6 +212,11 @@ void server_clients_dismiss(struct server *s);  /* closes all, after a last GOAW
 void server_clients_close(struct server *s);    /* closes all at once */
 bool server_clients_gone(const struct server *s);
 void server_clients_free(struct server *s); /* after the loop has run all close callbacks */
+
+/* server_metrics.c. */
+extern const struct metric_bounds server_sync_bounds;
+extern const struct metric_bounds server_round_trip_bounds;
+void server_metrics(void *ctx, struct buf *out); /* for api_options */
 
 /* server_space.c. Run and done are those of its worker. */
 void server_space_run(void *ctx, struct list *jobs);

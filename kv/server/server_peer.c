@@ -52,6 +52,7 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
                   p->linked ? "lost the connection to" : "cannot reach", peer, p->name,
                   p->address.text, reason);
     }
+    p->disconnects += p->linked && !up;
     p->linked = up;
 }
 
@@ -147,6 +148,27 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     return err;
 }
 
+/* ---- Round trips. They ride on gossip, which all nodes send each other in every engine. */
+
+static void ping_send(struct server_peer *p, struct envelope *envelope)
+{
+    envelope->ping_us = server_now_us();
+    envelope->echo_us = p->ping_us == 0 ? 0 : p->ping_us + (envelope->ping_us - p->ping_came_us);
+    p->ping_us = 0;
+}
+
+static void ping_receive(struct server_peer *p, const struct envelope *envelope)
+{
+    uint64_t now_us = server_now_us();
+    if (envelope->echo_us != 0 && envelope->echo_us <= now_us) {
+        metric_observe(&p->round_trips, &server_round_trip_bounds, now_us - envelope->echo_us);
+    }
+    if (p->ping_us == 0) { /* of pings that were held up together, the oldest tells how long */
+        p->ping_us = envelope->ping_us;
+        p->ping_came_us = now_us;
+    }
+}
+
 /* ---- Frames */
 
 /* D9. */
@@ -173,6 +195,10 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
     struct server *s = ctx;
     struct message *m;
     struct envelope envelope;
+    struct server_peer *p = server_peer(s, peer);
+    if (p != NULL) {
+        p->received_bytes += body->size;
+    }
     if (server_disk_behind(s)) {
         /* Losing messages is legal, a queue without end is not. */
         if (s->peer_frames_refused++ == 0) {
@@ -197,6 +223,9 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
     if (!replica_resides(s->replica, peer, envelope.from_incarnation)) {
         message_free(m); /* it has just started, and is dialled soon, or it is a copy */
         return OK;
+    }
+    if (p != NULL && envelope.ping_us != 0) {
+        ping_receive(p, &envelope);
     }
     memcpy(envelope.from_key.bytes, key, NODE_KEY_SIZE);
     err = replica_receive(s->replica, m, &envelope);
@@ -233,9 +262,9 @@ int server_peer_start(struct server *s, struct buf *error)
 }
 
 /* The message's head is copied, the values are referred to. */
-static int send_one(struct server *s, const struct message *m)
+static void send_one(struct server *s, struct server_peer *p, const struct message *m)
 {
-    const struct envelope envelope = replica_envelope(s->replica, m->to);
+    struct envelope envelope = replica_envelope(s->replica, m->to);
     struct bytes parts_small[PEER_PARTS];
     struct blob *owners_small[PEER_PARTS];
     struct bytes *parts = parts_small;
@@ -248,6 +277,9 @@ static int send_one(struct server *s, const struct message *m)
         parts[i] = m->entries[i].value->bytes;
         owners[i] = m->entries[i].value->owner;
     }
+    if (m->type == MSG_REPLICA_GOSSIP) {
+        ping_send(p, &envelope);
+    }
     buf_clear(&s->peer_head);
     int err = wire_peer_encode(m, &envelope, &s->peer_head);
     if (err == OK) {
@@ -258,14 +290,18 @@ static int send_one(struct server *s, const struct message *m)
         free(parts);
         free(owners);
     }
-    return err;
+    p->sent_bytes += err == OK ? s->peer_head.size + m->bytes : 0;
+    p->send_failures += err != OK; /* a lost message is legal */
 }
 
 void server_peer_send(struct server *s, struct list *messages)
 {
     while (!list_empty(messages)) {
         struct message *m = container_of(list_pop_front(messages), struct message, node);
-        ERR_IGNORE(send_one(s, m)); /* a lost message is legal; the transport counts it */
+        struct server_peer *p = server_peer(s, m->to);
+        if (p != NULL) {
+            send_one(s, p, m);
+        }
         message_free(m);
     }
 }

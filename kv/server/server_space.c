@@ -24,11 +24,6 @@ enum {
     PACE_US = 1000 * 1000,
 };
 
-static uint64_t clock_us(void)
-{
-    return uv_hrtime() / 1000;
-}
-
 static uint64_t margin(const struct server *s)
 {
     return u64_max(s->options->replica.trim_keep_bytes, MARGIN_MIN);
@@ -74,7 +69,7 @@ void server_space_consider(struct server *s, bool trimming)
     if (due && worker_pending(s->space_worker) == 0) {
         space->ever = true;
         space->written = 0;
-        space->began_us = clock_us();
+        space->began_us = server_now_us();
         int err = worker_submit(s->space_worker, &space->job);
         ASSERT(err == OK);
     }
@@ -87,14 +82,14 @@ static bool too_fast(const struct server *s)
     uint64_t room = margin(s) / ROOM_PARTS;
     uint64_t began_us = s->space.began_us;
     return began_us != 0 &&
-           s->space.written > room - room / 2 * PACE_US / (PACE_US + clock_us() - began_us);
+           s->space.written > room - room / 2 * PACE_US / (PACE_US + server_now_us() - began_us);
 }
 
 void server_space_pace(struct server *s, const struct log_write *const *writes, uint32_t count)
 {
     /* Rather too much on the disk than a node that seems dead. */
-    uint64_t until_us = clock_us() + s->options->replica.consensus.election_us / 2;
-    while (count > 0 && too_fast(s) && clock_us() < until_us) {
+    uint64_t until_us = server_now_us() + s->options->replica.consensus.election_us / 2;
+    while (count > 0 && too_fast(s) && server_now_us() < until_us) {
         uv_sleep(1);
     }
     for (uint32_t i = 0; i < count; i++) {

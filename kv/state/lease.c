@@ -154,6 +154,7 @@ static void lease_remove(struct state *s, struct lease *lease)
     (void) map_remove(&s->leases->by_id, (uint64_t) lease->id);
     lease_row_delete(s->leases, lease->id);
     free(lease);
+    s->counts.revoked++;
 }
 
 static int check_grant(struct request *request, uint32_t txn_ops_max)
@@ -187,6 +188,7 @@ static ProtobufCMessage *apply_grant(struct run *run, const ProtobufCMessage *me
     lease->ttl = r->ttl > ttl_min ? r->ttl : ttl_min;
     lease_renew(run->state, lease);
     lease_row_put(t, lease);
+    run->state->counts.granted++;
     Api__LeaseGrantResponse *response = run_response(run, &api__lease_grant_response__descriptor);
     if (response == NULL) {
         return NULL;
@@ -220,6 +222,7 @@ static ProtobufCMessage *apply_renew(struct run *run, const ProtobufCMessage *me
             struct lease *lease = lease_find(t, r->ids[i]);
             if (lease != NULL) {
                 lease_renew(run->state, lease);
+                run->state->counts.renewed++;
             }
         }
         lease_journal_add(t, r->ids, r->n_ids);
@@ -237,6 +240,7 @@ static ProtobufCMessage *apply_expire(struct run *run, const ProtobufCMessage *m
         /* K6: the proposer's timer says nothing about a renewal that it had not seen. */
         if (lease != NULL && lease->renewal <= r->renewal) {
             lease_remove(run->state, lease);
+            run->state->counts.expired++;
         }
     }
     return run_response(run, &api__lease_batch_response__descriptor);

@@ -78,6 +78,7 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
     record.create = new.create;
     record.version = new.version;
     add_event(run, &record);
+    run->state->counts.puts++;
     Api__PutResponse *response = run_response(run, &api__put_response__descriptor);
     if (response == NULL) {
         return NULL;
@@ -103,6 +104,7 @@ struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMess
     if (prevs) {
         (void) result_span(run->res, &response->base);
     }
+    run->state->counts.deletes++;
     index_seek(m->index, &range, INDEX_LATEST, &c);
     while (index_next(&c, &item)) {
         struct row_record record = {.tombstone = true, .key = item.key};

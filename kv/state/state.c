@@ -61,6 +61,11 @@ uint64_t state_durable(const struct state *s)
     return s->durable;
 }
 
+struct state_counts state_counts(const struct state *s)
+{
+    return s->counts;
+}
+
 uint64_t state_hash(const struct state *s)
 {
     return s->hash;

@@ -92,6 +92,13 @@ void state_result_provide(struct state_result *res, uint32_t i, struct blob *row
  * changed the row). */
 void state_result_complete(struct state *s, struct state_result *res);
 
+/* What this object has applied. No part of the replicated state: each node has its own figures. */
+struct state_counts {
+    uint64_t puts, deletes;
+    uint64_t granted, renewed, revoked, expired; /* leases; an expired one is revoked, too */
+};
+struct state_counts state_counts(const struct state *s);
+
 /*
  * Applies one command of the entry at `index` = state_applied() + 1 (entries in order, commands in
  * order). Decides duplicates by (session, sequence); session 0 is none, such a command is always

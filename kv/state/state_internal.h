@@ -25,6 +25,7 @@ struct state {
     uint64_t flushed; /* reached by the last flush begun */
     uint64_t durable; /* reached by the last flush done */
     uint64_t hash;
+    struct state_counts counts;
     uint8_t verdict; /* enum session_verdict, of the command applied last */
     bool entry_open; /* commands of applied + 1 were applied, state_apply_done is to come */
     bool restored;   /* the meta row came */

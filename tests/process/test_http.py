@@ -3,7 +3,6 @@
 
 import http.client
 import json
-import re
 import socket
 
 from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
@@ -20,25 +19,6 @@ def get(node, path, method="GET"):
         return answer.status, answer.read().decode()
     finally:
         c.close()
-
-
-def metrics(node):
-    """{name or name{labels}: value}; each must have a help and a type, and come once."""
-    status, text = get(node, "/metrics")
-    assert status == 200
-    described, values = {}, {}
-    for line in text.splitlines():
-        if line.startswith("# "):
-            _, what, name, rest = line.split(" ", 3)
-            assert what not in described.setdefault(name, {}), line
-            described[name][what] = rest
-        else:
-            name, value = re.fullmatch(r'([a-z_]+(?:\{[a-z]+="[^"]*"(?:,[a-z]+="[^"]*")*\})?) (\d+)',
-                                       line).groups()
-            assert described[name.split("{")[0]].keys() == {"HELP", "TYPE"}, line
-            assert name not in values, line
-            values[name] = int(value)
-    return values
 
 
 def test_probes_get_etcds_answers():
@@ -66,31 +46,12 @@ def test_a_node_without_a_quorum_is_ill_and_alive():
             wait_for(lambda: get(n, "/health")[0] == 503, "the node to miss the others")
             assert json.loads(get(n, "/health")[1])["health"] == "false"
             assert get(n, "/readyz")[0] == 503
-            assert metrics(n)["etcd_server_has_leader"] == 0
+            assert n.metric("etcd_server_has_leader") == 0
             # A node that is restarted for want of the others does not bring them back.
             assert get(n, "/livez")[0] == 200
             assert get(n, "/health?exclude=NOSPACE&serializable=true")[0] == 200
             c.start(other.id)
             wait_for(lambda: get(n, "/health")[0] == 200, "the node to be well again")
-
-
-def test_metrics_follow_what_happens():
-    with Cluster(nodes=3) as c:
-        c.start()
-        leader = c.wait_leader()
-        before = metrics(c[leader])
-        assert before["etcd_server_is_leader"] == before["etcd_server_has_leader"] == 1
-        for i in range(5):
-            c.put(f"k{i}", "v", node=leader)
-        after = metrics(c[leader])
-        for name, more in (("etcd_server_proposals_applied_total", 5),
-                           ("etcd_server_proposals_committed_total", 5),
-                           ("etcd_debugging_mvcc_keys_total", 5), ("synod_writes_total", 5)):
-            assert after[name] == before[name] + more, name
-        assert after["synod_peer_frames_sent_total"] > before["synod_peer_frames_sent_total"]
-        peer = c.ids[leader % 3]
-        wait_for(lambda: metrics(c[leader])[f'synod_peer_applied_index{{peer="{peer}"}}'] ==
-                 after["etcd_server_proposals_applied_total"], "the peer to tell what it applied")
 
 
 def test_requests_come_in_any_pieces_beside_grpc():

@@ -169,7 +169,7 @@ def test_transfer_shows_and_either_end_stops_in_the_middle():
             code, text = c[AWAY].http(path)
             assert code == 503 and "catching up by a snapshot" in text
         assert c[AWAY].http("/health?serializable=true")[0] == 200
-        assert metric(c[sender], 'synod_peer_snapshot_sending{peer="3"}') == 1
+        assert metric(c[sender], 'etcd_network_snapshot_send_inflights_total{To="3"}') == 1
         c.put("the client", "moves on", endpoints=c.endpoints[::-1])
         assert c[AWAY].stop() == OK and c[sender].stop() == OK
         assert databases(c[AWAY]) == ["state"]
@@ -212,7 +212,7 @@ def test_kills_at_random_moments_end_with_equal_states():
             sender = wait_received(c, 1) or 1
             victim = AWAY if load else sender
             if random.random() < 0.25:
-                wait_for(lambda: not metric(c[sender], 'synod_peer_snapshot_sending{peer="3"}'),
+                wait_for(lambda: not metric(c[sender], 'etcd_network_snapshot_send_inflights_total{To="3"}'),
                          "the last chunk", LONG, 0.005)
                 time.sleep(random.uniform(0, 0.1))
             else:

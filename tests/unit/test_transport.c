@@ -174,7 +174,6 @@ TEST(test_transport_send_errors)
     assert_int_equal(transport_add_peer(a->t, &again), ERR_EXISTS);
     assert_int_equal(transport_add_peer(a->t, &self), ERR_INVALID);
     assert_int_equal(send_to(a, 2, "x"), ERR_CLOSED);
-    assert_int_equal(stats_of(a).dropped_down, 1);
     run_until(transport_connected(a->t, 2));
     struct blob *huge = blob_new(FRAME_MAX + 1);
     struct bytes part = blob_bytes(huge);
@@ -254,7 +253,6 @@ TEST(test_transport_reconnects_after_the_peer_restarts)
     end_open(b);
     run_until(transport_connected(a->t, 2));
     assert_int_equal(a->ups, 2);
-    assert_int_equal(stats_of(a).reconnects, 1);
     assert_int_equal(send_to(a, 2, "again"), OK);
     transport_flush(a->t);
     run_until(b->frames == 1);

@@ -1,0 +1,160 @@
+/*
+ * server_metrics.c - the figures that only the pump knows: disks, sockets, peers, the process.
+ * Names, labels and buckets are etcd's where the meaning is the same.
+ */
+#include <dirent.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <uv.h>
+
+#include "base/mem.h"
+#include "kv/server/server_internal.h"
+
+enum { SECOND_US = 1000 * 1000, FILES_INTERVAL_MS = 1000 };
+
+const struct metric_bounds server_sync_bounds = {
+    14,
+    {1000, 2000, 4000, 8000, 16000, 32000, 64000, 128000, 256000, 512000, 1024000, 2048000, 4096000,
+     8192000},
+};
+
+const struct metric_bounds server_round_trip_bounds = {
+    16,
+    {100, 200, 400, 800, 1600, 3200, 6400, 12800, 25600, 51200, 102400, 204800, 409600, 819200,
+     1638400, 3276800},
+};
+
+static void write_syncs(struct buf *out, const char *name, const char *help,
+                        const struct metric_histogram *h)
+{
+    metric_head(out, name, HISTOGRAM, help);
+    metric_buckets(out, name, "", h, &server_sync_bounds);
+}
+
+static void write_sockets(const struct server *s, struct buf *out)
+{
+    struct transport_stats t;
+    transport_stats(s->transport, &t);
+    const struct metric metrics[] = {
+        {"synod_connections", GAUGE, "Client connections.", s->clients_count},
+        {"synod_connections_refused_total", COUNTER,
+         "Client connections refused because all others had requests under way.",
+         s->clients_refused},
+        {"synod_connections_idle_total", COUNTER,
+         "Idle client connections closed to make room for new ones.", s->clients_idle},
+        {"synod_connections_greedy_total", COUNTER,
+         "Client connections closed because limits.clients_bytes_max was exceeded.",
+         s->clients_greedy},
+        {"synod_peer_frames_sent_total", COUNTER, "Frames sent to peers.", t.frames_sent},
+        {"synod_peer_writes_total", COUNTER, "System calls that sent them.", t.writes},
+        {"synod_peer_frames_received_total", COUNTER, "Frames of peers.", t.frames_received},
+        {"synod_peer_dropped_full_total", COUNTER, "Frames dropped: the queue to a peer was full.",
+         t.dropped_full},
+        {"synod_peer_bad_frames_total", COUNTER, "Frames of peers that were damaged or refused.",
+         t.bad_frames},
+        {"synod_peer_refused_connections_total", COUNTER,
+         "Connections to the peer port that were not let in.", t.refused},
+        {"synod_peer_frames_refused_total", COUNTER,
+         "Frames of peers dropped because the disk of the log was far behind.",
+         s->peer_frames_refused},
+    };
+
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
+}
+
+/* One series a peer. A removed one has none: its silence must raise no alert. */
+static void write_peers(const struct server *s, struct buf *out)
+{
+    static const struct {
+        const char *name;
+        enum metric_kind kind;
+        const char *label; /* NULL: Local and Remote */
+        const char *help;
+    } metrics[] = {
+        {"etcd_network_active_peers", GAUGE, NULL, "1 while connected to the peer."},
+        {"etcd_network_disconnected_peers_total", COUNTER, NULL, "Connections to the peer lost."},
+        {"etcd_network_peer_sent_bytes_total", COUNTER, "To", "Bytes of messages to the peer."},
+        {"etcd_network_peer_received_bytes_total", COUNTER, "From", "Bytes of its messages."},
+        {"etcd_network_peer_sent_failures_total", COUNTER, "To",
+         "Messages dropped: no connection to the peer, or its queue was full."},
+        {"etcd_network_snapshot_send_inflights_total", GAUGE, "To",
+         "1 while this node sends the peer a snapshot."},
+        {"etcd_network_peer_round_trip_time_seconds", HISTOGRAM, "To",
+         "Time of a message to the peer and of one back, through the loops of both nodes."},
+    };
+    char labels[METRIC_LABELS_SIZE];
+
+    for (size_t i = 0; i < ARRAY_SIZE(metrics); i++) {
+        metric_head(out, metrics[i].name, metrics[i].kind, metrics[i].help);
+        for (const struct server_peer *p = s->peers; p < s->peers + ARRAY_SIZE(s->peers); p++) {
+            const uint64_t values[] = {p->linked,         p->disconnects,   p->sent_bytes,
+                                       p->received_bytes, p->send_failures, p->sending};
+            if (p->id == 0 || p->leaving) {
+                continue;
+            }
+            if (metrics[i].label == NULL) { /* both fit */
+                (void) snprintf(labels, sizeof labels, "Local=\"%x\",Remote=\"%x\"", s->data.id,
+                                p->id);
+            } else {
+                (void) snprintf(labels, sizeof labels, "%s=\"%x\"", metrics[i].label, p->id);
+            }
+            if (i < ARRAY_SIZE(values)) {
+                metric_series(out, metrics[i].name, labels, values[i]);
+            } else {
+                metric_buckets(out, metrics[i].name, labels, &p->round_trips,
+                               &server_round_trip_bounds);
+            }
+        }
+    }
+}
+
+/* Thousands of files take a millisecond to count, and any client may ask as often as it likes. */
+static uint64_t open_files(struct server *s)
+{
+    DIR *dir = uv_now(s->loop) >= s->files_due_ms ? opendir("/proc/self/fd") : NULL;
+    if (dir != NULL) {
+        s->files = 0;
+        s->files_due_ms = uv_now(s->loop) + FILES_INTERVAL_MS;
+        for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+            s->files += entry->d_name[0] != '.';
+        }
+        (void) closedir(dir); /* nothing was written */
+    }
+    return s->files;
+}
+
+/* What the system does not tell is 0. */
+static void write_process(struct server *s, struct buf *out)
+{
+    struct rusage usage = {0};
+    struct rlimit files = {0};
+    size_t resident = 0;
+    ERR_IGNORE(getrusage(RUSAGE_SELF, &usage));
+    ERR_IGNORE(getrlimit(RLIMIT_NOFILE, &files));
+    ERR_IGNORE(uv_resident_set_memory(&resident));
+    const struct metric metrics[] = {
+        {"process_resident_memory_bytes", GAUGE, "Resident memory.", resident},
+        {"process_open_fds", GAUGE, "Open files and sockets.", open_files(s)},
+        {"process_max_fds", GAUGE, "Their limit.", files.rlim_cur},
+        {"process_start_time_seconds", GAUGE, "Start of the process, since 1970.",
+         s->process->started_s},
+    };
+
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
+    metric_head(out, "process_cpu_seconds_total", COUNTER, "CPU time, user and system.");
+    metric_seconds(out, "process_cpu_seconds_total", "",
+                   (uint64_t) ((usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * SECOND_US +
+                               usage.ru_utime.tv_usec + usage.ru_stime.tv_usec));
+}
+
+void server_metrics(void *ctx, struct buf *out)
+{
+    struct server *s = ctx;
+    write_syncs(out, "etcd_disk_wal_fsync_duration_seconds", "Synced writes of the log.",
+                &s->log_syncs);
+    write_syncs(out, "etcd_disk_backend_commit_duration_seconds", "Synced writes of the state.",
+                &s->state_syncs);
+    write_sockets(s, out);
+    write_peers(s, out);
+    write_process(s, out);
+}
