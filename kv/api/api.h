@@ -23,7 +23,7 @@ struct api;
 
 /* What the owner knows and the replica does not. */
 struct api_figures {
-    uint64_t disk_size; /* bytes, of log and state */
+    uint64_t disk_size; /* bytes of the state database; at least those in use */
 };
 
 struct api_options {

@@ -61,6 +61,10 @@ static const struct {
      {GRPC_UNAVAILABLE,
       "synod: the state of this node differs from that of another, and no majority has decided yet "
       "which of the two is right"}},
+    {ERR_DISK_FULL,
+     {GRPC_RESOURCE_EXHAUSTED,
+      "synod: the disk of this node has too little free space to defragment; no data is harmed; "
+      "free 50 MB and twice storage.state_write_buffer_bytes there, then run 'synod defrag'"}},
     {ERR_TIMEOUT, {GRPC_UNAVAILABLE, "etcdserver: request timed out"}},
     {ERR_SESSION_EXPIRED,
      {GRPC_FAILED_PRECONDITION,

@@ -1,5 +1,5 @@
 /*
- * api_maintenance.c - etcdserverpb.Maintenance: Status, Alarm and MoveLeader.
+ * api_maintenance.c - etcdserverpb.Maintenance: Status, Alarm, Defragment and MoveLeader.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -75,6 +75,30 @@ static int maintenance_alarm(struct api_call *call, const struct ProtobufCMessag
     return OK;
 }
 
+static void answer_defragmented(struct api_call *call, const struct replica_reply *reply)
+{
+    Api__DefragmentResponse response = API__DEFRAGMENT_RESPONSE__INIT; /* etcd sends no header */
+    if (reply->err == OK) {
+        api_answer(call, NULL, &response.base);
+    } else {
+        api_fail(call, reply->err);
+    }
+}
+
+static int maintenance_defragment(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    (void) request; /* it has no fields */
+    int err = replica_defragment(call->api->replica, call->id);
+    if (err == OK) {
+        call->answer = answer_defragmented;
+        api_submitted(call);
+    }
+    return err;
+}
+
+/* One answer, which may take longer than the request time-out. */
+static const struct api_stream_ops lasting = {0};
+
 static void answer_moved(struct api_call *call, const struct replica_reply *reply)
 {
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
@@ -105,6 +129,7 @@ const struct api_method api_maintenance_methods[] = {
     {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0, NULL},
     {"/etcdserverpb.Maintenance/Alarm", maintenance_alarm, &api__alarm_request__descriptor, 0,
      NULL},
+    {"/etcdserverpb.Maintenance/Defragment", maintenance_defragment, NULL, 0, &lasting},
     {"/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader,
      &api__move_leader_request__descriptor, 0, NULL},
     {0},

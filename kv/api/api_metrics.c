@@ -66,7 +66,7 @@ static void write_state(const struct api_figures *f, const struct replica_status
                         struct buf *out)
 {
     const struct metric metrics[] = {
-        {"etcd_mvcc_db_total_size_in_bytes", GAUGE, "Size of log and state on disk.", f->disk_size},
+        {"etcd_mvcc_db_total_size_in_bytes", GAUGE, "Size of the state on disk.", f->disk_size},
         {"etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE,
          "Size of the rows of the state that are not garbage.", s->size_in_use},
         {"etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", s->keys},

@@ -91,14 +91,11 @@ int store_get(struct store *s, struct bytes key, struct buf *ret_value)
 
 int store_write(struct store *s, const struct store_batch *batch, bool sync)
 {
-    if (s->fatal != OK) {
-        return s->fatal;
-    }
-    int rc = s->ops->write(s, batch, sync);
-    if (rc != OK) {
-        ASSERT(err_is_fatal(rc));
-        s->fatal = rc;
-    }
+    pthread_mutex_lock(&s->write_lock);
+    int rc = s->fatal != OK ? s->fatal : s->ops->write(s, batch, sync);
+    ASSERT(rc == OK || err_is_fatal(rc));
+    s->fatal = rc;
+    pthread_mutex_unlock(&s->write_lock);
     return rc;
 }
 
@@ -164,6 +161,11 @@ int store_iter_error(const struct store_iter *it)
 bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint64_t size_min)
 {
     return s->ops->reclaim != NULL && s->ops->reclaim(s, first, last, size_min);
+}
+
+int store_defragment(struct store *s, struct store_place *place, uint64_t bytes_kept)
+{
+    return s->ops->defragment == NULL ? OK : s->ops->defragment(s, place, bytes_kept);
 }
 
 bool store_settled(struct store *s)
@@ -278,11 +280,15 @@ void store_base_init(struct store *s, const struct store_ops *ops)
     s->error[0] = '\0';
     int rc = pthread_mutex_init(&s->error_lock, NULL);
     ASSERT(rc == 0);
+    rc = pthread_mutex_init(&s->write_lock, NULL);
+    ASSERT(rc == 0);
 }
 
 void store_base_release(struct store *s)
 {
     int rc = pthread_mutex_destroy(&s->error_lock);
+    ASSERT(rc == 0);
+    rc = pthread_mutex_destroy(&s->write_lock);
     ASSERT(rc == 0);
 }
 

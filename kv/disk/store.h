@@ -42,6 +42,13 @@ struct store_options {
     void *device;
 };
 
+enum { STORE_PLACE_SIZE = 16 };
+
+/* A place between two keys; all zero: the beginning. */
+struct store_place {
+    uint8_t key[STORE_PLACE_SIZE];
+};
+
 struct store_ops {
     const char *name; /* as in the configuration: "leveldb", "memory" */
     int (*open)(const char *path, const struct store_options *options, struct store **ret_store,
@@ -52,6 +59,8 @@ struct store_ops {
     uint64_t (*disk_size)(struct store *s);
     /* NULL: a deleted row takes no space. */
     bool (*reclaim)(struct store *s, struct bytes first, struct bytes last, uint64_t size_min);
+    int (*defragment)(struct store *s, struct store_place *place,
+                      uint64_t bytes_kept); /* the same */
     int (*iter_new)(struct store *s, struct store_iter **ret_iter);
     void (*iter_free)(struct store_iter *it);
     void (*iter_seek)(struct store_iter *it, struct bytes key);
@@ -144,6 +153,15 @@ MUST_USE int store_iter_error(const struct store_iter *it);
  * is at least size_min, and says whether it was. It takes long, and writes go on meanwhile: use a
  * thread of its own. The next write reports a failure. */
 bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint64_t size_min);
+
+/*
+ * Rewrites the next few megabytes behind `place` without the rows that are deleted, and moves
+ * `place` on. It writes no more than it must keep: the caller gives a bound of that, for the whole
+ * store. Keys must be shorter than a place, and not begin with 0xff. Any one thread; writes go on
+ * meanwhile. Errors: ERR_AGAIN (done, and more follows), ERR_DISK_FULL (it might not fit, and was
+ * not begun), those of store_write.
+ */
+MUST_USE int store_defragment(struct store *s, struct store_place *place, uint64_t bytes_kept);
 
 /* Has it tidied up after store_reclaim? Until then another one costs much more. Any thread. */
 bool store_settled(struct store *s);

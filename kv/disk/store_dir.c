@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -341,6 +342,12 @@ uint64_t store_dir_size(const struct store_dir *d)
     uint64_t size = 0;
     ERR_IGNORE(dir_visit(d->fd, visit_size, &size)); /* Documented: what can be read counts. */
     return size;
+}
+
+uint64_t store_dir_free(const struct store_dir *d)
+{
+    struct statvfs st;
+    return fstatvfs(d->fd, &st) == 0 ? (uint64_t) st.f_bavail * st.f_frsize : 0;
 }
 
 static int dir_remove(const char *path, struct buf *error)

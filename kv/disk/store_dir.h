@@ -50,6 +50,9 @@ const char *store_dir_path(const struct store_dir *d);
 /* The bytes of all files, by their sizes; 0 when it cannot be read. Any thread. */
 uint64_t store_dir_size(const struct store_dir *d);
 
+/* The bytes that this process may still write to its file system; 0 when unknown. Any thread. */
+uint64_t store_dir_free(const struct store_dir *d);
+
 /* Deletes `path` and `path.tmp` with their files, if they are there. Not durable.
  * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO. */
 MUST_USE int store_dir_destroy(const char *path, struct buf *error);

@@ -17,7 +17,8 @@ enum {
 /* First member of every store. */
 struct store {
     const struct store_ops *ops;
-    int fatal; /* writer's thread only: what the first failed write returned, else OK */
+    pthread_mutex_t write_lock; /* store_defragment writes, too */
+    int fatal; /* under write_lock: what the first failed write returned, else OK */
 
     pthread_mutex_t error_lock; /* readers and the writer may fail at the same time */
     bool error_set;             /* under error_lock; the text never changes after */

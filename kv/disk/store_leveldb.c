@@ -34,6 +34,10 @@ enum {
     BATCH_KEEP_MAX = 8 << 20, /* a larger batch is given back to malloc after its write */
     LEVEL_1_FILES = 7,        /* at rest: less than 10 MB in files of 2 MB, and a few small ones */
     DIARY_SIZE_MAX = 1 << 20,
+    SLICE_SIZE = 16 << 20, /* of a defragment; all databases share one thread that compacts */
+    SLICE_MARKS = 16,      /* two for each table of 2 MB */
+    SLICE_ROOM = 48 << 20, /* a slice, level 1, and the 20 MB that one table may overlap */
+    ROOM_MIN = 1 << 20,
 };
 
 struct store_leveldb {
@@ -41,6 +45,7 @@ struct store_leveldb {
     struct store_dir *dir;
     leveldb_t *db;
     leveldb_options_t *options;
+    size_t write_buffer;
     leveldb_cache_t *cache;
     leveldb_readoptions_t *get_options;
     leveldb_writeoptions_t *sync_options;
@@ -122,7 +127,8 @@ static void options_init(struct store_leveldb *s, const struct store_options *op
     s->options = leveldb_options_create();
     leveldb_options_set_paranoid_checks(s->options, 1);
     leveldb_options_set_compression(s->options, leveldb_no_compression);
-    leveldb_options_set_write_buffer_size(s->options, buffer == 0 ? WRITE_BUFFER_DEFAULT : buffer);
+    s->write_buffer = buffer == 0 ? WRITE_BUFFER_DEFAULT : buffer;
+    leveldb_options_set_write_buffer_size(s->options, s->write_buffer);
     leveldb_options_set_cache(s->options, s->cache);
     leveldb_options_set_create_if_missing(s->options, 0);
     s->get_options = leveldb_readoptions_create();
@@ -302,20 +308,104 @@ static void cut_diary(struct store_leveldb *s)
     }
 }
 
+/* What the tables hold between two keys, deleted rows included. */
+static uint64_t tables_size(struct store_leveldb *s, struct bytes first, struct bytes last)
+{
+    const char *from = (const char *) first.data;
+    const char *to = (const char *) last.data;
+    uint64_t size = 0;
+    leveldb_approximate_sizes(s->db, 1, &from, &first.size, &to, &last.size, &size);
+    return size;
+}
+
+/* Writes the buffer to a table, then merges the tables between two keys down to the last level. */
+static void compact(struct store_leveldb *s, struct bytes first, struct bytes last)
+{
+    cut_diary(s);
+    leveldb_compact_range(s->db, (const char *) first.data, first.size, (const char *) last.data,
+                          last.size);
+}
+
 /* Left to itself, LevelDB keeps several times the size of a log in deleted rows. */
 static bool store_leveldb_reclaim(struct store *base, struct bytes first, struct bytes last,
                                   uint64_t size_min)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
-    const char *from = (const char *) first.data;
-    const char *to = (const char *) last.data;
-    uint64_t size = 0;
-    leveldb_approximate_sizes(s->db, 1, &from, &first.size, &to, &last.size, &size);
-    if (size >= size_min) {
-        cut_diary(s);
-        leveldb_compact_range(s->db, from, first.size, to, last.size);
+    bool worth = tables_size(s, first, last) >= size_min;
+    if (worth) {
+        compact(s, first, last);
     }
-    return size >= size_min;
+    return worth;
+}
+
+static struct bytes place_bytes(const struct store_place *place)
+{
+    return bytes_of(place->key, sizeof place->key);
+}
+
+/* The last place before which the tables hold less than `size`, found bit by bit. */
+static struct store_place place_before(struct store_leveldb *s, uint64_t size)
+{
+    struct store_place place = {0};
+    for (uint32_t i = 0; i < 8 * STORE_PLACE_SIZE; i++) {
+        struct store_place further = place;
+        further.key[i / 8] |= (uint8_t) (0x80 >> i % 8);
+        if (tables_size(s, bytes_str(""), place_bytes(&further)) < size) {
+            place = further;
+        }
+    }
+    return place;
+}
+
+static uint64_t tables_total(struct store_leveldb *s)
+{
+    return tables_size(s, bytes_str(""), bytes_str("\xff"));
+}
+
+/* A compaction that finds the disk full ends the store. The write buffer becomes a table with all
+ * its garbage, and a table stays until those that replace it are complete. */
+static bool slice_fits(struct store_leveldb *s, uint64_t bytes_kept)
+{
+    uint64_t files = store_dir_size(s->dir);
+    uint64_t buffer = files - u64_min(files, tables_total(s));
+    uint64_t copies = u64_min(u64_min(bytes_kept, files), s->write_buffer + SLICE_ROOM);
+    return store_dir_free(s->dir) >= buffer + copies + ROOM_MIN;
+}
+
+/* LevelDB rewrites a table of the last level only if something above falls into it. Yet it may be
+ * full of deleted rows: it came straight from the write buffer, or an iterator still saw them. So
+ * each table gets a mark: the deletion of a key that does not exist. */
+static int store_leveldb_defragment(struct store *base, struct store_place *place,
+                                    uint64_t bytes_kept)
+{
+    struct store_leveldb *s = container_of(base, struct store_leveldb, base);
+    if (!slice_fits(s, bytes_kept)) {
+        return ERR_DISK_FULL;
+    }
+    compact(s, bytes_str(""), bytes_str("")); /* only tables have sizes */
+    uint64_t begin = tables_size(s, bytes_str(""), place_bytes(place));
+    uint64_t total = u64_max(tables_total(s), begin);
+    bool last = total - begin <= 2 * SLICE_SIZE;
+    uint64_t size = last ? total - begin : SLICE_SIZE;
+    uint32_t marks = last ? 2 * SLICE_MARKS : SLICE_MARKS;
+    struct store_batch *batch = store_batch_new();
+    struct store_place end = *place;
+    for (uint32_t i = 1; i <= marks; i++) {
+        end = place_before(s, begin + size * i / marks);
+        store_batch_delete(batch, place_bytes(&end));
+    }
+    int rc = store_write(base, batch, true);
+    if (rc == OK) {
+        compact(s, place_bytes(place), last ? bytes_str("\xff") : place_bytes(&end));
+        store_batch_clear(batch);
+        rc = store_write(base, batch, true); /* only a write tells of a failed compaction */
+    }
+    store_batch_free(batch);
+    /* Behind the row that follows `end`, which may be larger than a slice. */
+    for (uint32_t i = STORE_PLACE_SIZE; i > 0 && ++end.key[i - 1] == 0; i--) {
+    }
+    *place = end;
+    return rc == OK && !last ? ERR_AGAIN : rc;
 }
 
 static uint64_t store_leveldb_disk_size(struct store *base)
@@ -411,6 +501,7 @@ const struct store_ops store_leveldb_ops = {
     .write = store_leveldb_write,
     .disk_size = store_leveldb_disk_size,
     .reclaim = store_leveldb_reclaim,
+    .defragment = store_leveldb_defragment,
     .settled = store_leveldb_settled,
     .iter_new = iter_leveldb_new,
     .iter_free = iter_leveldb_free,

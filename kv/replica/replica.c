@@ -136,6 +136,8 @@ static void lists_init(struct replica *r)
     list_init(&r->lessor.collected);
     list_init(&r->releases);
     list_init(&r->fetches_waiting);
+    list_init(&r->defragment.calls);
+    list_init(&r->defragment.next_calls);
     list_init(&r->held);
     list_init(&r->loop);
     list_init(&r->out_messages);
@@ -552,6 +554,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
         r->busy = true;
     }
     replica_flush(r);
+    replica_defragment_run(r);
     replica_trim(r);
     r->caught_up = r->caught_up || replica_level_with_peers(r);
     hand_over(r, ret_output);
@@ -615,6 +618,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .counts = state_counts(r->state),
         .refused = r->refused,
         .log_first = log_first(r->log),
+        .defragmenting = r->defragment.running,
         .stateless = r->stateless,
         .snapshot_from = r->install.stage != INSTALL_IDLE ? r->install.from : 0,
         .snapshot_bytes = r->install.bytes,

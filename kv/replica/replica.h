@@ -187,6 +187,11 @@ struct replica_change_args {
 };
 MUST_USE int replica_change(struct replica *r, const struct replica_change_args *args);
 
+/* Gives the disk the space of what this node has compacted so far. It needs no quorum, has no
+ * deadline, and goes on after replica_cancel. The answer has no result; its errors: ERR_DISK_FULL
+ * (store_defragment), ERR_STOPPED. */
+MUST_USE int replica_defragment(struct replica *r, uint64_t call);
+
 /* The newest configuration that this node knows of; its log may not be there yet. Before the
  * cluster has begun, the founders. The addresses are those that count here (options.file). Valid
  * until the next input. */
@@ -319,6 +324,7 @@ struct replica_status {
     uint64_t keys;
     uint64_t leases;
     uint64_t size_in_use;
+    bool defragmenting;
     uint64_t incarnation;
     uint32_t calls;
     bool

@@ -16,6 +16,7 @@
  *     replica_trim.c    how far the log is dropped
  *     replica_install.c a snapshot comes: asked for, written, switched to
  *     replica_source.c  snapshots go to peers
+ *     replica_defragment.c  the disk gets the space of deleted rows back
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
  *     timer_wheel.c     deadlines of calls, retries of batches and rounds
  *
@@ -55,7 +56,13 @@ STATIC_ASSERT((HASH_RING_SIZE & (HASH_RING_SIZE - 1)) == 0, "the ring is indexed
 
 enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3 };
 
-enum call_kind { CALL_WRITE = 1, CALL_READ = 2, CALL_CHANGE = 3, CALL_KEEP_ALIVE = 4 };
+enum call_kind {
+    CALL_WRITE = 1,
+    CALL_READ = 2,
+    CALL_CHANGE = 3,
+    CALL_KEEP_ALIVE = 4,
+    CALL_DEFRAGMENT = 5,
+};
 
 /* A client call under way. From a pool; named by `id` towards the pump. */
 struct call {
@@ -185,6 +192,18 @@ struct install {
     struct state *state;  /* from COMPLETE on */
     uint64_t write;       /* LOGGING: its id; 0 until the engine hands it over */
     uint64_t count;
+};
+
+/* See replica_defragment.c. */
+struct defragment {
+    bool running;
+    bool wanted;     /* another run */
+    bool busy;       /* a job is under way */
+    int err;         /* of the last run */
+    int64_t compact; /* the run waits until this compaction has deleted its rows */
+    struct store_place place;
+    struct list calls;      /* that wait for this run */
+    struct list next_calls; /* and for the next */
 };
 
 /* See replica_roster.c. */
@@ -393,6 +412,8 @@ struct replica {
     uint32_t snapshot_jobs;   /* under way */
     uint32_t sources_opening; /* no flush begins meanwhile, so that their labels are true */
 
+    struct defragment defragment;
+
     /* Stopping. */
     bool stopping;
     uint32_t successor;       /* whom the lead was handed to last; 0 nobody */
@@ -556,6 +577,11 @@ void replica_chunk_ask_receive(struct replica *r, struct peer *peer, const struc
 void replica_sources_run(struct replica *r);
 void replica_source_drop(struct replica *r, struct peer *peer);
 void replica_source_done(struct replica *r, const struct snapshot_job *job);
+
+/* replica_defragment.c */
+void replica_defragment_ask(struct replica *r); /* for a run that begins now or later */
+void replica_defragment_run(struct replica *r);
+void replica_defragment_done(struct replica *r, const struct snapshot_job *job);
 
 /* replica_stop.c */
 void replica_resign(struct replica *r); /* hands over, if this node stops and leads */

@@ -1,5 +1,6 @@
 /*
- * snapshot_job.h - what a state transfer asks of the disk (docs/state-transfer.md).
+ * snapshot_job.h - what a state transfer (docs/state-transfer.md) and maintenance
+ * (docs/maintenance.md) ask of the state database.
  *
  * The replica makes jobs, and the pump does them in order on one thread. To the replica a chunk is
  * bytes. At most one job for each receiver is under way, and two for a snapshot that comes here.
@@ -8,6 +9,7 @@
 #define SYNOD_KV_REPLICA_SNAPSHOT_JOB_H
 
 #include "base/list.h"
+#include "kv/disk/store.h"
 #include "kv/state/state.h"
 
 enum snapshot_job_kind {
@@ -21,6 +23,9 @@ enum snapshot_job_kind {
     SNAPSHOT_DISCARD, /* deletes the spare database, if there is one */
     SNAPSHOT_SWITCH,  /* the log names the spare database now: it takes the place of the old one,
                          which is deleted. No view is open, no flush or fetch under way */
+    /* One store_defragment; `last`: it was the last. It is slow and needs no order, so the pump may
+     * do it on another thread. None is under way during a SWITCH. */
+    SNAPSHOT_DEFRAGMENT,
 };
 
 struct snapshot_job {
@@ -30,8 +35,11 @@ struct snapshot_job {
     uint32_t bytes_max;  /* READ */
     struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
     bool last;
-    struct state *state; /* owned: restored from all chunks */
-    int err;             /* OK; of a WRITE ERR_MALFORMED: the sender's rows are wrong; else fatal */
+    struct state *state;      /* owned: restored from all chunks */
+    struct store_place place; /* DEFRAGMENT, as the next one */
+    uint64_t bytes_kept;
+    int err; /* fatal, or: OK, ERR_MALFORMED (WRITE: the rows are wrong), ERR_DISK_FULL (DEFRAGMENT)
+              */
 };
 
 /* Frees it with what it holds. The replica's thread. */

@@ -123,7 +123,7 @@ MUST_USE int node_data_make_dirs(const char *dir, struct buf *error);
 /* Closes what is still there; members that were handed on and set to NULL are left alone. */
 void node_data_close(struct node_data *data);
 
-/* node_snapshot.c. One thread at a time. */
+/* node_snapshot.c. One thread at a time, and another for SNAPSHOT_DEFRAGMENT. */
 
 /* Does the job and sets job->err; with a fatal one `error` gets one line. SNAPSHOT_SWITCH replaces
  * data->state, so no other thread may use that meanwhile. */

@@ -185,6 +185,21 @@ static int spare_switch(struct node_data *data, struct buf *error)
     return spare_delete(data, error);
 }
 
+STATIC_ASSERT((int) STATE_ROW_KEY_SIZE < (int) STORE_PLACE_SIZE, "store_defragment deletes places");
+
+static int defragment(struct node_data *data, struct snapshot_job *job, struct buf *error)
+{
+    int err = store_defragment(data->state, &job->place, job->bytes_kept);
+    job->last = err == OK;
+    if (err_is_fatal(err)) {
+        ERR_IGNORE(buf_printf(error,
+                              "state database %s: cannot defragment: %s: %s; mend the disk and "
+                              "start the node again",
+                              data->state_path, err_text(err), store_last_error(data->state)));
+    }
+    return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
+}
+
 void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct buf *error)
 {
     int err = OK;
@@ -207,6 +222,9 @@ void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct 
     case SNAPSHOT_SWITCH:
         err = spare_switch(data, error);
         break;
+    case SNAPSHOT_DEFRAGMENT:
+        job->err = defragment(data, job, error);
+        return;
     }
     /* Else somebody has locked, made, removed or damaged the spare database. */
     job->err = err == OK || err == ERR_MALFORMED || (err_is_fatal(err) && err != ERR_CORRUPT)

@@ -105,8 +105,9 @@ void server_fail_replica(struct server *s, int err)
 static void figures(void *ctx, struct api_figures *ret_figures)
 {
     struct server *s = ctx;
-    server_disk_ask_size(s, server_now_us());
-    *ret_figures = (struct api_figures){.disk_size = s->disk_size};
+    struct replica_status status;
+    replica_status(s->replica, &status);
+    *ret_figures = (struct api_figures){.disk_size = u64_max(s->disk_size, status.size_in_use)};
 }
 
 static void on_idle(uv_idle_t *idle)
@@ -398,6 +399,7 @@ static void turn(uv_prepare_t *prepare)
     }
     transport_flush(s->transport);
     follow_status(s);
+    server_disk_ask_size(s, now);
     server_clients_flush(s);
     if (s->trace != NULL) {
         trace_json_flush(s->trace);
@@ -496,7 +498,7 @@ static int start(struct server *s, struct buf *error)
     if (err != OK) {
         return err;
     }
-    s->disk_size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
+    s->disk_size = store_disk_size(s->data.state);
     api.seed = s->options->transport.seed + s->data.id + (s->data.incarnation << 32);
     api.figures = figures;
     api.metrics = server_metrics;

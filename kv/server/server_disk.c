@@ -1,5 +1,6 @@
 /*
- * server_disk.c - the workers of a node: log writer, state writer, reader, and one for snapshots.
+ * server_disk.c - the workers of a node: log writer, state writer, reader, one for snapshots, and
+ * one that defragments.
  *
  * The log writer makes everything that is queued durable with one synced batch: group commit. A
  * failed write or read is final: the node stops with the reason (D6).
@@ -227,13 +228,32 @@ static void snapshot_run(void *ctx, struct list *jobs)
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         if (job->kind == JOB_SIZE) {
-            job->size = logstore_disk_size(s->data.log) + store_disk_size(s->data.state);
+            job->size = store_disk_size(s->data.state);
         } else if (job->kind == JOB_CARD) {
             job->err = node_dir_write(s->options->data_dir, "members",
                                       bytes_of(job->card, job->size), &job->error);
         } else {
             node_snapshot_run(&s->data, job->snapshot, &job->error);
         }
+    }
+}
+
+static void defragment_run(void *ctx, struct list *jobs)
+{
+    struct server *s = ctx;
+    struct disk_job *job = job_of(list_first(jobs)); /* there is only one */
+    node_snapshot_run(&s->data, job->snapshot, &job->error);
+    job->size = store_disk_size(s->data.state);
+}
+
+static void defragment_note(struct server *s, const struct disk_job *job)
+{
+    s->disk_size = job->size;
+    if (job->snapshot->err != OK) {
+        DIAG_WARN("cannot defragment: the disk of %s has too little free space",
+                  s->options->data_dir);
+    } else if (job->snapshot->last) {
+        DIAG_INFO("defragmented: the state database takes %.1f MB", (double) job->size / 1e6);
     }
 }
 
@@ -256,7 +276,9 @@ static void snapshot_done(void *ctx, struct job *base)
                     (const char *) job->error.data);
         snapshot_job_free(job->snapshot);
     } else {
-        if (job->snapshot->err != OK) {
+        if (job->snapshot->kind == SNAPSHOT_DEFRAGMENT) {
+            defragment_note(s, job);
+        } else if (job->snapshot->err != OK) {
             DIAG_WARN("the snapshot has rows that are damaged, or of a newer version of synod; "
                       "this node will ask for another");
         }
@@ -278,6 +300,7 @@ int server_disk_start(struct server *s, struct buf *error)
         {&s->read_worker, {"synod-read", READ_QUEUE_MAX, read_run, read_done, s}},
         {&s->snapshot_worker,
          {"synod-snapshot", SNAPSHOT_QUEUE_MAX, snapshot_run, snapshot_done, s}},
+        {&s->defragment_worker, {"synod-defrag", 1, defragment_run, snapshot_done, s}},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(workers); i++) {
@@ -299,11 +322,13 @@ void server_disk_stop(struct server *s)
     worker_close(s->state_worker);
     worker_close(s->read_worker);
     worker_close(s->snapshot_worker);
+    worker_close(s->defragment_worker);
     s->log_worker = NULL;
     s->space_worker = NULL;
     s->state_worker = NULL;
     s->read_worker = NULL;
     s->snapshot_worker = NULL;
+    s->defragment_worker = NULL;
 }
 
 bool server_disk_behind(const struct server *s)
@@ -360,7 +385,8 @@ void server_disk_carry_out(struct server *s, struct replica_output *output)
         job->snapshot =
             container_of(list_pop_front(&output->snapshot_jobs), struct snapshot_job, node);
         buf_init(&job->error, SIZE_MAX);
-        submit(s, s->snapshot_worker, job);
+        bool slow = job->snapshot->kind == SNAPSHOT_DEFRAGMENT;
+        submit(s, slow ? s->defragment_worker : s->snapshot_worker, job);
     }
     if (output->trim.index != 0) {
         job = job_new(JOB_TRIM);

@@ -110,6 +110,7 @@ struct server {
     struct worker *state_worker;
     struct worker *read_worker;
     struct worker *snapshot_worker;
+    struct worker *defragment_worker;
     struct arena peer_arena;  /* decoding of peer messages */
     struct buf peer_head;     /* encoding of peer messages */
     struct tls_identity *key; /* who this node is to its peers */
@@ -119,7 +120,7 @@ struct server {
     uint32_t refused_next;        /* the slot for the next one */
     uint64_t await_ms;            /* when to log which members are missing */
     uint64_t peer_frames_refused; /* disk too far behind: dropped, peers repeat */
-    uint64_t disk_size;           /* of both stores, refreshed by a worker now and then */
+    uint64_t disk_size;           /* of the state database; a worker measures it each second */
     uint64_t disk_size_asked_us;
     bool disk_size_pending;
     struct metric_histogram log_syncs;

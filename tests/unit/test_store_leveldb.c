@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb_check.h"
 #include "kv/disk/remedy.h"
@@ -705,4 +706,82 @@ TEST(test_store_leveldb_create_on_full_disk_is_no_space)
     (void) unlink(filler);
     assert_int_equal(test_store_try_open(t, false), ERR_NOT_FOUND);
     test_store_open(t, true);
+}
+
+enum { LARGE_ROW = 50000 };
+
+static void put_large(struct test_store *t, uint32_t count)
+{
+    for (uint32_t n = 0; n < count; n++) {
+        assert_ok(test_store_put(t, n, LARGE_ROW, false));
+    }
+}
+
+static void delete_rows(struct test_store *t, uint32_t first, uint32_t end)
+{
+    struct store_batch *batch = store_batch_new();
+    for (uint32_t n = first; n < end; n++) {
+        uint8_t key[4];
+        enc_put_be32(key, n);
+        store_batch_delete(batch, bytes_of(key, sizeof key));
+    }
+    assert_ok(store_write(t->store, batch, true));
+    store_batch_free(batch);
+}
+
+/* Returns the number of slices. */
+static uint32_t defragment(struct test_store *t)
+{
+    struct store_place place = {0};
+    uint32_t slices = 1;
+    int rc;
+    while ((rc = store_defragment(t->store, &place, UINT64_MAX)) == ERR_AGAIN) {
+        slices++;
+    }
+    assert_ok(rc);
+    return slices;
+}
+
+TEST(test_store_leveldb_defragment_frees_rows_of_the_write_buffer)
+{
+    struct test_store *t = *state;
+    test_store_open(t, true);
+    put_large(t, 15);
+    delete_rows(t, 1, 15);
+    assert_int_equal(defragment(t), 1);
+    assert_in_range(store_disk_size(t->store), LARGE_ROW, 2 * LARGE_ROW);
+    assert_int_equal(test_store_rows(t), 1);
+}
+
+TEST(test_store_leveldb_defragment_frees_rows_that_an_iterator_has_kept)
+{
+    struct test_store *t = *state;
+    struct store_iter *it;
+    test_store_open(t, true);
+    put_large(t, 1000);
+    assert_ok(store_iter_new(t->store, &it));
+    delete_rows(t, 10, 1000);
+    assert_true(defragment(t) > 1);
+    assert_true(store_disk_size(t->store) > 1000 * LARGE_ROW);
+    store_iter_free(it);
+    assert_true(defragment(t) > 1);
+    assert_in_range(store_disk_size(t->store), 10 * LARGE_ROW, 14 * LARGE_ROW);
+    assert_int_equal(test_store_rows(t), 10);
+}
+
+TEST(test_store_leveldb_defragment_does_not_fill_the_disk)
+{
+    struct test_store *t = *state;
+    struct store_place place = {0};
+    const char *filler = path_with(t, ".filler");
+    mount_small(t);
+    test_store_open(t, true);
+    put_large(t, 15);
+    delete_rows(t, 1, 15);
+    fill_disk(filler);
+    assert_int_equal(truncate(filler, 2 << 20), 0);
+    assert_int_equal(store_defragment(t->store, &place, LARGE_ROW), ERR_DISK_FULL);
+    (void) unlink(filler);
+    assert_ok(store_defragment(t->store, &place, LARGE_ROW));
+    assert_int_equal(test_store_rows(t), 1);
 }
