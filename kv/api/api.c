@@ -96,6 +96,7 @@ void api_tick(struct api *a, uint64_t now_us)
     api_status(a, &status);
     a->now_us = now_us;
     a->clock_us = now_us;
+    api_slow_work(a);
 }
 
 void api_clock(struct api *a, uint64_t now_us)
@@ -141,8 +142,11 @@ static void call_free(struct api_call *call, int status)
         api_stream_free(call);
     }
     if (call->submitted) {
-        replica_cancel(a->replica, call->id);
+        const struct stages stages = replica_cancel(a->replica, call->id);
+        api_slow_end(call, &stages, ERR_CLOSED);
         api_returned(call);
+    } else if (call->read && list_node_linked(&call->node)) { /* it waits for its turn */
+        api_slow_end(call, &(struct stages){.stage = STAGE_QUEUE}, ERR_CLOSED);
     }
     /* The stream may live on until the client has read our status; it must not find us then. */
     api_wire_set_user(call->connection, call->grpc_call, NULL);
@@ -215,6 +219,7 @@ void api_reply(struct api *a, const struct replica_reply *reply)
     struct api_call *call = map_get(&a->calls, reply->call);
     if (call != NULL) {
         if (call->submitted) { /* else it has many calls of the replica, and counts them itself */
+            api_slow_end(call, &reply->stages, reply->err);
             api_returned(call);
         }
         if (call->answer != NULL) {

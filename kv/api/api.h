@@ -37,6 +37,7 @@ struct api_options {
     uint32_t streams_max;        /* of all connections: calls that last, without that time-out */
     uint32_t renewals_max;       /* keep-alives at the replica; further ones wait */
     uint64_t election_us;        /* measures the patience of calls that require a leader */
+    uint64_t slow_us; /* a read or write that takes so long gets a line in the log; 0: none does */
     void (*figures)(void *ctx, struct api_figures *ret_figures); /* as they are now */
     void (*metrics)(void *ctx, struct buf *out); /* appends the owner's own (net/metrics.h) */
     void *ctx;

@@ -147,6 +147,7 @@ void api_submitted(struct api_call *call)
 {
     api_retain(call, &call->message, NULL);
     call->submitted = true;
+    call->note.submitted_us = call->api->clock_us;
     call->connection->submitted++;
     call->connection->reads += call->read ? 1 : 0;
 }

@@ -61,6 +61,23 @@ struct api_tally {
     struct metric_histogram durations;
 };
 
+/* What the log says of a read or write if it is slow. Times are by api.clock_us. */
+struct api_request_note {
+    uint64_t came_us;      /* 0: the call has made none */
+    uint64_t submitted_us; /* to the replica */
+    uint32_t size;
+    uint32_t key_size; /* of its first key, of which this is the start: */
+    uint8_t key[96];
+};
+
+struct api_slow {
+    uint64_t count; /* since the start; the rest is of the present period */
+    uint64_t until_us;
+    uint32_t lines;
+    uint64_t left_out;
+    uint64_t left_out_max_us;
+};
+
 struct api_call {
     struct api *api;
     struct api_connection *connection;
@@ -85,6 +102,7 @@ struct api_call {
     void (*answer)(struct api_call *call, const struct replica_reply *reply);
     struct api_stream *stream; /* NULL unless it is one */
     void *state;               /* of a stream: its method's own, zeroed at first */
+    struct api_request_note note;
     /* Of api_change. */
     uint8_t kind; /* enum change_kind */
     uint32_t member;
@@ -122,6 +140,7 @@ struct api {
     uint32_t tallies_count;
     uint64_t received_bytes; /* of messages, as the next one */
     uint64_t sent_bytes;
+    struct api_slow slow;
     struct arena arena; /* reset per request */
     struct buf out;     /* encoding of one answer */
 };
@@ -249,6 +268,17 @@ void api_stream_free(struct api_call *call);
 size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max); /* as on_pull of grpc.h */
 /* Whether a message is half sent; the stream then ends with `err` behind it. */
 bool api_stream_fail_later(struct api_call *call, int err);
+
+/* ---- api_slow.c ---- */
+
+/* The call makes this request, which is decoded from its `message`. */
+void api_slow_begin(struct api_call *call, const struct ProtobufCMessage *request);
+
+/* The replica is done with it. err: of its reply; ERR_CLOSED: the call has ended before that. */
+void api_slow_end(struct api_call *call, const struct stages *stages, int err);
+
+/* In each turn: tells how many lines were left out, when that is due. */
+void api_slow_work(struct api *a);
 
 /* ---- api_lease.c ---- */
 

@@ -30,6 +30,7 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
     if (a->learner && !request.serializable) {
         return ERR_LEARNER;
     }
+    api_slow_begin(call, request.message);
     call->read = request.read;
     call->serializable = request.serializable;
     if (request.read) {

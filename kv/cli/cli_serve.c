@@ -215,6 +215,7 @@ static void map_timing(const struct config *c, struct server_options *o)
     o->replica.flush_us = c->storage.flush_ms * 1000;
     o->replica.watch.progress_us = c->timing.watch_progress_ms * 1000;
     o->api.request_timeout_us = c->timing.request_timeout_ms * 1000;
+    o->api.slow_us = c->timing.slow_request_ms * 1000;
     o->api.election_us = c->timing.election_ms * 1000;
     o->transport.reconnect_min_ms = c->timing.reconnect_min_ms;
     o->transport.reconnect_max_ms = c->timing.reconnect_max_ms;

@@ -49,6 +49,8 @@
       "a leader whose oldest disk write is older than this steps aside")                           \
     N(timing, request_timeout_ms, CONFIG_DURATION, 10, 3600000, 6000,                              \
       "longest time for a request; its timeout if the client sets none")                           \
+    N(timing, slow_request_ms, CONFIG_DURATION, 0, 3600000, 300,                                   \
+      "a read or write that takes this long gets a line in the log; 0: none does")                 \
     N(timing, retry_ms, CONFIG_DURATION, 10, 60000, 1000,                                          \
       "a node retries a batch that is not applied after this; the wait doubles")                   \
     N(timing, read_retry_ms, CONFIG_DURATION, 1, 60000, 200,                                       \

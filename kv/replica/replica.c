@@ -304,6 +304,7 @@ static void timer_fire(struct replica *r, struct timer *t)
 void replica_tick(struct replica *r, uint64_t now_us)
 {
     ASSERT(now_us >= r->now_us);
+    replica_stages_tick(r, now_us);
     r->now_us = now_us;
     if (!r->formation.table.begun) {
         return; /* only what others say can change that */
@@ -389,6 +390,7 @@ static void collect(struct replica *r)
     consensus_take(r->consensus, &ready);
     if (ready.write != NULL) {
         list_push_back(&r->out_writes, &ready.write->node);
+        replica_stages_write(r, ready.write);
         if (ready.write->snapshot != NULL || ready.write->switches) {
             r->install.write = ready.write->id;
         }
@@ -556,6 +558,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     replica_flush(r);
     replica_defragment_run(r);
     replica_trim(r);
+    replica_stages_follow(r);
     r->caught_up = r->caught_up || replica_level_with_peers(r);
     hand_over(r, ret_output);
     return OK;

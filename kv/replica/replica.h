@@ -33,6 +33,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/logstore.h"
 #include "kv/replica/snapshot_job.h"
+#include "kv/replica/stages.h"
 #include "kv/state/state.h"
 #include "kv/watch/watch.h"
 #include "proto/wire_peer.h"
@@ -200,8 +201,9 @@ const struct configuration *replica_members(const struct replica *r);
 /* For the streams of clients; valid for the replica's life. */
 struct watch_hub *replica_watch_hub(const struct replica *r);
 
-/* The client is gone: no answer wanted. The command may still be applied. */
-void replica_cancel(struct replica *r, uint64_t call);
+/* The client is gone: no answer wanted. The command may still be applied. Returns the
+ * stages of a read or write as its answer would have had them; all zero if it is not open. */
+struct stages replica_cancel(struct replica *r, uint64_t call);
 
 /* Completions. */
 void replica_log_stored(struct replica *r, uint64_t write_id); /* this and all before are durable */
@@ -244,6 +246,7 @@ struct replica_reply {
     uint64_t call;
     int err;
     struct state_result *result;
+    struct stages stages; /* of a read or write */
     /* In place of a result, for replica_change with OK or ERR_SUPERSEDED: the configuration that
      * followed `change.from`, or the one that was read. */
     struct {

@@ -99,6 +99,7 @@ void replica_result(struct replica *r, struct call *call, struct state_result *r
     f->result = result;
     f->call = call;
     call->fetch = f;
+    replica_stage(r, &call->stages, STAGE_DISK);
     list_push_back(&r->fetches_waiting, &f->node);
     r->fetch_rows_waiting += f->count;
     fetches_push(r);
@@ -288,6 +289,9 @@ static int entry_begin(struct replica *r)
     r->entry_value = value_ref(entry.value);
     r->entry_epoch = entry.epoch;
     r->entry_batch = entry.value->count > 0 ? replica_batch_find(r, entry.value) : NULL;
+    if (r->entry_batch != NULL) {
+        replica_stage(r, &r->entry_batch->stages, STAGE_APPLY);
+    }
     r->entry_cursor = 0;
     r->entry_position = 0;
     return OK;
@@ -303,9 +307,11 @@ static void command_reply(struct replica *r, struct state_result *result)
     }
     ASSERT(result != NULL);
     replica_batch_forget(b, r->entry_position);
+    call->stages = b->stages;
     r->writes_applied += !call->own;
     if (result->err == OK && result->released > 0) {
         call->result = result;
+        replica_stage(r, &call->stages, STAGE_DISK);
         list_push_back(&r->releases, &call->node);
     } else {
         replica_result(r, call, result);
@@ -394,6 +400,12 @@ static bool flush_waits(const struct replica *r)
             r->now_us >= r->flush_at_us + FLUSH_PATIENCE * o->flush_us) ||
            pending.operations / FLUSH_PATIENCE >= o->flush_operations ||
            pending.bytes / FLUSH_PATIENCE >= o->flush_bytes;
+}
+
+bool replica_apply_waits_for_disk(const struct replica *r)
+{
+    return r->wanted_by != WANTED_NONE || r->loading ||
+           (state_applied(r->state) < log_commit(r->log) && flush_waits(r));
 }
 
 int replica_apply(struct replica *r, bool *ret_progress)

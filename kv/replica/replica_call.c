@@ -28,6 +28,7 @@ static struct call *call_alloc(struct replica *r, uint64_t deadline_us)
     struct call *call = list_entry(node, struct call, node);
     *call = (struct call){.timer.kind = TIMER_CALL};
     list_init(&call->riders);
+    replica_stages_start(r, &call->stages, STAGE_QUEUE);
     timer_set(&r->wheel, &call->timer, deadline_us);
     return call;
 }
@@ -121,8 +122,12 @@ struct replica_reply *replica_reply(struct replica *r, struct call *call, int er
     }
     struct out_arrays *out = &r->out[r->out_now];
     ARRAY_GROW(out->replies, out->replies_count, out->replies_capacity);
-    out->replies[out->replies_count++] =
-        (struct replica_reply){.call = call->id, .err = err, .result = result};
+    out->replies[out->replies_count++] = (struct replica_reply){
+        .call = call->id,
+        .err = err,
+        .result = result,
+        .stages = replica_call_stages(r, call),
+    };
     replica_trace(r, (struct trace_event){.kind = TRACE_REPLY,
                                           .ctx = call->id,
                                           .note = err_name(err)});
@@ -130,13 +135,16 @@ struct replica_reply *replica_reply(struct replica *r, struct call *call, int er
     return &out->replies[out->replies_count - 1];
 }
 
-void replica_cancel(struct replica *r, uint64_t id)
+struct stages replica_cancel(struct replica *r, uint64_t id)
 {
     struct call *call = map_get(&r->calls, id);
+    struct stages stages = {0};
     if (call != NULL) {
+        stages = replica_call_stages(r, call);
         call_close(r, call);
         r->dirty = true;
     }
+    return stages;
 }
 
 void replica_call_expire(struct replica *r, struct call *call)

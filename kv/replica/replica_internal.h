@@ -18,6 +18,7 @@
  *     replica_source.c  snapshots go to peers
  *     replica_defragment.c  the disk gets the space of deleted rows back
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
+ *     replica_stages.c  where the time of calls goes
  *     timer_wheel.c     deadlines of calls, retries of batches and rounds
  *
  * Life of a batch: OPEN (commands are added) -> QUEUED (closed, nothing left this node) -> SENT
@@ -80,6 +81,7 @@ struct call {
     struct state_result *result; /* write: waits until the space is released */
     struct list riders;          /* own: the keep-alives that wait for it */
     int64_t lease;               /* keep-alive */
+    struct stages stages;        /* unless it is in a batch */
 };
 
 enum batch_state { BATCH_OPEN = 0, BATCH_QUEUED = 1, BATCH_SENT = 2 };
@@ -104,6 +106,8 @@ struct batch {
     uint64_t bytes;
     struct call **calls; /* by position; NULL: nobody waits */
     uint8_t state;       /* enum batch_state */
+    struct stages stages;
+    uint64_t write; /* id of the last write of the log that it has waited for; 0: none */
 };
 
 /* A value of another node, waiting until the engine takes it. */
@@ -123,6 +127,7 @@ struct read_round {
     uint64_t ctx;
     uint64_t index; /* READY: served once applied */
     uint8_t state;  /* enum round_state */
+    bool committed; /* READY: the index is, and the stages of its calls say so */
 };
 
 /* Rows from the state store; for a result, for a reader of the watch hub, or else for what the
@@ -421,6 +426,12 @@ struct replica {
     uint64_t successor_until_us;
     uint32_t handed_over_for; /* the configuration that was to remove this node then */
 
+    /* Stages of calls. */
+    bool hindered[STAGES_COUNT]; /* since the last take */
+    uint64_t hindered_us[STAGES_COUNT];
+    uint64_t staged_commit; /* as the stages of the batches have followed them */
+    uint64_t staged_stored;
+
     /* Output. */
     struct list out_messages;
     struct list out_writes;
@@ -538,6 +549,7 @@ void replica_want(struct replica *r, enum wanted_by by); /* after ERR_AGAIN */
 void replica_watches_run(struct replica *r);
 uint64_t replica_watches_deadline(const struct replica *r);
 void replica_flush(struct replica *r);
+bool replica_apply_waits_for_disk(const struct replica *r);
 void replica_apply_release(struct replica *r);
 
 /* replica_gossip.c */
@@ -582,6 +594,15 @@ void replica_source_done(struct replica *r, const struct snapshot_job *job);
 void replica_defragment_ask(struct replica *r); /* for a run that begins now or later */
 void replica_defragment_run(struct replica *r);
 void replica_defragment_done(struct replica *r, const struct snapshot_job *job);
+
+/* replica_stages.c */
+void replica_stages_start(const struct replica *r, struct stages *t, enum stage stage);
+void replica_stage(const struct replica *r, struct stages *t, enum stage stage); /* from now on */
+void replica_calls_stage(const struct replica *r, struct list *calls, enum stage stage);
+struct stages replica_call_stages(const struct replica *r, const struct call *call);
+void replica_stages_tick(struct replica *r, uint64_t now_us); /* before r->now_us moves */
+void replica_stages_write(struct replica *r, const struct log_write *write); /* it is handed out */
+void replica_stages_follow(struct replica *r); /* at the end of a turn */
 
 /* replica_stop.c */
 void replica_resign(struct replica *r); /* hands over, if this node stops and leads */

@@ -31,6 +31,7 @@ int replica_read(struct replica *r, const struct replica_read_args *args)
     call->tag = args->tag;
     call->request = blob_copy(args->request);
     r->call_bytes += args->request.size;
+    replica_stages_start(r, &call->stages, args->serializable ? STAGE_APPLY : STAGE_QUEUE);
     list_push_back(args->serializable ? &r->reads_ready : &r->reads_new, &call->node);
     r->reads++;
     return OK;
@@ -80,7 +81,9 @@ bool replica_reads_start(struct replica *r)
     }
     round->ctx = ctx;
     round->state = ROUND_ASKED;
+    round->committed = false;
     list_splice_back(&round->calls, &r->reads_new);
+    replica_calls_stage(r, &round->calls, STAGE_QUORUM);
     timer_set(&r->wheel, &round->timer, r->now_us + read_interval(r));
     return true;
 }
@@ -172,6 +175,11 @@ static void rounds_release(struct replica *r)
 {
     for (uint32_t i = 0; i < READ_ROUNDS_MAX; i++) {
         struct read_round *round = &r->rounds[i];
+        if (round->state == ROUND_READY && !round->committed &&
+            round->index <= log_commit(r->log)) {
+            round->committed = true;
+            replica_calls_stage(r, &round->calls, STAGE_APPLY);
+        }
         if (round->state == ROUND_READY &&
             (round->index <= state_applied(r->state) || list_empty(&round->calls))) {
             list_splice_back(&r->reads_ready, &round->calls);

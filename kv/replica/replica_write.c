@@ -29,6 +29,7 @@ static struct batch *batch_new(struct replica *r)
     }
     b->id = ++r->batch_id;
     b->timer.kind = TIMER_BATCH;
+    replica_stages_start(r, &b->stages, STAGE_QUEUE);
     b->first_sequence = r->sequence_next + r->sequence_queued;
     return b;
 }
@@ -264,6 +265,7 @@ static bool batch_send_first(struct replica *r, struct batch *b)
         return false;
     }
     b->state = BATCH_SENT;
+    replica_stage(r, &b->stages, STAGE_QUORUM);
     r->sequence_next += b->own_count;
     r->sequence_queued -= b->own_count;
     list_remove(&b->node);

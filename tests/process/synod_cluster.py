@@ -112,7 +112,7 @@ class Node:
     def pid(self):
         return self.process.pid if self.process else None
 
-    def start(self, *extra, config=None):
+    def start(self, *extra, config=None, env=None):
         """Starts the process and does not wait; extra: more flags of `synod serve`."""
         assert not self.running(), f"{self.name} runs already"
         command = [SYNOD, "serve", "--config", config or self.cluster.config_path,
@@ -125,7 +125,8 @@ class Node:
             command += ["--trace", self.trace_path]
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, cwd=self.cluster.dir)
+                                            stderr=log, cwd=self.cluster.dir,
+                                            env=os.environ | (env or {}))
 
     def running(self):
         return self.process is not None and self.process.poll() is None
