@@ -177,20 +177,19 @@ static struct way path_next(const struct mvcc *m, const Api__TxnRequest *txn, si
     return way_of(txn, m->path.data[(*at)++] != 0);
 }
 
-/* Plans the ops of one kind that will run. Errors: theirs. */
-static int plan_ops(struct state *s, const Api__TxnRequest *txn, Api__RequestOp__RequestCase kind,
-                    size_t *at)
+/* Plans the ops that will run. Errors: that of the first which may not, as in etcd. */
+static int plan_ops(struct state *s, const Api__TxnRequest *txn, size_t *at)
 {
     struct way way = path_next(s->mvcc, txn, at);
     int err = OK;
     for (size_t i = 0; i < way.count && err == OK; i++) {
         const Api__RequestOp *op = way.ops[i];
         if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            err = plan_ops(s, op->request_txn, kind, at);
-        } else if (op->request_case == kind) {
-            err = kind == API__REQUEST_OP__REQUEST_REQUEST_PUT
-                      ? mvcc_plan_put(s, &op->request_put->base, true)
-                      : mvcc_plan_range(s, &op->request_range->base, true);
+            err = plan_ops(s, op->request_txn, at);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            err = mvcc_plan_put(s, &op->request_put->base, true);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+            err = mvcc_plan_range(s, &op->request_range->base, true);
         }
     }
     return err;
@@ -206,14 +205,8 @@ int mvcc_plan_txn(struct state *s, const struct ProtobufCMessage *message, bool 
     if (err != OK || m->wanted_count > 0) {
         return err;
     }
-    /* Puts before ranges: etcd's order, it shows in which error is given. */
     size_t at = 0;
-    err = plan_ops(s, txn, API__REQUEST_OP__REQUEST_REQUEST_PUT, &at);
-    if (err == OK) {
-        at = 0;
-        err = plan_ops(s, txn, API__REQUEST_OP__REQUEST_REQUEST_RANGE, &at);
-    }
-    return err;
+    return plan_ops(s, txn, &at);
 }
 
 static struct ProtobufCMessage *run_txn(struct run *run, const Api__TxnRequest *txn, size_t *at);

@@ -285,18 +285,17 @@ static int check_put(const struct kv_model *m, const Api__PutRequest *r)
     return OK;
 }
 
-/* Of one kind of operations. */
-static int check_ops(const struct kv_model *m, const Api__TxnRequest *t, bool puts)
+static int check_ops(const struct kv_model *m, const Api__TxnRequest *t)
 {
     struct way way = way_of(m, t, m->count);
     int err = OK;
     for (size_t i = 0; i < way.count && err == OK; i++) {
         const Api__RequestOp *op = way.ops[i];
         if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            err = check_ops(m, op->request_txn, puts);
-        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT && puts) {
+            err = check_ops(m, op->request_txn);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT) {
             err = check_put(m, op->request_put);
-        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE && !puts) {
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE) {
             err = check_range(m, op->request_range, true);
         }
     }
@@ -318,8 +317,7 @@ static int check(const struct kv_model *m, const ProtobufCMessage *message)
                                         : OK;
     }
     if (message->descriptor == &api__txn_request__descriptor) {
-        int err = check_ops(m, (const Api__TxnRequest *) message, true);
-        return err == OK ? check_ops(m, (const Api__TxnRequest *) message, false) : err;
+        return check_ops(m, (const Api__TxnRequest *) message);
     }
     return OK;
 }

@@ -64,7 +64,9 @@ TEST(test_txn_failing_check_changes_nothing)
     EXPECT("ERR_FUTURE_REVISION", PUT("a", "9"), GET("a", 5));
     EXPECT("ERR_COMPACTED", PUT("a", "9"), GET("a", 2));
     EXPECT("ERR_COMPACTED", PUT("a", "9"), GET("a", -5)); /* (obs) */
-    EXPECT("ERR_LEASE_NOT_FOUND", GET("a", 99), lease);   /* (obs) puts are checked first */
+    /* etcd 3.7 gives the first error; 3.4 checked the puts first */
+    EXPECT("ERR_FUTURE_REVISION", GET("a", 99), lease);
+    EXPECT("ERR_LEASE_NOT_FOUND", lease, GET("a", 99));
     assert_true(state_hash(test.s) == hash);
     assert_int_equal(state_revision(test.s), 4);
     /* What is not on the way taken is not checked. */
