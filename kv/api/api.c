@@ -415,10 +415,6 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         api_finish(call, GRPC_INTERNAL, "a unary call carries one request message");
         return;
     }
-    if (call->message->size > call->api->options.request_bytes_max) {
-        api_fail(call, ERR_REQUEST_TOO_LARGE);
-        return;
-    }
     int err = execute(call, call->message);
     if (err != OK) {
         api_fail(call, err);

@@ -29,7 +29,7 @@ struct api_figures {
 struct api_options {
     uint64_t seed; /* of the ids of changes; another at each node and in each life */
     uint32_t txn_ops_max;
-    uint32_t request_bytes_max; /* etcd: 1.5 MiB; larger ones: "request is too large" */
+    uint32_t request_bytes_max; /* etcd: 1.5 MiB; a larger write is "too large" */
     size_t response_bytes_max;  /* of one encoded answer */
     size_t bytes_max;           /* what all connections may cost, see api_greediest */
     struct grpc_limits grpc;

@@ -36,6 +36,9 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
     if (request.read) {
         return api_read(call);
     }
+    if (in.size > a->options.request_bytes_max) {
+        return ERR_REQUEST_TOO_LARGE;
+    }
     err = replica_write(a->replica, &args);
     if (err == OK) {
         api_submitted(call);
@@ -141,6 +144,11 @@ static int range_stream(struct api_call *call, const struct ProtobufCMessage *me
 {
     const Api__RangeRequest *r = (const Api__RangeRequest *) message;
     struct pager *p = call->state;
+    struct request checked;
+    int err = request_decode(TAG_RANGE, blob_bytes(call->message), 0, &call->api->arena, &checked);
+    if (err != OK) {
+        return err;
+    }
     if (r->sort_target != API__RANGE_REQUEST__SORT_TARGET__KEY ||
         r->sort_order == API__RANGE_REQUEST__SORT_ORDER__DESCEND) {
         api_finish(call, GRPC_UNIMPLEMENTED, "RangeStream does not support custom sort orders");

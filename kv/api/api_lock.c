@@ -108,7 +108,7 @@ static void guarded_init(struct guarded *g, struct bytes key, int64_t created)
 /* Ends the call unless err is OK. In these services, etcd calls a client's mistakes Unknown. */
 static bool failed(struct api_call *call, int err)
 {
-    if (err == ERR_KEY_EMPTY || err == ERR_LEASE_NOT_FOUND) {
+    if (err == ERR_KEY_EMPTY || err == ERR_LEASE_NOT_FOUND || err == ERR_REQUEST_TOO_LARGE) {
         api_finish(call, GRPC_UNKNOWN, api_error_of(err).text);
     } else if (err != OK) {
         api_fail(call, err);
@@ -264,12 +264,14 @@ static int waiter_begin(struct api_call *call, struct bytes name, int64_t lease)
 {
     struct waiter *w = call->state;
     if (name.size > call->api->options.request_bytes_max / 4) {
-        return ERR_REQUEST_TOO_LARGE; /* the request of waiter_leave has it four times */
+        failed(call, ERR_REQUEST_TOO_LARGE); /* the request of waiter_leave has it four times */
+        return OK;
     }
     api_retain(call, &w->key, blob_copy(key_of(call->api, name, lease)));
     w->lease = lease;
     if (lease != 0) {
-        return waiter_put(call);
+        failed(call, waiter_put(call));
+        return OK;
     }
     Api__LeaseGrantRequest grant = API__LEASE_GRANT_REQUEST__INIT;
     grant.ttl = DEFAULT_TTL_SECONDS;
@@ -399,9 +401,6 @@ static int leader_change(struct api_call *call, const Api__LeaderKey *leader,
         put.ignore_lease = leader->lease == 0; /* without a lease it would lead for ever */
         g.op.request_case = API__REQUEST_OP__REQUEST_REQUEST_PUT;
         g.op.request_put = &put;
-    }
-    if (api__txn_request__get_packed_size(&g.txn) > call->api->options.request_bytes_max) {
-        return ERR_REQUEST_TOO_LARGE; /* it has the key twice */
     }
     failed(call,
            api_request(call, TAG_TXN, &g.txn.base, value != NULL ? proclaimed : answer_header));

@@ -81,7 +81,7 @@
 
 #define CONFIG_LIMITS_KEYS(N, B, T)                                                                \
     N(limits, request_bytes_max, CONFIG_SIZE, 1024, CONFIG_GIB, 1536 * CONFIG_KIB,                 \
-      "largest request; the answer to a larger one is \"request is too large\"")                   \
+      "largest write; the answer to a larger one is \"request is too large\"")                     \
     N(limits, receive_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, 2 * CONFIG_MIB,                     \
       "largest message taken from a client at all")                                                \
     N(limits, response_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, 64 * CONFIG_MIB, "largest answer") \
