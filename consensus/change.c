@@ -245,8 +245,9 @@ static int etcd_may_add(const struct configuration *next, const struct room *bef
     if (!learner && size_of(voters) > 2 && started <= size_of(voters) / 2) {
         return ERR_TOO_FEW_STARTED;
     }
-    bool all_started = started + (learner ? 0 : 1) == size_of(voters);
-    return all_started && before->ready == before->voters ? OK : ERR_ROOM;
+    uint32_t with_new = size_of(voters) + (learner ? 1 : 0); /* etcd counts even a learner here */
+    uint32_t needed = with_new == 2 ? 1 : with_new / 2 + 1;
+    return before->ready >= needed ? OK : ERR_ROOM;
 }
 
 static int judge(const struct configuration *next, const struct change *change,
