@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Streams on real sockets: clients that do not read, a node that stops, a cluster without quorum."""
 
-from raw_grpc import DATA, END_HEADERS, HEADERS, OPEN_WINDOWS, Caller, frame, headers, message
+from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, OPEN_WINDOWS, RST_STREAM, Caller, frame,
+                      headers, message, put_request)
 from synod_cluster import Cluster, run_cases, synod, wait_for
 
 MB = 1000 * 1000
@@ -44,6 +45,25 @@ def test_clients_that_do_not_read_stay_connected_and_hold_up_no_stop():
         assert "grace_ms is over" not in c[1].log()
         while answer(deaf[0]) is not None:
             pass
+
+
+def test_streams_broken_off_inside_a_message_leave_nothing():
+    """With these limits, what one left behind would refuse the next."""
+    with Cluster(nodes=1, sections={"limits": {"watchers_max": 1, "node_streams_max": 1}}) as c:
+        c.start()
+        cut = message(put_request(b"cut", b"off"))[:-5]  # the key alone would be a good request
+        for end in (frame(DATA, END_STREAM, 1), frame(RST_STREAM, 0, 1, bytes(4)), None):
+            with watch(c[1]) as watcher, Caller(c[1].client_port) as writer:
+                assert c[1].metric("etcd_debugging_mvcc_watcher_total") == 1
+                writer.socket.sendall(frame(HEADERS, END_HEADERS, 1, headers("/etcdserverpb.KV/Put")))
+                for caller in (writer, watcher):
+                    caller.socket.sendall(frame(DATA, 0, 1, cut) + (end or b""))
+                    caller.ping()
+                    if not end:
+                        caller.socket.close()
+                wait_for(lambda: c[1].metric("etcd_debugging_mvcc_watcher_total") == 0, "its end")
+        c.put("a", "1")
+        assert c.get("cut") is None
 
 
 def test_hasleader_outlasts_changes_of_the_engine_but_not_the_quorum():
