@@ -74,8 +74,11 @@ class Orders(socketserver.StreamRequestHandler):
                 self.kill()
                 self.doomed = False
 
-    def start(self, progress_ms):
+    def start(self, progress_ms, *limits):
+        """limits: KEY=VALUE"""
         self.c.sections = {"timing": {"election_ms": 300, "watch_progress_ms": progress_ms}}
+        if limits:
+            self.c.sections["limits"] = dict(limit.split("=") for limit in limits)
         for node in self.c.nodes.values():  # or clusters that start at once may pick the same port
             node.host = "127.1.%d.%d" % divmod(self.client_address[1], 256)
         self.c.write_config()
@@ -90,6 +93,9 @@ class Orders(socketserver.StreamRequestHandler):
         """The last nodes of the last answer, so the leader first."""
         for _ in range(int(count)):
             self.nodes.pop().kill()
+
+    def kill_node(self, number):
+        self.c[int(number)].kill()
 
     def revive(self):
         self.c.start()
@@ -119,7 +125,8 @@ def run_test(program, test, engine):
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         result = subprocess.run([program, "-test.v", f"-test.run=^{test}$", "-test.timeout=5m"],
                                 errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                env={**os.environ, "CLUSTERS": "%s:%d" % server.server_address})
+                                env={**os.environ, "ENGINE": engine,
+                                     "CLUSTERS": "%s:%d" % server.server_address})
         server.shutdown()
     cases = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+) \((.*)\)", result.stdout, re.MULTILINE)
     counts = Counter(verdict for verdict, name, _ in cases
