@@ -29,6 +29,12 @@ static inline struct bytes bytes_str(const char *s)
     return bytes_of(s, s == NULL ? 0 : strlen(s));
 }
 
+/* `b` without its first `size` bytes, at most all there are. */
+static inline struct bytes bytes_after(struct bytes b, size_t size)
+{
+    return size == 0 ? b : bytes_of(b.data + size, b.size - size);
+}
+
 /* Whether `b` has no bytes. */
 static inline bool bytes_empty(struct bytes b)
 {

@@ -167,19 +167,50 @@ void json_name(struct json *j, struct bytes name)
 
 void json_base64(struct json *j, const char *key, struct bytes data)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    json_base64_begin(j, key);
+    json_base64_add(j, data, true);
+}
+
+void json_base64_begin(struct json *j, const char *key)
+{
     begin(j, key);
     put(j, "\"", 1);
+}
+
+void json_base64_add(struct json *j, struct bytes data, bool last)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const size_t size = (data.size + 2) / 3 * 4;
+    int err = buf_reserve(j->out, size);
+    ASSERT(err == OK); /* as in put */
+    char *to = (char *) j->out->data + j->out->size;
     for (size_t i = 0; i < data.size; i += 3) {
         uint32_t a = data.data[i];
         uint32_t b = i + 1 < data.size ? data.data[i + 1] : 0;
         uint32_t c = i + 2 < data.size ? data.data[i + 2] : 0;
         uint32_t bits = a << 16 | b << 8 | c;
-        const char four[4] = {digits[bits >> 18], digits[bits >> 12 & 63],
-                              i + 1 < data.size ? digits[bits >> 6 & 63] : '=',
-                              i + 2 < data.size ? digits[bits & 63] : '='};
-
-        put(j, four, 4);
+        *to++ = digits[bits >> 18];
+        *to++ = digits[bits >> 12 & 63];
+        *to++ = i + 1 < data.size ? digits[bits >> 6 & 63] : '=';
+        *to++ = i + 2 < data.size ? digits[bits & 63] : '=';
     }
-    put(j, "\"", 1);
+    buf_advance(j->out, size);
+    put(j, "\"", last ? 1 : 0);
+}
+
+void json_quoted_integer(struct json *j, const char *key, bool negative, uint64_t magnitude)
+{
+    char text[24];
+    char *at = text + sizeof text;
+    *--at = '"';
+    do {
+        *--at = (char) ('0' + magnitude % 10);
+        magnitude /= 10;
+    } while (magnitude > 0);
+    if (negative) {
+        *--at = '-';
+    }
+    *--at = '"';
+    begin(j, key);
+    put(j, at, (size_t) (text + sizeof text - at));
 }

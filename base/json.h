@@ -32,6 +32,13 @@ void json_double(struct json *j, const char *key, double value);    /* 9 digits;
 void json_text(struct json *j, const char *key, struct bytes text); /* bad UTF-8: as \ufffd */
 void json_base64(struct json *j, const char *key, struct bytes data);
 
+/* The same in pieces. The size of each but the last is a multiple of 3. */
+void json_base64_begin(struct json *j, const char *key);
+void json_base64_add(struct json *j, struct bytes data, bool last);
+
+/* In a string, for readers whose numbers have only 53 bits. */
+void json_quoted_integer(struct json *j, const char *key, bool negative, uint64_t magnitude);
+
 /* A key that is not known to the program: escaped, for the value that comes next with key NULL. */
 void json_name(struct json *j, struct bytes name);
 
