@@ -4,9 +4,10 @@
  *
  * One file per service (etcd's api_kv and so on, and our own api_configuration) fills a table of
  * methods; this module finds the method, keeps the call while the replica works on it and writes
- * the answer into the connection it came from (api_connection). What is asked by HTTP/1.1
- * (api_http) is answered at once. A call is known to the replica by a number, never by a pointer:
- * its client may vanish meanwhile. Loop thread only.
+ * the answer into the connection it came from (api_connection). A call may also
+ * come as JSON (api_gateway); what else HTTP/1.1 asks (api_http) is answered at once. A call is
+ * known to the replica by a number, never by a pointer: its client may vanish meanwhile. Loop
+ * thread only.
  */
 #ifndef SYNOD_KV_API_API_H
 #define SYNOD_KV_API_API_H
@@ -53,10 +54,11 @@ struct api_connection {
     bool failed;            /* what came breaks the protocol */
     struct grpc *grpc;      /* NULL unless it speaks HTTP/2 */
     struct http1 http1;     /* empty unless it speaks HTTP/1.1 */
-    size_t requests;        /* bytes that its calls keep outside `grpc` */
-    size_t bytes;           /* what it costs, as counted last */
-    uint32_t submitted;     /* calls that the replica works on */
-    uint32_t reads;         /* of them */
+    struct api_gateway *gateway; /* NULL until it makes a call in JSON */
+    size_t requests;             /* bytes that its calls keep outside `grpc` */
+    size_t bytes;                /* what it costs, as counted last */
+    uint32_t submitted;          /* calls that the replica works on */
+    uint32_t reads;              /* of them */
     uint32_t reads_max;
     uint32_t streams;
     struct list reads_waiting; /* of struct api_call */
@@ -88,6 +90,12 @@ void api_connection_release(struct api_connection *c); /* ends its calls */
 /* Errors: those of grpc_feed and http1_feed, and of making a connection of gRPC. All of them: read
  * no more; the connection is finished when its output is sent. */
 MUST_USE int api_connection_feed(struct api_connection *c, struct bytes in);
+
+/* Feed nothing until, after more output, this is false again. */
+bool api_connection_full(const struct api_connection *c);
+
+/* The client has closed its side. False: close now. Else it may still wait for answers. */
+bool api_connection_feed_end(struct api_connection *c);
 
 /* Valid until the next call for this connection but api_connection_feed and api_reply. */
 struct bytes api_connection_output(struct api_connection *c);

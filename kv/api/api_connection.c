@@ -16,11 +16,13 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/api/api_gateway.h"
 #include "kv/api/api_internal.h"
 
 /* An output that brings away so much shows a client that reads a large answer. */
 #define PROGRESS_BYTES ((size_t) 32 * 1024)
 #define CHUNK_MIN ((size_t) 8 * 1024)
+#define JSON_CHUNK ((size_t) 64 * 1024) /* a fraction of a millisecond of work */
 
 static const char preface[] = "PRI * HTTP/2.0";
 
@@ -37,6 +39,7 @@ void api_connection_init(struct api *a, struct api_connection *c)
 void api_connection_release(struct api_connection *c)
 {
     grpc_free(c->grpc); /* ends its calls */
+    api_gateway_release(c);
     http1_release(&c->http1);
     c->api->bytes -= c->bytes;
     list_remove(&c->node);
@@ -50,7 +53,8 @@ void api_connection_release(struct api_connection *c)
 static void count(struct api_connection *c)
 {
     size_t bytes =
-        c->protocol == HTTP_2 ? grpc_memory(c->grpc) + c->requests : http1_memory(&c->http1);
+        c->requests + (c->protocol == HTTP_2 ? grpc_memory(c->grpc)
+                                             : http1_memory(&c->http1) + api_gateway_memory(c));
 
     c->api->bytes += bytes - c->bytes;
     c->bytes = bytes;
@@ -99,7 +103,8 @@ struct api_connection *api_greediest(const struct api *a)
 static bool has_room(const struct api_connection *c)
 {
     uint64_t max = c->api->options.bytes_max;
-    return grpc_queued(c->grpc) <= (max - u64_min(max, c->api->bytes)) / 4;
+    return c->protocol != HTTP_2 || /* one answer at a time */
+           grpc_queued(c->grpc) <= (max - u64_min(max, c->api->bytes)) / 4;
 }
 
 static int read_begin(struct api_call *call)
@@ -225,6 +230,18 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
     return err;
 }
 
+bool api_connection_full(const struct api_connection *c)
+{
+    return http1_full(&c->http1);
+}
+
+bool api_connection_feed_end(struct api_connection *c)
+{
+    http1_feed_end(&c->http1);
+    api_mark_dirty(c);
+    return c->protocol == HTTP_1 && !c->failed;
+}
+
 /* One event may fill the output buffers of all connections with streams at once. So they share a
  * small part of bytes_max, which also bounds the time that a turn spends on them. */
 static size_t chunk_size(const struct api_connection *c)
@@ -238,15 +255,18 @@ struct bytes api_connection_output(struct api_connection *c)
 {
     struct http1_request request;
     struct bytes out;
+    reads_resume(c);
     if (c->protocol == HTTP_2) {
-        reads_resume(c);
         grpc_set_chunk(c->grpc, chunk_size(c));
         out = grpc_output(c->grpc);
     } else {
-        while (http1_next(&c->http1, &request) == OK) {
-            api_http(c->api, &request, &c->http1);
+        if (http1_next(&c->http1, &request) == OK) {
+            if (!api_gateway_begin(c, &request)) {
+                api_http(c->api, &request, &c->http1);
+            }
             refresh(c);
         }
+        api_gateway_work(c, u64_min(chunk_size(c), JSON_CHUNK));
         out = http1_output(&c->http1);
     }
     count(c);
@@ -288,7 +308,9 @@ bool api_calls_open(const struct api *a)
 {
     LIST_FOR_EACH(&a->connections, node) {
         const struct api_connection *c = container_of(node, struct api_connection, node);
-        if (c->protocol == HTTP_2 && !grpc_finished(c->grpc) && grpc_busy(c->grpc)) {
+        if (c->protocol == HTTP_2
+                ? !grpc_finished(c->grpc) && grpc_busy(c->grpc)
+                : http1_busy(&c->http1) && (c->gateway == NULL || !c->gateway->lasting)) {
             return true;
         }
     }

@@ -36,6 +36,8 @@ struct client {
     uv_shutdown_t shutdown;
     size_t writing; /* bytes of the output that `write` has to bring away; 0: none under way */
     bool paused;    /* the last read has filled the buffer */
+    bool full;      /* reading has stopped until the API has room */
+    bool ended;     /* the client has closed its side */
     bool lingering; /* all is written; the client has yet to close */
     bool closing;
 };
@@ -64,12 +66,15 @@ static void client_finish(struct client *c)
         return;
     }
     c->lingering = true;
-    if (c->clients->listening || uv_shutdown(&c->shutdown, (uv_stream_t *) &c->tcp, NULL) != 0) {
+    if (c->clients->listening || c->ended ||
+        uv_shutdown(&c->shutdown, (uv_stream_t *) &c->tcp, NULL) != 0) {
         client_close(c);
     }
 }
 
 static void client_flush(struct client *c);
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf);
+static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf);
 
 static void on_written(uv_write_t *request, int status)
 {
@@ -101,6 +106,10 @@ static void client_flush(struct client *c)
         struct bytes out = api_connection_output(&c->api);
         uv_buf_t buf = uv_buf_init((char *) (uintptr_t) out.data, (unsigned) out.size);
         int n = 0;
+        if (c->full && !api_connection_full(&c->api)) {
+            c->full = false;
+            ERR_IGNORE(uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read)); /* it is open */
+        }
         if (out.size == 0) {
             if (api_connection_finished(&c->api)) {
                 client_finish(c);
@@ -163,10 +172,15 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
     api_clock(c->clients->server->api, server_now_us());
     if (n < 0) {
-        client_close(c);
+        c->ended = n == UV_EOF && !c->lingering && api_connection_feed_end(&c->api);
+        if (!c->ended) {
+            client_close(c);
+        }
         return;
     }
-    if (!c->lingering && api_connection_feed(&c->api, bytes_of(buf->base, (size_t) n)) != OK) {
+    int err = c->lingering ? OK : api_connection_feed(&c->api, bytes_of(buf->base, (size_t) n));
+    c->full = err == OK && api_connection_full(&c->api);
+    if (err != OK || c->full) {
         ERR_IGNORE(uv_read_stop(stream));
     }
     server_clients_bound(c->clients->server);

@@ -13,15 +13,26 @@
 
 #define HEAD_MAX 1000
 
-/* A request's answer is its own head. */
-static void answer_all(struct http1 *h, struct buf *seen)
+/* The answer to a request is its path and its body. */
+static void answer_all(struct http1 *h, struct buf *told, struct buf *seen)
 {
     struct http1_request r;
+    struct bytes piece;
     do {
         if (http1_next(h, &r) == OK) {
             ASSERT(r.size <= HEAD_MAX);
             ASSERT(r.method.size + r.path.size + r.query.size < r.size);
-            http1_answer(h, 200, "t", r.path);
+            ASSERT(buf_append(told, ">", 1) == OK);
+            ASSERT(buf_append_bytes(told, r.path) == OK);
+        }
+        int err = ERR_AGAIN;
+        while (told->size > 0 && (err = http1_body(h, &piece)) == OK) {
+            ASSERT(buf_append_bytes(told, piece) == OK);
+            http1_body_taken(h, piece.size);
+        }
+        if (err != ERR_AGAIN) {
+            http1_answer(h, err == ERR_CLOSED ? 200 : 400, "t", buf_bytes(told));
+            buf_clear(told);
         }
         struct bytes out = http1_output(h);
         ASSERT(buf_append_bytes(seen, out) == OK);
@@ -35,16 +46,22 @@ static void answer_all(struct http1 *h, struct buf *seen)
 static void read_all(const uint8_t *data, size_t size, size_t piece, struct buf *seen)
 {
     struct http1 h;
+    struct buf told;
+    buf_init(&told, SIZE_MAX);
     buf_init(seen, SIZE_MAX);
     http1_init(&h, HEAD_MAX);
     while (size > 0) {
         size_t n = size < piece ? size : piece;
         ASSERT(http1_feed(&h, bytes_of(data, n)) == OK);
-        answer_all(&h, seen);
+        answer_all(&h, &told, seen);
         data += n;
         size -= n;
     }
+    http1_feed_end(&h);
+    answer_all(&h, &told, seen);
+    ASSERT(http1_finished(&h));
     http1_release(&h);
+    buf_release(&told);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

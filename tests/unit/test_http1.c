@@ -15,10 +15,18 @@
 
 #define HEAD_MAX 200
 #define HOST "Host: x\r\n"
+#define POST "POST /a HTTP/1.1\r\n" HOST
+#define CHUNKED "Transfer-Encoding: chunked\r\n"
+#define CLOSE "Connection: close\r\n"
+#define ANSWER(headers) "HTTP/1.1 200 OK\r\nContent-Type: t\r\n" headers "\r\n"
+#define SIZED(size) "Content-Length: " #size "\r\n"
 
 struct fixture {
     struct http1 http;
     struct buf seen; /* what was sent */
+    struct buf told; /* the answer under way */
+    bool open;       /* there is one */
+    bool echo;
     struct guard guard;
 };
 
@@ -27,6 +35,7 @@ static int setup(void **state)
     struct fixture *f = xcalloc(1, sizeof *f);
     http1_init(&f->http, HEAD_MAX);
     buf_init(&f->seen, SIZE_MAX);
+    buf_init(&f->told, SIZE_MAX);
     guard_init(&f->guard, 4096);
     *state = f;
     return 0;
@@ -37,37 +46,61 @@ static int teardown(void **state)
     struct fixture *f = *state;
     http1_release(&f->http);
     buf_release(&f->seen);
+    buf_release(&f->told);
     guard_release(&f->guard);
     free(f);
     return 0;
 }
 
-/* As the pump does: answers and sends until there is nothing to do. The body tells the request. */
+/* Goes on with the current request or the next. The answer tells the request and its body; "!" is
+ * a body that broke off. The path /early is answered at once, the path /echo in pieces. */
+static void serve(struct fixture *f)
+{
+    struct http1_request r;
+    struct bytes piece;
+    int err;
+    if (http1_next(&f->http, &r) == OK) {
+        assert_false(f->open); /* one at a time */
+        buf_clear(&f->told);
+        assert_int_equal(buf_printf(&f->told, "%.*s|%.*s|", (int) r.method.size, r.method.data,
+                                    (int) r.path.size, r.path.data),
+                         OK);
+        assert_int_equal(buf_append_bytes(&f->told, r.query), OK);
+        f->open = !bytes_equal(r.path, bytes_str("/early"));
+        f->echo = bytes_equal(r.path, bytes_str("/echo"));
+        if (!f->open) {
+            http1_answer(&f->http, 200, "t", bytes_str(""));
+        } else if (f->echo) {
+            http1_answer_begin(&f->http, "t");
+        }
+    }
+    while (f->open && (err = http1_body(&f->http, &piece)) != ERR_AGAIN) {
+        f->open = err == OK;
+        if (err == OK) {
+            assert_int_equal(buf_append(&f->told, piece.data, 1), OK);
+            http1_body_taken(&f->http, 1);
+        } else if (f->echo) {
+            http1_answer_add(&f->http, bytes_str(""));
+            http1_answer_add(&f->http, buf_bytes(&f->told));
+            http1_answer_end(&f->http);
+        } else {
+            http1_answer(&f->http, 200, "t",
+                         err == ERR_CLOSED ? buf_bytes(&f->told) : bytes_str("!"));
+        }
+    }
+}
+
+/* As the pump does: answers and sends until there is nothing to do. */
 static void settle(struct fixture *f)
 {
-    for (;;) {
-        struct http1_request r;
-        while (http1_next(&f->http, &r) == OK) {
-            struct buf body;
-            buf_init(&body, 1000);
-            assert_int_equal(http1_next(&f->http, &r), ERR_AGAIN); /* one at a time */
-            assert_int_equal(buf_append_bytes(&body, r.method), OK);
-            assert_int_equal(buf_append(&body, "|", 1), OK);
-            assert_int_equal(buf_append_bytes(&body, r.path), OK);
-            assert_int_equal(buf_append(&body, "|", 1), OK);
-            assert_int_equal(buf_append_bytes(&body, r.query), OK);
-            http1_answer(&f->http, 200, "t", buf_bytes(&body));
-            buf_release(&body);
-        }
-        if (http1_output(&f->http).size == 0) {
-            return;
-        }
+    for (serve(f); http1_output(&f->http).size > 0; serve(f)) {
         assert_int_equal(buf_append_bytes(&f->seen, http1_output(&f->http)), OK);
         http1_sent(&f->http);
     }
 }
 
-/* Sends `text` in pieces and compares everything that comes back. */
+/* Sends `text` in pieces and compares everything that comes back. At "$" the client closes, at "#"
+ * the server stops. */
 static void expect(struct fixture *f, const char *text, size_t piece, const char *answers,
                    bool finished)
 {
@@ -75,8 +108,13 @@ static void expect(struct fixture *f, const char *text, size_t piece, const char
     http1_release(&f->http);
     http1_init(&f->http, HEAD_MAX);
     buf_clear(&f->seen);
+    f->open = false;
     while (in.size > 0) {
-        size_t n = in.size < piece ? in.size : piece;
+        size_t n = u64_min(piece, strcspn((const char *) in.data, "$#"));
+        if (n == 0) {
+            (in.data[0] == '$' ? http1_feed_end : http1_end)(&f->http);
+            in = bytes_after(in, 1);
+        }
         /* http1 copies what it gets; that copy is what test_http1_reads_no_byte_too_far is about.
          */
         assert_int_equal(http1_feed(&f->http, bytes_of(in.data, n)), OK);
@@ -119,9 +157,58 @@ TEST(test_http1_the_connection_ends_when_no_request_can_follow)
                                  "Connection: close\r\n\r\nGET|/a|";
     expect(f, "GET /a HTTP/1.0\r\n\r\n", SIZE_MAX, answer, true);
     expect(f, "GET /a HTTP/1.0\r\n" HOST "Connection: keep-alive\r\n\r\n", SIZE_MAX, answer, true);
-    expect(f, "GET /a HTTP/1.1\r\n" HOST "Content-Length: 3\r\n\r\nGET", SIZE_MAX, answer, true);
-    expect(f, "GET /a HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n0\r\n", SIZE_MAX,
-           answer, true);
+    expect(f, "GET /a HTT#P/1.1\r\n" HOST "\r\n", SIZE_MAX, answer, true);
+    expect(f, "GET /a HTTP/1.1\r\n" HOST "\r\n#", SIZE_MAX, ANSWER(SIZED(7)) "GET|/a|", true);
+    expect(f, "GET /a HTTP/1.1\r\n" HOST "\r\nGE$", SIZE_MAX, ANSWER(SIZED(7)) "GET|/a|", true);
+    expect(f, POST SIZED(2) "\r\nx#y" POST "\r\n", 1, ANSWER(SIZED(10) CLOSE) "POST|/a|xy", true);
+    expect(f, "POST /early HTTP/1.0\r\n" SIZED(2) "\r\nx", 1, ANSWER(SIZED(0) CLOSE), false);
+    expect(f, "POST /early HTTP/1.0\r\n" SIZED(2) "\r\nxy", 1, ANSWER(SIZED(0) CLOSE), true);
+    expect(f, "POST /early HTTP/1.1\r\n" HOST CHUNKED "\r\n#", 1, ANSWER(SIZED(0)), true);
+}
+
+TEST(test_http1_bodies_come_and_go_in_any_pieces)
+{
+    static const char requests[] =
+        POST SIZED(3) "Expect: 100-Continue\r\n\r\nGET" POST CHUNKED
+                      "\r\n1\r\na\r\n00A ;x=y\r\n0\r\n\r\n56789\r\n0\r\nA: b\r\n\r\n"
+                      "POST /early HTTP/1.1\r\n" HOST CHUNKED "\r\n5\r\nGET /\r\n0\r\n\r\n"
+                      "POST /echo HTTP/1.1\r\n" HOST SIZED(
+                          1) "\r\nx"
+                             "POST /echo HTTP/1.0\r\nExpect: 100-continue\r\n" SIZED(1) "\r\ny";
+    static const char answers[] = "HTTP/1.1 100 Continue\r\n\r\n" ANSWER(
+        SIZED(11)) "POST|/a|GET" ANSWER(SIZED(19)) "POST|/a|a0\r\n\r\n56789" ANSWER(SIZED(0))
+        ANSWER(CHUNKED) "c\r\nPOST|/echo|x\r\n0\r\n\r\n" ANSWER(CLOSE) "POST|/echo|y";
+    for (size_t piece = 1; piece < sizeof requests; piece++) {
+        expect(*state, requests, piece, answers, true);
+    }
+}
+
+TEST(test_http1_a_broken_body_ends_the_connection)
+{
+    static const char *const bad[] = {
+        "1\nx",
+        "x\r\n",
+        "\r\n",
+        "-1\r\n",
+        "0x1\r\n",
+        "1 \r\n",
+        " 1\r\n",
+        "1;\n",
+        "1\r\nxy\r\n",
+        "1\r\nx\n",
+        "10000000000000001\r\n",
+        "0\r\nA: b\n\n",
+        "1\r\nx\r\n$",
+    };
+    char text[2 * HEAD_MAX];
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
+        (void) snprintf(text, sizeof text, POST CHUNKED "\r\n%s", bad[i]);
+        expect(*state, text, SIZE_MAX, ANSWER(SIZED(1) CLOSE) "!", true);
+        expect(*state, text, 1, ANSWER(SIZED(1) CLOSE) "!", true);
+    }
+    (void) snprintf(text, sizeof text, POST CHUNKED "\r\n1;%0*d", HEAD_MAX, 0);
+    expect(*state, text, 1, ANSWER(SIZED(1) CLOSE) "!", true);
+    expect(*state, POST SIZED(2) "\r\nx$", 1, ANSWER(SIZED(1) CLOSE) "!", true);
 }
 
 TEST(test_http1_what_is_no_request_is_refused_at_once)
@@ -150,6 +237,17 @@ TEST(test_http1_what_is_no_request_is_refused_at_once)
         "GET /a\r\n" HOST "\r\n",
         " GET /a HTTP/1.1\r\n" HOST "\r\n",
         "G(T /a HTTP/1.1\r\n" HOST "\r\n",
+        /* A proxy might see the body end elsewhere. */
+        POST SIZED(1) SIZED(1) "\r\n",
+        POST SIZED(1) CHUNKED "\r\n",
+        POST CHUNKED CHUNKED "\r\n",
+        POST "Transfer-Encoding: gzip, chunked\r\n\r\n",
+        POST "Transfer-Encoding: identity\r\n\r\n",
+        "POST /a HTTP/1.0\r\n" CHUNKED "\r\n",
+        POST SIZED(+1) "\r\n",
+        POST SIZED(1a) "\r\n",
+        POST SIZED() "\r\n",
+        POST SIZED(18446744073709551617) "\r\n",
     };
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
         expect(f, bad[i], SIZE_MAX, answer, true);
@@ -186,11 +284,12 @@ TEST(test_http1_requests_wait_until_the_answer_is_sent)
     assert_int_equal(http1_feed(&f->http, in), OK);
     assert_int_equal(http1_next(&f->http, &r), OK);
     http1_answer(&f->http, 200, "t", bytes_str("1"));
-    while (http1_feed(&f->http, in) == OK) {
+    while (!http1_full(&f->http)) {
+        assert_int_equal(http1_feed(&f->http, in), OK);
         assert_int_equal(http1_next(&f->http, &r), ERR_AGAIN);
         fed += in.size;
     }
-    assert_in_range(fed, 256 * 1024, 300 * 1024);
+    assert_in_range(fed, 64 * 1024, 65 * 1024);
     http1_sent(&f->http);
     assert_int_equal(http1_next(&f->http, &r), OK);
 }
