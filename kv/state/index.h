@@ -3,7 +3,7 @@
  * revision, version and lease, and the revisions before it that were not compacted yet.
  *
  * It knows no values and no rows. A B+ tree with wide nodes: a slot of a node holds four bytes of
- * its key, so that a search reads a key only where those are equal. Per key it takes 40 bytes for
+ * its key, so that a search reads a key only where those are equal. Per key it takes 44 bytes for
  * the entry and about 18 in the tree, beside the key itself; older revisions take 16 bytes each.
  *
  * Everything borrowed from the index is valid until its next change, but the bytes of a key stay
@@ -51,6 +51,7 @@ struct index_state {
     int64_t create;
     int64_t version; /* 0: a tombstone */
     int64_t lease;
+    uint32_t weight; /* see index_weigh */
 };
 
 /* Which keys: etcd's rule for key and range_end. */
@@ -87,6 +88,10 @@ bool index_delete(struct index *x, struct bytes key, struct revision mod,
 void index_restore(struct index *x, struct bytes key, const struct index_state *state,
                    struct index_old *ret_old);
 
+/* Notes a number below 2^31 with the newest revision of a key; a sweep gives it back. `own_key` is
+ * the index's copy, as in an item. */
+void index_weigh(struct bytes own_key, uint32_t weight);
+
 /* The keys of the range that are live at `at`. Logarithmic for INDEX_LATEST, else linear. */
 uint64_t index_count(const struct index *x, const struct index_range *range, int64_t at);
 
@@ -111,7 +116,7 @@ void index_seek_skip(const struct index *x, const struct index_range *range, uin
 bool index_next(struct index_cursor *c, struct index_item *ret_item);
 
 /* Receives a revision that a sweep removed. For one key they come oldest first. */
-typedef void index_swept_fn(void *ctx, struct revision revision);
+typedef void index_swept_fn(void *ctx, struct revision revision, uint32_t weight);
 
 /*
  * One step of a compaction at revision `at`: looks at up to `keys` keys behind the cursor, forgets

@@ -22,7 +22,8 @@ enum {
 struct index_past_rev {
     int64_t main;
     uint32_t sub;
-    uint32_t tombstone; /* 0 or 1 */
+    uint32_t tombstone : 1;
+    uint32_t weight : 31;
 };
 
 /* What most keys do not have: a lease, and revisions older than the newest, oldest first. */
@@ -40,9 +41,12 @@ struct index_key {
     int64_t version; /* 0: tombstone */
     struct index_past *past;
     uint32_t sub;
+    uint32_t weight;
     uint32_t size;
     uint8_t key[];
 };
+
+enum { INDEX_KEY_HEAD = offsetof(struct index_key, key) }; /* sizeof would count padding */
 
 /* A key that divides two children; the tree's own, it need not be in any leaf. */
 struct index_sep {

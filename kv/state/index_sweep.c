@@ -16,10 +16,10 @@ struct sweep {
     void *ctx;
 };
 
-static void swept(const struct sweep *s, int64_t main, uint32_t sub)
+static void swept(const struct sweep *s, int64_t main, uint32_t sub, uint32_t weight)
 {
     struct revision r = {main, (int64_t) sub};
-    s->fn(s->ctx, r);
+    s->fn(s->ctx, r, weight);
 }
 
 /* Drops the first revisions of a key's past. */
@@ -52,10 +52,10 @@ static bool key_compact(const struct sweep *s, struct index_key *k)
         drop--; /* what a read at `at` sees */
     }
     for (uint32_t i = 0; i < drop; i++) {
-        swept(s, k->past->revs[i].main, k->past->revs[i].sub);
+        swept(s, k->past->revs[i].main, k->past->revs[i].sub, k->past->revs[i].weight);
     }
     if (k->main < s->at && k->version == 0) {
-        swept(s, k->main, k->sub);
+        swept(s, k->main, k->sub, k->weight);
         return false;
     }
     if (drop > 0) {

@@ -320,11 +320,12 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     if (err != OK) {
         return err;
     }
-    struct index_state state = {revision, record.create, record.version, record.lease};
+    struct index_state state = {revision, record.create, record.version, record.lease,
+                                (uint32_t) (key.size + row.size)};
     index_restore(m->index, record.key, &state, &old);
     mvcc_history_add(m, revision);
     m->rows_count++;
-    m->rows_bytes += key.size + row.size;
+    m->rows_bytes += state.weight;
     return record_follows(m, revision, &record, &old) ? OK : ERR_CORRUPT;
 }
 

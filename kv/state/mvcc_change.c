@@ -11,7 +11,7 @@
 #include "proto/rpc.pb-c.h"
 
 /* One change of a key, which the index has already: writes its row in the history, at the next
- * revision, and adds it to the hash. */
+ * revision, and adds it to the hash. The key of the record is the index's copy. */
 static void add_event(struct run *run, const struct row_record *record)
 {
     struct mvcc *m = run->state->mvcc;
@@ -19,6 +19,7 @@ static void add_event(struct run *run, const struct row_record *record)
     struct blob *row = row_record_new(run->next, record, &crc);
     m->rows_count++;
     m->rows_bytes += ROW_RECORD_KEY_SIZE + row->size;
+    index_weigh(record->key, (uint32_t) (ROW_RECORD_KEY_SIZE + row->size));
     /* The checksum covers revision, key, value and all numbers of the row. */
     state_mix(run->state, (uint64_t) run->next.main);
     state_mix(run->state, (uint64_t) run->next.sub << 32 ^ crc);
@@ -75,6 +76,7 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
         lease_detach(run->state->leases, old.lease, new.key);
         lease_attach(run->state->leases, new.lease, new.key);
     }
+    record.key = new.key;
     record.create = new.create;
     record.version = new.version;
     add_event(run, &record);

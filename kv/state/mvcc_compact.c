@@ -68,7 +68,7 @@ static void garbage_reserve(struct mvcc *m)
     ARRAY_GROW(m->garbage, m->garbage_head + m->garbage_count, m->garbage_capacity);
 }
 
-static void on_swept(void *ctx, struct revision revision)
+static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes)
 {
     struct mvcc *m = ctx;
     garbage_reserve(m);
@@ -76,9 +76,8 @@ static void on_swept(void *ctx, struct revision revision)
     row->revision = revision;
     row->ticket = m->ticket;
     records_drop(&m->records, revision);
-    /* The size of a row that is on disk only is not known: the average goes. */
     ASSERT(m->rows_count > 0);
-    m->rows_bytes -= m->rows_bytes / m->rows_count;
+    m->rows_bytes -= row_bytes;
     m->rows_count--;
 }
 

@@ -60,8 +60,10 @@ int64_t state_compact_revision(const struct state *s); /* -1 when never compacte
 uint64_t state_hash(const struct state *s);            /* over all changes applied so far */
 uint64_t state_keys(const struct state *s);            /* live keys */
 size_t state_unwritten(const struct state *s);         /* bytes of rows applied and not durable */
-uint64_t state_size_in_use(
-    const struct state *s); /* bytes of rows that are not garbage, estimated */
+
+/* Bytes of the rows of all keys and their history. Equal on all nodes that have applied the same,
+ * once they have swept the last compaction. */
+uint64_t state_size_in_use(const struct state *s);
 
 /*
  * Result of a request; heap object, freed by state_result_free. err is the request's own outcome

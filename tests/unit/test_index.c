@@ -258,8 +258,9 @@ static void step_get(struct model *m)
 
 /* Marks a swept revision in the model: it must exist, be named once, and be the oldest of its
  * key. */
-static void on_swept(void *ctx, struct revision revision)
+static void on_swept(void *ctx, struct revision revision, uint32_t weight)
 {
+    (void) weight;
     struct model *m = ctx;
     for (uint32_t i = 0; i < m->count; i++) {
         bool older = false;
@@ -340,8 +341,9 @@ TEST(test_index_random_operations_match_model)
     }
 }
 
-static void ignore_swept(void *ctx, struct revision revision)
+static void ignore_swept(void *ctx, struct revision revision, uint32_t weight)
 {
+    (void) weight;
     (void) ctx;
     (void) revision;
 }

@@ -53,6 +53,22 @@ TEST(test_compact_revision_rules)
     assert_ok(read_at(6));
 }
 
+TEST(test_compact_leaves_the_size_that_a_restart_counts)
+{
+    put("large", "a value that is longer than all other rows together, and is replaced");
+    put("gone", "1");
+    put("kept", "1");
+    settle();
+    restart(); /* so that some sizes come from the disk */
+    put("large", "1");
+    del("gone", "");
+    assert_ok(compact(put("kept", "22")));
+    settle();
+    uint64_t size = state_size_in_use(test.s);
+    restart();
+    assert_int_equal(state_size_in_use(test.s), size);
+}
+
 TEST(test_compact_is_finished_when_deletes_are_durable)
 {
     for (int i = 0; i < 5; i++) {
