@@ -75,6 +75,7 @@ static const struct {
     {ERR_LIMIT, {GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}},
     {ERR_BUSY, {GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}},
     {ERR_CORRUPT, {GRPC_DATA_LOSS, "etcdserver: corrupt cluster"}},
+    {ERR_ALARM_CORRUPT, {GRPC_DATA_LOSS, "etcdserver: corrupt cluster"}},
     {ERR_DIVERGED, {GRPC_DATA_LOSS, "etcdserver: corrupt cluster"}},
 };
 

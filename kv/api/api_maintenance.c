@@ -9,10 +9,27 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
+/* As etcd prints it: what is zero is left out. */
+static char *alarm_text(struct api *a, const struct alarm *alarm)
+{
+    char text[64] = "";
+    size_t used = 0;
+    if (alarm->member != 0) { /* all of it fits */
+        used = (size_t) snprintf(text, sizeof text, "memberID:%" PRIu64 " ", alarm->member);
+    }
+    const ProtobufCEnumValue *type =
+        protobuf_c_enum_descriptor_get_value(&api__alarm_type__descriptor, alarm->type);
+    if (type != NULL) {
+        (void) snprintf(text + used, sizeof text - used, "alarm:%s", type->name);
+    } else {
+        (void) snprintf(text + used, sizeof text - used, "alarm:%" PRId32, alarm->type);
+    }
+    return (char *) (uintptr_t) arena_strdup(&a->arena, text);
+}
+
 static int maintenance_status(struct api_call *call, const struct ProtobufCMessage *request)
 {
     char catching_up[96];
-    char *errors[2];
     struct api *a = call->api;
     struct replica_status status;
     const struct consensus_status *c = &status.consensus;
@@ -32,6 +49,8 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     response.raftterm = c->epoch;
     response.raftappliedindex = status.applied;
     response.islearner = a->learner;
+    response.dbsizequota = status.space.quota == 0 ? -1 : (int64_t) status.space.quota;
+    char **errors = arena_alloc(&a->arena, (2 + status.alarms_count) * sizeof *errors);
     response.errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response.n_errors++] = "etcdserver: no leader";
@@ -44,6 +63,9 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     } else if (status.stateless) {
         errors[response.n_errors++] = "state lost: waiting for a peer that has one";
     }
+    for (uint32_t i = 0; i < status.alarms_count; i++) {
+        errors[response.n_errors++] = alarm_text(a, &status.alarms[i]);
+    }
     response.storageversion = SYNOD_API_VERSION;
     response.synod_engine = PB_TEXT(engine_name(engine_by_id(c->engine)));
     response.synod_role = PB_TEXT(consensus_role_name(c->role));
@@ -52,25 +74,7 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     response.synod_durable_index = status.durable_applied;
     response.synod_incarnation = status.incarnation;
     response.synod_configuration = c->configuration;
-    api_answer(call, &header, &response.base);
-    return OK;
-}
-
-/* etcd raises an alarm when its quota is used up or its data is corrupt. Here is no quota yet, and
- * a corrupt node stops: the list is empty. */
-static int maintenance_alarm(struct api_call *call, const struct ProtobufCMessage *request)
-{
-    struct api *a = call->api;
-    struct replica_status status;
-    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
-    Api__AlarmResponse response = API__ALARM_RESPONSE__INIT;
-    if (((const Api__AlarmRequest *) request)->action != API__ALARM_REQUEST__ALARM_ACTION__GET) {
-        api_finish(call, GRPC_UNIMPLEMENTED, "synod: this version has no alarms to set or clear");
-        return OK;
-    }
-    api_status(a, &status);
-    header.revision = status.revision;
-    response.header = &header;
+    response.synod_disk_percent = status.space.disk_percent;
     api_answer(call, &header, &response.base);
     return OK;
 }
@@ -127,8 +131,7 @@ static int maintenance_move_leader(struct api_call *call, const struct ProtobufC
 
 const struct api_method api_maintenance_methods[] = {
     {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0, NULL},
-    {"/etcdserverpb.Maintenance/Alarm", maintenance_alarm, &api__alarm_request__descriptor, 0,
-     NULL},
+    {"/etcdserverpb.Maintenance/Alarm", api_execute, NULL, TAG_ALARM, NULL},
     {"/etcdserverpb.Maintenance/Defragment", maintenance_defragment, NULL, 0, &lasting},
     {"/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader,
      &api__move_leader_request__descriptor, 0, NULL},

@@ -254,6 +254,7 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->watch.stream_bytes_max = c->limits.watch_buffer_bytes;
     r->watch.bytes_max = c->limits.clients_bytes_max / 4;
     r->watch.fragment_bytes = c->limits.request_bytes_max + 511 * CONFIG_KIB; /* as in etcd */
+    r->space.quota_bytes = c->limits.quota_bytes;
     r->leases_max = (uint32_t) c->limits.leases_max;
     o->api.renewals_max = (r->calls_max + 1) / 2;
     o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;
@@ -288,6 +289,7 @@ static void map_places(const struct config *c, const struct cli_args *args,
     o->state_store = c->storage.state;
     o->log_write_buffer = c->storage.log_write_buffer_bytes;
     o->state_write_buffer = c->storage.state_write_buffer_bytes;
+    o->reserve = c->storage.reserve;
     o->state_cache = c->storage.state_cache_bytes;
     o->listen_peer = text_or(args, SERVE_LISTEN_PEER, c->node.listen_peer);
     o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);

@@ -136,6 +136,8 @@
       16 * CONFIG_MIB, "a node that is far behind takes a peer's state at this rate")              \
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, 65536,                                    \
       "entries between the last one applied and the last one known")                               \
+    N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 8 * CONFIG_GIB,               \
+      "keys, values and their history; above it the cluster refuses puts; 0: no quota")            \
     N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,        \
       "log kept for nodes that were away; LevelDB needs as much again, and at least 64MiB")        \
     N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, 1000000,                              \
@@ -144,6 +146,7 @@
 #define CONFIG_STORAGE_KEYS(N, B, T)                                                               \
     T(storage, log, "leveldb", "where the log is kept: leveldb or memory")                         \
     T(storage, state, "leveldb", "where keys and values are kept: leveldb or memory")              \
+    B(storage, reserve, true, "refuse puts while the disk still has room to delete and compact")   \
     N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 64 * CONFIG_MIB,  \
       "LevelDB write buffer of the log; a small limits.log_keep_bytes lowers it")                  \
     N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB,                 \

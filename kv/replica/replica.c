@@ -483,6 +483,7 @@ static int settle(struct replica *r)
         progress |= replica_install_run(r);
         progress |= replica_changes_run(r); /* before writes fill the window again */
         replica_leases_run(r);
+        replica_space_run(r);
         progress |= replica_writes_send(r);
         progress |= replica_reads_start(r);
         if (consensus_has_ready(r->consensus)) {
@@ -606,6 +607,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .keys = state_keys(r->state),
         .leases = leases_count(r->state),
         .size_in_use = state_size_in_use(r->state),
+        .space = replica_space_status(r),
         .incarnation = r->options.incarnation,
         .calls = (uint32_t) map_size(&r->calls),
         .caught_up = r->caught_up,
@@ -627,6 +629,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .snapshot_bytes = r->install.bytes,
         .snapshots = r->install.count,
     };
+    ret_status->alarms_count = alarms_list(r->state, &ret_status->alarms);
     struct consensus_status *c = &ret_status->consensus;
     consensus_status(r->consensus, c);
     if (c->role == ROLE_OBSERVER) { /* its engine hears nobody */

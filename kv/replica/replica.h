@@ -34,11 +34,20 @@
 #include "kv/disk/logstore.h"
 #include "kv/replica/snapshot_job.h"
 #include "kv/replica/stages.h"
+#include "kv/state/alarm.h"
 #include "kv/state/state.h"
 #include "kv/watch/watch.h"
 #include "proto/wire_peer.h"
 
 struct replica;
+
+/* See docs/space.md. */
+struct space_options {
+    uint64_t quota_bytes;  /* for state_size_in_use; 0: none */
+    uint64_t log_bytes;    /* the most that the log takes on disk; 0: the disk needs no reserve */
+    uint64_t buffer_bytes; /* the write buffer of the state store */
+    uint64_t copy_bytes;   /* the most that it copies at once to tidy up */
+};
 
 struct replica_options {
     const struct engine_ops *engine; /* that the cluster was founded with */
@@ -70,6 +79,7 @@ struct replica_options {
     uint32_t flush_operations; /* or at so many operations */
     size_t flush_bytes;        /* or bytes */
     uint32_t leases_max;       /* a grant through this node fails beyond: ERR_LIMIT */
+    struct space_options space;
     struct state_options state;
     struct watch_options watch;
 };
@@ -137,6 +147,7 @@ void replica_configured(struct replica *r);
  * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max),
  * ERR_NOT_BEGUN (the founding members have not all met),
  * ERR_CONTESTED (another member has another state, and no majority has decided: replica_gossip.c),
+ * ERR_NO_SPACE_QUOTA (a write without a session that NOSPACE refuses),
  * ERR_EXISTS (the call's name is in use), ERR_INVALID (not a client's session, or sequence 0).
  */
 struct replica_write_args {
@@ -217,6 +228,16 @@ void replica_state_flushed(struct replica *r, struct state_flush *flush, int err
 /* rows are borrowed. Errors: ERR_CORRUPT (fatal: a row that must be there is not). */
 MUST_USE int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *const *rows,
                                   uint32_t count);
+
+/* Bytes on the disk. The pump measures them about once a second. */
+struct disk_measure {
+    uint64_t free;
+    uint64_t log; /* of its store, as the next one */
+    uint64_t state;
+    uint64_t flushed; /* replica_flushed_bytes before the pump began to measure */
+};
+uint64_t replica_flushed_bytes(const struct replica *r);
+void replica_disk_measured(struct replica *r, const struct disk_measure *disk);
 
 /* The job is done, and its error is not fatal. Takes it back. */
 void replica_snapshot_done(struct replica *r, struct snapshot_job *job);
@@ -314,6 +335,17 @@ struct replica_peer_status {
     uint64_t differs;  /* lowest index at which it had another one; 0 none */
 };
 
+enum { SPACE_WARNING_PERCENT = 80 };
+
+/* A voter raises NOSPACE when one of the percentages reaches 100. */
+struct space_status {
+    uint64_t quota;         /* bytes; 0: none */
+    uint64_t quota_percent; /* size_in_use, of that */
+    uint64_t disk_free;     /* bytes; this and the next two are 0 if the disk is not watched */
+    uint64_t disk_reserve;  /* so many of them the node needs to go on without puts */
+    uint64_t disk_percent;  /* the node's files and the reserve, of its files and what is free */
+};
+
 struct replica_status {
     struct consensus_status consensus;
     bool begun;          /* else this node takes no part yet */
@@ -328,6 +360,9 @@ struct replica_status {
     uint64_t leases;
     uint64_t size_in_use;
     bool defragmenting;
+    struct space_status space;
+    const struct alarm *alarms; /* as applied here; valid until the next input */
+    uint32_t alarms_count;
     uint64_t incarnation;
     uint32_t calls;
     bool

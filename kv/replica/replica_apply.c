@@ -465,6 +465,7 @@ void replica_flush(struct replica *r)
         return;
     }
     r->flush_at_us = UINT64_MAX;
+    r->space.flushing_bytes = state_pending(r->state).bytes;
     r->out_flush = state_flush_begin(r->state);
     if (r->out_flush != NULL) {
         r->flushing = true;
@@ -484,6 +485,7 @@ void replica_state_flushed(struct replica *r, struct state_flush *flush, int err
         return;
     }
     r->durable = index;
+    r->space.flushed_bytes += r->space.flushing_bytes;
     r->dirty = true;
 }
 

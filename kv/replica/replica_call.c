@@ -117,6 +117,7 @@ struct replica_reply *replica_reply(struct replica *r, struct call *call, int er
     if (call->own) {
         state_result_free(result);
         replica_lease_done(r, call, err);
+        r->space.call = r->space.call == call ? NULL : r->space.call;
         call_close(r, call);
         return NULL;
     }

@@ -8,6 +8,7 @@
  *     replica_read.c    read rounds and the evaluation of reads
  *     replica_change.c  calls that change the configuration
  *     replica_lease.c   keep-alives collected, expiries proposed
+ *     replica_space.c   the quota and the end of the disk: this node's alarm
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_roster.c  the members and peers: who is ready, who has left
@@ -240,6 +241,18 @@ struct lessor {
     uint32_t leader;                /* and who led then */
 };
 
+/* See replica_space.c. */
+struct space {
+    struct disk_measure disk; /* the last one, */
+    bool measured;            /* if there is any */
+    uint64_t flushed_bytes;   /* by the flushes that are done, in this life */
+    uint64_t flushing_bytes;  /* of the last one begun */
+    struct call *call;        /* the command under way; NULL none */
+    uint64_t dropped_us;      /* when this node last dropped the alarm of another */
+    int64_t defragmented;     /* the compact revision when it last asked for that, */
+    uint64_t defragmented_us; /* and the time */
+};
+
 /* A read point that this node gets for an observer. */
 struct peer_read {
     uint64_t ctx; /* ours, towards the engine */
@@ -358,6 +371,7 @@ struct replica {
     struct value *change;      /* what any node has asked for, until the engine has room for it */
 
     struct lessor lessor;
+    struct space space;
 
     /* Applying. */
     struct entry_list loaded; /* entries brought from the store, next one at loaded_at */
@@ -467,7 +481,7 @@ void replica_hold_release(struct replica *r); /* after `stored` moved */
 /* replica_call.c */
 MUST_USE int replica_call_admit(struct replica *r, uint64_t id, size_t bytes);
 struct call *replica_call_open(struct replica *r, uint64_t id, uint64_t deadline_us);
-/* For a command of this node itself. It ends in replica_lease_done. */
+/* For a command of this node itself. Its owner learns of its end in replica_reply. */
 struct call *replica_call_own(struct replica *r, uint64_t deadline_us);
 void replica_call_expire(struct replica *r, struct call *call);
 /* Answers and forgets the call; the result is handed over. The reply is valid until the next;
@@ -534,6 +548,14 @@ void replica_lease_done(struct replica *r, struct call *call, int err); /* an ow
 void replica_leases_tick(struct replica *r);
 uint64_t replica_leases_deadline(const struct replica *r);
 void replica_leases_run(struct replica *r);
+/* For commands that any node may propose, and one should. */
+bool replica_may_propose(const struct replica *r);      /* it votes, stays, and would be heard */
+uint64_t replica_deference_us(const struct replica *r); /* how long it leaves one to others */
+
+/* replica_space.c */
+void replica_space_run(struct replica *r);
+bool replica_space_refuses(const struct replica *r, const struct replica_write_args *args);
+struct space_status replica_space_status(const struct replica *r);
 
 /* replica_admit.c */
 enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,

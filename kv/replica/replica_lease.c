@@ -106,8 +106,13 @@ static bool connected(const struct replica *r)
     return quorum_reached(&r->roster.voters, votes);
 }
 
-/* How long this node leaves an expiry to others: to the leader, then to voters with lower ids. */
-static uint64_t deference_us(const struct replica *r)
+bool replica_may_propose(const struct replica *r)
+{
+    return !r->stopping && r->role != ROLE_OBSERVER && connected(r);
+}
+
+/* To the leader, then to voters with lower ids. */
+uint64_t replica_deference_us(const struct replica *r)
 {
     uint32_t before = 0;
     for (uint32_t i = 0; i < r->peers_count; i++) {
@@ -123,11 +128,11 @@ static uint64_t expire_at_us(const struct replica *r)
 {
     const struct lessor *l = &r->lessor;
     uint64_t due_us = leases_due_us(r->state);
-    if (due_us == UINT64_MAX || l->expiry != NULL || l->grace_us > 0 || r->stopping ||
-        r->role == ROLE_OBSERVER || r->leader != l->leader || !connected(r)) {
+    if (due_us == UINT64_MAX || l->expiry != NULL || l->grace_us > 0 || r->leader != l->leader ||
+        !replica_may_propose(r)) {
         return UINT64_MAX;
     }
-    return u64_max(due_us + deference_us(r), l->expire_at_us);
+    return u64_max(due_us + replica_deference_us(r), l->expire_at_us);
 }
 
 /* After an outage, the renewals that it held up go first. Only time without an outage uses up the
@@ -166,7 +171,7 @@ void replica_leases_run(struct replica *r)
     struct lessor *l = &r->lessor;
     if (l->expiries != leases_expiries(r->state)) { /* another node is at work */
         l->expiries = leases_expiries(r->state);
-        l->expire_at_us = u64_max(l->expire_at_us, r->now_us + deference_us(r));
+        l->expire_at_us = u64_max(l->expire_at_us, r->now_us + replica_deference_us(r));
     }
     bool expire = expire_at_us(r) <= r->now_us;
     if (l->collected_count > 0 && (expire || r->stopping || l->renew_at_us <= r->now_us)) {

@@ -586,7 +586,15 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     }
     struct replica_write_args logged = *args;
     struct blob *grant = NULL;
-    if (args->tag == TAG_LEASE_GRANT) {
+    if (replica_space_refuses(r, args)) {
+        if (args->session == 0) {
+            return ERR_NO_SPACE_QUOTA;
+        }
+        /* Another try of this command may be applied, or still be on its way. Only the log can
+         * tell, so the name goes there without the bytes. What comes first counts (K2, K3). */
+        logged.tag = TAG_REFUSED;
+        logged.request = bytes_of("", 0);
+    } else if (args->tag == TAG_LEASE_GRANT) {
         grant = replica_grant_new(r, args->request);
         logged.request = blob_bytes(grant);
     }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -158,6 +159,14 @@ bool node_dir_has(const char *dir, const char *name)
 {
     struct stat st;
     return lstat(node_dir_path(dir, name).text, &st) == 0;
+}
+
+uint64_t node_dir_free(const char *dir)
+{
+    const uint64_t most = UINT64_C(1) << 50;
+    struct statvfs fs;
+    bool known = statvfs(dir, &fs) == 0 && fs.f_blocks > 0; /* ramfs, for one, has no size */
+    return known ? u64_min((uint64_t) fs.f_bavail * fs.f_frsize, most) : most;
 }
 
 int node_dir_sync(const char *dir, struct buf *error)

@@ -54,6 +54,9 @@ bool node_dir_has(const char *dir, const char *name);
 /* How many names in the directory begin with the prefix. Hidden ones do not count. */
 uint32_t node_dir_count(const char *dir, const char *prefix);
 
+/* Bytes that this user may still write on its file system; 2^50 at most, and if that is unknown. */
+uint64_t node_dir_free(const char *dir);
+
 /* Makes the names in the directory durable. */
 MUST_USE int node_dir_sync(const char *dir, struct buf *error);
 

@@ -266,6 +266,7 @@ static void follow_status(struct server *s)
     log_snapshot_in(s, &status);
     server_peer_await(s, &status);
     log_states(s, &status);
+    server_alarm_note(s, &status);
     log_configuration(s, &status.consensus);
     log_leader(s, &status.consensus);
     if (status.begun) {

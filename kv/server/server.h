@@ -33,6 +33,7 @@ struct server_options {
     size_t log_write_buffer;
     size_t state_write_buffer;
     size_t state_cache;
+    bool reserve; /* storage.reserve */
 
     const char *listen_peer; /* HOST:PORT; "": the member's own address */
     const char *listen_client;

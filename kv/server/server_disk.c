@@ -51,7 +51,8 @@ struct disk_job {
     struct blob **rows;
     struct snapshot_job *snapshot; /* SNAPSHOT */
     struct buf error;
-    uint64_t size; /* SIZE, CARD */
+    struct disk_measure disk; /* SIZE */
+    uint64_t size;            /* CARD; SNAPSHOT: of the state database after a defragmentation */
     uint8_t *card;
 };
 
@@ -228,7 +229,9 @@ static void snapshot_run(void *ctx, struct list *jobs)
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         if (job->kind == JOB_SIZE) {
-            job->size = store_disk_size(s->data.state);
+            job->disk.log = logstore_disk_size(s->data.log);
+            job->disk.state = store_disk_size(s->data.state);
+            job->disk.free = node_dir_free(s->options->data_dir);
         } else if (job->kind == JOB_CARD) {
             job->err = node_dir_write(s->options->data_dir, "members",
                                       bytes_of(job->card, job->size), &job->error);
@@ -262,7 +265,8 @@ static void snapshot_done(void *ctx, struct job *base)
     struct server *s = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->kind == JOB_SIZE) {
-        s->disk_size = job->size;
+        s->disk_size = job->disk.state;
+        replica_disk_measured(s->replica, &job->disk);
         s->disk_size_pending = false;
     } else if (job->kind == JOB_CARD) {
         if (job->err != OK) {
@@ -369,7 +373,9 @@ void server_disk_ask_size(struct server *s, uint64_t now_us)
     }
     s->disk_size_pending = true;
     s->disk_size_asked_us = now_us;
-    submit(s, s->snapshot_worker, job_new(JOB_SIZE));
+    struct disk_job *job = job_new(JOB_SIZE);
+    job->disk.flushed = replica_flushed_bytes(s->replica);
+    submit(s, s->snapshot_worker, job);
 }
 
 void server_disk_carry_out(struct server *s, struct replica_output *output)

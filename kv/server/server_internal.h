@@ -77,6 +77,13 @@ struct server_space {
     _Atomic uint64_t began_us; /* 0: no round is under way */
 };
 
+/* As last logged. */
+struct server_alarm {
+    bool quota_warned;
+    bool disk_warned;
+    uint64_t alarms; /* a hash of them; 0: none */
+};
+
 /* One life: the node serves, or it gets an id. */
 struct server {
     const struct server_options *options;
@@ -127,6 +134,7 @@ struct server {
     struct metric_histogram state_syncs;
     uint64_t files; /* open, as counted last */
     uint64_t files_due_ms;
+    struct server_alarm alarm;
     int fatal;                    /* first fatal error; stops the loop */
     uint64_t stale_seen;          /* with ERR_STALE: the writes that a peer has seen */
     uint32_t stale_configuration; /* and that peer's configuration */
@@ -219,10 +227,14 @@ extern const struct metric_bounds server_sync_bounds;
 extern const struct metric_bounds server_round_trip_bounds;
 void server_metrics(void *ctx, struct buf *out); /* for api_options */
 
+/* server_alarm.c. Logs what has changed about space and alarms. */
+void server_alarm_note(struct server *s, const struct replica_status *status);
+
 /* server_space.c. Run and done are those of its worker. */
 void server_space_run(void *ctx, struct list *jobs);
 void server_space_done(void *ctx, struct job *job);
-size_t server_space_write_buffer(const struct server *s);    /* of the log: what fits its room */
+size_t server_space_write_buffer(const struct server *s); /* of the log: what fits its room */
+struct space_options server_space_options(const struct server *s); /* what the stores need */
 void server_space_consider(struct server *s, bool trimming); /* begins a round if one is due */
 /* Log writer's thread, before these writes: counts them, and may wait. */
 void server_space_pace(struct server *s, const struct log_write *const *writes, uint32_t count);

@@ -37,6 +37,7 @@ static int make_replica(struct server *s, struct buf *error)
     options.engine = engine_by_id(logstore_identity(s->data.log)->engine);
     options.key = s->data.key;
     options.state = s->machine;
+    options.space = server_space_options(s);
     if (options.file == NULL && s->found.id != 0) {
         options.file = &s->found.members;
     }

@@ -22,6 +22,8 @@ enum {
     SETTLE_LOOKS = 1000,
     SETTLE_LOOK_MS = 5,
     PACE_US = 1000 * 1000,
+    COPY_BUFFERS = 12,    /* LevelDB merges so many write buffers at once, at most, */
+    COPY_MORE = 64 << 20, /* and with them files of the next level */
 };
 
 static uint64_t margin(const struct server *s)
@@ -59,6 +61,18 @@ void server_space_done(void *ctx, struct job *job)
 size_t server_space_write_buffer(const struct server *s)
 {
     return u64_min(s->options->log_write_buffer, margin(s) / BUFFER_PARTS);
+}
+
+struct space_options server_space_options(const struct server *s)
+{
+    const struct server_options *o = s->options;
+    bool reserve = o->reserve && store_persists(store_by_name(o->state_store));
+    return (struct space_options){
+        .quota_bytes = o->replica.space.quota_bytes,
+        .log_bytes = reserve ? o->replica.trim_keep_bytes + margin(s) : 0,
+        .buffer_bytes = o->state_write_buffer,
+        .copy_bytes = COPY_BUFFERS * (uint64_t) o->state_write_buffer + COPY_MORE,
+    };
 }
 
 void server_space_consider(struct server *s, bool trimming)

@@ -20,7 +20,8 @@
 
 enum {
     CURSOR_MAX = 1 << 30,
-    DELETES_MAX = 16384, /* garbage rows in one flush */
+    DELETES_MAX = 16384,  /* garbage rows in one flush */
+    STORED_ROW_SIZE = 32, /* in a store: a tombstone without its key, or the deletion of a row */
 };
 
 static void mvcc_open(struct state *s)
@@ -83,6 +84,12 @@ size_t state_unwritten(const struct state *s)
 uint64_t state_size_in_use(const struct state *s)
 {
     return s->mvcc->rows_bytes;
+}
+
+uint64_t state_size_to_delete(const struct state *s)
+{
+    /* A tombstone for each key, and then the deletion of these and of all other rows. */
+    return s->mvcc->keys_bytes + (2 * state_keys(s) + s->mvcc->rows_count) * STORED_ROW_SIZE;
 }
 
 /* ---- rows that a command or a read waits for ---- */
@@ -326,6 +333,8 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     mvcc_history_add(m, revision);
     m->rows_count++;
     m->rows_bytes += state.weight;
+    m->keys_bytes += record.tombstone ? 0 : record.key.size;
+    m->keys_bytes -= old.live ? record.key.size : 0;
     return record_follows(m, revision, &record, &old) ? OK : ERR_CORRUPT;
 }
 

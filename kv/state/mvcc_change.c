@@ -76,6 +76,7 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
         lease_detach(run->state->leases, old.lease, new.key);
         lease_attach(run->state->leases, new.lease, new.key);
     }
+    m->keys_bytes += old.live ? 0 : new.key.size;
     record.key = new.key;
     record.create = new.create;
     record.version = new.version;
@@ -112,6 +113,7 @@ struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMess
         struct row_record record = {.tombstone = true, .key = item.key};
         bool was_live = index_delete(m->index, item.key, run->next, &old);
         ASSERT(was_live);
+        m->keys_bytes -= item.key.size;
         lease_detach(run->state->leases, old.lease, item.key);
         add_event(run, &record);
         deleted++;

@@ -19,6 +19,7 @@
 #define STATE_PARTS(X)                                                                             \
     X(mvcc)          /* keys, their values and their history */                                    \
     X(leases)        /* leases, and which keys they hold */                                        \
+    X(alarms)        /* which commands are refused for now */                                      \
     X(session_table) /* which commands were applied, and what was answered */
 
 struct ProtobufCMessageDescriptor;
@@ -56,7 +57,7 @@ struct part {
 
     /* Start: what the meta row says of it, then its rows in key order, then done. The format of the
      * meta row is settled: a new part keeps its figures in a row of its own, and restore_meta is
-     * NULL. Errors: ERR_CORRUPT, ERR_VERSION. */
+     * NULL. So may restore_done be. Errors: ERR_CORRUPT, ERR_VERSION. */
     void (*restore_meta)(struct state *s, const struct row_meta *meta);
     int (*restore)(struct state *s, struct bytes key, struct bytes row);
     int (*restore_done)(struct state *s);

@@ -37,6 +37,10 @@ enum request_tag {
     TAG_LEASE_LIST = 9,   /* Api__LeaseLeasesRequest; reads only */
     TAG_LEASE_RENEW = 10, /* Api__LeaseBatch; nodes make this one and the next, not clients */
     TAG_LEASE_EXPIRE = 11,
+
+    TAG_ALARM = 12,        /* Api__AlarmRequest */
+    TAG_ALARM_CAUSES = 13, /* Api__AlarmCauses; nodes make this one and the next */
+    TAG_REFUSED = 14,      /* Api__Refused; always fails with ERR_NO_SPACE_QUOTA */
 };
 
 struct request {

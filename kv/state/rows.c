@@ -54,6 +54,14 @@ uint8_t *rows_add_take(struct rows *rows, uint8_t key_size, struct blob *value)
     return row->key;
 }
 
+void rows_add_single_take(struct rows *rows, uint8_t letter, struct blob *value)
+{
+    *rows_add_take(rows, 1, value) = letter;
+    if (value != NULL) {
+        row_seal(bytes_of(&letter, 1), value->data, value->size);
+    }
+}
+
 void rows_release(struct rows *rows)
 {
     for (uint32_t i = 0; i < rows->count; i++) {

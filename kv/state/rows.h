@@ -4,6 +4,7 @@
  *
  *     key                          value
  *     'm'                          meta, one row, rewritten by each flush; first in the database
+ *     'n'                          alarms, while there are any: see alarm.c
  *     'r' main be64, sub be32      record: what one change of one key left, in revision order
  *     's' id be64                  session
  *     't' kind u8, be64            leases: see lease_rows.c
@@ -56,6 +57,7 @@ enum {
     ROW_KEY_MAX = ROW_RECORD_KEY_SIZE,
 
     ROW_META = 'm',
+    ROW_ALARMS = 'n',
     ROW_RECORD = 'r',
     ROW_SESSION = 's',
     ROW_LEASE = 't',
@@ -123,6 +125,8 @@ struct row {
 
 /* Adds one (see struct row). Returns where its key goes: `key_size` bytes, ROW_KEY_MAX at most. */
 uint8_t *rows_add_take(struct rows *rows, uint8_t key_size, struct blob *value);
+/* The same for a row whose key is one letter. It fills in the frame of the value. */
+void rows_add_single_take(struct rows *rows, uint8_t letter, struct blob *value);
 void rows_release(struct rows *rows);
 
 /* The frame of other rows: row[0 .. ROW_CHECK_SIZE) is filled in around the rest. */

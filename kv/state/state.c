@@ -125,7 +125,7 @@ int state_restore_done(struct state *s)
 {
     int err = OK;
     for (uint32_t i = 0; s->restored && err == OK && i < PARTS_COUNT; i++) { /* else a new store */
-        err = state_parts[i]->restore_done(s);
+        err = state_parts[i]->restore_done == NULL ? OK : state_parts[i]->restore_done(s);
     }
     return err;
 }

@@ -65,6 +65,9 @@ size_t state_unwritten(const struct state *s);         /* bytes of rows applied 
  * once they have swept the last compaction. */
 uint64_t state_size_in_use(const struct state *s);
 
+/* Bytes that a store writes if all keys are deleted and compacted; rather too many. */
+uint64_t state_size_to_delete(const struct state *s);
+
 /*
  * Result of a request; heap object, freed by state_result_free. err is the request's own outcome
  * (ERR_COMPACTED ...): there is a response only with OK. While missing > 0 bring the rows and call

@@ -4,6 +4,7 @@
  */
 
 #include "base/assert.h"
+#include "kv/state/alarm.h"
 #include "kv/state/mvcc.h"
 #include "kv/state/session.h"
 
@@ -18,7 +19,10 @@ static int request_plan(struct state *s, uint8_t tag, struct bytes in, struct re
         return err;
     }
     m->wanted_count = 0;
-    err = request->type->plan == NULL ? OK : request->type->plan(s, request->message, false);
+    err = alarms_admit(s, request);
+    if (err == OK && request->type->plan != NULL) {
+        err = request->type->plan(s, request->message, false);
+    }
     if (err != OK) {
         m->wanted_count = 0; /* it fails, whatever the values are */
         return err;

@@ -15,7 +15,9 @@ from synod_cluster import LOCAL, SYNOD, Cluster, run_cases, wait_for
 
 # Small buffers: write-ahead files and tables in both databases after little data.
 SMALL = {"timing": {"election_ms": 300},
-         "storage": {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536}}
+         "storage": {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536,
+                     "reserve": "false"}}
+NO_RESERVE = {"storage": {"reserve": "false"}}
 LOG_LINE = re.compile(r"^\d{4}-\d\d-\d\dT\S+ (ERROR|WARN|INFO|DEBUG) ")
 VICTIM = 3
 # The one advice about damaged data (kv/disk/remedy.h). An empty directory in its place would be short of
@@ -310,7 +312,7 @@ def test_paxos_full_disk():
 
 
 def test_a_node_is_not_half_made_on_a_full_disk():
-    with Cluster(nodes=1) as c, Disk(c, 1, "4k") as disk:
+    with Cluster(nodes=1, sections=NO_RESERVE) as c, Disk(c, 1, "4k") as disk:
         for size in (4, 8, 12, 16, 24, 32):
             assert disk.remount(f"size={size}k")
             open(c[1].log_path, "wb").close()
@@ -330,7 +332,7 @@ def test_a_node_is_not_half_made_on_a_full_disk():
 
 
 def test_read_only_disk_is_told():
-    with Cluster(nodes=1) as c, Disk(c, 1, "4m") as disk:
+    with Cluster(nodes=1, sections=NO_RESERVE) as c, Disk(c, 1, "4m") as disk:
         c.start()
         c.put("a", "1")
         assert c.stop() == {1: 0}

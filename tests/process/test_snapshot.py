@@ -36,6 +36,7 @@ metric = Node.metric
 def cluster(engine, rate=100 * MB):
     return Cluster(engine=engine, sections={
         "timing": {"election_ms": 300, "gossip_ms": 50},
+        "storage": {"reserve": "false"},
         "limits": {"log_keep_bytes": max(1 << 20, SIZE // 100), "snapshot_bytes_per_second": rate}})
 
 

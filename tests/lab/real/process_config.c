@@ -139,6 +139,8 @@ static void put_consequences(const struct processes_options *o, const char *sect
     } else if (strcmp(section, "limits") == 0) {
         rc = buf_printf(out, "  request_bytes_max: %" PRIu64 "\n",
                         u64_min(1536 * CONFIG_KIB, s->options[OPTION_CALL_BYTES]));
+    } else if (strcmp(section, "storage") == 0) {
+        rc = buf_printf(out, "  reserve: false\n"); /* a loop disk is smaller than the reserve */
     }
     ASSERT(rc == OK);
 }

@@ -1,0 +1,190 @@
+/*
+ * replica_space.c - the quota and the end of the disk (docs/space.md).
+ *
+ * A voter judges only itself, and puts its verdict into the log as its NOSPACE alarm. The state
+ * machine then refuses puts on all nodes alike. The node does not wait for that: it refuses its own
+ * clients at once, so that their bytes stay out of the log.
+ */
+#include "base/mem.h"
+#include "kv/replica/replica_internal.h"
+
+enum {
+    QUOTA_CLEAR_PERCENT = 90,
+    SILENCE_PATIENCE = 40, /* times replica_patience_us, until the alarm of a silent member goes */
+    DEFRAGMENT_AGAIN_US = 30000000,
+    EMPTY_STORE = 1 << 20, /* bytes that a store may take without any row */
+};
+
+/* The figures. */
+
+static bool disk_watched(const struct replica *r)
+{
+    return r->options.space.log_bytes != 0 && r->space.measured;
+}
+
+/* As last measured, less the rows that have come since. */
+static uint64_t disk_free(const struct replica *r)
+{
+    const struct space *s = &r->space;
+    uint64_t since = s->flushed_bytes - s->disk.flushed + state_unwritten(r->state);
+    return s->disk.free - u64_min(s->disk.free, since);
+}
+
+/* What the state may still write after the alarm: the puts that all members have let in, the
+ * deletion of every key, and what the store copies at once. */
+static uint64_t state_reserve(const struct replica *r)
+{
+    const struct replica_options *o = &r->options;
+    return r->peers_count * o->call_bytes_max + state_size_to_delete(r->state) +
+           o->space.buffer_bytes + u64_min(state_size_in_use(r->state), o->space.copy_bytes);
+}
+
+/* The log goes on under an alarm, so all that it may ever take is spoken for. Then its size, which
+ * swings, does not move the verdict either. */
+static uint64_t disk_reserve(const struct replica *r)
+{
+    uint64_t log_bytes = r->options.space.log_bytes;
+    return state_reserve(r) + log_bytes - u64_min(log_bytes, r->space.disk.log);
+}
+
+struct space_status replica_space_status(const struct replica *r)
+{
+    struct space_status status = {.quota = r->options.space.quota_bytes};
+    if (status.quota != 0) {
+        status.quota_percent = state_size_in_use(r->state) * 100 / status.quota;
+    }
+    if (disk_watched(r)) {
+        uint64_t used = r->space.disk.log + r->space.disk.state;
+        status.disk_free = disk_free(r);
+        status.disk_reserve = disk_reserve(r);
+        status.disk_percent =
+            (used + status.disk_reserve) * 100 / u64_max(used + status.disk_free, 1);
+    }
+    return status;
+}
+
+/* The verdict. */
+
+/* What this member has said of itself, as far as it has applied the log. */
+static uint8_t causes_logged(const struct replica *r)
+{
+    const struct alarm *alarms;
+    uint8_t causes = 0;
+    for (uint32_t i = alarms_list(r->state, &alarms); i-- > 0;) {
+        causes |= alarms[i].member == r->self ? alarms[i].causes : 0;
+    }
+    return causes & ALARM_BY_MEMBER;
+}
+
+/* What it has to say. A cause goes only when there is clearly room again. While the node cannot
+ * know, its word stands. The cluster does not need an observer, so none may stop it. */
+static uint8_t causes_found(const struct replica *r)
+{
+    uint8_t logged = causes_logged(r);
+    bool quota = (logged & ALARM_BY_QUOTA) != 0;
+    bool disk = (logged & ALARM_BY_DISK) != 0;
+    uint64_t quota_bytes = r->options.space.quota_bytes;
+    if (r->caught_up) {
+        uint64_t limit = quota ? quota_bytes * QUOTA_CLEAR_PERCENT / 100 : quota_bytes;
+        quota = quota_bytes != 0 && state_size_in_use(r->state) >= limit;
+    }
+    if (r->space.measured) {
+        disk =
+            disk_watched(r) && disk_free(r) < disk_reserve(r) + (disk ? state_reserve(r) / 4 : 0);
+    }
+    uint8_t causes = (uint8_t) ((quota ? ALARM_BY_QUOTA : 0) | (disk ? ALARM_BY_DISK : 0));
+    return configuration_votes(&r->roster.newest, r->self) ? causes : 0;
+}
+
+/* The alarm of a client is left to the state machine: it says nothing about disks, and a put that
+ * follows the disarming must find it gone. */
+bool replica_space_refuses(const struct replica *r, const struct replica_write_args *args)
+{
+    const struct alarm *alarms;
+    uint64_t quota_bytes = r->options.space.quota_bytes;
+    uint8_t causes = causes_found(r);
+    for (uint32_t i = alarms_list(r->state, &alarms); i-- > 0;) {
+        causes |= alarms[i].causes & ALARM_BY_MEMBER;
+    }
+    bool full = causes != 0 || (quota_bytes != 0 && r->role != ROLE_OBSERVER &&
+                                state_size_in_use(r->state) + r->call_bytes >= quota_bytes);
+    return full && r->caught_up && alarm_nospace_refuses(args->tag, args->request);
+}
+
+/* A member that cannot take its alarm back any more; 0: none. If it only seems so, it raises the
+ * alarm again. */
+static uint32_t member_gone(const struct replica *r)
+{
+    const struct alarm *alarms;
+    for (uint32_t i = alarms_list(r->state, &alarms); i-- > 0;) {
+        uint32_t id = (uint32_t) alarms[i].member;
+        if ((alarms[i].causes & ALARM_BY_MEMBER) == 0 || id == r->self) {
+            continue;
+        }
+        const struct peer *peer = replica_peer(r, id);
+        if (peer == NULL || peer->vote == 0 ||
+            r->now_us > u64_max(u64_max(peer->heard_us, r->started_us), r->space.dropped_us) +
+                            SILENCE_PATIENCE * replica_patience_us(r)) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+void replica_space_run(struct replica *r)
+{
+    struct space *s = &r->space;
+    if (s->call != NULL || r->stopping || r->stateless) {
+        return;
+    }
+    uint32_t member = r->self;
+    uint8_t causes = causes_found(r);
+    if (causes == causes_logged(r)) {
+        member = member_gone(r);
+        causes = 0;
+        if (member == 0 || !r->caught_up || !replica_may_propose(r) ||
+            replica_deference_us(r) > 0) {
+            return;
+        }
+        s->dropped_us = r->now_us;
+    }
+    s->call = replica_call_own(r, UINT64_MAX);
+    replica_propose_take(r, s->call, TAG_ALARM_CAUSES, alarm_causes_new(member, causes));
+}
+
+/* The disk. */
+
+uint64_t replica_flushed_bytes(const struct replica *r)
+{
+    return r->space.flushed_bytes;
+}
+
+/* To get rid of garbage the store copies what is in use. So the more room there is, the more
+ * garbage may gather first. */
+static bool defragment_due(const struct replica *r)
+{
+    const struct space *s = &r->space;
+    uint64_t in_use = state_size_in_use(r->state);
+    bool alarm = (causes_found(r) & ALARM_BY_DISK) != 0;
+    if (state_compact_revision(r->state) <= s->defragmented) {
+        /* The last run may have failed, or a snapshot has kept its rows alive. */
+        bool left = r->defragment.err != OK || s->disk.state > in_use + in_use / 2 + EMPTY_STORE;
+        return alarm && left && r->now_us >= s->defragmented_us + DEFRAGMENT_AGAIN_US;
+    }
+    bool warning = replica_space_status(r).disk_percent >= SPACE_WARNING_PERCENT;
+    uint64_t allowed = warning ? in_use / 4 : in_use + r->options.space.copy_bytes / 4;
+    return alarm || s->disk.state > in_use + allowed + EMPTY_STORE;
+}
+
+void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
+{
+    struct space *s = &r->space;
+    s->disk = *disk;
+    s->measured = true;
+    r->dirty = true;
+    if (!r->defragment.running && defragment_due(r)) {
+        s->defragmented = state_compact_revision(r->state);
+        s->defragmented_us = r->now_us;
+        replica_defragment_ask(r);
+    }
+}
