@@ -122,9 +122,14 @@ bool configuration_texts_valid(const struct configuration *c)
     return length <= (c->number == 0 ? 0 : CONFIGURATION_TEXT_MAX);
 }
 
+static uint64_t first_revision(const struct configuration *c)
+{
+    return c->number == 0 ? c->first_revision : 0;
+}
+
 bool configuration_equal(const struct configuration *a, const struct configuration *b)
 {
-    return membership_equal(&a->members, &b->members) &&
+    return membership_equal(&a->members, &b->members) && first_revision(a) == first_revision(b) &&
            memcmp(a->keys, b->keys, a->members.count * sizeof a->keys[0]) == 0;
 }
 
@@ -135,6 +140,7 @@ uint64_t configuration_id(const struct configuration *c, const char *name)
         hash = hash64_mix(hash, c->members.ids[i]);
         hash = hash64_bytes(hash, bytes_of(c->keys[i].bytes, NODE_KEY_SIZE));
     }
+    hash = first_revision(c) == 0 ? hash : hash64_mix(hash, first_revision(c));
     return hash == 0 ? 1 : hash;
 }
 
@@ -215,8 +221,8 @@ int configuration_decode(struct bytes in, struct configuration *ret_configuratio
         .retired = enc_get_u32(in.data + 26),
         .members = {.count = enc_get_u32(in.data + 30)},
     };
-    bool sound = c.number <= CONFIGURATION_NUMBER_MAX && c.retired <= NODE_ID_MAX &&
-                 c.members.count <= NODES_MAX;
+    bool sound = c.number <= CONFIGURATION_NUMBER_MAX && first_revision(&c) <= FIRST_REVISION_MAX &&
+                 c.retired <= NODE_ID_MAX && c.members.count <= NODES_MAX;
     in = bytes_of(in.data + CONFIGURATION_HEAD_SIZE, in.size - CONFIGURATION_HEAD_SIZE);
     for (uint32_t i = 0; sound && i < c.members.count; i++) {
         sound = member_get(&in, &c, i);

@@ -58,14 +58,20 @@ struct configuration {
     struct node_key keys[NODES_MAX]; /* by rank */
     bool begun; /* all founding members have it on disk: it holds for ever, and the node takes part
                  */
-    /* The rest is zero in the founders' table; their engine is in the identity of each disk. */
+    /* The founders' table has only first_revision of the rest; their engine is in the identity of
+     * each disk. */
     uint32_t number;
     uint8_t engine;        /* enum engine_id */
     uint32_t first_leader; /* C4: who proposed it, if that stays a voter */
-    uint64_t change;       /* C8: the id that the caller gave its change; 0: nobody asked */
-    uint32_t retired;      /* the highest id that a change has removed */
+    union {
+        uint64_t change;         /* C8: the id that the caller gave its change; 0: nobody asked */
+        uint64_t first_revision; /* in the founders' table: of the empty store; 0: the usual */
+    };
+    uint32_t retired;                               /* the highest id that a change has removed */
     struct member_attributes attributes[NODES_MAX]; /* by rank */
 };
+
+#define FIRST_REVISION_MAX (UINT64_C(1) << 62) /* as many revisions again fit into an int64_t */
 
 bool node_key_equal(const struct node_key *a, const struct node_key *b);
 bool node_key_none(const struct node_key *key);

@@ -357,6 +357,7 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     Synod__Peer__PeerConfiguration table = SYNOD__PEER__PEER_CONFIGURATION__INIT;
     table.cluster_id = c->cluster_id;
     table.begun = c->begun;
+    table.first_revision = c->first_revision;
     table.members = c->members.ids;
     table.n_members = c->members.count;
     table.keys.data = c->keys[0].bytes;
@@ -375,6 +376,7 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     pb.start = h.start;
     pb.engine = h.engine;
     pb.sessions_max = h.sessions_max;
+    pb.first_revision = h.first_revision;
     pb.applied = h.applied;
     pb.hash = h.hash;
     pb.name.data = (uint8_t *) h.name;
@@ -424,11 +426,13 @@ static bool configuration_load(const Synod__Peer__PeerConfiguration *pb,
         return true;
     }
     if (!members_load(pb->members, pb->n_members, &ret_configuration->members) ||
-        pb->n_members == 0 || pb->keys.len != pb->n_members * NODE_KEY_SIZE) {
+        pb->n_members == 0 || pb->keys.len != pb->n_members * NODE_KEY_SIZE ||
+        pb->first_revision > FIRST_REVISION_MAX) {
         return false;
     }
     memcpy(ret_configuration->keys, pb->keys.data, pb->keys.len);
     ret_configuration->cluster_id = pb->cluster_id;
+    ret_configuration->first_revision = pb->first_revision;
     ret_configuration->begun = pb->begun != 0;
     return true;
 }
@@ -465,6 +469,7 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         .start = pb->start,
         .engine = (uint8_t) pb->engine,
         .sessions_max = pb->sessions_max,
+        .first_revision = pb->first_revision,
         .applied = pb->applied,
         .hash = pb->hash,
         .known = pb->known,

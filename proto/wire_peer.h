@@ -63,9 +63,10 @@ struct peer_hello {
     uint32_t from;    /* 0: it has no id, and only `claim` counts */
     uint32_t to;      /* whose address was dialled; 0: an answer */
     uint64_t incarnation;
-    uint64_t start;        /* differs between two processes that share a key and an incarnation */
-    uint8_t engine;        /* that the cluster was founded with */
-    uint32_t sessions_max; /* what the state machine depends on must be equal on all nodes */
+    uint64_t start;          /* differs between two processes that share a key and an incarnation */
+    uint8_t engine;          /* that the cluster was founded with */
+    uint32_t sessions_max;   /* what the state machine depends on must be equal on all nodes */
+    uint64_t first_revision; /* that it would begin the cluster with */
     uint64_t applied;
     uint64_t hash;                      /* of the state there */
     char name[CLUSTER_NAME_SIZE];       /* of the cluster */

@@ -137,6 +137,7 @@ enum {
     UP_CONFIG,
     UP_NODES,
     UP_ENGINE,
+    UP_FIRST_REVISION,
     UP_DIR,
     UP_BASE_PORT,
     UP_DETACH,
@@ -149,6 +150,8 @@ static const struct cli_flag up_flags[] = {
     [UP_NODES] = {"nodes", 'n', FLAG_NUMBER, "N", "how many nodes (default 3)", NULL},
     [UP_ENGINE] = {"engine", 'e', FLAG_TEXT, "ENGINE",
                    "of a new cluster: raft (default), multipaxos or paxos", NULL},
+    [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N", "of a new cluster (default 1)",
+                           NULL},
     [UP_DIR] = {"dir", 0, FLAG_TEXT, "DIR", "directory of data and logs (default ./synod-data)",
                 NULL},
     [UP_BASE_PORT] = {"base-port", 0, FLAG_NUMBER, "PORT",
@@ -185,17 +188,27 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
         return cli_fail(cli, CLI_USAGE, "--nodes %lld: give a number from 1 to %d",
                         (long long) nodes, (int) CLIENT_ENDPOINTS_MAX);
     }
-    if (cli_check_engine(cli, engine) != CLI_OK) {
+    uint64_t first = 1;
+    if (cli_check_engine(cli, engine) != CLI_OK ||
+        cli_first_revision(cli, &v[UP_FIRST_REVISION], &first) != CLI_OK) {
         return CLI_USAGE;
     }
     if (!v[UP_FRESH].set && !cluster_is_new(c)) {
         engine = c->config->cluster.engine; /* the file only says what the cluster began with */
+        if (v[UP_FIRST_REVISION].set && first != c->config->cluster.first_revision) {
+            return cli_fail(cli, CLI_LOCAL,
+                            "the cluster in %s has begun at another revision; "
+                            "choose another directory with --dir",
+                            c->dir);
+        }
+        first = c->config->cluster.first_revision;
     }
-    int err = buf_printf(text,
-                         "# Written by 'synod cluster up'; 'synod serve --help-config' lists what "
-                         "else can be set.\n"
-                         "cluster:\n  name: local-%d\n  engine: %s\n  members:\n",
-                         (int) nodes, engine);
+    int err =
+        buf_printf(text,
+                   "# Written by 'synod cluster up'; 'synod serve --help-config' lists what "
+                   "else can be set.\n"
+                   "cluster:\n  name: local-%d\n  engine: %s\n  first_revision: %llu\n  members:\n",
+                   (int) nodes, engine, (unsigned long long) first);
     ASSERT(err == OK); /* TEXT_MAX is enough for all members */
     for (uint32_t i = 0; i < (uint32_t) nodes; i++) {
         uint32_t port = client_port(&v[UP_BASE_PORT], i);
@@ -265,15 +278,16 @@ static int configure(struct cluster *c, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
     const char *given = v[UP_CONFIG].set ? v[UP_CONFIG].text : NULL;
-    bool made = v[UP_NODES].set || v[UP_ENGINE].set || v[UP_BASE_PORT].set;
+    bool made =
+        v[UP_NODES].set || v[UP_ENGINE].set || v[UP_BASE_PORT].set || v[UP_FIRST_REVISION].set;
     bool fresh = v[UP_FRESH].set;
     struct buf old;
     struct buf text;
     int code = CLI_OK;
     if (given != NULL && made) {
         return cli_fail(c->cli, CLI_USAGE,
-                        "--config FILE sets nodes, engine and ports: leave out --nodes, --engine "
-                        "and --base-port");
+                        "--config FILE sets nodes, engine and ports: leave out --nodes, --engine, "
+                        "--first-revision and --base-port");
     }
     buf_init(&old, TEXT_MAX);
     buf_init(&text, TEXT_MAX);

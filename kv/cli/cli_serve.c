@@ -31,6 +31,7 @@ enum {
     SERVE_LOG_LEVEL,
     SERVE_CHECK,
     SERVE_INIT,
+    SERVE_FIRST_REVISION,
     SERVE_HELP_CONFIG,
 };
 
@@ -59,6 +60,9 @@ static const struct cli_flag serve_flags[] = {
                          levels},
     [SERVE_INIT] = {"init", 0, FLAG_SWITCH, NULL,
                     "create a missing data directory and take part when the cluster begins", NULL},
+    [SERVE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
+                              "a new cluster begins at this revision; the same on all founders",
+                              NULL},
     [SERVE_CHECK] = {"check", 0, FLAG_SWITCH, NULL, "only check the configuration", NULL},
     [SERVE_HELP_CONFIG] = {"help-config", 0, FLAG_SWITCH, NULL,
                            "print a configuration with every setting and its default", NULL},
@@ -295,6 +299,16 @@ static void map_places(const struct config *c, const struct cli_args *args,
     o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);
 }
 
+int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision)
+{
+    if (flag->set && (flag->number < 1 || (uint64_t) flag->number > FIRST_REVISION_MAX)) {
+        return cli_fail(cli, CLI_USAGE, "--first-revision %lld: give a number from 1 to 2^62",
+                        (long long) flag->number);
+    }
+    *revision = flag->set ? (uint64_t) flag->number : *revision;
+    return CLI_OK;
+}
+
 static int map_options(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
     struct server_options *o = &s->options;
@@ -304,6 +318,12 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     if (code != CLI_OK) {
         return code;
     }
+    uint64_t first = s->config->cluster.first_revision;
+    code = cli_first_revision(cli, &args->values[SERVE_FIRST_REVISION], &first);
+    if (code != CLI_OK) {
+        return code;
+    }
+    o->replica.first_revision = first == 1 ? 0 : first;
     map_timing(s->config, o);
     map_limits(s->config, o);
     map_places(s->config, args, o);

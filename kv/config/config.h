@@ -17,6 +17,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "consensus/configuration.h"
 #include "consensus/message.h"
 #include "kv/config/config_keys.h"
 

@@ -18,7 +18,9 @@
 
 #define CONFIG_CLUSTER_KEYS(N, B, T)                                                               \
     T(cluster, name, "synod", "name of the cluster; the same on all nodes")                        \
-    T(cluster, engine, "raft", "engine of a new cluster: paxos, multipaxos or raft")
+    T(cluster, engine, "raft", "engine of a new cluster: paxos, multipaxos or raft")               \
+    N(cluster, first_revision, CONFIG_COUNT, 1, FIRST_REVISION_MAX, 1,                             \
+      "revision of a new cluster; older ones count as compacted")
 
 #define CONFIG_NODE_KEYS(N, B, T)                                                                  \
     N(node, id, CONFIG_COUNT, 0, NODE_ID_MAX, 0, "member this node is; 0: given by --node")        \

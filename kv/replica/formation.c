@@ -63,13 +63,15 @@ static void advance(struct formation *f)
 
 void formation_init(struct formation *f, const char *name, uint32_t self,
                     const struct node_key *key, const struct membership *members,
-                    const struct configuration *table)
+                    uint64_t first_revision, const struct configuration *table)
 {
     int rank = membership_rank(members, self);
     ASSERT(rank >= 0 || table->begun);
     ASSERT(!node_key_none(key));
     ASSERT(table->members.count == 0 || membership_equal(&table->members, members));
-    *f = (struct formation){.self = self, .heard = {.members = *members}, .table = *table};
+    *f = (struct formation){.self = self,
+                            .heard = {.members = *members, .first_revision = first_revision},
+                            .table = *table};
     (void) snprintf(f->name, sizeof f->name, "%s", name);
     if (rank >= 0) {
         f->heard.keys[rank] = *key;

@@ -42,16 +42,17 @@ struct formation {
 
 enum formation_write { FORMATION_IDLE, FORMATION_DUE, FORMATION_WRITING };
 
-/* `members`: as this node lists them, itself included unless the table has begun. `table`: what its
- * disk holds, whose members are the same, if it has any. */
+/* `members`: as this node lists them, itself included unless the table has begun. first_revision:
+ * what it would begin with. `table`: what its disk holds, whose members are the same, if it has
+ * any. */
 void formation_init(struct formation *f, const char *name, uint32_t self,
                     const struct node_key *key, const struct membership *members,
-                    const struct configuration *table);
+                    uint64_t first_revision, const struct configuration *table);
 
 /*
- * A member, who lists the same ids, showed this key and this table. `answer`: on the connection
- * that this node dialled last; else on one that the member dialled.
- * Errors: ERR_EMPTY (fatal: the cluster has begun, and with another disk under this node's id).
+ * A member, who lists the same ids and first revision, showed this key and this table. `answer`: on
+ * the connection that this node dialled last; else on one that the member dialled. Errors:
+ * ERR_EMPTY (fatal: the cluster has begun, and with another disk under this node's id).
  */
 MUST_USE int formation_hear(struct formation *f, uint32_t from, const struct node_key *key,
                             const struct configuration *shown, bool answer);

@@ -221,7 +221,9 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
     r->written = recovery->written;
     r->dirty = true;
     formation_init(&r->formation, options->name, r->self, &options->key,
-                   &r->options.consensus.members, &recovery->configuration);
+                   &r->options.consensus.members, options->first_revision,
+                   &recovery->configuration);
+    replica_state_begin(r);
     replica_roster_init(r, &recovery->welcome);
     leader_refresh(r);
     replica_gossip_init(r);
@@ -603,6 +605,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .durable_applied = r->durable,
         .revision = state_revision(r->state),
         .compact_revision = state_compact_revision(r->state),
+        .first_revision = r->formation.table.first_revision,
         .hash = replica_state_hash(r),
         .keys = state_keys(r->state),
         .leases = leases_count(r->state),

@@ -59,6 +59,7 @@ struct replica_options {
      * NULL legal. They count for a member of the same id and name, unless a change has moved it. */
     const struct configuration *file;
     uint64_t incarnation;
+    uint64_t first_revision; /* of a new cluster, up to FIRST_REVISION_MAX; 0: the usual */
 
     size_t log_memory_max;    /* bytes of recent values kept */
     uint64_t log_slots_max;   /* widest window */
@@ -355,6 +356,7 @@ struct replica_status {
     uint64_t durable_applied;
     int64_t revision;
     int64_t compact_revision;
+    uint64_t first_revision; /* that the founders have agreed on, as in the options */
     uint64_t hash;
     uint64_t keys;
     uint64_t leases;

@@ -21,6 +21,7 @@ void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_
         .start = hash64_mix(r->options.consensus.seed, r->options.incarnation),
         .engine = engine_number(r->options.engine),
         .sessions_max = r->options.state.sessions_max,
+        .first_revision = r->options.first_revision,
         .applied = state_applied(r->state),
         .hash = replica_state_hash(r),
         .members = r->options.consensus.members,
@@ -106,6 +107,13 @@ static int check_files(const struct replica *r, const struct peer_hello *h, stru
                               "node %u has limits.sessions_max %u, this node %u; give all nodes "
                               "the same configuration",
                               h->from, h->sessions_max, r->options.state.sessions_max));
+    } else if (h->first_revision != r->options.first_revision && !h->configuration.begun &&
+               !r->formation.table.begun) {
+        ERR_IGNORE(buf_printf(why,
+                              "node %u has first revision %" PRIu64 ", this node %" PRIu64
+                              "; give all nodes the same --first-revision",
+                              h->from, u64_max(h->first_revision, 1),
+                              u64_max(r->options.first_revision, 1)));
     } else {
         return OK;
     }
@@ -283,11 +291,21 @@ bool replica_resides(const struct replica *r, uint32_t peer, uint64_t incarnatio
     return p != NULL && p->resident == incarnation;
 }
 
+/* Every node has the founders' table, also one that joins or has lost its state. */
+void replica_state_begin(struct replica *r)
+{
+    const struct configuration *table = &r->formation.table;
+    if (table->begun && table->first_revision != 0 && state_applied(r->state) == 0) {
+        state_begin_at(r->state, (int64_t) table->first_revision);
+    }
+}
+
 void replica_configured(struct replica *r)
 {
     bool agreed = r->formation.table.members.count > 0;
     bool all = formation_awaited(&r->formation) == 0;
     formation_written(&r->formation);
+    replica_state_begin(r);
     replica_roster_init(r, NULL);
     if (r->formation.table.begun && !all) {
         replica_mark(r, MARK_REPLICA_TABLE_TAKEN);

@@ -557,6 +557,9 @@ void replica_space_run(struct replica *r);
 bool replica_space_refuses(const struct replica *r, const struct replica_write_args *args);
 struct space_status replica_space_status(const struct replica *r);
 
+/* replica_greet.c. Once the cluster has begun, gives an empty state its first revision. */
+void replica_state_begin(struct replica *r);
+
 /* replica_admit.c */
 enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,
                                  const struct peer_claim *claim);

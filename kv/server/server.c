@@ -535,6 +535,12 @@ static void log_start(struct server *s)
                   "on with %s, as its data says; 'synod cluster engine' changes the engine",
                   engine_name(engine_by_id(o->identity.engine)), engine);
     }
+    uint64_t first = o->replica.first_revision;
+    if (status.begun && first != 0 && first != status.first_revision) {
+        DIAG_WARN("first revision %" PRIu64
+                  " counts only for a new cluster; this one has begun at %" PRIu64,
+                  first, u64_max(status.first_revision, 1));
+    }
     if (status.stateless) {
         DIAG_WARN("this node has no state: calls wait for a peer that has applied entry %" PRIu64,
                   status.log_first - 1);

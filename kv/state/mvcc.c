@@ -270,6 +270,14 @@ static void mvcc_restore_meta(struct state *s, const struct row_meta *meta)
     m->stored = meta->records;
 }
 
+void state_begin_at(struct state *s, int64_t revision)
+{
+    ASSERT(s->applied == 0);
+    mvcc_restore_meta(s, &(struct row_meta){.revision = revision,
+                                            .compact_revision = revision,
+                                            .swept_revision = revision});
+}
+
 /* Records come in order, and above the compact revision without a hole. */
 static int restore_order(struct mvcc *m, struct revision revision)
 {

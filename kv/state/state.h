@@ -53,6 +53,9 @@ void state_free(struct state *s);
 MUST_USE int state_restore_row(struct state *s, struct bytes key, struct bytes value);
 MUST_USE int state_restore_done(struct state *s);
 
+/* A store that has applied nothing begins at this revision, and is compacted up to it. */
+void state_begin_at(struct state *s, int64_t revision);
+
 uint64_t state_applied(const struct state *s);         /* index of the last entry fully applied */
 uint64_t state_durable(const struct state *s);         /* index reached by the last flush done */
 int64_t state_revision(const struct state *s);         /* current store revision, 1 when empty */

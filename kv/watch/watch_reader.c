@@ -239,7 +239,8 @@ int watch_fetched(struct watch_reader *reader, const struct state *s, struct blo
             return OK;
         }
         if (rows[i] == NULL && slot->revision.main == history_floor(s)) {
-            slot->state = SLOT_NONE; /* versions without watches swept the deletes at the floor */
+            /* A first revision has no change, and versions without watches swept deletes there. */
+            slot->state = SLOT_NONE;
             continue;
         }
         int err = rows[i] == NULL ? ERR_CORRUPT

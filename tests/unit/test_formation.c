@@ -99,7 +99,7 @@ static void start(uint32_t id)
     n->up = true;
     n->lives++;
     n->writing = false;
-    formation_init(&n->formation, "walk", id, &key, &w.members, &n->disk);
+    formation_init(&n->formation, "walk", id, &key, &w.members, 0, &n->disk);
     carry_out(id);
     for (uint32_t i = 1; i <= w.members.count; i++) {
         dial(id, i);
@@ -320,7 +320,7 @@ static void begin(struct formation *f, const struct configuration *table)
     static const struct configuration none;
     const struct membership members = {3, {1, 2, 3}};
     const struct node_key key = {{1}};
-    formation_init(f, "three", 1, &key, &members, table == NULL ? &none : table);
+    formation_init(f, "three", 1, &key, &members, 0, table == NULL ? &none : table);
 }
 
 /* What `from` says, with the key of its first or second disk, and this table. */
