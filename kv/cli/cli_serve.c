@@ -216,6 +216,7 @@ static void map_timing(const struct config *c, struct server_options *o)
     o->replica.retry_us = c->timing.retry_ms * 1000;
     o->replica.read_retry_us = c->timing.read_retry_ms * 1000;
     o->replica.gossip_us = c->timing.gossip_ms * 1000;
+    o->replica.compaction.interval_us = c->timing.compaction_ms * 1000;
     o->replica.flush_us = c->storage.flush_ms * 1000;
     o->replica.watch.progress_us = c->timing.watch_progress_ms * 1000;
     o->api.request_timeout_us = c->timing.request_timeout_ms * 1000;
@@ -259,6 +260,8 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->watch.bytes_max = c->limits.clients_bytes_max / 4;
     r->watch.fragment_bytes = c->limits.request_bytes_max + 511 * CONFIG_KIB; /* as in etcd */
     r->space.quota_bytes = c->limits.quota_bytes;
+    r->compaction.keep_us = c->limits.history_keep_ms * 1000;
+    r->compaction.keep_revisions = c->limits.history_keep_revisions;
     r->leases_max = (uint32_t) c->limits.leases_max;
     o->api.renewals_max = (r->calls_max + 1) / 2;
     o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;

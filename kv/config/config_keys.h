@@ -69,6 +69,8 @@
       "a peer that connected must say who it is within this")                                      \
     N(timing, watch_progress_ms, CONFIG_DURATION, 10, 86400000, 600000,                            \
       "a watcher that asks for progress and gets no events is told the revision this often")       \
+    N(timing, compaction_ms, CONFIG_DURATION, 10, 86400000, 300000,                                \
+      "with a limit on the history, the cluster compacts this often")                              \
     N(timing, grace_ms, CONFIG_DURATION, 0, 3600000, 5000,                                         \
       "a node that is asked to stop waits this long for open requests and a new leader")
 
@@ -140,6 +142,10 @@
       "entries between the last one applied and the last one known")                               \
     N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 8 * CONFIG_GIB,               \
       "keys, values and their history; above it the cluster refuses puts; 0: no quota")            \
+    N(limits, history_keep_ms, CONFIG_DURATION, 0, 365 * UINT64_C(86400000), 0,                    \
+      "the cluster compacts revisions that are older; 0: it does not")                             \
+    N(limits, history_keep_revisions, CONFIG_COUNT, 0, UINT64_C(1000000000000), 0,                 \
+      "the cluster compacts all but so many revisions; 0: it does not")                            \
     N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,        \
       "log kept for nodes that were away; LevelDB needs as much again, and at least 64MiB")        \
     N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, 1000000,                              \

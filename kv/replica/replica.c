@@ -42,6 +42,7 @@ void replica_options_init(struct replica_options *o)
         .flush_operations = 4000,
         .flush_bytes = 1024 * 1024,
         .leases_max = 1000000,
+        .compaction = {.interval_us = 300000000},
         .state = {.cache_bytes_max = DEFAULT_MEMORY, .sessions_max = 65536},
         .watch = {.watchers_max = 1000000,
                   .stream_bytes_max = 1024 * 1024,
@@ -334,6 +335,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
         replica_roster_tick(r);
         replica_gossip_send(r);
         replica_promote(r);
+        replica_compact_tick(r);
         replica_install_consider(r);
     }
     if (now_us >= r->flush_at_us || now_us >= replica_install_deadline(r) ||
@@ -562,6 +564,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     replica_defragment_run(r);
     replica_trim(r);
     replica_stages_follow(r);
+    replica_compact_note(r);
     r->caught_up = r->caught_up || replica_level_with_peers(r);
     hand_over(r, ret_output);
     return OK;

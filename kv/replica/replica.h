@@ -49,6 +49,13 @@ struct space_options {
     uint64_t copy_bytes;   /* the most that it copies at once to tidy up */
 };
 
+/* The node compacts what one of the two limits does not keep. */
+struct compaction_options {
+    uint64_t keep_us;        /* 0: no limit; else 1000 at least */
+    uint64_t keep_revisions; /* 0: no limit; below 2^63 */
+    uint64_t interval_us;    /* between two compactions */
+};
+
 struct replica_options {
     const struct engine_ops *engine; /* that the cluster was founded with */
     struct consensus_options
@@ -81,6 +88,7 @@ struct replica_options {
     size_t flush_bytes;        /* or bytes */
     uint32_t leases_max;       /* a grant through this node fails beyond: ERR_LIMIT */
     struct space_options space;
+    struct compaction_options compaction;
     struct state_options state;
     struct watch_options watch;
 };

@@ -118,6 +118,7 @@ struct replica_reply *replica_reply(struct replica *r, struct call *call, int er
         state_result_free(result);
         replica_lease_done(r, call, err);
         r->space.call = r->space.call == call ? NULL : r->space.call;
+        r->compactor.call = r->compactor.call == call ? NULL : r->compactor.call;
         call_close(r, call);
         return NULL;
     }

@@ -9,6 +9,7 @@
  *     replica_change.c  calls that change the configuration
  *     replica_lease.c   keep-alives collected, expiries proposed
  *     replica_space.c   the quota and the end of the disk: this node's alarm
+ *     replica_compact.c compaction by time and by revisions
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_roster.c  the members and peers: who is ready, who has left
@@ -253,6 +254,17 @@ struct space {
     uint64_t defragmented_us; /* and the time */
 };
 
+/* See replica_compact.c. */
+struct compactor {
+    struct call *call;     /* the command under way; NULL none */
+    uint64_t ticks;        /* of the timeline, */
+    uint64_t tick_us;      /* since then */
+    int64_t compact;       /* the compact revision, as last seen */
+    uint64_t pause_end_us; /* no compaction by revisions before */
+    uint64_t again_us;     /* none at all before */
+    uint64_t idle_us;      /* when nothing was due last, or any node has acted */
+};
+
 /* A read point that this node gets for an observer. */
 struct peer_read {
     uint64_t ctx; /* ours, towards the engine */
@@ -372,6 +384,7 @@ struct replica {
 
     struct lessor lessor;
     struct space space;
+    struct compactor compactor;
 
     /* Applying. */
     struct entry_list loaded; /* entries brought from the store, next one at loaded_at */
@@ -551,6 +564,10 @@ void replica_leases_run(struct replica *r);
 /* For commands that any node may propose, and one should. */
 bool replica_may_propose(const struct replica *r);      /* it votes, stays, and would be heard */
 uint64_t replica_deference_us(const struct replica *r); /* how long it leaves one to others */
+
+/* replica_compact.c */
+void replica_compact_note(struct replica *r); /* after applying */
+void replica_compact_tick(struct replica *r); /* once in a round of gossip */
 
 /* replica_space.c */
 void replica_space_run(struct replica *r);

@@ -238,13 +238,11 @@ static void alarms_close(struct state *s)
 static int alarms_restore(struct state *s, struct bytes key, struct bytes row)
 {
     struct alarms *t = s->alarms;
-    struct bytes rest;
-    int err = key.size == 1 ? row_open(key, row, &rest) : ERR_CORRUPT;
+    struct reader in;
+    int err = row_open_single(key, row, &in);
     if (err != OK) {
         return err;
     }
-    struct reader in;
-    reader_init(&in, rest);
     while (reader_left(&in) > 0) {
         struct alarm alarm = {.member = reader_u64(&in)};
         alarm.type = (int32_t) reader_u32(&in);

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/state/mvcc.h"
+#include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 /* Marks a compaction in the state hash; no revision of an event is negative. */
@@ -33,6 +34,13 @@ void mvcc_compact_begin(struct mvcc *m, int64_t revision)
     if (!m->sweeping) {
         sweep_begin(m);
     }
+}
+
+struct blob *state_compaction_new(int64_t revision)
+{
+    Api__CompactionRequest request = API__COMPACTION_REQUEST__INIT;
+    request.revision = revision;
+    return pb_blob(&request.base);
 }
 
 int mvcc_plan_compact(struct state *s, const struct ProtobufCMessage *message, bool in_txn)

@@ -20,6 +20,7 @@
     X(mvcc)          /* keys, their values and their history */                                    \
     X(leases)        /* leases, and which keys they hold */                                        \
     X(alarms)        /* which commands are refused for now */                                      \
+    X(timeline)      /* how old some revisions are */                                              \
     X(session_table) /* which commands were applied, and what was answered */
 
 struct ProtobufCMessageDescriptor;

@@ -39,8 +39,9 @@ enum request_tag {
     TAG_LEASE_EXPIRE = 11,
 
     TAG_ALARM = 12,        /* Api__AlarmRequest */
-    TAG_ALARM_CAUSES = 13, /* Api__AlarmCauses; nodes make this one and the next */
+    TAG_ALARM_CAUSES = 13, /* Api__AlarmCauses; nodes make this one and the next two */
     TAG_REFUSED = 14,      /* Api__Refused; always fails with ERR_NO_SPACE_QUOTA */
+    TAG_TICK = 15,         /* Api__Tick */
 };
 
 struct request {

@@ -44,6 +44,16 @@ int row_open(struct bytes key, struct bytes row, struct bytes *ret_rest)
     return OK;
 }
 
+int row_open_single(struct bytes key, struct bytes row, struct reader *ret_rest)
+{
+    struct bytes rest;
+    int err = key.size == 1 ? row_open(key, row, &rest) : ERR_CORRUPT;
+    if (err == OK) {
+        reader_init(ret_rest, rest);
+    }
+    return err;
+}
+
 uint8_t *rows_add_take(struct rows *rows, uint8_t key_size, struct blob *value)
 {
     ASSERT(key_size <= ROW_KEY_MAX);

@@ -5,6 +5,7 @@
  *     key                          value
  *     'm'                          meta, one row, rewritten by each flush; first in the database
  *     'n'                          alarms, while there are any: see alarm.c
+ *     'o'                          timeline, once there was a tick: see timeline.c
  *     'r' main be64, sub be32      record: what one change of one key left, in revision order
  *     's' id be64                  session
  *     't' kind u8, be64            leases: see lease_rows.c
@@ -44,6 +45,7 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/enc.h"
 #include "base/err.h"
 #include "kv/state/revision.h"
 
@@ -58,6 +60,7 @@ enum {
 
     ROW_META = 'm',
     ROW_ALARMS = 'n',
+    ROW_TIMELINE = 'o',
     ROW_RECORD = 'r',
     ROW_SESSION = 's',
     ROW_LEASE = 't',
@@ -133,5 +136,7 @@ void rows_release(struct rows *rows);
 void row_seal(struct bytes key, uint8_t *row, size_t size);
 /* Checks it and gives the rest. Errors: ERR_CORRUPT, ERR_VERSION. */
 MUST_USE int row_open(struct bytes key, struct bytes row, struct bytes *ret_rest);
+/* The same for a row whose key is one letter. */
+MUST_USE int row_open_single(struct bytes key, struct bytes row, struct reader *ret_rest);
 
 #endif

@@ -171,6 +171,9 @@ struct state_pending {
 };
 struct state_pending state_pending(const struct state *s);
 
+/* The payload of a TAG_COMPACT at this revision; the caller's reference. */
+struct blob *state_compaction_new(int64_t revision);
+
 /* Background part of compaction: looks at up to `keys` keys, 1 at least; true when there is more to
  * do. False also while very many rows wait to be deleted: go on after the next flush is done. */
 bool state_work(struct state *s, uint32_t keys);
