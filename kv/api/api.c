@@ -82,7 +82,7 @@ void api_free(struct api *a)
 void api_status(struct api *a, struct replica_status *ret_status)
 {
     replica_status(a->replica, ret_status);
-    a->epoch = ret_status->consensus.epoch;
+    a->epoch = u64_max(ret_status->consensus.epoch, 1); /* Basic Paxos may have no ballot yet */
     a->cluster_id = ret_status->cluster_id;
     a->self = ret_status->consensus.self;
     const struct member_attributes *own =

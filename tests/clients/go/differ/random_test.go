@@ -51,7 +51,8 @@ func TestRandomSequence(t *testing.T) {
 		Rand: rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(engine))))), t: t, revision: 1,
 		renewed: map[int64]time.Time{}, reached: map[string]int{}, seen: map[protoreflect.Descriptor]bool{},
 	}
-	s.cluster, s.nodes = startSynod(t, "values_cache_bytes=4096") // most old values come from disk
+	// So most old values come from disk, and watchers fall behind.
+	s.cluster, s.nodes = startSynod(t, "values_cache_bytes=4096", "watch_buffer_bytes=4096")
 	_, etcd := startEtcd(t, 1)
 	s.etcd = etcd[0]
 	s.openWatches()
