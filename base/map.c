@@ -19,6 +19,7 @@ struct map_slot {
 };
 
 #define MAP_SLOTS_MIN ((size_t) 16)
+#define MAP_SLOTS_KEEP ((size_t) 256) /* a larger table shrinks when it is nearly empty */
 
 /* Spreads keys that are small or in sequence over all bits, since the home slot uses the low ones
  * (the finalizer of splitmix64). */
@@ -55,10 +56,8 @@ static struct map_slot *map_probe(struct map_slot *slots, size_t slot_count, uin
     return &slots[i];
 }
 
-/* Doubles the number of slots, or makes the first ones. */
-static void map_grow(struct map *m)
+static void map_resize(struct map *m, size_t slot_count)
 {
-    size_t slot_count = m->slot_count == 0 ? MAP_SLOTS_MIN : m->slot_count * 2;
     struct map_slot *slots = xcalloc(slot_count, sizeof *slots);
     for (size_t i = 0; i < m->slot_count; i++) {
         if (m->slots[i].value != NULL) {
@@ -80,7 +79,7 @@ int map_put(struct map *m, uint64_t key, void *value)
         return ERR_LIMIT;
     }
     if (m->size + 1 > m->slot_count / 4 * 3) {
-        map_grow(m);
+        map_resize(m, m->slot_count == 0 ? MAP_SLOTS_MIN : m->slot_count * 2);
     }
     struct map_slot *slot = map_probe(m->slots, m->slot_count, key);
     ASSERT(slot->value == NULL);
@@ -119,6 +118,9 @@ void *map_remove(struct map *m, uint64_t key)
     m->slots[hole].key = 0;
     m->slots[hole].value = NULL;
     m->size--;
+    if (m->slot_count > MAP_SLOTS_KEEP && m->size < m->slot_count / 16) {
+        map_resize(m, m->slot_count / 2);
+    }
     return value;
 }
 

@@ -38,7 +38,8 @@ int map_put(struct map *m, uint64_t key, void *value) MUST_USE;
 /* The value of `key`, or NULL. */
 void *map_get(const struct map *m, uint64_t key);
 
-/* Removes `key` and returns its value, or NULL when there is none. */
+/* Removes `key` and returns its value, or NULL when there is none. The map's memory, and the time
+ * of a visit, follow its size down. */
 void *map_remove(struct map *m, uint64_t key);
 
 /* The number of entries. */

@@ -157,3 +157,22 @@ TEST(test_map_random_operations_match_a_model)
         map_release(&m);
     }
 }
+
+/* Each Watch stream has a map, and only the watchers that it has now are limited. */
+TEST(test_map_gives_memory_back_as_it_empties)
+{
+    enum { MOST = 100000, LEFT = 3 };
+    struct map m;
+    map_init(&m, MOST);
+    for (uint64_t key = 0; key < MOST; key++) {
+        assert_ok(map_put(&m, key, &m));
+    }
+    for (uint64_t key = LEFT; key < MOST; key++) {
+        assert_non_null(map_remove(&m, key));
+    }
+    assert_in_range(m.slot_count, LEFT, 256);
+    for (uint64_t key = 0; key < LEFT; key++) {
+        assert_non_null(map_get(&m, key));
+    }
+    map_release(&m);
+}
