@@ -259,7 +259,7 @@ MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
 /* The same for encoded fields: `own` is copied now, `shared` behind it only as the client reads.
  * Those are borrowed until the next `pull` or the `release`. Errors: ERR_LIMIT (also 2 GiB in all).
  */
-MUST_USE int api_send_encoded(struct api_call *call, struct bytes own, struct blob *const *shared,
+MUST_USE int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes *shared,
                               uint32_t shared_count);
 
 /* For api.c. Errors: ERR_STOPPED, ERR_TOO_MANY_REQUESTS (streams_max). */

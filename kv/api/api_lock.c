@@ -131,14 +131,14 @@ static int next_event(struct api_call *call, Api__Event **ret_event)
         if (!watch_stream_next(api_watchers(call), &next)) {
             return ERR_AGAIN;
         }
-    } while (next.events_count == 0 && !next.canceled);
+    } while (next.pieces_count == 0 && !next.canceled);
 
     struct ProtobufCMessage *message = NULL;
     int err = next.refusal;
     arena_reset(&call->api->arena);
-    if (next.events_count > 0) {
-        err = pb_unpack(&api__watch_response__descriptor, blob_bytes(next.events[0]),
-                        &call->api->arena, &message);
+    if (next.pieces_count > 0) {
+        err = pb_unpack(&api__watch_response__descriptor, next.pieces[0], &call->api->arena,
+                        &message);
     }
     api_watchers_end(call);
     if (err == OK) {

@@ -27,7 +27,7 @@ struct api_stream {
     /* The current message. */
     struct buf own;             /* its prefix, and the fields that are not shared */
     struct bytes piece;         /* what goes next: the rest of `own`, or of a shared field */
-    struct blob *const *shared; /* the fields behind that */
+    const struct bytes *shared; /* the fields behind that */
     uint32_t shared_count;
 };
 
@@ -116,13 +116,13 @@ int api_send(struct api_call *call, struct Api__ResponseHeader *header,
     return err != OK ? err : api_send_encoded(call, buf_bytes(&a->out), NULL, 0);
 }
 
-int api_send_encoded(struct api_call *call, struct bytes own, struct blob *const *shared,
+int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes *shared,
                      uint32_t shared_count)
 {
     struct api_stream *s = call->stream;
     uint64_t size = own.size;
     for (uint32_t i = 0; i < shared_count; i++) {
-        size += shared[i]->size;
+        size += shared[i].size;
     }
     uint8_t prefix[GRPC_PREFIX_SIZE] = {0};
     enc_put_be32(prefix + 1, (uint32_t) size);
@@ -159,7 +159,7 @@ size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max)
             s->piece = bytes_of(s->piece.data + n, s->piece.size - n);
             size += n;
         } else if (s->shared_count > 0) {
-            s->piece = blob_bytes(*s->shared++);
+            s->piece = *s->shared++;
             s->shared_count--;
         } else {
             err = s->err != OK ? s->err : call->method->stream->pull(call);

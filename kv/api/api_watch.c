@@ -65,7 +65,7 @@ static int send_events(struct api_call *call, const struct watch_response *r)
     own[1] = (uint8_t) (at - own - 2);
     at = put_field(at, WATCH_ID, (uint64_t) r->id);
     at = put_field(at, FRAGMENT, r->fragment);
-    return api_send_encoded(call, bytes_of(own, (size_t) (at - own)), r->events, r->events_count);
+    return api_send_encoded(call, bytes_of(own, (size_t) (at - own)), r->pieces, r->pieces_count);
 }
 
 static int watch_pull(struct api_call *call)
@@ -74,7 +74,7 @@ static int watch_pull(struct api_call *call)
     if (!watch_stream_next(api_watchers(call), &next)) {
         return ERR_AGAIN;
     }
-    if (next.events_count > 0) {
+    if (next.pieces_count > 0) {
         return send_events(call, &next);
     }
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;

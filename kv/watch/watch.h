@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/blob.h"
+#include "base/bytes.h"
 #include "base/err.h"
 
 struct Api__WatchCreateRequest;
@@ -42,10 +42,10 @@ struct watch_response {
      * is empty), ERR_COMPACTED (its start is negative), ERR_TOO_MANY_REQUESTS (watchers_max). */
     int refusal;
     int64_t compact_revision; /* canceled because its next event may be compacted; else 0 */
-    /* Each is one encoded field `events` with tag and length, shared by all watchers that get it.
-     * The encoded other fields, followed by these bytes, are the whole message. */
-    struct blob *const *events;
-    uint32_t events_count;
+    /* Each piece is one or more encoded fields `events` with tag and length, shared by all watchers
+     * that get them. The encoded other fields, followed by these bytes, are the whole message. */
+    const struct bytes *pieces;
+    uint32_t pieces_count;
     size_t events_bytes;
 };
 

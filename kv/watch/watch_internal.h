@@ -25,10 +25,11 @@
  * slice of a series, so a large delete costs it no more memory than a put. */
 struct series {
     uint32_t refs;
-    uint32_t count;
     int64_t revision;
-    size_t bytes;
-    struct blob *events[][2]; /* without and with prev_kv; NULL: nobody gets it */
+    size_t bytes; /* of this struct and the encoded events behind it */
+    /* Where each event begins and the last one ends, counted from the struct; without and with
+     * prev_kv. Only those that somebody gets are there. */
+    size_t at[][2];
 };
 
 struct slice {
@@ -95,7 +96,7 @@ struct watch_stream {
     uint64_t progress_answers; /* that go before all other responses, */
     int64_t progress_revision; /* with this revision */
 
-    struct blob **taken; /* the events of the last response */
+    struct bytes *taken; /* the pieces of the last response, one for a slice */
     uint32_t taken_count, taken_capacity;
 };
 

@@ -268,8 +268,9 @@ static Api__KeyValue *key_value(const struct row_slot *slot, Api__KeyValue *kv)
     return kv;
 }
 
-/* A response with nothing but one event is the field that watch.h promises. */
-static struct blob *event_new(const struct key_change *change, bool prev_kv)
+/* A response with nothing but one event is the field that watch.h promises. Returns its size,
+ * and writes it unless `to` is NULL. */
+static size_t event_pack(const struct key_change *change, bool prev_kv, uint8_t *to)
 {
     Api__WatchResponse response = API__WATCH_RESPONSE__INIT;
     Api__Event event = API__EVENT__INIT;
@@ -283,24 +284,40 @@ static struct blob *event_new(const struct key_change *change, bool prev_kv)
     }
     response.events = (Api__Event *[]){&event};
     response.n_events = 1;
-    return pb_blob(&response.base);
+    return to == NULL ? api__watch_response__get_packed_size(&response)
+                      : api__watch_response__pack(&response, to);
 }
 
-/* Encodes what the matches cover, and offers it to their watchers. */
-static void series_deliver(struct watch_hub *hub, struct changes changes)
+/* Encodes what the matches cover. */
+static struct series *series_new(struct watch_hub *hub, struct changes changes)
 {
-    size_t size = sizeof(struct series) + changes.count * sizeof(struct blob *[2]);
+    size_t size = sizeof(struct series) + (changes.count + 1) * sizeof(size_t[2]);
     struct series *series = xcalloc(1, size);
-    *series = (struct series){1, changes.count, changes.at->now.revision.main, size};
+    for (int prev_kv = false; prev_kv <= true; prev_kv++) {
+        struct coverage coverage = {0};
+        for (uint32_t i; covered_next(hub, prev_kv, &coverage, &i); hub->work += 8) {
+            series->at[i][prev_kv] = size;
+            size += event_pack(&changes.at[i], prev_kv, NULL);
+            series->at[i + 1][prev_kv] = size;
+        }
+    }
+    series = xrealloc(series, size);
+    series->refs = 1;
+    series->revision = changes.at->now.revision.main;
+    series->bytes = size;
     for (int prev_kv = false; prev_kv <= true; prev_kv++) {
         struct coverage coverage = {0};
         for (uint32_t i; covered_next(hub, prev_kv, &coverage, &i);) {
-            struct blob *event = event_new(&changes.at[i], prev_kv);
-            series->events[i][prev_kv] = event;
-            series->bytes += sizeof *event + event->size;
-            hub->work += 8 + event->size / 256;
+            uint8_t *to = (uint8_t *) series + series->at[i][prev_kv];
+            hub->work += event_pack(&changes.at[i], prev_kv, to) / 256;
         }
     }
+    return series;
+}
+
+static void series_deliver(struct watch_hub *hub, struct changes changes)
+{
+    struct series *series = series_new(hub, changes);
     for (struct match *m = hub->matches; m < hub->matches + hub->matches_count; m++) {
         m->slice.series = series;
         watcher_offer(m->watcher, m->slice);

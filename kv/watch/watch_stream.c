@@ -36,10 +36,6 @@ static void link_node(struct list *list, struct list_node *node)
 void series_unref(struct watch_hub *hub, struct series *series)
 {
     if (--series->refs == 0) {
-        for (uint32_t i = 0; i < series->count; i++) {
-            blob_unref(series->events[i][false]);
-            blob_unref(series->events[i][true]);
-        }
         hub->bytes -= series->bytes;
         free(series);
     }
@@ -280,32 +276,46 @@ static void progress_check(struct watch_stream *stream)
 
 /* ---- responses ---- */
 
+/* The first events of the watcher's next slice. */
+static struct bytes slice_front(const struct watcher *w, uint32_t count)
+{
+    const struct slice *slice = &w->queue[w->queue_head];
+    size_t begin = slice->series->at[slice->first][w->prev_kv];
+    size_t end = slice->series->at[slice->first + count][w->prev_kv];
+    return bytes_of((const uint8_t *) slice->series + begin, end - begin);
+}
+
+/* Spends no time or memory on each event: very many streams may get one large delete. */
 static void events_take(struct watcher *w, struct watch_response *response)
 {
     struct watch_stream *stream = w->stream;
     stream->taken_count = 0;
     while (w->queue_head < w->queue_count) {
         struct slice *slice = &w->queue[w->queue_head];
-        struct blob *event = slice->series->events[slice->first][w->prev_kv];
-        size_t bytes = response->events_bytes + event->size;
         bool inside = slice->series->revision == response->revision;
-        if (stream->taken_count > 0 &&
-            ((!inside && bytes > RESPONSE_BYTES) ||
-             (w->fragment && bytes > stream->hub->options.fragment_bytes))) {
+        uint32_t count = slice->end - slice->first;
+        if (w->fragment) {
+            LOWER_BOUND(count, slice->end - slice->first,
+                        response->events_bytes + slice_front(w, count + 1).size <=
+                            stream->hub->options.fragment_bytes);
+        }
+        bool enough = !inside && response->events_bytes + slice_front(w, 1).size > RESPONSE_BYTES;
+        if (stream->taken_count > 0 && (enough || count == 0)) {
             response->fragment = inside;
             break;
         }
+        count = count > 0 ? count : 1;
+        const struct bytes piece = slice_front(w, count);
         ARRAY_GROW(stream->taken, stream->taken_count, stream->taken_capacity);
-        stream->taken[stream->taken_count++] = event;
-        response->events_bytes = bytes;
+        stream->taken[stream->taken_count++] = piece;
+        stream->hub->figures.events += count;
+        response->events_bytes += piece.size;
         response->revision = slice->series->revision;
-        if (++slice->first == slice->end) {
-            w->queue_head++;
-        }
+        slice->first += count;
+        w->queue_head += slice->first == slice->end ? 1 : 0;
     }
-    response->events = stream->taken;
-    response->events_count = stream->taken_count;
-    stream->hub->figures.events += stream->taken_count;
+    response->pieces = stream->taken;
+    response->pieces_count = stream->taken_count;
 }
 
 /* Watchers take turns, but nothing comes between two fragments, which clients join blindly. Nor

@@ -97,14 +97,16 @@ static const char *taken(struct watch_stream *from)
             r.canceled ? " canceled" : "", r.fragment ? " fragment" : "");
         SAY(r.refusal != OK ? " %s" : "%.0s", err_name(r.refusal));
         SAY(r.compact_revision != 0 ? " %d" : "%.0d", (int) r.compact_revision);
-        for (uint32_t i = 0; i < r.events_count; i++) {
+        for (uint32_t i = 0; i < r.pieces_count; i++) {
             ProtobufCMessage *m;
-            assert_ok(pb_unpack(&api__watch_response__descriptor, blob_bytes(r.events[i]),
-                                &test.arena, &m));
-            const Api__Event *e = ((Api__WatchResponse *) m)->events[0];
-            SAY(" %.*s%c%d", TEXT(e->kv->key), "+-"[e->type], (int) e -> kv -> mod_revision);
-            if (e->prev_kv != NULL) {
-                SAY("<%.*s", TEXT(e->prev_kv->value));
+            assert_ok(pb_unpack(&api__watch_response__descriptor, r.pieces[i], &test.arena, &m));
+            const Api__WatchResponse *piece = (const Api__WatchResponse *) m;
+            for (size_t k = 0; k < piece->n_events; k++) {
+                const Api__Event *e = piece->events[k];
+                SAY(" %.*s%c%d", TEXT(e->kv->key), "+-"[e->type], (int) e -> kv -> mod_revision);
+                if (e->prev_kv != NULL) {
+                    SAY("<%.*s", TEXT(e->prev_kv->value));
+                }
             }
         }
     }
@@ -272,11 +274,30 @@ TEST(test_watch_wide_revision_for_many_takes_several_turns)
     for (; watch_hub_deadline(hub) == 0; turns++) {
         watch_hub_run(hub, test.s, now_us);
         for (struct watch_response r; watch_stream_next(stream, &r);) {
-            assert_int_equal(r.events_count, r.created ? 0 : PUTS);
+            assert_int_equal(r.pieces_count, r.created ? 0 : PUTS);
         }
     }
     assert_int_equal(turns, 2);
     assert_int_equal(watch_hub_figures(hub).events, PUTS * WATCHERS);
+}
+
+/* What a response holds for each event, no limit counts. */
+TEST(test_watch_delete_of_many_keys_is_one_shared_piece)
+{
+    struct watch_response ours;
+    struct watch_response theirs;
+    put_abc();
+    del("a", "d");
+    WATCH("", API_TO_LAST, .start_revision = 3);
+    assert_ok(watch_create(other, REQUEST("", API_TO_LAST, .start_revision = 3)));
+    run();
+    for (uint32_t i = 0; i < 2; i++) { /* the first is `created` */
+        assert_true(watch_stream_next(stream, &ours));
+        assert_true(watch_stream_next(other, &theirs));
+    }
+    assert_int_equal(watch_hub_figures(hub).events, 2 * 3);
+    assert_int_equal(ours.pieces_count, 1);
+    assert_ptr_equal(ours.pieces[0].data, theirs.pieces[0].data);
 }
 
 TEST(test_watch_streams_get_less_while_all_have_much)

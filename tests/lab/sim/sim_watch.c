@@ -92,8 +92,8 @@ static void deliver(struct sim *sim, const struct sim_stream *s, const struct wa
     struct buf events;
     int err = OK;
     buf_init(&events, SIZE_MAX / 4);
-    for (uint32_t i = 0; i < from->events_count && err == OK; i++) {
-        struct bytes event = blob_bytes(from->events[i]);
+    for (uint32_t i = 0; i < from->pieces_count && err == OK; i++) {
+        struct bytes event = from->pieces[i];
         err = buf_append(&events, event.data, event.size);
     }
     ASSERT(events.size == from->events_bytes);
