@@ -4,6 +4,7 @@
 import re
 import subprocess
 import time
+import urllib.request
 
 from raw_grpc import Caller, put_request
 from synod_cluster import OK, SYNOD, Cluster, run_cases, wait_for
@@ -105,6 +106,9 @@ def test_figures_follow_calls():
         assert m("grpc_server_handling_seconds_bucket", le="+Inf", **put) == 6
         assert m("grpc_server_handling_seconds_sum", **put) > 0
         wait_for(lambda: Scrape(c[1])("etcd_disk_backend_commit_duration_seconds_sum"), "a flush")
+
+        urllib.request.urlopen(f"http://{c[1].endpoint}/v3/kv/put", b'{"key": "YQ=="}').close()
+        assert Scrape(c[1])("grpc_server_handled_total", grpc_code="OK", **put) == 6
 
         with subprocess.Popen([SYNOD, "watch", "--endpoints", c[1].endpoint, "k"]) as watcher:
             try:

@@ -118,7 +118,7 @@ TEST(test_api_slow_write_that_times_out_says_where)
                     "result=\"etcdserver: request timed out\"");
 }
 
-/* The second joins the batch of the first, and has waited less. */
+/* The later ones join the batch of the first, and have waited less. */
 TEST(test_api_slow_time_without_a_leader_is_the_quorums)
 {
     node_lead(0);
@@ -130,6 +130,13 @@ TEST(test_api_slow_time_without_a_leader_is_the_quorums)
     front_settle();
     assert_line_has("key=\"b\" bytes=6 total=120ms queue=0ms disk=0ms quorum=120ms apply=0ms "
                     "last=quorum result=\"the client gave up\"");
+    come(0, CLIENT_PUT, API_PUT("c", "1"));
+    node_lead(NODE_SELF);
+    pass_ms(100);
+    accept_first();
+    pass_ms(20);
+    commit_all();
+    assert_line_has("key=\"c\" bytes=6 total=120ms queue=0ms disk=20ms quorum=100ms apply=0ms");
 }
 
 TEST(test_api_slow_read_waits_for_the_quorum_until_its_point_is_committed)
@@ -165,6 +172,8 @@ TEST(test_api_slow_state_machine_that_waits_for_rows_is_the_disk)
     pass_ms(10);
     node_choose_next();
     node_choose_next();
+    while (node_store_write() != 0) {
+    }
     pass_ms(120);
     node_fetch_done();
     assert_int_equal(lines, 3);
