@@ -98,6 +98,32 @@ static void write_state(const struct api_figures *f, const struct replica_status
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
+static void write_space(const struct replica_status *s, struct buf *out)
+{
+    const struct metric quota = {"etcd_server_quota_backend_bytes", GAUGE,
+                                 "limits.quota_bytes, for the size in use.", s->space.quota};
+    const struct metric metrics[] = {
+        {"etcd_disk_defrag_inflight", GAUGE, "1 during a defragmentation.", s->defragmenting},
+        {"synod_disk_free_bytes", GAUGE, "Free on the disk of the data directory.",
+         s->space.disk_free},
+        {"synod_disk_reserve_bytes", GAUGE, "With less than this free, a voter raises NOSPACE.",
+         s->space.disk_reserve},
+    };
+    const char *name = "synod_alarms";
+    uint64_t nospace = 0;
+    uint64_t corrupt = 0;
+
+    metrics_write(out, &quota, quota.value > 0); /* a quota of 0 would look used up */
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
+    for (uint32_t i = 0; i < s->alarms_count; i++) {
+        nospace += s->alarms[i].type == ALARM_NOSPACE;
+        corrupt += s->alarms[i].type == ALARM_CORRUPT;
+    }
+    metric_head(out, name, GAUGE, "Alarms that stand in the cluster.");
+    metric_series(out, name, "type=\"NOSPACE\"", nospace);
+    metric_series(out, name, "type=\"CORRUPT\"", corrupt);
+}
+
 static void write_watches(const struct api *a, struct buf *out)
 {
     const struct watch_figures w = watch_hub_figures(replica_watch_hub(a->replica));
@@ -251,6 +277,7 @@ void api_metrics(struct api *a, struct buf *out)
     write_identity(&status.consensus, out);
     write_consensus(a, &status, out);
     write_state(&figures, &status, out);
+    write_space(&status, out);
     write_watches(a, out);
     write_requests(a, &status, out);
     write_methods(a, out);

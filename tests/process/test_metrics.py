@@ -25,6 +25,7 @@ MIXIN = {
     "etcd_server_has_leader": ("gauge", ""),
     "etcd_server_leader_changes_seen_total": ("counter", ""),
     "etcd_server_proposals_failed_total": ("counter", ""),
+    "etcd_server_quota_backend_bytes": ("gauge", ""),
     "grpc_server_handled_total": ("counter", "grpc_code " + CALL),
     "grpc_server_handling_seconds": ("histogram", CALL),
     "grpc_server_started_total": ("counter", CALL),
@@ -82,9 +83,10 @@ def test_names_types_and_labels_are_etcds():
 def test_figures_follow_calls():
     put = {"grpc_service": "etcdserverpb.KV", "grpc_method": "Put", "grpc_type": "unary"}
     watch = {"grpc_service": "etcdserverpb.Watch", "grpc_type": "bidi_stream"}
-    with Cluster(nodes=1) as c:
+    with Cluster(nodes=1, sections={"limits": {"quota_bytes": 0}}) as c:
         c.start()
         before = Scrape(c[1])
+        assert before("etcd_server_quota_backend_bytes") is None
         with Caller(c[1].client_port) as caller:
             for i in range(5):
                 caller.call(put_request(b"k%d" % i, b"v"))
@@ -124,6 +126,15 @@ def test_figures_follow_calls():
         assert m("etcd_debugging_lease_granted_total") == 1
         assert m("etcd_debugging_lease_revoked_total") == 1
         assert m("etcd_debugging_server_lease_expired_total") == 0
+
+
+def test_a_full_quota_shows_as_etcds_alert_expects():
+    with Cluster(nodes=1, sections={"limits": {"quota_bytes": "1MiB"}}) as c:
+        c.start()
+        assert Scrape(c[1])("synod_alarms") == 0
+        c.put("k", "v" * 2**20)  # its files are compressed, and smaller
+        m = wait_for(lambda: (m := Scrape(c[1]))("synod_alarms", type="NOSPACE") and m, "the alarm")
+        assert m("etcd_mvcc_db_total_size_in_bytes") > m("etcd_server_quota_backend_bytes") == 2**20
 
 
 def test_figures_follow_peers():
