@@ -25,7 +25,7 @@ enum {
 static const struct api_method *const services[] = {
     api_kv_methods,     api_maintenance_methods,   api_cluster_methods,
     api_health_methods, api_configuration_methods, api_watch_methods,
-    api_lease_methods,  api_lock_methods,
+    api_lease_methods,  api_lock_methods,          api_auth_methods,
 };
 
 static void tallies_new(struct api *a)
@@ -246,6 +246,17 @@ static struct api_tally *find_method(const struct api *a, struct bytes path)
     return NULL;
 }
 
+static const char *what_lacks(struct bytes path)
+{
+    if (bytes_has_prefix(path, bytes_str("/etcdserverpb.Auth/"))) {
+        return "synod: users and roles are not implemented: every client may do everything";
+    }
+    if (bytes_equal(path, bytes_str("/etcdserverpb.Maintenance/Downgrade"))) {
+        return "synod: downgrades are not implemented: Synod has no cluster version to lower";
+    }
+    return "unknown service or method";
+}
+
 /* The first value of that name, or else `absent`. */
 static struct bytes metadata(const struct grpc_begin *begin, const char *name, const char *absent)
 {
@@ -291,11 +302,11 @@ void api_set_deadline(struct api_call *call, uint64_t timeout_us)
         call->api->now_us + u64_min(timeout_us, call->api->options.request_timeout_us);
 }
 
-/* Of etcd's calls (its packages end in "pb") a learner takes only Status and serializable reads,
- * as in etcd. api_execute decides about reads. */
+/* Of etcd's calls (its packages end in "pb") a learner takes only Status, Snapshot and
+ * serializable reads, as in etcd. api_execute decides about reads. */
 static bool learner_takes(const struct api_method *m)
 {
-    return m->tag == TAG_RANGE || strstr(m->path, "pb.") == NULL ||
+    return m->tag == TAG_RANGE || m->execute == api_snapshot || strstr(m->path, "pb.") == NULL ||
            strcmp(m->path, "/etcdserverpb.Maintenance/Status") == 0;
 }
 
@@ -328,7 +339,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     struct api_call *call;
     (void) g;
     if (tally == NULL) {
-        api_wire_finish(c, begin->call, GRPC_UNIMPLEMENTED, "unknown service or method");
+        api_wire_finish(c, begin->call, GRPC_UNIMPLEMENTED, what_lacks(begin->path));
         return;
     }
     call = call_new(a);

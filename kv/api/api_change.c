@@ -13,14 +13,9 @@ int api_change(struct api_call *call, struct replica_change_args args,
 {
     args.call = call->id;
     args.deadline_us = call->deadline_us;
-    int err = replica_change(call->api->replica, &args);
-    if (err == OK) {
-        call->answer = answer;
-        call->kind = args.change.kind;
-        call->member = args.leader != 0 ? args.leader : args.change.member;
-        api_submitted(call);
-    }
-    return err;
+    call->kind = args.change.kind;
+    call->member = args.leader != 0 ? args.leader : args.change.member;
+    return api_await(call, replica_change(call->api->replica, &args), answer);
 }
 
 uint32_t api_member_id(uint64_t id)

@@ -157,6 +157,16 @@ void api_submitted(struct api_call *call)
     call->connection->reads += call->read ? 1 : 0;
 }
 
+int api_await(struct api_call *call, int err,
+              void (*answer)(struct api_call *, const struct replica_reply *))
+{
+    if (err == OK) {
+        call->answer = answer;
+        api_submitted(call);
+    }
+    return err;
+}
+
 void api_returned(struct api_call *call)
 {
     call->submitted = false;

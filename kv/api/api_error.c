@@ -65,6 +65,10 @@ static const struct {
      {GRPC_RESOURCE_EXHAUSTED,
       "synod: the disk of this node has too little free space to defragment; no data is harmed; "
       "free 50 MB and twice storage.state_write_buffer_bytes there, then run 'synod defrag'"}},
+    {ERR_VIEW_LOST,
+     {GRPC_UNAVAILABLE,
+      "synod: this node has given the call up, because the client read too slowly or the node "
+      "takes over the state of a peer; ask again"}},
     {ERR_TIMEOUT, {GRPC_UNAVAILABLE, "etcdserver: request timed out"}},
     {ERR_SESSION_EXPIRED,
      {GRPC_FAILED_PRECONDITION,

@@ -97,7 +97,7 @@ static const struct gateway_route {
 static const ProtobufCServiceDescriptor *const services[] = {
     &api__kv__descriptor,          &api__watch__descriptor,    &api__lease__descriptor,
     &api__lock__descriptor,        &api__election__descriptor, &api__cluster__descriptor,
-    &api__maintenance__descriptor,
+    &api__maintenance__descriptor, &api__auth__descriptor,
 };
 
 /* Of "/etcdserverpb.KV/Range"; NULL: it has no `rpc` line. */

@@ -151,6 +151,7 @@ extern const struct api_method api_watch_methods[];
 extern const struct api_method api_lease_methods[];
 extern const struct api_method api_lock_methods[];
 extern const struct api_method api_maintenance_methods[];
+extern const struct api_method api_auth_methods[];
 extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
 extern const struct api_method api_configuration_methods[];
@@ -189,6 +190,10 @@ void api_retain(struct api_call *call, struct blob **slot, struct blob *take);
 /* The replica has the call and its own copy of the request, or has it no more. */
 void api_submitted(struct api_call *call);
 void api_returned(struct api_call *call);
+
+/* `err` is what the replica said to the call, and is returned. With OK, `answer` gets its reply. */
+MUST_USE int api_await(struct api_call *call, int err,
+                       void (*answer)(struct api_call *, const struct replica_reply *));
 
 /* An answer was put into the connection. */
 void api_answered(struct api_connection *c);
@@ -289,6 +294,11 @@ void api_renew(struct api *a);
 
 /* Borrows a reply whose call has ended. If it has put a waiter's key, takes that back. */
 void api_lock_abandoned(struct api *a, const struct replica_reply *reply);
+
+/* ---- api_snapshot.c ---- */
+
+int api_snapshot(struct api_call *call, const struct ProtobufCMessage *request);
+extern const struct api_stream_ops api_snapshot_stream;
 
 /* ---- api_change.c ---- */
 

@@ -1,5 +1,5 @@
 /*
- * api_maintenance.c - etcdserverpb.Maintenance: Status, Alarm, Defragment and MoveLeader.
+ * api_maintenance.c - etcdserverpb.Maintenance, but for the stream of api_snapshot.c.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -92,12 +92,38 @@ static void answer_defragmented(struct api_call *call, const struct replica_repl
 static int maintenance_defragment(struct api_call *call, const struct ProtobufCMessage *request)
 {
     (void) request; /* it has no fields */
-    int err = replica_defragment(call->api->replica, call->id);
-    if (err == OK) {
-        call->answer = answer_defragmented;
-        api_submitted(call);
+    return api_await(call, replica_defragment(call->api->replica, call->id), answer_defragmented);
+}
+
+/* A HashResponse is a HashKVResponse with its first two fields. */
+static void answer_hash(struct api_call *call, const struct replica_reply *reply)
+{
+    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
+    Api__HashKVResponse response = API__HASH_KVRESPONSE__INIT;
+    if (reply->err != OK) {
+        api_fail(call, reply->err);
+        return;
     }
-    return err;
+    const struct scan *scan = &reply->view->scan;
+    header.revision = scan->revision;
+    response.header = &header;
+    response.hash = scan->hash;
+    if (call->method->request != NULL) {
+        response.compact_revision = scan->compact_revision;
+        response.hash_revision = scan->up_to != 0 ? scan->up_to : scan->revision;
+    }
+    api_answer(call, &header, &response.base);
+}
+
+/* Hash has no request. */
+static int maintenance_hash(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    const struct replica_scan_args args = {
+        .call = call->id,
+        .deadline_us = call->deadline_us,
+        .revision = request == NULL ? 0 : ((const Api__HashKVRequest *) request)->revision,
+    };
+    return api_await(call, replica_scan(call->api->replica, &args), answer_hash);
 }
 
 /* One answer, which may take longer than the request time-out. */
@@ -133,6 +159,10 @@ const struct api_method api_maintenance_methods[] = {
     {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0, NULL},
     {"/etcdserverpb.Maintenance/Alarm", api_execute, NULL, TAG_ALARM, NULL},
     {"/etcdserverpb.Maintenance/Defragment", maintenance_defragment, NULL, 0, &lasting},
+    {"/etcdserverpb.Maintenance/Hash", maintenance_hash, NULL, 0, &lasting},
+    {"/etcdserverpb.Maintenance/HashKV", maintenance_hash, &api__hash_kvrequest__descriptor, 0,
+     &lasting},
+    {"/etcdserverpb.Maintenance/Snapshot", api_snapshot, NULL, 0, &api_snapshot_stream},
     {"/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader,
      &api__move_leader_request__descriptor, 0, NULL},
     {0},

@@ -21,6 +21,7 @@
 
 enum {
     DEFAULT_TIMEOUT_MS = 5000, /* etcdctl's --command-timeout */
+    DEFAULT_PATIENCE_MS = 10 * 60 * 1000,
     READ_STEP = 64 * 1024,
     OUT_FLUSH = 1024 * 1024,
     ERROR_MAX = 4096,
@@ -50,6 +51,8 @@ static const struct cli_command *const commands[] = {
     &cli_cluster_renew,
     &cli_serve,
     &cli_status,
+    &cli_hash,
+    &cli_defrag,
     &cli_release,
     &cli_member_list,
     &cli_member_add,
@@ -352,8 +355,10 @@ static int take_common(struct cli *cli, const struct cli_value *common)
     }
     cli->endpoints_given = strcmp(endpoints, ENDPOINTS_DEFAULT) != 0;
     cli->timeout_ms = DEFAULT_TIMEOUT_MS;
+    cli->patience_ms = DEFAULT_PATIENCE_MS;
     if (common[COMMON_TIMEOUT].set) {
         cli->timeout_ms = (uint64_t) common[COMMON_TIMEOUT].number;
+        cli->patience_ms = cli->timeout_ms;
     }
     cli->json = common[COMMON_WRITE_OUT].set && common[COMMON_WRITE_OUT].number == 1;
     return split_endpoints(cli, endpoints);

@@ -22,6 +22,7 @@ int cli_connect(struct cli *cli)
     options.endpoints = cli->endpoints;
     options.endpoints_count = cli->endpoints_count;
     options.seed = cli->env->seed;
+    options.retry = !cli->once;
     int err = client_blocking_new(&options, &cli->client, &cli->error);
     return err == OK ? CLI_OK : cli_fail_error(cli, err == ERR_INVALID ? CLI_USAGE : CLI_LOCAL);
 }

@@ -63,13 +63,15 @@ struct cli {
     /* Of a client's command. */
     bool json;
     uint64_t timeout_ms;
+    uint64_t patience_ms; /* the same, for work that takes a node long */
+    bool once;            /* cli_connect makes a client that repeats no call */
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
     uint32_t endpoints_count;
     bool endpoints_given;           /* by the user, not the default */
     struct client_blocking *client; /* made by cli_connect */
 };
 
-extern const struct cli_command cli_serve, cli_release, cli_status;
+extern const struct cli_command cli_serve, cli_release, cli_status, cli_defrag, cli_hash;
 extern const struct cli_command cli_member_list, cli_member_add, cli_member_remove, cli_member_lead;
 extern const struct cli_command cli_member_replace, cli_member_promote, cli_member_update;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
@@ -222,6 +224,9 @@ int cli_status_exit(const struct cli *cli, const struct cli_node_status *rows);
 void cli_print_kvs(struct cli *cli, struct Api__KeyValue *const *kvs, size_t count);
 void cli_print_put(struct cli *cli, const struct Api__PutResponse *put);
 void cli_print_del(struct cli *cli, const struct Api__DeleteRangeResponse *del);
+
+/* "12 MB", as etcdctl writes it; lives as long as the command. */
+const char *cli_size(struct cli *cli, int64_t bytes);
 
 /* A table: rows of cells, columns as wide as needed. */
 struct cli_table {

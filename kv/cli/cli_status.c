@@ -60,19 +60,6 @@ int cli_ask_status(struct cli *cli, struct cli_node_status *rows)
 
 /* ---- status ---- */
 
-/* "12 MB", as etcdctl's table. */
-static void format_size(int64_t bytes, char *text, size_t size)
-{
-    static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
-    double value = (double) bytes;
-    size_t i = 0;
-    while (value >= 1000 && i + 1 < ARRAY_SIZE(units)) {
-        value /= 1000;
-        i++;
-    }
-    (void) snprintf(text, size, i == 0 || value >= 100 ? "%.0f %s" : "%.1f %s", value, units[i]);
-}
-
 static void add_dead_row(struct cli_table *t, const char *endpoint,
                          const struct cli_node_status *row)
 {
@@ -109,14 +96,12 @@ static const char *role_of(const struct Api__StatusResponse *s)
     return s->leader == s->header->member_id ? "leader" : "follower";
 }
 
-static void add_row(struct cli_table *t, const char *endpoint, const struct Api__StatusResponse *s,
-                    uint64_t commit_max)
+static void add_row(struct cli *cli, struct cli_table *t, const char *endpoint,
+                    const struct Api__StatusResponse *s, uint64_t commit_max)
 {
     bool synod = s->synod_engine[0] != '\0';
     uint64_t epoch = epoch_local(s->raftterm);
-    char size[32];
     char errors[256];
-    format_size(s->dbsize, size, sizeof size);
     join(s->errors, s->n_errors, "; ", errors, sizeof errors);
     cli_table_add(t, "%s", endpoint);
     cli_table_add(t, synod ? "%" PRIu64 : "%" PRIx64, s->header->member_id);
@@ -148,7 +133,7 @@ static void add_row(struct cli_table *t, const char *endpoint, const struct Api_
         cli_table_add(t, "-");
     }
     cli_table_add(t, "%" PRIu64, commit_max - u64_min(commit_max, s->raftappliedindex));
-    cli_table_add(t, "%s%s%s", size, errors[0] == '\0' ? "" : "  ! ", errors);
+    cli_table_add(t, "%s%s%s", cli_size(cli, s->dbsize), errors[0] == '\0' ? "" : "  ! ", errors);
 }
 
 void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
@@ -171,7 +156,7 @@ void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
     }
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         if (rows[i].outcome == CLIENT_OK) {
-            add_row(&t, cli->endpoints[i], rows[i].status, commit_max);
+            add_row(cli, &t, cli->endpoints[i], rows[i].status, commit_max);
         } else {
             add_dead_row(&t, cli->endpoints[i], &rows[i]);
         }

@@ -58,6 +58,9 @@ struct client;
 #define CLIENT_CAMPAIGN "/v3electionpb.Election/Campaign"
 #define CLIENT_OBSERVE "/v3electionpb.Election/Observe" /* a stream */
 #define CLIENT_STATUS "/etcdserverpb.Maintenance/Status"
+#define CLIENT_DEFRAGMENT "/etcdserverpb.Maintenance/Defragment"
+#define CLIENT_HASH_KV "/etcdserverpb.Maintenance/HashKV"
+#define CLIENT_MEMBER_LIST "/etcdserverpb.Cluster/MemberList"
 #define CLIENT_LEAD "/synod.Configuration/Lead"
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
 #define CLIENT_CHANGE "/synod.Configuration/Change" /* a write */

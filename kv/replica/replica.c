@@ -137,6 +137,7 @@ static void lists_init(struct replica *r)
     list_init(&r->lessor.collected);
     list_init(&r->releases);
     list_init(&r->fetches_waiting);
+    list_init(&r->hash_calls);
     list_init(&r->defragment.calls);
     list_init(&r->defragment.next_calls);
     list_init(&r->held);
@@ -257,6 +258,9 @@ static void out_release(struct replica *r)
     }
     for (uint32_t i = 0; i < r->peers_count; i++) {
         message_free(r->peers[i].source.sent);
+    }
+    for (uint32_t i = 0; i < VIEWS_MAX; i++) {
+        value_unref(r->views[i].chunk);
     }
     free(r->holds);
 }
@@ -549,6 +553,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     r->apply_budget = APPLY_COMMANDS_MAX;
     r->reads_budget = READS_MAX;
     replica_sources_run(r);
+    replica_views_run(r);
     replica_flush(r); /* before applying runs ahead of our own log again */
     int err = settle(r);
     if (err != OK) {

@@ -208,6 +208,29 @@ struct replica_change_args {
 };
 MUST_USE int replica_change(struct replica *r, const struct replica_change_args *args);
 
+/*
+ * Reads all rows of this node's state database, with everything that is applied now. The answer has
+ * `view` and no result. The deadline counts only until the call could be answered as a read.
+ * Errors of the answer: ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_VIEW_LOST (the state is replaced),
+ * ERR_TOO_MANY_REQUESTS (VIEWS_MAX), those of a read.
+ */
+struct replica_scan_args {
+    uint64_t call;
+    uint64_t deadline_us;
+    int64_t revision; /* scan.up_to */
+    /* The view has every write that was acknowledged before this call, and stays open for
+     * replica_snapshot_read. Its scan.hash means nothing. */
+    bool snapshot;
+};
+MUST_USE int replica_scan(struct replica *r, const struct replica_scan_args *args);
+
+/* Asks for the next rows of the snapshot of this call, until `bytes` have come. Only after the last
+ * answer. More errors: ERR_VIEW_LOST (also: the caller took too long to ask). */
+MUST_USE int replica_snapshot_read(struct replica *r, uint64_t call);
+
+/* No more rows are wanted. A call without a snapshot is legal. */
+void replica_snapshot_close(struct replica *r, uint64_t call);
+
 /* Gives the disk the space of what this node has compacted so far. It needs no quorum, has no
  * deadline, and goes on after replica_cancel. The answer has no result; its errors: ERR_DISK_FULL
  * (store_defragment), ERR_STOPPED. */
@@ -270,6 +293,13 @@ struct replica_fetch {
     uint32_t optional; /* the pump may leave out so many at the end, to save memory */
 };
 
+struct replica_view {
+    struct scan scan;
+    uint64_t bytes;        /* of all rows, as the chunks of a state transfer hold them */
+    uint32_t sessions_max; /* of the state_options */
+    struct bytes rows;     /* of replica_snapshot_read */
+};
+
 /* An answer. err OK: result is complete and owned by the receiver (state_result_free); else result
  * is NULL. A request that was applied and failed by its own rules comes as err too. */
 struct replica_reply {
@@ -289,7 +319,8 @@ struct replica_reply {
     struct {
         int64_t ttl; /* seconds; 0: there is no such lease */
         int64_t revision;
-    } renewed; /* of replica_keep_alive */
+    } renewed;                       /* of replica_keep_alive */
+    const struct replica_view *view; /* of replica_scan and its reads; valid until the next input */
 };
 
 /* Everything to be done since the last take. Arrays are borrowed until the next one, the objects in

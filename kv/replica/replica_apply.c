@@ -384,7 +384,7 @@ static bool flush_due(const struct replica *r)
     const struct replica_options *o = &r->options;
     const struct state_pending pending = state_pending(r->state);
     return r->now_us >= r->flush_at_us || pending.operations >= o->flush_operations ||
-           pending.bytes >= o->flush_bytes || !list_empty(&r->releases);
+           pending.bytes >= o->flush_bytes || !list_empty(&r->releases) || replica_views_wait(r);
 }
 
 /* A flush is long due and waits for our own log: applying must not run away from it any more. As a

@@ -157,7 +157,7 @@ void replica_call_expire(struct replica *r, struct call *call)
         /* It never left this node and now never will (K3). */
         replica_mark(r, MARK_REPLICA_TIMEOUT_NOT_SENT);
         err = leaderless ? ERR_NO_LEADER : ERR_TOO_MANY_REQUESTS;
-    } else if (call->kind == CALL_READ && leaderless) {
+    } else if ((call->kind == CALL_READ || call->kind == CALL_SNAPSHOT) && leaderless) {
         err = ERR_NO_LEADER;
     } else if (call->batch != NULL) {
         replica_mark(r, MARK_REPLICA_TIMEOUT_UNKNOWN);

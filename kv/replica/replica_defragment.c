@@ -42,6 +42,11 @@ static uint64_t bytes_kept(const struct replica *r)
             return UINT64_MAX;
         }
     }
+    for (uint32_t i = 0; i < VIEWS_MAX; i++) {
+        if (r->views[i].stage != VIEW_FREE) {
+            return UINT64_MAX;
+        }
+    }
     return state_size_in_use(r->state);
 }
 

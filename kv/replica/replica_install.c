@@ -305,6 +305,8 @@ void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
     r->dirty = true;
     if (job->peer != 0) {
         replica_source_done(r, job);
+    } else if (job->view != 0) {
+        replica_view_done(r, job);
     } else if (job->kind == SNAPSHOT_DEFRAGMENT) {
         replica_defragment_done(r, job);
     } else if (job->kind == SNAPSHOT_SWITCH) {

@@ -18,6 +18,7 @@
  *     replica_trim.c    how far the log is dropped
  *     replica_install.c a snapshot comes: asked for, written, switched to
  *     replica_source.c  snapshots go to peers
+ *     replica_view.c    hashes and snapshots for clients
  *     replica_defragment.c  the disk gets the space of deleted rows back
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
  *     replica_stages.c  where the time of calls goes
@@ -65,6 +66,8 @@ enum call_kind {
     CALL_CHANGE = 3,
     CALL_KEEP_ALIVE = 4,
     CALL_DEFRAGMENT = 5,
+    CALL_HASH = 6,
+    CALL_SNAPSHOT = 7,
 };
 
 /* A client call under way. From a pool; named by `id` towards the pump. */
@@ -84,6 +87,7 @@ struct call {
     struct list riders;          /* own: the keep-alives that wait for it */
     int64_t lease;               /* keep-alive */
     struct stages stages;        /* unless it is in a batch */
+    int64_t revision;            /* hash */
 };
 
 enum batch_state { BATCH_OPEN = 0, BATCH_QUEUED = 1, BATCH_SENT = 2 };
@@ -199,6 +203,21 @@ struct install {
     struct state *state;  /* from COMPLETE on */
     uint64_t write;       /* LOGGING: its id; 0 until the engine hands it over */
     uint64_t count;
+};
+
+enum view_stage { VIEW_FREE, VIEW_WAITING, VIEW_SCANNING, VIEW_READING };
+
+/* See replica_view.c. */
+struct view {
+    uint8_t stage; /* enum view_stage */
+    bool busy;     /* a job is under way */
+    uint64_t call;
+    uint64_t index;    /* WAITING: until the disk has this entry */
+    uint64_t until_us; /* READING: given up then */
+    struct scan scan;
+    uint64_t bytes;
+    struct value *chunk;        /* of the last job */
+    struct replica_view answer; /* what the last reply points to */
 };
 
 /* See replica_defragment.c. */
@@ -444,6 +463,9 @@ struct replica {
     uint32_t snapshot_jobs;   /* under way */
     uint32_t sources_opening; /* no flush begins meanwhile, so that their labels are true */
 
+    /* Maintenance. */
+    struct view views[VIEWS_MAX];
+    struct list hash_calls; /* that wait for the first view */
     struct defragment defragment;
 
     /* Stopping. */
@@ -631,6 +653,12 @@ void replica_chunk_ask_receive(struct replica *r, struct peer *peer, const struc
 void replica_sources_run(struct replica *r);
 void replica_source_drop(struct replica *r, struct peer *peer);
 void replica_source_done(struct replica *r, const struct snapshot_job *job);
+
+/* replica_view.c */
+void replica_scan_read(struct replica *r, struct call *call); /* it may be evaluated, as a read */
+void replica_views_run(struct replica *r);
+bool replica_views_wait(const struct replica *r); /* for a flush */
+void replica_view_done(struct replica *r, struct snapshot_job *job);
 
 /* replica_defragment.c */
 void replica_defragment_ask(struct replica *r); /* for a run that begins now or later */

@@ -207,6 +207,10 @@ int replica_reads_run(struct replica *r)
             replica_change_read(r, call);
             continue;
         }
+        if (call->kind == CALL_HASH || call->kind == CALL_SNAPSHOT) {
+            replica_scan_read(r, call);
+            continue;
+        }
         struct state_result *result = NULL;
         int err = state_read(r->state, call->tag, blob_bytes(call->request), &result);
         if (err_is_fatal(err)) {

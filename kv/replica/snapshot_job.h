@@ -3,19 +3,25 @@
  * (docs/maintenance.md) ask of the state database.
  *
  * The replica makes jobs, and the pump does them in order on one thread. To the replica a chunk is
- * bytes. At most one job for each receiver is under way, and two for a snapshot that comes here.
+ * bytes. At most one job for each receiver is under way, and two for a snapshot that comes here
+ * and for each view of a client.
  */
 #ifndef SYNOD_KV_REPLICA_SNAPSHOT_JOB_H
 #define SYNOD_KV_REPLICA_SNAPSHOT_JOB_H
 
 #include "base/list.h"
 #include "kv/disk/store.h"
+#include "kv/state/scan.h"
 #include "kv/state/state.h"
+
+enum { VIEWS_MAX = 3 }; /* for clients: one for hashes, the others for snapshots */
 
 enum snapshot_job_kind {
     /* The sender. */
-    SNAPSHOT_OPEN,  /* takes a view of the state database for `peer`; no flush is under way */
+    SNAPSHOT_OPEN,  /* takes a view of the state database; no flush is under way */
     SNAPSHOT_READ,  /* gives `chunk` and `last`: the next rows of that view, one at least */
+    SNAPSHOT_SCAN,  /* the same rows go into `scan` and count in `bytes`; after `last`, READ begins
+                       anew */
     SNAPSHOT_CLOSE, /* lets the view go */
     /* The receiver. */
     SNAPSHOT_WRITE,   /* adds `chunk` to the spare state database, which the first one makes; with
@@ -30,9 +36,12 @@ enum snapshot_job_kind {
 
 struct snapshot_job {
     struct list_node node;
-    uint8_t kind;        /* enum snapshot_job_kind */
-    uint32_t peer;       /* OPEN, READ, CLOSE */
-    uint32_t bytes_max;  /* READ */
+    uint8_t kind;       /* enum snapshot_job_kind */
+    uint32_t peer;      /* OPEN, READ, SCAN, CLOSE: whose view it is, */
+    uint8_t view;       /* or which one of clients, from 1 */
+    uint32_t bytes_max; /* READ, SCAN */
+    uint64_t bytes;     /* SCAN, as the next one */
+    struct scan scan;
     struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
     bool last;
     struct state *state;      /* owned: restored from all chunks */

@@ -58,9 +58,9 @@ struct node_data_options {
     void *ctx; /* of the functions */
 };
 
-/* The rows of a snapshot that goes to a peer. */
+/* The rows of a snapshot that goes to a peer or a client. */
 struct node_view {
-    uint32_t peer; /* 0: unused */
+    uint32_t peer; /* 0: none */
     struct store_iter *rows;
     struct blob *next_key; /* NULL: the first */
 };
@@ -91,7 +91,7 @@ struct node_data {
     char *state_path;
     char *spare_path;
     struct node_spare spare;
-    struct node_view views[NODES_MAX];
+    struct node_view views[NODES_MAX + VIEWS_MAX]; /* those of peers first */
 };
 
 /*

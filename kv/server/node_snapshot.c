@@ -1,5 +1,5 @@
 /*
- * node_snapshot.c - the jobs of a state transfer on a node's databases (docs/state-transfer.md).
+ * node_snapshot.c - the jobs of kv/replica/snapshot_job.h on a node's databases.
  *
  * A chunk is rows of the state database in the order of their keys, each as
  *
@@ -18,8 +18,11 @@ enum { SPARE_WRITE_BUFFER = 1 << 20 };
 
 /* The sender. */
 
-static struct node_view *view_of(struct node_data *data, uint32_t peer)
+static struct node_view *view_of(struct node_data *data, uint32_t peer, uint8_t view)
 {
+    if (view != 0) {
+        return &data->views[NODES_MAX + view - 1];
+    }
     uint32_t i = 0;
     while (data->views[i].peer != peer) {
         i++;
@@ -35,10 +38,10 @@ static int read_failed(const struct node_data *data, int err, struct buf *error)
     return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
-static int view_open(struct node_data *data, uint32_t peer, struct buf *error)
+static int view_open(struct node_data *data, const struct snapshot_job *job, struct buf *error)
 {
-    struct node_view *view = view_of(data, 0);
-    view->peer = peer;
+    struct node_view *view = view_of(data, 0, job->view);
+    view->peer = job->peer;
     int err = store_iter_new(data->state, &view->rows);
     return err == OK ? OK : read_failed(data, err, error);
 }
@@ -56,32 +59,53 @@ static void put_field(struct buf *chunk, struct bytes field)
     ERR_IGNORE(buf_append(chunk, field.data, field.size));
 }
 
-static int view_read(struct node_data *data, struct snapshot_job *job, struct buf *error)
+static size_t field_size(struct bytes field)
 {
-    struct node_view *view = view_of(data, job->peer);
+    uint8_t size[ENC_VARINT_MAX];
+    return enc_put_varint(size, field.size) + field.size;
+}
+
+/* The next rows go into the chunk, or (NULL) into the job's scan. */
+static int view_walk(struct node_view *view, struct snapshot_job *job, struct buf *chunk)
+{
     struct store_iter *it = view->rows;
-    struct buf chunk;
-    buf_init(&chunk, SIZE_MAX / 2);
-    store_iter_seek(it, blob_bytes(view->next_key));
-    for (; store_iter_valid(it); store_iter_next(it)) {
+    uint64_t bytes = 0;
+    int err = OK;
+    for (store_iter_seek(it, blob_bytes(view->next_key)); err == OK && store_iter_valid(it);
+         store_iter_next(it)) {
         struct bytes key = store_iter_key(it);
         struct bytes value = store_iter_value(it);
-        size_t size = ENC_VARINT_MAX + key.size + ENC_VARINT_MAX + value.size;
-        if (chunk.size > 0 && chunk.size + size > job->bytes_max) {
-            blob_unref(view->next_key);
-            view->next_key = blob_copy(key);
+        size_t size = field_size(key) + field_size(value);
+        if (bytes > 0 && bytes + size > job->bytes_max) {
             break;
         }
-        put_field(&chunk, key);
-        put_field(&chunk, value);
-    }
-    int err = store_iter_error(it);
-    if (err == OK && chunk.size == 0) {
-        err = ERR_CORRUPT; /* every flush leaves a row */
+        bytes += size;
+        if (chunk != NULL) {
+            put_field(chunk, key);
+            put_field(chunk, value);
+        } else {
+            err = scan_row(&job->scan, key, value);
+            job->bytes = bytes;
+        }
     }
     job->last = !store_iter_valid(it);
-    job->chunk = err == OK ? value_new_chunk(buf_bytes(&chunk)) : NULL;
+    blob_unref(view->next_key);
+    view->next_key = job->last ? NULL : blob_copy(store_iter_key(it));
+    err = err != OK ? ERR_CORRUPT : store_iter_error(it); /* the start has read every version */
     store_iter_pause(it);
+    return err;
+}
+
+static int view_read(struct node_data *data, struct snapshot_job *job, struct buf *error)
+{
+    struct buf chunk;
+    buf_init(&chunk, SIZE_MAX / 2);
+    bool read = job->kind == SNAPSHOT_READ;
+    int err = view_walk(view_of(data, job->peer, job->view), job, read ? &chunk : NULL);
+    if (err == OK && read && chunk.size == 0) {
+        err = ERR_CORRUPT; /* every flush leaves a row */
+    }
+    job->chunk = err == OK && read ? value_new_chunk(buf_bytes(&chunk)) : NULL;
     buf_release(&chunk);
     return err == OK ? OK : read_failed(data, err, error);
 }
@@ -205,13 +229,14 @@ void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct 
     int err = OK;
     switch ((enum snapshot_job_kind) job->kind) {
     case SNAPSHOT_OPEN:
-        err = view_open(data, job->peer, error);
+        err = view_open(data, job, error);
         break;
     case SNAPSHOT_READ:
+    case SNAPSHOT_SCAN:
         err = view_read(data, job, error);
         break;
     case SNAPSHOT_CLOSE:
-        view_close(view_of(data, job->peer));
+        view_close(view_of(data, job->peer, job->view));
         break;
     case SNAPSHOT_WRITE:
         err = spare_write(data, job, error);
@@ -241,7 +266,7 @@ void node_snapshot_abandon(struct node_data *data)
 
 void node_snapshot_close(struct node_data *data)
 {
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
+    for (uint32_t i = 0; i < NODES_MAX + VIEWS_MAX; i++) {
         view_close(&data->views[i]);
     }
     spare_close(&data->spare);

@@ -21,7 +21,8 @@ enum {
     LOG_GROUP_BYTES = 8 * 1024 * 1024,
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
-    SNAPSHOT_QUEUE_MAX = NODES_MAX + 4, /* snapshot_job.h, one JOB_SIZE, one JOB_CARD */
+    SNAPSHOT_QUEUE_MAX =
+        NODES_MAX + 2 * VIEWS_MAX + 4, /* snapshot_job.h, one JOB_SIZE, one JOB_CARD */
     DISK_SIZE_INTERVAL_US = 1000 * 1000,
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };

@@ -38,6 +38,7 @@ static void mvcc_open(struct state *s)
     m->swept = -1;
     m->swept_flushed = -1;
     m->swept_durable = -1;
+    m->compact_flushed = -1;
     m->ticket = 1;
     s->mvcc = m;
 }
@@ -243,6 +244,7 @@ static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
     m->stored += m->flushing.count;
     take_garbage(m, rows); /* behind the puts: it may have been written by this very flush */
     m->swept_flushed = swept_after(m, 0);
+    m->compact_flushed = m->compact;
     meta->revision = m->revision;
     meta->compact_revision = m->compact;
     meta->swept_revision = m->swept_flushed;
@@ -267,6 +269,7 @@ static void mvcc_restore_meta(struct state *s, const struct row_meta *meta)
     m->swept = meta->swept_revision;
     m->swept_flushed = meta->swept_revision;
     m->swept_durable = meta->swept_revision;
+    m->compact_flushed = meta->compact_revision;
     m->stored = meta->records;
 }
 

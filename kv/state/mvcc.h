@@ -52,6 +52,7 @@ struct mvcc {
     int64_t swept; /* all rows of this compaction are in `garbage`, up to garbage_swept */
     int64_t swept_flushed;
     int64_t swept_durable;
+    int64_t compact_flushed;
     /* Oldest first; for one key in revision order, so that a crash between two flushes never leaves
      * an older row without the tombstone above it. */
     struct swept_row *garbage;

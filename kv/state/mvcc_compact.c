@@ -113,6 +113,11 @@ bool state_released(const struct state *s, int64_t revision)
     return s->mvcc->swept_durable >= revision;
 }
 
+bool state_flushed_all_garbage(const struct state *s)
+{
+    return s->mvcc->swept_flushed >= s->mvcc->compact_flushed;
+}
+
 uint32_t mvcc_garbage_ready(const struct mvcc *m)
 {
     const struct list_node *first = list_first(&m->waiting);

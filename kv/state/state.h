@@ -181,4 +181,7 @@ bool state_work(struct state *s, uint32_t keys);
 /* The space of a compaction at this revision is released and that is durable. */
 bool state_released(const struct state *s, int64_t revision);
 
+/* The last flush has left no row in the store that its compact revision makes garbage. */
+bool state_flushed_all_garbage(const struct state *s);
+
 #endif

@@ -1,13 +1,19 @@
 #!/usr/bin/env python3
 """Defragment, hashes and snapshots for clients, on real nodes and disks (docs/maintenance.md)."""
 
+import hashlib
+import http.client
+import json
 import os
 import sys
+from base64 import b64decode
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from commands import etcdctl  # noqa: E402
-from synod_cluster import SYNOD, Cluster, run_cases, wait_for  # noqa: E402
+from commands import Newcomer, etcdctl, wait_members  # noqa: E402
+from console import blocks, console  # noqa: E402
+from synod_cluster import OK, REFUSED, SYNOD, TIMED_OUT, Cluster, run_cases, wait_for  # noqa: E402
 
 MB = 1000 * 1000
 
@@ -35,10 +41,88 @@ def test_defragment_gives_the_disk_its_space_back():
         etcdctl(c, "del", "large/", "--prefix")
         wait_for(lambda: state_files(c[1]) > 10 * MB, "the values to be on the disk")
         compact(c)
+        sizes, = json.loads(c.cli("defrag", "-w", "json").stdout)
+        assert sizes["in_use"] <= sizes["after"] < MB / 10 and state_files(c[1]) < MB / 10, sizes
         assert "Finished defragmenting" in etcdctl(c, "defrag")
-        assert state_files(c[1]) < MB / 10
         c.restart()
         assert c.get("kept") == "1"
+
+
+def verdict(c, code):
+    result = c.cli("hash", "-w", "json", node=1)
+    assert result.returncode == code, result
+    return json.loads(result.stdout)
+
+
+def test_hash_is_equal_after_a_restart_and_a_state_transfer():
+    with Cluster(nodes=3, sections={"limits": {"log_keep_bytes": "1MiB"}}) as c:
+        c.start()
+        c.kill(3)
+        fill(c, 3)
+        fill(c, 3)
+        compact(c)
+        c.put("later", "1")
+        before = verdict(c, TIMED_OUT)
+        assert before["verdict"] == "incomplete" and "error" in before["members"][2], before
+        wait_for(lambda: all(c[i].metric("synod_log_first_index") > 3 for i in (1, 2)), "a trim")
+        c.start(3)
+        assert "installed the snapshot" in c[3].log()
+        c.restart(2)
+        after = verdict(c, OK)
+        assert {m["hash"] for m in after["members"]} == {before["members"][0]["hash"]}, after
+        lines = etcdctl(c, "endpoint", "hashkv", "--cluster", node=1).splitlines()
+        assert [int(line.split(",")[1]) for line in lines] == [m["hash"] for m in after["members"]]
+
+
+def test_hash_tells_of_a_member_with_other_keys():
+    with Cluster(nodes=3) as c, Cluster(nodes=1) as other:
+        c.start()
+        c.put("a", "1")
+        c.kill(3)
+        other[1].client_port = c[3].client_port
+        other.write_config()
+        other.start()
+        other.put("a", "2")
+        assert verdict(c, REFUSED)["verdict"] == "different"
+
+
+def test_etcdctl_saves_a_snapshot_from_a_learner():
+    with Cluster(nodes=1) as c:
+        c.start()
+        Newcomer(c).invite("add", "--learner").start()
+        wait_members(c, [1], [2])
+        value = os.urandom(MB)
+        c.put("last", value, node=1)
+        path = Path(c.dir, "saved")
+        etcdctl(c, "snapshot", "save", str(path), node=2)
+        saved = path.read_bytes()
+        assert saved.startswith(b"Synod snapshot, format 1. ") and value in saved
+        assert hashlib.sha256(saved[:-32]).digest() == saved[-32:]
+        assert len(verdict(c, OK)["members"]) == 1
+
+
+def test_hash_snapshot_auth_and_downgrade_over_json():
+    with Cluster(nodes=1) as c:
+        c.start()
+        c.put("a", "1")
+
+        def post(path):
+            connection = http.client.HTTPConnection(c[1].endpoint)
+            connection.request("POST", "/v3/" + path, "{}")
+            return [json.loads(line) for line in connection.getresponse().read().splitlines()]
+
+        plain, = post("maintenance/hash")
+        assert plain.keys() == {"header", "hash"}, plain
+        assert plain["hash"] == post("maintenance/hashkv")[0]["hash"]
+        assert [len(b64decode(m["result"]["blob"])) for m in post("maintenance/snapshot")] == [1024, 32]
+        assert post("auth/status")[0].keys() == {"header", "authRevision"}
+        assert "downgrades are not implemented" in post("maintenance/downgrade")[0]["message"]
+
+
+def test_the_commands_of_the_page():
+    with console() as run:
+        for block in blocks("docs/operations.md")[:1] + blocks("docs/maintenance.md"):
+            run(block)
 
 
 run_cases(globals(), need=(SYNOD, "etcdctl"))

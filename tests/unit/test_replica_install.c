@@ -196,3 +196,44 @@ TEST(test_replica_install_stateless_node_takes_what_its_log_can_follow)
         assert_int_equal(list_empty(&node.jobs), index == 9);
     }
 }
+
+/* Ends the oldest job of this kind, which must be there. */
+static void job_done(enum snapshot_job_kind kind, struct state *state)
+{
+    LIST_FOR_EACH(&node.jobs, at) {
+        struct snapshot_job *job = list_entry(at, struct snapshot_job, node);
+        if (job->kind == kind) {
+            list_remove(at);
+            job->state = state;
+            job->last = state != NULL;
+            replica_snapshot_done(node.replica, job);
+            node_turn();
+            return;
+        }
+    }
+    fail();
+}
+
+TEST(test_replica_install_switches_when_maintenance_has_left_the_old_state)
+{
+    struct state *next = state_new(&node.options.state);
+    for (uint64_t i = 1; i <= FAR + 100; i++) {
+        state_apply_done(next, i);
+    }
+    start_writing();
+    assert_ok(replica_defragment(node.replica, 1));
+    assert_ok(replica_scan(node.replica, &(struct replica_scan_args){2, UINT64_MAX, 0, false}));
+    while (replica_has_output(node.replica)) {
+        node_turn();
+    }
+    job_done(SNAPSHOT_WRITE, next);
+    job_done(SNAPSHOT_OPEN, NULL);
+    assert_string_equal(node_answer(2), "ERR_VIEW_LOST");
+    job_done(SNAPSHOT_CLOSE, NULL);
+    assert_true(list_empty(&node.writes));
+    job_done(SNAPSHOT_DEFRAGMENT, NULL);
+    assert_true(list_empty(&node.jobs));
+    node_settle();
+    job_done(SNAPSHOT_SWITCH, NULL);
+    job_done(SNAPSHOT_DEFRAGMENT, NULL); /* of the new state */
+}

@@ -1,0 +1,347 @@
+/*
+ * cli_maintenance.c - defrag and hash: work that each node does for itself, and that takes long.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "kv/cli/cli_internal.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    HASH_TRIES = 3,     /* a compaction may come between the answers */
+    READ_MS = 1000,     /* for a node that may have no quorum */
+    CATCH_UP_MS = 5000, /* for a member that lacks the revision */
+};
+
+struct node {
+    struct cli_node_status is; /* with the first error of any call */
+    void *answer;
+};
+
+/* The client addresses of the members take the place of the endpoints. */
+static int find_members(struct cli *cli)
+{
+    Api__MemberListRequest request = API__MEMBER_LIST_REQUEST__INIT;
+    const struct cli_question question = {.path = CLIENT_MEMBER_LIST,
+                                          .request = &request.base,
+                                          .answer = &api__member_list_response__descriptor};
+    struct ProtobufCMessage *answer;
+    int code = cli_ask(cli, &question, &answer);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const Api__MemberListResponse *list = (const Api__MemberListResponse *) answer;
+    cli->endpoints_count = 0;
+    for (size_t i = 0; i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
+        const Api__Member *m = list->members[i];
+        if (m->islearner) {
+            cli_note("member %.60s is left out: a learner takes no such call", m->name);
+        } else if (m->n_clienturls > 0) { /* else it has never started */
+            const char *url = m->clienturls[0];
+            cli->endpoints[cli->endpoints_count++] =
+                url + (strncmp(url, "http://", 7) == 0 ? 7 : 0);
+        }
+    }
+    client_blocking_free(cli->client);
+    cli->client = NULL;
+    return CLI_OK;
+}
+
+/* A node that hangs shows here, within the usual time-out. */
+static int ask_status(struct cli *cli, struct node *nodes)
+{
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    cli->once = true;
+    int code = cli_ask_status(cli, rows);
+    for (uint32_t i = 0; code == CLI_OK && i < cli->endpoints_count; i++) {
+        nodes[i] = (struct node){.is = rows[i]};
+        nodes[i].is.error = arena_strdup(&cli->arena, rows[i].error);
+    }
+    return code;
+}
+
+/* Asks the nodes from `first` to before `end` at once, but none that has failed. */
+static void ask(struct cli *cli, struct node *nodes, uint32_t first, uint32_t end,
+                const struct cli_question *question)
+{
+    struct client_request requests[CLIENT_ENDPOINTS_MAX];
+    struct client_result results[CLIENT_ENDPOINTS_MAX];
+    struct blob *message = pb_blob(question->request);
+    uint32_t count = 0;
+    for (uint32_t i = first; i < end; i++) {
+        if (nodes[i].is.outcome == CLIENT_OK) {
+            requests[count++] = (struct client_request){.path = question->path,
+                                                        .message = message,
+                                                        .timeout_ms = cli->patience_ms,
+                                                        .endpoint = (int32_t) i};
+        }
+    }
+    client_blocking_call(cli->client, requests, count, results);
+    for (uint32_t i = 0; i < count; i++) {
+        struct node *n = &nodes[requests[i].endpoint];
+        struct ProtobufCMessage *answer = NULL;
+        n->is.outcome = results[i].outcome;
+        n->is.error = arena_strdup(&cli->arena, results[i].text);
+        if (n->is.outcome == CLIENT_OK &&
+            pb_unpack(question->answer, blob_bytes(results[i].message), &cli->arena, &answer) !=
+                OK) {
+            n->is.outcome = CLIENT_REFUSED;
+            n->is.error = "the answer does not decode; is it an etcd v3 server?";
+        }
+        n->answer = answer;
+    }
+    blob_unref(message);
+}
+
+/* Begins the node's JSON object or its line. False: it has failed, and all is said. */
+static bool print_node(struct cli *cli, struct json *j, uint32_t i, const struct node *n)
+{
+    bool good = n->is.outcome == CLIENT_OK;
+    if (!cli->json) {
+        cli_print(cli, "%.300s: %.900s%s", cli->endpoints[i], good ? "" : n->is.error,
+                  good ? "" : "\n");
+        return good;
+    }
+    json_begin_object(j, NULL);
+    json_text(j, "endpoint", bytes_str(cli->endpoints[i]));
+    if (!good) {
+        json_text(j, "error", bytes_str(n->is.error));
+        json_end_object(j);
+    }
+    return good;
+}
+
+/* ---- defrag ---- */
+
+/* After a linearizable read, the node has applied the compaction that the user has just made. */
+static void catch_up(struct cli *cli, uint32_t i)
+{
+    Api__MemberListRequest request = API__MEMBER_LIST_REQUEST__INIT;
+    const struct client_request call = {.path = CLIENT_MEMBER_LIST,
+                                        .timeout_ms = READ_MS,
+                                        .endpoint = (int32_t) i};
+    request.linearizable = true;
+    (void) cli_try(cli, call, &request.base); /* else it frees what it knows to be garbage */
+}
+
+static void defragment(struct cli *cli, struct json *j, struct node *nodes, uint32_t i)
+{
+    Api__DefragmentRequest request = API__DEFRAGMENT_REQUEST__INIT;
+    Api__StatusRequest status = API__STATUS_REQUEST__INIT;
+    catch_up(cli, i);
+    ask(cli, nodes, i, i + 1,
+        &(struct cli_question){.path = CLIENT_DEFRAGMENT,
+                               .request = &request.base,
+                               .answer = &api__defragment_response__descriptor});
+    ask(cli, nodes, i, i + 1,
+        &(struct cli_question){.path = CLIENT_STATUS,
+                               .request = &status.base,
+                               .answer = &api__status_response__descriptor});
+    if (!print_node(cli, j, i, &nodes[i])) {
+        return;
+    }
+    const Api__StatusResponse *after = nodes[i].answer;
+    if (cli->json) {
+        json_i64(j, "before", nodes[i].is.status->dbsize);
+        json_i64(j, "after", after->dbsize);
+        json_i64(j, "in_use", after->dbsizeinuse);
+        json_end_object(j);
+    } else {
+        cli_print(cli, "%s before, %s now, %s in use\n", cli_size(cli, nodes[i].is.status->dbsize),
+                  cli_size(cli, after->dbsize), cli_size(cli, after->dbsizeinuse));
+    }
+}
+
+static int run_defrag(struct cli *cli, const struct cli_args *args)
+{
+    struct node nodes[CLIENT_ENDPOINTS_MAX];
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    struct json j = {.out = &cli->out};
+    int code = args->values[0].set ? find_members(cli) : CLI_OK;
+    code = code != CLI_OK ? code : ask_status(cli, nodes);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (cli->json) {
+        json_begin_array(&j, NULL);
+    }
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        defragment(cli, &j, nodes, i);
+        cli_flush(cli);
+        rows[i] = nodes[i].is;
+    }
+    if (cli->json) {
+        json_end_array(&j);
+        cli_print(cli, "\n");
+    }
+    return cli_status_exit(cli, rows);
+}
+
+static const struct cli_flag defrag_flags[] = {
+    {"cluster", 0, FLAG_SWITCH, NULL, "all members, not only the endpoints", NULL},
+};
+
+const struct cli_command cli_defrag = {
+    .group = "Nodes and clusters",
+    .name = "defrag",
+    .arguments = "",
+    .summary = "give the space of compacted revisions back to the disk",
+    .description =
+        "Each of --endpoints rewrites its state database, one after the other, and serves on\n"
+        "meanwhile. Only what 'synod compact' has dropped is freed. Without --timeout, a node has\n"
+        "10 minutes; it goes on after that. If a node fails, the exit code is not 0.\n",
+    .examples = "  synod defrag --cluster\n",
+    .flags = defrag_flags,
+    .flags_count = ARRAY_SIZE(defrag_flags),
+    .client = true,
+    .run = run_defrag,
+};
+
+/* ---- hash ---- */
+
+/* A revision of 0 becomes the newest. Waits a while until all that answer have it. */
+static int await_revision(struct cli *cli, struct node *nodes, int64_t *revision)
+{
+    uint64_t until_ms = cli_now_ms() + CATCH_UP_MS;
+    for (;;) {
+        int64_t oldest = INT64_MAX;
+        int64_t newest = 0;
+        int code = ask_status(cli, nodes);
+        for (uint32_t i = 0; code == CLI_OK && i < cli->endpoints_count; i++) {
+            if (nodes[i].is.outcome == CLIENT_OK) {
+                int64_t has = nodes[i].is.status->header->revision;
+                oldest = has < oldest ? has : oldest;
+                newest = has > newest ? has : newest;
+            }
+        }
+        *revision = *revision != 0 ? *revision : newest;
+        if (oldest >= *revision || newest < *revision || cli_now_ms() >= until_ms) {
+            return code;
+        }
+        client_blocking_wait(cli->client, CLI_RETRY_MS, -1);
+    }
+}
+
+struct verdict {
+    uint32_t compared; /* the most members that have one compact revision */
+    bool differ;
+    bool moving; /* a compaction came in between */
+};
+
+/* Only hashes with the same compact revision say anything about each other. */
+static struct verdict judge(const struct cli *cli, const struct node *nodes)
+{
+    struct verdict v = {0};
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        const Api__HashKVResponse *a = nodes[i].answer;
+        uint32_t peers = 0;
+        v.moving |= strstr(nodes[i].is.error, "has been compacted") != NULL;
+        for (uint32_t k = 0; a != NULL && k < cli->endpoints_count; k++) {
+            const Api__HashKVResponse *b = nodes[k].answer;
+            bool comparable = b != NULL && b->compact_revision == a->compact_revision;
+            peers += comparable;
+            v.differ |= comparable && b->hash != a->hash;
+            v.moving |= b != NULL && !comparable;
+        }
+        v.compared = peers > v.compared ? peers : v.compared;
+    }
+    return v;
+}
+
+static void print_hashes(struct cli *cli, struct json *j, const struct node *nodes)
+{
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        const Api__HashKVResponse *r = nodes[i].answer;
+        if (!print_node(cli, j, i, &nodes[i])) {
+            continue;
+        }
+        uint64_t id = nodes[i].is.status->header->member_id;
+        if (cli->json) {
+            json_u64(j, "member", id);
+            json_u64(j, "hash", r->hash);
+            json_i64(j, "compact_revision", r->compact_revision);
+            json_end_object(j);
+        } else if (r->compact_revision < 0) {
+            cli_print(cli, "member %" PRIu64 " has %" PRIu32 ", never compacted\n", id, r->hash);
+        } else {
+            cli_print(cli, "member %" PRIu64 " has %" PRIu32 ", compacted at %" PRId64 "\n", id,
+                      r->hash, r->compact_revision);
+        }
+    }
+}
+
+static int print_verdict(struct cli *cli, const struct node *nodes, int64_t revision)
+{
+    struct verdict v = judge(cli, nodes);
+    bool all = v.compared == cli->endpoints_count;
+    struct json j = {.out = &cli->out};
+    if (cli->json) {
+        json_begin_object(&j, NULL);
+        json_text(&j, "verdict", bytes_str(v.differ ? "different" : all ? "equal" : "incomplete"));
+        json_i64(&j, "revision", revision);
+        json_begin_array(&j, "members");
+    }
+    print_hashes(cli, &j, nodes);
+    if (cli->json) {
+        json_end_array(&j);
+        json_end_object(&j);
+        cli_print(cli, "\n");
+    } else if (v.differ) {
+        cli_print(cli,
+                  "different: the members disagree at revision %" PRId64 "; copy the data "
+                  "directory of the odd one, then see 'synod help member replace'\n",
+                  revision);
+    } else {
+        cli_print(cli, "%s: %u of %u members agree at revision %" PRId64 "\n",
+                  all ? "equal" : "incomplete", v.compared, cli->endpoints_count, revision);
+    }
+    return v.differ ? CLI_REFUSED : all ? CLI_OK : CLI_TIMED_OUT;
+}
+
+static int run_hash(struct cli *cli, const struct cli_args *args)
+{
+    struct node nodes[CLIENT_ENDPOINTS_MAX];
+    Api__HashKVRequest request = API__HASH_KVREQUEST__INIT;
+    const struct cli_question question = {.path = CLIENT_HASH_KV,
+                                          .request = &request.base,
+                                          .answer = &api__hash_kvresponse__descriptor};
+    int code = find_members(cli);
+    for (uint32_t tries = 1; code == CLI_OK; tries++) {
+        request.revision = args->values[0].set ? args->values[0].number : 0;
+        code = await_revision(cli, nodes, &request.revision);
+        if (code != CLI_OK) {
+            break;
+        }
+        ask(cli, nodes, 0, cli->endpoints_count, &question);
+        struct verdict v = judge(cli, nodes);
+        if (v.differ || !v.moving || tries == HASH_TRIES) {
+            return print_verdict(cli, nodes, request.revision);
+        }
+        client_blocking_wait(cli->client, CLI_RETRY_MS, -1);
+    }
+    return code;
+}
+
+static const struct cli_flag hash_flags[] = {
+    {"rev", 0, FLAG_NUMBER, "N", "compare at this revision (default: the newest)", NULL},
+};
+
+const struct cli_command cli_hash = {
+    .group = "Nodes and clusters",
+    .name = "hash",
+    .arguments = "",
+    .summary = "check that all members have the same keys on their disks",
+    .description =
+        "Each member reads its keys and their history from its disk, up to one revision, and\n"
+        "hashes them. The cluster serves on meanwhile. Without --timeout, they have 10 minutes.\n"
+        "The exit code is 0 if all agree, 1 if two differ, and 4 if some could not be compared.\n",
+    .examples = "  synod hash\n"
+                "  synod hash -w json | jq -r .verdict\n",
+    .flags = hash_flags,
+    .flags_count = ARRAY_SIZE(hash_flags),
+    .client = true,
+    .run = run_hash,
+};
