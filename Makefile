@@ -176,6 +176,11 @@ install: all
 	install -m 644 LICENSE README.md '$(DESTDIR)$(PREFIX)/share/doc/synod'
 	install -m 755 $(SHIM) '$(DESTDIR)$(PREFIX)/lib/synod'
 	install -m 644 tests/fault/*.fault '$(DESTDIR)$(PREFIX)/share/synod/fault'
+	@set -e; for to in bash:bash-completion/completions/synod zsh:zsh/site-functions/_synod \
+	                   fish:fish/vendor_completions.d/synod.fish; do \
+	    $(BIN)/synod completion $${to%:*} >$(BIN)/completion; \
+	    install -v -D -m 644 $(BIN)/completion '$(DESTDIR)$(PREFIX)/share/'$${to#*:}; \
+	done; rm $(BIN)/completion
 
 clean:
 	rm -rf build compile_commands.json

@@ -1,12 +1,11 @@
 /*
- * cli_help.c - help, version and completion, all from the table of commands.
+ * cli_help.c - help, from the table of commands, and version.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/version.h"
-#include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
 
 static const char *const formats[] = {"simple", "json", NULL};
@@ -145,109 +144,4 @@ const struct cli_command cli_version = {
     .description = "",
     .examples = "  synod version\n",
     .run = run_version,
-};
-
-/* ---- Completion ---- */
-
-static void print_flag_words(struct cli *cli, const struct cli_command *c)
-{
-    for (uint32_t i = 0; i < c->flags_count; i++) {
-        cli_print(cli, " --%s", c->flags[i].name);
-    }
-    for (uint32_t i = 0; i < cli_common_count(c); i++) {
-        cli_print(cli, " --%s", cli_common_flags[i].name);
-    }
-}
-
-/* Words of the commands: all first ones, or the second ones of a group; each once. */
-static void print_command_words(struct cli *cli, const char *group)
-{
-    char last[32] = "";
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const char *name = cli_command_at(i)->name;
-        char first[32];
-        int size = (int) strcspn(name, " ");
-        (void) snprintf(first, sizeof first, "%.*s", size, name); /* names are short */
-        if (group == NULL) {
-            if (strcmp(first, last) != 0) {
-                cli_print(cli, " %s", first);
-            }
-            memcpy(last, first, sizeof last);
-        } else if (strcmp(first, group) == 0 && name[size] == ' ') {
-            cli_print(cli, " %s", name + size + 1);
-        }
-    }
-}
-
-static const char bash_head[] =
-    "# bash completion for synod; to use it: source <(synod completion bash)\n"
-    "_synod() {\n"
-    "  local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
-    "  local command=${COMP_WORDS[1]} words=\n"
-    "  case $command in cluster | member | lease) command=\"$command ${COMP_WORDS[2]}\" ;; esac\n"
-    "  case $previous in\n"
-    "    --config | --trace) COMPREPLY=($(compgen -f -- \"$current\")); return ;;\n"
-    "    --dir | --data-dir) COMPREPLY=($(compgen -d -- \"$current\")); return ;;\n"
-    "    -w | --write-out) words='simple json' ;;\n"
-    "    --engine | engine) words='";
-
-static const char bash_synod[] = "' ;;\n"
-                                 "    synod) words='";
-
-static const char bash_middle[] = "' ;;\n"
-                                  "    cluster) words='";
-
-static const char bash_commands[] = "' ;;\n"
-                                    "    *) case $command in\n";
-
-static const char bash_tail[] = "      esac ;;\n"
-                                "  esac\n"
-                                "  COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))\n"
-                                "}\n"
-                                "complete -F _synod synod\n";
-
-static void print_bash(struct cli *cli)
-{
-    cli_print_bytes(cli, bytes_str(bash_head));
-    for (uint32_t i = 0; engine_at(i) != NULL; i++) {
-        cli_print(cli, " %s", engine_name(engine_at(i)));
-    }
-    cli_print_bytes(cli, bytes_str(bash_synod));
-    print_command_words(cli, NULL);
-    cli_print_bytes(cli, bytes_str(bash_middle));
-    print_command_words(cli, "cluster");
-    cli_print(cli, "' ;;\n    member) words='");
-    print_command_words(cli, "member");
-    cli_print(cli, "' ;;\n    lease) words='");
-    print_command_words(cli, "lease");
-    cli_print_bytes(cli, bytes_str(bash_commands));
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const struct cli_command *c = cli_command_at(i);
-        cli_print(cli, "      '%s') words='", c->name);
-        print_flag_words(cli, c);
-        cli_print(cli, "' ;;\n");
-    }
-    cli_print_bytes(cli, bytes_str(bash_tail));
-}
-
-static int run_completion(struct cli *cli, const struct cli_args *args)
-{
-    if (strcmp(args->words[0], "bash") != 0) {
-        return cli_fail(cli, CLI_USAGE, "no completion for '%s'; there is one for bash",
-                        args->words[0]);
-    }
-    print_bash(cli);
-    return CLI_OK;
-}
-
-const struct cli_command cli_completion = {
-    .group = "Other",
-    .name = "completion",
-    .arguments = "bash",
-    .summary = "print a script that completes commands and flags",
-    .description = "",
-    .examples = "  source <(synod completion bash)\n",
-    .words_min = 1,
-    .words_max = 1,
-    .run = run_completion,
 };

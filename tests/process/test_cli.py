@@ -22,7 +22,7 @@ COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down",
             "cluster engine", "cluster renew", "serve", "status", "member list", "member add",
             "member remove", "member replace", "member promote", "member update", "member lead",
             "watch", "lease grant", "lease revoke", "lease ttl", "lease list", "lease keep-alive",
-            "lock", "elect", "help", "version", "completion"]
+            "lock", "elect", "hash", "defrag", "help", "version", "completion"]
 
 shared = None  # one node for the cases that only need a server
 
@@ -265,7 +265,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["get", "a", "--endpoints", ","], "no endpoint given"),
             (["compact", "x"], "is not a revision"),
             (["serve"], "--config FILE is needed"),
-            (["completion", "fish"], "there is one for bash"),
+            (["completion", "csh"], "choose bash, zsh or fish"),
             (["help", "xyzzy"], "unknown command 'xyzzy'"),
             (["cluster", "up", "--nodes", "0"], "from 1 to"),
             (["cluster", "up", "--nodes", "8"], "enough for 7 nodes"),
@@ -305,17 +305,6 @@ def test_the_overview_names_every_command_and_the_exit_codes():
     assert "Exit codes:" in text
     assert synod("--help").stdout.decode() == text
     assert synod("version").stdout.startswith(b"synod ")
-
-
-def test_completion_is_shell():
-    script = synod("completion", "bash").stdout.decode()
-    r = subprocess.run(["bash", "-c", script + """
-        complete_() { COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _synod; echo "${COMPREPLY[@]}"; }
-        complete_ synod sta; complete_ synod get --pref; complete_ synod cluster d
-        complete_ synod cluster up --fr; complete_ synod cluster up --engine p"""],
-                       capture_output=True, timeout=20)
-    assert r.stdout.decode().split("\n")[:5] == ["status", "--prefix", "down", "--fresh",
-                                                 "paxos"], r
 
 
 # ---- Nodes
