@@ -258,11 +258,11 @@ static void add_snapshot(struct logstore *s, struct log_cursors *at,
 /* Makes the batch durable, and `at` true. */
 static int commit_batch(struct logstore *s, const struct log_cursors *at)
 {
-    int rc = store_write(s->store, s->batch, true);
-    if (rc == OK) {
+    s->failure = store_write(s->store, s->batch, true);
+    if (s->failure == OK) {
         s->at = *at;
     }
-    return rc;
+    return s->failure;
 }
 
 int logstore_write(struct logstore *s, const struct log_write *const *writes, uint32_t count)
@@ -271,8 +271,8 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
     const struct hard_state *hard = NULL;
     uint64_t entries = 0;
     uint64_t bytes = 0;
-    if (count == 0) {
-        return OK;
+    if (count == 0 || s->failure != OK) {
+        return s->failure;
     }
     store_batch_clear(s->batch);
     /* Operations of a batch apply in order, so a later cut removes what an earlier write put. */

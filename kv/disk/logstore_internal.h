@@ -27,6 +27,7 @@ struct logstore {
     bool condemned; /* this and `seen`: see struct logstore_recovery */
     uint64_t seen;
     struct log_cursors at;
+    int failure; /* of a write: `at` stays behind it, so later writes do not fit */
     struct store_batch *batch;
 };
 

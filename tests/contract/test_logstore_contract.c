@@ -43,6 +43,22 @@ TEST(test_logstore_missing_is_not_found)
     logstore_close(NULL);
 }
 
+/* D6: the log writer has more in its queue when a write fails. */
+TEST(test_logstore_write_behind_a_failed_one_fails_too)
+{
+    struct test_logstore *t = *state;
+    if (t->rows->ops == store_by_name("leveldb")) {
+        return; /* only the model disk fails on demand */
+    }
+    test_logstore_open(t, true);
+    sim_disk_fail(t->rows->disk, SCENARIO_CALL_SYNC, ERR_IO);
+    for (uint64_t index = 1; index <= 2; index++) {
+        struct log_write *w = log_write_new();
+        write_entry(w, pos_of(index, 1), index, 50);
+        assert_int_equal(test_logstore_write(t, w), ERR_IO);
+    }
+}
+
 TEST(test_logstore_identity_comes_back)
 {
     struct test_logstore *t = *state;
