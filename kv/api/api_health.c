@@ -40,7 +40,7 @@ const char *api_unhealthy(const struct api *a)
     if (configuration_member(replica_members(a->replica), status.consensus.self) == NULL) {
         return "this node was removed from the cluster";
     }
-    return api_serving(a) ? NULL : "no leader or no quorum";
+    return api_serving(a) ? NULL : "RAFT NO LEADER"; /* etcd's words, in every engine */
 }
 
 static bool service_known(const struct ProtobufCMessage *request)

@@ -158,6 +158,9 @@ def test_large_requests_and_answers_come_in_pieces():
                 r = answer(s)
                 assert r.chunked == chunked and r.length is None
                 assert [kv["value"] for kv in json.load(r)["kvs"]] == values
+        with send(n, get) as s:  # a chunk is what the node converts in one go
+            s.shutdown(socket.SHUT_WR)
+            assert max(map(len, rest(s).split(b"\r\n"))) < 70000
 
 
 def test_a_waiter_that_vanishes_leaves_the_queue():

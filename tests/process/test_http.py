@@ -4,6 +4,7 @@
 import http.client
 import json
 import socket
+import urllib.request
 
 from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
 
@@ -36,6 +37,28 @@ def test_probes_get_etcds_answers():
         assert get(c[1], "/nothing")[0] == 404
 
 
+def test_alarms_and_single_checks():
+    def alarm(kind):
+        body = json.dumps({"action": "ACTIVATE", "memberID": 1, "alarm": kind}).encode()
+        urllib.request.urlopen(f"http://{n.endpoint}/v3/maintenance/alarm", body, PATIENCE).close()
+    with Cluster(nodes=1) as c:
+        c.start()
+        n = c[1]
+        assert get(n, "/livez?verbose") == (200, "[+]serializable_read ok\nok\n")
+        assert get(n, "/readyz?exclude=serializable_read&verbose=&exclude=non_learner") == (
+            200, "[+]data_corruption ok\n[+]linearizable_read ok\nok\n")
+        assert get(n, "/livez/non_learner")[0] == 404
+        alarm("NOSPACE")
+        for query in ("", "serializable=true", "exclude=NOSPACES", "excluded=NOSPACE"):
+            assert get(n, f"/health?{query}") == (503, '{"health":"false","reason":"ALARM NOSPACE"}')
+        assert get(n, "/health?exclude=NOSPACE")[0] == get(n, "/readyz")[0] == 200
+        alarm("CORRUPT")
+        assert json.loads(get(n, "/health?exclude=NOSPACE")[1])["reason"] == "ALARM CORRUPT"
+        assert get(n, "/readyz/data_corruption") == (503, "[-]data_corruption failed: alarm activated: CORRUPT\n")
+        assert get(n, "/readyz")[0] == 503
+        assert get(n, "/readyz?exclude=data_corruption") == get(n, "/livez") == (200, "ok\n")
+
+
 def test_a_node_without_a_quorum_is_ill_and_alive():
     for engine in ("raft", "multipaxos", "paxos"):
         with Cluster(nodes=3, engine=engine) as c:
@@ -44,8 +67,9 @@ def test_a_node_without_a_quorum_is_ill_and_alive():
             n, other = [c[i] for i in c.ids if i != leader]  # it is left with a leader that is gone
             c.kill(leader, other.id)
             wait_for(lambda: get(n, "/health")[0] == 503, "the node to miss the others")
-            assert json.loads(get(n, "/health")[1])["health"] == "false"
+            assert json.loads(get(n, "/health")[1]) == {"health": "false", "reason": "RAFT NO LEADER"}
             assert get(n, "/readyz")[0] == 503
+            assert get(n, "/readyz?exclude=linearizable_read")[0] == 200
             assert n.metric("etcd_server_has_leader") == 0
             # A node that is restarted for want of the others does not bring them back.
             assert get(n, "/livez")[0] == 200
