@@ -22,7 +22,7 @@
 /* An output that brings away so much shows a client that reads a large answer. */
 #define PROGRESS_BYTES ((size_t) 32 * 1024)
 #define CHUNK_MIN ((size_t) 8 * 1024)
-#define JSON_CHUNK ((size_t) 64 * 1024) /* a fraction of a millisecond of work */
+#define JSON_CHUNK ((size_t) 16 * 1024) /* libuv may ask for 16 outputs between two polls */
 
 static const char preface[] = "PRI * HTTP/2.0";
 

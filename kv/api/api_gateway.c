@@ -26,7 +26,7 @@
 enum {
     CALL = 1,            /* the id of every call */
     PULL_MAX = 8 * 1024, /* bytes at a time */
-    TURN_REQUESTS = 256, /* of a stream */
+    READ_MAX = 64,       /* requests of a stream at a time */
 };
 
 enum answers {
@@ -292,7 +292,7 @@ static void body_read(struct api_connection *c)
     const uint64_t before = g->requests;
     int err = OK;
     while (err == OK && g->call != NULL && !g->call->half_closed && !g->held &&
-           g->requests - before < TURN_REQUESTS) {
+           g->requests - before < READ_MAX) {
         struct bytes in;
         err = http1_body(&c->http1, &in);
         if (err == OK) {
