@@ -8,9 +8,9 @@ import json
 import shutil
 import signal
 import socket
-import subprocess
 import threading
 
+from console import blocks, console
 from synod_cluster import PATIENCE, Cluster, Skip, run_cases, wait_for
 
 
@@ -160,7 +160,7 @@ def test_large_requests_and_answers_come_in_pieces():
                 assert [kv["value"] for kv in json.load(r)["kvs"]] == values
         with send(n, get) as s:  # a chunk is what the node converts in one go
             s.shutdown(socket.SHUT_WR)
-            assert max(map(len, rest(s).split(b"\r\n"))) < 70000
+            assert max(map(len, rest(s).split(b"\r\n"))) < 20000
 
 
 def test_a_waiter_that_vanishes_leaves_the_queue():
@@ -197,14 +197,12 @@ def test_a_node_that_stops_answers_calls_and_ends_streams():
         assert n.wait() == 0
 
 
-def test_curl_uploads_in_chunks():
+def test_the_page_works_with_curl():
     if not shutil.which("curl"):
         raise Skip("curl is not there")
-    with one_node() as n:
-        out = subprocess.run(["curl", "-fsS", "-X", "POST", "-T", "-", f"http://{n.endpoint}/v3/kv/put"],
-                             input=json.dumps({"key": "YQ==", "value": b64(bytes(300000))}).encode(),
-                             capture_output=True, timeout=PATIENCE, check=True).stdout
-        assert json.loads(out)["header"]["revision"] == "2"
+    with one_node() as n, console() as run:
+        for block in blocks("docs/gateway.md"):
+            run(block.replace("127.0.0.1:2379", n.endpoint))
 
 
 run_cases(globals())
