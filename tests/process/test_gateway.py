@@ -8,6 +8,7 @@ import json
 import shutil
 import signal
 import socket
+import subprocess
 import threading
 
 from console import blocks, console
@@ -191,6 +192,8 @@ def test_a_node_that_stops_answers_calls_and_ends_streams():
         assert result(watch)["created"]
         n.signal(signal.SIGTERM)
         assert json.loads(watch.read())["error"]["message"] == "etcdserver: server stopped"
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            n.wait(1)  # without an open call it would be gone in half a second
         s.sendall(put[-1:])
         r = answer(s)
         assert r.status == 200 and r.will_close
