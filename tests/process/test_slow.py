@@ -40,7 +40,8 @@ def line(node, method, key):
 
 
 def disk_ms(c, node, key):
-    c.put(key, "v", node=node)
+    """The put may time out: on such disks, other nodes of Basic Paxos fight for its slot."""
+    c.cli("put", key, "v", node=node, flags=["--timeout", "2s"])
     return line(c[node], "Put", key)["disk"]
 
 
@@ -56,7 +57,7 @@ def check(engine):
             assert any(disk_ms(c, i, f"disk{i}-{attempt}") > (syncs - 0.5) * SYNC_MS
                        for attempt in range(3))
         delay_syncs(c, 0)
-        c.put("quick", "v", node=leader)
+        c.wait_ready()
 
         c[other].pause()
         for i, paused in ((follower, leader), (leader, follower)):
