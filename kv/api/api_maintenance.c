@@ -74,6 +74,7 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     response.synod_durable_index = status.durable_applied;
     response.synod_incarnation = status.incarnation;
     response.synod_configuration = c->configuration;
+    response.synod_quota_percent = status.space.quota_percent;
     response.synod_disk_percent = status.space.disk_percent;
     api_answer(call, &header, &response.base);
     return OK;

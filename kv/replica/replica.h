@@ -43,7 +43,7 @@ struct replica;
 
 /* See docs/space.md. */
 struct space_options {
-    uint64_t quota_bytes;  /* for state_size_in_use; 0: none */
+    uint64_t quota_bytes;  /* for state_size_of_puts; 0: none */
     uint64_t log_bytes;    /* the most that the log takes on disk; 0: the disk needs no reserve */
     uint64_t buffer_bytes; /* the write buffer of the state store */
     uint64_t copy_bytes;   /* the most that it copies at once to tidy up */
@@ -380,7 +380,7 @@ enum { SPACE_WARNING_PERCENT = 80 };
 /* A voter raises NOSPACE when one of the percentages reaches 100. */
 struct space_status {
     uint64_t quota;         /* bytes; 0: none */
-    uint64_t quota_percent; /* size_in_use, of that */
+    uint64_t quota_percent; /* state_size_of_puts, of that */
     uint64_t disk_free;     /* bytes; this and the next two are 0 if the disk is not watched */
     uint64_t disk_reserve;  /* so many of them the node needs to go on without puts */
     uint64_t disk_percent;  /* the node's files and the reserve, of its files and what is free */

@@ -51,7 +51,7 @@ struct space_status replica_space_status(const struct replica *r)
 {
     struct space_status status = {.quota = r->options.space.quota_bytes};
     if (status.quota != 0) {
-        status.quota_percent = state_size_in_use(r->state) * 100 / status.quota;
+        status.quota_percent = state_size_of_puts(r->state) * 100 / status.quota;
     }
     if (disk_watched(r)) {
         uint64_t used = r->space.disk.log + r->space.disk.state;
@@ -76,6 +76,14 @@ static uint8_t causes_logged(const struct replica *r)
     return causes & ALARM_BY_MEMBER;
 }
 
+/* Bytes above the reserve, for the alarm to go. A defragmentation takes room before it gives any.
+ */
+static uint64_t disk_margin(const struct replica *r)
+{
+    bool copies = r->defragment.running || state_compact_revision(r->state) > r->space.defragmented;
+    return copies ? disk_reserve(r) : state_reserve(r) / 4;
+}
+
 /* What it has to say. A cause goes only when there is clearly room again. While the node cannot
  * know, its word stands. The cluster does not need an observer, so none may stop it. */
 static uint8_t causes_found(const struct replica *r)
@@ -86,11 +94,10 @@ static uint8_t causes_found(const struct replica *r)
     uint64_t quota_bytes = r->options.space.quota_bytes;
     if (r->caught_up) {
         uint64_t limit = quota ? quota_bytes * QUOTA_CLEAR_PERCENT / 100 : quota_bytes;
-        quota = quota_bytes != 0 && state_size_in_use(r->state) >= limit;
+        quota = quota_bytes != 0 && state_size_of_puts(r->state) >= limit;
     }
     if (r->space.measured) {
-        disk =
-            disk_watched(r) && disk_free(r) < disk_reserve(r) + (disk ? state_reserve(r) / 4 : 0);
+        disk = disk_watched(r) && disk_free(r) < disk_reserve(r) + (disk ? disk_margin(r) : 0);
     }
     uint8_t causes = (uint8_t) ((quota ? ALARM_BY_QUOTA : 0) | (disk ? ALARM_BY_DISK : 0));
     return configuration_votes(&r->roster.newest, r->self) ? causes : 0;
@@ -107,7 +114,7 @@ bool replica_space_refuses(const struct replica *r, const struct replica_write_a
         causes |= alarms[i].causes & ALARM_BY_MEMBER;
     }
     bool full = causes != 0 || (quota_bytes != 0 && r->role != ROLE_OBSERVER &&
-                                state_size_in_use(r->state) + r->call_bytes >= quota_bytes);
+                                state_size_of_puts(r->state) + r->call_bytes >= quota_bytes);
     return full && r->caught_up && alarm_nospace_refuses(args->tag, args->request);
 }
 

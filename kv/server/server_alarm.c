@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "base/diag.h"
-#include "base/hash.h"
 #include "kv/server/server_internal.h"
 
 enum { MB = 1000 * 1000, CALM_PERCENT = 70 };
@@ -48,19 +47,11 @@ void server_alarm_note(struct server *s, const struct replica_status *status)
                   "'synod compact'",
                   s->options->data_dir, space->disk_free / MB, space->disk_reserve / MB);
     }
-    uint64_t hash = 0;
-    for (uint32_t i = 0; i < status->alarms_count; i++) {
-        const struct alarm *a = &status->alarms[i];
-        hash = hash64_mix(hash64_mix(hash, a->member), (uint64_t) a->type << 8 | a->causes);
-    }
-    if (hash == s->alarm.alarms) {
-        return;
-    }
-    s->alarm.alarms = hash;
-    for (uint32_t i = 0; i < status->alarms_count; i++) {
+    for (uint32_t i = s->alarm.count; i < status->alarms_count; i++) { /* new ones stand last */
         log_alarm(&status->alarms[i]);
     }
-    if (status->alarms_count == 0) {
+    if (s->alarm.count > 0 && status->alarms_count == 0) {
         DIAG_INFO("no alarm stands any more");
     }
+    s->alarm.count = status->alarms_count;
 }

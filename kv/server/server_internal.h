@@ -81,7 +81,7 @@ struct server_space {
 struct server_alarm {
     bool quota_warned;
     bool disk_warned;
-    uint64_t alarms; /* a hash of them; 0: none */
+    uint32_t count; /* of the alarms */
 };
 
 /* One life: the node serves, or it gets an id. */

@@ -116,7 +116,7 @@ void index_seek_skip(const struct index *x, const struct index_range *range, uin
 bool index_next(struct index_cursor *c, struct index_item *ret_item);
 
 /* Receives a revision that a sweep removed. For one key they come oldest first. */
-typedef void index_swept_fn(void *ctx, struct revision revision, uint32_t weight);
+typedef void index_swept_fn(void *ctx, struct revision revision, uint32_t weight, bool tombstone);
 
 /*
  * One step of a compaction at revision `at`: looks at up to `keys` keys behind the cursor, forgets

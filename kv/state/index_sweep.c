@@ -16,10 +16,10 @@ struct sweep {
     void *ctx;
 };
 
-static void swept(const struct sweep *s, int64_t main, uint32_t sub, uint32_t weight)
+static void swept(const struct sweep *s, struct index_past_rev rev)
 {
-    struct revision r = {main, (int64_t) sub};
-    s->fn(s->ctx, r, weight);
+    struct revision r = {rev.main, (int64_t) rev.sub};
+    s->fn(s->ctx, r, rev.weight, rev.tombstone != 0);
 }
 
 /* Drops the first revisions of a key's past. */
@@ -52,10 +52,10 @@ static bool key_compact(const struct sweep *s, struct index_key *k)
         drop--; /* what a read at `at` sees */
     }
     for (uint32_t i = 0; i < drop; i++) {
-        swept(s, k->past->revs[i].main, k->past->revs[i].sub, k->past->revs[i].weight);
+        swept(s, k->past->revs[i]);
     }
     if (k->main < s->at && k->version == 0) {
-        swept(s, k->main, k->sub, k->weight);
+        s->fn(s->ctx, (struct revision){k->main, k->sub}, k->weight, true);
         return false;
     }
     if (drop > 0) {

@@ -87,6 +87,11 @@ uint64_t state_size_in_use(const struct state *s)
     return s->mvcc->rows_bytes;
 }
 
+uint64_t state_size_of_puts(const struct state *s)
+{
+    return s->mvcc->puts_bytes;
+}
+
 uint64_t state_size_to_delete(const struct state *s)
 {
     /* A tombstone for each key, and then the deletion of these and of all other rows. */
@@ -344,6 +349,7 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     mvcc_history_add(m, revision);
     m->rows_count++;
     m->rows_bytes += state.weight;
+    m->puts_bytes += record.tombstone ? 0 : state.weight;
     m->keys_bytes += record.tombstone ? 0 : record.key.size;
     m->keys_bytes -= old.live ? record.key.size : 0;
     return record_follows(m, revision, &record, &old) ? OK : ERR_CORRUPT;

@@ -75,6 +75,7 @@ struct mvcc {
     uint64_t stored;     /* record rows in the store, the flush that is out included */
     uint64_t rows_count; /* that are not garbage */
     uint64_t rows_bytes;
+    uint64_t puts_bytes; /* of those that are no tombstones */
     uint64_t keys_bytes; /* of the live keys, without values */
 
     /* While restoring. */

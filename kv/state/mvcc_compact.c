@@ -76,7 +76,7 @@ static void garbage_reserve(struct mvcc *m)
     ARRAY_GROW(m->garbage, m->garbage_head + m->garbage_count, m->garbage_capacity);
 }
 
-static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes)
+static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes, bool tombstone)
 {
     struct mvcc *m = ctx;
     garbage_reserve(m);
@@ -86,6 +86,7 @@ static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes)
     records_drop(&m->records, revision);
     ASSERT(m->rows_count > 0);
     m->rows_bytes -= row_bytes;
+    m->puts_bytes -= tombstone ? 0 : row_bytes;
     m->rows_count--;
 }
 

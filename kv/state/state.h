@@ -68,6 +68,10 @@ size_t state_unwritten(const struct state *s);         /* bytes of rows applied 
  * once they have swept the last compaction. */
 uint64_t state_size_in_use(const struct state *s);
 
+/* The same without tombstones, for a quota. A compaction keeps those of its own revision, so with
+ * them a store that takes no puts could stay full although it has no keys. */
+uint64_t state_size_of_puts(const struct state *s);
+
 /* Bytes that a store writes if all keys are deleted and compacted; rather too many. */
 uint64_t state_size_to_delete(const struct state *s);
 

@@ -258,9 +258,10 @@ static void step_get(struct model *m)
 
 /* Marks a swept revision in the model: it must exist, be named once, and be the oldest of its
  * key. */
-static void on_swept(void *ctx, struct revision revision, uint32_t weight)
+static void on_swept(void *ctx, struct revision revision, uint32_t weight, bool tombstone)
 {
     (void) weight;
+    (void) tombstone;
     struct model *m = ctx;
     for (uint32_t i = 0; i < m->count; i++) {
         bool older = false;
@@ -341,9 +342,10 @@ TEST(test_index_random_operations_match_model)
     }
 }
 
-static void ignore_swept(void *ctx, struct revision revision, uint32_t weight)
+static void ignore_swept(void *ctx, struct revision revision, uint32_t weight, bool tombstone)
 {
     (void) weight;
+    (void) tombstone;
     (void) ctx;
     (void) revision;
 }

@@ -65,8 +65,11 @@ TEST(test_compact_leaves_the_size_that_a_restart_counts)
     assert_ok(compact(put("kept", "22")));
     settle();
     uint64_t size = state_size_in_use(test.s);
+    uint64_t to_delete = state_size_to_delete(test.s);
+    assert_int_equal(state_size_of_puts(test.s), size);
     restart();
     assert_int_equal(state_size_in_use(test.s), size);
+    assert_int_equal(state_size_to_delete(test.s), to_delete);
 }
 
 TEST(test_compact_is_finished_when_deletes_are_durable)
@@ -91,7 +94,9 @@ TEST(test_compact_is_finished_when_deletes_are_durable)
     assert_false(state_released(test.s, 8));
     assert_int_equal(records(), 1); /* a watcher may start at the delete */
     assert_in_range(state_size_in_use(test.s), 1, size / 5);
+    assert_int_equal(state_size_of_puts(test.s), 0);
     restart();
+    assert_int_equal(state_size_of_puts(test.s), 0);
     assert_true(state_released(test.s, 7));
     assert_false(state_work(test.s, 100));
     assert_int_equal(put("a", "new"), 8);
