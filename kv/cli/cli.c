@@ -51,6 +51,8 @@ static const struct cli_command *const commands[] = {
     &cli_cluster_renew,
     &cli_serve,
     &cli_status,
+    &cli_alarm_list,
+    &cli_alarm_disarm,
     &cli_hash,
     &cli_defrag,
     &cli_release,

@@ -91,6 +91,10 @@ static void describe(const struct cli *cli, const struct client_result *result,
         ERR_IGNORE(buf_printf(ret_text, "; the outcome is unknown: %s", question->if_unknown));
     } else if (result->outcome == CLIENT_TIMED_OUT && question->if_timed_out != NULL) {
         ERR_IGNORE(buf_printf(ret_text, "; %s", question->if_timed_out));
+    } else if (strcmp(result->text, "etcdserver: mvcc: database space exceeded") == 0 ||
+               strcmp(result->text, "etcdserver: corrupt cluster") == 0) {
+        ERR_IGNORE(buf_printf(ret_text,
+                              "; nothing was done; 'synod alarm list' says why, and what to do"));
     } else if (result->status == GRPC_UNIMPLEMENTED) {
         ERR_IGNORE(buf_printf(ret_text, "; this server does not know the call; name the nodes of a "
                                         "Synod cluster with --endpoints"));

@@ -78,6 +78,7 @@ extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_st
 extern const struct cli_command cli_cluster_engine, cli_cluster_renew;
 extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_watch, cli_compact;
 extern const struct cli_command cli_lease_grant, cli_lease_revoke, cli_lease_ttl, cli_lease_list;
+extern const struct cli_command cli_alarm_list, cli_alarm_disarm;
 extern const struct cli_command cli_lease_keep_alive, cli_lock, cli_elect;
 
 /* All commands; NULL past the end. */

@@ -251,16 +251,39 @@ static const struct cli_flag compact_flags[] = {
                           NULL},
 };
 
+static int read_revision(struct cli *cli, int64_t *ret_revision)
+{
+    struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
+    struct ProtobufCMessage *answer = NULL;
+    range.key = PB_DATA(bytes_str("any"));
+    range.count_only = true;
+    const struct cli_question question = {.path = CLIENT_RANGE,
+                                          .request = &range.base,
+                                          .answer = &api__range_response__descriptor};
+    int code = cli_ask(cli, &question, &answer);
+    if (code == CLI_OK) {
+        const struct Api__ResponseHeader *header = ((struct Api__RangeResponse *) answer)->header;
+        *ret_revision = header == NULL ? 0 : header->revision;
+    }
+    return code;
+}
+
 static int run_compact(struct cli *cli, const struct cli_args *args)
 {
     struct Api__CompactionRequest compact = API__COMPACTION_REQUEST__INIT;
     struct ProtobufCMessage *answer = NULL;
-    if (cli_parse_number(args->words[0], &compact.revision) != OK) {
-        return cli_fail(cli, CLI_USAGE, "'%.60s' is not a revision: give a number", args->words[0]);
+    bool now = strcmp(args->words[0], "now") == 0;
+    if (!now && cli_parse_number(args->words[0], &compact.revision) != OK) {
+        return cli_fail(cli, CLI_USAGE, "'%.60s' is not a revision: give a number, or 'now'",
+                        args->words[0]);
+    }
+    int code = now ? read_revision(cli, &compact.revision) : CLI_OK;
+    if (code != CLI_OK) {
+        return code;
     }
     compact.physical = args->values[COMPACT_PHYSICAL].set;
-    int code = cli_call(cli, CLIENT_COMPACT, true, &compact.base,
-                        &api__compaction_response__descriptor, &answer);
+    code = cli_call(cli, CLIENT_COMPACT, true, &compact.base, &api__compaction_response__descriptor,
+                    &answer);
     if (answer != NULL) {
         cli_print(cli, "compacted revision %lld\n", (long long) compact.revision);
     }
@@ -270,10 +293,10 @@ static int run_compact(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_compact = {
     .group = "Keys and values",
     .name = "compact",
-    .arguments = "REV",
+    .arguments = "REV|now",
     .summary = "delete the history before a revision",
     .description = "Reads at older revisions fail afterwards. Current values stay.\n",
-    .examples = "  synod compact 1000\n"
+    .examples = "  synod compact now\n"
                 "  synod compact 1000 --physical --timeout 1m\n",
     .flags = compact_flags,
     .flags_count = ARRAY_SIZE(compact_flags),

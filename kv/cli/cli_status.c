@@ -16,7 +16,7 @@
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 
-enum { STATUS_COLUMNS = 13, MEMBER_COLUMNS = 6 };
+enum { STATUS_COLUMNS = 13, MEMBER_COLUMNS = 6, NEARLY_FULL_PERCENT = 80 };
 
 /* ---- Asking ---- */
 
@@ -96,13 +96,30 @@ static const char *role_of(const struct Api__StatusResponse *s)
     return s->leader == s->header->member_id ? "leader" : "follower";
 }
 
+/* What the node says is wrong, and what is nearly full. */
+static void describe_errors(const struct Api__StatusResponse *s, char *text, size_t size)
+{
+    join(s->errors, s->n_errors, "; ", text, size);
+    const struct {
+        const char *name;
+        uint64_t percent;
+    } levels[] = {{"quota", s->synod_quota_percent}, {"disk", s->synod_disk_percent}};
+    for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
+        size_t used = strlen(text);
+        if (levels[i].percent >= NEARLY_FULL_PERCENT) { /* cut: it is only for people */
+            (void) snprintf(text + used, size - used, "%s%s at %" PRIu64 " %%",
+                            used == 0 ? "" : "; ", levels[i].name, levels[i].percent);
+        }
+    }
+}
+
 static void add_row(struct cli *cli, struct cli_table *t, const char *endpoint,
                     const struct Api__StatusResponse *s, uint64_t commit_max)
 {
     bool synod = s->synod_engine[0] != '\0';
     uint64_t epoch = epoch_local(s->raftterm);
     char errors[256];
-    join(s->errors, s->n_errors, "; ", errors, sizeof errors);
+    describe_errors(s, errors, sizeof errors);
     cli_table_add(t, "%s", endpoint);
     cli_table_add(t, synod ? "%" PRIu64 : "%" PRIx64, s->header->member_id);
     if (synod) {
@@ -227,7 +244,8 @@ const struct cli_command cli_status = {
         "configuration, and TERM the term or highest ballot (round.node) within it. LEADER is the\n"
         "id of the node that it follows. LAG counts the committed entries that it has not applied\n"
         "yet. Nodes that have applied the same index have the same STATE HASH. If an endpoint\n"
-        "does not answer, its row shows the error, and the exit code is not 0.\n",
+        "does not answer, its row shows the error, and the exit code is not 0. Behind '!' stand\n"
+        "alarms, and a quota or disk that is 80 % full.\n",
     .examples = "  synod status --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379\n"
                 "  synod status -w json | jq '.[].Status.leader'\n",
     .client = true,

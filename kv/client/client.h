@@ -61,6 +61,7 @@ struct client;
 #define CLIENT_DEFRAGMENT "/etcdserverpb.Maintenance/Defragment"
 #define CLIENT_HASH_KV "/etcdserverpb.Maintenance/HashKV"
 #define CLIENT_MEMBER_LIST "/etcdserverpb.Cluster/MemberList"
+#define CLIENT_ALARM "/etcdserverpb.Maintenance/Alarm"
 #define CLIENT_LEAD "/synod.Configuration/Lead"
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
 #define CLIENT_CHANGE "/synod.Configuration/Change" /* a write */

@@ -1,0 +1,146 @@
+/*
+ * cli_alarm.c - alarm list, alarm disarm.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "kv/cli/cli_internal.h"
+#include "proto/rpc.pb-c.h"
+
+static int ask(struct cli *cli, const Api__AlarmRequest *request, Api__AlarmResponse **ret_answer)
+{
+    const struct cli_question question = {
+        .path = CLIENT_ALARM,
+        .write = request->action != API__ALARM_REQUEST__ALARM_ACTION__GET,
+        .request = &request->base,
+        .answer = &api__alarm_response__descriptor,
+        .if_unknown = "you can safely repeat this command",
+    };
+    struct ProtobufCMessage *answer = NULL;
+    int code = cli_ask(cli, &question, &answer);
+    *ret_answer = (Api__AlarmResponse *) answer;
+    return code;
+}
+
+static void print(struct cli *cli, const Api__AlarmResponse *list)
+{
+    if (cli->json) {
+        cli_print_json(cli, &list->base);
+        return;
+    }
+    if (list->n_alarms == 0) {
+        cli_print(cli, "no alarms\n");
+        return;
+    }
+    struct cli_table t;
+    cli_table_init(&t, 3);
+    cli_table_add(&t, "MEMBER");
+    cli_table_add(&t, "ALARM");
+    cli_table_add(&t, "CAUSE");
+    for (size_t i = 0; i < list->n_alarms; i++) {
+        const Api__AlarmMember *a = list->alarms[i];
+        const ProtobufCEnumValue *type =
+            protobuf_c_enum_descriptor_get_value(&api__alarm_type__descriptor, (int) a->alarm);
+        cli_table_add(&t, "%" PRIu64, a->memberid);
+        cli_table_add(&t, "%s", type == NULL ? "unknown" : type->name);
+        cli_table_add(&t, "%.40s", a->synod_causes[0] == '\0' ? "client" : a->synod_causes);
+    }
+    cli_table_print(cli, &t);
+    cli_table_release(&t);
+}
+
+/* Whether an alarm has this cause. */
+static bool any(const Api__AlarmResponse *list, const char *cause)
+{
+    bool found = false;
+    for (size_t i = 0; i < list->n_alarms; i++) {
+        const char *causes = list->alarms[i]->synod_causes;
+        found = found || strstr(causes[0] == '\0' ? "client" : causes, cause) != NULL;
+    }
+    return found;
+}
+
+static int run_list(struct cli *cli, const struct cli_args *args)
+{
+    const Api__AlarmRequest get = API__ALARM_REQUEST__INIT;
+    Api__AlarmResponse *list = NULL;
+    (void) args;
+    int code = ask(cli, &get, &list);
+    if (code != CLI_OK) {
+        return code;
+    }
+    print(cli, list);
+    if (cli->json) {
+        return CLI_OK;
+    }
+    if (any(list, "quota")) {
+        cli_print(
+            cli,
+            "quota: keys and history have reached limits.quota_bytes; raise it, or make room\n");
+    }
+    if (any(list, "disk")) {
+        cli_print(cli,
+                  "disk: that member has only its reserve left; free space there, or make room\n");
+    }
+    if (any(list, "quota") || any(list, "disk")) {
+        cli_print(cli, "to make room: 'synod del' what you do not need, then 'synod compact now', "
+                       "which drops all history\nthe alarm then goes by itself\n");
+    }
+    if (any(list, "client")) {
+        cli_print(cli, "client: the alarm stays until 'synod alarm disarm'\n");
+    }
+    return CLI_OK;
+}
+
+const struct cli_command cli_alarm_list = {
+    .group = "Nodes and clusters",
+    .name = "alarm list",
+    .arguments = "",
+    .summary = "show why the cluster refuses writes, and what to do",
+    .description =
+        "Under NOSPACE the cluster refuses puts and new leases; under CORRUPT, all writes.\n"
+        "A member raises NOSPACE when the quota or its disk is used up, and takes it back when\n"
+        "there is room. An alarm that a client has raised stays until it is disarmed.\n",
+    .examples = "  synod alarm list\n"
+                "  synod alarm list -w json | jq -e '.alarms == null'\n",
+    .client = true,
+    .run = run_list,
+};
+
+static int run_disarm(struct cli *cli, const struct cli_args *args)
+{
+    Api__AlarmRequest request = API__ALARM_REQUEST__INIT;
+    Api__AlarmResponse *list = NULL;
+    Api__AlarmResponse *disarmed = NULL;
+    (void) args;
+    int code = ask(cli, &request, &list);
+    request.action = API__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    for (size_t i = 0; code == CLI_OK && i < list->n_alarms; i++) {
+        request.memberid = list->alarms[i]->memberid;
+        request.alarm = list->alarms[i]->alarm;
+        code = ask(cli, &request, &disarmed);
+    }
+    if (code != CLI_OK) {
+        return code;
+    }
+    print(cli, list);
+    if (!cli->json && list->n_alarms > 0) {
+        cli_print(cli, "disarmed%s\n",
+                  any(list, "quota") || any(list, "disk")
+                      ? "; a member that still has no room raises its alarm again"
+                      : "");
+    }
+    return CLI_OK;
+}
+
+const struct cli_command cli_alarm_disarm = {
+    .group = "Nodes and clusters",
+    .name = "alarm disarm",
+    .arguments = "",
+    .summary = "take back all alarms, and show them",
+    .description =
+        "This cannot fill a disk: a member that has no room raises its alarm again at once.\n",
+    .examples = "  synod alarm disarm\n",
+    .client = true,
+    .run = run_disarm,
+};
