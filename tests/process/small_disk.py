@@ -12,7 +12,7 @@ class Disk:
     def __init__(self, c, node, size):
         if os.geteuid() != 0:
             raise Skip("needs root, to mount a file system")
-        self.path = os.path.join(c.dir, "disk")
+        self.path = os.path.join(c.dir, f"disk{node}")
         self.size = size
         os.mkdir(self.path)
         result = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", self.path],

@@ -168,6 +168,14 @@ static void print_response(const ProtobufCMessage *response, struct buf *out)
     } else if (response->descriptor == &api__compaction_response__descriptor) {
         print_text(out, "compact");
         header = ((const Api__CompactionResponse *) response)->header;
+    } else if (response->descriptor == &api__alarm_response__descriptor) {
+        const Api__AlarmResponse *r = (const Api__AlarmResponse *) response;
+        print_text(out, "alarms");
+        for (size_t i = 0; i < r->n_alarms; i++) {
+            print(out, " ", (int64_t) r->alarms[i]->memberid);
+            print(out, ":", r->alarms[i]->alarm);
+        }
+        header = r->header;
     } else {
         header = print_lease(response, out);
     }

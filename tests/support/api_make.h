@@ -51,6 +51,11 @@ struct ProtobufCBinaryData api_data_text(const char *text);
 #define API_TTL(lease, ...)                                                                        \
     API_NEW(LeaseTimeToLiveRequest, lease_time_to_live_request, .id = (lease), __VA_ARGS__)
 
+/* As in API_ALARM(ACTIVATE, NOSPACE, 7). */
+#define API_ALARM(what, type, member)                                                              \
+    API_NEW(AlarmRequest, alarm_request, .action = API__ALARM_REQUEST__ALARM_ACTION__##what,       \
+            .alarm = API__ALARM_TYPE__##type, .memberid = (member))
+
 #define API_TXN(...) API_NEW(TxnRequest, txn_request, __VA_ARGS__)
 #define API_IF(...) API_LIST(compare, Api__Compare, __VA_ARGS__)
 #define API_THEN(...) API_LIST(success, Api__RequestOp, __VA_ARGS__)

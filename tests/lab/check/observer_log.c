@@ -126,9 +126,11 @@ void observer_walk(struct observer *o, struct obs_record *r, const struct obs_no
     }
     while (value_next(entry->value, &cursor, &command)) {
         uint64_t hash = hash64_bytes(command.tag, command.payload);
-        /* Nodes make these themselves, or complete them. K6 judges what they do. */
+        /* Nodes make these themselves, or complete them. K5 and K6 judge what they do. */
         bool own = command.tag == TAG_LEASE_GRANT || command.tag == TAG_LEASE_RENEW ||
-                   command.tag == TAG_LEASE_EXPIRE;
+                   command.tag == TAG_LEASE_EXPIRE || command.tag == TAG_ALARM_CAUSES ||
+                   command.tag == TAG_REFUSED || command.tag == TAG_TICK ||
+                   command.tag == TAG_COMPACT;
         if (!RULE(o, own || map_get(&o->commands, hash) != NULL, "P2", n,
                   at(entry->index, entry->epoch), "writes a command that no client submitted",
                   at(0, 0))) {

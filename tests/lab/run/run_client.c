@@ -337,6 +337,10 @@ static bool legal(const struct run *r, const struct run_client *c, int err)
     switch (err) {
     case ERR_SESSION_EXPIRED:
         return run_op_writes(&c->op) && (c->session != 0 || !r->world->names);
+    case ERR_NO_SPACE_QUOTA: /* K2: not to the repetition of a put that was applied */
+        return r->scenario->options[OPTION_QUOTA] != 0 && run_op_writes(&c->op) &&
+               c->op.sequence == 0 && c->op.kind != SCENARIO_OP_DEL &&
+               c->op.kind != SCENARIO_OP_COMPACT;
     case ERR_COMPACTED:
     case ERR_FUTURE_REVISION:
         return c->op.kind == SCENARIO_OP_COMPACT;
@@ -387,6 +391,10 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
     if (err == ERR_SESSION_EXPIRED && c->session != 0) {
         give_up(r, c);
         new_session(c);
+    } else if (err == ERR_NO_SPACE_QUOTA && c->session != 0) {
+        c->op.unknown = false; /* K3: this answers for all earlier tries, too */
+        c->sequence++;
+        give_up(r, c);
     } else if (may_retry(r, c)) {
         run_count(r, COUNT_RETRIES);
         try_again(r, c);

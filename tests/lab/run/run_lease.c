@@ -182,7 +182,9 @@ void run_holder_answered(struct run *r, struct run_holder *h, const struct run_a
         take_response(r, h, answer->response);
     } else if (answer->err == ERR_LEASE_NOT_FOUND) {
         take_ttl(r, h, 0);
-    } else if (!run_unavailable(answer->err) && answer->err != ERR_SESSION_EXPIRED) {
+    } else if (!run_unavailable(answer->err) && answer->err != ERR_SESSION_EXPIRED &&
+               (answer->err != ERR_NO_SPACE_QUOTA ||
+                (h->tag != TAG_LEASE_GRANT && h->tag != TAG_TXN))) {
         run_fail(r, "K6", "node %u answers a call about lease %" PRId64 " with %s %s", answer->node,
                  h->lease.id, err_name(answer->err), answer->text == NULL ? "" : answer->text);
     } else if (h->tag == TAG_LEASE_GRANT || h->tag == TAG_LEASE_REVOKE) {

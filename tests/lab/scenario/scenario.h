@@ -195,6 +195,8 @@ struct scenario_step {
     X(APPLY_LAG, "apply-lag", COUNT, 1, SCENARIO_TERA, apply_lag_max)                              \
     X(UNWRITTEN, "unwritten", BYTES, 1, SCENARIO_TERA, unwritten_max)                              \
     X(SESSIONS, "sessions", COUNT, 16, 1 << 24, state.sessions_max)                                \
+    X(QUOTA, "quota", BYTES, 0, SCENARIO_TERA, space.quota_bytes)                                  \
+    X(HISTORY_KEEP, "history-keep", TIME, 0, SCENARIO_HOUR_US, compaction.keep_us)                 \
     X(WATCH_BUFFER, "watch-buffer", BYTES, 1, 1 << 30, watch.stream_bytes_max)                     \
     X(WATCH_FRAGMENT, "watch-fragment", BYTES, 1, 1 << 30, watch.fragment_bytes)                   \
     X(WATCH_PROGRESS, "watch-progress", TIME, 1000, SCENARIO_HOUR_US, watch.progress_us)           \

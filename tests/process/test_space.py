@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""The quota, disks that fill up, automatic compaction and the first revision (docs/space.md)."""
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+
+from load import BENCH
+from small_disk import Disk
+from synod_cluster import OK, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
+
+MIB = 1 << 20
+FAST = {"election_ms": 300, "gossip_ms": 50}
+# With these a node keeps a reserve of about 75 MiB. SYNOD_DISK_MIB=2048 runs the default settings instead.
+SMALL = {"limits": {"log_keep_bytes": MIB, "call_bytes_max": 2 * MIB},
+         "storage": {"state_write_buffer_bytes": MIB}}
+DISK_MIB = int(os.environ.get("SYNOD_DISK_MIB", 0))
+
+
+def run(c, *words):
+    result = synod(*words, "--endpoints", ",".join(c.endpoints), "--timeout", "25s")
+    assert result.returncode == OK, (words, result.stderr.decode())
+    return result.stdout.decode()
+
+
+def alarms(c):
+    found = json.loads(run(c, "alarm", "list", "-w", "json")).get("alarms", [])
+    return {a["memberID"]: a["synod_causes"] for a in found}
+
+
+def takes_puts(c):
+    return all(c.cli("put", "a", "1", node=i).returncode == OK for i in c.running())
+
+
+def flood(c, value_size):
+    """Puts new keys through all nodes, as fast as they go, until there is an alarm."""
+    command = [BENCH, "put", "--endpoints", ",".join(c.endpoints), "--sequential", "--duration", "1h",
+               "--key-space", "100000000", "--value-size", str(value_size)]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as bench:
+        try:
+            wait_for(lambda: c.running() != c.ids or alarms(c), "an alarm", timeout=300, step=0.2)
+        finally:
+            bench.kill()
+    assert c.running() == c.ids
+
+
+def make_room(c):
+    run(c, "del", "", "--prefix")
+    run(c, "compact", "now")
+    wait_for(lambda: not alarms(c) and takes_puts(c), "the alarms to go by themselves", timeout=120)
+
+
+def test_quota_stops_puts_until_there_is_room_also_if_a_member_dies():
+    sections = {"timing": FAST, "limits": {"quota_bytes": 10000}}
+    with Cluster(engine="multipaxos", sections=sections) as c:
+        c.start()
+        lease = run(c, "lease", "grant", "600").split()[1]
+        c.put("a", "x" * 8500)
+        wait_for(lambda: "85 % of limits.quota_bytes" in c[3].log(), "the warning")
+        assert "! quota at 85 %" in run(c, "status")
+        c.put("b", "x" * 2000)
+        wait_for(lambda: alarms(c) == {1: "quota", 2: "quota", 3: "quota"}, "three alarms")
+        refused = c.cli("put", "c", "1")
+        assert refused.returncode == REFUSED and b"'synod alarm list'" in refused.stderr, refused
+        assert "'synod compact now'" in run(c, "alarm", "list")
+        assert "memberID:3 alarm:NOSPACE" in run(c, "status")
+        run(c, "lease", "keep-alive", "--once", lease)
+        run(c, "cluster", "engine", "raft")
+        c.kill(3)
+        run(c, "del", "a")
+        run(c, "compact", "now")
+        wait_for(lambda: alarms(c).keys() <= {3}, "the two that run to take their alarms back")
+        run(c, "alarm", "disarm")
+        wait_for(lambda: takes_puts(c), "puts")
+        assert run(c, "alarm", "list") == "no alarms\n"
+
+
+def test_disks_that_fill_together_recover():
+    with Cluster(engine="raft", sections={} if DISK_MIB else SMALL) as c, contextlib.ExitStack() as stack:
+        for i in c.ids:
+            stack.enter_context(Disk(c, i, f"{DISK_MIB or 112}m"))
+        c.start()
+        flood(c, int(os.environ.get("SYNOD_VALUE_SIZE", 30000)))
+        assert set(alarms(c).values()) <= {"disk"}
+        assert any("is filling up" in c[i].log() for i in c.ids)
+        c.restart()
+        full = [s["dbSize"] for s in c.status().values()]
+        make_room(c)
+        wait_for(lambda: all(s["dbSize"] < min(full) / 4 for s in c.status().values()),
+                 "the disks to get their space back", timeout=120)
+        assert c.running() == c.ids
+        c.wait_equal()
+
+
+def test_disk_that_others_fill_stops_puts_until_it_is_free():
+    with Cluster(nodes=1, sections=SMALL) as c, Disk(c, 1, "160m") as disk:
+        c.start()
+        disk.leave(20 * MIB)
+        wait_for(lambda: alarms(c) == {1: "disk"}, "the alarm")
+        assert disk.remount("size=160m")
+        wait_for(lambda: takes_puts(c), "puts")
+
+
+def compacted(c, revision, node=None):
+    result = c.cli("get", "a", node=node, flags=["--rev", str(revision)])
+    return b"has been compacted" in result.stderr
+
+
+def test_history_is_compacted_by_time_and_by_revisions():
+    for engine, limit in ("paxos", {"history_keep_ms": 500}), ("raft", {"history_keep_revisions": 1}):
+        sections = {"timing": {**FAST, "compaction_ms": 100}, "limits": limit}
+        with Cluster(engine=engine, sections=sections) as c:
+            c.start()
+            c.kill(1)
+            for value in "123":
+                c.put("a", value)
+            wait_for(lambda: compacted(c, 2), "a compaction")
+            assert c.get("a") == "3"
+
+
+def test_first_revision_needs_all_founders_and_no_later_flag():
+    with Cluster(sections={"timing": FAST}) as c:
+        for i in c.ids:
+            c[i].start("--first-revision", "5000" if i < 3 else "500")
+        wait_for(lambda: "has first revision 5000, this node 500" in c[3].log(), "the refusal")
+        assert "has begun: its id" not in c[1].log()
+        c.kill(3)
+        c[3].start("--first-revision", "5000")
+        c.wait_ready()
+        assert compacted(c, 4999) and not compacted(c, 5000)
+        c.put("a", "1")
+
+        # One node replays the log onto an empty state, and a new one gets all from its peers.
+        c.kill(3)
+        shutil.rmtree(os.path.join(c[3].data_dir, "state"))
+        c.start(3)
+        c.kill(2)
+        shutil.rmtree(c[2].data_dir)
+        command = json.loads(run(c, "member", "replace", "n2", "-w", "json"))["command"].split()
+        with open(c[2].log_path, "ab") as log:
+            c[2].process = subprocess.Popen([SYNOD, *command[1:], "--data-dir", c[2].data_dir], stderr=log)
+        c.wait_ready()
+        c.wait_equal()
+        assert {s["header"]["revision"] for s in c.status().values()} == {5001}
+        assert all(compacted(c, 4999, i) for i in c.ids)
+
+
+run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,0 +1,253 @@
+/*
+ * test_replica_space.c - when a node raises NOSPACE, refuses, and compacts, over a scripted engine.
+ */
+#include <string.h>
+
+#include "kv/state/session.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
+#include "tests/support/test.h"
+#include "tests/support/test_replica.h"
+
+TEST_FIXTURE(node_setup, node_teardown)
+
+enum { VALUE_SIZE = 1000, LOG_BYTES = 50000, CALL_BYTES = 10000 };
+
+static void choose_all(void)
+{
+    node_settle();
+    while (node.engine.chosen < node.engine.proposed_count) {
+        node_choose_next();
+        node_settle();
+    }
+}
+
+/* Time passes while node 2 is heard, and the engine chooses everything. */
+static void pass_ms(uint32_t ms)
+{
+    for (uint32_t i = 0; i < ms; i += 100) {
+        assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX));
+        node_pass(100000);
+        choose_all();
+        node_forget_sent();
+    }
+}
+
+static void start(void)
+{
+    node.options.gossip_us = 100000;
+    node.options.flush_us = 1000;
+    node.options.call_bytes_max = CALL_BYTES;
+    node_start();
+    node_lead(engine_has_leader(node.options.engine) ? NODE_SELF : 0);
+    pass_ms(100);
+}
+
+static void restart(void)
+{
+    assert_ok(node_restart());
+    node_lead(engine_has_leader(node.options.engine) ? NODE_SELF : 0);
+    pass_ms(100);
+}
+
+/* Gives it to the node as the next call. */
+static int offer(const void *message, uint64_t session)
+{
+    static uint64_t call;
+    return node_write((struct replica_write_args){.call = ++call,
+                                                  .deadline_us = UINT64_MAX,
+                                                  .session = session,
+                                                  .sequence = session == 0 ? 0 : 1},
+                      message);
+}
+
+static void write_now(const void *message)
+{
+    assert_ok(offer(message, 0));
+    choose_all();
+}
+
+static int offer_put(const char *key, uint64_t session)
+{
+    static const uint8_t value[VALUE_SIZE];
+    return offer(API_PUT(key, bytes_of(value, sizeof value)), session);
+}
+
+/* Offers puts of the keys a, b, ... until one is refused, and only then lets them be chosen. */
+static uint32_t fill(void)
+{
+    char key[] = "a";
+    while (offer_put(key, 0) == OK) {
+        key[0]++;
+    }
+    assert_int_equal(offer_put(key, 0), ERR_NO_SPACE_QUOTA);
+    choose_all();
+    return (uint32_t) (key[0] - 'a');
+}
+
+static uint8_t causes(void)
+{
+    const struct replica_status status = node_status();
+    return status.alarms_count == 0 ? 0 : status.alarms[0].causes;
+}
+
+static int last_answer(void)
+{
+    return node.replies[node.replies_count - 1].err;
+}
+
+static void measure(uint64_t free, uint64_t log, uint64_t state)
+{
+    replica_disk_measured(node.replica,
+                          &(struct disk_measure){free, log, state,
+                                                 replica_flushed_bytes(node.replica)});
+    choose_all();
+}
+
+static void raise_for(uint32_t member)
+{
+    struct blob *payload = alarm_causes_new(member, ALARM_BY_DISK);
+    struct value_builder builder;
+    value_builder_init(&builder, 100, 1);
+    assert_ok(value_builder_add(&builder, &(struct command){.tag = TAG_ALARM_CAUSES,
+                                                            .payload = blob_bytes(payload)}));
+    struct value *value = value_builder_detach(&builder);
+    node_choose(value);
+    value_unref(value);
+    value_builder_release(&builder);
+    blob_unref(payload);
+    choose_all();
+}
+
+TEST(test_replica_space_quota_counts_what_is_under_way_and_clears_below_90_percent)
+{
+    node.options.space.quota_bytes = 4500;
+    start();
+    assert_int_equal(fill(), 5);
+    assert_int_equal(causes(), ALARM_BY_QUOTA);
+    write_now(API_ALARM(DEACTIVATE, NOSPACE, NODE_SELF));
+    assert_int_equal(causes(), ALARM_BY_QUOTA);
+    write_now(API_DELETE("a"));
+    write_now(API_COMPACT(node_status().revision));
+    assert_in_range(node_status().space.quota_percent, 91, 99);
+    assert_int_equal(causes(), ALARM_BY_QUOTA);
+    write_now(API_DELETE("b"));
+    write_now(API_COMPACT(node_status().revision));
+    assert_int_equal(causes(), 0);
+    assert_ok(offer_put("a", 0));
+}
+
+TEST(test_replica_space_refusal_in_a_session_is_final_and_small)
+{
+    node.options.space.quota_bytes = VALUE_SIZE;
+    start();
+    assert_ok(offer_put("a", SESSION_CLIENT_BIT | 1));
+    choose_all();
+    assert_ok(offer_put("a", SESSION_CLIENT_BIT | 1));
+    choose_all();
+    assert_ok(last_answer()); /* K2 */
+    assert_ok(offer_put("b", SESSION_CLIENT_BIT | 2));
+    choose_all();
+    assert_int_equal(last_answer(), ERR_NO_SPACE_QUOTA);
+    assert_true(node.engine.proposed[node.engine.chosen - 1]->bytes.size < 100);
+    write_now(API_DELETE("a"));
+    write_now(API_COMPACT(3));
+    assert_int_equal(causes(), 0);
+    assert_ok(offer_put("b", SESSION_CLIENT_BIT | 2)); /* a late copy */
+    choose_all();
+    assert_int_equal(last_answer(), ERR_NO_SPACE_QUOTA); /* K3 */
+}
+
+TEST(test_replica_space_disk_counts_rows_since_it_was_measured)
+{
+    node.options.space = (struct space_options){.log_bytes = LOG_BYTES};
+    start();
+    measure(LOG_BYTES + 3 * CALL_BYTES + 2900, 0, 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_ok(offer_put("a", 0));
+        choose_all();
+        pass_ms(100);
+    }
+    assert_int_equal(offer_put("a", 0), ERR_NO_SPACE_QUOTA);
+    assert_int_equal(causes(), ALARM_BY_DISK);
+    restart(); /* it does not know its disk yet */
+    assert_int_equal(causes(), ALARM_BY_DISK);
+    measure(4 * CALL_BYTES - 5000, LOG_BYTES, 0);
+    assert_int_equal(causes(), ALARM_BY_DISK);
+    measure(4 * CALL_BYTES, LOG_BYTES, 0);
+    assert_int_equal(causes(), 0);
+}
+
+TEST(test_replica_space_garbage_is_removed_when_the_disk_needs_it)
+{
+    node.options.space = (struct space_options){.log_bytes = LOG_BYTES, .copy_bytes = 100000000};
+    start();
+    write_now(API_PUT("a", "1"));
+    write_now(API_COMPACT(2));
+    measure(1000000000, 0, 10000000);
+    assert_false(node_status().defragmenting);
+    measure(1000000, 0, 10000000);
+    assert_true(node_status().defragmenting);
+}
+
+TEST(test_replica_space_alarm_of_a_member_that_is_gone_is_dropped)
+{
+    start();
+    raise_for(9);
+    assert_int_equal(causes(), 0);
+    raise_for(2);
+    raise_for(3);
+    pass_ms(23000);
+    assert_int_equal(node_status().alarms_count, 2);
+    assert_int_equal(offer_put("a", 0), ERR_NO_SPACE_QUOTA);
+    pass_ms(30000);
+    assert_int_equal(node_status().alarms_count, 1);
+    assert_int_equal(node_status().alarms[0].member, 2);
+}
+
+TEST(test_replica_compact_by_time_adds_up_short_lives)
+{
+    node_make(&scripted_leaderless_ops, 3);
+    node.options.compaction.keep_us = 5000000;
+    start();
+    write_now(API_PUT("a", "1"));
+    for (uint32_t ms = 0; ms < 7000; ms += 700) {
+        assert_true(ms > 5000 || node_status().compact_revision < 0);
+        pass_ms(600);
+        restart();
+    }
+    pass_ms(2000);
+    assert_int_equal(node_status().compact_revision, 2);
+    uint64_t applied = node_status().applied;
+    pass_ms(3000);
+    assert_int_equal(node_status().applied, applied);
+}
+
+TEST(test_replica_compact_by_time_counts_a_tick_of_two_nodes_once)
+{
+    node.options.compaction.keep_us = 5000000;
+    start();
+    write_now(API_PUT("a", "1"));
+    pass_ms(1000);
+    for (uint32_t i = 0; i < 2; i++) {
+        write_now(API_NEW(Tick, tick, .number = 3, .passed_ms = 2500));
+    }
+    pass_ms(200);
+    assert_int_equal(node_status().compact_revision, -1);
+    pass_ms(2500);
+    assert_int_equal(node_status().compact_revision, 2);
+}
+
+TEST(test_replica_compact_by_revisions_pauses_but_not_after_a_start)
+{
+    node.options.compaction.keep_revisions = 2;
+    start();
+    for (int64_t revision = 2; revision <= 6; revision++) {
+        write_now(API_PUT("a", "1"));
+        pass_ms(1000);
+    }
+    assert_int_equal(node_status().compact_revision, 2);
+    restart();
+    pass_ms(200);
+    assert_int_equal(node_status().compact_revision, 4);
+}
