@@ -1,0 +1,72 @@
+"""Builds a program that uses a client library, and runs it on three new nodes of each engine.
+
+ENGINE chooses the engine. ENGINE=etcd runs etcd 3.7.4 in Synod's place, to test the test.
+"""
+
+import contextlib
+import os
+import shutil
+import subprocess
+import sys
+
+from go_tests import BUILT, ENGINES, HERE, build  # first: it finds the next one
+from synod_cluster import PATIENCE, Cluster, run_cases
+
+
+def need(package, *tools):
+    """Skips the script unless these tools are there."""
+    for tool in tools:
+        if not shutil.which(tool):
+            print(f"skipped: {tool} is not in PATH; install {package}")
+            sys.exit(77)
+
+
+def prepare(folder, *command, **environment):
+    """Runs a command in a folder of tests/clients, or of the build."""
+    if subprocess.run(command, cwd=os.path.join(HERE, folder),
+                      env={**os.environ, **environment}).returncode != 0:
+        sys.exit(f"cannot build the client: {' '.join(command)} failed")
+
+
+def output_folder(name):
+    os.makedirs(os.path.join(BUILT, name), exist_ok=True)
+    return os.path.join(BUILT, name)
+
+
+def etcd_program(name):
+    """etcd, etcdctl or etcdutl."""
+    return build(name, ".", "build", f"go.etcd.io/etcd/{'server' if name == 'etcd' else name}/v3")
+
+
+def start_etcd(c):
+    etcd = etcd_program("etcd")
+    peers = {n.name: f"http://{n.host}:{n.peer_port}" for n in c.nodes.values()}
+    for n in c.nodes.values():
+        with open(n.log_path, "ab") as log:
+            n.process = subprocess.Popen(
+                [etcd, "--name", n.name, "--data-dir", n.data_dir,
+                 "--initial-cluster", ",".join(map("=".join, peers.items())),
+                 "--listen-peer-urls", peers[n.name],
+                 "--initial-advertise-peer-urls", peers[n.name],
+                 "--listen-client-urls", f"http://{n.endpoint}",
+                 "--advertise-client-urls", f"http://{n.endpoint}"], stderr=log)
+    c.wait_ready()
+
+
+@contextlib.contextmanager
+def three_nodes(engine):
+    with Cluster(engine=engine) as c:
+        if engine == "etcd":
+            start_etcd(c)
+        else:
+            c.start()
+        yield c
+
+
+def run_on_each_engine(*command, **environment):
+    """The program gets the endpoints as HOST:PORT, and passes by exit 0."""
+    def run(engine):
+        with three_nodes(engine) as c:
+            subprocess.run([*command, *c.endpoints], cwd=HERE, env={**os.environ, **environment},
+                           timeout=4 * PATIENCE, check=True)
+    run_cases({f"test_{engine}": lambda engine=engine: run(engine) for engine in ENGINES})

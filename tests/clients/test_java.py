@@ -1,0 +1,14 @@
+#!/usr/bin/env python3
+"""jetcd, on grpc-java and Netty: java/Jetcd.java."""
+
+from pathlib import Path
+
+from libraries import need, output_folder, prepare, run_on_each_engine
+
+need("maven and default-jdk-headless", "mvn", "javac", "java")
+out = output_folder("java")
+prepare("java", "mvn", "--batch-mode", "--quiet", "--strict-checksums",
+        "dependency:build-classpath", "-DexcludeTransitive", f"-Dmdep.outputFile={out}/classpath")
+jars = Path(out, "classpath").read_text()
+prepare("java", "javac", "-d", out, "Jetcd.java", CLASSPATH=jars)
+run_on_each_engine("java", "-XX:TieredStopAtLevel=1", "Jetcd", CLASSPATH=f"{out}:{jars}")

@@ -1,0 +1,11 @@
+#!/usr/bin/env python3
+"""etcd3 of npm, on grpc-js: node/client.js."""
+
+import shutil
+
+from libraries import HERE, need, output_folder, prepare, run_on_each_engine
+
+need("nodejs and npm", "node", "npm")
+out = shutil.copytree(f"{HERE}/node", output_folder("node"), dirs_exist_ok=True)
+prepare(out, "npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit")
+run_on_each_engine("node", f"{out}/client.js")
