@@ -127,7 +127,7 @@ test:
 test-unit: check
 	@scripts/run-tests --build $(BUILD) --only unit
 
-# Official client libraries of etcd. Each test builds its client, or says which tool it misses.
+# Clients that others wrote for etcd. Each test builds its client, or says which tool it misses.
 test-clients:
 	@$(SUBMAKE) $(BIN)/synod
 	@scripts/run-tests --build $(BUILD) --only clients
@@ -191,7 +191,7 @@ help:
 	@echo 'make check              build everything, tests too, and each header alone'
 	@echo 'make test               deps, build, and all tests'
 	@echo 'make test-unit          the C tests of unit, contract, paper, scenario'
-	@echo 'make test-clients       the Go client of etcd and the storage tests of Kubernetes; needs Go'
+	@echo 'make test-clients       etcdctl, client libraries, the storage tests of Kubernetes; names missing tools'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make fuzz [CC=clang]    longer fuzzing; FUZZ_ITERATIONS=$(FUZZ_ITERATIONS)'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
