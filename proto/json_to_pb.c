@@ -234,7 +234,7 @@ static bool number_parse(const char *text, struct number *ret_number)
     return valid && *rest == '\0';
 }
 
-/* The token as the value of a field that is neither text nor bytes. */
+/* The token as the value of a field that must be an integer or an enum. */
 static int integer(struct json_to_pb *r, const ProtobufCFieldDescriptor *f)
 {
     const bool wide = f->type == PROTOBUF_C_TYPE_INT64 || f->type == PROTOBUF_C_TYPE_UINT64 ||
@@ -243,7 +243,7 @@ static int integer(struct json_to_pb *r, const ProtobufCFieldDescriptor *f)
                       f->type == PROTOBUF_C_TYPE_ENUM;
     const uint64_t max = (wide ? UINT64_MAX : UINT32_MAX) >> sign;
     struct number n;
-    if ((!wide && !sign && f->type != PROTOBUF_C_TYPE_UINT32)) {
+    if (!wide && !sign && f->type != PROTOBUF_C_TYPE_UINT32) {
         return bad_value(r, "wrong type");
     }
     if (!number_parse(r->token, &n) || !n.whole ||

@@ -9,7 +9,6 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "base/assert.h"
 #include "base/enc.h"
@@ -281,7 +280,11 @@ static void body_end(struct api_connection *c)
     struct bytes empty = bytes_str("{}");
     if (g->reader != NULL && json_to_pb_begun(g->reader)) {
         api_finish(g->call, GRPC_INVALID_ARGUMENT, "unexpected EOF");
-    } else if (g->requests > 0 || takes_many(g) || request_read(c, &empty) == OK) {
+        return;
+    }
+    json_to_pb_free(g->reader); /* of white space behind the last request; a watch may last */
+    g->reader = NULL;
+    if (g->requests > 0 || takes_many(g) || request_read(c, &empty) == OK) {
         api_callbacks(c).on_half_close(c, NULL, CALL);
     }
 }
