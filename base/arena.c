@@ -114,6 +114,24 @@ char *arena_strdup(struct arena *a, const char *s)
     return p;
 }
 
+void arena_widen(struct arena *a, size_t chunk_size)
+{
+    a->chunk_size = u64_max(a->chunk_size, arena_rounded(chunk_size));
+}
+
+size_t arena_shed(struct arena *a)
+{
+    struct arena_chunk *c = a->first == NULL ? NULL : a->first->next;
+    if (c == NULL) {
+        return 0;
+    }
+    size_t size = c->size;
+    a->first->next = c->next;
+    a->current = a->first;
+    free(c);
+    return size;
+}
+
 /* Frees `c` and the chunks after it. */
 static void arena_free_chunks(struct arena_chunk *c)
 {

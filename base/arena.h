@@ -46,6 +46,13 @@ struct bytes arena_copy(struct arena *a, struct bytes src);
 /* A copy of the C string `s` in the arena, under the rules of arena_alloc. */
 char *arena_strdup(struct arena *a, const char *s);
 
+/* Makes the chunks to come `chunk_size` bytes large, if they are smaller. */
+void arena_widen(struct arena *a, size_t chunk_size);
+
+/* Frees one chunk other than the first, for a release in steps. Returns its size; 0: there is none.
+ */
+size_t arena_shed(struct arena *a);
+
 /* Invalidates everything handed out; keeps the first chunk for the next use. */
 void arena_reset(struct arena *a);
 

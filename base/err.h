@@ -83,6 +83,7 @@
     X(ERR_LEASE_EXISTS, -112, "the lease exists already")                                          \
     X(ERR_LEASE_TTL, -113, "the TTL of the lease is too large")                                    \
     X(ERR_ALARM_CORRUPT, -114, "the alarm CORRUPT stands")                                         \
+    X(ERR_ANSWER_TOO_LARGE, -130, "the answer is too large")                                       \
     X(ERR_IO, -1001, "a read or write failed")                                                     \
     X(ERR_NO_SPACE, -1002, "no space left on the device")                                          \
     X(ERR_CORRUPT, -1003, "stored data is corrupt")                                                \

@@ -17,7 +17,8 @@
 #include "proto/rpc.pb-c.h"
 
 enum {
-    API_CALLS_MAX = 1 << 20, /* the replica's calls_max is the real limit */
+    API_CALLS_MAX = 1 << 20,      /* the replica's calls_max is the real limit */
+    API_LARGE_BYTES = 512 * 1024, /* of a result: beyond, it is encoded in pieces */
     API_ARENA_CHUNK = 64 * 1024,
     API_ARENA_MAX = 64 * 1024 * 1024, /* a hostile request expands at most to this */
 };
@@ -57,7 +58,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->renewing);
     timer_wheel_init(&a->timeouts);
     arena_init(&a->arena, API_ARENA_CHUNK, API_ARENA_MAX);
-    buf_init(&a->out, options->response_bytes_max);
+    buf_init(&a->out, SIZE_MAX / 2);
     return a;
 }
 
@@ -172,15 +173,16 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
     struct api_connection *c = call->connection;
     struct api *a = call->api;
     api_header(a, header);
-    buf_clear(&a->out);
-    if (pb_pack(response, &a->out) != OK) {
-        api_finish(call, GRPC_RESOURCE_EXHAUSTED, "grpc: trying to send message larger than max");
+    size_t size = protobuf_c_message_get_packed_size(response);
+    if (size > a->options.response_bytes_max) {
+        api_refuse_size(call, size);
         return;
     }
-    struct blob *message = blob_copy(buf_bytes(&a->out));
+    struct blob *message = blob_new(size);
+    (void) protobuf_c_message_pack(response, message->data);
     api_wire_reply(c, call->grpc_call, message);
     blob_unref(message);
-    a->sent_bytes += a->out.size;
+    a->sent_bytes += size;
     call_free(call, GRPC_OK);
     api_answered(c);
 }
@@ -225,15 +227,20 @@ void api_reply(struct api *a, const struct replica_reply *reply)
         if (call->answer != NULL) {
             arena_reset(&a->arena);
             call->answer(call, reply);
+        } else if (reply->err == ERR_ANSWER_TOO_LARGE) {
+            api_refuse_size(call, reply->size);
         } else if (reply->err != OK) {
             api_fail(call, reply->err);
+        } else if (reply->result->bytes > API_LARGE_BYTES && call->stream == NULL) {
+            api_answer_large_take(call, reply->result);
+            return;
         } else {
             api_answer(call, reply->result->header, reply->result->response);
         }
     } else {
         api_lock_abandoned(a, reply);
     }
-    state_result_free(reply->result);
+    replica_discard(a->replica, reply->result);
 }
 
 static struct api_tally *find_method(const struct api *a, struct bytes path)

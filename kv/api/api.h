@@ -56,6 +56,7 @@ struct api_connection {
     struct http1 http1;     /* empty unless it speaks HTTP/1.1 */
     struct api_gateway *gateway; /* NULL until it makes a call in JSON */
     size_t requests;             /* bytes that its calls keep outside `grpc` */
+    size_t answers;              /* and those of large answers that are not encoded yet */
     size_t bytes;                /* what it costs, as counted last */
     uint32_t submitted;          /* calls that the replica works on */
     uint32_t reads;              /* of them */

@@ -52,9 +52,9 @@ void api_connection_release(struct api_connection *c)
 
 static void count(struct api_connection *c)
 {
-    size_t bytes =
-        c->requests + (c->protocol == HTTP_2 ? grpc_memory(c->grpc)
-                                             : http1_memory(&c->http1) + api_gateway_memory(c));
+    size_t bytes = c->requests + c->answers +
+                   (c->protocol == HTTP_2 ? grpc_memory(c->grpc)
+                                          : http1_memory(&c->http1) + api_gateway_memory(c));
 
     c->api->bytes += bytes - c->bytes;
     c->bytes = bytes;
@@ -104,7 +104,7 @@ static bool has_room(const struct api_connection *c)
 {
     uint64_t max = c->api->options.bytes_max;
     return c->protocol != HTTP_2 || /* one answer at a time */
-           grpc_queued(c->grpc) <= (max - u64_min(max, c->api->bytes)) / 4;
+           grpc_queued(c->grpc) + c->answers <= (max - u64_min(max, c->api->bytes)) / 4;
 }
 
 static int read_begin(struct api_call *call)

@@ -131,6 +131,7 @@ struct api {
     struct list woken;       /* those of them that wait for api_work */
     uint32_t streams_count;
     uint32_t finite_count;       /* of them */
+    uint32_t large_count;        /* of those: api_large.c */
     uint32_t streaming;          /* connections that have any */
     struct timer_wheel timeouts; /* of streams */
     struct list renewing;        /* of struct api_call: streams whose keep-alives wait */
@@ -142,7 +143,7 @@ struct api {
     uint64_t sent_bytes;
     struct api_slow slow;
     struct arena arena; /* reset per request */
-    struct buf out;     /* encoding of one answer */
+    struct buf out;     /* encoding of one message of a stream */
 };
 
 /* Tables of the service files, each ended by a NULL path. */
@@ -267,6 +268,12 @@ MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
 MUST_USE int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes *shared,
                               uint32_t shared_count);
 
+/* The next bytes of a message that has `size` in all; copied. Errors: ERR_LIMIT. */
+MUST_USE int api_send_part(struct api_call *call, struct bytes part, uint64_t size);
+
+/* Makes the call a stream of this kind, whatever its method and the limits say. */
+void api_stream_open(struct api_call *call, const struct api_stream_ops *ops);
+
 /* For api.c. Errors: ERR_STOPPED, ERR_TOO_MANY_REQUESTS (streams_max). */
 MUST_USE int api_stream_begin(struct api_call *call);
 void api_stream_free(struct api_call *call);
@@ -284,6 +291,14 @@ void api_slow_end(struct api_call *call, const struct stages *stages, int err);
 
 /* In each turn: tells how many lines were left out, when that is due. */
 void api_slow_work(struct api *a);
+
+/* ---- api_large.c ---- */
+
+/* As api_answer, over as many turns as it takes. The call is no stream. */
+void api_answer_large_take(struct api_call *call, struct state_result *result);
+
+/* Ends the call, whose answer of about this size exceeds response_bytes_max; the call is gone. */
+void api_refuse_size(struct api_call *call, uint64_t size);
 
 /* ---- api_lease.c ---- */
 

@@ -4,9 +4,28 @@
  * A request is decoded and checked here, at the node the client talks to; a write then goes into
  * the log as the very bytes the client sent.
  */
+#include <stdio.h>
+
+#include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+
+/* etcd's clients know the error by its whole text. Only ours have sessions, and may learn more. */
+static int refuse_request(struct api_call *call, size_t size)
+{
+    const struct api_error error = api_error_of(ERR_REQUEST_TOO_LARGE);
+    char text[256];
+    if (call->session == 0) {
+        return ERR_REQUEST_TOO_LARGE;
+    }
+    (void) snprintf(
+        text, sizeof text,
+        "%s: it has %zu bytes, and the limit is %u; split it, or raise limits.request_bytes_max",
+        error.text, size, call->api->options.request_bytes_max);
+    api_finish(call, error.status, text);
+    return OK;
+}
 
 int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
 {
@@ -37,7 +56,7 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
         return api_read(call);
     }
     if (in.size > a->options.request_bytes_max) {
-        return ERR_REQUEST_TOO_LARGE;
+        return refuse_request(call, in.size);
     }
     err = replica_write(a->replica, &args);
     if (err == OK) {
@@ -62,7 +81,7 @@ int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessag
 
 /* ---- RangeStream: pages at one revision, each read when the client has room for it */
 
-enum { PAGE_KEYS_FIRST = 16, PAGE_KEYS_MAX = 8192, PAGE_BYTES = 1024 * 1024 };
+enum { PAGE_KEYS = 2048 };
 
 struct pager {
     Api__RangeRequest range; /* of the next page, without its keys: */
@@ -89,18 +108,14 @@ static void pager_send(struct api_call *call, const struct replica_reply *reply)
         p->range.serializable = true;
     }
     Api__RangeResponse page = API__RANGE_RESPONSE__INIT;
-    size_t bytes = 0;
-    for (page.kvs = found->kvs; page.n_kvs < found->n_kvs && bytes < PAGE_BYTES; page.n_kvs++) {
-        bytes += api__key_value__get_packed_size(page.kvs[page.n_kvs]);
-    }
+    page.kvs = found->kvs;
+    page.n_kvs = found->n_kvs;
     p->left -= (int64_t) page.n_kvs;
     struct blob *next = NULL;
-    if (p->left > 0 && (found->more || page.n_kvs < found->n_kvs)) {
+    if (p->left > 0 && found->more) {
         const struct bytes last = PB_BYTES(page.kvs[page.n_kvs - 1]->key);
         next = blob_resize(blob_copy(last), last.size + 1);
         next->data[last.size] = 0;
-        p->range.limit =
-            (int64_t) u64_min(page.n_kvs * (bytes < PAGE_BYTES ? 2 : 1), PAGE_KEYS_MAX);
     } else {
         page.header = found->header;
         page.header->revision = p->revision;
@@ -128,9 +143,9 @@ static int pager_pull(struct api_call *call)
     Api__RangeRequest range = p->range;
     range.key = PB_DATA(blob_bytes(p->key));
     range.range_end = PB_DATA(blob_bytes(p->end));
-    range.limit = p->left < range.limit ? p->left : range.limit;
+    range.limit = p->left < PAGE_KEYS ? p->left : PAGE_KEYS;
     p->reading = true;
-    return api_request(call, TAG_RANGE, &range.base, pager_send);
+    return api_request(call, TAG_RANGE_PAGE, &range.base, pager_send);
 }
 
 static void pager_release(struct api_call *call)
@@ -140,15 +155,16 @@ static void pager_release(struct api_call *call)
     api_retain(call, &p->end, NULL);
 }
 
-static int range_stream(struct api_call *call, const struct ProtobufCMessage *message)
+static int range_stream(struct api_call *call, const struct ProtobufCMessage *none)
 {
-    const Api__RangeRequest *r = (const Api__RangeRequest *) message;
     struct pager *p = call->state;
-    struct request checked;
-    int err = request_decode(TAG_RANGE, blob_bytes(call->message), 0, &call->api->arena, &checked);
+    struct request request;
+    int err = request_decode(TAG_RANGE, blob_bytes(call->message), 0, &call->api->arena, &request);
+    (void) none;
     if (err != OK) {
         return err;
     }
+    const Api__RangeRequest *r = (const Api__RangeRequest *) request.message;
     if (r->sort_target != API__RANGE_REQUEST__SORT_TARGET__KEY ||
         r->sort_order == API__RANGE_REQUEST__SORT_ORDER__DESCEND) {
         api_finish(call, GRPC_UNIMPLEMENTED, "RangeStream does not support custom sort orders");
@@ -161,7 +177,6 @@ static int range_stream(struct api_call *call, const struct ProtobufCMessage *me
     }
     p->range = *r;
     p->range.base.n_unknown_fields = 0; /* they lie in the arena */
-    p->range.limit = PAGE_KEYS_FIRST;
     p->left = r->limit > 0 ? r->limit : INT64_MAX;
     api_retain(call, &p->key, blob_copy(PB_BYTES(r->key)));
     api_retain(call, &p->end, blob_copy(PB_BYTES(r->range_end)));
@@ -177,7 +192,7 @@ static const struct api_stream_ops pager_ops = {
 
 const struct api_method api_kv_methods[] = {
     {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE, NULL},
-    {"/etcdserverpb.KV/RangeStream", range_stream, &api__range_request__descriptor, 0, &pager_ops},
+    {"/etcdserverpb.KV/RangeStream", range_stream, NULL, 0, &pager_ops},
     {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT, NULL},
     {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE, NULL},
     {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN, NULL},

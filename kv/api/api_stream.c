@@ -18,6 +18,7 @@ enum { OWN_KEEP = 1024 }; /* a stream without output gives back a larger buffer 
 
 struct api_stream {
     struct api_call *call;
+    const struct api_stream_ops *ops;
     struct list_node node;
     struct list_node woken;
     struct timer timeout;
@@ -29,6 +30,7 @@ struct api_stream {
     struct bytes piece;         /* what goes next: the rest of `own`, or of a shared field */
     const struct bytes *shared; /* the fields behind that */
     uint32_t shared_count;
+    uint64_t owed; /* bytes of it that api_send_part has yet to give */
 };
 
 void api_wake(struct api_call *call)
@@ -48,20 +50,27 @@ int api_stream_begin(struct api_call *call)
     if (a->streams_count >= a->options.streams_max + reserve) {
         return ERR_TOO_MANY_REQUESTS;
     }
-    struct api_stream *s = xcalloc(1, sizeof *s + call->method->stream->state_size);
+    api_stream_open(call, call->method->stream);
+    return OK;
+}
+
+void api_stream_open(struct api_call *call, const struct api_stream_ops *ops)
+{
+    struct api *a = call->api;
+    struct api_stream *s = xcalloc(1, sizeof *s + ops->state_size);
     s->call = call;
+    s->ops = ops;
     buf_init(&s->own, GRPC_PREFIX_SIZE + a->options.response_bytes_max);
     call->stream = s;
     call->state = s + 1;
     list_push_back(&a->streams, &s->node);
     a->streams_count++;
-    a->finite_count += call->method->stream->finite ? 1 : 0;
+    a->finite_count += s->ops->finite ? 1 : 0;
     a->streaming += call->connection->streams++ == 0 ? 1 : 0;
-    if (!call->method->stream->finite) {
+    if (!s->ops->finite) {
         api_wire_lasting(call->connection);
     }
     api_wake(call);
-    return OK;
 }
 
 static void own_release(struct api_stream *s)
@@ -74,8 +83,8 @@ void api_stream_free(struct api_call *call)
 {
     struct api *a = call->api;
     struct api_stream *s = call->stream;
-    if (call->method->stream->release != NULL) {
-        call->method->stream->release(call);
+    if (s->ops->release != NULL) {
+        s->ops->release(call);
     }
     watch_stream_free(s->watchers);
     timer_clear(&a->timeouts, &s->timeout);
@@ -84,7 +93,7 @@ void api_stream_free(struct api_call *call)
     }
     list_remove(&s->node);
     a->streams_count--;
-    a->finite_count -= call->method->stream->finite ? 1 : 0;
+    a->finite_count -= s->ops->finite ? 1 : 0;
     a->streaming -= --call->connection->streams == 0 ? 1 : 0;
     own_release(s);
     free(s);
@@ -116,6 +125,25 @@ int api_send(struct api_call *call, struct Api__ResponseHeader *header,
     return err != OK ? err : api_send_encoded(call, buf_bytes(&a->out), NULL, 0);
 }
 
+/* The bytes that go next; behind the prefix of a message of this size, unless one is under way. */
+static int own_set(struct api_stream *s, struct bytes own, uint64_t size)
+{
+    uint8_t prefix[GRPC_PREFIX_SIZE] = {0};
+    enc_put_be32(prefix + 1, (uint32_t) size);
+    size_t cap = s->own.cap;
+    buf_clear(&s->own);
+    int err =
+        size > INT32_MAX ? ERR_LIMIT : buf_append(&s->own, prefix, s->owed > 0 ? 0 : sizeof prefix);
+    if (err == OK) {
+        err = buf_append_bytes(&s->own, own);
+    }
+    s->call->connection->requests += s->own.cap - cap;
+    if (err == OK) {
+        s->piece = buf_bytes(&s->own);
+    }
+    return err;
+}
+
 int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes *shared,
                      uint32_t shared_count)
 {
@@ -124,17 +152,8 @@ int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes
     for (uint32_t i = 0; i < shared_count; i++) {
         size += shared[i].size;
     }
-    uint8_t prefix[GRPC_PREFIX_SIZE] = {0};
-    enc_put_be32(prefix + 1, (uint32_t) size);
-    size_t cap = s->own.cap;
-    buf_clear(&s->own);
-    int err = size > INT32_MAX ? ERR_LIMIT : buf_append(&s->own, prefix, sizeof prefix);
+    int err = own_set(s, own, size);
     if (err == OK) {
-        err = buf_append_bytes(&s->own, own);
-    }
-    call->connection->requests += s->own.cap - cap;
-    if (err == OK) {
-        s->piece = buf_bytes(&s->own);
         s->shared = shared;
         s->shared_count = shared_count;
         call->api->sent_bytes += size;
@@ -142,9 +161,18 @@ int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes
     return err;
 }
 
+int api_send_part(struct api_call *call, struct bytes part, uint64_t size)
+{
+    struct api_stream *s = call->stream;
+    int err = own_set(s, part, size);
+    s->owed = (s->owed > 0 ? s->owed : size) - part.size;
+    call->api->sent_bytes += part.size;
+    return err;
+}
+
 static bool half_sent(const struct api_stream *s)
 {
-    return s->piece.size > 0 || s->shared_count > 0;
+    return s->piece.size > 0 || s->shared_count > 0 || s->owed > 0;
 }
 
 size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max)
@@ -162,7 +190,7 @@ size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max)
             s->piece = *s->shared++;
             s->shared_count--;
         } else {
-            err = s->err != OK ? s->err : call->method->stream->pull(call);
+            err = s->err != OK ? s->err : s->ops->pull(call);
         }
     }
     if (err == ERR_CLOSED) {
@@ -189,7 +217,7 @@ bool api_stream_fail_later(struct api_call *call, int err)
 static void time_out(struct api_stream *s)
 {
     struct api_call *call = s->call;
-    if (call->method->stream->pull == NULL) {
+    if (s->ops->pull == NULL) {
         api_fail(call, ERR_TIMEOUT); /* it may have written: see api_error.h */
         return;
     }
@@ -228,7 +256,7 @@ static int work(struct api_stream *s)
 {
     struct api_call *call = s->call;
     struct api *a = call->api;
-    const struct api_stream_ops *ops = call->method->stream;
+    const struct api_stream_ops *ops = s->ops;
     /* Not when the call came: now_us was that of the turn before, and it would end too early. */
     if (call->timeout_us != UINT64_MAX && !timer_is_set(&s->timeout)) {
         timer_set(&a->timeouts, &s->timeout, a->now_us + call->timeout_us);

@@ -256,6 +256,8 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->state.cache_bytes_max = c->limits.values_cache_bytes;
     r->state.sessions_max = (uint32_t) c->limits.sessions_max;
     r->watch.watchers_max = (uint32_t) c->limits.watchers_max;
+    r->state.answer_bytes_max = c->limits.response_bytes_max;
+    r->results_bytes_max = c->limits.clients_bytes_max / 4;
     r->watch.stream_bytes_max = c->limits.watch_buffer_bytes;
     r->watch.bytes_max = c->limits.clients_bytes_max / 4;
     r->watch.fragment_bytes = c->limits.request_bytes_max + 511 * CONFIG_KIB; /* as in etcd */

@@ -32,6 +32,7 @@ void replica_options_init(struct replica_options *o)
         .apply_lag_max = 5000,
         .unwritten_max = DEFAULT_MEMORY,
         .fetch_rows_max = 4096,
+        .results_bytes_max = DEFAULT_MEMORY,
         .retry_us = 1000000,
         .read_retry_us = 200000,
         .gossip_us = 200000,
@@ -43,7 +44,7 @@ void replica_options_init(struct replica_options *o)
         .flush_bytes = 1024 * 1024,
         .leases_max = 1000000,
         .compaction = {.interval_us = 300000000},
-        .state = {.cache_bytes_max = DEFAULT_MEMORY, .sessions_max = 65536},
+        .state = {.cache_bytes_max = DEFAULT_MEMORY, .sessions_max = 65536, .step = 4096},
         .watch = {.watchers_max = 1000000,
                   .stream_bytes_max = 1024 * 1024,
                   .bytes_max = DEFAULT_MEMORY,
@@ -140,6 +141,9 @@ static void lists_init(struct replica *r)
     list_init(&r->hash_calls);
     list_init(&r->defragment.calls);
     list_init(&r->defragment.next_calls);
+    list_init(&r->results);
+    list_init(&r->results_parked);
+    list_init(&r->discarded);
     list_init(&r->held);
     list_init(&r->loop);
     list_init(&r->out_messages);
@@ -469,7 +473,8 @@ bool replica_has_output(const struct replica *r)
 
 bool replica_busy(const struct replica *r)
 {
-    return r->busy || replica_watches_deadline(r) <= r->now_us;
+    return r->busy || !list_empty(&r->results) || !list_empty(&r->discarded) ||
+           replica_watches_deadline(r) <= r->now_us;
 }
 
 bool replica_overloaded(const struct replica *r)
@@ -556,6 +561,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     replica_views_run(r);
     replica_flush(r); /* before applying runs ahead of our own log again */
     int err = settle(r);
+    err = err != OK ? err : replica_results_run(r);
     if (err != OK) {
         r->fatal = err;
         return err;

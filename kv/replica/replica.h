@@ -15,7 +15,8 @@
  * ERR_SESSION_EXPIRED; ERR_TOO_MANY_REQUESTS and
  * ERR_NO_LEADER are given before anything was sent and mean "certainly not applied" (K3).
  *
- * Deadlines are kept to a tick of 4 ms and never early.
+ * Deadlines are kept to a tick of 4 ms and never early. A large answer that makes progress may
+ * outlast its deadline.
  *
  * After a start, writes and linearizable reads wait until a majority has shown that it had the
  * state that this node found on its disk (replica_gossip.c).
@@ -77,7 +78,9 @@ struct replica_options {
     uint64_t apply_lag_max;  /* commit - applied; beyond, a node that has caught up refuses */
     size_t unwritten_max;    /* rows not yet durable in state: beyond, new requests wait */
     uint64_t fetch_rows_max; /* rows for reads on their way from the store; or one read with more */
-    uint64_t retry_us;       /* a batch not seen applied is sent again after this, doubling */
+    uint64_t results_bytes_max; /* of large answers being collected: beyond, one goes on alone;
+                                   at four times as much, large reads are refused */
+    uint64_t retry_us;          /* a batch not seen applied is sent again after this, doubling */
     uint64_t read_retry_us;
     uint64_t gossip_us;        /* interval of MSG_REPLICA_GOSSIP */
     uint64_t trim_keep;        /* the log keeps so many applied entries, */
@@ -300,13 +303,14 @@ struct replica_view {
     struct bytes rows;     /* of replica_snapshot_read */
 };
 
-/* An answer. err OK: result is complete and owned by the receiver (state_result_free); else result
+/* An answer. err OK: result is complete and owned by the receiver (replica_discard); else result
  * is NULL. A request that was applied and failed by its own rules comes as err too. */
 struct replica_reply {
     uint64_t call;
     int err;
     struct state_result *result;
     struct stages stages; /* of a read or write */
+    size_t size;          /* with ERR_ANSWER_TOO_LARGE: that it would have, about */
     /* In place of a result, for replica_change with OK or ERR_SUPERSEDED: the configuration that
      * followed `change.from`, or the one that was read. */
     struct {
@@ -322,6 +326,9 @@ struct replica_reply {
     } renewed;                       /* of replica_keep_alive */
     const struct replica_view *view; /* of replica_scan and its reads; valid until the next input */
 };
+
+/* As state_result_free, but a large result goes over the next turns. */
+void replica_discard(struct replica *r, struct state_result *result);
 
 /* Everything to be done since the last take. Arrays are borrowed until the next one, the objects in
  * them are handed over. */

@@ -17,8 +17,7 @@
 
 /* Rows from the state store. */
 
-/* Takes the revisions over. */
-static struct fetch *fetch_new(struct replica *r, struct revision *revisions, uint32_t count)
+struct fetch *replica_fetch_new(struct replica *r, struct revision *revisions, uint32_t count)
 {
     struct fetch *f = xcalloc(1, sizeof *f);
     f->id = ++r->fetch_id;
@@ -36,73 +35,22 @@ static void fetch_free(struct fetch *f)
     free(f);
 }
 
+void replica_fetch_free(struct replica *r, struct fetch *f)
+{
+    void *removed = map_remove(&r->fetches, f->id);
+    ASSERT(removed == f);
+    fetch_free(f);
+}
+
 void replica_want(struct replica *r, enum wanted_by by)
 {
     const struct revision *revisions;
     uint32_t count = state_wanted(r->state, &revisions);
     ASSERT(r->wanted_by == WANTED_NONE);
     ASSERT(count > 0);
-    struct fetch *f = fetch_new(r, xmemdup(revisions, count * sizeof *revisions), count);
+    struct fetch *f = replica_fetch_new(r, xmemdup(revisions, count * sizeof *revisions), count);
     r->wanted_by = (uint8_t) by;
     replica_push_fetch(r, f);
-}
-
-/* A complete result, or the error in it, goes to the client. */
-static void result_reply(struct replica *r, struct call *call, struct state_result *result)
-{
-    int err = result->err;
-    if (err != OK) {
-        state_result_free(result);
-        result = NULL;
-    }
-    replica_reply(r, call, err, result);
-}
-
-/* The rows that are under way are in memory all at once, and a client that goes away does not stop
- * those that are on their way to the store: so there are not many, however many reads wait. */
-static void fetches_push(struct replica *r)
-{
-    while (!list_empty(&r->fetches_waiting)) {
-        struct fetch *f = container_of(list_first(&r->fetches_waiting), struct fetch, node);
-        if (r->fetch_rows > 0 && r->fetch_rows + f->count > r->options.fetch_rows_max) {
-            return;
-        }
-        list_remove(&f->node);
-        r->fetch_rows_waiting -= f->count;
-        r->fetch_rows += f->count;
-        replica_push_fetch(r, f);
-    }
-}
-
-void replica_fetch_forget(struct replica *r, struct fetch *f)
-{
-    f->call = NULL;
-    if (list_node_linked(&f->node)) {
-        list_remove(&f->node);
-        r->fetch_rows_waiting -= f->count;
-        void *removed = map_remove(&r->fetches, f->id);
-        ASSERT(removed == f);
-        fetch_free(f);
-    }
-}
-
-void replica_result(struct replica *r, struct call *call, struct state_result *result)
-{
-    if (result->missing == 0) {
-        result_reply(r, call, result);
-        return;
-    }
-    struct fetch *f = fetch_new(r, xcalloc(result->missing, sizeof *f->revisions), result->missing);
-    for (uint32_t i = 0; i < f->count; i++) {
-        f->revisions[i] = state_result_missing(result, i);
-    }
-    f->result = result;
-    f->call = call;
-    call->fetch = f;
-    replica_stage(r, &call->stages, STAGE_DISK);
-    list_push_back(&r->fetches_waiting, &f->node);
-    r->fetch_rows_waiting += f->count;
-    fetches_push(r);
 }
 
 static int wanted_fetched(struct replica *r, const struct fetch *f, struct blob *const *rows)
@@ -130,34 +78,19 @@ static int wanted_fetched(struct replica *r, const struct fetch *f, struct blob 
 int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *const *rows,
                          uint32_t count)
 {
-    struct fetch *f = map_remove(&r->fetches, fetch_id);
-    int err = OK;
+    struct fetch *f = map_get(&r->fetches, fetch_id);
+    int err;
     ASSERT(f != NULL);
     ASSERT(f->count - count <= f->optional);
     r->dirty = true;
-    if (f->result == NULL) {
+    if (f->result != NULL) {
+        err = replica_result_fetched(r, f, rows, count);
+    } else {
         err = f->reader != NULL ? watch_fetched(f->reader, r->state, rows, count)
                                 : wanted_fetched(r, f, rows);
-        r->fatal = err != OK ? err : r->fatal;
-        fetch_free(f);
-        return err;
+        replica_fetch_free(r, f);
     }
-    r->fetch_rows -= count;
-    if (f->call != NULL) {
-        for (uint32_t i = 0; i < count; i++) {
-            state_result_provide(f->result, i, rows[i]);
-        }
-        state_result_complete(r->state, f->result);
-        if (f->result->err == ERR_CORRUPT) {
-            err = ERR_CORRUPT;
-            r->fatal = err;
-        }
-        f->call->fetch = NULL;
-        result_reply(r, f->call, f->result);
-        f->result = NULL;
-    }
-    fetch_free(f);
-    fetches_push(r);
+    r->fatal = err != OK ? err : r->fatal;
     return err;
 }
 
@@ -195,7 +128,7 @@ void replica_watches_run(struct replica *r)
         watch_hub_run(r->hub, r->state, r->now_us);
     }
     while (watch_hub_next_fetch(r->hub, &wanted)) {
-        struct fetch *f = fetch_new(r, wanted.revisions, wanted.count);
+        struct fetch *f = replica_fetch_new(r, wanted.revisions, wanted.count);
         f->reader = wanted.reader;
         f->optional = wanted.optional;
         replica_push_fetch(r, f);
@@ -497,6 +430,9 @@ void replica_apply_release(struct replica *r)
         fetch_free(fetch);
     }
     map_release(&r->fetches);
+    for (struct list_node *node; (node = list_pop_front(&r->discarded)) != NULL;) {
+        state_result_free(list_entry(node, struct state_result, node));
+    }
     entry_list_release(&r->loaded);
     value_unref(r->entry_value);
 }

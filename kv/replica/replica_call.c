@@ -93,7 +93,7 @@ static void call_close(struct replica *r, struct call *call)
         r->writes_failed += !call->own;
     }
     if (call->fetch != NULL) {
-        replica_fetch_forget(r, call->fetch);
+        replica_result_forget(r, call->fetch);
     }
     if (call->request != NULL) {
         r->call_bytes -= call->request->size;

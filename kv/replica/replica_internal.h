@@ -11,6 +11,7 @@
  *     replica_space.c   the quota and the end of the disk: this node's alarm
  *     replica_compact.c compaction by time and by revisions
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
+ *     replica_result.c  answers that take several steps
  *     replica_greet.c   hellos: who may connect, and how the cluster begins
  *     replica_roster.c  the members and peers: who is ready, who has left
  *     replica_admit.c   claims of nodes that want to join
@@ -43,7 +44,7 @@
 enum {
     TAKE_ROUNDS_MAX = 1000,    /* engine <-> itself in one turn; the rest waits for the next */
     APPLY_COMMANDS_MAX = 1024, /* applied in one turn, give or take an entry */
-    READS_MAX = 1024,          /* evaluated in one turn; each KiB, and 64 keys walked, count too */
+    READS_MAX = 1024,          /* evaluated in one turn; 16 units of work count as one more */
     ROWS_WAITING = 64,         /* times fetch_rows_max, that evaluated reads may wait for */
     WORK_KEYS_MAX = 128,       /* keys looked at by compaction in one turn */
     READ_ROUNDS_MAX = 8,       /* read points asked for at a time */
@@ -82,7 +83,7 @@ struct call {
     struct batch *batch; /* write: not yet applied */
     struct blob *request;        /* read */
     struct change_call *change;  /* change */
-    struct fetch *fetch;         /* its result waits for rows */
+    struct fetch *fetch;         /* its result is not done */
     struct state_result *result; /* write: waits until the space is released */
     struct list riders;          /* own: the keep-alives that wait for it */
     int64_t lease;               /* keep-alive */
@@ -136,10 +137,11 @@ struct read_round {
     bool committed; /* READY: the index is, and the stages of its calls say so */
 };
 
-/* Rows from the state store; for a result, for a reader of the watch hub, or else for what the
- * state wants. */
+/* Rows from the state store; for a reader of the watch hub, or for what the state wants. Or a
+ * result until it is done, with the rows of its next step. No state is replaced while there is one.
+ */
 struct fetch {
-    struct list_node node; /* for a result: until its turn comes, see replica_result */
+    struct list_node node; /* a result: while it waits for its step, or its rows for theirs */
     uint64_t id;
     struct state_result *result;
     struct call *call; /* NULL: nobody waits any more */
@@ -424,6 +426,12 @@ struct replica {
     uint64_t fetch_rows;         /* of results, under way */
     uint64_t fetch_rows_waiting; /* of those whose turn has not come */
     struct list releases;        /* calls that wait until the space of a compaction is released */
+    struct list results;         /* of struct fetch: they can take a step */
+    struct list results_parked;  /* when there is memory again */
+    struct fetch *result_first;  /* goes on without that; NULL none */
+    uint64_t results_bytes;      /* of all that are not done */
+    uint64_t results_work;       /* in this turn */
+    struct list discarded;       /* of struct state_result */
     bool flushing;
     uint64_t durable;     /* reached by the last flush that succeeded */
     uint64_t flush_index; /* reached by the last flush begun */
@@ -605,16 +613,22 @@ enum claim_verdict replica_admit(struct replica *r, const struct node_key *key,
 
 /* replica_apply.c */
 MUST_USE int replica_apply(struct replica *r, bool *ret_progress);
-/* Nobody waits for the fetch any more. */
-void replica_fetch_forget(struct replica *r, struct fetch *f);
-/* Gives a result to the call, now or when its missing rows came. Takes the result over. */
-void replica_result(struct replica *r, struct call *call, struct state_result *result);
+struct fetch *replica_fetch_new(struct replica *r, struct revision *revisions_take, uint32_t count);
+void replica_fetch_free(struct replica *r, struct fetch *f);
 void replica_want(struct replica *r, enum wanted_by by); /* after ERR_AGAIN */
 void replica_watches_run(struct replica *r);
 uint64_t replica_watches_deadline(const struct replica *r);
 void replica_flush(struct replica *r);
 bool replica_apply_waits_for_disk(const struct replica *r);
 void replica_apply_release(struct replica *r);
+
+/* replica_result.c. Errors: ERR_CORRUPT. */
+/* Gives a result to the call, now or when it is done. Takes the result over. */
+void replica_result(struct replica *r, struct call *call, struct state_result *result);
+void replica_result_forget(struct replica *r, struct fetch *f); /* nobody waits for it any more */
+MUST_USE int replica_result_fetched(struct replica *r, struct fetch *f, struct blob *const *rows,
+                                    uint32_t count);
+MUST_USE int replica_results_run(struct replica *r); /* once in a turn */
 
 /* replica_gossip.c */
 void replica_gossip_init(struct replica *r); /* at the start, and with the state of a snapshot */

@@ -220,7 +220,7 @@ int replica_reads_run(struct replica *r)
             replica_want(r, WANTED_READ); /* evaluated again when the rows are here */
             break;
         }
-        uint64_t cost = 1 + (err == OK ? result->bytes / 1024 + result->walked / 64 : 0);
+        uint64_t cost = 1 + (err == OK ? result->work / 16 : 0);
         r->reads_budget -= (uint32_t) u64_min(r->reads_budget, cost);
         list_remove(&call->node);
         if (err != OK) {

@@ -1,5 +1,5 @@
 /*
- * index.c - the index's operations on one key, counts and walks.
+ * index.c - the index's operations on one key, and walks.
  */
 
 #include "kv/state/index.h"
@@ -138,10 +138,15 @@ static void key_old(const struct index_key *k, struct index_old *ret_old)
     ret_old->lease = key_lease(k);
 }
 
-/* Whether the key is live at `at`. */
-static bool key_item(const struct index_key *k, int64_t at, struct index_item *ret_item)
+/* What comes behind all changes of this revision. */
+static struct revision end_of(int64_t at)
 {
-    if (k->main <= at) {
+    return (struct revision){at, INT64_MAX};
+}
+
+bool index_key_item(const struct index_key *k, struct revision before, struct index_item *ret_item)
+{
+    if (revision_compare(key_mod(k), before) < 0) {
         if (k->version == 0) {
             return false;
         }
@@ -156,16 +161,10 @@ static bool key_item(const struct index_key *k, int64_t at, struct index_item *r
     if (k->past == NULL) {
         return false;
     }
-    uint32_t low = 0; /* the first old revision above `at` */
-    uint32_t high = k->past->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (k->past->revs[middle].main <= at) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    const struct index_past_rev *revs = k->past->revs;
+    uint32_t low; /* the first old revision that is too new */
+    LOWER_BOUND(low, k->past->count,
+                revision_compare((struct revision){revs[low].main, revs[low].sub}, before) < 0);
     if (low == 0 || k->past->revs[low - 1].tombstone != 0) {
         return false;
     }
@@ -177,7 +176,8 @@ static bool key_item(const struct index_key *k, int64_t at, struct index_item *r
 bool index_get(const struct index *x, struct bytes key, int64_t at, struct index_item *ret_item)
 {
     struct index_path path;
-    return index_tree_find(x, key, &path) && key_item(path.leaf->keys[path.slot], at, ret_item);
+    return index_tree_find(x, key, &path) &&
+           index_key_item(path.leaf->keys[path.slot], end_of(at), ret_item);
 }
 
 /* The key's entry, with its newest revision moved to the old ones; made when there is none. Its
@@ -195,10 +195,10 @@ static struct index_key *key_advance(struct index *x, struct bytes key, struct r
         key_old(k, ret_old);
         past_push(x, k);
         if (live != (k->version > 0)) {
-            index_path_count(x, &path, live);
+            index_path_count(x, &path, live, mod.main);
         }
     } else {
-        k = index_tree_insert(x, key, live);
+        k = index_tree_insert(x, key, live, mod.main);
         memset(ret_old, 0, sizeof *ret_old);
     }
     k->main = mod.main;
@@ -238,7 +238,7 @@ bool index_delete(struct index *x, struct bytes key, struct revision mod, struct
     ASSERT(revision_compare(mod, key_mod(k)) > 0);
     key_old(k, ret_old);
     past_push(x, k);
-    index_path_count(x, &path, false);
+    index_path_count(x, &path, false, mod.main);
     k->main = mod.main;
     k->sub = (uint32_t) mod.sub;
     k->create = 0;
@@ -263,52 +263,6 @@ void index_weigh(struct bytes own_key, uint32_t weight)
     container_of(own_key.data, struct index_key, key)->weight = weight;
 }
 
-static bool range_from(const struct index_range *range)
-{
-    return range->end.size == 1 && range->end.data[0] == 0;
-}
-
-/* How many live keys are below `key`. */
-static uint64_t tree_rank(const struct index *x, struct bytes key)
-{
-    const struct index_node *n = x->root;
-    uint64_t rank = 0;
-    while (!n->leaf) {
-        const struct index_inner *inner = index_node_inner(n);
-        uint32_t child = index_inner_child(inner, key);
-        for (uint32_t i = 0; i < child; i++) {
-            rank += inner->live[i];
-        }
-        n = inner->children[child];
-    }
-    const struct index_leaf *leaf = index_node_leaf(n);
-    uint32_t slot = index_leaf_lower(leaf, key);
-    for (uint32_t i = 0; i < slot; i++) {
-        rank += leaf->keys[i]->version > 0;
-    }
-    return rank;
-}
-
-uint64_t index_count(const struct index *x, const struct index_range *range, int64_t at)
-{
-    struct index_item item;
-    if (bytes_empty(range->end)) {
-        return index_get(x, range->key, at, &item) ? 1 : 0;
-    }
-    if (at == INDEX_LATEST) {
-        uint64_t below = tree_rank(x, range->key);
-        uint64_t up_to = range_from(range) ? x->live : tree_rank(x, range->end);
-        return up_to > below ? up_to - below : 0;
-    }
-    struct index_cursor c;
-    uint64_t count = 0;
-    index_seek(x, range, at, &c);
-    while (index_next(&c, &item)) {
-        count++;
-    }
-    return count;
-}
-
 void index_seek(const struct index *x, const struct index_range *range, int64_t at,
                 struct index_cursor *c)
 {
@@ -320,45 +274,12 @@ void index_seek(const struct index *x, const struct index_range *range, int64_t 
     c->at = at;
 }
 
-void index_seek_skip(const struct index *x, const struct index_range *range, uint64_t skip,
-                     struct index_cursor *c)
-{
-    if (bytes_empty(range->end) || skip == 0) {
-        index_seek(x, range, INDEX_LATEST, c);
-        if (skip > 0) {
-            c->leaf = NULL;
-        }
-        return;
-    }
-    uint64_t left = tree_rank(x, range->key) + skip;
-    const struct index_node *n = x->root;
-    while (!n->leaf) {
-        const struct index_inner *inner = index_node_inner(n);
-        uint32_t child = 0;
-        while (child + 1U < inner->node.count && left >= inner->live[child]) {
-            left -= inner->live[child];
-            child++;
-        }
-        n = inner->children[child];
-    }
-    const struct index_leaf *leaf = index_node_leaf(n);
-    uint32_t slot = 0;
-    while (slot < leaf->node.count && (left > 0 || leaf->keys[slot]->version == 0)) {
-        left -= leaf->keys[slot]->version > 0;
-        slot++;
-    }
-    c->leaf = leaf;
-    c->slot = slot;
-    c->range = *range;
-    c->at = INDEX_LATEST;
-}
-
 static bool range_past(const struct index_range *range, struct bytes key)
 {
     if (bytes_empty(range->end)) {
         return !bytes_equal(range->key, key);
     }
-    return !range_from(range) && bytes_compare(key, range->end) >= 0;
+    return !index_range_open(range) && bytes_compare(key, range->end) >= 0;
 }
 
 bool index_next(struct index_cursor *c, struct index_item *ret_item)
@@ -375,7 +296,7 @@ bool index_next(struct index_cursor *c, struct index_item *ret_item)
             return false;
         }
         c->slot++;
-        if (key_item(k, c->at, ret_item)) {
+        if (index_key_item(k, end_of(c->at), ret_item)) {
             return true;
         }
     }

@@ -92,9 +92,6 @@ void index_restore(struct index *x, struct bytes key, const struct index_state *
  * the index's copy, as in an item. */
 void index_weigh(struct bytes own_key, uint32_t weight);
 
-/* The keys of the range that are live at `at`. Logarithmic for INDEX_LATEST, else linear. */
-uint64_t index_count(const struct index *x, const struct index_range *range, int64_t at);
-
 /* A walk over the keys of a range in key order. Valid until a key is added or swept. */
 struct index_cursor {
     const struct index_leaf *leaf;
@@ -107,13 +104,22 @@ struct index_cursor {
 void index_seek(const struct index *x, const struct index_range *range, int64_t at,
                 struct index_cursor *c);
 
-/* As index_seek at INDEX_LATEST, but skips the first `skip` live keys of the range, in
- * logarithmic time. */
-void index_seek_skip(const struct index *x, const struct index_range *range, uint64_t skip,
-                     struct index_cursor *c);
-
 /* Gives the next live key; false at the end. */
 bool index_next(struct index_cursor *c, struct index_item *ret_item);
+
+/* A walk in steps over the keys that were live before a revision; the index may change between. */
+struct index_scan {
+    struct index_range range; /* what is left; its end is not empty */
+    struct revision before;
+    uint64_t skip;            /* so many keys are only counted, in logarithmic time as a rule; */
+    uint32_t take;            /* then so many go */
+    struct index_item *items; /* here */
+    uint64_t budget;          /* keys that it may look at */
+};
+
+/* Counts `skip`, `take` and `budget` down and moves `items` on. True: the range is at its end.
+ * Else range.key is where it goes on, borrowed from the index. */
+bool index_scan(const struct index *x, struct index_scan *s);
 
 /* Receives a revision that a sweep removed. For one key they come oldest first. */
 typedef void index_swept_fn(void *ctx, struct revision revision, uint32_t weight, bool tombstone);

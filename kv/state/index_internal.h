@@ -58,13 +58,13 @@ struct index_node {
     uint16_t count; /* keys of a leaf, children of an inner node */
     bool leaf;
     uint32_t prefix;
+    int64_t changed;             /* no key below came to life or died after this revision */
     uint32_t heads[NODE_FANOUT]; /* inner: of seps, so heads[0] is not used */
 };
 
 struct index_leaf {
     struct index_node node;
     struct index_leaf *next;
-    struct index_leaf *prev;
     struct index_key *keys[NODE_FANOUT];
 };
 
@@ -107,6 +107,15 @@ static inline struct bytes index_key_bytes(const struct index_key *k)
     return bytes_of(k->key, k->size);
 }
 
+/* Whether it has every key from its first one on. */
+static inline bool index_range_open(const struct index_range *range)
+{
+    return range->end.size == 1 && range->end.data[0] == 0;
+}
+
+/* Whether the key was live before this revision; then *ret_item is its state there. */
+bool index_key_item(const struct index_key *k, struct revision before, struct index_item *ret_item);
+
 /* The first slot of the leaf whose key is >= `key`, which lies between the leaf's fences. */
 uint32_t index_leaf_lower(const struct index_leaf *leaf, struct bytes key);
 
@@ -118,14 +127,14 @@ bool index_tree_find(const struct index *x, struct bytes key, struct index_path 
 
 /* Adds the key, which is not there, as a fresh tombstone of main 0; live: counted as a live
  * key from now on, so the caller must make it one. */
-struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live);
+struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live, int64_t revision);
 
 /* Removes the slots [first, first + count) of the path's leaf, whose keys are not live, were freed
  * by the caller and are not looked at. The path is void afterwards. */
 void index_tree_remove(struct index *x, struct index_path *path, uint32_t count);
 
 /* The live counts along the path go up (live) or down by one. */
-void index_path_count(struct index *x, const struct index_path *path, bool live);
+void index_path_count(struct index *x, const struct index_path *path, bool live, int64_t revision);
 
 /* Frees what a key has beside its newest revision; frees a key that is in no leaf any more. */
 void index_past_free(struct index *x, struct index_key *k);

@@ -136,7 +136,6 @@ static uint64_t leaf_verify(const struct index_leaf *leaf, struct bytes *last)
         live += k->version > 0;
         *last = key;
     }
-    ASSERT(leaf->next == NULL || leaf->next->prev == leaf);
     return live;
 }
 

@@ -133,12 +133,19 @@ bool index_tree_find(const struct index *x, struct bytes key, struct index_path 
     return slot < n->count && bytes_equal(index_key_bytes(leaf->keys[slot]), key);
 }
 
-void index_path_count(struct index *x, const struct index_path *path, bool live)
+static void node_changed(struct index_node *n, int64_t revision)
+{
+    n->changed = revision > n->changed ? revision : n->changed;
+}
+
+void index_path_count(struct index *x, const struct index_path *path, bool live, int64_t revision)
 {
     uint64_t change = live ? 1 : UINT64_MAX;
     for (uint32_t i = 0; i < path->depth; i++) {
         path->inner[i]->live[path->child[i]] += change;
+        node_changed(&path->inner[i]->node, revision);
     }
+    node_changed(&path->leaf->node, revision);
     x->live += change;
 }
 
@@ -255,10 +262,6 @@ static struct index_leaf *leaf_split(struct index *x, struct index_leaf *leaf, s
     right->node.prefix = leaf->node.prefix;
     leaf->node.count = (uint16_t) keep;
     right->next = leaf->next;
-    right->prev = leaf;
-    if (right->next != NULL) {
-        right->next->prev = right;
-    }
     leaf->next = right;
     *ret_sep = sep_new(x, index_key_bytes(leaf->keys[keep - 1]), index_key_bytes(right->keys[0]));
     return right;
@@ -302,6 +305,7 @@ static void child_split(struct index *x, struct index_inner *parent, uint32_t ch
         live = inner_live(inner);
         right = &inner->node;
     }
+    right->changed = left->changed;
     uint32_t at = child + 1;
     uint32_t move = parent->node.count - at;
     memmove(parent->children + at + 1, parent->children + at, move * sizeof parent->children[0]);
@@ -329,6 +333,7 @@ static void root_grow(struct index *x)
 {
     struct index_inner *root = inner_new(x);
     root->node.count = 1;
+    root->node.changed = x->root->changed;
     root->children[0] = x->root;
     root->live[0] = x->live;
     x->root = &root->node;
@@ -359,7 +364,7 @@ static struct index_key *leaf_insert(struct index *x, struct index_leaf *leaf, s
     return leaf->keys[slot];
 }
 
-struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live)
+struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live, int64_t revision)
 {
     struct fences f = {{NULL, 0}, {NULL, 0}};
     if (x->root->count == NODE_FANOUT) {
@@ -375,10 +380,12 @@ struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live
             child = index_inner_child(inner, key);
         }
         inner->live[child] += live;
+        node_changed(n, revision);
         f = child_fences(inner, child, &f);
         n = inner->children[child];
     }
     x->live += live;
+    node_changed(n, revision);
     return leaf_insert(x, index_node_leaf(n), key);
 }
 
@@ -400,9 +407,6 @@ static void node_append(struct index_node *left, struct index_node *right, struc
         struct index_leaf *r = index_node_leaf(right);
         memcpy(l->keys + left->count, r->keys, right->count * sizeof l->keys[0]);
         l->next = r->next;
-        if (l->next != NULL) {
-            l->next->prev = l;
-        }
     } else {
         struct index_inner *l = index_node_inner(left);
         struct index_inner *r = index_node_inner(right);
@@ -412,6 +416,7 @@ static void node_append(struct index_node *left, struct index_node *right, struc
         memcpy(l->live + left->count, r->live, right->count * sizeof l->live[0]);
     }
     left->count = (uint16_t) (left->count + right->count);
+    node_changed(left, right->changed);
 }
 
 /* Merges children `child` and `child + 1` of the path's inner node at `depth`. */

@@ -13,7 +13,10 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { AGES_HEARD_SIZE_MAX = 16 * 1024 };
+enum {
+    AGES_HEARD_SIZE_MAX = 16 * 1024,
+    KEY_UNITS = 4, /* of work, to sort and copy a key of a lease */
+};
 
 /* A key of a lease. */
 struct attachment {
@@ -62,22 +65,46 @@ struct lease *lease_add(struct leases *t, int64_t id)
 {
     struct lease *lease = xcalloc(1, sizeof *lease);
     lease->id = id;
+    lease->serial = ++t->serial;
+    list_push_back(&t->all, &lease->all);
     list_init(&lease->keys);
     int err = map_put(&t->by_id, (uint64_t) id, lease);
     ASSERT(err == OK);
     return lease;
 }
 
-struct lease **leases_sorted(const struct leases *t, int (*compare)(const void *, const void *))
+/* ---- listings ---- */
+
+/* The lease that the listing comes to next; NULL: it is at its end. */
+static const struct lease *listing_next(const struct listing *l)
 {
-    struct lease **all = xcalloc(map_size(&t->by_id), sizeof *all);
-    size_t count = 0;
-    void *lease;
-    for (size_t cursor = 0; map_next(&t->by_id, &cursor, NULL, &lease);) {
-        all[count++] = lease;
+    const struct lease *lease = l->next == NULL ? NULL : list_entry(l->next, struct lease, all);
+    return lease != NULL && lease->serial <= l->last ? lease : NULL;
+}
+
+bool leases_list_next(struct leases *t, struct result *res)
+{
+    const struct lease *lease = listing_next(&res->listing);
+    if (lease != NULL) {
+        res->listing.next = list_next(&t->all, &lease->all);
+        result_offer_lease(res, lease);
     }
-    qsort(all, count, sizeof *all, compare);
-    return all;
+    return lease != NULL;
+}
+
+/* K1: the lease was there when these listings began, so they get it before it goes. */
+static void listings_tell(struct leases *t, const struct lease *lease)
+{
+    LIST_FOR_EACH(&t->listings, node) {
+        struct result *res = list_entry(node, struct result, listing.node);
+        const struct lease *next = listing_next(&res->listing);
+        if (next != NULL && next->serial <= lease->serial && lease->serial <= res->listing.last) {
+            result_offer_lease(res, lease);
+        }
+        if (res->listing.next == &lease->all) {
+            res->listing.next = list_next(&t->all, &lease->all);
+        }
+    }
 }
 
 /* ---- keys ---- */
@@ -150,6 +177,8 @@ static void lease_remove(struct state *s, struct lease *lease)
     free(keys);
     ASSERT(list_empty(&lease->keys));
     state_mix(s, (uint64_t) lease->id);
+    listings_tell(s->leases, lease);
+    list_remove(&lease->all);
     lease_timer_stop(s->leases, lease);
     (void) map_remove(&s->leases->by_id, (uint64_t) lease->id);
     lease_row_delete(s->leases, lease->id);
@@ -265,28 +294,24 @@ static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *messa
     int64_t left_us = lease_end_us(lease) - run->state->leases->now_us;
     response->ttl = left_us > 0 ? (left_us - 1) / LEASE_SECOND_US : 0;
     response->grantedttl = lease->ttl;
-    if (r->keys) {
+    if (r->keys && lease->keys_count > run->state->options.step / KEY_UNITS) {
+        /* Its list may change between two steps. The history of all keys does not. */
+        struct span *span = result_span(run->res, &response->base, run->next);
+        result_range(run->res, span, &(struct index_range){bytes_of("", 1), bytes_of("", 1)});
+        span->shape = (struct range_shape){.limit = lease->keys_count, .lease = lease->id};
+        span->keys_only = true;
+    } else if (r->keys) {
         struct bytes *keys = keys_sorted(lease);
         response->n_keys = lease->keys_count;
         response->keys = arena_alloc(&run->res->arena, response->n_keys * sizeof *response->keys);
         for (size_t i = 0; i < response->n_keys; i++) {
             struct bytes key = arena_copy(&run->res->arena, keys[i]);
             response->keys[i] = PB_DATA(key);
-            run->res->pub.bytes += sizeof key + key.size;
+            run->res->pub.work += KEY_UNITS + key.size / 64;
         }
         free(keys);
     }
     return &response->base;
-}
-
-static int compare_ends(const void *a, const void *b)
-{
-    const struct lease *x = *(struct lease *const *) a;
-    const struct lease *y = *(struct lease *const *) b;
-    if (lease_end_us(x) != lease_end_us(y)) {
-        return lease_end_us(x) < lease_end_us(y) ? -1 : 1;
-    }
-    return (x->id > y->id) - (x->id < y->id);
 }
 
 static ProtobufCMessage *read_list(struct run *run, const ProtobufCMessage *message)
@@ -296,18 +321,14 @@ static ProtobufCMessage *read_list(struct run *run, const ProtobufCMessage *mess
     if (response == NULL) {
         return NULL;
     }
-    size_t count = leases_count(run->state);
-    struct lease **all = leases_sorted(run->state->leases, compare_ends); /* etcd's order */
-    Api__LeaseStatus *items = arena_alloc(&run->res->arena, count * sizeof *items);
-    response->leases = arena_alloc(&run->res->arena, count * sizeof *response->leases);
-    response->n_leases = count;
-    for (size_t i = 0; i < count; i++) {
-        api__lease_status__init(&items[i]);
-        items[i].id = all[i]->id;
-        response->leases[i] = &items[i];
-    }
-    run->res->pub.bytes += count * sizeof *items;
-    free(all);
+    struct leases *t = run->state->leases;
+    struct span *span = result_span(run->res, &response->base, (struct revision){INT64_MAX, 0});
+    span->source = SOURCE_LEASES;
+    span->found = leases_count(run->state);
+    span->shape.target = TARGET_MOD; /* stands for their end: etcd's order */
+    span->keys_only = true;
+    run->res->listing = (struct listing){.next = list_first(&t->all), .last = t->serial};
+    list_push_back(&t->listings, &run->res->listing.node);
     return &response->base;
 }
 
@@ -318,6 +339,8 @@ static void leases_open(struct state *s)
     struct leases *t = xcalloc(1, sizeof *t);
     map_init(&t->by_id, SIZE_MAX / 64);       /* bounded by the terms of the grants */
     map_init(&t->attachments, SIZE_MAX / 64); /* one for a key at most */
+    list_init(&t->all);
+    list_init(&t->listings);
     list_init(&t->journal);
     list_init(&t->timed);
     list_init(&t->fresh);
@@ -338,6 +361,8 @@ static void release_with_values(struct map *m)
 static void leases_close(struct state *s)
 {
     struct leases *t = s->leases;
+    while (list_pop_front(&t->listings) != NULL) { /* results are their holders' */
+    }
     release_with_values(&t->by_id);
     release_with_values(&t->attachments);
     leases_rows_release(t);

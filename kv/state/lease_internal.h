@@ -21,6 +21,8 @@ struct lease {
     struct timer timer;    /* set while in `timed` */
     int64_t renewed_us;    /* by this node's clock; may be negative */
     uint64_t renewal;      /* the number of the command that granted or renewed it last */
+    struct list_node all;
+    uint64_t serial; /* rises along leases.all */
     int64_t id;
     int64_t ttl;      /* seconds */
     struct list keys; /* of struct attachment, in no order */
@@ -32,6 +34,10 @@ struct leases {
     struct map attachments; /* by the address of the key in the index */
     uint64_t renewal;       /* the last number given; it never repeats, though an id may */
     uint64_t expiries;
+
+    struct list all; /* in the order in which this process got them */
+    uint64_t serial;
+    struct list listings; /* of struct listing */
 
     struct list journal; /* of struct journal_row, oldest first */
     uint64_t journal_ids;
@@ -55,11 +61,11 @@ static inline struct lease *lease_find(const struct leases *t, int64_t id)
 
 /* ---- lease.c ---- */
 
-/* A lease with an unused id. It is in no list yet. */
+/* A lease with an unused id. It has no timer yet. */
 struct lease *lease_add(struct leases *t, int64_t id);
 
-/* All leases in this order (of two `struct lease **`). The caller frees the array. */
-struct lease **leases_sorted(const struct leases *t, int (*compare)(const void *, const void *));
+/* Offers the next lease of its listing to the result; false: there is none. */
+bool leases_list_next(struct leases *t, struct result *res);
 
 /* `key` is the index's own copy of a live key. The lease exists, or is 0 for none. */
 void lease_attach(struct leases *t, int64_t id, struct bytes key);

@@ -196,7 +196,12 @@ int leases_restore_done(struct state *s)
     if (leases_count(s) != t->restore_leases || t->journal_ids != t->restore_journal_ids) {
         return ERR_CORRUPT;
     }
-    struct lease **all = leases_sorted(t, compare_renewals);
+    struct lease **all = xcalloc(t->restore_leases, sizeof *all);
+    size_t count = 0;
+    LIST_FOR_EACH(&t->all, node) {
+        all[count++] = list_entry(node, struct lease, all);
+    }
+    qsort(all, count, sizeof *all, compare_renewals);
     for (size_t i = 0; i < t->restore_leases; i++) {
         lease_timer_restart(t, all[i]);
     }

@@ -31,7 +31,7 @@ static void mvcc_open(struct state *s)
     records_init(&m->records, s->options.cache_bytes_max);
     buf_init(&m->path, CURSOR_MAX);
     buf_init(&m->sweep_cursor, CURSOR_MAX);
-    list_init(&m->waiting);
+    list_init(&m->results);
     m->revision = 1; /* of an empty store, as etcd counts */
     m->compact = -1;
     m->floor = -1;
@@ -39,15 +39,14 @@ static void mvcc_open(struct state *s)
     m->swept_flushed = -1;
     m->swept_durable = -1;
     m->compact_flushed = -1;
-    m->ticket = 1;
     s->mvcc = m;
 }
 
 static void mvcc_close(struct state *s)
 {
     struct mvcc *m = s->mvcc;
-    /* Results are their holders': those that still wait only leave the list. */
-    while (list_pop_front(&m->waiting) != NULL) {
+    /* Results are their holders': those that are not done only leave the list. */
+    while (list_pop_front(&m->results) != NULL) {
     }
     mvcc_provided_clear(m);
     index_free(m->index);
@@ -202,8 +201,7 @@ int state_provide(struct state *s, struct revision revision, struct blob *row)
 
 static uint32_t deletes_ready(const struct mvcc *m)
 {
-    uint32_t ready = mvcc_garbage_ready(m);
-    return ready < DELETES_MAX ? ready : DELETES_MAX;
+    return (uint32_t) u64_min(m->garbage_count, DELETES_MAX);
 }
 
 /* The revision that is swept once `deletes` more rows are deleted. */
@@ -225,7 +223,7 @@ static void take_garbage(struct mvcc *m, struct rows *rows)
 {
     uint32_t count = deletes_ready(m);
     for (uint32_t i = 0; i < count; i++) {
-        row_record_key(m->garbage[m->garbage_head + i].revision,
+        row_record_key(m->garbage[m->garbage_head + i],
                        rows_add_take(rows, ROW_RECORD_KEY_SIZE, NULL));
     }
     m->garbage_head += count;
@@ -376,6 +374,8 @@ static const struct request_type requests[] = {
      mvcc_plan_put, mvcc_put},
     {TAG_RANGE, true, &api__range_request__descriptor, &api__range_response__descriptor,
      mvcc_check_range, mvcc_plan_range, mvcc_range},
+    {TAG_RANGE_PAGE, true, &api__range_request__descriptor, &api__range_response__descriptor,
+     mvcc_check_range, mvcc_plan_range, mvcc_page},
     {TAG_TXN, false, &api__txn_request__descriptor, &api__txn_response__descriptor, mvcc_check_txn,
      mvcc_plan_txn, mvcc_txn},
     {TAG_DELETE, false, &api__delete_range_request__descriptor,

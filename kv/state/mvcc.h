@@ -6,7 +6,7 @@
  *     mvcc_check.c    rules of a request that need no state
  *     mvcc_change.c   put, delete, and the events they leave
  *     mvcc_txn.c      transactions: which way, may it, do it
- *     mvcc_range.c    reads of the index into records of a result
+ *     mvcc_range.c    which keys a read wants, and as of when
  *     mvcc_compact.c  compaction and the sweep behind it
  *     mvcc_history.c  the changes by revision, for watchers
  *     index*.c        keys and revisions, in memory
@@ -18,12 +18,6 @@
 #include "kv/state/index.h"
 #include "kv/state/records.h"
 #include "kv/state/state_internal.h"
-
-/* A row that a compaction made garbage. */
-struct swept_row {
-    struct revision revision;
-    uint64_t ticket; /* results with a lower one may still read it */
-};
 
 /* A row that was wanted and came; NULL: the store does not have it. */
 struct provided_row {
@@ -55,15 +49,14 @@ struct mvcc {
     int64_t compact_flushed;
     /* Oldest first; for one key in revision order, so that a crash between two flushes never leaves
      * an older row without the tombstone above it. */
-    struct swept_row *garbage;
+    struct revision *garbage;
     uint32_t garbage_head;
     uint32_t garbage_count; /* behind the head */
     uint32_t garbage_capacity;
     uint64_t garbage_taken; /* ever */
     uint64_t garbage_swept; /* the value of garbage_taken at which `swept` is in a flush */
 
-    struct list waiting; /* of struct result with rows missing, by ticket */
-    uint64_t ticket;
+    struct list results; /* of struct result: those that are not done */
 
     struct revision *wanted;
     uint32_t wanted_count;
@@ -110,6 +103,7 @@ int mvcc_plan_txn(struct state *s, const struct ProtobufCMessage *message, bool 
 struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage *message);
 struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMessage *message);
 struct ProtobufCMessage *mvcc_range(struct run *run, const struct ProtobufCMessage *message);
+struct ProtobufCMessage *mvcc_page(struct run *run, const struct ProtobufCMessage *message);
 /* Runs it the way that mvcc_plan_txn found. */
 struct ProtobufCMessage *mvcc_txn(struct run *run, const struct ProtobufCMessage *message);
 
@@ -124,7 +118,5 @@ void mvcc_history_forget(struct mvcc *m); /* raises the floor to the compact rev
 int mvcc_plan_compact(struct state *s, const struct ProtobufCMessage *message, bool in_txn);
 struct ProtobufCMessage *mvcc_compact(struct run *run, const struct ProtobufCMessage *message);
 void mvcc_compact_begin(struct mvcc *m, int64_t revision);
-/* How many of the garbage rows no result can need any more. */
-uint32_t mvcc_garbage_ready(const struct mvcc *m);
 
 #endif

@@ -89,8 +89,8 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
         return NULL;
     }
     if (r->prev_kv && old.live) {
-        (void) result_span(run->res, &response->base);
-        result_item(run->res)->mod = old.mod;
+        result_record(run->res, result_span(run->res, &response->base, new.mod),
+                      &(struct index_item){.mod = old.mod});
     }
     return &response->base;
 }
@@ -102,13 +102,10 @@ struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMess
     struct index_range range = {PB_BYTES(r->key), PB_BYTES(r->range_end)};
     struct index_cursor c;
     struct index_item item;
-    struct index_old old;
+    struct index_old old = {0};
     int64_t deleted = 0;
     Api__DeleteRangeResponse *response = run_response(run, &api__delete_range_response__descriptor);
-    bool prevs = response != NULL && r->prev_kv;
-    if (prevs) {
-        (void) result_span(run->res, &response->base);
-    }
+    const struct revision before = run->next;
     run->state->counts.deletes++;
     index_seek(m->index, &range, INDEX_LATEST, &c);
     while (index_next(&c, &item)) {
@@ -119,12 +116,15 @@ struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMess
         lease_detach(run->state->leases, old.lease, item.key);
         add_event(run, &record);
         deleted++;
-        if (prevs) {
-            result_item(run->res)->mod = old.mod;
-        }
     }
     if (response == NULL) {
         return NULL;
+    }
+    if (r->prev_kv && deleted == 1) {
+        result_record(run->res, result_span(run->res, &response->base, before),
+                      &(struct index_item){.mod = old.mod});
+    } else if (r->prev_kv && deleted > 1) {
+        result_range(run->res, result_span(run->res, &response->base, before), &range);
     }
     response->deleted = deleted;
     response->header->revision = m->revision;

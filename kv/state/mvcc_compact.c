@@ -80,9 +80,7 @@ static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes, bo
 {
     struct mvcc *m = ctx;
     garbage_reserve(m);
-    struct swept_row *row = &m->garbage[m->garbage_head + m->garbage_count++];
-    row->revision = revision;
-    row->ticket = m->ticket;
+    m->garbage[m->garbage_head + m->garbage_count++] = revision;
     records_drop(&m->records, revision);
     ASSERT(m->rows_count > 0);
     m->rows_bytes -= row_bytes;
@@ -90,11 +88,22 @@ static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes, bo
     m->rows_count--;
 }
 
+/* Whether a result that began before the compaction still reads what that has made garbage. */
+static bool garbage_read(const struct mvcc *m)
+{
+    LIST_FOR_EACH(&m->results, node) {
+        if (list_entry(node, const struct result, open)->oldest <= m->compact) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool state_work(struct state *s, uint32_t keys)
 {
     struct mvcc *m = s->mvcc;
-    if (!m->sweeping || m->garbage_count >= GARBAGE_MAX) {
-        return false; /* at the maximum the next flush makes room, and its end is an event */
+    if (!m->sweeping || m->garbage_count >= GARBAGE_MAX || garbage_read(m)) {
+        return false; /* the end of the next flush, or of that result, is an event */
     }
     mvcc_history_forget(m);
     if (index_sweep(m->index, &m->sweep_cursor, m->compact, keys, on_swept, m)) {
@@ -117,16 +126,4 @@ bool state_released(const struct state *s, int64_t revision)
 bool state_flushed_all_garbage(const struct state *s)
 {
     return s->mvcc->swept_flushed >= s->mvcc->compact_flushed;
-}
-
-uint32_t mvcc_garbage_ready(const struct mvcc *m)
-{
-    const struct list_node *first = list_first(&m->waiting);
-    if (first == NULL) {
-        return m->garbage_count;
-    }
-    uint64_t ticket = list_entry(first, const struct result, waiting)->ticket;
-    uint32_t ready;
-    LOWER_BOUND(ready, m->garbage_count, m->garbage[m->garbage_head + ready].ticket <= ticket);
-    return ready;
 }

@@ -42,6 +42,8 @@ enum request_tag {
     TAG_ALARM_CAUSES = 13, /* Api__AlarmCauses; nodes make this one and the next two */
     TAG_REFUSED = 14,      /* Api__Refused; always fails with ERR_NO_SPACE_QUOTA */
     TAG_TICK = 15,         /* Api__Tick */
+
+    TAG_RANGE_PAGE = 20, /* as TAG_RANGE, in key order; a large answer ends early, with `more` */
 };
 
 struct request {

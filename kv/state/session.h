@@ -28,8 +28,8 @@
  *             highest - sequence u8 | -err varint | 0 u8 | tag u8 | kept u8 |
  *             detail size varint, detail
  *
- * kept: 0 no detail, 2 detail of this version. An answer with another number is expired: what an
- * earlier version kept (1) cannot be read any more.
+ * kept: 0 no detail, 3 detail of this version. An answer with another number is expired: what
+ * earlier versions kept (1, 2) cannot be read any more.
  */
 #ifndef SYNOD_KV_STATE_SESSION_H
 #define SYNOD_KV_STATE_SESSION_H

@@ -11,7 +11,7 @@
 #include "kv/state/session_internal.h"
 #include "kv/state/state_internal.h"
 
-enum { SESSION_NODE = 1, SESSION_CLIENT = 2, KEPT = 2, ROW_BYTES = 128 /* about */ };
+enum { SESSION_NODE = 1, SESSION_CLIENT = 2, KEPT = 3, ROW_BYTES = 128 /* about */ };
 
 /* Appends that cannot fail: the buffer's limit is that of memory. */
 static void put(struct buf *b, const void *data, size_t size)

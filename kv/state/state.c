@@ -28,6 +28,9 @@ struct state *state_new(const struct state_options *options)
 {
     struct state *s = xcalloc(1, sizeof *s);
     s->options = *options;
+    s->options.answer_bytes_max =
+        options->answer_bytes_max > 0 ? options->answer_bytes_max : SIZE_MAX;
+    s->options.step = options->step > 0 ? options->step : UINT32_MAX;
     arena_init(&s->arena, DECODE_CHUNK, DECODE_MAX);
     for (uint32_t i = 0; i < PARTS_COUNT; i++) {
         ASSERT(state_parts[i]->letter > ROW_META);

@@ -22,6 +22,7 @@
 #include "base/blob.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "base/list.h"
 #include "consensus/value.h"
 #include "kv/state/request.h"
 #include "kv/state/revision.h"
@@ -34,15 +35,17 @@ struct state_flush;
 enum { STATE_ROW_KEY_SIZE = 1 + 8 + 4 };
 
 struct state_options {
-    size_t cache_bytes_max; /* values kept in memory after they were written or read */
-    uint32_t sessions_max;  /* client sessions kept, 1 at least; the least recently used by log
-                               order goes first. Equal on all nodes */
+    size_t cache_bytes_max;  /* values kept in memory after they were written or read */
+    uint32_t sessions_max;   /* client sessions kept, 1 at least; the least recently used by log
+                                order goes first. Equal on all nodes */
+    size_t answer_bytes_max; /* beyond: ERR_ANSWER_TOO_LARGE; 0: no limit */
+    uint32_t step;           /* units of work in a step of a result; 0: no limit */
 };
 
 struct state *state_new(const struct state_options *options);
 
 /* NULL is legal. A flush that is out is freed too: nobody may be filling from it. Results stay
- * their holders': freeing them afterwards is legal, completing them is not. */
+ * their holders': freeing them afterwards is legal, a step is not. */
 void state_free(struct state *s);
 
 /*
@@ -76,33 +79,39 @@ uint64_t state_size_of_puts(const struct state *s);
 uint64_t state_size_to_delete(const struct state *s);
 
 /*
- * Result of a request; heap object, freed by state_result_free. err is the request's own outcome
- * (ERR_COMPACTED ...): there is a response only with OK. While missing > 0 bring the rows and call
- * state_result_complete; a result made with missing 0 is complete. Rows of a result that waits are
- * not deleted from the store before it is complete or freed.
+ * Result of a request; heap object, freed by state_result_free. A large one, or one whose rows are
+ * not in memory, takes steps until it is done. It describes the state at which it was made,
+ * whatever is applied or compacted meanwhile.
  */
 struct state_result {
-    int err;
-    uint32_t missing; /* rows still to be brought */
-    size_t bytes;     /* of memory behind it when it was made */
-    uint64_t walked;  /* keys that its ranges filtered, sorted or counted one by one */
+    bool done;
+    int err;          /* the request's own outcome (ERR_COMPACTED ...); a response only with OK */
+    uint32_t missing; /* rows that the next step waits for */
+    uint64_t work;    /* so far; a unit is a key looked at, a comparison, or 64 bytes */
+    size_t bytes;     /* of memory behind it */
+    size_t size;      /* of its records when encoded, about */
     int64_t released; /* answer only when state_released(this), as the client asked; 0: at once */
     const struct ProtobufCMessage *response; /* the message of the API, complete but for: */
     struct Api__ResponseHeader *header;      /* of the response: it says only the revision */
+    struct list_node node;                   /* the holder's */
 };
 
 void state_result_free(struct state_result *res); /* NULL is legal */
 
-/* The i-th missing row, i < missing as it was when the result was made. */
+/* Frees about *budget bytes of it and counts them down. True: it is gone. Else nothing but this and
+ * state_result_free may follow. */
+bool state_result_shed(struct state_result *res, size_t *budget);
+
+/* The i-th missing row. */
 struct revision state_result_missing(const struct state_result *res, uint32_t i);
 
 /* Brings it, once: a reference to the row's value is taken; NULL: not found in the store. */
 void state_result_provide(struct state_result *res, uint32_t i, struct blob *row);
 
-/* After the last provide: sorts, filters, limits, fills the response. May set err: ERR_COMPACTED,
- * ERR_SESSION_EXPIRED (a kept answer's row was compacted), ERR_CORRUPT (the store lost or
- * changed the row). */
-void state_result_complete(struct state *s, struct state_result *res);
+/* Works on a result that is not done, for options.step units. It asks again for rows that were not
+ * brought. May set err: ERR_ANSWER_TOO_LARGE, ERR_SESSION_EXPIRED (a compaction has taken what a
+ * kept answer names), ERR_CORRUPT (the store lost or changed a row). */
+void state_result_step(struct state *s, struct state_result *res);
 
 /* What this object has applied. No part of the replicated state: each node has its own figures. */
 struct state_counts {
@@ -179,7 +188,8 @@ struct state_pending state_pending(const struct state *s);
 struct blob *state_compaction_new(int64_t revision);
 
 /* Background part of compaction: looks at up to `keys` keys, 1 at least; true when there is more to
- * do. False also while very many rows wait to be deleted: go on after the next flush is done. */
+ * do. False also while very many rows wait to be deleted, or a result reads what it would remove:
+ * go on when the next flush or result is done. */
 bool state_work(struct state *s, uint32_t keys);
 
 /* The space of a compaction at this revision is released and that is durable. */

@@ -1,13 +1,14 @@
 /*
- * state_answer.c - the answers that client sessions keep (kv/state/session.h): every record by its
- * revision, not its bytes, so that keeping one costs little and needs no value that is not in
- * memory. A retry reads the rows again; if a compaction took one, the retry is answered as expired.
+ * state_answer.c - the answers that client sessions keep (kv/state/session.h): a single record by
+ * its revision, a range by what was asked. So keeping one costs little, however large it is. A
+ * retry reads the history again; if a compaction has taken that, the retry is answered as expired.
  *
  *     released varint | size varint, the response without its records |
  *     for each range, put and delete in it, in order:
- *         flags u8 (1 has records, 2 keys only, 4 late)
- *         if late: the numbers of struct range_shape (varints)
- *         if it has records: count varint | count times: main varint, sub varint
+ *         flags u8 (1 a record, 2 keys only, 4 a range, 8 count only)
+ *         a record: its revision: main varint, sub varint
+ *         a range: the revision that it was read before | key and end, each behind its size |
+ *                  the numbers of struct range_shape (varints)
  *
  * The recursion is as deep as transactions nest: PB_DEPTH_MAX at most.
  */
@@ -17,11 +18,12 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
+#include "base/mem.h"
 #include "kv/state/state_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { FLAG_RECORDS = 1, FLAG_KEYS_ONLY = 2, FLAG_LATE = 4 };
+enum { FLAG_RECORD = 1, FLAG_KEYS_ONLY = 2, FLAG_RANGE = 4, FLAG_COUNT_ONLY = 8 };
 enum { SHAPE_NUMBERS = sizeof(struct range_shape) / sizeof(int64_t) };
 
 /* A walk over a response, writing (`from`) or reading. */
@@ -45,55 +47,74 @@ static void put_varint(struct buf *out, int64_t v)
     ASSERT(err == OK);
 }
 
+static void put_sized(struct buf *out, struct bytes bytes)
+{
+    put_varint(out, (int64_t) bytes.size);
+    int err = buf_append_bytes(out, bytes);
+    ASSERT(err == OK);
+}
+
+static struct bytes get_sized(struct reader *r)
+{
+    uint64_t size = reader_varint(r);
+    return reader_bytes(r, (size_t) u64_min(size, reader_left(r) + 1));
+}
+
 static void put_span(struct walk *w, const ProtobufCMessage *response)
 {
-    const struct result *res = w->from;
-    const struct span *span = &res->spans[w->spans];
-    if (w->spans == res->spans_count || span->response != response) {
+    if (w->spans == w->from->spans_count || w->from->spans[w->spans].response != response) {
         put_u8(w->out, 0);
         return;
     }
-    w->spans++;
-    put_u8(w->out, (uint8_t) (FLAG_RECORDS | (span->keys_only ? FLAG_KEYS_ONLY : 0) |
-                              (span->late ? FLAG_LATE : 0)));
-    if (span->late) {
+    const struct span *span = &w->from->spans[w->spans++];
+    bool range = span->source == SOURCE_RANGE;
+    struct revision revision = range ? span->before : span_record(span);
+    put_u8(w->out,
+           (uint8_t) ((range ? FLAG_RANGE : FLAG_RECORD) | (span->keys_only ? FLAG_KEYS_ONLY : 0) |
+                      (span->count_only ? FLAG_COUNT_ONLY : 0)));
+    put_varint(w->out, revision.main);
+    put_varint(w->out, revision.sub);
+    if (range) {
         int64_t numbers[SHAPE_NUMBERS];
         memcpy(numbers, &span->shape, sizeof numbers);
+        put_sized(w->out, span->range.key);
+        put_sized(w->out, span->range.end);
         for (uint32_t i = 0; i < SHAPE_NUMBERS; i++) {
             put_varint(w->out, numbers[i]);
         }
-    }
-    put_varint(w->out, span->count);
-    for (uint32_t i = 0; i < span->count; i++) {
-        put_varint(w->out, res->items[span->first + i].mod.main);
-        put_varint(w->out, res->items[span->first + i].mod.sub);
     }
 }
 
 static void get_span(struct walk *w, ProtobufCMessage *response)
 {
     struct reader *r = w->in;
+    struct revision revision;
     uint8_t flags = reader_u8(r);
-    if ((flags & FLAG_RECORDS) == 0) {
+    if (flags == 0) {
         return;
     }
-    struct span *span = result_span(w->to, response);
+    revision.main = (int64_t) reader_varint(r);
+    revision.sub = (int64_t) reader_varint(r);
+    r->failed = r->failed || revision.main <= 0 || (uint64_t) revision.sub > UINT32_MAX;
+    bool single = (flags & FLAG_RANGE) == 0;
+    struct span *span =
+        result_span(w->to, response, single ? (struct revision){INT64_MAX, 0} : revision);
     span->keys_only = (flags & FLAG_KEYS_ONLY) != 0;
-    span->late = (flags & FLAG_LATE) != 0;
-    if (span->late) {
-        int64_t numbers[SHAPE_NUMBERS];
-        for (uint32_t i = 0; i < SHAPE_NUMBERS; i++) {
-            numbers[i] = (int64_t) reader_varint(r);
-        }
-        memcpy(&span->shape, numbers, sizeof numbers);
+    span->count_only = (flags & FLAG_COUNT_ONLY) != 0;
+    if (single) {
+        result_record(w->to, span, &(struct index_item){.mod = revision});
+        return;
     }
-    uint64_t count = reader_varint(r);
-    for (uint64_t i = 0; i < count && !r->failed; i++) {
-        struct item *item = result_item(w->to);
-        item->mod.main = (int64_t) reader_varint(r);
-        item->mod.sub = (int64_t) reader_varint(r);
-        r->failed = r->failed || item->mod.main <= 0 || item->mod.sub < 0 ||
-                    item->mod.sub > (int64_t) UINT32_MAX;
+    int64_t numbers[SHAPE_NUMBERS];
+    struct index_range range = {.key = get_sized(r)};
+    range.end = get_sized(r);
+    for (uint32_t i = 0; i < SHAPE_NUMBERS; i++) {
+        numbers[i] = (int64_t) reader_varint(r);
+    }
+    memcpy(&span->shape, numbers, sizeof numbers);
+    r->failed = r->failed || bytes_empty(range.key) || (uint64_t) span->shape.descend > 1;
+    if (!r->failed) {
+        result_range(w->to, span, &range);
     }
 }
 
@@ -147,7 +168,6 @@ int answer_decode(struct bytes in, const struct ProtobufCMessageDescriptor *type
         walk(&w, response);
     }
     if (err != OK || r.failed || reader_left(&r) != 0 || res->pub.header == NULL) {
-        res->items_count = 0;
         res->spans_count = 0;
         return ERR_CORRUPT;
     }

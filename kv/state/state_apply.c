@@ -60,6 +60,12 @@ static void session_enter(struct state *s, const struct command *command, const 
     buf_release(&detail);
 }
 
+/* An entry may hold thousands of commands, so the first step of each answer is a short one. */
+static void command_finish(struct state *s, struct result *res)
+{
+    result_finish(s, res, s->options.step / 32 + 1);
+}
+
 /* The answer to a command that is not applied (again). */
 static struct state_result *not_applied(struct state *s, const struct session_answer *answer)
 {
@@ -71,7 +77,10 @@ static struct state_result *not_applied(struct state *s, const struct session_an
         res->pub.err =
             type == NULL ? ERR_CORRUPT : answer_decode(answer->detail, type->response, res);
     }
-    result_finish(s, res);
+    if (res->pub.err == OK && res->oldest <= s->mvcc->compact) {
+        res->pub.err = ERR_SESSION_EXPIRED;
+    }
+    command_finish(s, res);
     return &res->pub;
 }
 
@@ -110,7 +119,7 @@ int state_apply(struct state *s, uint64_t index, const struct command *command, 
         session_enter(s, command, res);
     }
     if (res != NULL && want_result) {
-        result_finish(s, res);
+        command_finish(s, res);
     } else if (res != NULL) {
         state_result_free(&res->pub);
         res = NULL;
@@ -148,7 +157,7 @@ int state_read(struct state *s, uint8_t tag, struct bytes in, struct state_resul
     if (!request_type_find(tag)->only_read) { /* else a command may wait for the rows that came */
         mvcc_provided_clear(s->mvcc);
     }
-    result_finish(s, res);
+    result_finish(s, res, s->options.step);
     *ret_result = &res->pub;
     return OK;
 }

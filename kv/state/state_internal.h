@@ -3,7 +3,8 @@
  *
  *     state.c           making, figures, rows to be written, rows read at the start
  *     state_apply.c     commands of the log: decoded, exactly once, run; and reads
- *     state_result.c    results: records of an answer, missing rows, completion
+ *     state_result.c    results: made and freed
+ *     state_collect.c   their records: counted, selected, sorted and filled in steps
  *     state_answer.c    results that a client session keeps
  */
 #ifndef SYNOD_KV_STATE_STATE_INTERNAL_H
@@ -13,7 +14,12 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/list.h"
+#include "kv/state/index.h"
 #include "kv/state/part.h"
+
+struct Api__KeyValue;
+struct item;
+struct lease;
 
 struct state {
 #define STATE_MEMBER(name) struct name *name;
@@ -50,74 +56,100 @@ static inline void state_mix(struct state *s, uint64_t number)
 
 /* ---- results ---- */
 
-/* A record of an answer: its row, or what the index knows of it. */
-struct item {
-    struct revision mod;
-    bool row_needed;
-    struct blob *row;
-    struct bytes key; /* this and the rest: from the index, later from the row */
-    struct bytes value;
-    int64_t create;
-    int64_t version;
-    int64_t lease;
-};
+enum { TARGET_KEY = 0, TARGET_VERSION, TARGET_CREATE, TARGET_MOD, TARGET_VALUE };
 
-/* What filters, orders and cuts a range; numbers of the message. */
+/* What filters, orders and cuts a range; 0: it does not. */
 struct range_shape {
     int64_t limit;
-    int64_t order; /* 0: as the index gives them */
+    int64_t descend; /* 0 or 1 */
     int64_t target;
     int64_t min_mod;
     int64_t max_mod;
     int64_t min_create;
     int64_t max_create;
+    int64_t lease;
 };
 
-/* The items that belong into one response, which is a message with a field for records. */
+enum span_source { SOURCE_RECORD = 0, SOURCE_RANGE, SOURCE_LEASES };
+
+/* The records that belong into one response, which is a message with a field for them. */
 struct span {
     struct ProtobufCMessage *response;
-    uint32_t first; /* of items */
-    uint32_t count;
-    bool keys_only;
-    bool late; /* a range whose shape needs the rows: applied by completion */
+    struct revision before; /* it sees the changes before this one */
+    struct index_range range;
     struct range_shape shape;
+    uint8_t source; /* enum span_source */
+    bool keys_only;
+    bool count_only;
+    bool page; /* it may end early, with `more`, to stay small */
+
+    bool more;
+    uint32_t count;
+    uint32_t capacity;
+    uint32_t filled;
+    uint64_t found; /* before filters and limit */
+    struct Api__KeyValue **kvs;
+};
+
+/* A walk over the leases that there were when it began (lease.c). */
+struct listing {
+    struct list_node node;
+    struct list_node *next;
+    uint64_t last; /* serial number */
 };
 
 struct result {
     struct state_result pub;
-    struct list_node waiting; /* in mvcc.waiting while rows are missing */
-    uint64_t ticket;
-    bool replayed; /* a kept answer: rows may have gone since */
-    bool completed;
-    struct arena arena; /* of this struct and of the response */
-    struct item *items;
-    uint32_t items_count;
-    uint32_t items_capacity;
+    struct list_node open; /* in mvcc.results until it is done */
+    int64_t oldest;        /* a sweep at this revision or a later one would take what it reads */
+    bool replayed;         /* a kept answer: rows may have gone since */
+    struct arena arena;    /* of this struct, of the response and of the items */
     struct span *spans;
     uint32_t spans_count;
     uint32_t spans_capacity;
-    uint32_t *missing; /* items whose row is missing */
-    uint32_t missing_count;
-    struct item item_space; /* most have one of each */
-    struct span span_space;
+    struct listing listing;
+
+    /* How far state_collect.c is. */
+    uint8_t phase;
+    uint32_t span_at;
+    uint32_t sorted; /* records of that span; or, when it fills, those that were queued */
+    uint32_t queued;
+    struct index_scan scan;
+    struct blob *cursor; /* the key of `scan` between two steps */
+    struct item *queue;
+    struct item *queue_last;
+    struct item **missing;
+    struct item *spare;
+    int64_t items; /* made so far */
+    uint64_t filled;
+    size_t filled_size;
+    size_t held; /* to be added to what the arena has handed out, modulo its range */
 };
 
 struct result *result_new(void);
 /* This is the answer. */
 void result_respond(struct result *res, struct ProtobufCMessage *response);
 /* A new span for a response of the result. Valid until the next one. */
-struct span *result_span(struct result *res, struct ProtobufCMessage *response);
-/* A new item of the newest span, zeroed but for row_needed. */
-struct item *result_item(struct result *res);
-/* Everything is in: finds the rows in memory; completes when none is missing. */
-void result_finish(struct state *s, struct result *res);
+struct span *result_span(struct result *res, struct ProtobufCMessage *response,
+                         struct revision before);
+/* The span has the keys of this range, which is copied. */
+void result_range(struct result *res, struct span *span, const struct index_range *range);
+/* All spans are there: takes the first step, of so many units. */
+void result_finish(struct state *s, struct result *res, uint32_t units);
 
-/* mvcc_range.c: filters, orders and cuts items whose rows are there; true: there are more. */
-bool range_shape_late(const struct range_shape *shape, struct item *items, uint32_t *count);
+/* state_collect.c */
+
+/* The span has this one record. Its mod revision is enough. */
+void result_record(struct result *res, struct span *span, const struct index_item *record);
+struct revision span_record(const struct span *span);
+/* The next of a listing, whose span is the only one. */
+void result_offer_lease(struct result *res, const struct lease *lease);
+void result_step(struct state *s, struct result *res, uint32_t units);
+bool result_shed_rows(struct result *res, size_t *budget); /* as state_result_shed */
 
 /* ---- answers kept by sessions ---- */
 
-/* Appends what `res` (not finished yet, with OK) answers, by reference to rows. */
+/* Appends what `res` (not finished yet, with OK) answers, by reference to the history. */
 void answer_encode(const struct result *res, struct buf *out);
 /* The other way; `type` of the response. Errors: ERR_CORRUPT; then `res` has no records. */
 MUST_USE int answer_decode(struct bytes in, const struct ProtobufCMessageDescriptor *type,

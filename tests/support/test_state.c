@@ -246,7 +246,7 @@ static struct state_result *play(uint64_t index, const struct command *command, 
     return res;
 }
 
-static struct state_result *append(const struct command *command, bool want_result)
+struct state_result *append(const struct command *command, bool want_result)
 {
     test.log = xrealloc(test.log, (test.log_count + 1) * sizeof test.log[0]);
     test.log[test.log_count] = *command;
@@ -300,16 +300,20 @@ struct state_result *look(const void *message)
     return res;
 }
 
+void result_advance(struct state_result *res, uint32_t rows)
+{
+    for (uint32_t i = 0; i < res->missing && i < rows; i++) {
+        struct blob *row = row_of(state_result_missing(res, i));
+        state_result_provide(res, i, row);
+        blob_unref(row);
+    }
+    state_result_step(test.s, res);
+}
+
 struct state_result *complete(struct state_result *res)
 {
-    if (res->missing > 0) {
-        for (uint32_t i = res->missing; i-- > 0;) {
-            struct blob *row = row_of(state_result_missing(res, i));
-            state_result_provide(res, i, row);
-            blob_unref(row);
-        }
-        ASSERT(res->missing == 0);
-        state_result_complete(test.s, res);
+    while (!res->done) {
+        result_advance(res, UINT32_MAX);
     }
     return res;
 }
@@ -357,7 +361,7 @@ int compact(int64_t revision)
 
 const char *text_of(struct state_result *res)
 {
-    ASSERT(res->missing == 0);
+    ASSERT(res->done);
     const char *text = res->err == OK ? api_text(res->response, &test.arena) : err_name(res->err);
     state_result_free(res);
     return text;

@@ -52,10 +52,13 @@ int test_state_teardown(void **state);
 struct command command_of(const void *message);
 struct state_result *apply(const struct command *command);
 void apply_quiet(const struct command *command);
+struct state_result *append(const struct command *command, bool want_result); /* may not be done */
 
-/* Reads; rows of the result may be missing, and complete brings them. Returns res. */
+/* Reads; the result may not be done, and complete sees to that. Returns res. */
 struct state_result *look(const void *message);
 struct state_result *complete(struct state_result *res);
+/* One step, with at most so many of the missing rows. */
+void result_advance(struct state_result *res, uint32_t rows);
 
 /* What a complete result says (api_text), or the name of its error. Frees the result. */
 const char *text_of(struct state_result *res);

@@ -235,9 +235,10 @@ TEST(test_api_range_stream_keeps_its_revision_and_outlasts_a_stop)
     assert_false(api_calls_open(front.api));
     const Api__RangeStreamResponse *page =
         front_take(call, &api__range_stream_response__descriptor);
-    assert_int_equal(page->range_response->n_kvs, 3);
-    page = front_take(call, &api__range_stream_response__descriptor);
     assert_int_equal(page->range_response->n_kvs, 2);
+    assert_non_null(front_take(call, &api__range_stream_response__descriptor));
+    page = front_take(call, &api__range_stream_response__descriptor);
+    assert_int_equal(page->range_response->n_kvs, 1);
     assert_int_equal(page->range_response->count, 5);
 }
 

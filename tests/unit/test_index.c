@@ -216,32 +216,52 @@ static bool in_range(const struct index_range *r, struct bytes key)
            ((r->end.size == 1 && r->end.data[0] == 0) || bytes_compare(key, r->end) < 0);
 }
 
+/* Goes on in tiny steps until it has a key; false: the range has ended. */
+static bool scan_next(struct model *m, struct index_scan *s, bool *ended, struct index_item *item)
+{
+    s->items = item;
+    s->take = 1;
+    while (!*ended && s->take > 0) {
+        s->budget = 1 + rng_below(&m->rng, 100);
+        *ended = index_scan(m->x, s);
+    }
+    return s->take == 0;
+}
+
 static void step_range(struct model *m)
 {
     struct index_range range = random_range(m);
     int64_t at = random_at(m);
     struct index_cursor c;
     struct index_item item;
-    uint64_t skip = at == INDEX_LATEST ? rng_below(&m->rng, 20) : 0;
+    uint64_t skip = rng_below(&m->rng, 2 * (uint64_t) m->count);
+    struct index_scan scan = {range, {at == INDEX_LATEST ? at : at + 1, 0}, .skip = skip};
+    bool ended = bytes_empty(range.end);
     uint64_t count = 0;
-    if (skip > 0) {
-        index_seek_skip(m->x, &range, skip, &c);
-    } else {
-        index_seek(m->x, &range, at, &c);
-    }
+    index_seek(m->x, &range, at, &c);
     for (uint32_t i = 0; i < m->count; i++) {
         const struct model_rev *r = model_at(&m->keys[i], at);
         if (r == NULL || !in_range(&range, m->keys[i].key)) {
             continue;
         }
-        count++;
-        if (count > skip) {
-            assert_true(index_next(&c, &item));
+        assert_true(index_next(&c, &item));
+        check_item(&m->keys[i], r, &item);
+        if (!bytes_empty(range.end) && ++count > skip) {
+            assert_true(scan_next(m, &scan, &ended, &item));
             check_item(&m->keys[i], r, &item);
         }
     }
     assert_false(index_next(&c, &item));
-    assert_int_equal(index_count(m->x, &range, at), count);
+    assert_false(scan_next(m, &scan, &ended, &item));
+    assert_int_equal(scan.skip, skip - u64_min(skip, count));
+}
+
+/* It may look at a few leaves only. */
+static uint64_t count_quickly(const struct index *x, const struct index_range *range, int64_t at)
+{
+    struct index_scan scan = {*range, {at, INT64_MAX}, .skip = UINT64_MAX, .budget = 200};
+    assert_true(index_scan(x, &scan));
+    return UINT64_MAX - scan.skip;
 }
 
 static void step_get(struct model *m)
@@ -417,7 +437,7 @@ TEST(test_index_sweep_of_most_keys_merges_nodes)
     }
     assert_int_equal(index_size(m.x), kept);
     struct index_range all = {bytes_of("", 1), bytes_of("", 1)};
-    assert_int_equal(index_count(m.x, &all, INDEX_LATEST), kept);
+    assert_int_equal(count_quickly(m.x, &all, INDEX_LATEST), kept);
     size_t nodes = full - index_memory(m.x);
     assert_true(nodes > 50000); /* given back */
     model_release(&m);
@@ -436,6 +456,8 @@ TEST(test_index_delete_keeps_cursors)
         index_put(x, bytes_of(key, (size_t) size), mod, 0, &old, &item);
     }
     struct index_range all = {bytes_str("0"), bytes_of("", 1)};
+    index_put(x, bytes_str("000500x"), (struct revision){4000, 0}, 0, &old, &item);
+    assert_int_equal(count_quickly(x, &all, 3999), 1000);
     struct index_cursor c;
     index_seek(x, &all, INDEX_LATEST, &c);
     int64_t sub = 0;
@@ -443,9 +465,8 @@ TEST(test_index_delete_keeps_cursors)
         struct revision mod = {5000, sub++};
         assert_true(index_delete(x, item.key, mod, &old));
     }
-    assert_int_equal(sub, 1000);
+    assert_int_equal(sub, 1001);
     assert_int_equal(index_live(x), 0);
-    assert_int_equal(index_count(x, &all, 4999), 1000);
     index_verify(x);
     index_free(x);
 }

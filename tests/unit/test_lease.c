@@ -1,6 +1,8 @@
 /*
  * test_lease.c - leases in the state machine: requests, keys, rows and timers.
  */
+#include <string.h>
+
 #include "base/rng.h"
 #include "kv/state/lease_internal.h"
 #include "kv/state/session.h"
@@ -57,6 +59,37 @@ TEST(test_lease_requests_answer_as_etcd_does)
     assert_string_equal(answer(API_REVOKE(7)), "ERR_LEASE_NOT_FOUND");
     assert_string_equal(answer(API_PUT("a", "", .lease = 7)), "ERR_LEASE_NOT_FOUND");
     assert_string_equal(found(API_TTL(7)), "ttl=-1 of 0 rev=1\n");
+}
+
+/* K1, whichever step the changes meet. */
+TEST(test_lease_answers_in_steps_are_those_of_their_moment)
+{
+    for (uint32_t steps = 0; steps < 12; steps++) {
+        test_state_begin(0);
+        test.options.step = 1;
+        restart();
+        grant(5);
+        for (char key[] = "e"; key[0] >= 'a'; key[0]--) {
+            answer(API_PUT(key, "", .lease = key[0] == 'c' ? 1 : 2));
+        }
+        settle();
+        const char *keys = found(API_TTL(2, .keys = true));
+        assert_non_null(strstr(keys, "a b d e"));
+        struct state_result *results[] = {look(LIST), look(API_TTL(2, .keys = true))};
+        for (uint32_t i = 0; i < 2 * steps; i++) {
+            result_advance(results[i % 2], 1);
+        }
+        answer(API_PUT("c", "", .lease = 2));
+        answer(API_GRANT(6, 10));
+        answer(API_GRANT(7, 10));
+        for (int64_t id = 2; id <= 6; id += 2) {
+            answer(API_REVOKE(id));
+        }
+        assert_ok(compact(state_revision(test.s)));
+        settle();
+        assert_string_equal(text_of(complete(results[0])), "leases 1 2 3 4 5 rev=6\n");
+        assert_string_equal(text_of(complete(results[1])), keys);
+    }
 }
 
 TEST(test_lease_retried_grant_gets_the_same_id)

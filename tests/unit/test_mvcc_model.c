@@ -1,7 +1,7 @@
 /*
  * test_mvcc_model.c - random requests against a naive model that keeps every change for ever; with
- * flushes, crashes and compactions in between, and a cache so small that rows must be brought. K2,
- * K4.
+ * flushes, crashes and compactions in between, and a cache so small that rows must be brought.
+ * Results take tiny steps, between which all of that happens. K1, K2, K4.
  */
 
 #include "kv/state/state.h"
@@ -12,17 +12,19 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "proto/pb_packer.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 #include "tests/support/mvcc_model.h"
 #include "tests/support/test_state.h"
 #include "tests/support/test.h"
 
-enum { LATE_MAX = 4, CLIENTS = 3 };
+enum { LATE_MAX = 3, CLIENTS = 3 };
 
-struct late { /* a result whose rows are brought later */
+struct late { /* a result that takes its steps later */
     struct state_result *res;
     char *want;
+    int64_t compact;
 };
 
 struct client {
@@ -42,6 +44,7 @@ struct model {
     uint32_t refused;
     uint32_t failed;
     uint32_t retries;
+    uint32_t overtaken; /* steps of results older than the last compaction */
 };
 
 static uint32_t pick(struct model *m, uint32_t bound)
@@ -227,6 +230,37 @@ static void twin_apply(struct model *m, const struct command *c)
     assert_true(state_hash(m->twin) == state_hash(test.s));
 }
 
+/* As text_of. An answer that is encoded in pieces has the bytes of one that is not. */
+static const char *text_checked(struct model *m, struct state_result *res)
+{
+    if (res->err == OK) {
+        struct pb_packer packer;
+        struct buf out;
+        buf_init(&out, SIZE_MAX);
+        pb_packer_init(&packer, res->response);
+        while (!pb_packer_measure(&packer, 1 + pick(m, 5))) {
+        }
+        while (!pb_packer_write(&packer, &out, out.size + 1)) {
+        }
+        assert_int_equal(packer.size, out.size);
+        assert_true(bytes_equal(buf_bytes(&out), api_bytes(res->response, &test.arena)));
+        pb_packer_release(&packer);
+        buf_release(&out);
+    }
+    return text_of(res);
+}
+
+/* Checks the result, now or when it is done. */
+static void check_result(struct model *m, struct state_result *res, const char *want)
+{
+    struct late *late = &m->late[pick(m, LATE_MAX)];
+    if (!res->done && late->res == NULL && chance(m, 50)) {
+        *late = (struct late){res, xstrdup(want), m->k.compact};
+    } else {
+        assert_string_equal(text_checked(m, complete(res)), want);
+    }
+}
+
 static void step_write(struct model *m)
 {
     const void *message = random_write(m);
@@ -242,7 +276,7 @@ static void step_write(struct model *m)
     if (client == NULL && chance(m, 20)) {
         apply_quiet(&c);
     } else {
-        assert_string_equal(text_of(apply(&c)), want);
+        check_result(m, append(&c, true), want);
     }
     twin_apply(m, &c);
     assert_int_equal(state_revision(test.s), m->k.revision);
@@ -282,32 +316,37 @@ static void step_read(struct model *m)
 {
     const void *message = chance(m, 30) ? (void *) random_txn(m, 1, true) : random_range(m);
     const char *want = expected(m, message);
-    struct late *late = &m->late[pick(m, LATE_MAX)];
-    struct state_result *res = look(message);
-    if (res->missing > 0 && late->res == NULL && chance(m, 50)) {
-        *late = (struct late){res, xstrdup(want)};
-        return;
-    }
-    complete(res);
-    assert_string_equal(text_of(res), want);
+    check_result(m, look(message), want);
 }
 
 static void late_drop(struct late *late)
 {
     state_result_free(late->res);
     free(late->want);
-    *late = (struct late){NULL, NULL};
+    *late = (struct late){0};
 }
 
-/* Rows that a result waits for are still there, whatever was compacted in between. */
+/* A result says what was when it began, whatever was written or compacted in between. */
 static void step_late(struct model *m)
 {
     struct late *late = &m->late[pick(m, LATE_MAX)];
-    if (late->res != NULL && chance(m, 90)) {
-        complete(late->res);
-        assert_string_equal(text_of(late->res), late->want);
-        late->res = NULL;
+    if (late->res == NULL) {
+        return;
     }
+    m->overtaken += m->k.compact > late->compact;
+    for (uint32_t steps = 1 + pick(m, 12); steps > 0 && !late->res->done; steps--) {
+        result_advance(late->res, 1 + pick(m, 3));
+    }
+    if (late->res->done) {
+        assert_string_equal(text_of(late->res), late->want);
+    } else if (chance(m, 97)) {
+        return;
+    } else {
+        for (size_t budget = 1; !state_result_shed(late->res, &budget);) {
+            budget = 1;
+        }
+    }
+    late->res = NULL;
     late_drop(late);
 }
 
@@ -345,6 +384,8 @@ static void model_init(struct model *m, uint64_t seed, size_t cache)
     memset(m, 0, sizeof *m);
     rng_init(&m->rng, seed);
     test_state_begin(cache);
+    test.options.step = seed % 4 == 0 ? 0 : 1 + pick(m, 20);
+    restart();
     struct state_options o = test.options;
     o.cache_bytes_max = 1 << 30;
     m->twin = state_new(&o);
@@ -393,7 +434,7 @@ static void run(uint64_t seed, size_t cache, uint32_t steps)
         uint32_t what = pick(&m, 1000);
         if (what < 500) {
             step_write(&m);
-        } else if (what < 800) {
+        } else if (what < 740) {
             step_read(&m);
         } else if (what < 850) {
             step_late(&m);
@@ -420,6 +461,7 @@ static void run(uint64_t seed, size_t cache, uint32_t steps)
     if (cache < 1000) {
         assert_true(test.fetched > 10);
         assert_true(test.again > 0);
+        assert_true(test.options.step == 0 || m.overtaken > 0);
     }
     model_release(&m);
 }

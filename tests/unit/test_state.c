@@ -282,7 +282,7 @@ TEST(test_state_client_retry_keeps_the_session)
 }
 
 /* An answer with more records than a session keeps. */
-TEST(test_state_client_large_answer_is_expired)
+TEST(test_state_client_large_answer_is_kept_until_a_compaction)
 {
     for (int i = 0; i < 3000; i++) {
         char key[16];
@@ -291,9 +291,14 @@ TEST(test_state_client_large_answer_is_expired)
     }
     test.sequence = 0;
     struct command c = client_command(API_DELETE("k", API_TO("l"), .prev_kv = true));
-    struct state_result *res = apply(&c);
-    assert_int_equal(((const Api__DeleteRangeResponse *) res->response)->n_prev_kvs, 3000);
-    state_result_free(res);
+    const char *first = text_of(apply(&c));
+    assert_non_null(strstr(first, "[k999=v"));
+    test.sequence = 3000;
+    put("k1", "new");
+    assert_ok(compact(3001));
+    settle();
+    assert_string_equal(text_of(apply(&c)), first);
+    assert_ok(compact(3002));
     uint64_t hash = state_hash(test.s);
     assert_string_equal(text_of(apply(&c)), "ERR_SESSION_EXPIRED");
     assert_true(state_hash(test.s) == hash);
@@ -317,8 +322,7 @@ TEST(test_state_missing_rows_are_asked_for_and_checked)
         assert_int_equal(res->missing, 1);
         assert_int_equal(revision_compare(state_result_missing(res, 0), revision), 0);
         state_result_provide(res, 0, wrong[i]);
-        assert_int_equal(res->missing, 0);
-        state_result_complete(test.s, res);
+        state_result_step(test.s, res);
         assert_string_equal(text_of(res), "ERR_CORRUPT");
         assert_int_equal(state_provide(test.s, revision, wrong[i]), ERR_CORRUPT);
     }

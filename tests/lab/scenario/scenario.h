@@ -190,6 +190,7 @@ struct scenario_step {
     X(INFLIGHT, "inflight", COUNT, 1, 65536, consensus.inflight_max)                               \
     X(MESSAGE_BYTES, "message-bytes", BYTES, 1, 1 << 30, consensus.message_bytes_max)              \
     X(CACHE_BYTES, "cache-bytes", BYTES, 0, SCENARIO_TERA, state.cache_bytes_max)                  \
+    X(ANSWER_STEP, "answer-step", COUNT, 1, 1 << 24, state.step)                                   \
     X(CALLS, "calls", COUNT, 1, 1000000, calls_max)                                                \
     X(CALL_BYTES, "call-bytes", BYTES, 1, SCENARIO_TERA, call_bytes_max)                           \
     X(APPLY_LAG, "apply-lag", COUNT, 1, SCENARIO_TERA, apply_lag_max)                              \

@@ -61,7 +61,7 @@ static void replay_command(struct sim *sim, const struct command *command)
         arena_reset(&sim->scratch);
         err = state_read(s, TAG_RANGE, api_bytes(request, &sim->scratch), &all);
         ASSERT(err == OK);
-        ASSERT(all->missing == 0);
+        ASSERT(all->done);
         run_log_revision(sim->run, (const Api__RangeResponse *) all->response);
         state_result_free(all);
     }

@@ -1,0 +1,566 @@
+/*
+ * state_collect.c - the records of a result, collected in steps of bounded work.
+ *
+ *     for each span:  COUNT -> SELECT -> SORT        then, for all spans:  FILL
+ *
+ * The index decides as early as it can which records are in the answer, so that rows are brought
+ * for those only. It knows all but the value of a key that has not changed since, and the mod
+ * revision of the others. An item waits for its row in the queue; those that are missing there are
+ * asked for together.
+ *
+ * Filters and orders go through a heap with the last record on top. It never holds more than the
+ * limit, and heapsort can pause after any record.
+ *
+ * The state moves on between two steps. A span reads the history before its revision, and the
+ * sweep of a compaction waits for it (mvcc_compact.c). So its rows stay, and so do the keys that it
+ * borrows from the index.
+ */
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "kv/state/lease_internal.h"
+#include "kv/state/mvcc.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    /* A unit of work is a key looked at, a comparison, or so many bytes. */
+    UNIT_BYTES = 64,
+    ITEM_UNITS = 4, /* to make an item, to look for its row, to read that */
+    ITEM_WIRE = 10, /* bytes that a record has in an answer beside key and value, at least */
+    SCAN_ITEMS = 32,
+    QUEUE_MAX = 512,
+    CHUNK_MAX = 64 * 1024,
+    PAGE_BYTES = 512 * 1024,
+};
+
+enum phase { PHASE_NEXT = 0, PHASE_COUNT, PHASE_SELECT, PHASE_SORT, PHASE_FILL };
+enum wait { WAIT_NONE = 0, WAIT_MISSING, WAIT_FETCHED };
+
+struct item {
+    Api__KeyValue kv;
+    struct blob *row;
+    struct span *span;
+    struct item *next; /* in the queue, or among the spare ones */
+    int64_t order;     /* of the keys; it decides between equals, on all nodes alike */
+    uint32_t sub;
+    uint8_t wait; /* enum wait */
+    bool known;   /* the numbers of `kv` are there */
+    bool valued;  /* so is the value, in `row` */
+};
+
+static struct item *item_of(Api__KeyValue *kv)
+{
+    return container_of(kv, struct item, kv);
+}
+
+static struct revision item_mod(const struct item *item)
+{
+    return (struct revision){item->kv.mod_revision, item->sub};
+}
+
+static size_t item_size(const struct item *item)
+{
+    return ITEM_WIRE + item->kv.key.len + item->kv.value.len;
+}
+
+static struct item *item_new(struct result *res, struct span *span, const struct index_item *from)
+{
+    struct item *item = res->spare;
+    if (item == NULL) {
+        item = arena_alloc(&res->arena, sizeof *item);
+    } else {
+        res->spare = item->next;
+    }
+    *item = (struct item){.kv = API__KEY_VALUE__INIT, .span = span, .known = from->latest};
+    item->kv.key = PB_DATA(from->key);
+    item->kv.mod_revision = from->mod.main;
+    item->kv.create_revision = from->create;
+    item->kv.version = from->version;
+    item->kv.lease = from->lease;
+    item->sub = (uint32_t) from->mod.sub;
+    item->order = res->items++;
+    res->pub.size += item_size(item);
+    res->pub.work += ITEM_UNITS;
+    return item;
+}
+
+static void item_drop_row(struct result *res, struct item *item)
+{
+    res->held -= item->valued ? item->row->size : 0;
+    res->pub.size -= item->kv.value.len;
+    blob_unref(item->row);
+    item->row = NULL;
+    item->kv.value = (ProtobufCBinaryData){0};
+    item->valued = false;
+}
+
+/* It is not in the answer. */
+static void item_drop(struct result *res, struct item *item)
+{
+    item_drop_row(res, item);
+    res->pub.size -= item_size(item);
+    item->next = res->spare;
+    res->spare = item;
+}
+
+/* ---- rows ---- */
+
+static void queue_push(struct mvcc *m, struct result *res, struct item *item, bool row_needed)
+{
+    if (row_needed) {
+        item->row = blob_ref(records_get(&m->records, item_mod(item)));
+        item->wait = item->row == NULL ? WAIT_MISSING : WAIT_NONE;
+    }
+    item->next = NULL;
+    *(res->queue == NULL ? &res->queue : &res->queue_last->next) = item;
+    res->queue_last = item;
+    res->queued++;
+    res->pub.work += ITEM_UNITS;
+}
+
+static void queue_ask(struct result *res)
+{
+    res->missing = xrealloc(res->missing, res->queued * sizeof *res->missing);
+    for (struct item *item = res->queue; item != NULL; item = item->next) {
+        if (item->wait == WAIT_MISSING) {
+            res->missing[res->pub.missing++] = item;
+        }
+    }
+}
+
+struct revision state_result_missing(const struct state_result *pub, uint32_t i)
+{
+    ASSERT(i < pub->missing);
+    return item_mod(container_of(pub, struct result, pub)->missing[i]);
+}
+
+void state_result_provide(struct state_result *pub, uint32_t i, struct blob *row)
+{
+    ASSERT(i < pub->missing);
+    struct item *item = container_of(pub, struct result, pub)->missing[i];
+    ASSERT(item->wait == WAIT_MISSING);
+    item->row = blob_ref(row);
+    item->wait = WAIT_FETCHED;
+}
+
+/* Errors: ERR_SESSION_EXPIRED, ERR_CORRUPT. */
+static int item_read(struct mvcc *m, struct result *res, struct item *item)
+{
+    struct row_record record;
+    if (item->row == NULL) { /* the sweep did not wait for a kept answer */
+        return res->replayed && item->kv.mod_revision <= m->compact ? ERR_SESSION_EXPIRED
+                                                                    : ERR_CORRUPT;
+    }
+    struct bytes row = blob_bytes(item->row);
+    int err = item->wait == WAIT_FETCHED ? row_record_check(item_mod(item), row, &record)
+                                         : row_record_parse(row, &record);
+    if (err != OK || record.tombstone) {
+        return ERR_CORRUPT;
+    }
+    if (item->wait == WAIT_FETCHED) {
+        records_cache(&m->records, item_mod(item), item->row);
+        res->pub.work += ITEM_UNITS;
+    }
+    if (res->phase == PHASE_FILL || item->span->shape.target == TARGET_VALUE) { /* the row stays */
+        res->pub.size += record.key.size - item->kv.key.len;
+        item->kv.key = PB_DATA(record.key);
+    }
+    item->kv.value = PB_DATA(record.value);
+    item->kv.create_revision = record.create;
+    item->kv.version = record.version;
+    item->kv.lease = record.lease;
+    item->wait = WAIT_NONE;
+    item->known = true;
+    item->valued = true;
+    res->held += row.size;
+    res->pub.size += record.value.size;
+    res->pub.work += ITEM_UNITS + row.size / UNIT_BYTES;
+    return OK;
+}
+
+/* ---- filters and order ---- */
+
+static int compare_numbers(const int64_t pair[2])
+{
+    return pair[0] < pair[1] ? -1 : pair[0] > pair[1];
+}
+
+/* Whether `x` stands behind `y` in the answer. */
+static bool behind(struct result *res, Api__KeyValue *x, Api__KeyValue *y)
+{
+    const struct range_shape *s = &item_of(x)->span->shape;
+    int keys = compare_numbers((const int64_t[2]){item_of(x)->order, item_of(y)->order});
+    int order = keys;
+    res->pub.work++;
+    switch (s->target) {
+    case TARGET_VERSION:
+        order = compare_numbers((const int64_t[2]){x->version, y->version});
+        break;
+    case TARGET_CREATE:
+        order = compare_numbers((const int64_t[2]){x->create_revision, y->create_revision});
+        break;
+    case TARGET_MOD:
+        order = compare_numbers((const int64_t[2]){x->mod_revision, y->mod_revision});
+        break;
+    case TARGET_VALUE:
+        order = bytes_compare(PB_BYTES(x->value), PB_BYTES(y->value));
+        res->pub.work += 1 + u64_min(x->value.len, y->value.len) / (16 * UNIT_BYTES);
+        break;
+    default:
+        break;
+    }
+    return order == 0 ? keys > 0 : (order > 0) != (s->descend != 0);
+}
+
+/* Puts `kv` in place of the top of a heap of `count`. */
+static void heap_sink(struct result *res, Api__KeyValue **heap, uint32_t count, Api__KeyValue *kv)
+{
+    uint32_t at = 0;
+    for (uint32_t child = 1; child < count; at = child, child = 2 * at + 1) {
+        child += child + 1 < count && behind(res, heap[child + 1], heap[child]);
+        if (!behind(res, heap[child], kv)) {
+            break;
+        }
+        heap[at] = heap[child];
+    }
+    heap[at] = kv;
+}
+
+static bool passes(const struct range_shape *s, const Api__KeyValue *kv, bool known)
+{
+    return (s->min_mod == 0 || kv->mod_revision >= s->min_mod) &&
+           (s->max_mod == 0 || kv->mod_revision <= s->max_mod) &&
+           (!known || ((s->min_create == 0 || kv->create_revision >= s->min_create) &&
+                       (s->max_create == 0 || kv->create_revision <= s->max_create) &&
+                       (s->lease == 0 || kv->lease == s->lease)));
+}
+
+static bool needs_numbers(const struct range_shape *s)
+{
+    return s->min_create != 0 || s->max_create != 0 || s->lease != 0 ||
+           s->target == TARGET_VERSION || s->target == TARGET_CREATE;
+}
+
+static bool needs_heap(const struct range_shape *s)
+{
+    return s->target != TARGET_KEY || s->min_mod != 0 || s->max_mod != 0 || needs_numbers(s);
+}
+
+/* The item has what filters and order look at. */
+static void offer(struct result *res, struct item *item)
+{
+    struct span *span = item->span;
+    Api__KeyValue **heap = span->kvs;
+    if (span->shape.target != TARGET_VALUE) {
+        item_drop_row(res, item);
+    }
+    if (!passes(&span->shape, &item->kv, item->known)) {
+        item_drop(res, item);
+    } else if (span->count < span->capacity) {
+        uint32_t at = span->count++;
+        for (; at > 0 && behind(res, &item->kv, heap[(at - 1) / 2]); at = (at - 1) / 2) {
+            heap[at] = heap[(at - 1) / 2];
+        }
+        heap[at] = &item->kv;
+    } else if (behind(res, heap[0], &item->kv)) {
+        span->more = true;
+        item_drop(res, item_of(heap[0]));
+        heap_sink(res, heap, span->count, &item->kv);
+    } else {
+        span->more = true;
+        item_drop(res, item);
+    }
+}
+
+void result_offer_lease(struct result *res, const struct lease *lease)
+{
+    const struct index_item from = {.mod = {lease_end_us(lease), 0}, .latest = true};
+    struct item *item = item_new(res, &res->spans[0], &from);
+    item->order = lease->id;
+    offer(res, item);
+}
+
+void result_record(struct result *res, struct span *span, const struct index_item *record)
+{
+    span->kvs = arena_alloc(&res->arena, sizeof *span->kvs);
+    span->kvs[0] = &item_new(res, span, record)->kv;
+    span->count = 1;
+    span->capacity = 1;
+}
+
+struct revision span_record(const struct span *span)
+{
+    return item_mod(item_of(span->kvs[0]));
+}
+
+/* ---- COUNT, SELECT, SORT ---- */
+
+/* An array that costs no memory until it is written. */
+static void *list_new(struct result *res, size_t size)
+{
+    res->held -= size;
+    return arena_alloc(&res->arena, size);
+}
+
+/* Whether the range is at its end. */
+static bool scan(const struct mvcc *m, struct result *res, uint64_t until)
+{
+    uint64_t budget = until - res->pub.work;
+    res->scan.budget = budget;
+    bool ended = index_scan(m->index, &res->scan);
+    res->pub.work += 1 + budget - res->scan.budget;
+    return ended;
+}
+
+static void select_begin(struct result *res, struct span *span)
+{
+    const struct range_shape *s = &span->shape;
+    uint64_t wanted = s->limit > 0 ? u64_min(span->found, (uint64_t) s->limit) : span->found;
+    span->capacity = span->count_only ? 0 : (uint32_t) u64_min(wanted, INT32_MAX);
+    res->phase = span->capacity == 0 ? PHASE_SORT : PHASE_SELECT;
+    res->sorted = 0;
+    if (span->capacity > 0) {
+        arena_widen(&res->arena, u64_min(span->capacity * sizeof(struct item), CHUNK_MAX));
+        span->kvs = list_new(res, span->capacity * sizeof *span->kvs);
+        span->more = !needs_heap(s) && span->found > wanted;
+        res->scan.range = span->range;
+        res->scan.skip = !needs_heap(s) && s->descend ? span->found - wanted : 0;
+        span->kvs += !needs_heap(s) && s->descend ? span->capacity : 0; /* grows downwards */
+    }
+}
+
+static void select_keys(struct mvcc *m, struct result *res, struct span *span, uint64_t until)
+{
+    const struct range_shape *s = &span->shape;
+    struct index_item found[SCAN_ITEMS];
+    bool heap = needs_heap(s);
+    res->scan.items = found;
+    res->scan.take =
+        heap ? SCAN_ITEMS : (uint32_t) u64_min(SCAN_ITEMS, span->capacity - span->count);
+    bool ended = scan(m, res, until);
+    for (const struct index_item *from = found; from < res->scan.items; from++) {
+        struct item *item = item_new(res, span, from);
+        if (!heap) {
+            span->kvs -= s->descend;
+            span->kvs[s->descend ? 0 : span->count] = &item->kv;
+            span->count++;
+        } else if (passes(s, &item->kv, item->known) &&
+                   (s->target == TARGET_VALUE || (!item->known && needs_numbers(s)))) {
+            queue_push(m, res, item, true);
+        } else {
+            offer(res, item);
+        }
+    }
+    if (ended || (!heap && span->count == span->capacity)) {
+        res->phase = PHASE_SORT;
+    }
+}
+
+static void sort_one(struct result *res, struct span *span)
+{
+    if (!needs_heap(&span->shape) || res->sorted + 1 >= span->count) {
+        res->span_at++;
+        res->phase = PHASE_NEXT;
+        return;
+    }
+    uint32_t last = span->count - ++res->sorted;
+    Api__KeyValue *kv = span->kvs[last];
+    span->kvs[last] = span->kvs[0];
+    res->pub.work++;
+    heap_sink(res, span->kvs, last, kv);
+}
+
+static void span_begin(struct result *res, struct span *span)
+{
+    if (span->source == SOURCE_RECORD) {
+        res->span_at++;
+    } else if (span->source == SOURCE_LEASES) {
+        select_begin(res, span);
+    } else {
+        res->scan = (struct index_scan){span->range, span->before, .skip = UINT64_MAX};
+        res->phase = PHASE_COUNT;
+    }
+}
+
+/* ---- FILL ---- */
+
+/* Puts the records that are filled, and one more unless `kv` is NULL, into the response. */
+static void span_answer(struct result *res, struct span *span, Api__KeyValue *kv)
+{
+    const ProtobufCMessageDescriptor *type = span->response->descriptor;
+    uint32_t at = span->filled;
+    span->filled += kv != NULL;
+    if (type == &api__range_response__descriptor) {
+        Api__RangeResponse *r = (Api__RangeResponse *) span->response;
+        r->kvs = span->kvs;
+        r->n_kvs = span->filled;
+        r->more = span->more || span->filled < span->count;
+        r->count = span->source == SOURCE_RECORD ? r->count : (int64_t) span->found;
+    } else if (kv == NULL) {
+        return;
+    } else if (type == &api__put_response__descriptor) {
+        ((Api__PutResponse *) span->response)->prev_kv = kv;
+    } else if (type == &api__delete_range_response__descriptor) {
+        Api__DeleteRangeResponse *r = (Api__DeleteRangeResponse *) span->response;
+        r->prev_kvs = span->kvs;
+        r->n_prev_kvs = span->filled;
+    } else if (type == &api__lease_time_to_live_response__descriptor) {
+        Api__LeaseTimeToLiveResponse *r = (Api__LeaseTimeToLiveResponse *) span->response;
+        r->keys = at > 0 ? r->keys : list_new(res, span->count * sizeof *r->keys);
+        r->keys[r->n_keys++] = kv->key;
+    } else {
+        Api__LeaseLeasesResponse *r = (Api__LeaseLeasesResponse *) span->response;
+        r->leases = at > 0 ? r->leases : list_new(res, span->count * sizeof *r->leases);
+        r->leases[r->n_leases] = arena_alloc(&res->arena, sizeof **r->leases);
+        api__lease_status__init(r->leases[r->n_leases]);
+        r->leases[r->n_leases++]->id = item_of(kv)->order;
+    }
+}
+
+static void fill(const struct state *s, struct result *res, struct item *item)
+{
+    struct span *span = item->span;
+    if (span->keys_only) {
+        struct bytes key = arena_copy(&res->arena, PB_BYTES(item->kv.key));
+        item->kv.key = PB_DATA(key);
+        item_drop_row(res, item);
+        res->pub.work += key.size / UNIT_BYTES;
+    }
+    span_answer(res, span, &item->kv);
+    res->filled++;
+    res->filled_size += item_size(item);
+    res->pub.done =
+        span->page && res->filled_size >= u64_min(PAGE_BYTES, s->options.answer_bytes_max / 4);
+}
+
+static void fill_next(struct mvcc *m, struct result *res, struct span *span)
+{
+    if (res->sorted == span->count) {
+        span_answer(res, span, NULL);
+        res->sorted = 0;
+        res->span_at++;
+        return;
+    }
+    struct item *item = item_of(span->kvs[res->sorted++]);
+    item->span = span; /* the spans may have moved since result_record */
+    queue_push(m, res, item, !item->valued && !(span->keys_only && item->known));
+}
+
+/* ---- steps ---- */
+
+/* Errors: those of item_read. */
+static int queue_pop(struct state *s, struct result *res)
+{
+    struct item *item = res->queue;
+    if (item->wait == WAIT_FETCHED || (item->row != NULL && !item->valued)) {
+        int err = item_read(s->mvcc, res, item);
+        if (err != OK) {
+            return err;
+        }
+    }
+    res->queue = item->next;
+    res->queued--;
+    if (res->phase == PHASE_FILL) {
+        fill(s, res, item);
+    } else {
+        offer(res, item);
+    }
+    return OK;
+}
+
+/* Does a little; false: nothing, until the queue is empty. */
+static bool advance(struct state *s, struct result *res, uint64_t until)
+{
+    struct span *span = &res->spans[res->span_at];
+    if (res->queued >= QUEUE_MAX || (res->phase == PHASE_SORT && res->queued > 0)) {
+        return false;
+    }
+    if (res->span_at == res->spans_count) {
+        res->pub.done = res->phase == PHASE_FILL && res->queued == 0;
+        if (res->phase == PHASE_FILL) {
+            return res->pub.done;
+        }
+        res->phase = PHASE_FILL;
+        res->span_at = 0;
+        res->sorted = 0;
+    } else if (res->phase == PHASE_NEXT) {
+        span_begin(res, span);
+    } else if (res->phase == PHASE_COUNT) {
+        if (scan(s->mvcc, res, until)) {
+            span->found = UINT64_MAX - res->scan.skip;
+            select_begin(res, span);
+        }
+    } else if (res->phase == PHASE_SELECT && span->source == SOURCE_LEASES) {
+        res->phase = leases_list_next(s->leases, res) ? PHASE_SELECT : PHASE_SORT;
+    } else if (res->phase == PHASE_SELECT) {
+        select_keys(s->mvcc, res, span, until);
+    } else if (res->phase == PHASE_SORT) {
+        sort_one(res, span);
+    } else {
+        fill_next(s->mvcc, res, span);
+    }
+    return true;
+}
+
+/* What all records would come to, if they are like those so far. */
+static size_t size_expected(const struct result *res)
+{
+    uint64_t count = 0;
+    uint64_t capacity = 0;
+    for (uint32_t i = 0; i < res->spans_count; i++) {
+        count += res->spans[i].count;
+        capacity += res->spans[i].capacity;
+    }
+    return u64_max(res->pub.size, res->filled > 0 ? res->filled_size / res->filled * count
+                                                  : res->pub.size / u64_max(count, 1) * capacity);
+}
+
+void result_step(struct state *s, struct result *res, uint32_t units)
+{
+    struct state_result *pub = &res->pub;
+    uint64_t until = pub->work + units;
+    ASSERT(!pub->done);
+    pub->missing = 0;
+    while (!pub->done && pub->missing == 0 && pub->work < until) {
+        if (res->queue != NULL && res->queue->wait != WAIT_MISSING) {
+            pub->err = queue_pop(s, res);
+        } else if (!advance(s, res, until)) {
+            queue_ask(res);
+        }
+        if (pub->err == OK && pub->size > s->options.answer_bytes_max && !res->spans[0].page) {
+            pub->err = ERR_ANSWER_TOO_LARGE;
+            pub->size = size_expected(res);
+        }
+        pub->done = pub->done || pub->err != OK;
+    }
+    if (!pub->done && (res->phase == PHASE_COUNT || res->phase == PHASE_SELECT)) {
+        struct blob *cursor = blob_copy(res->scan.range.key); /* a sweep may take that key */
+        blob_unref(res->cursor);
+        res->cursor = cursor;
+        res->scan.range.key = blob_bytes(cursor);
+    }
+    pub->bytes = res->arena.used + res->held;
+}
+
+bool result_shed_rows(struct result *res, size_t *budget)
+{
+    for (; res->queue != NULL; res->queue = res->queue->next) {
+        blob_unref(res->queue->row);
+        res->queue->row = NULL;
+    }
+    for (; res->spans_count > 0; res->spans_count--) {
+        struct span *span = &res->spans[res->spans_count - 1];
+        while (span->count > 0) {
+            if (*budget == 0) {
+                return false;
+            }
+            struct blob *row = item_of(span->kvs[--span->count])->row;
+            *budget -= u64_min(*budget, 4 * sizeof(struct item) + (row == NULL ? 0 : row->size));
+            blob_unref(row);
+        }
+    }
+    return true;
+}

@@ -1,0 +1,143 @@
+/*
+ * test_api_large.c - answers that take several turns, from the request to the last byte.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "kv/client/client.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
+#include "tests/support/test.h"
+#include "tests/support/test_api.h"
+
+enum { KEYS = 300, VALUE = 4000, SECOND = 1000000 };
+
+#define EVERY(...) API_RANGE("k", API_TO("l"), __VA_ARGS__)
+
+static int setup(void **state)
+{
+    (void) state;
+    front_make(1);
+    node.options.state.step = 256;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void) state;
+    front_end();
+    return 0;
+}
+
+TEST_FIXTURE(setup, teardown)
+
+static void start(void)
+{
+    static char value[VALUE + 1];
+    char key[16];
+    front_start();
+    memset(value, 'v', VALUE);
+    for (int i = 0; i < KEYS; i++) {
+        (void) snprintf(key, sizeof key, "k%03d", i);
+        front_unary(CLIENT_PUT, API_PUT(key, value));
+        front_settle();
+    }
+}
+
+static void assert_all(struct front_call *call)
+{
+    assert_int_equal(call->status, GRPC_OK);
+    const Api__RangeResponse *r = front_take(call, &api__range_response__descriptor);
+    assert_int_equal(r->n_kvs, KEYS);
+    assert_int_equal(r->header->member_id, NODE_SELF);
+    assert_int_equal(r->kvs[KEYS - 1]->value.len, VALUE);
+}
+
+TEST(test_api_large_answer_lets_others_pass_and_keeps_its_revision)
+{
+    start();
+    struct front_call *large = front_unary(CLIENT_RANGE, EVERY());
+    front_turn();
+    struct front_call *others[] = {
+        front_unary(CLIENT_RANGE, EVERY(.limit = 10)),
+        front_unary(CLIENT_DELETE, API_DELETE("k", API_TO("l"))),
+        front_unary(CLIENT_COMPACT, API_COMPACT(KEYS + 2)),
+    };
+    for (int i = 0; i < 10; i++) {
+        front_turn();
+    }
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(others[i]->status, GRPC_OK);
+    }
+    while (large->status == FRONT_OPEN) {
+        node.now_us += SECOND / 2; /* far beyond the request time-out */
+        front_turn();
+    }
+    assert_all(large);
+}
+
+TEST(test_api_large_answer_that_is_not_read_counts_and_is_waited_for)
+{
+    start();
+    struct front_call *deaf = front_unary(CLIENT_RANGE, EVERY());
+    struct front_call *gone = front_unary(CLIENT_RANGE, EVERY());
+    grpc_hold(front.client, deaf->id, true);
+    grpc_hold(front.client, gone->id, true);
+    front_settle();
+    assert_in_range(front.connection.bytes, 2 * KEYS * VALUE, 3 * KEYS * VALUE);
+    grpc_cancel(front.client, gone->id);
+    api_shutdown(front.api);
+    front_settle();
+    assert_in_range(front.connection.bytes, KEYS * VALUE, 2 * KEYS * VALUE);
+    assert_true(api_calls_open(front.api));
+    grpc_hold(front.client, deaf->id, false);
+    front_settle();
+    assert_all(deaf);
+    assert_false(api_calls_open(front.api));
+}
+
+/* Else all would hold nearly their whole size at once. */
+TEST(test_api_large_answers_beyond_their_memory_go_one_by_one)
+{
+    struct front_call *calls[3];
+    node.options.results_bytes_max = KEYS * VALUE / 4;
+    start();
+    for (int i = 0; i < 3; i++) {
+        calls[i] = front_unary(CLIENT_RANGE, EVERY());
+        grpc_hold(front.client, calls[i]->id, true);
+    }
+    for (size_t done = 0; done < 3; done++) {
+        int turns = 0;
+        for (; front.connection.answers / (KEYS * VALUE) == done; turns++) {
+            front_turn();
+        }
+        assert_in_range(turns, 20, 200);
+    }
+}
+
+TEST(test_api_large_reads_far_beyond_their_memory_are_refused)
+{
+    node.options.results_bytes_max = 1;
+    start();
+    struct front_call *first = front_unary(CLIENT_RANGE, EVERY());
+    struct front_call *second = front_unary(CLIENT_RANGE, EVERY());
+    struct front_call *small = front_unary(CLIENT_RANGE, API_RANGE("k001"));
+    front_settle();
+    assert_all(first);
+    assert_string_equal(second->text, "etcdserver: too many requests");
+    assert_int_equal(small->status, GRPC_OK);
+}
+
+/* The state machine gives up early, and only the encoding knows the exact size. */
+TEST(test_api_answer_beyond_the_limit_names_size_and_limit)
+{
+    node.options.state.answer_bytes_max = 1100000;
+    front.options.response_bytes_max = 1000000;
+    start();
+    struct front_call *early = front_unary(CLIENT_RANGE, EVERY());
+    struct front_call *late = front_unary(CLIENT_RANGE, EVERY(.limit = 260));
+    front_settle();
+    assert_non_null(strstr(early->text, "larger than max (1204200 vs. 1000000)"));
+    assert_non_null(strstr(late->text, "larger than max (104"));
+    assert_int_equal(late->status, GRPC_RESOURCE_EXHAUSTED);
+}
