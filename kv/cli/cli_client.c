@@ -95,6 +95,10 @@ static void describe(const struct cli *cli, const struct client_result *result,
                strcmp(result->text, "etcdserver: corrupt cluster") == 0) {
         ERR_IGNORE(buf_printf(ret_text,
                               "; nothing was done; 'synod alarm list' says why, and what to do"));
+    } else if (strstr(result->text, "received message larger than max") != NULL) {
+        ERR_IGNORE(buf_printf(
+            ret_text,
+            "; split the request, or raise limits.request_bytes_max and limits.receive_bytes_max"));
     } else if (result->status == GRPC_UNIMPLEMENTED) {
         ERR_IGNORE(buf_printf(ret_text, "; this server does not know the call; name the nodes of a "
                                         "Synod cluster with --endpoints"));

@@ -30,6 +30,8 @@ struct Api__ConfigurationResponse;
 struct Api__DeleteRangeResponse;
 struct Api__KeyValue;
 struct Api__PutResponse;
+struct Api__RangeRequest;
+struct Api__RangeResponse;
 struct Api__StatusResponse;
 struct ProtobufCBinaryData;
 struct ProtobufCMessage;
@@ -127,6 +129,13 @@ extern const struct cli_flag cli_common_flags[];
 enum cli_common { COMMON_HELP, COMMON_ENDPOINTS, COMMON_TIMEOUT, COMMON_WRITE_OUT, COMMON_COUNT };
 /* How many of them `command` has. */
 uint32_t cli_common_count(const struct cli_command *command);
+
+/* ---- cli_pages.c ---- */
+
+/* Reads the range and prints it: as JSON, or each page by `print`. Gives the exit code. */
+int cli_pages(struct cli *cli, const struct cli_args *args, const struct Api__RangeRequest *range,
+              void (*print)(struct cli *, const struct cli_args *,
+                            const struct Api__RangeResponse *));
 
 /* ---- cli_client.c ---- */
 

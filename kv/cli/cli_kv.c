@@ -152,7 +152,6 @@ static int run_get(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
-    struct ProtobufCMessage *answer = NULL;
     range.limit = v[GET_LIMIT].number;
     range.revision = v[GET_REV].number;
     range.keys_only = v[GET_KEYS_ONLY].set;
@@ -165,14 +164,7 @@ static int run_get(struct cli *cli, const struct cli_args *args)
     }
     int code = cli_make_range(cli, args, v[GET_PREFIX].set, v[GET_FROM_KEY].set, &range.key,
                               &range.range_end);
-    if (code == CLI_OK) {
-        code = cli_call(cli, CLIENT_RANGE, false, &range.base, &api__range_response__descriptor,
-                        &answer);
-    }
-    if (answer != NULL) {
-        print_range(cli, args, (struct Api__RangeResponse *) answer);
-    }
-    return code;
+    return code == CLI_OK ? cli_pages(cli, args, &range, print_range) : code;
 }
 
 const struct cli_command cli_get = {
@@ -182,7 +174,9 @@ const struct cli_command cli_get = {
     .summary = "read a key, or the keys of a range",
     .description =
         "Prints each key and its value on a line of its own, and nothing for a missing key.\n"
-        "With RANGE_END, reads the keys from KEY up to RANGE_END, without that one.\n",
+        "With RANGE_END, reads the keys from KEY up to RANGE_END, without that one.\n"
+        "A range of any size comes in pages, all at one revision; --timeout is that of a page.\n"
+        "Only an order other than by key must fit into one answer.\n",
     .examples =
         "  synod get greeting\n"
         "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"

@@ -167,7 +167,7 @@ def test_oversized_request_is_refused_and_the_largest_is_kept():
         for i in c.ids:
             assert len(c.get("largest", node=i)) == largest
         the_line(c.cli("put", "big", "-", stdin=b"x" * (3 * MIB // 2 + 1)), REFUSED,
-                 "etcdserver: request is too large")
+                 "etcdserver: request is too large", "1572874 bytes", "limit is 1572864")
         the_line(c.cli("put", "big", "-", stdin=b"x" * (2 * MIB + 1)), REFUSED,
                  "received message larger than max", "2097152")
         assert c.get("big") is None
