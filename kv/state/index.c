@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "kv/state/index_internal.h"
 
-STATIC_ASSERT(INDEX_KEY_HEAD == 44, "the memory of a key is part of the design");
+STATIC_ASSERT(sizeof(struct index_key) == 40, "the memory of a key is part of the design");
 
 struct index *index_new(void)
 {
@@ -33,7 +33,7 @@ void index_past_free(struct index *x, struct index_key *k)
 void index_key_free(struct index *x, struct index_key *k)
 {
     index_past_free(x, k);
-    slab_free(&x->slab, k, INDEX_KEY_HEAD + k->size);
+    slab_free(&x->slab, k, sizeof *k + k->size);
 }
 
 static const struct index_leaf *first_leaf(const struct index *x)
@@ -103,7 +103,7 @@ static void past_push(struct index *x, struct index_key *k)
     p->revs[p->count].main = k->main;
     p->revs[p->count].sub = k->sub;
     p->revs[p->count].tombstone = k->version == 0;
-    p->revs[p->count].weight = k->weight & INT32_MAX;
+    p->revs[p->count].weight = index_key_weight(k) & INT32_MAX;
     p->count++;
 }
 
@@ -252,15 +252,19 @@ void index_restore(struct index *x, struct bytes key, const struct index_state *
 {
     struct index_key *k = key_advance(x, key, state->mod, state->version > 0, ret_old);
     k->create = state->create;
-    k->version = state->version;
-    k->weight = state->weight;
+    k->version = (uint64_t) state->version & ((UINT64_C(1) << 48) - 1);
+    index_weigh(x, index_key_bytes(k), state->weight);
     key_set_lease(x, k, state->lease);
 }
 
-void index_weigh(struct bytes own_key, uint32_t weight)
+void index_weigh(struct index *x, struct bytes own_key, uint32_t weight)
 {
     ASSERT(weight <= INT32_MAX);
-    container_of(own_key.data, struct index_key, key)->weight = weight;
+    struct index_key *k = container_of(own_key.data, struct index_key, key);
+    k->weight = weight < WEIGHT_GREAT ? (uint16_t) weight : WEIGHT_GREAT;
+    if (k->weight == WEIGHT_GREAT) {
+        (k->past != NULL ? k->past : past_reserve(x, k))->weight = weight;
+    }
 }
 
 void index_seek(const struct index *x, const struct index_range *range, int64_t at,

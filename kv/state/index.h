@@ -3,7 +3,7 @@
  * revision, version and lease, and the revisions before it that were not compacted yet.
  *
  * It knows no values and no rows. A B+ tree with wide nodes: a slot of a node holds four bytes of
- * its key, so that a search reads a key only where those are equal. Per key it takes 44 bytes for
+ * its key, so that a search reads a key only where those are equal. Per key it takes 40 bytes for
  * the entry and about 18 in the tree, beside the key itself; older revisions take 16 bytes each.
  *
  * Everything borrowed from the index is valid until its next change, but the bytes of a key stay
@@ -90,7 +90,7 @@ void index_restore(struct index *x, struct bytes key, const struct index_state *
 
 /* Notes a number below 2^31 with the newest revision of a key; a sweep gives it back. `own_key` is
  * the index's copy, as in an item. */
-void index_weigh(struct bytes own_key, uint32_t weight);
+void index_weigh(struct index *x, struct bytes own_key, uint32_t weight);
 
 /* A walk over the keys of a range in key order. Valid until a key is added or swept. */
 struct index_cursor {

@@ -26,9 +26,10 @@ struct index_past_rev {
     uint32_t weight : 31;
 };
 
-/* What most keys do not have: a lease, and revisions older than the newest, oldest first. */
+/* What most keys do not have: a lease, a great weight, and older revisions, oldest first. */
 struct index_past {
     int64_t lease;
+    uint32_t weight; /* if the key says WEIGHT_GREAT */
     uint32_t count;
     uint32_t capacity;
     struct index_past_rev revs[];
@@ -37,16 +38,21 @@ struct index_past {
 /* A key and its newest revision. */
 struct index_key {
     int64_t main;
-    int64_t create;  /* 0: tombstone */
-    int64_t version; /* 0: tombstone */
+    int64_t create;        /* 0: tombstone */
+    uint64_t version : 48; /* 0: tombstone. A million puts a second take nine years to fill it */
+    uint64_t weight : 16;
     struct index_past *past;
     uint32_t sub;
-    uint32_t weight;
     uint32_t size;
     uint8_t key[];
 };
 
-enum { INDEX_KEY_HEAD = offsetof(struct index_key, key) }; /* sizeof would count padding */
+enum { WEIGHT_GREAT = UINT16_MAX };
+
+static inline uint32_t index_key_weight(const struct index_key *k)
+{
+    return k->weight == WEIGHT_GREAT ? k->past->weight : (uint32_t) k->weight;
+}
 
 /* A key that divides two children; the tree's own, it need not be in any leaf. */
 struct index_sep {

@@ -26,7 +26,7 @@ static void swept(const struct sweep *s, struct index_past_rev rev)
 static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
 {
     struct index_past *p = k->past;
-    if (drop == p->count && p->lease == 0) {
+    if (drop == p->count && p->lease == 0 && k->weight != WEIGHT_GREAT) {
         index_past_free(x, k);
         return;
     }
@@ -55,7 +55,7 @@ static bool key_compact(const struct sweep *s, struct index_key *k)
         swept(s, k->past->revs[i]);
     }
     if (k->main < s->at && k->version == 0) {
-        s->fn(s->ctx, (struct revision){k->main, k->sub}, k->weight, true);
+        s->fn(s->ctx, (struct revision){k->main, k->sub}, index_key_weight(k), true);
         return false;
     }
     if (drop > 0) {

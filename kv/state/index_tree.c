@@ -342,8 +342,8 @@ static void root_grow(struct index *x)
 static struct index_key *key_new(struct index *x, struct bytes key)
 {
     ASSERT(key.size <= UINT32_MAX);
-    struct index_key *k = slab_alloc(&x->slab, INDEX_KEY_HEAD + key.size);
-    memset(k, 0, INDEX_KEY_HEAD);
+    struct index_key *k = slab_alloc(&x->slab, sizeof *k + key.size);
+    memset(k, 0, sizeof *k);
     k->size = (uint32_t) key.size;
     if (key.size > 0) {
         memcpy(k->key, key.data, key.size);

@@ -21,7 +21,7 @@ static void add_event(struct run *run, const struct row_record *record)
     uint32_t size = (uint32_t) (ROW_RECORD_KEY_SIZE + row->size);
     m->rows_bytes += size;
     m->puts_bytes += record->tombstone ? 0 : size;
-    index_weigh(record->key, size);
+    index_weigh(m->index, record->key, size);
     /* The checksum covers revision, key, value and all numbers of the row. */
     state_mix(run->state, (uint64_t) run->next.main);
     state_mix(run->state, (uint64_t) run->next.sub << 32 ^ crc);

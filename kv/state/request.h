@@ -62,7 +62,7 @@ bool request_is_command(uint8_t tag);
  * Errors: ERR_VERSION (no part of this program knows the tag), ERR_MALFORMED, ERR_LIMIT (the
  * arena's, or nested too deep), ERR_KEY_EMPTY, ERR_SORT_OPTION, ERR_VALUE_PROVIDED,
  * ERR_LEASE_PROVIDED, ERR_TOO_MANY_OPS, ERR_DUPLICATE_KEY, ERR_LEASE_TTL, ERR_KEY_NOT_FOUND (an
- * operation of a transaction with nothing set).
+ * operation of a transaction with nothing set), ERR_NO_SPACE_QUOTA (TAG_REFUSED).
  */
 MUST_USE int request_decode(uint8_t tag, struct bytes in, uint32_t txn_ops_max, struct arena *a,
                             struct request *ret_request);

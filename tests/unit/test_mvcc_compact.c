@@ -55,11 +55,15 @@ TEST(test_compact_revision_rules)
 
 TEST(test_compact_leaves_the_size_that_a_restart_counts)
 {
-    put("large", "a value that is longer than all other rows together, and is replaced");
+    static const uint8_t large[70000]; /* the index keeps such a size elsewhere */
+    answer(API_PUT("large", bytes_of(large, sizeof large)));
     put("gone", "1");
     put("kept", "1");
     settle();
     restart(); /* so that some sizes come from the disk */
+    answer(API_PUT("large", bytes_of(large, sizeof large - 1)));
+    assert_ok(compact(put("kept", "2")));
+    settle();
     put("large", "1");
     del("gone", "");
     assert_ok(compact(put("kept", "22")));
