@@ -236,7 +236,8 @@ TEST(test_config_every_range_is_enforced)
         for (size_t n = 0; n < ARRAY_SIZE(numbers); n++) {
             char text[512];
             bool beyond = numbers[n] < k->min || numbers[n] > k->max;
-            (void) snprintf(text, sizeof text, MEMBERS "%s:\n  %s: %llu\n", k->section, k->key,
+            const char *section = strcmp(k->section, "cluster") == 0 ? "# goes on" : k->section;
+            (void) snprintf(text, sizeof text, MEMBERS "%s:\n  %s: %llu\n", section, k->key,
                             (unsigned long long) numbers[n]);
             int rc = parse(f, text);
             const char *error = (const char *) f->error.data;
