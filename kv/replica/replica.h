@@ -228,7 +228,8 @@ struct replica_scan_args {
 MUST_USE int replica_scan(struct replica *r, const struct replica_scan_args *args);
 
 /* Asks for the next rows of the snapshot of this call, until `bytes` have come. Only after the last
- * answer. More errors: ERR_VIEW_LOST (also: the caller took too long to ask). */
+ * answer. Errors: ERR_VIEW_LOST (also: the caller took too long to ask), ERR_TOO_MANY_REQUESTS
+ * (calls_max). */
 MUST_USE int replica_snapshot_read(struct replica *r, uint64_t call);
 
 /* No more rows are wanted. A call without a snapshot is legal. */

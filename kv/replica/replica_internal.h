@@ -20,7 +20,7 @@
  *     replica_install.c a snapshot comes: asked for, written, switched to
  *     replica_source.c  snapshots go to peers
  *     replica_view.c    hashes and snapshots for clients
- *     replica_defragment.c  the disk gets the space of deleted rows back
+ *     replica_defragment.c the disk gets the space of deleted rows back
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
  *     replica_stages.c  where the time of calls goes
  *     timer_wheel.c     deadlines of calls, retries of batches and rounds

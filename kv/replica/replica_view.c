@@ -96,13 +96,14 @@ int replica_snapshot_read(struct replica *r, uint64_t id)
     if (v == NULL) {
         return ERR_VIEW_LOST;
     }
-    int err = replica_call_admit(r, id, 0);
-    if (err == OK) {
-        ASSERT(!v->busy);
-        replica_call_open(r, id, UINT64_MAX)->kind = CALL_SNAPSHOT;
-        (void) job_push(r, v, SNAPSHOT_READ);
+    /* Not replica_call_admit: a moment of lag must not end a long download. */
+    if (map_size(&r->calls) >= r->options.calls_max) {
+        return ERR_TOO_MANY_REQUESTS;
     }
-    return err;
+    ASSERT(!v->busy);
+    replica_call_open(r, id, UINT64_MAX)->kind = CALL_SNAPSHOT;
+    (void) job_push(r, v, SNAPSHOT_READ);
+    return OK;
 }
 
 void replica_snapshot_close(struct replica *r, uint64_t id)
