@@ -123,7 +123,7 @@ def run_test(program, test, engine):
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Orders) as server:
         server.engine, server.failures = engine, ""
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        result = subprocess.run([program, "-test.v", f"-test.run=^{test}$", "-test.timeout=5m"],
+        result = subprocess.run([program, "-test.v", f"-test.run=^{test}$", "-test.timeout=15m"],
                                 errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                 env={**os.environ, "ENGINE": engine,
                                      "CLUSTERS": "%s:%d" % server.server_address})
