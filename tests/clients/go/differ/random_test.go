@@ -56,7 +56,7 @@ func TestRandomSequence(t *testing.T) {
 	_, etcd := startEtcd(t, 1)
 	s.etcd = etcd[0]
 	s.openWatches()
-	rare := []func(){s.largeValues, s.restart, s.largeRequests, s.expire}
+	rare := []func(){s.largeValues, s.restart, s.manyKeys, s.largeRequests, s.expire}
 	for i, action := range rare {
 		for s.operations < operations*(i+1)/len(rare) {
 			s.step()
@@ -272,6 +272,41 @@ func (s *sequence) largeValues() {
 	s.ask("KV/RangeStream", large)
 	s.ask("KV/DeleteRange", &pb.DeleteRangeRequest{Key: large.Key, RangeEnd: large.RangeEnd, PrevKv: true})
 	s.compact(&pb.CompactionRequest{Revision: s.revision + 1}) // its settle makes that revision
+}
+
+// manyKeys asks for ranges that Synod cannot count, sort or send in one turn.
+func (s *sequence) manyKeys() {
+	s.openWatches()
+	key := func() []byte { return fmt.Appendf(nil, "m%04d", s.IntN(6000)) }
+	all := &pb.DeleteRangeRequest{Key: []byte("m"), RangeEnd: []byte("n"), PrevKv: true}
+	s.watch(&pb.WatchCreateRequest{Key: all.Key, RangeEnd: all.RangeEnd, PrevKv: true})
+	s.ask("Lease/LeaseGrant", &pb.LeaseGrantRequest{ID: 80, TTL: 3600})
+	first := s.revision
+	for range 60 {
+		txn := &pb.TxnRequest{}
+		for _, i := range s.Perm(6000)[:opsMax] {
+			txn.Success = append(txn.Success, op(&pb.PutRequest{Key: fmt.Appendf(nil, "m%04d", i),
+				Value: fmt.Appendf(nil, "%150d", s.IntN(3000)), Lease: maybe[int64](s, 2, 80)}))
+		}
+		s.ask("KV/Txn", txn)
+		from := key()
+		s.ask("KV/DeleteRange", &pb.DeleteRangeRequest{Key: from[:4], RangeEnd: from})
+	}
+	get := func() *pb.RangeRequest {
+		r := s.get()
+		r.Key, r.RangeEnd = pick(s, all.Key, all.Key, key()), pick(s, all.RangeEnd, fromKey, key())
+		r.Limit, r.Revision = pick(s, 0, r.Limit, s.Int64N(5000)), maybe(s, 2, first+s.Int64N(s.revision-first))
+		return r
+	}
+	for range 15 {
+		s.ask("KV/Range", get())
+		s.ask("KV/RangeStream", get())
+		s.ask("KV/Txn", &pb.TxnRequest{Success: []*pb.RequestOp{op(get()), op(&pb.PutRequest{Key: key()}), op(get())}})
+	}
+	s.ask("Lease/LeaseTimeToLive", &pb.LeaseTimeToLiveRequest{ID: 80, Keys: true})
+	s.ask("Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: 80})
+	s.ask("KV/DeleteRange", all)
+	s.compact(&pb.CompactionRequest{Revision: s.revision + 1})
 }
 
 // largeRequests tries both limits of size, with requests that store nothing.
