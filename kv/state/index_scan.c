@@ -8,6 +8,7 @@
  * The recursion is as deep as the tree.
  */
 
+#include "base/mem.h"
 #include "kv/state/index_internal.h"
 
 /* Which ends of the range lie within a node. */
@@ -19,7 +20,17 @@ struct edges {
 static bool scan_leaf(const struct index_leaf *leaf, struct edges e, struct index_scan *s)
 {
     uint32_t end = e.high ? index_leaf_lower(leaf, s->range.end) : leaf->node.count;
-    for (uint32_t i = e.low ? index_leaf_lower(leaf, s->range.key) : 0; i < end; i++) {
+    uint32_t i = e.low ? index_leaf_lower(leaf, s->range.key) : 0;
+    if (i < end && leaf->node.changed < s->before.main && s->budget > 0) {
+        uint32_t counted = (uint32_t) u64_min(end - i, s->skip);
+        uint32_t live = 0;
+        for (uint32_t stop = i + counted; i < stop; i++) {
+            live += leaf->keys[i]->version > 0;
+        }
+        s->skip -= live;
+        s->budget -= u64_min(s->budget, counted);
+    }
+    for (; i < end; i++) {
         struct index_item skipped;
         if (s->budget == 0 || (s->skip == 0 && s->take == 0)) {
             s->range.key = index_key_bytes(leaf->keys[i]);
@@ -46,6 +57,13 @@ static bool scan_node(const struct index_node *n, struct edges e, struct index_s
     uint32_t last = e.high ? index_inner_child(inner, s->range.end) : n->count - 1U;
     bool quiet = n->changed < s->before.main;
     for (uint32_t i = first; i <= last; i++) {
+        if (quiet && i > first) { /* the rule below, in the loop that a count spends its time in */
+            uint64_t skip = s->skip;
+            for (; i < last && inner->live[i] <= skip; i++) {
+                skip -= inner->live[i];
+            }
+            s->skip = skip;
+        }
         struct edges child = {e.low && i == first, e.high && i == last};
         if (!child.low && !child.high && inner->live[i] <= s->skip &&
             (quiet || inner->children[i]->changed < s->before.main)) {

@@ -298,7 +298,7 @@ struct revision span_record(const struct span *span)
 
 /* ---- COUNT, SELECT, SORT ---- */
 
-/* An array that costs no memory until it is written. */
+/* Its size does not count: it costs no memory until it is written, and little beside its items. */
 static void *list_new(struct result *res, size_t size)
 {
     res->held -= size;
@@ -387,7 +387,7 @@ static void span_begin(struct result *res, struct span *span)
 
 /* ---- FILL ---- */
 
-/* Puts the records that are filled, and one more unless `kv` is NULL, into the response. */
+/* Adds a record to the response; NULL: only count and `more`. */
 static void span_answer(struct result *res, struct span *span, Api__KeyValue *kv)
 {
     const ProtobufCMessageDescriptor *type = span->response->descriptor;

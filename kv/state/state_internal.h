@@ -123,7 +123,7 @@ struct result {
     int64_t items; /* made so far */
     uint64_t filled;
     size_t filled_size;
-    size_t held; /* to be added to what the arena has handed out, modulo its range */
+    size_t held; /* bytes of rows, less those of the arena that list_new gave; may wrap */
 };
 
 struct result *result_new(void);

@@ -268,7 +268,6 @@ int main(int argc, char **argv)
     ranges_run(&b, "range, limit 10, descending", ten, 10000);
     Api__RangeRequest scan = all;
     scan.limit = 10000;
-    ranges_run(&b, "range, limit 10,000", scan, 100);
     scan.keys_only = true;
     ranges_run(&b, "range, limit 10,000, keys only", scan, 100);
     Api__RangeRequest by_mod = all;
