@@ -88,7 +88,8 @@
       "largest write; the answer to a larger one is \"request is too large\"")                     \
     N(limits, receive_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, 2 * CONFIG_MIB,                     \
       "largest message taken from a client at all")                                                \
-    N(limits, response_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, 64 * CONFIG_MIB, "largest answer") \
+    N(limits, response_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, 128 * CONFIG_MIB,                  \
+      "largest answer")                                                                            \
     N(limits, clients_bytes_max, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,     \
       "half-sent requests and unread answers of all clients; above it the greediest is closed")    \
     N(limits, headers_bytes_max, CONFIG_SIZE, 1024, CONFIG_MIB, 16 * CONFIG_KIB,                   \

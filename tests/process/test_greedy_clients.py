@@ -13,6 +13,7 @@ from synod_cluster import PATIENCE, Cluster, run_cases
 
 MIB = 1024 * 1024
 BUDGET = 96 * MIB
+LIMITS = {"clients_bytes_max": BUDGET, "response_bytes_max": 64 * MIB}
 # Beside the budget: one answer in the making, and what malloc keeps; the sanitizer keeps much more.
 SLACK = (512 if os.environ.get("BUILD") == "asan" else 48) * MIB
 RANGE = "/etcdserverpb.KV/Range"
@@ -53,7 +54,7 @@ class Bystander(threading.Thread):
 
 
 def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
-    with Cluster(nodes=1, sections={"limits": {"clients_bytes_max": BUDGET}}) as c:
+    with Cluster(nodes=1, sections={"limits": LIMITS}) as c:
         c.start()
         for i in range(40):
             c.put(f"big/{i:02}", b"x" * (128 * 1024))
@@ -85,7 +86,7 @@ def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
 
 
 def test_a_client_that_asks_for_more_than_the_budget_gets_it_as_it_reads():
-    with Cluster(nodes=1, sections={"limits": {"clients_bytes_max": BUDGET},
+    with Cluster(nodes=1, sections={"limits": LIMITS,
                                     "timing": {"request_timeout_ms": 4000}}) as c:
         c.start()
         for i in range(8):
@@ -108,7 +109,7 @@ def test_a_client_that_asks_for_more_than_the_budget_gets_it_as_it_reads():
 
 
 def test_half_sent_requests_cost_bounded_memory():
-    with Cluster(nodes=1, sections={"limits": {"clients_bytes_max": BUDGET}}) as c:
+    with Cluster(nodes=1, sections={"limits": LIMITS}) as c:
         c.start()
         before = memory(c[1])[0]
         with Caller(c[1].client_port) as s:

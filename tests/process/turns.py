@@ -11,6 +11,7 @@ import struct
 import subprocess
 import sys
 import time
+import urllib.request
 
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, OPEN_WINDOWS, WINDOW_UPDATE, Caller,
                       frame, headers, message)
@@ -132,7 +133,12 @@ class Measured:
     def measure(self, path, request):
         """The bytes of the answer, the longest turn and all turns, until the answer is freed."""
         self.rest()
-        return (self.calls(path, [request])[0], *self.rest())
+        if path.startswith("/v3/"):
+            with urllib.request.urlopen(f"http://{self.node.endpoint}{path}", request) as answer:
+                size = len(answer.read())
+        else:
+            size = self.calls(path, [request])[0]
+        return size, *self.rest()
 
 
 def every(**more):
@@ -143,6 +149,7 @@ def reads(old):
     """Name: path, request."""
     return {
         "range": (KV + "Range", every()),
+        "range as JSON": ("/v3/kv/range", b'{"key": "ay8=", "range_end": "azA="}'),
         "keys only": (KV + "Range", every(f8=1)),
         "count at an old revision": (KV + "Range", every(f4=old // 2, f9=1)),
         "page of 500 at an old revision": (KV + "Range", every(f3=500, f4=old)),
