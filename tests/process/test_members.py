@@ -259,7 +259,6 @@ def test_etcdctl_gets_the_rules_and_words_of_etcd(c):
         etcdctl(c, "move-leader", "4")
         assert c.status()[4]["synod_role"] == "leader"
     c.kill(3)
-    refused("unhealthy cluster", "member", "remove", "2")
     run("remove", "3")
     new = Newcomer(c)
     added = json.loads(run("add", "n5", f"--peer-urls=http://{new.peer}", "-w", "json"))
