@@ -14,7 +14,7 @@
 #include "proto/rpc.pb-c.h"
 
 enum {
-    PAGE_KEYS_FIRST = 100,
+    PAGE_KEYS_FIRST = 16,
     PAGE_KEYS_MAX = 10000,
     PAGE_BYTES = 2 * 1024 * 1024, /* aimed at; the sizes of the next values are not known */
 };
@@ -104,7 +104,7 @@ static void turn_page(struct pages *p, const Api__RangeResponse *page, size_t by
         p->range.key = PB_DATA(blob_bytes(p->bound));
     }
     p->range.revision = p->range.revision > 0 ? p->range.revision : page->header->revision;
-    p->keys = u64_min(u64_min(4 * p->keys, PAGE_KEYS_MAX), page->n_kvs * PAGE_BYTES / bytes + 1);
+    p->keys = u64_min(u64_min(8 * p->keys, PAGE_KEYS_MAX), page->n_kvs * PAGE_BYTES / bytes + 1);
     p->printed += (int64_t) page->n_kvs;
 }
 

@@ -63,7 +63,7 @@ def get_with_a_pause(c, meanwhile):
 def test_get_keeps_its_revision_at_another_node_or_says_that_it_is_gone():
     with Cluster(nodes=3) as c:
         c.start()
-        fill(c, 300, "v" * 2000)
+        fill(c, 300, "v" * 8000)
 
         def change_and_kill():
             assert c.cli("del", "k00200", "k00250").returncode == OK
@@ -77,8 +77,8 @@ def test_get_keeps_its_revision_at_another_node_or_says_that_it_is_gone():
             assert c.cli("compact", "6").returncode == OK
 
         code, keys, err = get_with_a_pause(c, compact)
-        assert code == REFUSED and len(keys) == 100, (code, err)
-        assert b"after 100 of 250 keys: a compaction has removed revision 5" in err, err
+        assert code == REFUSED and len(keys) == 16, (code, err)
+        assert b"after 16 of 250 keys: a compaction has removed revision 5" in err, err
 
 
 run_cases(globals())
