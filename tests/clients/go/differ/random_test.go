@@ -326,8 +326,8 @@ func (s *sequence) largeRequests() {
 // ---- What a sequence must reach
 
 func (s *sequence) see(message proto.Message) {
-	if s.operations > 10000 {
-		return // this is slow, and by now it has seen everything
+	if _, rare := message.(*pb.WatchResponse); s.operations > 10000 && !rare {
+		return // this is slow, and by now it has seen all others
 	}
 	walk(message.ProtoReflect(), func(m protoreflect.Message) {
 		s.seen[m.Descriptor()] = true
