@@ -420,6 +420,7 @@ void http1_answer_end(struct http1 *h)
 {
     put(h, bytes_str(h->old ? "" : "0\r\n\r\n"));
     h->answering = false;
+    h->closed = h->old && h->body == BODY_NONE; /* that is the only sign of the end */
 }
 
 void http1_break(struct http1 *h)

@@ -183,6 +183,19 @@ TEST(test_http1_bodies_come_and_go_in_any_pieces)
     }
 }
 
+/* No output tells the pump to ask again, and the client waits for the close. */
+TEST(test_http1_pieces_for_an_old_client_end_with_the_connection)
+{
+    struct fixture *f = *state;
+    struct http1_request r;
+    assert_int_equal(http1_feed(&f->http, bytes_str("POST /a HTTP/1.0\r\n\r\n")), OK);
+    assert_int_equal(http1_next(&f->http, &r), OK);
+    http1_answer_begin(&f->http, "t");
+    http1_sent(&f->http);
+    http1_answer_end(&f->http);
+    assert_true(http1_finished(&f->http));
+}
+
 TEST(test_http1_a_broken_body_ends_the_connection)
 {
     static const char *const bad[] = {
