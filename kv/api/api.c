@@ -306,7 +306,7 @@ static bool read_session(struct api_call *call, const struct grpc_begin *begin)
 void api_set_deadline(struct api_call *call, uint64_t timeout_us)
 {
     call->deadline_us =
-        call->api->now_us + u64_min(timeout_us, call->api->options.request_timeout_us);
+        call->api->clock_us + u64_min(timeout_us, call->api->options.request_timeout_us);
 }
 
 /* Of etcd's calls (its packages end in "pb") a learner takes only Status, Snapshot and

@@ -71,8 +71,8 @@ void api_free(struct api *a); /* after all connections are gone */
 /* Time of this turn. */
 void api_tick(struct api *a, uint64_t now_us);
 
-/* Time within a turn, by which the durations of calls are measured; deadlines do not follow it.
- * Before input from a client, and after each replica_take. */
+/* Time between two ticks, from which the durations and deadlines of calls count. Before input from
+ * a client, before output that a write has held up, and after each replica_take. */
 void api_clock(struct api *a, uint64_t now_us);
 
 /* Lets the streams go on. After each replica_take, behind its replies. */

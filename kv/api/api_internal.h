@@ -112,7 +112,7 @@ struct api {
     struct api_options options;
     struct replica *replica;
     uint64_t now_us;
-    uint64_t clock_us;   /* for durations only; never before now_us */
+    uint64_t clock_us;   /* of api_clock; never before now_us */
     uint64_t cluster_id; /* this and the next three: as of the last api_status */
     uint64_t epoch;      /* term or ballot */
     uint32_t self;

@@ -88,6 +88,7 @@ static void on_written(uv_write_t *request, int status)
     }
     api_connection_sent(&c->api, c->writing);
     c->writing = 0;
+    api_clock(c->clients->server->api, server_now_us());
     client_flush(c);
 }
 

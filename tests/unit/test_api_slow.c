@@ -119,6 +119,16 @@ TEST(test_api_slow_write_that_times_out_says_where)
 }
 
 /* The later ones join the batch of the first, and have waited less. */
+TEST(test_api_timeout_counts_from_the_request_and_not_from_the_last_turn)
+{
+    front.timeout_us = 30 * MS;
+    struct front_call *call = come(40, CLIENT_PUT, API_PUT("a", "1"));
+    front_pass(29 * MS);
+    assert_int_equal(call->status, FRONT_OPEN);
+    front_pass(5 * MS);
+    assert_int_not_equal(call->status, FRONT_OPEN);
+}
+
 TEST(test_api_slow_time_without_a_leader_is_the_quorums)
 {
     node_lead(0);
