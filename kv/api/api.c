@@ -253,15 +253,20 @@ static struct api_tally *find_method(const struct api *a, struct bytes path)
     return NULL;
 }
 
-static const char *what_lacks(struct bytes path)
+static void refuse_path(struct api_connection *c, const struct grpc_begin *begin)
 {
+    const struct bytes path = begin->path;
+    char unknown[256];
+    const char *text = unknown;
     if (bytes_has_prefix(path, bytes_str("/etcdserverpb.Auth/"))) {
-        return "synod: users and roles are not implemented: every client may do everything";
+        text = "synod: users and roles are not implemented: every client may do everything";
+    } else if (bytes_equal(path, bytes_str("/etcdserverpb.Maintenance/Downgrade"))) {
+        text = "synod: downgrades are not implemented: Synod has no cluster version to lower";
+    } else {
+        (void) snprintf(unknown, sizeof unknown, "unknown service or method %.*s", (int) path.size,
+                        (const char *) path.data); /* a longer one is cut */
     }
-    if (bytes_equal(path, bytes_str("/etcdserverpb.Maintenance/Downgrade"))) {
-        return "synod: downgrades are not implemented: Synod has no cluster version to lower";
-    }
-    return "unknown service or method";
+    api_wire_finish(c, begin->call, GRPC_UNIMPLEMENTED, text);
 }
 
 /* The first value of that name, or else `absent`. */
@@ -343,13 +348,12 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     struct api_connection *c = ctx;
     struct api *a = c->api;
     struct api_tally *tally = find_method(a, begin->path);
-    struct api_call *call;
     (void) g;
     if (tally == NULL) {
-        api_wire_finish(c, begin->call, GRPC_UNIMPLEMENTED, what_lacks(begin->path));
+        refuse_path(c, begin);
         return;
     }
-    call = call_new(a);
+    struct api_call *call = call_new(a);
     if (map_put(&a->calls, call->id, call) != OK) {
         free(call);
         api_wire_finish(c, begin->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");

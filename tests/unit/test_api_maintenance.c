@@ -111,6 +111,14 @@ static void write_history(void)
 }
 
 /* The numbers are those of etcd 3.7.4. */
+TEST(test_api_unknown_path_is_named)
+{
+    struct front_call *call = front_open("/a.B/C");
+    front_settle();
+    assert_int_equal(call->status, GRPC_UNIMPLEMENTED);
+    assert_string_equal(call->text, "unknown service or method /a.B/C");
+}
+
 TEST(test_api_hash_is_that_of_etcd_until_a_compaction)
 {
     assert_int_equal(hash(0), 1084519789);
