@@ -20,7 +20,10 @@ enum {
     API_CALLS_MAX = 1 << 20,      /* the replica's calls_max is the real limit */
     API_LARGE_BYTES = 512 * 1024, /* of a result: beyond, it is encoded in pieces */
     API_ARENA_CHUNK = 64 * 1024,
-    API_ARENA_MAX = 64 * 1024 * 1024, /* a hostile request expands at most to this */
+    /* What a request may gain by decoding, and more for each operation that the limits allow. The
+     * time to decode follows it. */
+    API_DECODED_BYTES = 8 * 1024 * 1024,
+    API_OPERATION_BYTES = 1024,
 };
 
 static const struct api_method *const services[] = {
@@ -57,7 +60,9 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->woken);
     list_init(&a->renewing);
     timer_wheel_init(&a->timeouts);
-    arena_init(&a->arena, API_ARENA_CHUNK, API_ARENA_MAX);
+    arena_init(&a->arena, API_ARENA_CHUNK,
+               (size_t) options->grpc.message_max + API_DECODED_BYTES +
+                   (size_t) options->txn_ops_max * API_OPERATION_BYTES);
     buf_init(&a->out, SIZE_MAX / 2);
     return a;
 }

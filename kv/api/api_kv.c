@@ -43,6 +43,9 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
     int err = request_decode(args.tag, in, a->options.txn_ops_max, &a->arena, &request);
 
     (void) none;
+    if (err == ERR_LIMIT) { /* too many fields, or too deep: another try would not help */
+        return args.tag == TAG_TXN ? ERR_TOO_MANY_OPS : ERR_REQUEST_TOO_LARGE;
+    }
     if (err != OK) {
         return err;
     }

@@ -123,6 +123,17 @@ def test_errors_have_the_fields_of_all_versions():
         assert call(n, "kv/range", key="YQ==") == {}
 
 
+def test_a_transaction_that_is_too_much_to_decode_has_too_many_operations():
+    def nested(*counts):
+        op = {"request_txn": nested(*counts[1:])} if counts[1:] else {"request_range": {"key": "YQ=="}}
+        return {"success": [op] * counts[0]}
+    with one_node() as n:
+        for txn in (nested(*[1] * 16), nested(25, 30, 40)):
+            assert post(n, "kv/txn", txn)[0] == 200
+        for txn in (nested(*[1] * 20), nested(42, 42, 42), {"compare": [{}] * 700000}):
+            assert post(n, "kv/txn", txn) == (400, error(3, "etcdserver: too many operations in txn request"))
+
+
 def test_streams_answer_while_their_body_is_open():
     with one_node() as n:
         with send(n, request("watch", None) + chunk({"create_request": {"key": "YQ=="}})) as s:
