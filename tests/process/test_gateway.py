@@ -141,7 +141,8 @@ def test_streams_answer_while_their_body_is_open():
             assert result(r)["created"]
             call(n, "kv/put", key="YQ==")
             assert result(r)["events"][0]["kv"]["mod_revision"] == "2"
-            s.sendall(chunk({"create_request": {"key": "YQ==", "start_revision": 2, "watch_id": 5}}))
+            # Behind requests that have no answer, and are too many for one turn.
+            s.sendall(chunk({}) * 1000 + chunk({"create_request": {"key": "YQ==", "start_revision": 2, "watch_id": 5}}))
             assert result(r)["created"] and result(r)["events"]
             s.sendall(chunk({"cancel_request": {"watch_id": "x"}}))
             assert json.loads(r.read())["error"]["code"] == 3
