@@ -151,7 +151,8 @@ struct stages replica_cancel(struct replica *r, uint64_t id)
 
 void replica_call_expire(struct replica *r, struct call *call)
 {
-    bool leaderless = engine_has_leader(r->engine) && r->leader == 0;
+    /* To a client, Basic Paxos without a quorum is a cluster without a leader. */
+    bool leaderless = engine_has_leader(r->engine) ? r->leader == 0 : !replica_connected(r);
     int err = ERR_TIMEOUT;
     if (call->batch != NULL && call->batch->state != BATCH_SENT) {
         /* It never left this node and now never will (K3). */

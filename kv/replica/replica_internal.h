@@ -591,6 +591,8 @@ void replica_lease_done(struct replica *r, struct call *call, int err); /* an ow
 void replica_leases_tick(struct replica *r);
 uint64_t replica_leases_deadline(const struct replica *r);
 void replica_leases_run(struct replica *r);
+/* Whether a command of this node would be chosen now, as far as it can tell. */
+bool replica_connected(const struct replica *r);
 /* For commands that any node may propose, and one should. */
 bool replica_may_propose(const struct replica *r);      /* it votes, stays, and would be heard */
 uint64_t replica_deference_us(const struct replica *r); /* how long it leaves one to others */

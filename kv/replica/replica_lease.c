@@ -92,8 +92,7 @@ static bool heard(const struct replica *r, const struct peer *peer)
     return peer->id == r->self || (peer->heard_us != 0 && !replica_silent(r, peer));
 }
 
-/* Whether a command of this node would be chosen now, as far as it can tell. */
-static bool connected(const struct replica *r)
+bool replica_connected(const struct replica *r)
 {
     if (r->leader != r->self) {
         const struct peer *leader = replica_peer(r, r->leader);
@@ -108,7 +107,7 @@ static bool connected(const struct replica *r)
 
 bool replica_may_propose(const struct replica *r)
 {
-    return !r->stopping && r->role != ROLE_OBSERVER && connected(r);
+    return !r->stopping && r->role != ROLE_OBSERVER && replica_connected(r);
 }
 
 /* To the leader, then to voters with lower ids. */
@@ -141,7 +140,8 @@ static void grace_tick(struct replica *r)
 {
     struct lessor *l = &r->lessor;
     uint64_t passed_us = r->now_us - l->tick_us;
-    bool outage = !connected(r) || r->leader != l->leader || passed_us > replica_patience_us(r);
+    bool outage =
+        !replica_connected(r) || r->leader != l->leader || passed_us > replica_patience_us(r);
     l->tick_us = r->now_us;
     l->leader = r->leader;
     if (!outage) {

@@ -535,6 +535,25 @@ TEST(test_replica_full_window_until_deadline_is_too_many_requests)
     assert_int_equal(node.engine.proposed_count, 0);
 }
 
+TEST(test_replica_leaderless_engine_without_a_quorum_says_no_leader)
+{
+    node_make(&scripted_leaderless_ops, 3);
+    node.options.gossip_us = 200 * MS;
+    node_start();
+    node_lead(0);
+    node.engine.full = true;
+    assert_ok(node_put_until(1, "a", node.now_us + 10 * MS));
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX));
+    node_turn();
+    node_pass(20 * MS);
+    assert_string_equal(node_answer(1), "ERR_TOO_MANY_REQUESTS");
+    assert_ok(node_put_until(2, "a", node.now_us + 5000 * MS));
+    for (uint32_t i = 0; i < 51; i++) {
+        node_pass(100 * MS);
+    }
+    assert_string_equal(node_answer(2), "ERR_NO_LEADER");
+}
+
 TEST(test_replica_deadline_covers_calls_and_gossip)
 {
     node_start_leading();
