@@ -212,7 +212,7 @@ static void on_turn(void *ctx, const struct client_result *result)
     struct lock *l = ctx;
     if (cli_is_final(result)) {
         l->code = cli_fail_result(l->cli, result);
-    } else if (result->outcome == CLIENT_OK && result->attempts == 1) {
+    } else if (result->outcome == CLIENT_OK) {
         l->key = arena_copy(&l->cli->arena, key_of(l, result));
     } else {
         cli_note("synod %s: lost the place in the queue (%s); queueing again",
@@ -236,6 +236,7 @@ static void queue_at(struct lock *l, int32_t endpoint)
         .message = pb_blob(l->value == NULL ? &lock.base : &campaign.base),
         .timeout_ms = CLI_FOREVER_MS,
         .endpoint = endpoint,
+        .once = true,
         .on_done = on_turn,
         .ctx = l,
     };

@@ -112,6 +112,7 @@ struct client_request {
     uint64_t timeout_ms;  /* for all attempts together; above 0. A write that was sent may end up to
                              100 ms later, as the server's last word says what became of it */
     int32_t endpoint;     /* CLIENT_ANY, or only this one */
+    bool once;            /* as without `retry` */
     bool needs_leader;    /* `hasleader`: a node without a leader refuses or ends the call */
     bool half_close;      /* of a stream: `message` is the only one to send */
     /* Each answer of a stream, in order, from the loop, before on_done. NULL: not a stream. */

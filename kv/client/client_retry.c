@@ -41,7 +41,7 @@ static void attempt_failed(struct client_op *op, bool refused)
         client_op_finish(op, CLIENT_TIMED_OUT, op->maybe);
         return;
     }
-    bool again = c->options.retry || (refused && op->request.endpoint < 0);
+    bool again = (c->options.retry && !op->request.once) || (refused && op->request.endpoint < 0);
     if (!again || op->probe || (op->maybe && e->kind == SERVER_ETCD)) {
         client_op_finish(op, CLIENT_REFUSED, op->maybe);
         return;

@@ -181,6 +181,25 @@ def test_lock_runs_one_command_at_a_time_and_passes_its_status():
         assert "leases" not in answer(c, "lease", "list")
 
 
+def test_waiter_queues_again_when_its_node_dies_and_not_when_its_turn_comes():
+    with cluster() as c:
+        lease = run(c, "lease", "grant", "600").stdout.split()[1].decode()
+        said(run(c, "put", "e/first", "a", "--lease", lease), OK)
+        waiter = Job(c, "elect", "e", "b", "--ttl", "60")
+        wait_queue(c, "e/", 2)
+
+        def last():
+            return answer(c, "get", "--prefix", "e/", "--sort-by", "create")["kvs"][-1]["lease"]
+
+        old = last()
+        c.kill(1)
+        c.start()
+        wait_for(lambda: last() not in (old, int(lease, 16)), "a new place")
+        new = last()
+        said(run(c, "lease", "revoke", lease), OK)
+        assert waiter.lines(2) == [f"e/{new:x}", "b"]
+
+
 def test_lock_is_released_on_signals():
     with cluster() as c:
         holder = Job(c, "lock", "l", "--ttl", "1h", "-w", "json")
