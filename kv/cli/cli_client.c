@@ -12,6 +12,8 @@
 
 enum { LIST_MAX = 256 };
 
+#define SEE_STATUS "'synod status' shows whether a majority runs"
+
 int cli_connect(struct cli *cli)
 {
     struct client_options options;
@@ -153,9 +155,9 @@ int cli_call(struct cli *cli, const char *path, bool write, const struct Protobu
         .write = write,
         .request = request,
         .answer = answer,
-        .if_timed_out = write ? "nothing was done" : NULL,
+        .if_timed_out = write ? "nothing was done; " SEE_STATUS : SEE_STATUS,
         .if_unknown = "the cluster may have applied it, or may still do so, even if 'synod get' "
-                      "does not show it yet",
+                      "does not show it yet; " SEE_STATUS,
     };
     struct ProtobufCMessage *message = NULL;
     int code = cli_ask(cli, &question, &message);
@@ -202,6 +204,7 @@ bool cli_is_final(const struct client_result *result)
 
 int cli_fail_result(struct cli *cli, const struct client_result *result)
 {
-    return fail(cli, result,
-                &(struct cli_question){.if_unknown = "you can safely repeat this command"});
+    const struct cli_question question = {.if_timed_out = SEE_STATUS,
+                                          .if_unknown = "you can safely repeat this command"};
+    return fail(cli, result, &question);
 }

@@ -237,9 +237,12 @@ static void connect_failed(struct client_op *op, const char *reason)
     list_remove(&op->node);
     op->unreachable |= client_bit(op->endpoint);
     op->tried |= client_bit(op->endpoint);
-    op->result.endpoint = op->endpoint;
-    op->result.status = GRPC_UNAVAILABLE;
-    client_op_text(op, bytes_str(reason));
+    /* A node that runs and does not serve says more about the cluster than one that is down. */
+    if (op->result.attempts == 0 || op->result.endpoint == op->endpoint) {
+        op->result.endpoint = op->endpoint;
+        op->result.status = GRPC_UNAVAILABLE;
+        client_op_text(op, bytes_str(reason));
+    }
     if (op->probe || (op->result.attempts == 0 && (op->unreachable & wanted) == wanted)) {
         client_op_finish(op, CLIENT_UNREACHABLE, false);
         return;

@@ -197,6 +197,13 @@ def test_a_read_without_an_answer_times_out():
         assert b"unknown" not in r.stderr
 
 
+def test_a_time_out_names_the_node_that_runs_and_not_one_that_is_down():
+    with Hanging() as endpoint:
+        r = synod("get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
+        expect(r, TIMED_OUT, "", f"no answer ({endpoint}); 'synod status'")
+        assert b"refused" not in r.stderr, r
+
+
 def test_a_read_goes_on_to_the_next_endpoint():
     expect(run("put", "next", "1"), OK)
     closed = f"127.0.0.1:{free_ports(1)[0]}"
