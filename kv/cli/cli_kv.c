@@ -241,11 +241,11 @@ const struct cli_command cli_del = {
 enum { COMPACT_PHYSICAL };
 
 static const struct cli_flag compact_flags[] = {
-    [COMPACT_PHYSICAL] = {"physical", 0, FLAG_SWITCH, NULL, "wait until the disk space is free",
+    [COMPACT_PHYSICAL] = {"physical", 0, FLAG_SWITCH, NULL, "wait until the old rows are deleted",
                           NULL},
 };
 
-static int read_revision(struct cli *cli, int64_t *ret_revision)
+static int read_header(struct cli *cli, struct Api__ResponseHeader **ret_header)
 {
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
     struct ProtobufCMessage *answer = NULL;
@@ -256,8 +256,7 @@ static int read_revision(struct cli *cli, int64_t *ret_revision)
                                           .answer = &api__range_response__descriptor};
     int code = cli_ask(cli, &question, &answer);
     if (code == CLI_OK) {
-        const struct Api__ResponseHeader *header = ((struct Api__RangeResponse *) answer)->header;
-        *ret_revision = header == NULL ? 0 : header->revision;
+        *ret_header = ((struct Api__RangeResponse *) answer)->header;
     }
     return code;
 }
@@ -265,23 +264,37 @@ static int read_revision(struct cli *cli, int64_t *ret_revision)
 static int run_compact(struct cli *cli, const struct cli_args *args)
 {
     struct Api__CompactionRequest compact = API__COMPACTION_REQUEST__INIT;
-    struct ProtobufCMessage *answer = NULL;
+    struct Api__CompactionResponse before = API__COMPACTION_RESPONSE__INIT;
+    const struct client_request call = {.path = CLIENT_COMPACT,
+                                        .write = true,
+                                        .timeout_ms = cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
     bool now = strcmp(args->words[0], "now") == 0;
     if (!now && cli_parse_number(args->words[0], &compact.revision) != OK) {
         return cli_fail(cli, CLI_USAGE, "'%.60s' is not a revision: give a number, or 'now'",
                         args->words[0]);
     }
-    int code = now ? read_revision(cli, &compact.revision) : CLI_OK;
+    int code = now ? read_header(cli, &before.header) : cli_connect(cli);
     if (code != CLI_OK) {
         return code;
     }
+    compact.revision = before.header != NULL ? before.header->revision : compact.revision;
     compact.physical = args->values[COMPACT_PHYSICAL].set;
-    code = cli_call(cli, CLIENT_COMPACT, true, &compact.base, &api__compaction_response__descriptor,
-                    &answer);
-    if (answer != NULL) {
+    struct client_result result = cli_try(cli, call, &compact.base);
+    const struct Api__CompactionResponse *answer =
+        cli_decode(cli, &result, &api__compaction_response__descriptor);
+    if (now && strstr(result.text, "required revision has been compacted") != NULL) {
+        answer = &before; /* no history is left, which is all that 'now' asks for */
+    }
+    if (answer == NULL) {
+        return cli_fail_result(cli, &result);
+    }
+    if (cli->json) {
+        cli_print_json(cli, &answer->base);
+    } else {
         cli_print(cli, "compacted revision %lld\n", (long long) compact.revision);
     }
-    return code;
+    return CLI_OK;
 }
 
 const struct cli_command cli_compact = {
@@ -289,7 +302,8 @@ const struct cli_command cli_compact = {
     .name = "compact",
     .arguments = "REV|now",
     .summary = "delete the history before a revision",
-    .description = "Reads at older revisions fail afterwards. Current values stay.\n",
+    .description = "Reads and watches at older revisions fail afterwards. Current values stay.\n"
+                   "The quota has room again at once; the files shrink at 'synod defrag'.\n",
     .examples = "  synod compact now\n"
                 "  synod compact 1000 --physical --timeout 1m\n",
     .flags = compact_flags,

@@ -107,6 +107,7 @@ def test_get_of_an_old_revision_and_compaction():
     expect(run("get", "old", "--rev", revision), OK, "old\n1\n")
     expect(run("compact", revision + 1), OK, f"compacted revision {revision + 1}\n")
     expect(run("compact", revision + 1), REFUSED, "", "has been compacted")
+    expect(run("compact", "now"), OK, f"compacted revision {revision + 1}\n")
     expect(run("get", "old", "--rev", revision), REFUSED, "", "has been compacted")
     expect(run("get", "old", "--rev", "999999"), REFUSED, "", "future revision")
 
