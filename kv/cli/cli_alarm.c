@@ -62,9 +62,10 @@ static bool any(const Api__AlarmResponse *list, const char *cause)
 
 static int run_list(struct cli *cli, const struct cli_args *args)
 {
-    const Api__AlarmRequest get = API__ALARM_REQUEST__INIT;
+    Api__AlarmRequest get = API__ALARM_REQUEST__INIT;
     Api__AlarmResponse *list = NULL;
     (void) args;
+    get.synod_causes = true;
     int code = ask(cli, &get, &list);
     if (code != CLI_OK) {
         return code;
@@ -74,9 +75,8 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         return CLI_OK;
     }
     if (any(list, "quota")) {
-        cli_print(
-            cli,
-            "quota: keys and history have reached limits.quota_bytes; raise it, or make room\n");
+        cli_print(cli, "quota: keys and history must fall below 90 %% of limits.quota_bytes; "
+                       "raise it, or make room\n");
     }
     if (any(list, "disk")) {
         cli_print(cli,
@@ -113,6 +113,7 @@ static int run_disarm(struct cli *cli, const struct cli_args *args)
     Api__AlarmResponse *list = NULL;
     Api__AlarmResponse *disarmed = NULL;
     (void) args;
+    request.synod_causes = true;
     int code = ask(cli, &request, &list);
     request.action = API__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
     for (size_t i = 0; code == CLI_OK && i < list->n_alarms; i++) {

@@ -37,14 +37,14 @@ void server_alarm_note(struct server *s, const struct replica_status *status)
     const struct space_status *space = &status->space;
     if (warning_due(&s->alarm.quota_warned, space->quota_percent)) {
         DIAG_WARN("keys and history take %" PRIu64 " %% of limits.quota_bytes; at 100 %% the "
-                  "cluster refuses puts; drop old revisions with 'synod compact', or raise the "
-                  "quota",
+                  "cluster refuses puts; drop old revisions with 'synod compact REV', or raise "
+                  "the quota",
                   space->quota_percent);
     }
     if (warning_due(&s->alarm.disk_warned, space->disk_percent)) {
         DIAG_WARN("the disk of %s is filling up: %" PRIu64 " MB are free, and below %" PRIu64
                   " MB the cluster refuses puts; free space there, or drop old revisions with "
-                  "'synod compact'",
+                  "'synod compact REV'",
                   s->options->data_dir, space->disk_free / MB, space->disk_reserve / MB);
     }
     for (uint32_t i = s->alarm.count; i < status->alarms_count; i++) { /* new ones stand last */

@@ -158,9 +158,9 @@ static int plan_alarm(struct state *s, const ProtobufCMessage *message, bool in_
     return full && activates(r) ? ERR_LIMIT : OK;
 }
 
-/* Answers with those of the alarms that have this type; ALARM_NONE: with all. */
-static ProtobufCMessage *respond(struct run *run, int32_t type, const struct alarm *alarms,
-                                 uint32_t count)
+/* Answers with those of the alarms that `get` asks for; NULL: with all. */
+static ProtobufCMessage *respond(struct run *run, const Api__AlarmRequest *get,
+                                 const struct alarm *alarms, uint32_t count)
 {
     static const char *const causes[] = {
         "",
@@ -176,6 +176,8 @@ static ProtobufCMessage *respond(struct run *run, int32_t type, const struct ala
     if (response == NULL) {
         return NULL;
     }
+    int32_t type = get == NULL ? ALARM_NONE : alarm_of(get).type;
+    bool with_causes = get != NULL && get->synod_causes;
     response->alarms = arena_alloc(&run->res->arena, count * sizeof *response->alarms);
     for (uint32_t i = 0; i < count; i++) {
         if (type == ALARM_NONE || alarms[i].type == type) {
@@ -183,7 +185,7 @@ static ProtobufCMessage *respond(struct run *run, int32_t type, const struct ala
             api__alarm_member__init(m);
             m->memberid = alarms[i].member;
             m->alarm = (Api__AlarmType) alarms[i].type;
-            m->synod_causes = PB_TEXT(causes[alarms[i].causes]);
+            m->synod_causes = PB_TEXT(causes[with_causes ? alarms[i].causes : 0]);
             response->alarms[response->n_alarms++] = m;
         }
     }
@@ -196,7 +198,7 @@ static ProtobufCMessage *apply_alarm(struct run *run, const ProtobufCMessage *me
     const struct alarms *t = run->state->alarms;
     struct alarm alarm = alarm_of(r);
     if (r->action == API__ALARM_REQUEST__ALARM_ACTION__GET) {
-        return respond(run, alarm.type, t->list, t->count);
+        return respond(run, r, t->list, t->count);
     }
     if (activates(r) && alarm.type != ALARM_NONE) {
         alarm.causes = ALARM_BY_CLIENT;
@@ -204,7 +206,7 @@ static ProtobufCMessage *apply_alarm(struct run *run, const ProtobufCMessage *me
     } else if (r->action == API__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) {
         alarm.causes = set_causes(run->state, alarm, UINT8_MAX);
     }
-    return respond(run, ALARM_NONE, &alarm, alarm.causes != 0 ? 1 : 0);
+    return respond(run, NULL, &alarm, alarm.causes != 0 ? 1 : 0);
 }
 
 static ProtobufCMessage *apply_causes(struct run *run, const ProtobufCMessage *message)
@@ -212,7 +214,7 @@ static ProtobufCMessage *apply_causes(struct run *run, const ProtobufCMessage *m
     const Api__AlarmCauses *r = (const Api__AlarmCauses *) message;
     const struct alarm alarm = {r->member, ALARM_NOSPACE, (uint8_t) r->causes};
     (void) set_causes(run->state, alarm, ALARM_BY_MEMBER);
-    return respond(run, ALARM_NONE, NULL, 0);
+    return respond(run, NULL, NULL, 0);
 }
 
 static int check_refused(struct request *request, uint32_t txn_ops_max)

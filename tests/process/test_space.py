@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import subprocess
+import urllib.request
 
 from load import BENCH
 from small_disk import Disk
@@ -65,6 +66,8 @@ def test_quota_stops_puts_until_there_is_room_also_if_a_member_dies():
         refused = c.cli("put", "c", "1")
         assert refused.returncode == REFUSED and b"'synod alarm list'" in refused.stderr, refused
         assert "'synod compact now'" in run(c, "alarm", "list")
+        with urllib.request.urlopen(f"http://{c[1].endpoint}/v3/maintenance/alarm", b"{}") as plain:
+            assert json.load(plain)["alarms"][0].keys() == {"memberID", "alarm"}  # as from etcd
         assert "memberID:3 alarm:NOSPACE" in run(c, "status")
         run(c, "lease", "keep-alive", "--once", lease)
         run(c, "cluster", "engine", "raft")
