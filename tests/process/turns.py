@@ -161,6 +161,8 @@ def reads(old):
         "range stream": (KV + "RangeStream", every()),
         "keys of a lease": (LEASE + "LeaseTimeToLive", pb(f1=1, f2=1)),
         "all leases": (LEASE + "LeaseLeases", b""),
+        "hash": ("/etcdserverpb.Maintenance/HashKV", b""),
+        "snapshot": ("/etcdserverpb.Maintenance/Snapshot", b""),
     }
 
 
