@@ -12,7 +12,7 @@ from pathlib import Path
 
 from libraries import BUILT, HERE, etcd_program, start_etcd  # first: it finds the next two
 from console import NETWORK, blocks, console
-from synod_cluster import ROOT, Cluster, Skip, run_cases, wait_for
+from synod_cluster import PATIENCE, ROOT, Cluster, Skip, run_cases, wait_for
 
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
@@ -43,7 +43,8 @@ def test_kubernetes_outlives_a_node():
 
 
 def etcdctl(machine, *words):
-    return subprocess.run(["etcdctl", "--endpoints", f"{NETWORK}{machine}:2379", *words],
+    return subprocess.run(["etcdctl", "--endpoints", f"{NETWORK}{machine}:2379",
+                           f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s", *words],
                           capture_output=True, text=True)
 
 
@@ -61,7 +62,8 @@ def move(run, start, old, new):
         count = len(written) + 5
         wait_for(lambda: len(written) > count or writer.done(), "more writes")
 
-    etcdctl(old, "put", "leased", "v", "--lease", etcdctl(old, "lease", "grant", "600").stdout.split()[1])
+    lease = etcdctl(old, "lease", "grant", "600").stdout.split()[1]
+    etcdctl(old, "put", "leased", "v", "--lease", lease)
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
         try:

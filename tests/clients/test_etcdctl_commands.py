@@ -20,7 +20,7 @@ given = set()  # the command lines so far
 def command(c, line, node=None):
     given.add(line + " ")
     return [ETCDCTL, "--endpoints", c[node].endpoint if node else ",".join(c.endpoints),
-            f"--command-timeout={PATIENCE}s", *line.split()]
+            f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s", *line.split()]
 
 
 def ctl(c, line, node=None, stdin="", codes=(0,)):
