@@ -372,7 +372,6 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     call->tag = call->method->tag;
     call->timeout_us = begin->timeout_us;
     call->grpc_call = begin->call;
-    api_set_deadline(call, begin->timeout_us);
     if (!read_session(call, begin)) {
         api_finish(
             call, GRPC_INVALID_ARGUMENT,
@@ -442,6 +441,7 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         api_finish(call, GRPC_INTERNAL, "a unary call carries one request message");
         return;
     }
+    api_set_deadline(call, call->timeout_us); /* only now: until here the client took the time */
     int err = execute(call, call->message);
     if (err != OK) {
         api_fail(call, err);

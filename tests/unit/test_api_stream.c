@@ -258,6 +258,22 @@ TEST(test_api_stream_ends_at_its_timeout_and_not_before)
     assert_int_equal(deaf->status, GRPC_CANCELED);
 }
 
+TEST(test_api_request_timeout_begins_when_the_request_is_whole)
+{
+    front_start();
+    struct front_call *late = front_open(CLIENT_PUT);
+    front_settle();
+    front_pass(2 * front.options.request_timeout_us);
+    front.stalled = true;
+    front_send(late, API_PUT("a", "1"));
+    front_send(late, NULL);
+    front_settle();
+    front_pass(front.options.request_timeout_us / 2);
+    front.stalled = false;
+    front_settle();
+    assert_int_equal(late->status, GRPC_OK);
+}
+
 TEST(test_api_stream_beyond_the_limit_is_refused)
 {
     front.options.streams_max = 1;
