@@ -87,6 +87,15 @@ static void defaults_set(struct config *c)
     }
 }
 
+/* Whoever lowers only the memory for clients gets answers that fit into it. */
+static void defaults_fit(struct config *c)
+{
+    uint64_t room = c->limits.clients_bytes_max - CONFIG_MIB;
+    if (c->lines[config_key_find("limits", "response_bytes_max")] == 0 && room >= CONFIG_MIB) {
+        c->limits.response_bytes_max = u64_min(c->limits.response_bytes_max, room);
+    }
+}
+
 /* ---- items of the file ---- */
 
 static bool section_known(const char *section)
@@ -329,6 +338,7 @@ static int parse(struct bytes text, const char *file, bool joined, struct config
     if (rc != OK) {
         goto out;
     }
+    defaults_fit(c);
     rc = config_check(&s, c);
     if (rc != OK) {
         goto out;

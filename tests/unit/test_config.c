@@ -298,8 +298,9 @@ TEST(test_config_relations_between_values_hold)
     assert_refused(f, MEMBERS "limits:\n  call_bytes_max: 1MiB\n",
                    "test.yaml:6: limits.request_bytes_max (1536KiB) must be at most "
                    "limits.call_bytes_max (1MiB)");
-    assert_refused(f, MEMBERS "limits:\n  clients_bytes_max: 64MiB\n",
-                   "test.yaml:6: limits.response_bytes_max (128MiB) must be 1MiB smaller than "
+    assert_parses(f, MEMBERS "limits:\n  clients_bytes_max: 64MiB\n");
+    assert_refused(f, MEMBERS "limits:\n  clients_bytes_max: 64MiB\n  response_bytes_max: 128MiB\n",
+                   "test.yaml:7: limits.response_bytes_max (128MiB) must be 1MiB smaller than "
                    "limits.clients_bytes_max (64MiB)");
     assert_parses(f, MEMBERS "limits:\n  message_bytes_max: 5MiB\n");
     assert_refused(f, MEMBERS "limits:\n  message_bytes_max: 5242881\n",
