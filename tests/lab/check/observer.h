@@ -42,6 +42,8 @@ struct observer_options {
     const struct engine_ops *engine; /* of configuration 0 */
     uint32_t nodes;    /* the founders are 1..nodes; other nodes begin with observer_recovered */
     uint32_t standbys; /* the last so many founders have no vote; only the explorer begins so */
+    bool quota;        /* the nodes have one, so they raise alarms and refuse puts by the log */
+    bool compacts;     /* the nodes compact by themselves */
     /* once, at the first violation: property is "R6", text one line naming node, index, epoch */
     void (*fail)(void *ctx, const char *property, const char *text);
     void *ctx;

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "kv/state/request.h"
+#include "kv/state/session.h"
 #include "tests/lab/check/observer_internal.h"
 
 enum { SIZE_MIN = 1024 };
@@ -111,6 +112,27 @@ struct obs_report *observer_report(struct observer *o, struct obs_record *r,
     return &r->reports[rank_of(n)];
 }
 
+/* Whether a node may have made the command itself, or completed it. */
+static bool made_by_node(const struct observer *o, const struct command *command)
+{
+    bool client = (command->session & SESSION_CLIENT_BIT) != 0;
+    switch (command->tag) {
+    case TAG_LEASE_GRANT:
+    case TAG_LEASE_RENEW:
+    case TAG_LEASE_EXPIRE:
+        return true; /* K6 judges what they do */
+    case TAG_ALARM_CAUSES:
+        return o->options.quota && !client;
+    case TAG_REFUSED:
+        return o->options.quota && client;
+    case TAG_TICK:
+    case TAG_COMPACT:
+        return o->options.compacts && !client;
+    default:
+        return false;
+    }
+}
+
 void observer_walk(struct observer *o, struct obs_record *r, const struct obs_node *n,
                    const struct entry *entry)
 {
@@ -126,12 +148,7 @@ void observer_walk(struct observer *o, struct obs_record *r, const struct obs_no
     }
     while (value_next(entry->value, &cursor, &command)) {
         uint64_t hash = hash64_bytes(command.tag, command.payload);
-        /* Nodes make these themselves, or complete them. K5 and K6 judge what they do. */
-        bool own = command.tag == TAG_LEASE_GRANT || command.tag == TAG_LEASE_RENEW ||
-                   command.tag == TAG_LEASE_EXPIRE || command.tag == TAG_ALARM_CAUSES ||
-                   command.tag == TAG_REFUSED || command.tag == TAG_TICK ||
-                   command.tag == TAG_COMPACT;
-        if (!RULE(o, own || map_get(&o->commands, hash) != NULL, "P2", n,
+        if (!RULE(o, made_by_node(o, &command) || map_get(&o->commands, hash) != NULL, "P2", n,
                   at(entry->index, entry->epoch), "writes a command that no client submitted",
                   at(0, 0))) {
             return;
