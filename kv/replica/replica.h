@@ -79,7 +79,7 @@ struct replica_options {
     size_t unwritten_max;    /* rows not yet durable in state: beyond, new requests wait */
     uint64_t fetch_rows_max; /* rows for reads on their way from the store; or one read with more */
     uint64_t results_bytes_max; /* of large answers being collected: beyond, one goes on alone;
-                                   at four times as much, large reads are refused */
+                                   at four times as much, large reads are refused and all wait */
     uint64_t retry_us;          /* a batch not seen applied is sent again after this, doubling */
     uint64_t read_retry_us;
     uint64_t gossip_us;        /* interval of MSG_REPLICA_GOSSIP */

@@ -3,7 +3,8 @@
  *
  * A small result goes on as soon as its rows are here. Large ones share a budget in each turn, step
  * by step and in turn, so nobody waits for the end of another. Only when they hold more than
- * results_bytes_max, one of them goes on alone: else none might end.
+ * results_bytes_max, one of them goes on alone: else none might end. A result looks small until it
+ * has its rows, and that of a write cannot be refused. So far beyond the limit small ones wait too.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -19,6 +20,20 @@ enum {
 static bool is_large(const struct replica *r, const struct state_result *result)
 {
     return r->options.state.step > 0 && result->work >= r->options.state.step;
+}
+
+static bool over(const struct replica *r, uint64_t factor)
+{
+    size_t first = r->result_first == NULL ? 0 : r->result_first->result->bytes;
+    return r->results_bytes - first > factor * r->options.results_bytes_max;
+}
+
+/* Whether it may take no more memory for now. One row more is what any get takes. */
+static bool lacks_memory(const struct replica *r, const struct fetch *f)
+{
+    return f != r->result_first &&
+           (is_large(r, f->result) ? over(r, 1)
+                                   : f->result->missing != 1 && over(r, REFUSE_FACTOR));
 }
 
 void replica_discard(struct replica *r, struct state_result *result)
@@ -54,8 +69,13 @@ static void fetches_push(struct replica *r)
         }
         list_remove(&f->node);
         r->fetch_rows_waiting -= f->count;
-        r->fetch_rows += f->count;
-        replica_push_fetch(r, f);
+        if (lacks_memory(r, f)) {
+            f->count = 0; /* its next step asks again */
+            list_push_back(&r->results, &f->node);
+        } else {
+            r->fetch_rows += f->count;
+            replica_push_fetch(r, f);
+        }
     }
 }
 
@@ -85,14 +105,9 @@ static struct state_result *fetch_end(struct replica *r, struct fetch *f)
     r->result_first = r->result_first == f ? NULL : r->result_first;
     list_splice_back(&r->results, &r->results_parked);
     f->result = NULL;
+    r->dirty = true; /* a snapshot may wait for this */
     replica_fetch_free(r, f);
     return result;
-}
-
-static bool over(const struct replica *r, uint64_t factor)
-{
-    size_t first = r->result_first == NULL ? 0 : r->result_first->result->bytes;
-    return r->results_bytes - first > factor * r->options.results_bytes_max;
 }
 
 /* Errors: ERR_CORRUPT. */
@@ -148,9 +163,11 @@ int replica_result_fetched(struct replica *r, struct fetch *f, struct blob *cons
     int err = OK;
     r->fetch_rows -= f->count;
     f->count = 0;
+    r->results_bytes -= f->result->bytes;
     for (uint32_t i = 0; i < count; i++) {
         state_result_provide(f->result, i, rows[i]);
     }
+    r->results_bytes += f->result->bytes;
     if (f->call == NULL) {
         replica_discard(r, fetch_end(r, f));
     } else if (is_large(r, f->result)) {
@@ -176,10 +193,10 @@ int replica_results_run(struct replica *r)
     while (err == OK && r->results_work < (uint64_t) TURN_STEPS * r->options.state.step &&
            (node = list_pop_front(&r->results)) != NULL) {
         struct fetch *f = list_entry(node, struct fetch, node);
-        if (r->result_first == NULL && over(r, 1) && is_large(r, f->result)) {
+        if (r->result_first == NULL && lacks_memory(r, f)) {
             r->result_first = f;
         }
-        if (f != r->result_first && over(r, 1) && is_large(r, f->result)) {
+        if (lacks_memory(r, f)) {
             list_push_back(&r->results_parked, node);
             continue;
         }

@@ -140,10 +140,14 @@ struct revision state_result_missing(const struct state_result *pub, uint32_t i)
 void state_result_provide(struct state_result *pub, uint32_t i, struct blob *row)
 {
     ASSERT(i < pub->missing);
-    struct item *item = container_of(pub, struct result, pub)->missing[i];
+    struct result *res = container_of(pub, struct result, pub);
+    struct item *item = res->missing[i];
+    size_t size = row == NULL ? 0 : row->size;
     ASSERT(item->wait == WAIT_MISSING);
     item->row = blob_ref(row);
     item->wait = WAIT_FETCHED;
+    res->held += size;
+    pub->bytes += size;
 }
 
 /* Errors: ERR_SESSION_EXPIRED, ERR_CORRUPT. */
@@ -163,6 +167,8 @@ static int item_read(struct mvcc *m, struct result *res, struct item *item)
     if (item->wait == WAIT_FETCHED) {
         records_cache(&m->records, item_mod(item), item->row);
         res->pub.work += ITEM_UNITS;
+    } else {
+        res->held += row.size;
     }
     if (res->phase == PHASE_FILL || item->span->shape.target == TARGET_VALUE) { /* the row stays */
         res->pub.size += record.key.size - item->kv.key.len;
@@ -175,7 +181,6 @@ static int item_read(struct mvcc *m, struct result *res, struct item *item)
     item->wait = WAIT_NONE;
     item->known = true;
     item->valued = true;
-    res->held += row.size;
     res->pub.size += record.value.size;
     res->pub.work += ITEM_UNITS + row.size / UNIT_BYTES;
     return OK;

@@ -2,6 +2,8 @@
  * test_replica_install.c - when a node asks for a snapshot, whom, and how fast. The simulator
  * judges what it installs.
  */
+#include "proto/rpc.pb-c.h"
+#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 
@@ -214,19 +216,24 @@ static void job_done(enum snapshot_job_kind kind, struct state *state)
     fail();
 }
 
-TEST(test_replica_install_switches_when_maintenance_has_left_the_old_state)
+static struct state *state_of_snapshot(void)
 {
     struct state *next = state_new(&node.options.state);
     for (uint64_t i = 1; i <= FAR + 100; i++) {
         state_apply_done(next, i);
     }
+    return next;
+}
+
+TEST(test_replica_install_switches_when_maintenance_has_left_the_old_state)
+{
     start_writing();
     assert_ok(replica_defragment(node.replica, 1));
     assert_ok(replica_scan(node.replica, &(struct replica_scan_args){2, UINT64_MAX, 0, false}));
     while (replica_has_output(node.replica)) {
         node_turn();
     }
-    job_done(SNAPSHOT_WRITE, next);
+    job_done(SNAPSHOT_WRITE, state_of_snapshot());
     job_done(SNAPSHOT_OPEN, NULL);
     assert_string_equal(node_answer(2), "ERR_VIEW_LOST");
     job_done(SNAPSHOT_CLOSE, NULL);
@@ -236,4 +243,38 @@ TEST(test_replica_install_switches_when_maintenance_has_left_the_old_state)
     node_settle();
     job_done(SNAPSHOT_SWITCH, NULL);
     job_done(SNAPSHOT_DEFRAGMENT, NULL); /* of the new state */
+}
+
+TEST(test_replica_install_switches_when_answers_have_left_the_old_state)
+{
+    const void *range = API_RANGE("a", API_TO("z"), .keys_only = true, .serializable = true);
+    node.options.state.step = 1;
+    node.options.gossip_us = 200000;
+    node_start_leading();
+    node_put_now(1, "a", "1");
+    node_put_now(2, "b", "2");
+    node_settle();
+    gossip(3, FAR, 2);
+    chunk_comes((struct log_pos){FAR + 100, 1});
+    for (uint64_t call = 3; call <= 4; call++) {
+        const struct replica_read_args args = {.call = call,
+                                               .deadline_us = UINT64_MAX,
+                                               .tag = TAG_RANGE,
+                                               .serializable = true,
+                                               .request = api_bytes(range, &node.arena)};
+        assert_ok(replica_read(node.replica, &args));
+    }
+    node_turn();
+    job_done(SNAPSHOT_WRITE, state_of_snapshot());
+    (void) replica_cancel(node.replica, 4);
+    while (node.replies_count < 3) {
+        assert_true(list_empty(&node.writes));
+        node_turn();
+    }
+    assert_true(replica_has_output(node.replica)); /* the switch waits for no further event */
+    node_settle();
+    job_done(SNAPSHOT_SWITCH, NULL);
+    assert_string_equal(node_answer(3),
+                        "range count=2 more=0 [a= c=2 m=2 v=1 l=0] [b= c=3 m=3 v=1 l=0] rev=3");
+    assert_null(node_answer(4));
 }
