@@ -21,6 +21,7 @@ void sim_replay_init(struct sim *sim)
     scenario_replica_options(sim->scenario, &options);
     map_init(&sim->proposed, SIZE_MAX / 64);
     if (scenario_coordinates(sim->scenario)) {
+        options.state.step = 0; /* it reads in one go */
         sim->replayed = state_new(&options.state);
         int err = state_restore_done(sim->replayed);
         ASSERT(err == OK);
