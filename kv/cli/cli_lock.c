@@ -141,16 +141,16 @@ static struct client_result grant(struct lock *l)
     return result;
 }
 
-/* Revokes the lease, and so deletes the key. False if they have to expire. */
+/* Revokes the lease, and so deletes the key. False if that failed; l->lease then stays. */
 static bool release(struct lock *l)
 {
     struct Api__LeaseRevokeRequest request = API__LEASE_REVOKE_REQUEST__INIT;
     request.id = l->lease;
-    l->lease = 0;
     l->key.size = 0;
     int status =
         request.id == 0 ? GRPC_OK : write_lease(l, CLIENT_LEASE_REVOKE, &request.base).status;
-    return status == GRPC_OK || status == GRPC_NOT_FOUND;
+    l->lease = status == GRPC_OK || status == GRPC_NOT_FOUND ? 0 : l->lease;
+    return l->lease == 0;
 }
 
 /* The timeout of a call that has to end by that time. */
@@ -253,12 +253,13 @@ static void queue_at(struct lock *l, int32_t endpoint)
 static const struct Api__RangeResponse *acquire(struct lock *l)
 {
     for (bool first = true; l->code == CLI_OK; first = false) {
-        (void) release(l); /* else we wait behind our old key until it expires */
-        struct client_result granted = grant(l);
-        if (l->lease != 0) {
-            queue_at(l, granted.endpoint);
-        } else if (first || cli_is_final(&granted)) {
-            l->code = cli_fail_result(l->cli, &granted);
+        if (release(l)) { /* else we would wait behind our old key until it expires */
+            struct client_result granted = grant(l);
+            if (l->lease != 0) {
+                queue_at(l, granted.endpoint);
+            } else if (first || cli_is_final(&granted)) {
+                l->code = cli_fail_result(l->cli, &granted);
+            }
         }
         const struct Api__RangeResponse *held =
             l->key.size > 0 ? read_key(l, deadline_ms(l)) : NULL;

@@ -193,9 +193,11 @@ def test_waiter_queues_again_when_its_node_dies_and_not_when_its_turn_comes():
 
         old = last()
         c.kill(1)
+        time.sleep(0.5)  # the outage: the first tries to revoke the old lease fail
         c.start()
         wait_for(lambda: last() not in (old, int(lease, 16)), "a new place")
         new = last()
+        assert answer(c, "get", "--prefix", "e/")["count"] == 2  # the old key is gone
         said(run(c, "lease", "revoke", lease), OK)
         assert waiter.lines(2) == [f"e/{new:x}", "b"]
 
