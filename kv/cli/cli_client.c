@@ -90,7 +90,8 @@ static void describe(const struct cli *cli, const struct client_result *result,
         break;
     }
     if (result->unknown) {
-        ERR_IGNORE(buf_printf(ret_text, "; the outcome is unknown: %s", question->if_unknown));
+        ERR_IGNORE(buf_printf(ret_text, "; the outcome is unknown: %s%s", question->if_unknown,
+                              result->outcome == CLIENT_TIMED_OUT ? "; " SEE_STATUS : ""));
     } else if (result->outcome == CLIENT_TIMED_OUT && question->if_timed_out != NULL) {
         ERR_IGNORE(buf_printf(ret_text, "; %s", question->if_timed_out));
     } else if (strcmp(result->text, "etcdserver: mvcc: database space exceeded") == 0 ||
@@ -157,7 +158,7 @@ int cli_call(struct cli *cli, const char *path, bool write, const struct Protobu
         .answer = answer,
         .if_timed_out = write ? "nothing was done; " SEE_STATUS : SEE_STATUS,
         .if_unknown = "the cluster may have applied it, or may still do so, even if 'synod get' "
-                      "does not show it yet; " SEE_STATUS,
+                      "does not show it yet",
     };
     struct ProtobufCMessage *message = NULL;
     int code = cli_ask(cli, &question, &message);
