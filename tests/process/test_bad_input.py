@@ -46,7 +46,7 @@ def test_command_line_mistakes_are_told():
     the_line(synod("put"), USAGE, "an argument is missing", "put --help")
     the_line(synod("get", "a", "b", "c"), USAGE, "unexpected argument 'c'")
     the_line(synod("get", "a", "--timeout", "soon"), USAGE, "--timeout soon", "like 5s")
-    the_line(synod("compact", "now"), USAGE, "'now' is not a revision")
+    the_line(synod("compact", "soon"), USAGE, "'soon' is not a revision")
     the_line(synod("get", "a", "--endpoints", "nowhere"), USAGE, "'nowhere'", "host:port")
     port = free_ports(1)[0]
     the_line(synod("put", "a", "b", "--endpoints", f"127.0.0.1:{port}"), UNREACHABLE,

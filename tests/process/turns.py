@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """The longest turn of a node's loop, for each way to a large answer.
 
-    tests/process/turns.py KEYS VALUE_BYTES CACHE [WORD...]      for example: 100000 256 64MiB
+    python3 tests/process/turns.py KEYS VALUE_BYTES CACHE [WORD...]      for example: 100000 256 64MiB
 
 A preloaded library reads the CPU time of the loop's thread between two waits for I/O.
 """
