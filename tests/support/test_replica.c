@@ -20,8 +20,17 @@ struct test_replica node;
 
 /* The scripted engine, which is always node.engine. */
 
+static void engine_destroy(struct engine *e)
+{
+    (void) e;
+    while (node.engine.proposed_count > 0) {
+        value_unref(node.engine.proposed[--node.engine.proposed_count]);
+    }
+}
+
 static struct engine *engine_create(void)
 {
+    engine_destroy(NULL); /* the facade makes the next engine before it ends the last */
     node.engine = (struct scripted_engine){0};
     return &node.engine.engine;
 }
@@ -30,14 +39,6 @@ static void engine_start(struct engine *e, const struct hard_state *hard)
 {
     (void) hard;
     e->deadline_us = UINT64_MAX;
-}
-
-static void engine_destroy(struct engine *e)
-{
-    (void) e;
-    for (uint32_t i = 0; i < node.engine.proposed_count; i++) {
-        value_unref(node.engine.proposed[i]);
-    }
 }
 
 static void engine_tick(struct engine *e)
