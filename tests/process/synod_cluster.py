@@ -19,6 +19,7 @@ the directories.
 Not here: what is tested.
 """
 
+import collections
 import http.client
 import json
 import os
@@ -59,19 +60,26 @@ def wait_for(condition, what, timeout=PATIENCE, step=0.05):
         time.sleep(step)
 
 
+_reserved = collections.deque(maxlen=128)
+
+
 def free_ports(count):
     """Ports of 127.0.0.1 that are free now, from below the range the system hands out itself, so
-    that no connection takes one before its node listens."""
+    that no connection takes one before its node listens. This script holds the UDP ports of the
+    same numbers, so that no other test takes a port while its node is down."""
     first = 10240 + (os.getpid() * 67 + time.monotonic_ns() // 1000) % 20000
     ports = []
     port = first
     while len(ports) < count:
+        twin = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as s:
             try:
+                twin.bind(("127.0.0.1", port))
                 s.bind(("127.0.0.1", port))
                 ports.append(port)
+                _reserved.append(twin)
             except OSError:
-                pass
+                twin.close()
         port = 10240 + (port + 1 - 10240) % 22000
     return ports
 
