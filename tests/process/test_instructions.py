@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""A put and a get cost as many instructions as tests/bench/instructions.json says, within 5 %.
+
+    tests/process/test_instructions.py            compares
+    tests/process/test_instructions.py --record   writes the file
+
+Callgrind counts the fixed run of tests/bench/bench_calls.c, and leaves its profiles in
+build/release/callgrind. The counts depend on the compiler, its flags, the libraries and the routines
+that the C library picks for the CPU. So they are compared only where all of these are as recorded.
+"""
+
+import json
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+
+from synod_cluster import ROOT, Skip, run_cases
+
+BUILD_DIR = os.environ.get("BUILD_DIR") or os.path.join(ROOT, "build", "release")
+PROGRAM = os.path.join(BUILD_DIR, "tests", "bench", "bench_calls")
+RECORD = os.path.join(ROOT, "tests", "bench", "instructions.json")
+AGAIN = "tests/process/test_instructions.py --record"
+TOLERANCE = 0.05
+
+
+def output(*command):
+    return subprocess.check_output(command, text=True).strip()
+
+
+def this_platform():
+    with open(os.path.join(BUILD_DIR, "flags"), encoding="utf-8") as f:
+        compiler, _, flags = f.read().partition(" -")
+    with open("/proc/cpuinfo", encoding="utf-8") as f:
+        avx2 = " avx2" if " avx2" in f.read() else ""  # valgrind shows all these as the same CPU
+    macros = output(*compiler.split(), "-E", "-dM", "-x", "c", os.devnull)
+    return {"cpu": platform.machine() + avx2,
+            "compiler": re.search(r'__VERSION__ "(.*)"', macros)[1],
+            "flags": " ".join(f for f in f"-{flags}".split() if not f.startswith("-W")),
+            "libc": " ".join(platform.libc_ver()),
+            "nghttp2": output("pkg-config", "--modversion", "libnghttp2"),
+            "protobuf-c": output("pkg-config", "--modversion", "libprotobuf-c")}
+
+
+def count():
+    """{"raft put": instructions of all three nodes for one call, ...}"""
+    folder = os.path.join(BUILD_DIR, "callgrind")
+    os.makedirs(folder, exist_ok=True)
+    counts = {}
+    for engine in ("raft", "multipaxos"):
+        for call in ("put", "get"):
+            profile = os.path.join(folder, f"{engine}.{call}")
+            calls = output("valgrind", "-q", "--tool=callgrind", "--toggle-collect=counted_work",
+                           f"--callgrind-out-file={profile}", PROGRAM, engine, call).split()[0]
+            with open(profile, encoding="utf-8") as f:
+                total = re.search(r"^totals: (\d+)", f.read(), re.M)[1]
+            counts[f"{engine} {call}"] = int(total) // int(calls)
+    return counts
+
+
+def test_calls_cost_what_is_recorded():
+    with open(RECORD, encoding="utf-8") as f:
+        record = json.load(f)
+    for what, here in this_platform().items():
+        if here != record["platform"][what]:
+            raise Skip(f"the record is for {what} {record['platform'][what]}, not {here}")
+    changes = []
+    for call, now in count().items():
+        changes.append(now / record["instructions"][call] - 1)
+        print(f"{call}: {now:,} instructions, {changes[-1]:+.1%}")
+    assert max(changes) <= TOLERANCE, (
+        f"a call has become dearer; callgrind_annotate {BUILD_DIR}/callgrind/raft.put shows where. "
+        f"If that is worth it, say why in the commit and run: {AGAIN}")
+    assert min(changes) >= -TOLERANCE, (
+        f"a call has become cheaper, so the record would let a loss pass. Run: {AGAIN}")
+
+
+if sys.argv[1:] == ["--record"]:
+    if not shutil.which("valgrind"):
+        sys.exit("valgrind is missing; run: apt-get install valgrind")
+    subprocess.run(["make", "-s", os.path.relpath(PROGRAM, ROOT)], cwd=ROOT, check=True)
+    text = json.dumps({"platform": this_platform(), "instructions": count()}, indent=2)
+    with open(RECORD, "w", encoding="utf-8") as file:
+        print(text, file=file)
+    print(text)
+else:
+    run_cases(globals(), need=("valgrind", PROGRAM))
