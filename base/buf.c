@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/pool.h"
 
 /* The first allocation: below this, growing by doubling only costs calls. */
 #define BUF_CAP_MIN ((size_t) 64)
@@ -30,7 +31,7 @@ void buf_init(struct buf *b, size_t size_max)
 void buf_release(struct buf *b)
 {
     if (b->data != NULL) {
-        free(b->data - b->head);
+        pool_free(b->data - b->head);
     }
     buf_init(b, b->size_max);
 }
@@ -72,11 +73,11 @@ int buf_reserve(struct buf *b, size_t more)
         memmove(start, b->data, b->size);
     } else {
         size_t cap = buf_grown_cap(b, need);
-        uint8_t *grown = xmalloc(cap);
+        uint8_t *grown = pool_alloc(cap);
         if (b->size > 0) {
             memcpy(grown, b->data, b->size);
         }
-        free(start);
+        pool_free(start);
         start = grown;
         b->cap = cap;
     }

@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "net/grpc_internal.h"
 #include "net/grpc_text.h"
 
@@ -54,17 +55,10 @@ struct grpc_call *grpc_find_open(struct grpc *g, uint32_t id)
 
 struct grpc_call *grpc_call_add(struct grpc *g, uint32_t id)
 {
-    struct grpc_call *call = g->free_calls;
-    if (call != NULL) {
-        g->free_calls = call->next_free;
-    } else {
-        call = xmalloc(sizeof *call);
-    }
-    memset(call, 0, sizeof *call);
+    struct grpc_call *call = pool_zalloc(sizeof *call);
     call->id = id;
     if (map_put(&g->calls, id, call) != OK) {
-        call->next_free = g->free_calls;
-        g->free_calls = call;
+        pool_free(call);
         return NULL;
     }
     g->last_call = call;
@@ -81,9 +75,7 @@ static void call_remove(struct grpc *g, struct grpc_call *call)
     g->out_ends_call = g->out_ends_call || !call->pulled;
     grpc_message_clear(g, call);
     free(call->text);
-    call->text = NULL;
-    call->next_free = g->free_calls;
-    g->free_calls = call;
+    pool_free(call);
 }
 
 void grpc_call_end(struct grpc *g, struct grpc_call *call, int status, struct bytes text,
@@ -319,6 +311,31 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
     return err == OK ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
+/* nghttp2 allocates for each stream, each frame that it sends and most headers that it reads. */
+static void *on_malloc(size_t size, void *user)
+{
+    (void) user;
+    return pool_alloc(size);
+}
+
+static void on_free(void *block, void *user)
+{
+    (void) user;
+    pool_free(block);
+}
+
+static void *on_calloc(size_t count, size_t size, void *user)
+{
+    (void) user;
+    return calloc(count, size);
+}
+
+static void *on_realloc(void *block, size_t size, void *user)
+{
+    (void) user;
+    return realloc(block, size);
+}
+
 /* ---- Construction */
 
 void grpc_limits_init(struct grpc_limits *l)
@@ -397,8 +414,9 @@ static int session_new(struct grpc *g)
      * with a scheme too, which nghttp2 takes for a malformed request: grpc_server.c checks what we
      * need. */
     nghttp2_option_set_no_http_messaging(option, g->server);
-    int rv = g->server ? nghttp2_session_server_new2(&g->session, callbacks, g, option)
-                       : nghttp2_session_client_new2(&g->session, callbacks, g, option);
+    nghttp2_mem mem = {NULL, on_malloc, on_free, on_calloc, on_realloc};
+    int rv = g->server ? nghttp2_session_server_new3(&g->session, callbacks, g, option, &mem)
+                       : nghttp2_session_client_new3(&g->session, callbacks, g, option, &mem);
     err = rv == 0 ? session_settings(g) : ERR_LIMIT;
 out:
     nghttp2_session_callbacks_del(callbacks);
@@ -463,23 +481,9 @@ static void calls_end_all(struct grpc *g)
         struct grpc_call *call = value;
         grpc_message_clear(g, call);
         free(call->text);
-        free(call);
+        pool_free(call);
     }
     map_release(&g->calls);
-}
-
-static void pools_free(struct grpc *g)
-{
-    while (g->free_calls != NULL) {
-        struct grpc_call *call = g->free_calls;
-        g->free_calls = call->next_free;
-        free(call);
-    }
-    while (g->free_outs != NULL) {
-        struct grpc_out *out = g->free_outs;
-        g->free_outs = out->next;
-        free(out);
-    }
 }
 
 void grpc_free(struct grpc *g)
@@ -491,7 +495,6 @@ void grpc_free(struct grpc *g)
     g->closing = true;
     calls_end_all(g);
     nghttp2_session_del(g->session);
-    pools_free(g);
     arena_release(&g->block.arena);
     free(g->block.metadata);
     buf_release(&g->out);
@@ -553,9 +556,6 @@ struct bytes grpc_output(struct grpc *g)
     g->lost = g->lost || input_lost(g);
     if (g->out.size == 0 && g->out.cap > u64_min(g->chunk, OUT_KEEP)) {
         buf_release(&g->out);
-    }
-    if (map_size(&g->calls) == 0) {
-        pools_free(g); /* who had a thousand calls once would hold them for ever */
     }
     return g->broken ? bytes_of(NULL, 0) : buf_bytes(&g->out);
 }

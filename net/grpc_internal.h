@@ -27,14 +27,13 @@
 
 struct nghttp2_session;
 
-/* A message that waits for output. Pooled per connection. */
+/* A message that waits for output. */
 struct grpc_out {
     struct grpc_out *next;
     struct blob *blob;
 };
 
 struct grpc_call {
-    struct grpc_call *next_free;
     void *user;
     uint32_t id;
     bool begun;         /* the owner knows the call */
@@ -107,8 +106,6 @@ struct grpc {
     struct map calls;            /* by stream id */
     struct grpc_call *last_call; /* the latest one looked up, or NULL */
     uint32_t pulled;             /* of the calls */
-    struct grpc_call *free_calls;
-    struct grpc_out *free_outs;
     struct grpc_block block;
 
     struct buf out;

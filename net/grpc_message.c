@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "net/grpc_internal.h"
 
 #define TEXT_MAX 128
@@ -125,12 +126,7 @@ int grpc_message_queue(struct grpc *g, struct grpc_call *call, struct blob *mess
     if (g->queued + g->out.size >= g->limits.output_max) {
         return ERR_LIMIT;
     }
-    struct grpc_out *out = g->free_outs;
-    if (out != NULL) {
-        g->free_outs = out->next;
-    } else {
-        out = xmalloc(sizeof *out);
-    }
+    struct grpc_out *out = pool_alloc(sizeof *out);
     out->next = NULL;
     out->blob = blob_ref(message);
     if (call->out_first == NULL) {
@@ -175,9 +171,7 @@ static void out_pop(struct grpc *g, struct grpc_call *call)
     call->out_offset = 0;
     g->kept -= out->blob->size;
     blob_unref(out->blob);
-    out->blob = NULL;
-    out->next = g->free_outs;
-    g->free_outs = out;
+    pool_free(out);
 }
 
 int grpc_message_write(struct grpc *g, struct grpc_call *call, size_t size)

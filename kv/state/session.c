@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "kv/state/session_internal.h"
 
 struct session_table *session_table_new(uint32_t clients_max)
@@ -189,12 +190,12 @@ static void client_use(struct session_table *t, struct client_session *c)
 void session_answer_set(struct client_session *c, const struct session_answer *answer)
 {
     struct session_answer *a = &c->answers[answer->sequence % SESSION_ANSWERS];
-    free((void *) (uintptr_t) a->detail.data);
+    pool_free((void *) (uintptr_t) a->detail.data);
     *a = *answer;
     a->detail = bytes_of(NULL, 0);
     if (a->kept && answer->detail.size > 0) {
-        a->detail =
-            bytes_of(xmemdup(answer->detail.data, answer->detail.size), answer->detail.size);
+        const struct bytes from = answer->detail;
+        a->detail = bytes_of(memcpy(pool_alloc(from.size), from.data, from.size), from.size);
     }
 }
 

@@ -1,0 +1,63 @@
+/*
+ * pool.c - a stack of free blocks for each size; the sizes are those of glibc's malloc.
+ */
+
+#include "base/pool.h"
+
+#include <malloc.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+
+/* A block on shelf i has at least SMALLEST + i * STEP bytes. */
+enum { SMALLEST = 24, STEP = 16, SHELVES = (POOL_BLOCK_MAX - SMALLEST + STEP - 1) / STEP + 1 };
+
+struct shelf {
+    void *top;   /* each block begins with the address of the next */
+    size_t room; /* for more blocks */
+};
+
+static _Thread_local struct shelf shelves[SHELVES];
+
+void pool_start(void)
+{
+#ifndef __SANITIZE_ADDRESS__
+    for (size_t i = 0; i < SHELVES; i++) {
+        shelves[i].room = POOL_KEPT_BYTES / (SMALLEST + i * STEP);
+    }
+#endif
+}
+
+void *pool_alloc(size_t size)
+{
+    size_t i = size <= SMALLEST ? 0 : (size - SMALLEST - 1) / STEP + 1;
+    if (i >= SHELVES || shelves[i].top == NULL) {
+        return xmalloc(size);
+    }
+    void *block = shelves[i].top;
+    memcpy(&shelves[i].top, block, sizeof block);
+    __builtin_prefetch(shelves[i].top, 1);
+    shelves[i].room++;
+    return block;
+}
+
+void *pool_zalloc(size_t size)
+{
+    return memset(pool_alloc(size), 0, size);
+}
+
+void pool_free(void *block)
+{
+    if (block == NULL) {
+        return;
+    }
+    size_t i = (malloc_usable_size(block) - SMALLEST) / STEP; /* a smaller one wraps */
+    if (i >= SHELVES || shelves[i].room == 0) {
+        free(block);
+        return;
+    }
+    memcpy(block, &shelves[i].top, sizeof block);
+    shelves[i].top = block;
+    shelves[i].room--;
+}
