@@ -94,9 +94,15 @@ static inline uint64_t enc_get_be64(const uint8_t *p)
     return __builtin_bswap64(enc_get_u64(p));
 }
 
-/* Writes `v` as a varint at `p`, which has room for ENC_VARINT_MAX bytes; returns the bytes
+/* Writes `v` as a varint at `p`, which has room for enc_varint_size(v) bytes; returns the bytes
  * written. */
 size_t enc_put_varint(uint8_t *p, uint64_t v);
+
+/* The bytes that enc_put_varint writes. */
+static inline size_t enc_varint_size(uint64_t v)
+{
+    return (size_t) (70 - __builtin_clzll(v | 1)) / 7;
+}
 
 /*
  * A bounds-checked reader over borrowed bytes. A read past the end, or of a malformed varint, sets

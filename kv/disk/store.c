@@ -6,6 +6,8 @@
  * A batch is one buffer of operations, one after another:
  *
  *     op u8 | key size u32 | value size u32 | key | value
+ *
+ * A value that is lent is there as its struct bytes.
  */
 
 #include "kv/disk/store.h"
@@ -23,12 +25,14 @@
 enum {
     OP_PUT = 1,
     OP_DELETE = 2,
+    OP_LENT = 3,
     OP_HEADER_SIZE = 1 + 4 + 4,
 };
 
 struct store_batch {
     struct buf ops;
     uint32_t count;
+    size_t size; /* of keys and values */
 };
 
 static const struct store_ops *const store_table[] = {
@@ -198,6 +202,7 @@ void store_batch_clear(struct store_batch *b)
 {
     buf_clear(&b->ops);
     b->count = 0;
+    b->size = 0;
 }
 
 /* Appends an operation; head and tail together are the value. */
@@ -224,11 +229,18 @@ static void batch_add(struct store_batch *b, uint8_t op, struct bytes key, struc
     }
     buf_advance(&b->ops, OP_HEADER_SIZE + key.size + value_size);
     b->count++;
+    b->size += key.size + value_size;
 }
 
 void store_batch_put(struct store_batch *b, struct bytes key, struct bytes value)
 {
     batch_add(b, OP_PUT, key, value, bytes_of(NULL, 0));
+}
+
+void store_batch_lend(struct store_batch *b, struct bytes key, struct bytes value)
+{
+    batch_add(b, OP_LENT, key, bytes_of(&value, sizeof value), bytes_of(NULL, 0));
+    b->size += value.size - sizeof value;
 }
 
 void store_batch_put_parts(struct store_batch *b, struct bytes key, struct bytes head,
@@ -244,7 +256,7 @@ void store_batch_delete(struct store_batch *b, struct bytes key)
 
 size_t store_batch_size(const struct store_batch *b)
 {
-    return b->ops.size - (size_t) b->count * OP_HEADER_SIZE;
+    return b->size;
 }
 
 uint32_t store_batch_count(const struct store_batch *b)
@@ -263,10 +275,13 @@ bool store_batch_next(const struct store_batch *b, size_t *cursor, struct bytes 
     uint8_t op = enc_get_u8(p);
     size_t key_size = enc_get_u32(p + 1);
     size_t value_size = enc_get_u32(p + 5);
-    ASSERT(op == OP_PUT || op == OP_DELETE);
+    ASSERT(op == OP_PUT || op == OP_DELETE || op == OP_LENT);
     ASSERT(OP_HEADER_SIZE + key_size + value_size <= b->ops.size - *cursor);
     *ret_key = bytes_of(p + OP_HEADER_SIZE, key_size);
     *ret_value = bytes_of(p + OP_HEADER_SIZE + key_size, value_size);
+    if (op == OP_LENT) {
+        memcpy(ret_value, ret_value->data, sizeof *ret_value);
+    }
     *ret_delete = op == OP_DELETE;
     *cursor += OP_HEADER_SIZE + key_size + value_size;
     return true;

@@ -112,6 +112,9 @@ void store_batch_clear(struct store_batch *b);
 void store_batch_put(struct store_batch *b, struct bytes key, struct bytes value);
 void store_batch_delete(struct store_batch *b, struct bytes key);
 
+/* As store_batch_put without a copy: the value must stay as long as the batch is used. */
+void store_batch_lend(struct store_batch *b, struct bytes key, struct bytes value);
+
 /* Puts a value that is `head` followed by `tail`: saves the caller from joining them first. */
 void store_batch_put_parts(struct store_batch *b, struct bytes key, struct bytes head,
                            struct bytes tail);

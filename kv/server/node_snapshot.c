@@ -61,8 +61,7 @@ static void put_field(struct buf *chunk, struct bytes field)
 
 static size_t field_size(struct bytes field)
 {
-    uint8_t size[ENC_VARINT_MAX];
-    return enc_put_varint(size, field.size) + field.size;
+    return enc_varint_size(field.size) + field.size;
 }
 
 /* The next rows go into the chunk, or (NULL) into the job's scan. */

@@ -50,7 +50,6 @@ static void mvcc_close(struct state *s)
     }
     mvcc_provided_clear(m);
     index_free(m->index);
-    free(m->flushing.rows);
     records_release(&m->records);
     buf_release(&m->path);
     buf_release(&m->sweep_cursor);
@@ -78,7 +77,8 @@ uint64_t state_keys(const struct state *s)
 
 size_t state_unwritten(const struct state *s)
 {
-    return records_unwritten(&s->mvcc->records) + s->leases->unwritten_bytes;
+    const struct records *r = &s->mvcc->records;
+    return r->pending_bytes + r->flushing_bytes + s->leases->unwritten_bytes;
 }
 
 uint64_t state_size_in_use(const struct state *s)
@@ -120,19 +120,19 @@ static void want(struct mvcc *m, struct revision revision)
 
 int mvcc_record(struct mvcc *m, struct revision revision, struct row_record *ret_record)
 {
-    struct blob *row = records_get(&m->records, revision);
-    if (row == NULL) {
+    struct bytes row = records_get(&m->records, revision);
+    if (bytes_empty(row)) {
         uint32_t i = provided_position(m, revision);
         if (!provided_at(m, i, revision)) {
             want(m, revision);
             return ERR_AGAIN;
         }
-        row = m->provided[i].row;
+        row = blob_bytes(m->provided[i].row);
     }
-    if (row == NULL) {
+    if (bytes_empty(row)) {
         return ERR_CORRUPT; /* live in the index, not in the store */
     }
-    int err = row_record_parse(blob_bytes(row), ret_record);
+    int err = row_record_parse(row, ret_record);
     return err == OK && ret_record->tombstone ? ERR_CORRUPT : err;
 }
 
@@ -215,8 +215,9 @@ static void mvcc_pending(const struct state *s, struct state_pending *pending)
     const struct mvcc *m = s->mvcc;
     uint32_t deletes = deletes_ready(m);
     bool swept = swept_after(m, deletes) > m->swept_flushed;
-    pending->operations += m->records.pending.count + deletes + (swept ? 1 : 0);
-    pending->bytes += m->records.pending.bytes + (size_t) deletes * ROW_RECORD_KEY_SIZE;
+    uint32_t made = (uint32_t) (m->records.end - m->records.flushed);
+    pending->operations += made + deletes + (swept ? 1 : 0);
+    pending->bytes += m->records.pending_bytes + (size_t) deletes * ROW_RECORD_KEY_SIZE;
 }
 
 static void take_garbage(struct mvcc *m, struct rows *rows)
@@ -239,12 +240,8 @@ static void take_garbage(struct mvcc *m, struct rows *rows)
 static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
 {
     struct mvcc *m = s->mvcc;
-    records_flush_begin(&m->records, &m->flushing);
-    for (uint32_t i = 0; i < m->flushing.count; i++) {
-        const struct records_row *row = &m->flushing.rows[i];
-        row_record_key(row->revision, rows_add_take(rows, ROW_RECORD_KEY_SIZE, blob_ref(row->row)));
-    }
-    m->stored += m->flushing.count;
+    m->stored += m->records.end - m->records.flushed;
+    records_flush_begin(&m->records, rows);
     take_garbage(m, rows); /* behind the puts: it may have been written by this very flush */
     m->swept_flushed = swept_after(m, 0);
     m->compact_flushed = m->compact;
@@ -256,7 +253,7 @@ static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
 
 static void mvcc_written(struct state *s)
 {
-    records_flush_done(&s->mvcc->records, &s->mvcc->flushing);
+    records_flush_done(&s->mvcc->records);
     s->mvcc->swept_durable = s->mvcc->swept_flushed;
 }
 

@@ -28,7 +28,6 @@ struct provided_row {
 struct mvcc {
     struct index *index;
     struct records records;
-    struct records_batch flushing;
     struct buf path; /* of the transaction being run: one byte a Txn entered, 1: success */
     int64_t revision;
 

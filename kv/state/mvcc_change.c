@@ -15,17 +15,17 @@
 static void add_event(struct run *run, const struct row_record *record)
 {
     struct mvcc *m = run->state->mvcc;
-    uint32_t crc = 0;
-    struct blob *row = row_record_new(run->next, record, &crc);
+    size_t row_size = row_record_size(record);
+    uint8_t *row = records_add(&m->records, run->next, row_size);
+    uint32_t crc = row_record_write(run->next, record, row);
     m->rows_count++;
-    uint32_t size = (uint32_t) (ROW_RECORD_KEY_SIZE + row->size);
+    uint32_t size = (uint32_t) (ROW_RECORD_KEY_SIZE + row_size);
     m->rows_bytes += size;
     m->puts_bytes += record->tombstone ? 0 : size;
     index_weigh(m->index, record->key, size);
     /* The checksum covers revision, key, value and all numbers of the row. */
     state_mix(run->state, (uint64_t) run->next.main);
     state_mix(run->state, (uint64_t) run->next.sub << 32 ^ crc);
-    records_add_take(&m->records, run->next, row);
     mvcc_history_add(m, run->next);
     m->revision = run->next.main;
     run->next.sub++;

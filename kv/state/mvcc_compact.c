@@ -81,7 +81,6 @@ static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes, bo
     struct mvcc *m = ctx;
     garbage_reserve(m);
     m->garbage[m->garbage_head + m->garbage_count++] = revision;
-    records_drop(&m->records, revision);
     ASSERT(m->rows_count > 0);
     m->rows_bytes -= row_bytes;
     m->puts_bytes -= tombstone ? 0 : row_bytes;

@@ -30,7 +30,7 @@ uint32_t history_changes(const struct state *s, int64_t revision)
 
 struct blob *history_row(struct state *s, struct revision change)
 {
-    return blob_ref(records_get(&s->mvcc->records, change));
+    return records_get_new(&s->mvcc->records, change);
 }
 
 bool history_previous(const struct state *s, struct bytes key, int64_t revision,

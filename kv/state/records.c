@@ -1,299 +1,229 @@
 /*
  * records.c - rows in memory, by revision.
  *
- * Entries live in a pool and are found by an open-addressed table of pool indices, so that adding a
- * row allocates nothing once the pool has grown. Clean entries are chained by last use.
+ * Small rows lie side by side in chunks, so that making one allocates nothing as a rule. A chunk
+ * goes with its last row. Readers get copies of small rows: else a slow one would keep a whole
+ * chunk alive for each row of its answer. A large row is a blob of its own, which readers share.
  */
 
 #include "kv/state/records.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/state/rows.h"
 
-#define NIL UINT32_MAX
-
 enum {
-    RECORD_OVERHEAD = 80, /* blob header, malloc, pool entry and table slots, about */
-    SLOTS_MIN = 64,
+    CHUNK_SIZE = 32 * 1024,
+    SMALL_MAX = CHUNK_SIZE / 16, /* so much of a chunk may stay unused */
+    RING_MIN = 64,
+    RING_OVERHEAD = 40,     /* of a row in the ring, and */
+    FETCHED_OVERHEAD = 112, /* of one from the store: headers, malloc and slots, about */
 };
 
 struct record {
     int64_t main;
     uint32_t sub;
-    bool clean;
-    uint32_t prev; /* towards newer; clean only */
-    uint32_t next; /* towards older; or the next free one */
+    uint16_t offset;
+    uint16_t size;     /* 0: the row is the whole blob */
+    struct blob *blob; /* a reference */
+};
+
+struct fetched {
+    struct list_node node;
+    struct revision revision;
+    uint64_t used; /* the end of the ring at its last use */
     struct blob *row;
 };
 
-struct record_slot {
-    uint32_t index; /* into the pool; NIL: empty */
-    uint32_t tag;   /* of the hash, saves reading the pool on a collision */
-};
+/* ---- the ring ---- */
 
-void records_init(struct records *r, size_t clean_bytes_max)
+static struct record *ring_at(const struct records *r, uint64_t number)
 {
-    memset(r, 0, sizeof *r);
-    r->pool_free = NIL;
-    r->newest = NIL;
-    r->oldest = NIL;
-    r->clean_bytes_max = clean_bytes_max;
-}
-
-void records_release(struct records *r)
-{
-    for (uint32_t i = 0; i < r->slots_count; i++) {
-        if (r->slots[i].index != NIL) {
-            blob_unref(r->pool[r->slots[i].index].row);
-        }
-    }
-    free(r->pool);
-    free(r->slots);
-    free(r->pending.rows);
-    records_init(r, r->clean_bytes_max);
-}
-
-static uint64_t revision_hash(struct revision revision)
-{
-    uint64_t h = (uint64_t) revision.main * UINT64_C(0x9e3779b97f4a7c15);
-    h ^= (uint64_t) revision.sub * UINT64_C(0xbf58476d1ce4e5b9);
-    return h ^ (h >> 29);
-}
-
-/* The slot of the revision, or the empty one where it belongs. */
-static uint32_t slot_find(const struct records *r, struct revision revision)
-{
-    uint64_t hash = revision_hash(revision);
-    uint32_t tag = (uint32_t) (hash >> 32);
-    uint32_t mask = r->slots_count - 1;
-    uint32_t at = (uint32_t) hash & mask;
-    while (r->slots[at].index != NIL) {
-        const struct record *e = &r->pool[r->slots[at].index];
-        if (r->slots[at].tag == tag && e->main == revision.main &&
-            (int64_t) e->sub == revision.sub) {
-            break;
-        }
-        at = (at + 1) & mask;
-    }
-    return at;
+    return &r->ring[number & (r->capacity - 1)];
 }
 
 static struct revision record_revision(const struct record *e)
 {
-    struct revision revision = {e->main, (int64_t) e->sub};
-    return revision;
+    return (struct revision){e->main, e->sub};
 }
 
-/* Twice as many slots, or the first ones. */
-static void slots_grow(struct records *r)
+static struct bytes record_row(const struct record *e)
 {
-    struct record_slot *old = r->slots;
-    uint32_t old_count = r->slots_count;
-    ASSERT(old_count < UINT32_MAX / 2);
-    r->slots_count = old_count == 0 ? SLOTS_MIN : old_count * 2;
-    r->slots = xmalloc(r->slots_count * sizeof r->slots[0]);
-    for (uint32_t i = 0; i < r->slots_count; i++) {
-        r->slots[i].index = NIL;
+    return e->size == 0 ? blob_bytes(e->blob) : bytes_of(e->blob->data + e->offset, e->size);
+}
+
+static void ring_grow(struct records *r)
+{
+    const struct records old = *r;
+    r->capacity = u64_max(2 * old.capacity, RING_MIN);
+    r->ring = xmalloc(r->capacity * sizeof *r->ring);
+    for (uint64_t i = r->first; i < r->end; i++) {
+        *ring_at(r, i) = *ring_at(&old, i);
     }
-    for (uint32_t i = 0; i < old_count; i++) {
-        if (old[i].index != NIL) {
-            uint32_t at = slot_find(r, record_revision(&r->pool[old[i].index]));
-            r->slots[at] = old[i];
+    free(old.ring);
+}
+
+/* Every revision has a row, and most have just one. So its distances from both ends of the ring
+ * leave one place for it as a rule. */
+static const struct record *ring_find(const struct records *r, struct revision revision)
+{
+    if (r->first == r->end) {
+        return NULL;
+    }
+    int64_t before = revision.main - ring_at(r, r->first)->main;
+    int64_t behind = ring_at(r, r->end - 1)->main - revision.main;
+    if (before < 0 || behind < 0) {
+        return NULL;
+    }
+    uint64_t low = r->first + (uint64_t) before;
+    uint64_t high = r->end - (uint64_t) behind;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        int order = revision_compare(record_revision(ring_at(r, middle)), revision);
+        if (order == 0) {
+            return ring_at(r, middle);
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    return NULL;
+}
+
+/* ---- rows from the store ---- */
+
+/* Two revisions may have one key. Then the second is not kept. */
+static uint64_t fetched_key(struct revision revision)
+{
+    return (uint64_t) revision.main ^ (uint64_t) revision.sub << 40;
+}
+
+static struct blob *fetched_use(struct records *r, struct revision revision)
+{
+    struct fetched *f = map_get(&r->fetched, fetched_key(revision));
+    if (f == NULL || revision_compare(f->revision, revision) != 0) {
+        return NULL;
+    }
+    list_remove(&f->node);
+    list_push_back(&r->by_use, &f->node);
+    f->used = r->end;
+    return f->row;
+}
+
+static void evict(struct records *r, size_t bytes_max)
+{
+    while (r->clean_bytes > bytes_max) {
+        struct list_node *node = list_first(&r->by_use);
+        struct fetched *f = node == NULL ? NULL : list_entry(node, struct fetched, node);
+        if (f == NULL || r->first < u64_min(f->used, r->durable)) {
+            ASSERT(r->first < r->durable);
+            const struct record *e = ring_at(r, r->first++);
+            r->clean_bytes -= record_row(e).size + RING_OVERHEAD;
+            blob_unref(e->blob);
+        } else {
+            r->clean_bytes -= f->row->size + FETCHED_OVERHEAD;
+            (void) map_remove(&r->fetched, fetched_key(f->revision));
+            list_remove(node);
+            blob_unref(f->row);
+            free(f);
         }
     }
-    free(old);
 }
 
-static uint32_t pool_take(struct records *r)
+/* ---- both ---- */
+
+void records_init(struct records *r, size_t clean_bytes_max)
 {
-    uint32_t index = r->pool_free;
-    if (index != NIL) {
-        r->pool_free = r->pool[index].next;
-        return index;
+    *r = (struct records){.clean_bytes_max = clean_bytes_max};
+    map_init(&r->fetched, clean_bytes_max / FETCHED_OVERHEAD + 1);
+    list_init(&r->by_use);
+}
+
+void records_release(struct records *r)
+{
+    evict(r, 0);
+    for (uint64_t i = r->first; i < r->end; i++) {
+        blob_unref(ring_at(r, i)->blob);
     }
-    ARRAY_GROW(r->pool, r->pool_count, r->pool_capacity);
-    return r->pool_count++;
+    blob_unref(r->chunk);
+    free(r->ring);
+    map_release(&r->fetched);
 }
 
-/* Adds an entry at an empty slot found before. */
-static struct record *record_add(struct records *r, struct revision revision, struct blob *row)
+uint8_t *records_add(struct records *r, struct revision revision, size_t size)
 {
-    if ((uint64_t) (r->count + 1) * 4 > (uint64_t) r->slots_count * 3) {
-        slots_grow(r);
+    ASSERT(size > 0);
+    ASSERT(r->first == r->end || ring_at(r, r->end - 1)->main == revision.main - !revision.sub);
+    if (r->end - r->first == r->capacity) {
+        ring_grow(r);
     }
-    uint32_t at = slot_find(r, revision);
-    ASSERT(r->slots[at].index == NIL);
-    uint32_t index = pool_take(r);
-    r->slots[at].index = index;
-    r->slots[at].tag = (uint32_t) (revision_hash(revision) >> 32);
-    r->count++;
-    struct record *e = &r->pool[index];
-    e->main = revision.main;
-    e->sub = (uint32_t) revision.sub;
-    e->clean = false;
-    e->prev = NIL;
-    e->next = NIL;
-    e->row = row;
-    return e;
-}
-
-/* Empties a slot and moves back what was probed past it. */
-static void slot_remove(struct records *r, uint32_t hole)
-{
-    uint32_t mask = r->slots_count - 1;
-    for (uint32_t i = (hole + 1) & mask; r->slots[i].index != NIL; i = (i + 1) & mask) {
-        const struct record *e = &r->pool[r->slots[i].index];
-        uint32_t home = (uint32_t) revision_hash(record_revision(e)) & mask;
-        if (((i - home) & mask) >= ((i - hole) & mask)) {
-            r->slots[hole] = r->slots[i];
-            hole = i;
-        }
+    struct record *e = ring_at(r, r->end++);
+    *e = (struct record){.main = revision.main, .sub = (uint32_t) revision.sub};
+    r->pending_bytes += ROW_RECORD_KEY_SIZE + size;
+    if (size > SMALL_MAX) {
+        e->blob = blob_new(size);
+        return e->blob->data;
     }
-    r->slots[hole].index = NIL;
-}
-
-static size_t row_cost(const struct blob *row)
-{
-    return row->size + RECORD_OVERHEAD;
-}
-
-static void clean_unlink(struct records *r, struct record *e)
-{
-    if (e->prev != NIL) {
-        r->pool[e->prev].next = e->next;
-    } else {
-        r->newest = e->next;
+    if (r->chunk == NULL || r->chunk_used + size > CHUNK_SIZE) {
+        blob_unref(r->chunk);
+        r->chunk = blob_new(CHUNK_SIZE);
+        r->chunk_used = 0;
     }
-    if (e->next != NIL) {
-        r->pool[e->next].prev = e->prev;
-    } else {
-        r->oldest = e->prev;
-    }
-}
-
-static void clean_link(struct records *r, uint32_t index)
-{
-    struct record *e = &r->pool[index];
-    e->prev = NIL;
-    e->next = r->newest;
-    if (r->newest != NIL) {
-        r->pool[r->newest].prev = index;
-    } else {
-        r->oldest = index;
-    }
-    r->newest = index;
-}
-
-static void clean_remove(struct records *r, uint32_t at)
-{
-    uint32_t index = r->slots[at].index;
-    struct record *e = &r->pool[index];
-    clean_unlink(r, e);
-    slot_remove(r, at);
-    r->clean_bytes -= row_cost(e->row);
-    blob_unref(e->row);
-    e->row = NULL;
-    e->next = r->pool_free;
-    r->pool_free = index;
-    r->count--;
-}
-
-static void evict(struct records *r)
-{
-    while (r->clean_bytes > r->clean_bytes_max) {
-        ASSERT(r->oldest != NIL);
-        clean_remove(r, slot_find(r, record_revision(&r->pool[r->oldest])));
-    }
-}
-
-static void make_clean(struct records *r, uint32_t index)
-{
-    struct record *e = &r->pool[index];
-    ASSERT(!e->clean);
-    e->clean = true;
-    clean_link(r, index);
-    r->clean_bytes += row_cost(e->row);
-}
-
-void records_add_take(struct records *r, struct revision revision, struct blob *row)
-{
-    struct records_batch *b = &r->pending;
-    const struct record *e = record_add(r, revision, row);
-    ASSERT(b->count == 0 || revision_compare(b->rows[b->count - 1].revision, revision) < 0);
-    ARRAY_GROW(b->rows, b->count, b->capacity);
-    b->rows[b->count].revision = revision;
-    b->rows[b->count].row = row;
-    b->rows[b->count].index = (uint32_t) (e - r->pool);
-    b->count++;
-    b->bytes += ROW_RECORD_KEY_SIZE + row->size;
+    e->blob = blob_ref(r->chunk);
+    e->offset = (uint16_t) r->chunk_used;
+    e->size = (uint16_t) size;
+    r->chunk_used += size;
+    return e->blob->data + e->offset;
 }
 
 void records_cache(struct records *r, struct revision revision, struct blob *row)
 {
-    if (r->slots_count > 0 && r->slots[slot_find(r, revision)].index != NIL) {
+    if (row->size + FETCHED_OVERHEAD > r->clean_bytes_max) {
         return;
     }
-    if (row_cost(row) > r->clean_bytes_max) {
+    struct fetched *f = xmalloc(sizeof *f);
+    if (map_put(&r->fetched, fetched_key(revision), f) != OK) {
+        free(f); /* another reader has brought it, too */
         return;
     }
-    struct record *e = record_add(r, revision, blob_ref(row));
-    make_clean(r, (uint32_t) (e - r->pool));
-    evict(r);
+    *f = (struct fetched){.revision = revision, .used = r->end, .row = blob_ref(row)};
+    list_push_back(&r->by_use, &f->node);
+    r->clean_bytes += row->size + FETCHED_OVERHEAD;
+    evict(r, r->clean_bytes_max);
 }
 
-struct blob *records_get(struct records *r, struct revision revision)
+struct bytes records_get(struct records *r, struct revision revision)
 {
-    if (r->count == 0) {
-        return NULL;
-    }
-    uint32_t index = r->slots[slot_find(r, revision)].index;
-    if (index == NIL) {
-        return NULL;
-    }
-    struct record *e = &r->pool[index];
-    if (e->clean && r->newest != index) {
-        clean_unlink(r, e);
-        clean_link(r, index);
-    }
-    return e->row;
+    const struct record *e = ring_find(r, revision);
+    return e != NULL ? record_row(e) : blob_bytes(fetched_use(r, revision));
 }
 
-void records_drop(struct records *r, struct revision revision)
+struct blob *records_get_new(struct records *r, struct revision revision)
 {
-    if (r->count == 0) {
-        return;
+    const struct record *e = ring_find(r, revision);
+    if (e == NULL) {
+        return blob_ref(fetched_use(r, revision));
     }
-    uint32_t at = slot_find(r, revision);
-    if (r->slots[at].index != NIL && r->pool[r->slots[at].index].clean) {
-        clean_remove(r, at);
-    }
+    return e->size == 0 ? blob_ref(e->blob) : blob_copy(record_row(e));
 }
 
-void records_flush_begin(struct records *r, struct records_batch *ret_batch)
+void records_flush_begin(struct records *r, struct rows *rows)
 {
-    ASSERT(r->flushing_bytes == 0);
-    *ret_batch = r->pending;
-    r->flushing_bytes = r->pending.bytes;
-    memset(&r->pending, 0, sizeof r->pending);
+    ASSERT(r->durable == r->flushed);
+    for (; r->flushed < r->end; r->flushed++) {
+        const struct record *e = ring_at(r, r->flushed);
+        row_record_key(record_revision(e), rows_lend(rows, ROW_RECORD_KEY_SIZE, record_row(e)));
+    }
+    r->flushing_bytes = r->pending_bytes;
+    r->pending_bytes = 0;
 }
 
-void records_flush_done(struct records *r, struct records_batch *batch)
+void records_flush_done(struct records *r)
 {
-    for (uint32_t i = 0; i < batch->count; i++) {
-        ASSERT(r->pool[batch->rows[i].index].row == batch->rows[i].row);
-        make_clean(r, batch->rows[i].index);
-    }
-    evict(r);
+    uint64_t count = r->flushed - r->durable;
+    r->clean_bytes += r->flushing_bytes + count * (RING_OVERHEAD - ROW_RECORD_KEY_SIZE);
     r->flushing_bytes = 0;
-    free(batch->rows);
-    memset(batch, 0, sizeof *batch);
-}
-
-size_t records_unwritten(const struct records *r)
-{
-    return r->pending.bytes + r->flushing_bytes;
+    r->durable = r->flushed;
+    evict(r, r->clean_bytes_max);
 }

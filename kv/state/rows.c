@@ -56,11 +56,17 @@ int row_open_single(struct bytes key, struct bytes row, struct reader *ret_rest)
 
 uint8_t *rows_add_take(struct rows *rows, uint8_t key_size, struct blob *value)
 {
+    uint8_t *key = rows_lend(rows, key_size, blob_bytes(value));
+    rows->list[rows->count - 1].value = value;
+    return key;
+}
+
+uint8_t *rows_lend(struct rows *rows, uint8_t key_size, struct bytes value)
+{
     ASSERT(key_size <= ROW_KEY_MAX);
     ARRAY_GROW(rows->list, rows->count, rows->capacity);
     struct row *row = &rows->list[rows->count++];
-    row->key_size = key_size;
-    row->value = value;
+    *row = (struct row){.key_size = key_size, .bytes = value};
     return row->key;
 }
 
@@ -120,40 +126,39 @@ int row_session_key_parse(struct bytes key, uint64_t *ret_id)
     return OK;
 }
 
-struct blob *row_record_new(struct revision revision, const struct row_record *record,
-                            uint32_t *ret_crc)
+size_t row_record_size(const struct row_record *record)
 {
-    uint8_t head[ROW_CHECK_SIZE + 1 + ENC_VARINT_MAX];
-    uint8_t numbers[3 * ENC_VARINT_MAX];
-    size_t numbers_size = 0;
-    head[ROW_CHECK_SIZE] = record->tombstone ? RECORD_TOMBSTONE : RECORD_PUT;
-    size_t head_size =
-        ROW_CHECK_SIZE + 1 + enc_put_varint(head + ROW_CHECK_SIZE + 1, record->key.size);
+    size_t size = ROW_CHECK_SIZE + 1 + enc_varint_size(record->key.size) + record->key.size;
     if (!record->tombstone) {
-        ASSERT(record->version > 0);
-        numbers_size += enc_put_varint(numbers + numbers_size, (uint64_t) record->create);
-        numbers_size += enc_put_varint(numbers + numbers_size, (uint64_t) record->version);
-        numbers_size += enc_put_varint(numbers + numbers_size, (uint64_t) record->lease);
+        size += enc_varint_size((uint64_t) record->create) +
+                enc_varint_size((uint64_t) record->version) +
+                enc_varint_size((uint64_t) record->lease) + record->value.size;
     }
-    ASSERT(!record->tombstone || record->value.size == 0);
-    struct blob *row = blob_new(head_size + record->key.size + numbers_size + record->value.size);
-    uint8_t *p = row->data;
-    memcpy(p, head, head_size);
-    p += head_size;
-    if (record->key.size > 0) {
-        memcpy(p, record->key.data, record->key.size);
-    }
-    p += record->key.size;
-    memcpy(p, numbers, numbers_size);
-    p += numbers_size;
-    if (record->value.size > 0) {
-        memcpy(p, record->value.data, record->value.size);
-    }
+    return size;
+}
+
+static uint8_t *put_bytes(uint8_t *p, struct bytes bytes)
+{
+    return bytes.size == 0 ? p : (uint8_t *) memcpy(p, bytes.data, bytes.size) + bytes.size;
+}
+
+uint32_t row_record_write(struct revision revision, const struct row_record *record, uint8_t *row)
+{
     uint8_t key[ROW_RECORD_KEY_SIZE];
+    uint8_t *p = row + ROW_CHECK_SIZE;
+    *p++ = record->tombstone ? RECORD_TOMBSTONE : RECORD_PUT;
+    p += enc_put_varint(p, record->key.size);
+    p = put_bytes(p, record->key);
+    ASSERT(record->tombstone ? record->value.size == 0 : record->version > 0);
+    if (!record->tombstone) {
+        p += enc_put_varint(p, (uint64_t) record->create);
+        p += enc_put_varint(p, (uint64_t) record->version);
+        p += enc_put_varint(p, (uint64_t) record->lease);
+        p = put_bytes(p, record->value);
+    }
     row_record_key(revision, key);
-    row_seal(bytes_of(key, sizeof key), row->data, row->size);
-    *ret_crc = enc_get_u32(row->data + 1);
-    return row;
+    row_seal(bytes_of(key, sizeof key), row, (size_t) (p - row));
+    return enc_get_u32(row + 1);
 }
 
 int row_record_parse(struct bytes row, struct row_record *ret_record)

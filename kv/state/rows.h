@@ -94,10 +94,10 @@ void row_session_key(uint64_t id, uint8_t ret_key[ROW_SESSION_KEY_SIZE]);
 MUST_USE int row_record_key_parse(struct bytes key, struct revision *ret_revision);
 MUST_USE int row_session_key_parse(struct bytes key, uint64_t *ret_id);
 
-/* The row of one change, complete with checksum: the caller's reference. *ret_crc is the
- * checksum. */
-struct blob *row_record_new(struct revision revision, const struct row_record *record,
-                            uint32_t *ret_crc);
+/* Bytes of the row of one change. */
+size_t row_record_size(const struct row_record *record);
+/* Writes so many to `row`, complete with checksum. Returns the checksum. */
+uint32_t row_record_write(struct revision revision, const struct row_record *record, uint8_t *row);
 
 /*
  * Parses a row that this process wrote or checked before: no checksum.
@@ -123,12 +123,15 @@ struct rows {
 struct row {
     uint8_t key[ROW_KEY_MAX];
     uint8_t key_size;
-    struct blob *value; /* a reference; NULL: the row is deleted */
+    struct blob *value; /* a reference, or NULL */
+    struct bytes bytes; /* of the value, or lent; empty: the row is deleted */
 };
 
 /* Adds one (see struct row). Returns where its key goes: `key_size` bytes, ROW_KEY_MAX at most. */
 uint8_t *rows_add_take(struct rows *rows, uint8_t key_size, struct blob *value);
-/* The same for a row whose key is one letter. It fills in the frame of the value. */
+/* The same for bytes that stay where they are until the rows are released. */
+uint8_t *rows_lend(struct rows *rows, uint8_t key_size, struct bytes value);
+/* As rows_add_take, for a row whose key is one letter. It fills in the frame of the value. */
 void rows_add_single_take(struct rows *rows, uint8_t letter, struct blob *value);
 void rows_release(struct rows *rows);
 

@@ -180,10 +180,10 @@ void state_flush_fill(const struct state_flush *f, struct store_batch *batch)
     store_batch_put(batch, bytes_of(meta_key, sizeof meta_key), bytes_of(f->meta, sizeof f->meta));
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct row *row = &f->rows.list[i];
-        if (row->value == NULL) {
+        if (bytes_empty(row->bytes)) {
             store_batch_delete(batch, bytes_of(row->key, row->key_size));
         } else {
-            store_batch_put(batch, bytes_of(row->key, row->key_size), blob_bytes(row->value));
+            store_batch_lend(batch, bytes_of(row->key, row->key_size), row->bytes);
         }
     }
 }

@@ -171,7 +171,7 @@ void state_row_key(struct revision revision, uint8_t ret_key[STATE_ROW_KEY_SIZE]
 struct state_flush *state_flush_begin(struct state *s);
 uint64_t state_flush_index(const struct state_flush *f);
 
-/* Any thread: puts the rows into the batch. */
+/* Any thread: puts the rows into the batch, which borrows them until state_flush_done. */
 void state_flush_fill(const struct state_flush *f, struct store_batch *batch);
 
 /* The batch is durable; frees f. Owner's thread. */

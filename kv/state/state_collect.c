@@ -111,7 +111,7 @@ static void item_drop(struct result *res, struct item *item)
 static void queue_push(struct mvcc *m, struct result *res, struct item *item, bool row_needed)
 {
     if (row_needed) {
-        item->row = blob_ref(records_get(&m->records, item_mod(item)));
+        item->row = records_get_new(&m->records, item_mod(item));
         item->wait = item->row == NULL ? WAIT_MISSING : WAIT_NONE;
     }
     item->next = NULL;

@@ -187,7 +187,6 @@ static void restore_run(struct bench *b)
     }
     struct state_flush *f = state_flush_begin(m);
     state_flush_fill(f, rows);
-    state_flush_done(m, f);
     struct state *again = state_new(&o);
     double begin = now_s();
     struct bytes k;

@@ -182,10 +182,10 @@ TEST(test_api_hash_reads_the_disk_and_not_the_cache)
                                      .create = 2,
                                      .version = 1,
                                      .value = bytes_str("7")};
-    uint32_t crc;
     write_history();
     uint32_t sound = hash(0);
-    struct blob *row = row_record_new(first, &other, &crc);
+    struct blob *row = blob_new(row_record_size(&other));
+    (void) row_record_write(first, &other, row->data);
     overwrite(first, row);
     assert_int_not_equal(hash(0), sound);
     row->data[row->size - 1] ^= 1;

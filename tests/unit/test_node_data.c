@@ -199,12 +199,11 @@ static void make_state(const char *path, uint64_t applied)
     }
     struct state_flush *flush = state_flush_begin(machine);
     state_flush_fill(flush, rows);
-    state_flush_done(machine, flush);
-    state_free(machine);
     sim_disk_set_aside(dir.disk, path);
     const struct store_options options = {.create = true, .initial = rows, .device = dir.disk};
     assert_ok(store_open(&sim_store_ops, path, &options, &store, NULL));
     store_close(store);
+    state_free(machine);
     store_batch_free(rows);
 }
 

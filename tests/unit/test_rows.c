@@ -17,14 +17,14 @@ static const struct revision REVISION = {0x0102030405, 6};
 static struct blob *example(bool tombstone)
 {
     struct row_record r = {.tombstone = tombstone, .key = bytes_str("key")};
-    uint32_t crc = 0;
     if (!tombstone) {
         r.create = 300;
         r.version = 2;
         r.lease = -1;
         r.value = bytes_str("value");
     }
-    struct blob *row = row_record_new(REVISION, &r, &crc);
+    struct blob *row = blob_new(row_record_size(&r));
+    uint32_t crc = row_record_write(REVISION, &r, row->data);
     assert_int_equal(crc, enc_get_u32(row->data + 1));
     return row;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/enc.h"
 #include "base/mem.h"
 #include "tests/lab/sim/disk_internal.h"
 
@@ -20,16 +21,6 @@ enum {
 };
 
 /* ---- records ---- */
-
-static uint64_t varint_size(uint64_t v)
-{
-    uint64_t size = 1;
-    while (v >= 128) {
-        v >>= 7;
-        size++;
-    }
-    return size;
-}
 
 struct sim_record *sim_record_new(const struct store_batch *batch)
 {
@@ -47,8 +38,8 @@ struct sim_record *sim_record_new(const struct store_batch *batch)
         ASSERT(r->count < count);
         r->rows[r->count] = store_row_new(key, value, is_delete);
         r->count++;
-        r->payload += 1 + varint_size(key.size) + key.size;
-        r->payload += is_delete ? 0 : varint_size(value.size) + value.size;
+        r->payload += 1 + enc_varint_size(key.size) + key.size;
+        r->payload += is_delete ? 0 : enc_varint_size(value.size) + value.size;
     }
     return r;
 }

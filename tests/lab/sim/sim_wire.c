@@ -3,6 +3,7 @@
  * net/frame.h around a body of proto/wire_peer.h, whose head is PeerMessage of proto/peer.proto.
  * Encoding every message to count its bytes would cost a simulated run a third more.
  */
+#include "base/enc.h"
 #include "net/frame.h"
 #include "tests/lab/sim/sim_internal.h"
 
@@ -12,12 +13,6 @@ enum {
     TAG_LONG_FROM = 16, /* numbers of fields from here on take two bytes */
 };
 
-static uint64_t varint_size(uint64_t value)
-{
-    uint32_t bits = 64 - (uint32_t) __builtin_clzll(value | 1);
-    return (bits + 6) / 7;
-}
-
 static uint64_t tag_size(uint32_t field)
 {
     return field < TAG_LONG_FROM ? 1 : 2;
@@ -26,7 +21,7 @@ static uint64_t tag_size(uint32_t field)
 /* proto3: what is 0 is not there. */
 static uint64_t number_size(uint32_t field, uint64_t value)
 {
-    return value == 0 ? 0 : tag_size(field) + varint_size(value);
+    return value == 0 ? 0 : tag_size(field) + enc_varint_size(value);
 }
 
 static uint64_t fixed_size(uint32_t field, uint64_t value)
@@ -37,7 +32,7 @@ static uint64_t fixed_size(uint32_t field, uint64_t value)
 /* A packed column of so many bytes. */
 static uint64_t column_size(uint32_t field, uint64_t bytes)
 {
-    return tag_size(field) + varint_size(bytes) + bytes;
+    return tag_size(field) + enc_varint_size(bytes) + bytes;
 }
 
 static uint64_t zigzag(uint64_t difference)
@@ -56,11 +51,11 @@ static uint64_t entries_size(const struct message *m)
     }
     for (uint32_t i = 0; i < m->entries_count; i++) {
         const struct entry *e = &m->entries[i];
-        bytes[0] += varint_size(e->index - index);
-        bytes[1] += varint_size(zigzag(e->epoch - epoch));
-        bytes[2] += varint_size(e->value->kind);
-        bytes[3] += varint_size(e->value->count);
-        bytes[4] += varint_size(e->value->bytes.size);
+        bytes[0] += enc_varint_size(e->index - index);
+        bytes[1] += enc_varint_size(zigzag(e->epoch - epoch));
+        bytes[2] += enc_varint_size(e->value->kind);
+        bytes[3] += enc_varint_size(e->value->count);
+        bytes[4] += enc_varint_size(e->value->bytes.size);
         index = e->index;
         epoch = e->epoch;
     }

@@ -1,0 +1,130 @@
+/*
+ * test_records.c - rows in memory: which are found, which go first, and what a reader holds.
+ */
+
+#include <string.h>
+
+#include "base/rng.h"
+#include "kv/state/records.h"
+#include "kv/state/rows.h"
+#include "tests/support/test.h"
+
+enum { ROW = 1000, LIMIT = 100 * ROW };
+
+static struct records records;
+
+static int begin(void **state)
+{
+    (void) state;
+    records_init(&records, LIMIT);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void) state;
+    records_release(&records);
+    return 0;
+}
+
+TEST_FIXTURE(begin, end)
+
+static uint8_t filler(struct revision revision)
+{
+    return (uint8_t) (revision.main * 7 + revision.sub);
+}
+
+static void add(struct revision revision, size_t size)
+{
+    memset(records_add(&records, revision, size), filler(revision), size);
+}
+
+static void flush(void)
+{
+    struct rows rows = {0};
+    records_flush_begin(&records, &rows);
+    records_flush_done(&records);
+    rows_release(&rows);
+}
+
+static void fetch(struct revision revision)
+{
+    struct blob *row = blob_new(ROW);
+    memset(row->data, filler(revision), ROW);
+    records_cache(&records, revision, row);
+    blob_unref(row);
+}
+
+static bool has(struct revision revision)
+{
+    struct bytes row = records_get(&records, revision);
+    ASSERT(row.size == 0 || row.data[0] == filler(revision));
+    ASSERT(row.size == 0 || row.data[row.size - 1] == filler(revision));
+    return row.size > 0;
+}
+
+TEST(test_records_rows_of_any_size_stay_until_durable_and_the_newest_after_that)
+{
+    enum { REVISIONS = 600 };
+    int64_t changes[REVISIONS];
+    int64_t durable = 1;
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (int64_t main = 2; main < REVISIONS; main++) {
+        changes[main] = rng_below(&rng, 8) == 0 ? 1 + (int64_t) rng_below(&rng, 30) : 1;
+        for (int64_t sub = 0; sub < changes[main]; sub++) {
+            add((struct revision){main, sub}, 1 + rng_below(&rng, 3 * ROW));
+        }
+        if (rng_below(&rng, 40) == 0) {
+            flush();
+            durable = main;
+        }
+        bool found = false;
+        size_t clean = 0;
+        for (struct revision at = {2, 0}; at.main <= main; at = (struct revision){at.main + 1, 0}) {
+            for (; at.sub < changes[at.main]; at.sub++) {
+                assert_true(has(at) || (!found && at.main <= durable));
+                found = has(at);
+                clean += at.main <= durable ? records_get(&records, at).size : 0;
+            }
+            assert_false(has(at));
+        }
+        assert_in_range(clean, durable > 100 ? LIMIT * 9 / 10 : 0, LIMIT);
+    }
+}
+
+TEST(test_records_fetched_row_stays_while_it_is_read_and_goes_in_its_turn)
+{
+    const struct revision hot = {2, 0};
+    const struct revision cold = {3, 0};
+    fetch(hot);
+    fetch(cold);
+    fetch(cold);
+    for (int64_t main = 10; main < 10 + 2 * LIMIT / ROW; main++) {
+        add((struct revision){main, 0}, ROW);
+        flush();
+        assert_true(has(hot));
+    }
+    assert_false(has(cold));
+    for (int64_t sub = 0; sub < LIMIT / ROW; sub++) {
+        fetch((struct revision){4, sub});
+    }
+    assert_false(has(hot));
+    assert_false(has((struct revision){9 + 2 * LIMIT / ROW, 0}));
+    assert_true(has((struct revision){4, LIMIT / ROW / 2}));
+}
+
+TEST(test_records_reader_holds_its_row_and_no_neighbours)
+{
+    add((struct revision){2, 0}, 10);
+    add((struct revision){3, 0}, 2 * LIMIT);
+    struct blob *small = records_get_new(&records, (struct revision){2, 0});
+    struct blob *large = records_get_new(&records, (struct revision){3, 0});
+    assert_int_equal(small->size, 10);
+    assert_ptr_equal(large->data, records_get(&records, (struct revision){3, 0}).data);
+    flush();
+    assert_null(records_get_new(&records, (struct revision){3, 0}));
+    assert_int_equal(large->refs, 1);
+    blob_unref(small);
+    blob_unref(large);
+}
