@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { TCP_LISTEN = 10, LINE_MAX_BYTES = 512 };
@@ -92,45 +92,27 @@ void bench_pids_add_listener(struct bench_pids *p, uint16_t port)
     }
 }
 
+/* Process 0 is the caller. */
+static uint64_t process_us(int32_t pid)
+{
+    clockid_t clock;
+    struct timespec t;
+    if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &t) != 0) {
+        return 0;
+    }
+    return (uint64_t) t.tv_sec * 1000000 + (uint64_t) t.tv_nsec / 1000;
+}
+
 uint64_t bench_cpu_us(const struct bench_pids *p)
 {
-    uint64_t tick_us = 1000000 / (uint64_t) sysconf(_SC_CLK_TCK);
     uint64_t total = 0;
     for (uint32_t i = 0; i < p->count; i++) {
-        char path[64];
-        char line[1024];
-        uint64_t user;
-        uint64_t system;
-        (void) snprintf(path, sizeof path, "/proc/%" PRId32 "/stat", p->pids[i]);
-        FILE *file = fopen(path, "re");
-        if (file == NULL) {
-            continue;
-        }
-        if (fgets(line, sizeof line, file) != NULL) {
-            const char *rest = strrchr(line, ')'); /* the name may hold anything */
-
-            if (rest != NULL &&
-                sscanf(rest + 1,
-                       " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNu64 " %" SCNu64, &user,
-                       &system) == 2) {
-                total += (user + system) * tick_us;
-            }
-        }
-        (void) fclose(file); /* read only */
+        total += process_us(p->pids[i]);
     }
     return total;
 }
 
-static uint64_t timeval_us(struct timeval t)
-{
-    return (uint64_t) t.tv_sec * 1000000 + (uint64_t) t.tv_usec;
-}
-
 uint64_t bench_cpu_self_us(void)
 {
-    struct rusage usage;
-    if (getrusage(RUSAGE_SELF, &usage) != 0) {
-        return 0;
-    }
-    return timeval_us(usage.ru_utime) + timeval_us(usage.ru_stime);
+    return process_us(0);
 }

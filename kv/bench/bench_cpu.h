@@ -1,5 +1,5 @@
 /*
- * bench_cpu.h - the CPU time of server processes on this machine, read from /proc.
+ * bench_cpu.h - the CPU time of server processes on this machine.
  */
 #ifndef SYNOD_KV_BENCH_BENCH_CPU_H
 #define SYNOD_KV_BENCH_BENCH_CPU_H
@@ -20,11 +20,10 @@ void bench_pids_add_listener(struct bench_pids *p, uint16_t port);
 /* Adds a pid; one that is there is not added again. */
 void bench_pids_add(struct bench_pids *p, int32_t pid);
 
-/* User and system time of all of them so far, in microseconds (resolution: a clock tick, 10 ms). A
- * process that is gone counts 0. */
+/* User and system time of all of them so far, in microseconds. A process that is gone counts 0. */
 uint64_t bench_cpu_us(const struct bench_pids *p);
 
-/* The same of the calling process, by getrusage. */
+/* The same of the calling process. */
 uint64_t bench_cpu_self_us(void);
 
 #endif

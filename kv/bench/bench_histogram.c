@@ -52,6 +52,15 @@ uint64_t histogram_quantile(const struct histogram *h, uint32_t parts_per_millio
     return h->max;
 }
 
+uint64_t histogram_count_upto(const struct histogram *h, uint64_t value)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i <= bucket_of(value); i++) {
+        count += h->buckets[i];
+    }
+    return count;
+}
+
 uint64_t histogram_mean(const struct histogram *h)
 {
     return h->count == 0 ? 0 : h->sum / h->count;

@@ -25,6 +25,9 @@ void histogram_add(struct histogram *h, uint64_t value);
 /* The value below or at which `parts_per_million` of all values lie (990000: p99); 0 when empty. */
 uint64_t histogram_quantile(const struct histogram *h, uint32_t parts_per_million);
 
+/* How many values are at most `value`, with the rest of its bucket. */
+uint64_t histogram_count_upto(const struct histogram *h, uint64_t value);
+
 /* The mean; 0 when empty. */
 uint64_t histogram_mean(const struct histogram *h);
 

@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/assert.h"
@@ -20,6 +22,8 @@
 #include "net/grpc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+
+enum { GRID_US = 100 }; /* open loop: calls are due at multiples of this, to bound the wake-ups */
 
 /* The keep-alives of a connection. A server answers them in order. */
 struct stream {
@@ -47,6 +51,9 @@ struct load {
     uv_loop_t loop;
     uv_prepare_t prepare;
     uv_timer_t timer;
+    int alarm_fd; /* open loop: libuv's timers would begin a call up to a millisecond late */
+    uv_poll_t alarm;
+    uint64_t alarm_us;
     uv_signal_t signal;
     bool interrupted;
     struct client **connections;
@@ -60,13 +67,18 @@ struct load {
     const char *path;
     uint32_t under_way;
     uint64_t begun;
+    uint64_t answered;
     uint64_t start_us;
     uint64_t measure_us; /* when measuring began, 0 not yet */
     uint64_t last_us;
-    uint64_t next_due_us;
+    uint64_t starved_us; /* open loop: until then, no caller was free */
     int err;
     struct buf *error;
 };
+
+static const struct client_result timed_out = {.outcome = CLIENT_TIMED_OUT,
+                                               .status = GRPC_DEADLINE_EXCEEDED,
+                                               .text = "no answer within --timeout"};
 
 static uint64_t now_us(void)
 {
@@ -110,12 +122,30 @@ static struct blob *make_request(struct load *l, uint64_t key)
     return blob;
 }
 
+/* When the next call is due. */
+static uint64_t next_due_us(const struct load *l, uint64_t now)
+{
+    uint64_t rate = l->options->rate;
+    return rate == 0 ? now : l->start_us + l->begun * (1000000 / GRID_US) / rate * GRID_US;
+}
+
 static bool load_over(const struct load *l, uint64_t now)
 {
     const struct bench_options *o = l->options;
     return l->err != OK || l->interrupted ||
            (o->total > 0 ? l->begun >= o->total
-                         : now >= l->start_us + o->warmup_us + o->duration_us);
+                         : next_due_us(l, now) >= l->start_us + o->warmup_us + o->duration_us);
+}
+
+/* 0: never. Setting it also silences it. */
+static void set_alarm(struct load *l, uint64_t at_us)
+{
+    const struct itimerspec at = {.it_value = {.tv_sec = (time_t) (at_us / 1000000),
+                                               .tv_nsec = (int32_t) (at_us % 1000000 * 1000)}};
+    if (at_us != l->alarm_us) {
+        ERR_IGNORE(timerfd_settime(l->alarm_fd, TFD_TIMER_ABSTIME, &at, NULL)); /* it is valid */
+        l->alarm_us = at_us;
+    }
 }
 
 static void begin_call(struct caller *c, uint64_t due_us);
@@ -123,10 +153,12 @@ static void begin_call(struct caller *c, uint64_t due_us);
 static void count(struct load *l, const struct caller *c, const struct client_result *r,
                   uint64_t now)
 {
+    histogram_add(&l->result->latency_us, now - c->due_us);
+    l->result->timed_out += r->status == GRPC_DEADLINE_EXCEEDED ||
+                            (r->outcome != CLIENT_OK && strstr(r->text, "timed out") != NULL);
     if (r->outcome == CLIENT_OK) {
         l->result->done++;
         l->result->moved += r->endpoint != c->endpoint;
-        histogram_add(&l->result->latency_us, now - c->due_us);
     } else if (l->result->failed++ == 0) {
         (void) snprintf(l->result->first_error, sizeof l->result->first_error, "%s: %s",
                         grpc_status_name(r->status), r->text); /* cut */
@@ -140,6 +172,7 @@ static void on_done(void *ctx, const struct client_result *r)
     struct load *l = c->load;
     uint64_t now = now_us();
     l->under_way--;
+    l->answered += r->outcome == CLIENT_OK;
     if (r->outcome == CLIENT_UNREACHABLE && l->err == OK) {
         l->err = ERR_UNREACHABLE;
         ERR_IGNORE(buf_printf(l->error, "cannot reach %s: %s; choose servers with --endpoints",
@@ -152,6 +185,10 @@ static void on_done(void *ctx, const struct client_result *r)
             uv_stop(&l->loop);
         }
     } else if (l->options->rate > 0) {
+        if (list_empty(&l->free)) {
+            l->starved_us = now;
+            set_alarm(l, next_due_us(l, now)); /* this turn may be over */
+        }
         list_push_back(&l->free, &c->node);
     } else {
         begin_call(c, now);
@@ -211,16 +248,13 @@ static void on_stream_end(void *ctx, const struct client_result *r)
 /* The client gives an open stream no deadline. */
 static void streams_expire(struct load *l, uint64_t now)
 {
-    static const struct client_result late = {.outcome = CLIENT_TIMED_OUT,
-                                              .status = GRPC_DEADLINE_EXCEEDED,
-                                              .text = "no answer within --timeout"};
     for (uint32_t i = 0; i < l->options->connections; i++) {
         struct stream *s = &l->streams[i];
         struct list_node *oldest = s->open ? list_first(&s->sent) : NULL;
         if (oldest != NULL && now > container_of(oldest, struct caller, node)->due_us +
                                         l->options->timeout_ms * 1000) {
             client_cancel(l->connections[i], s->call);
-            on_stream_end(s, &late);
+            on_stream_end(s, &timed_out);
         }
     }
 }
@@ -267,7 +301,10 @@ static void begin_call(struct caller *c, uint64_t due_us)
     c->measured = l->measure_us != 0;
     l->begun++;
     l->under_way++;
-    if (o->kind == BENCH_LEASE) {
+    l->result->late += c->measured && due_us <= l->starved_us;
+    if (l->starved_us > due_us + o->timeout_ms * 1000) {
+        on_done(c, &timed_out); /* else an overloaded run would not end */
+    } else if (o->kind == BENCH_LEASE) {
         keep_alive(c, &request);
     } else {
         (void) client_call(c->connection, &request); /* never canceled: its name is not needed */
@@ -277,7 +314,36 @@ static void begin_call(struct caller *c, uint64_t due_us)
 
 static void on_timer(uv_timer_t *timer)
 {
-    (void) timer; /* wakes the loop; the turn does the work */
+    const struct load *l = timer->data;
+    const struct bench_options *o = l->options;
+    if (l->start_us == 0) {
+        return; /* watchers are being created */
+    }
+    uint64_t us = now_us() - l->start_us;
+    uint64_t percent = o->total > 0 ? 100 * l->begun / o->total
+                                    : 100 * us / u64_max(o->warmup_us + o->duration_us, 1);
+    o->on_progress(o->ctx, &(struct bench_progress){.elapsed_us = us,
+                                                    .answered = l->answered,
+                                                    .percent = (uint32_t) u64_min(percent, 100),
+                                                    .failed = l->result->failed,
+                                                    .measuring = l->measure_us != 0});
+}
+
+static void on_alarm(uv_poll_t *alarm, int status, int events)
+{
+    (void) alarm, (void) status, (void) events; /* wakes the loop; the turn does the work */
+}
+
+static void begin_due_calls(struct load *l, uint64_t now)
+{
+    while (!load_over(l, now) && next_due_us(l, now) <= now) {
+        struct list_node *node = list_pop_front(&l->free);
+        if (node == NULL) {
+            break; /* it begins with the next free caller, measured from its moment */
+        }
+        begin_call(container_of(node, struct caller, node), next_due_us(l, now));
+    }
+    set_alarm(l, load_over(l, now) || list_empty(&l->free) ? 0 : next_due_us(l, now));
 }
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -295,14 +361,8 @@ static void turn(uv_prepare_t *prepare)
     if (l->options->kind == BENCH_LEASE) {
         streams_expire(l, now);
     }
-    while (l->options->rate > 0 && l->next_due_us <= now && !load_over(l, l->next_due_us)) {
-        struct list_node *node = list_pop_front(&l->free);
-        if (node == NULL) {
-            l->result->late++;
-            return; /* it begins with the next free caller, measured from its moment */
-        }
-        begin_call(container_of(node, struct caller, node), l->next_due_us);
-        l->next_due_us += u64_max(1000000 / l->options->rate, 1);
+    if (l->options->rate > 0) {
+        begin_due_calls(l, now);
     }
     if (l->under_way == 0 && load_over(l, now)) {
         uv_stop(&l->loop);
@@ -365,8 +425,9 @@ static void run(struct load *l)
     ERR_IGNORE(uv_signal_init(&l->loop, &l->signal)); /* the loop has made what it needs */
     l->signal.data = l;
     ERR_IGNORE(uv_signal_start_oneshot(&l->signal, on_signal, SIGINT)); /* the second one kills */
+    ERR_IGNORE(uv_poll_init(&l->loop, &l->alarm, l->alarm_fd)); /* a timerfd can be polled */
+    ERR_IGNORE(uv_poll_start(&l->alarm, UV_READABLE, on_alarm));
     l->start_us = now_us();
-    l->next_due_us = l->start_us;
     for (uint32_t i = 0; i < o->clients; i++) {
         struct caller *c = &l->callers[i];
         *c = (struct caller){.load = l,
@@ -382,6 +443,7 @@ static void run(struct load *l)
     ERR_IGNORE(uv_run(&l->loop, UV_RUN_DEFAULT)); /* until the load is over */
     uv_close((uv_handle_t *) &l->prepare, NULL);
     uv_close((uv_handle_t *) &l->signal, NULL);
+    uv_close((uv_handle_t *) &l->alarm, NULL);
 }
 
 /* Runs the loop until a count of the watchers is reached, or stands still for the time-out. */
@@ -421,7 +483,9 @@ static int run_load(const struct bench_options *options, struct bench_result *re
 {
     struct load l = {.options = options, .result = ret_result, .error = error};
     ASSERT(options->key_size >= 2 && options->key_size <= BENCH_KEY_SIZE_MAX);
-    if (uv_loop_init(&l.loop) != 0) {
+    l.alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    if (l.alarm_fd < 0 || uv_loop_init(&l.loop) != 0) {
+        (void) close(l.alarm_fd); /* if it is open */
         ERR_IGNORE(buf_printf(error, "cannot make an event loop: raise the limit of open files"));
         return ERR_IO;
     }
@@ -436,7 +500,8 @@ static int run_load(const struct bench_options *options, struct bench_result *re
     l.err = connect_all(&l);
     if (l.err == OK) {
         ERR_IGNORE(uv_timer_init(&l.loop, &l.timer)); /* these two make no system call */
-        ERR_IGNORE(uv_timer_start(&l.timer, on_timer, 1, options->rate > 0 ? 1 : 100));
+        ERR_IGNORE(uv_timer_start(&l.timer, on_timer, 100, 100));
+        l.timer.data = &l;
         (options->kind == BENCH_WATCH ? run_watched : run)(&l);
         uv_close((uv_handle_t *) &l.timer, NULL);
         ret_result->elapsed_us = l.last_us > l.measure_us ? l.last_us - l.measure_us : 0;
@@ -446,6 +511,7 @@ static int run_load(const struct bench_options *options, struct bench_result *re
     }
     ERR_IGNORE(uv_run(&l.loop, UV_RUN_DEFAULT)); /* until all is closed */
     ERR_IGNORE(uv_loop_close(&l.loop));          /* nothing is left in it */
+    (void) close(l.alarm_fd);                    /* nothing was written */
     buf_release(&l.request);
     free(l.connections);
     free(l.callers);

@@ -5,7 +5,8 @@
  * Closed loop: each of `clients` has one call under way and begins the next when it is answered.
  * Open loop (rate > 0): calls begin at fixed moments whatever the answers do, and latency counts
  * from the moment a call was due, so a stall is not hidden; a call that cannot begin because
- * `clients` calls are under way counts as late, and is not dropped.
+ * `clients` calls are under way counts as late, and is not dropped: it begins later, also after
+ * the duration is over, or it times out.
  *
  * No server sees a call twice. Every endpoint must answer at the start. While one is away later,
  * its connections use the next. SIGINT ends the load after the calls that are under way.
@@ -25,6 +26,14 @@
 
 enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH, BENCH_LEASE, BENCH_GRANT };
 enum { BENCH_KEY_SIZE_MAX = 1024 };
+
+struct bench_progress {
+    uint64_t elapsed_us; /* with the warm-up, as the next two */
+    uint64_t answered;   /* OK */
+    uint32_t percent;
+    uint64_t failed;
+    bool measuring;
+};
 
 struct bench_options {
     uint8_t kind;                 /* enum bench_kind */
@@ -49,16 +58,19 @@ struct bench_options {
     uint64_t seed;
     /* The measured part begins. */
     void (*on_measure)(void *ctx);
+    /* About ten times a second. */
+    void (*on_progress)(void *ctx, const struct bench_progress *progress);
     void *ctx;
 };
 
 struct bench_result {
     uint64_t done; /* measured, answered OK */
     uint64_t failed;
-    uint64_t moved; /* of done: answered by another endpoint than the connection's own */
-    uint64_t late;  /* open loop: begun after their moment for want of a free client */
+    uint64_t timed_out; /* of failed */
+    uint64_t moved;     /* of done: answered by another endpoint than the connection's own */
+    uint64_t late;      /* open loop: begun after their moment for want of a free client */
     uint64_t elapsed_us;
-    struct histogram latency_us;
+    struct histogram latency_us; /* of failed calls, too */
     char first_error[256];
 };
 

@@ -13,6 +13,7 @@
 #include "base/pool.h"
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
+#include "kv/bench/bench_show.h"
 #include "kv/cli/cli_options.h"
 #include "kv/client/client.h"
 
@@ -22,7 +23,9 @@ static const char usage[] =
     "usage: synod-bench put|get|watch|lease [FLAG...]\n"
     "\n"
     "Puts load on a Synod or etcd cluster; reports throughput, latency and the servers' CPU time.\n"
-    "With --rate, latency counts from the moment a call was due, so stalls are not hidden.\n"
+    "Without --rate, each client waits for its answer, so a stall delays few calls (closed loop).\n"
+    "With --rate, calls are due at fixed moments, and latency counts from then (open loop).\n"
+    "Latencies include failed calls. The progress goes to stderr.\n"
     "It repeats no call. While an endpoint is away, its calls go to the next one.\n"
     "watch puts keys that have watchers, and fails unless as many events come as are due.\n"
     "lease gives each key a lease of its own, then measures keep-alives for them in turn.\n"
@@ -102,6 +105,7 @@ struct bench_setup {
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
     struct bench_pids pids;
     bool json;
+    struct bench_progress shown;
     uint64_t servers_us; /* CPU when measuring began */
     uint64_t self_us;
 };
@@ -233,6 +237,11 @@ static void on_measure(void *ctx)
     b->self_us = bench_cpu_self_us();
 }
 
+static void on_progress(void *ctx, const struct bench_progress *progress)
+{
+    bench_show_progress(&((struct bench_setup *) ctx)->shown, progress);
+}
+
 static double per_op(uint64_t us, uint64_t ops)
 {
     return ops == 0 ? 0 : (double) us / (double) ops;
@@ -241,19 +250,32 @@ static double per_op(uint64_t us, uint64_t ops)
 static void print_json(const struct bench_setup *b, const struct bench_result *r, double rate)
 {
     const struct histogram *h = &r->latency_us;
-    json_t *out =
-        json_pack("{s:s, s:I, s:I, s:I, s:I, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:f, s:f}",
-                  "op", kinds[b->options.kind], "done", (json_int_t) r->done, "failed",
-                  (json_int_t) r->failed, "moved", (json_int_t) r->moved, "late",
-                  (json_int_t) r->late, "seconds", (double) r->elapsed_us / 1e6, "ops_per_second",
-                  rate, "mean_us", (json_int_t) histogram_mean(h), "p50_us",
-                  (json_int_t) histogram_quantile(h, 500000), "p99_us",
-                  (json_int_t) histogram_quantile(h, 990000), "p999_us",
-                  (json_int_t) histogram_quantile(h, 999000), "max_us", (json_int_t) h->max,
-                  "server_processes", (json_int_t) b->pids.count, "server_cpu_us_per_op",
-                  per_op(b->servers_us, r->done), "client_cpu_us_per_op",
-                  per_op(b->self_us, r->done));
-
+    const struct {
+        const char *name;
+        uint64_t value;
+    } counts[] = {
+        {"done", r->done},
+        {"failed", r->failed},
+        {"timed_out", r->timed_out},
+        {"moved", r->moved},
+        {"late", r->late},
+        {"mean_us", histogram_mean(h)},
+        {"p50_us", histogram_quantile(h, 500000)},
+        {"p99_us", histogram_quantile(h, 990000)},
+        {"p999_us", histogram_quantile(h, 999000)},
+        {"max_us", h->max},
+        {"server_processes", b->pids.count},
+    };
+    json_t *out = json_pack("{s:s, s:f, s:f, s:f, s:f}", "op", kinds[b->options.kind], "seconds",
+                            (double) r->elapsed_us / 1e6, "ops_per_second", rate,
+                            "server_cpu_us_per_op", per_op(b->servers_us, r->done),
+                            "client_cpu_us_per_op", per_op(b->self_us, r->done));
+    for (size_t i = 0; i < ARRAY_SIZE(counts); i++) {
+        (void) json_object_set_new(out, counts[i].name, json_integer((json_int_t) counts[i].value));
+    }
+    if (r->failed > 0) {
+        (void) json_object_set_new(out, "first_failure", json_string(r->first_error));
+    }
     (void) json_dumpf(out, stdout, JSON_COMPACT | JSON_REAL_PRECISION(8));
     (void) putchar('\n');
     json_decref(out);
@@ -268,6 +290,7 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
                   (double) histogram_mean(h) / 1e3, (double) histogram_quantile(h, 500000) / 1e3,
                   (double) histogram_quantile(h, 990000) / 1e3,
                   (double) histogram_quantile(h, 999000) / 1e3, (double) h->max / 1e3);
+    bench_show_histogram(h);
     if (b->pids.count > 0) {
         (void) printf("CPU per operation: %.1f us in %u server processes, %.1f us in this client\n",
                       per_op(b->servers_us, r->done), b->pids.count, per_op(b->self_us, r->done));
@@ -284,12 +307,12 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
                       r->moved);
     }
     if (r->late > 0) {
-        (void) printf("%" PRIu64
-                      " times a call was due and no client was free; try more --clients\n",
+        (void) printf("%" PRIu64 " calls had to wait for a free client; try more --clients\n",
                       r->late);
     }
     if (r->failed > 0) {
-        (void) printf("first failure: %s\n", r->first_error);
+        (void) printf("%" PRIu64 " calls timed out; first failure: %s\n", r->timed_out,
+                      r->first_error);
     }
 }
 
@@ -314,8 +337,10 @@ int main(int argc, char **argv)
         return EXIT_USAGE;
     }
     setup.options.on_measure = on_measure;
+    setup.options.on_progress = on_progress;
     setup.options.ctx = &setup;
     int err = bench_run(&setup.options, &result, &error);
+    bench_show_progress_end();
     if (err != OK) {
         (void) fprintf(stderr, "synod-bench: %.*s\n", (int) error.size, (const char *) error.data);
         return err == ERR_INVALID ? EXIT_USAGE : EXIT_UNREACHABLE;

@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""synod-bench: its open loop hides no stall, and it shows its progress."""
+
+import json
+import os
+import pty
+import re
+import signal
+import subprocess
+import time
+
+from load import BENCH
+from synod_cluster import PATIENCE, SYNOD, Cluster, run_cases, wait_for
+
+
+def put(c, words, **streams):
+    return subprocess.Popen([BENCH, "put", "--endpoints", c[1].endpoint, "--warmup", "0", *words.split()],
+                            stdout=subprocess.PIPE, text=True, **streams)
+
+
+def stalled_until_the_end(words):
+    """The report of 2,000 puts in two seconds by four clients. The server stops early, until all are due."""
+    with Cluster(nodes=1) as c:
+        c.start()
+        bench = put(c, f"--rate 1000 --duration 2s --clients 4 -w json {words}")
+        wait_for(lambda: c[1].metric("etcd_mvcc_put_total"), "the first put", step=0.001)
+        c[1].pause()
+        time.sleep(2.2)
+        c[1].resume()
+        return json.loads(bench.communicate(timeout=PATIENCE)[0])
+
+
+def test_open_loop_charges_a_stall_to_every_call_that_was_due():
+    r = stalled_until_the_end(f"--timeout {PATIENCE:.0f}s")
+    assert (r["done"], r["failed"]) == (2000, 0) and r["late"] > 1000, r
+    assert r["p50_us"] > 200000, r  # a closed loop would show four slow calls
+
+
+def test_calls_that_time_out_count_in_the_percentiles():
+    r = stalled_until_the_end("--timeout 100ms")
+    assert r["done"] + r["failed"] == 2000 and r["failed"] == r["timed_out"] > 1000, r
+    assert r["p50_us"] >= 100000, r
+
+
+def test_terminal_gets_the_progress_and_the_histogram_has_every_call():
+    screen, terminal = pty.openpty()
+    with Cluster(nodes=1) as c:
+        c.start()
+        bench = put(c, f"--clients 2 --duration {PATIENCE:.0f}s", stderr=terminal)
+        os.close(terminal)
+        shown = b""
+        while not re.search(rb"\r.*\] +\d+ %, \d+ s: [1-9]\d* a second", shown):
+            shown += os.read(screen, 1000)
+        bench.send_signal(signal.SIGINT)
+        report = bench.communicate(timeout=PATIENCE)[0]
+        bars = re.findall(r"<= +\S+ ms +(\d+)", report)
+        assert report.startswith(f"put: {sum(map(int, bars))} done"), report
+
+
+run_cases(globals(), need=(SYNOD, BENCH))
