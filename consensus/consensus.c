@@ -79,7 +79,7 @@ void consensus_options_init(struct consensus_options *o)
 {
     *o = (struct consensus_options){
         .election_us = 500000,
-        .heartbeat_us = 50000,
+        .heartbeat_us = 100000,
         .resend_us = 150000,
         .backoff_min_us = 5000,
         .backoff_max_us = 500000,

@@ -30,6 +30,27 @@ bool reach_quorum(const struct reach *r, const struct engine *e)
     return quorum_reached(&e->options.members, set);
 }
 
+static bool looking(const struct reach *r, const struct engine *e)
+{
+    return e->options.quorum_connected && !r->met &&
+           e->now_us - e->heard_start_us < e->options.election_us;
+}
+
+uint64_t reach_interval(const struct reach *r, const struct engine *e, uint64_t usual_us)
+{
+    return looking(r, e) ? u64_max(usual_us / 5, 1) : usual_us;
+}
+
+uint64_t reach_election_at(struct reach *r, struct engine *e, uint64_t usual_us)
+{
+    uint64_t all = membership_set(&e->options.members);
+    if (!looking(r, e) || engine_heard(e, e->options.election_us) != all || !reach_quorum(r, e)) {
+        return usual_us;
+    }
+    r->met = true;
+    return u64_min(usual_us, e->now_us + rng_below(&e->rng, e->options.election_us / 5 + 1));
+}
+
 /* Links of the member with this rank that work both ways, as far as we know: of a node that we do
  * not hear, its own word is old, and that of the other end counts alone. */
 static uint64_t working_links(const struct reach *r, const struct engine *e, uint32_t rank)

@@ -12,6 +12,7 @@
 
 struct reach {
     uint64_t seen[NODES_MAX]; /* by rank: whom that peer heard within an election time-out */
+    bool met;                 /* this node has heard all members since its start */
 };
 
 /* A heartbeat came. */
@@ -22,6 +23,17 @@ bool reach_heard(const struct engine *e, uint32_t rank);
 
 /* Does this node hear a quorum that hears it too? */
 bool reach_quorum(const struct reach *r, const struct engine *e);
+
+/*
+ * The first election. A node that has just started, and hears all members, would hear a leader if
+ * there were one. So it need not wait out its time-out. Only for a node that knows of no leader.
+ */
+
+/* Microseconds until this node speaks again: less than `usual_us` while it looks for the others. */
+uint64_t reach_interval(const struct reach *r, const struct engine *e, uint64_t usual_us);
+
+/* Called after reach_note. When to stand: at `usual_us`, or soon if all have just met. */
+uint64_t reach_election_at(struct reach *r, struct engine *e, uint64_t usual_us);
 
 /* A peer that this node hears and that hears it, and that is in touch with a quorum as far as can
  * be told from here; 0 none. */

@@ -118,7 +118,10 @@ void mp_send_heartbeats(struct multipaxos *mp)
 {
     struct engine *e = &mp->e;
     bool leads = mp->role == ROLE_LEADER;
-    mp->heartbeat_us = e->now_us + e->options.heartbeat_us;
+    /* A follower gives the leader's next heartbeat time to come, and speaks when that wakes it. */
+    uint64_t usual_us = e->options.heartbeat_us + (leads ? 0 : e->options.heartbeat_us / 8);
+    mp->heartbeat_us =
+        e->now_us + (mp->view.leader == 0 ? reach_interval(&mp->reach, e, usual_us) : usual_us);
     if (e->options.members.count == 1) {
         mp->heartbeat_us = UINT64_MAX;
         return;
@@ -256,6 +259,9 @@ static void on_leader_heartbeat(struct multipaxos *mp, const struct message *m)
         mp_election_reset(mp);
     }
     follow_commit(mp, m);
+    if (mp->heartbeat_us <= e->now_us + o->heartbeat_us / 2) {
+        mp_send_heartbeats(mp);
+    }
     if (m->ctx != 0) {
         struct message *reply = message_new(MSG_PAXOS_HEARTBEAT_REPLY, m->from);
         reply->epoch = m->epoch;
@@ -286,6 +292,8 @@ static void on_heartbeat(struct multipaxos *mp, const struct message *m)
         /* It gave up. Those who can lead find out soon. */
         mp_step_down(mp, "leader gave up");
         mp_election_in(mp, mp->e.options.election_us / 4, mp->e.options.election_us / 2);
+    } else if (mp->role == ROLE_FOLLOWER && mp->view.leader == 0) {
+        mp->election_us = reach_election_at(&mp->reach, &mp->e, mp->election_us);
     }
     if (waits_for(mp, m)) {
         mp_election_reset(mp);

@@ -184,6 +184,9 @@ void raft_on_heartbeat(struct raft *r, const struct message *m)
     reply->pos = log_last_pos(r->base.log);
     reply->last = u64_min(r->matched, log_stable(r->base.log)); /* durable already: R6 holds */
     engine_send_now(&r->base, reply);
+    if (r->alive_at_us <= r->base.now_us + r->base.options.election_us / 8) {
+        r->alive_at_us = r->base.now_us; /* while it is awake anyway */
+    }
 }
 
 void raft_ack_flush(struct raft *r)

@@ -181,7 +181,9 @@ void raft_election_tick(struct raft *r)
     } else if (now >= r->alive_at_us) {
         bool contact = r->leader != 0 && now - r->contact_us < o->election_us;
         raft_send_alive(r, !contact);
-        r->alive_at_us = now + o->election_us / 4;
+        uint64_t usual_us = o->election_us / 4;
+        r->alive_at_us =
+            now + (r->leader == 0 ? reach_interval(&r->reach, &r->base, usual_us) : usual_us);
     }
     if (now >= r->election_at_us) {
         if (raft_may_stand(r)) {
@@ -304,6 +306,9 @@ void raft_on_vote_reply(struct raft *r, const struct message *m)
 
 void raft_on_alive(struct raft *r, const struct message *m)
 {
+    if (r->role == ROLE_FOLLOWER && r->leader == 0 && r->term == r->recovered_term) {
+        r->election_at_us = reach_election_at(&r->reach, &r->base, r->election_at_us);
+    }
     if (r->role != ROLE_FOLLOWER || r->leader != m->from || m->epoch != r->term ||
         m->ctx == m->from) {
         return;

@@ -208,7 +208,8 @@ static void map_timing(const struct config *c, struct server_options *o)
     consensus->election_spread_us = c->timing.election_spread_ms * 1000;
     consensus->candidate_us = c->timing.candidate_ms * 1000;
     consensus->candidate_spread_us = c->timing.candidate_spread_ms * 1000;
-    consensus->heartbeat_us = c->timing.heartbeat_ms * 1000;
+    consensus->heartbeat_us =
+        c->timing.heartbeat_ms != 0 ? c->timing.heartbeat_ms * 1000 : consensus->election_us / 5;
     consensus->resend_us = c->timing.resend_ms * 1000;
     consensus->backoff_min_us = c->timing.backoff_min_ms * 1000;
     consensus->backoff_max_us = c->timing.backoff_max_ms * 1000;

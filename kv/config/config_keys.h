@@ -41,7 +41,8 @@
       "a candidate that has not won tries again after this; 0: about election_ms")                 \
     N(timing, candidate_spread_ms, CONFIG_DURATION, 0, 50000, 0,                                   \
       "it waits up to this much longer, at random; 0: up to candidate_ms")                         \
-    N(timing, heartbeat_ms, CONFIG_DURATION, 1, 25000, 50, "a leader sends heartbeats this often") \
+    N(timing, heartbeat_ms, CONFIG_DURATION, 0, 25000, 0,                                          \
+      "a leader sends heartbeats this often; 0: five times in election_ms")                        \
     N(timing, resend_ms, CONFIG_DURATION, 1, 60000, 150,                                           \
       "a node repeats an unanswered protocol message after this")                                  \
     N(timing, backoff_min_ms, CONFIG_DURATION, 1, 60000, 5,                                        \

@@ -35,6 +35,7 @@ enum {
     TURN_ROUNDS_MAX = 16,
     ERROR_MAX = 4096,
     GOODBYE_US = 500 * 1000, /* stopping: clients have this long to leave after the last call */
+    SLEPT_US = 10 * 1000,
     FILES_MIN = 128,
     FILES_OWN = 64, /* stores, threads, listeners; about 25, more to compact or take a snapshot */
 };
@@ -48,6 +49,7 @@ struct server_loop {
     bool idling;
     bool stopping;
     bool closed;
+    uint64_t tick_us; /* the time that the replica knows */
     uint64_t grace_end_us;
     uint64_t goodbye_end_us;
     uint32_t configuration; /* as last logged, like the next four */
@@ -378,6 +380,15 @@ static bool may_close(const struct server *s, uint64_t now)
     return now >= h->grace_end_us;
 }
 
+void server_wake(struct server *s)
+{
+    uint64_t now = server_now_us();
+    if (now - s->handles->tick_us > SLEPT_US && s->fatal == OK) {
+        s->handles->tick_us = now;
+        replica_tick(s->replica, now);
+    }
+}
+
 static void turn(uv_prepare_t *prepare)
 {
     struct server *s = prepare->data;
@@ -387,6 +398,7 @@ static void turn(uv_prepare_t *prepare)
         return;
     }
     if (s->fatal == OK) {
+        h->tick_us = now;
         replica_tick(s->replica, now);
         api_tick(s->api, now);
         carry_out(s);

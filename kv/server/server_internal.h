@@ -143,6 +143,9 @@ struct server {
 
 /* Microseconds of the monotonic clock. Any thread. */
 uint64_t server_now_us(void);
+/* Tells the replica the time if the loop has slept. Else a follower would count its time-out from
+ * the heartbeat before the one that it hears. */
+void server_wake(struct server *s);
 
 /* Stops the node with one line. Only the first call counts. */
 void server_fail(struct server *s, int err, const char *format, ...)

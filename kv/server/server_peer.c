@@ -228,6 +228,7 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
         ping_receive(p, &envelope);
     }
     memcpy(envelope.from_key.bytes, key, NODE_KEY_SIZE);
+    server_wake(s);
     err = replica_receive(s->replica, m, &envelope);
     if (err == ERR_STALE) {
         fail_stale(s, m, &envelope);

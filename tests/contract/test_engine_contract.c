@@ -307,6 +307,18 @@ TEST(test_engine_restarts_in_turn_lose_nothing)
 
 /* What follows is about leaders. */
 
+/* A member that is not heard may be a leader whose heartbeats are late. */
+TEST(test_engine_first_election_waits_only_for_absent_members)
+{
+    for (uint64_t seed = 1; seed <= 10 && engine_has_leader(ops); seed++) {
+        start(engine, 3, seed);
+        assert_true(test_cluster_run_to_leader(t, ELECTION_US * 9 / 10));
+        start(engine, 3, seed);
+        test_cluster_isolate(t, 3);
+        assert_false(test_cluster_run_to_leader(t, ELECTION_US * 9 / 10));
+    }
+}
+
 /* R12: a node that was cut off comes back without unseating the leader or raising the epoch. While
  * it is away it tries once at most; then it knows that it is alone. */
 TEST(test_engine_returner_does_not_depose_the_leader)

@@ -295,8 +295,8 @@ TEST(test_sim_isolated_leader_rejoins_as_the_node_it_was)
 TEST(test_sim_links_have_a_bandwidth)
 {
     static const char slow[] = "clients 4 keys 3 value 8KiB timeout 5s\nmix put 1\n"
-                               "at 1s link 1<->2 rate 100KiB\nat 1s link 1<->3 rate 100KiB\n"
-                               "at 1s link 2<->3 rate 100KiB\n";
+                               "at 1ms link 1<->2 rate 100KiB\nat 1ms link 1<->3 rate 100KiB\n"
+                               "at 1ms link 2<->3 rate 100KiB\n";
     static const char fast[] = "clients 4 keys 3 value 8KiB timeout 5s\nmix put 1\n";
     struct watched limited = {.kind = TRACE_FAULT};
     struct watched any = {.kind = TRACE_FAULT};
@@ -307,8 +307,8 @@ TEST(test_sim_links_have_a_bandwidth)
     uint64_t writes = limited.result.length_counts[COUNT_WRITES_OK];
     assert_true(writes > 20);
     assert_true(2 * writes < any.result.length_counts[COUNT_WRITES_OK]);
-    /* 10 s, six directions: no more bytes than they let through, but for the first second's. */
-    assert_true(limited.result.length_counts[COUNT_BYTES] < UINT64_C(6) * 102400 * 10);
+    /* Within 10 s one link has brought all these values to a follower. */
+    assert_true(writes * 8192 < 102400 * 10);
     assert_true(any.result.counts[COUNT_BYTES] > any.result.counts[COUNT_WRITES_OK] * 2 * 8192);
 }
 
@@ -412,11 +412,12 @@ TEST(test_sim_election_options_reach_the_nodes)
     struct watched w = {.kind = TRACE_BECAME_CANDIDATE};
     struct watched wide = {.kind = TRACE_BECAME_CANDIDATE};
     struct watched backoff = {.kind = TRACE_BECAME_CANDIDATE};
-    run_watched("option election 2s\noption election-spread 1ms\n", &w);
-    run_watched("option election 2s\noption election-spread 6s\n", &wide);
-    run_watched("at 1s crash all for 1ms\noption election 2s\noption election-spread 1ms\n"
-                "option candidate 20ms\n"
-                "option candidate-spread 10ms\noption candidate-backoff on\n",
+#define PATIENT "option quorum-connected off\noption election 2s\n" /* also in the first one */
+    run_watched(PATIENT "option election-spread 1ms\n", &w);
+    run_watched(PATIENT "option election-spread 6s\n", &wide);
+    run_watched(PATIENT "at 1s crash all for 1ms\noption election-spread 1ms\n"
+                        "option candidate 20ms\n"
+                        "option candidate-spread 10ms\noption candidate-backoff on\n",
                 &backoff);
     assert_true(w.count >= 3);
     for (uint32_t i = 0; i < 3; i++) { /* all three at once */

@@ -277,9 +277,10 @@ TEST(test_config_relations_between_values_hold)
     assert_refused(f, MEMBERS "timing:\n  election_ms: 101\n  heartbeat_ms: 51\n",
                    "test.yaml:7: timing.heartbeat_ms (51ms) must be at most half of "
                    "timing.election_ms (101ms)");
-    assert_refused(f, MEMBERS "timing:\n  election_ms: 99\n",
-                   "test.yaml:6: timing.heartbeat_ms (50ms) must be at most half of "
-                   "timing.election_ms (99ms)");
+    assert_parses(f, MEMBERS "timing:\n  election_ms: 10\n"); /* heartbeats follow it */
+    assert_refused(f, MEMBERS "timing:\n  heartbeat_ms: 251\n",
+                   "test.yaml:6: timing.heartbeat_ms (251ms) must be at most half of "
+                   "timing.election_ms (500ms)");
     assert_parses(f, MEMBERS "timing:\n  candidate_ms: 23\n  candidate_spread_ms: 5\n");
     assert_refused(f, MEMBERS "timing:\n  candidate_spread_ms: 5\n",
                    "test.yaml:6: timing.candidate_spread_ms needs timing.candidate_ms");
