@@ -267,6 +267,17 @@ static void mark_verdict(const struct replica *r, const struct command *command)
     }
 }
 
+static void entry_look_ahead(struct replica *r)
+{
+    struct command commands[STATE_AHEAD_MAX];
+    size_t cursor = r->entry_cursor;
+    uint32_t count = 0;
+    while (count < STATE_AHEAD_MAX && value_next(r->entry_value, &cursor, &commands[count])) {
+        count++;
+    }
+    state_look_ahead(r->state, commands, count);
+}
+
 /* Errors: ERR_AGAIN (rows are wanted first), fatal ones. */
 static int entry_commands(struct replica *r)
 {
@@ -276,6 +287,9 @@ static int entry_commands(struct replica *r)
         const struct batch *b = r->entry_batch;
         bool want = b != NULL && b->calls[r->entry_position] != NULL;
         struct state_result *result = NULL;
+        if (r->entry_position % STATE_AHEAD_MAX == 0) {
+            entry_look_ahead(r);
+        }
         int err = state_apply(r->state, state_applied(r->state) + 1, &command, want, &result);
         if (err == ERR_AGAIN) {
             replica_mark(r, MARK_REPLICA_APPLY_WANTS_ROWS);

@@ -188,6 +188,18 @@ static void rounds_release(struct replica *r)
     }
 }
 
+static void reads_look_ahead(struct replica *r)
+{
+    struct command reads[STATE_AHEAD_MAX];
+    uint32_t count = 0;
+    for (struct list_node *node = list_first(&r->reads_ready);
+         node != NULL && count < STATE_AHEAD_MAX; node = list_next(&r->reads_ready, node)) {
+        const struct call *call = list_entry(node, struct call, node);
+        reads[count++] = (struct command){.tag = call->tag, .payload = blob_bytes(call->request)};
+    }
+    state_look_ahead(r->state, reads, count);
+}
+
 int replica_reads_run(struct replica *r)
 {
     rounds_release(r);
@@ -195,6 +207,7 @@ int replica_reads_run(struct replica *r)
         return OK;
     }
     struct list_node *node;
+    uint32_t count = 0;
     while (r->wanted_by == WANTED_NONE && !replica_contest_waits(r) && !replica_switching(r) &&
            r->fetch_rows_waiting <= ROWS_WAITING * r->options.fetch_rows_max &&
            (node = list_first(&r->reads_ready)) != NULL) {
@@ -210,6 +223,9 @@ int replica_reads_run(struct replica *r)
         if (call->kind == CALL_HASH || call->kind == CALL_SNAPSHOT) {
             replica_scan_read(r, call);
             continue;
+        }
+        if (count++ % STATE_AHEAD_MAX == 0) {
+            reads_look_ahead(r);
         }
         struct state_result *result = NULL;
         int err = state_read(r->state, call->tag, blob_bytes(call->request), &result);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "kv/state/index_internal.h"
 
@@ -173,11 +174,39 @@ bool index_key_item(const struct index_key *k, struct revision before, struct in
     return true;
 }
 
+/* The key's entry if index_look_ahead has left a hint of it, else NULL. */
+static struct index_key *key_hinted(const struct index *x, struct bytes key)
+{
+    uint32_t hash = crc32c_bytes(0, key);
+    const struct index_hint *hint = &x->hints[hash % HINTS_COUNT];
+    bool fits =
+        hint->hash == hash && hint->key != NULL && bytes_equal(index_key_bytes(hint->key), key);
+    return fits ? hint->key : NULL;
+}
+
 bool index_get(const struct index *x, struct bytes key, int64_t at, struct index_item *ret_item)
 {
     struct index_path path;
-    return index_tree_find(x, key, &path) &&
-           index_key_item(path.leaf->keys[path.slot], end_of(at), ret_item);
+    const struct index_key *k = key_hinted(x, key);
+    if (k == NULL && index_tree_find(x, key, &path)) {
+        k = path.leaf->keys[path.slot];
+    }
+    return k != NULL && index_key_item(k, end_of(at), ret_item);
+}
+
+void index_look_ahead(struct index *x, const struct bytes *keys, uint32_t count,
+                      struct revision *ret_mods)
+{
+    struct index_key *found[INDEX_AHEAD_MAX];
+    index_tree_find_many(x, keys, count, found);
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t hash = crc32c_bytes(0, keys[i]);
+        x->hints[hash % HINTS_COUNT] = (struct index_hint){hash, found[i]};
+        if (found[i] != NULL) {
+            __builtin_prefetch(found[i]->past);
+        }
+        ret_mods[i] = found[i] != NULL ? key_mod(found[i]) : (struct revision){0, 0};
+    }
 }
 
 /* The key's entry, with its newest revision moved to the old ones; made when there is none. Its
@@ -185,21 +214,21 @@ bool index_get(const struct index *x, struct bytes key, int64_t at, struct index
 static struct index_key *key_advance(struct index *x, struct bytes key, struct revision mod,
                                      bool live, struct index_old *ret_old)
 {
-    struct index_path path;
-    struct index_key *k = NULL;
+    struct index_key *k = key_hinted(x, key);
     ASSERT(mod.sub >= 0);
     ASSERT(mod.sub <= (int64_t) UINT32_MAX);
-    if (index_tree_find(x, key, &path)) {
-        k = path.leaf->keys[path.slot];
-        ASSERT(revision_compare(mod, key_mod(k)) > 0);
-        key_old(k, ret_old);
-        past_push(x, k);
+    if (k == NULL || live != (k->version > 0)) {
+        struct index_path path;
+        k = index_tree_find(x, key, &path) ? path.leaf->keys[path.slot]
+                                           : index_tree_insert(x, key, &path);
         if (live != (k->version > 0)) {
             index_path_count(x, &path, live, mod.main);
         }
-    } else {
-        k = index_tree_insert(x, key, live, mod.main);
-        memset(ret_old, 0, sizeof *ret_old);
+    }
+    ASSERT(revision_compare(mod, key_mod(k)) > 0);
+    key_old(k, ret_old);
+    if (k->main != 0) {
+        past_push(x, k);
     }
     k->main = mod.main;
     k->sub = (uint32_t) mod.sub;

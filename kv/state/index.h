@@ -70,6 +70,22 @@ size_t index_memory(const struct index *x); /* bytes allocated, keys included */
 /* Whether `key` is live at revision `at`; then *ret_item is its state there. */
 bool index_get(const struct index *x, struct bytes key, int64_t at, struct index_item *ret_item);
 
+/* Asks the CPU for memory that will be used soon, and does not wait for it. */
+static inline void prefetch(const void *p, size_t size)
+{
+    for (uintptr_t at = (uintptr_t) p & ~(uintptr_t) 63; at < (uintptr_t) p + size; at += 64) {
+        __builtin_prefetch((const void *) at);
+    }
+}
+
+enum { INDEX_AHEAD_MAX = 16 };
+
+/* These keys, INDEX_AHEAD_MAX at most, will be read or changed next. It looks them up together and
+ * remembers where they are, which changes no result. ret_mods: for each key
+ * what is probably its newest revision, or main 0. */
+void index_look_ahead(struct index *x, const struct bytes *keys, uint32_t count,
+                      struct revision *ret_mods);
+
 /*
  * Sets a key at revision `mod`, which is newer than all of the key's: creates it (version 1,
  * created by `mod`) or raises its version. *ret_old is what was there before, *ret_new the state

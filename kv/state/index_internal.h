@@ -17,6 +17,7 @@ enum {
     NODE_MERGE_BELOW = 16, /* a node that shrank below this looks for a neighbour ... */
     NODE_MERGE_MAX = 48,   /* ... with which it has at most this much together */
     TREE_DEPTH_MAX = 24,   /* inner levels; each splits at 32 at least */
+    HINTS_COUNT = 128,
 };
 
 struct index_past_rev {
@@ -81,12 +82,19 @@ struct index_inner {
     uint64_t live[NODE_FANOUT];          /* live keys below children[i] */
 };
 
+/* Where a key with this hash was found lately. */
+struct index_hint {
+    uint32_t hash;
+    struct index_key *key;
+};
+
 struct index {
     struct index_node *root;
     uint64_t live;
     uint64_t size;
     size_t bytes; /* of nodes, separators and pasts */
     struct slab slab;
+    struct index_hint hints[HINTS_COUNT]; /* by hash; a sweep clears them */
 };
 
 /* The way from the root to a slot of a leaf. */
@@ -131,9 +139,13 @@ uint32_t index_inner_child(const struct index_inner *inner, struct bytes key);
 /* The way to where `key` is or would be; true when it is there. */
 bool index_tree_find(const struct index *x, struct bytes key, struct index_path *ret_path);
 
-/* Adds the key, which is not there, as a fresh tombstone of main 0; live: counted as a live
- * key from now on, so the caller must make it one. */
-struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live, int64_t revision);
+/* For each of some keys, INDEX_AHEAD_MAX at most: its entry if it has one, else another or NULL. */
+void index_tree_find_many(const struct index *x, const struct bytes *keys, uint32_t count,
+                          struct index_key **ret_found);
+
+/* Adds the key as a tombstone of main 0, where index_tree_find has missed it. Then the path leads
+ * to it. */
+struct index_key *index_tree_insert(struct index *x, struct bytes key, struct index_path *path);
 
 /* Removes the slots [first, first + count) of the path's leaf, whose keys are not live, were freed
  * by the caller and are not looked at. The path is void afterwards. */

@@ -94,6 +94,7 @@ bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys,
                  void *ctx)
 {
     struct sweep s = {x, at, fn, ctx};
+    memset(x->hints, 0, sizeof x->hints);
     while (keys > 0) {
         struct index_path path;
         if (index_tree_find(x, buf_bytes(cursor), &path)) {

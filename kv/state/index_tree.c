@@ -1,9 +1,9 @@
 /*
  * index_tree.c - the B+ tree of the index: search, insertion, removal.
  *
- * Insertion splits full nodes on the way down, so that there is room whenever a child
- * splits. Removal happens in sweeps only; it merges small nodes with a neighbour and does
- * not otherwise balance: a node may be less than half full, never needlessly empty.
+ * Insertion into a full leaf splits the full nodes on the way down to it, so that there is room
+ * whenever a child splits. Removal happens in sweeps only; it merges small nodes with a neighbour
+ * and does not otherwise balance: a node may be less than half full, never needlessly empty.
  */
 
 #include <stdlib.h>
@@ -38,16 +38,6 @@ static uint32_t head_of(struct bytes key, uint32_t prefix)
 static struct bytes sep_bytes(const struct index_sep *s)
 {
     return bytes_of(s->key, s->size);
-}
-
-/* Asks for all of a node that a search may read, so that it waits for memory once instead of at
- * each step. */
-static void node_prefetch(const struct index_node *n)
-{
-    const char *p = (const char *) n;
-    for (size_t at = 0; at < sizeof(struct index_leaf); at += 64) {
-        __builtin_prefetch(p + at);
-    }
 }
 
 /* The first of heads[from, to) that is not below `head`. */
@@ -123,14 +113,62 @@ bool index_tree_find(const struct index *x, struct bytes key, struct index_path 
         ret_path->child[depth] = child;
         depth++;
         n = inner->children[child];
-        node_prefetch(n);
+        prefetch(n, sizeof(struct index_leaf)); /* waits once instead of at each step */
     }
     struct index_leaf *leaf = index_node_leaf(n);
     uint32_t slot = index_leaf_lower(leaf, key);
     ret_path->depth = depth;
     ret_path->leaf = leaf;
     ret_path->slot = slot;
-    return slot < n->count && bytes_equal(index_key_bytes(leaf->keys[slot]), key);
+    return slot < n->count && n->heads[slot] == head_of(key, n->prefix) &&
+           bytes_equal(index_key_bytes(leaf->keys[slot]), key);
+}
+
+/* Reads no key if only one has this head. NULL: none has. */
+static struct index_key *const *leaf_guess(const struct index_leaf *leaf, struct bytes key)
+{
+    const struct index_node *n = &leaf->node;
+    uint32_t head = head_of(key, n->prefix);
+    uint32_t slot = heads_lower(n->heads, 0, n->count, head);
+    if (slot + 1 < n->count && n->heads[slot + 1] == head) {
+        slot = index_leaf_lower(leaf, key);
+    }
+    return slot < n->count && n->heads[slot] == head ? &leaf->keys[slot] : NULL;
+}
+
+/* Each step is made for all keys before the next, so that they wait for memory at the same time.
+ * All leaves are at one depth. */
+void index_tree_find_many(const struct index *x, const struct bytes *keys, uint32_t count,
+                          struct index_key **ret_found)
+{
+    const struct index_node *nodes[INDEX_AHEAD_MAX];
+    struct index_key *const *slots[INDEX_AHEAD_MAX];
+    ASSERT(count <= INDEX_AHEAD_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        nodes[i] = x->root;
+    }
+    while (count > 0 && !nodes[0]->leaf) {
+        for (uint32_t i = 0; i < count; i++) {
+            const struct index_inner *inner = index_node_inner(nodes[i]);
+            nodes[i] = inner->children[index_inner_child(inner, keys[i])];
+            prefetch(nodes[i], sizeof *nodes[i]);
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct index_leaf *leaf = index_node_leaf(nodes[i]);
+        slots[i] = leaf_guess(leaf, keys[i]);
+        if (slots[i] != NULL) {
+            __builtin_prefetch(slots[i]);
+        } else {
+            prefetch(leaf->keys, leaf->node.count * sizeof leaf->keys[0]); /* to add it */
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        ret_found[i] = slots[i] == NULL ? NULL : *slots[i];
+        if (ret_found[i] != NULL) {
+            prefetch(ret_found[i], sizeof *ret_found[i] + u64_min(keys[i].size, 128));
+        }
+    }
 }
 
 static void node_changed(struct index_node *n, int64_t revision)
@@ -351,9 +389,34 @@ static struct index_key *key_new(struct index *x, struct bytes key)
     return k;
 }
 
-static struct index_key *leaf_insert(struct index *x, struct index_leaf *leaf, struct bytes key)
+/* Splits the full nodes on the way to a key. */
+static void make_room(struct index *x, struct bytes key)
 {
-    uint32_t slot = index_leaf_lower(leaf, key);
+    struct fences f = {{NULL, 0}, {NULL, 0}};
+    if (x->root->count == NODE_FANOUT) {
+        root_grow(x);
+        child_split(x, index_node_inner(x->root), 0, &f, key);
+    }
+    for (struct index_node *n = x->root; !n->leaf;) {
+        struct index_inner *inner = index_node_inner(n);
+        uint32_t child = index_inner_child(inner, key);
+        if (inner->children[child]->count == NODE_FANOUT) {
+            child_split(x, inner, child, &f, key);
+            child = index_inner_child(inner, key);
+        }
+        f = child_fences(inner, child, &f);
+        n = inner->children[child];
+    }
+}
+
+struct index_key *index_tree_insert(struct index *x, struct bytes key, struct index_path *path)
+{
+    if (path->leaf->node.count == NODE_FANOUT) {
+        make_room(x, key);
+        (void) index_tree_find(x, key, path);
+    }
+    struct index_leaf *leaf = path->leaf;
+    uint32_t slot = path->slot;
     uint32_t move = leaf->node.count - slot;
     memmove(leaf->keys + slot + 1, leaf->keys + slot, move * sizeof leaf->keys[0]);
     memmove(leaf->node.heads + slot + 1, leaf->node.heads + slot, move * sizeof(uint32_t));
@@ -362,31 +425,6 @@ static struct index_key *leaf_insert(struct index *x, struct index_leaf *leaf, s
     leaf->node.count++;
     x->size++;
     return leaf->keys[slot];
-}
-
-struct index_key *index_tree_insert(struct index *x, struct bytes key, bool live, int64_t revision)
-{
-    struct fences f = {{NULL, 0}, {NULL, 0}};
-    if (x->root->count == NODE_FANOUT) {
-        root_grow(x);
-        child_split(x, index_node_inner(x->root), 0, &f, key);
-    }
-    struct index_node *n = x->root;
-    while (!n->leaf) {
-        struct index_inner *inner = index_node_inner(n);
-        uint32_t child = index_inner_child(inner, key);
-        if (inner->children[child]->count == NODE_FANOUT) {
-            child_split(x, inner, child, &f, key);
-            child = index_inner_child(inner, key);
-        }
-        inner->live[child] += live;
-        node_changed(n, revision);
-        f = child_fences(inner, child, &f);
-        n = inner->children[child];
-    }
-    x->live += live;
-    node_changed(n, revision);
-    return leaf_insert(x, index_node_leaf(n), key);
 }
 
 /* The fences of the path's node at `depth` inner nodes below the root. */

@@ -97,6 +97,36 @@ uint64_t state_size_to_delete(const struct state *s)
     return s->mvcc->keys_bytes + (2 * state_keys(s) + s->mvcc->rows_count) * STORED_ROW_SIZE;
 }
 
+STATIC_ASSERT((int) STATE_AHEAD_MAX <= (int) INDEX_AHEAD_MAX, "one key for each command");
+
+/* Encoders begin a put or a range with its key: field 1, behind its size. */
+void state_look_ahead(struct state *s, const struct command *commands, uint32_t count)
+{
+    enum { KEY_FIELD = 1 << 3 | 2, ROW_AHEAD_MAX = 512 };
+    struct bytes keys[STATE_AHEAD_MAX];
+    struct revision mods[STATE_AHEAD_MAX];
+    uint32_t keys_count = 0;
+    bool reads = false;
+    ASSERT(count <= STATE_AHEAD_MAX);
+    for (const struct command *c = commands; c < commands + count; c++) {
+        struct reader r;
+        reader_init(&r, c->payload);
+        if ((c->tag == TAG_PUT || c->tag == TAG_RANGE) && reader_u8(&r) == KEY_FIELD) {
+            keys[keys_count] = reader_bytes(&r, (size_t) reader_varint(&r));
+            keys_count += !r.failed;
+            reads = c->tag == TAG_RANGE;
+        }
+    }
+    if (keys_count < 2) {
+        return; /* nothing to overlap */
+    }
+    index_look_ahead(s->mvcc->index, keys, keys_count, mods);
+    for (uint32_t i = 0; reads && i < keys_count; i++) {
+        struct bytes row = records_get(&s->mvcc->records, mods[i]);
+        prefetch(row.data, u64_min(row.size, ROW_AHEAD_MAX));
+    }
+}
+
 /* ---- rows that a command or a read waits for ---- */
 
 /* Where a revision is among the provided rows, or belongs. */

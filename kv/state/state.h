@@ -137,6 +137,12 @@ struct state_counts state_counts(const struct state *s);
 MUST_USE int state_apply(struct state *s, uint64_t index, const struct command *command,
                          bool want_result, struct state_result **ret_result);
 
+enum { STATE_AHEAD_MAX = 16 };
+
+/* These commands or reads, STATE_AHEAD_MAX at most, come next; their bytes need not be valid. It
+ * brings what they need into the CPU's cache together, and changes no result. */
+void state_look_ahead(struct state *s, const struct command *commands, uint32_t count);
+
 /* What the sessions said of the command applied last: enum session_verdict (kv/state/session.h). */
 uint8_t state_verdict(const struct state *s);
 

@@ -92,19 +92,26 @@ static double entry_run(struct bench *b, uint32_t from, struct command *c, bool 
 {
     static uint8_t value[VALUE_SIZE];
     size_t ends[ENTRY_COMMANDS];
+    struct command commands[ENTRY_COMMANDS];
     buf_clear(&b->payload);
     for (uint32_t i = 0; i < ENTRY_COMMANDS; i++) {
         memcpy(value, &i, sizeof i);
         add_put(b, b->order[from + i], bytes_of(value, sizeof value), prev_kv);
         ends[i] = b->payload.size;
     }
-    double begin = now_s();
     for (uint32_t i = 0; i < ENTRY_COMMANDS; i++) {
         size_t at = i == 0 ? 0 : ends[i - 1];
-        struct state_result *res = NULL;
         c->payload = bytes_of(b->payload.data + at, ends[i] - at);
         c->sequence++;
-        int err = state_apply(b->s, state_applied(b->s) + 1, c, want_result, &res);
+        commands[i] = *c;
+    }
+    double begin = now_s();
+    for (uint32_t i = 0; i < ENTRY_COMMANDS; i++) {
+        struct state_result *res = NULL;
+        if (i % STATE_AHEAD_MAX == 0) {
+            state_look_ahead(b->s, commands + i, STATE_AHEAD_MAX);
+        }
+        int err = state_apply(b->s, state_applied(b->s) + 1, &commands[i], want_result, &res);
         ASSERT(err == OK);
         state_result_free(res);
     }

@@ -148,6 +148,24 @@ static void check_old(const struct model_rev *r, const struct index_old *old)
     }
 }
 
+/* It finds each key that is there, and leaves hints that no later step may be misled by. */
+static void step_look_ahead(struct model *m)
+{
+    struct model_key *chosen[INDEX_AHEAD_MAX];
+    struct bytes keys[INDEX_AHEAD_MAX];
+    struct revision mods[INDEX_AHEAD_MAX];
+    uint32_t count = (uint32_t) rng_below(&m->rng, INDEX_AHEAD_MAX + 1);
+    for (uint32_t i = 0; i < count; i++) {
+        chosen[i] = &m->keys[rng_below(&m->rng, m->count)];
+        keys[i] = chosen[i]->key;
+    }
+    index_look_ahead(m->x, keys, count, mods);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct model_rev *last = model_last(chosen[i]);
+        assert_true(last == NULL || last->swept || revision_compare(last->mod, mods[i]) == 0);
+    }
+}
+
 static void step_put(struct model *m, int64_t sub)
 {
     struct model_key *k = &m->keys[rng_below(&m->rng, m->count)];
@@ -156,6 +174,9 @@ static void step_put(struct model *m, int64_t sub)
     int64_t lease = rng_chance(&m->rng, 1, 10) ? 77 : 0;
     struct index_old old;
     struct index_item item;
+    if (rng_chance(&m->rng, 1, 8)) {
+        step_look_ahead(m);
+    }
     index_put(m->x, k->key, mod, lease, &old, &item);
     check_old(last, &old);
     bool live = last != NULL && last->version > 0;
