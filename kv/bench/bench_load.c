@@ -41,7 +41,6 @@ struct caller {
     uint64_t key;     /* its number */
     int32_t endpoint; /* the connection's own */
     uint64_t due_us;
-    bool measured;
     struct list_node node; /* free (open loop), or in its stream */
 };
 
@@ -148,6 +147,16 @@ static void set_alarm(struct load *l, uint64_t at_us)
     }
 }
 
+/* Whether the warm-up is over. */
+static bool measuring(struct load *l, uint64_t now)
+{
+    if (l->measure_us == 0 && now >= l->start_us + l->options->warmup_us) {
+        l->measure_us = l->start_us + l->options->warmup_us;
+        l->options->on_measure(l->options->ctx);
+    }
+    return l->measure_us != 0;
+}
+
 static void begin_call(struct caller *c, uint64_t due_us);
 
 static void count(struct load *l, const struct caller *c, const struct client_result *r,
@@ -177,7 +186,7 @@ static void on_done(void *ctx, const struct client_result *r)
         l->err = ERR_UNREACHABLE;
         ERR_IGNORE(buf_printf(l->error, "cannot reach %s: %s; choose servers with --endpoints",
                               client_endpoint(c->connection, (uint32_t) c->endpoint), r->text));
-    } else if (c->measured) {
+    } else if (measuring(l, now)) {
         count(l, c, r, now);
     }
     if (load_over(l, now)) {
@@ -293,15 +302,10 @@ static void begin_call(struct caller *c, uint64_t due_us)
         .ctx = c,
     };
 
-    if (l->measure_us == 0 && due_us >= l->start_us + l->options->warmup_us) {
-        l->measure_us = due_us;
-        l->options->on_measure(l->options->ctx);
-    }
     c->due_us = due_us;
-    c->measured = l->measure_us != 0;
     l->begun++;
     l->under_way++;
-    l->result->late += c->measured && due_us <= l->starved_us;
+    l->result->late += measuring(l, due_us) && due_us <= l->starved_us;
     if (l->starved_us > due_us + o->timeout_ms * 1000) {
         on_done(c, &timed_out); /* else an overloaded run would not end */
     } else if (o->kind == BENCH_LEASE) {

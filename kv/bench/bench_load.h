@@ -52,7 +52,7 @@ struct bench_options {
     bool serializable;   /* gets */
     uint64_t total;      /* calls; 0: by duration */
     uint64_t duration_us;
-    uint64_t warmup_us; /* calls begun before are not measured */
+    uint64_t warmup_us; /* calls that end within it are not measured */
     uint64_t rate;      /* calls a second, 0: closed loop */
     uint64_t timeout_ms;
     uint64_t seed;
