@@ -14,6 +14,7 @@ ENGINE ?=
 DIR ?= synod-data
 DETACH ?=
 BASE_PORT ?=
+ALL ?=
 SECONDS ?= 600
 FUZZ_ITERATIONS ?= 200000
 WERROR ?= -Werror
@@ -99,7 +100,7 @@ ALL_SRC := $(sort $(ALL_SRC))
 # ---------------------------------------------------------------------------------------------
 # Targets for people
 
-.PHONY: all benches deps check test test-unit test-clients asan-test fuzz soak mutants compare \
+.PHONY: all bench benches deps check test test-unit test-clients asan-test fuzz soak mutants compare \
         figures cluster cluster-down install clean help FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -150,6 +151,12 @@ compare:
 	@$(SUBMAKE) all
 	@$(BIN)/synod-sim compare --trials $(TRIALS) --output $(BIN)/compare
 
+# Side by side with etcd. scripts/bench --help says how to choose single rows.
+bench:
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) $(BIN)/synod $(BIN)/synod-bench
+	@SYNOD=$(BIN)/synod SYNOD_BENCH=$(BIN)/synod-bench scripts/bench $(if $(ALL),all)
+
 # Reproduces published experiments.
 figures:
 	@$(MAKE) --no-print-directory deps
@@ -194,6 +201,7 @@ help:
 	@echo 'make test-clients       etcdctl, client libraries, the storage tests of Kubernetes; names missing tools'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make fuzz [CC=clang]    longer fuzzing; FUZZ_ITERATIONS=$(FUZZ_ITERATIONS)'
+	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 30'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
 	@echo 'make soak               simulator and other randomised tests with new seeds for SECONDS=$(SECONDS)'
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each (a minute or two)'

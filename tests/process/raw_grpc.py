@@ -83,14 +83,17 @@ class Caller:
             self._buffered += more
 
     def call(self, request, path="/etcdserverpb.KV/Put"):
-        """Returns when the call has ended, however it did."""
+        """Returns when the call has ended, however it did, with the bytes of its answer."""
+        answer = []
         self._stream += 2
         self.socket.sendall(call(self._stream, message(request), path))
         while True:
             kind, flags, stream = self.frame()
+            if stream == self._stream and kind == DATA:
+                answer.append(self.payload)
             if stream == self._stream and (kind == RST_STREAM or
                                            (kind == HEADERS and flags & END_STREAM)):
-                return
+                return b"".join(answer)
 
     def ping(self):
         """Returns when the server has seen everything that was sent."""

@@ -120,10 +120,8 @@ class Node:
     def pid(self):
         return self.process.pid if self.process else None
 
-    def start(self, *extra, config=None, env=None):
-        """Starts the process and does not wait; extra: more flags of `synod serve`."""
-        assert not self.running(), f"{self.name} runs already"
-        command = [SYNOD, "serve", "--config", config or self.cluster.config_path,
+    def command_line(self, extra, config):
+        command = [self.cluster.program, "serve", "--config", config or self.cluster.config_path,
                    "--node", str(self.id), "--data-dir", self.data_dir, *extra]
         if "--no-init" in command:
             command.remove("--no-init")
@@ -131,6 +129,12 @@ class Node:
             command.append("--init")
         if self.cluster.trace:
             command += ["--trace", self.trace_path]
+        return command
+
+    def start(self, *extra, config=None, env=None):
+        """Starts the process and does not wait; extra: more flags of `synod serve`."""
+        assert not self.running(), f"{self.name} runs already"
+        command = self.command_line(extra, config)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log, cwd=self.cluster.dir,
@@ -197,6 +201,8 @@ class Node:
 
 class Cluster:
     """N nodes of one configuration in a directory of their own, laid out as by `synod cluster`."""
+
+    program = SYNOD
 
     def __init__(self, nodes=3, engine="raft", sections=None, trace=False, name="test"):
         """sections: further YAML, {"timing": {"election_ms": 300}, ...}."""

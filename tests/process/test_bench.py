@@ -1,16 +1,19 @@
 #!/usr/bin/env python3
-"""synod-bench: its open loop hides no stall, and it shows its progress."""
+"""synod-bench: its open loop hides no stall, and it shows its progress. scripts/bench runs."""
 
+import contextlib
 import json
 import os
 import pty
 import re
 import signal
 import subprocess
+import tempfile
 import time
+from pathlib import Path
 
 from load import BENCH
-from synod_cluster import PATIENCE, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, run_cases, wait_for
 
 
 def put(c, words, **streams):
@@ -55,6 +58,42 @@ def test_terminal_gets_the_progress_and_the_histogram_has_every_call():
         report = bench.communicate(timeout=PATIENCE)[0]
         bars = re.findall(r"<= +\S+ ms +(\d+)", report)
         assert report.startswith(f"put: {sum(map(int, bars))} done"), report
+
+
+def script(folder, words):
+    words += " --rounds 1 --scale 0.001 --set timing.election_ms=300"
+    return subprocess.Popen([Path(ROOT, "scripts/bench"), "--output", folder, *words.split()],
+                            stdout=subprocess.PIPE, text=True)
+
+
+def test_script_prints_its_rows():
+    """With LONG=1, all that it has."""
+    long = "LONG" in os.environ
+    words = ("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
+             "--set storage.state_write_buffer_bytes=1MiB" if long else "put get one idle limits")
+    with tempfile.TemporaryDirectory() as folder:
+        bench = script(folder, f"{words} --seconds 0.1 --systems raft@{SYNOD},multipaxos")
+        tables = bench.communicate()[0]
+        assert bench.returncode == 0, tables
+        assert re.search(r"\| puts a second.*\| [\d,.]+/s.*\| [\d,.]+/s, [\d.]+ x", tables), tables
+        assert not long or re.search("multipaxos, probe, snapshot: a node took", tables), tables
+        assert json.loads(Path(folder, "bench.json").read_text())["runs"]["get"]["multipaxos"][0]["done"]
+
+
+def runs_in(cmdline, folder):
+    with contextlib.suppress(OSError):  # it has ended
+        return f"{folder}/data-".encode() in cmdline.read_bytes()
+
+
+def test_script_leaves_nothing_behind_when_it_is_ended():
+    with tempfile.TemporaryDirectory() as folder:
+        bench = script(folder, "idle --seconds 600 --systems raft")
+        wait_for(lambda: len(list(Path(folder).glob("data-*/*/n?/members"))) == 3, "a cluster")
+        nodes = [path.parent for path in Path("/proc").glob("[0-9]*/cmdline") if runs_in(path, folder)]
+        bench.terminate()
+        bench.communicate(timeout=PATIENCE)
+        assert len(nodes) == 3 and not any(node.exists() for node in nodes)
+        assert not list(Path(folder).glob("data-*"))
 
 
 run_cases(globals(), need=(SYNOD, BENCH))

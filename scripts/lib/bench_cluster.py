@@ -1,0 +1,166 @@
+"""The clusters that scripts/bench measures: etcd and Synod behind one interface.
+
+Ports, processes and directories are those of tests/process/synod_cluster.py. Every request here is
+one that both systems answer alike.
+"""
+
+import contextlib
+import ctypes
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+
+from load import BENCH
+from raw_grpc import OPEN_WINDOWS, Caller
+from synod_cluster import ROOT, SYNOD, Cluster, Node, wait_for
+
+PUT, RANGE = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"
+LONG = 600  # seconds; more than anything here should take
+
+
+def find_etcd(folder):
+    """The program: $ETCD, or built from its Go module, or that in PATH, or Debian's."""
+    if "ETCD" in os.environ:
+        return os.path.abspath(os.environ["ETCD"])
+    built = os.path.join(folder, "etcd")
+    if shutil.which("go"):
+        print("building etcd from its Go module; the first time takes some minutes", file=sys.stderr)
+        if subprocess.call(["go", "build", "-buildvcs=false", "-o", built, "go.etcd.io/etcd/server/v3"],
+                           cwd=os.path.join(ROOT, "tests/clients/go"), env={"GOGC": "400", **os.environ}) == 0:
+            return built
+    program = shutil.which("etcd") or os.path.join(folder, "debian/usr/bin/etcd")
+    # Unpacked and not installed, because the package would start a service on the usual port.
+    unpack = "apt-get -q download etcd-server >&2 && dpkg -x etcd-server_*.deb debian && rm *.deb"
+    if not os.path.exists(program) and subprocess.call(unpack, shell=True, cwd=folder) != 0:
+        sys.exit("bench: there is no etcd to compare with; install Go 1.26, or set ETCD=PROGRAM, "
+                 "or leave it out: scripts/bench --systems raft,multipaxos")
+    return program
+
+
+class EtcdNode(Node):
+    """With etcd's defaults, but for a quota as large as Synod's."""
+
+    def command_line(self, extra, config):
+        peers = {n.name: f"http://{n.host}:{n.peer_port}" for n in self.cluster.nodes.values()}
+        return [self.cluster.program, "--name", self.name, "--data-dir", self.data_dir,
+                "--listen-client-urls", f"http://{self.endpoint}",
+                "--advertise-client-urls", f"http://{self.endpoint}",
+                "--listen-peer-urls", peers[self.name],
+                "--initial-advertise-peer-urls", peers[self.name],
+                "--initial-cluster", ",".join(f"{name}={url}" for name, url in peers.items()),
+                "--quota-backend-bytes", str(8 << 30), "--logger", "zap", "--log-level", "error"]
+
+
+def ask(node, path, request):
+    """The answer; empty if the node refuses or does not listen yet."""
+    assert node.running(), f"{node.name} has exited"
+    try:
+        with Caller(node.client_port) as caller:
+            caller.socket.sendall(OPEN_WINDOWS)
+            return caller.call(request, path)
+    except (ConnectionError, TimeoutError):
+        return b""
+
+
+class System(Cluster):
+    """A new cluster. `name` is etcd, ENGINE or ENGINE@PROGRAM."""
+
+    def __init__(self, name, etcd, nodes, sections):
+        engine, _, program = name.partition("@")
+        super().__init__(nodes, engine, sections)
+        self.program = etcd if name == "etcd" else os.path.abspath(program or SYNOD)
+        if name == "etcd":
+            self.nodes = {i: EtcdNode(self, i, n.peer_port, n.client_port) for i, n in self.nodes.items()}
+
+    def __exit__(self, kind, *_):
+        if kind is not None and issubclass(kind, Exception):
+            with contextlib.redirect_stdout(sys.stderr):
+                self.print_logs(5)
+        self.close()
+        os.sync()  # else the next system would pay for these files
+
+    def start_until(self, path, request):
+        """Starts all nodes, and gives the seconds until node 1 has answered this, and the answer."""
+        began = time.monotonic()
+        self.start(ready=False)
+        answer = wait_for(lambda: ask(self[1], path, request), "the first answer", LONG, 0.005)
+        seconds = time.monotonic() - began
+        self.wait_ready()
+        return seconds, answer
+
+    def wait_ready(self, *numbers):
+        for i in numbers or self.running():
+            wait_for(lambda: ask(self[i], RANGE, b"\x0a\x01?"), f"node {i} to answer", LONG)
+
+    def by_rank(self):
+        """The nodes that run, the leader first."""
+        return sorted((self[i] for i in self.running()), key=lambda n: -n.metric("etcd_server_is_leader"))
+
+    @contextlib.contextmanager
+    def load(self, op, nodes=None, **flags):
+        """synod-bench in the background. Its connections go to the nodes in turn."""
+        flags = {"endpoints": ",".join(n.endpoint for n in nodes or self.by_rank()),
+                 "server_pids": ",".join(str(self[i].pid) for i in self.running()),
+                 "connections": 16, "clients": 256, "write_out": "json", **flags}
+        words = [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
+                 for name, value in flags.items()]
+        with subprocess.Popen([BENCH, op, *words], stdout=subprocess.PIPE) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+    def run(self, op, **flags):
+        with self.load(op, **flags) as process:
+            return report(process)
+
+    @contextlib.contextmanager
+    def paused(self):
+        """So that its background work takes nothing from another cluster."""
+        for node in self.nodes.values():
+            node.pause()
+        yield
+        for node in self.nodes.values():
+            node.resume()
+        self.wait_ready()
+
+    def cpu_seconds(self):
+        """Of all nodes, from the clocks of their processes, which count nanoseconds."""
+        total, clock = 0, ctypes.c_int()
+        for node in self.nodes.values():
+            assert ctypes.CDLL(None).clock_getcpuclockid(node.pid, ctypes.byref(clock)) == 0
+            total += time.clock_gettime(clock.value)
+        return total
+
+    def peak_bytes(self):
+        """The largest resident set that a node has had, mapped files included."""
+        return max(int(re.search(r"VmHWM:\s*(\d+)", read(f"/proc/{n.pid}/status"))[1]) * 1024
+                   for n in self.nodes.values())
+
+    def leveldb_events(self, pattern):
+        """How often the diary of the state's LevelDB says this, at the node where that is rarest."""
+        return min(sum(len(re.findall(pattern, read(os.path.join(n.data_dir, name, "LOG"))))
+                       for name in os.listdir(n.data_dir) if name in ("state", "state2"))
+                   for n in self.nodes.values())
+
+
+def read(path):
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
+def report(process):
+    out = process.communicate()[0]
+    assert process.returncode in (0, 1), f"synod-bench has ended with {process.returncode}"
+    return json.loads(out)
+
+
+def finish(process):
+    """Ends a load after the calls that are under way."""
+    process.send_signal(signal.SIGINT)
+    return report(process)

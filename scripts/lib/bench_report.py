@@ -1,0 +1,177 @@
+"""Turns the results of scripts/bench into tables of Markdown and a plot.
+
+Results are {"about": text, "systems": [name], "runs": {work: {system: [one dict for each run]}}}.
+"""
+
+import collections
+import json
+import os
+import statistics
+import subprocess
+import tempfile
+
+from synod_cluster import ROOT
+
+# A figure of a run: its name in the run, its unit, and by what to divide it.
+Figure = collections.namedtuple("Figure", "key unit divisor", defaults=[1])
+RATE, CPU = Figure("ops_per_second", "/s"), Figure("server_cpu_us_per_op", " µs")
+P_50, P_99, P_999 = (Figure(f"{p}_us", " ms", 1000) for p in ("p50", "p99", "p999"))
+SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), Figure("cores", " %", 0.01)
+
+# `against` is None: the marks are for the figure itself. FIRST: for its ratio to that of the first
+# system. The name of other work: for the ratio of two rates, or the difference of two times.
+Row = collections.namedtuple("Row", "title work figure against must aim", defaults=[None, None])
+FIRST = object()
+ROWS = (
+    Row("CPU per put, 16 connections / 256 clients", "put", CPU, FIRST, 0.13, 0.10),
+    Row("puts a second, 16 / 256", "put", RATE, FIRST, 6, 8),
+    Row("p99 of a put, 64 / 1,000", "tail", P_99, FIRST, 0.25, 0.2),
+    Row("CPU per put, 256 / 256", "connections", CPU, FIRST, 0.18, 0.15),
+    Row("p50 of a put, one client at the leader", "one", P_50, FIRST, 0.4, 0.3),
+    Row("p50 of a put, one client at a follower", "one at a follower", P_50, FIRST, 0.4, 0.3),
+    Row("linearizable gets a second, 16 / 256", "get", RATE, FIRST, 7, 10),
+    Row("CPU per get, 16 / 256", "get", CPU, FIRST, 0.12, 0.08),
+    Row("puts of 1 MB a second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
+    Row("p99.9 of a probe, alone", "probe", P_999, None),
+    Row("... while LevelDB flushes and compacts", "probe, compaction", P_999, "probe", 50, 20),
+    Row("... while a snapshot is sent", "probe, snapshot", P_999, "probe", 50, 20),
+    Row("... while 100,000 keys are read", "probe, range", P_999, "probe", 50, 20),
+    Row("1,000,000 keys: `kill -9` to the first read", "restart", SECONDS, None, 3, 2),
+    Row("1,000,000 keys: peak memory of a node", "memory", MEMORY, None, 300, 250),
+    Row("10,000,000 keys: puts, against 10,000 keys", "keys=10000000", RATE, "keys=10000", 0.7, 0.9),
+    Row("10,000,000 keys: gets, against 10,000 keys", "keys read=10000000", RATE, "keys read=10000"),
+    Row("CPU of an idle cluster, of one core", "idle", SHARE, None, 0.5, 0.3),
+    Row("start to the first write", "start", SECONDS, None, 0.4, 0.3),
+)
+# The points of a curve are the work "NAME=X".
+CURVES = (
+    ("keys", "keys; puts", (RATE, CPU, P_99)),
+    ("keys read", "keys; gets", (RATE, CPU, P_99)),
+    ("values", "bytes of a value", (RATE, CPU, P_99)),
+    ("nodes", "nodes", (RATE, CPU, P_99)),
+    ("clients", "clients", (RATE, CPU, P_99)),
+    ("latency", "offered, % of its own closed loop", (RATE, P_50, P_99)),
+)
+NAMES = {RATE: "rate", CPU: "CPU", P_50: "p50", P_99: "p99"}
+
+
+def number(x):
+    """Three digits at least."""
+    return f"{x:,.0f}" if abs(x) >= 100 else f"{x:.1f}" if abs(x) >= 10 else f"{x:.2f}"
+
+
+def table(head, rows):
+    lines = [f"| {' | '.join(cells)} |" for cells in (head, *rows)]
+    return "\n".join([lines[0], "|" + "---|" * len(head), *lines[1:]]) + "\n" if rows else ""
+
+
+class Report:
+    def __init__(self, results):
+        self.about, self.systems, self.all = results["about"], results["systems"], results["runs"]
+
+    def runs(self, work, system):
+        return self.all.get(work, {}).get(system, [])
+
+    def median(self, work, system, figure):
+        values = [run[figure.key] / figure.divisor for run in self.runs(work, system)]
+        return statistics.median(values) if values else None
+
+    def text(self, work, system, figure):
+        value = self.median(work, system, figure)
+        return "" if value is None else number(value) + figure.unit
+
+    def failed(self, work, system):
+        count = sum(run.get("failed", 0) for run in self.runs(work, system))
+        return f" ({count:,} calls failed)" if count else ""
+
+    def cell(self, row, system):
+        value = self.median(row.work, system, row.figure)
+        if value is None:
+            return ""
+        text = self.text(row.work, system, row.figure)
+        values = [run[row.figure.key] / row.figure.divisor for run in self.runs(row.work, system)]
+        if len(values) > 1 and value:
+            text += f" ±{(max(values) - min(values)) / 2 / value:.0%}"
+        failed = self.failed(row.work, system)
+        judged = row.must is not None and system != "etcd"
+        if row.against is not None:
+            first = row.against is FIRST
+            base = self.median(*((row.work, self.systems[0]) if first else (row.against, system)), row.figure)
+            if not base or first and system == self.systems[0]:
+                return text + failed
+            judged = judged and (not first or self.systems[0] == "etcd")
+            value = value - base if row.figure is P_999 else value / base
+            text += f", {value:+.1f} ms" if row.figure is P_999 else f", {value:#.3g} x"
+        if judged:
+            must, aim = (value >= mark if row.figure is RATE else value <= mark for mark in (row.must, row.aim))
+            text += ": **missed**" if failed or not must else ": aim met" if aim else ": must met"
+        return text + failed
+
+    def marks(self):
+        def mark(row, x):
+            form = "{}" + row.figure.unit if row.against is None else "+{} ms" if row.figure is P_999 else "{} x"
+            return "" if x is None else form.format(x)
+        return table(["work", "must", "aim", *self.systems],
+                     [[row.title, mark(row, row.must), mark(row, row.aim), *(self.cell(row, s) for s in self.systems)]
+                      for row in ROWS if row.work in self.all])
+
+    def notes(self):
+        """What the probes have seen happen, and which calls have failed."""
+        lines = [f"- {s}, {work}: {run['proof']}." for work, systems in self.all.items()
+                 for s in systems for run in systems[s] if "proof" in run]
+        for s in self.systems:
+            runs = [run for work in self.all for run in self.runs(work, s) if "failed" in run]
+            done, failed, timed_out = (sum(run[key] for run in runs) for key in ("done", "failed", "timed_out"))
+            why = next((f" The first: {run['first_failure']}" for run in runs if "first_failure" in run), "")
+            if runs:
+                lines.append(f"- {s}: {done + failed:,} calls, {failed:,} failed, {timed_out:,} of them timed out.{why}")
+        return "".join(line + "\n" for line in lines)
+
+    def points(self, curve):
+        return sorted((int(work.partition("=")[2]), work) for work in self.all if work.startswith(curve + "="))
+
+    def curve(self, name, title, figures):
+        points = self.points(name)
+        systems = [s for s in self.systems if any(self.runs(work, s) for _, work in points)]
+        return table([title, *(f"{s}: {', '.join(NAMES[f] for f in figures)}" for s in systems)],
+                     [[f"{x:,}", *(", ".join(self.text(work, s, f) for f in figures) + self.failed(work, s)
+                                   for s in systems)] for x, work in points])
+
+    def limits(self):
+        """A put at the leader needs two round trips and one durable write."""
+        if "limits" not in self.all:
+            return ""
+        us = {name: self.median("limits", "machine", Figure(name, "")) for name in self.runs("limits", "machine")[0]}
+        rows = [[name, f"{number(value)} µs"] for name, value in us.items()]
+        for how in ("alone", "three at once"):
+            floor = 2 * us["round trip on loopback"] + us[f"durable write in place, {how}"]
+            ratios = [f"; {s} takes {self.median('one', s, P_50) * 1000 / floor:.1f} x" for s in self.systems
+                      if self.runs("one", s)]
+            rows.append([f"a put: two round trips and a write in place, {how}", f"{number(floor)} µs{''.join(ratios)}"])
+        return table(["limit of the machine", "median"], rows)
+
+    def budget(self):
+        runs = {s: runs[0] for s, runs in self.all.get("budget", {}).items()}
+        shares = sum((collections.Counter(run["layers"]) for run in runs.values()), collections.Counter())
+        return table(["layer", *(f"{s}: of {number(run[CPU.key])} µs a put" for s, run in runs.items())],
+                     [[layer, *(f"{run['layers'].get(layer, 0) * run[CPU.key]:.1f} µs, {run['layers'].get(layer, 0):.0%}"
+                                for run in runs.values())] for layer, _ in shares.most_common()])
+
+    def markdown(self):
+        parts = [self.about + "\n", self.marks(), self.notes(), self.budget(), self.limits(),
+                 *(self.curve(*curve) for curve in CURVES)]
+        return "\n".join(filter(None, parts))
+
+    def plot(self, path):
+        """Latency against throughput, drawn by tests/lab/page/chart.js."""
+        series = [{"name": f"{s} {NAMES[f]}", "colour": colour, "dashed": f is P_99,
+                   "points": [[self.median(work, s, RATE), self.median(work, s, f) * 1000]
+                              for _, work in self.points("latency") if self.runs(work, s)]}
+                  for colour, s in enumerate(self.systems) for f in (P_50, P_99)]
+        chart = {"title": "Latency of a put against throughput, open loop", "kind": "line", "series": series,
+                 "x": {"title": "puts a second", "min": 0}, "y": {"title": "latency", "time": True, "log": True},
+                 "groups": [], "marks": []}
+        with tempfile.NamedTemporaryFile("w") as page, open(path, "w", encoding="utf-8") as svg:
+            print(f'<section id="plot"><figure class="chart"><script>{json.dumps(chart)}</script>',
+                  file=page, flush=True)
+            return subprocess.call([os.path.join(ROOT, "scripts", "page-svg"), page.name, "plot"], stdout=svg) == 0
