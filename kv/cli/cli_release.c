@@ -77,7 +77,7 @@ static int run_release(struct cli *cli, const struct cli_args *args)
     size_t size = strlen(dir) + sizeof("/log");
     char *path = xmalloc(size);
     (void) snprintf(path, size, "%s/log", dir); /* it fits */
-    if (logstore_open(store_by_name("leveldb"), path, &options, &log, &cli->error) == OK) {
+    if (logstore_open(store_by_name("segments"), path, &options, &log, &cli->error) == OK) {
         code = release(cli, dir, log, args->values[RELEASE_ACCEPT_LOSS].set);
     } else {
         code = cli_fail_error(cli, CLI_LOCAL);

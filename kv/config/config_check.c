@@ -107,11 +107,15 @@ static int store_check(const struct config_source *s, const struct config *c, co
                        const char *name)
 {
     const char *names[NAMES_MAX + 1] = {NULL};
-    if (store_by_name(name) != NULL) {
-        return OK;
-    }
+    uint32_t count = 0;
     for (uint32_t i = 0; i < NAMES_MAX && store_at(i) != NULL; i++) {
-        names[i] = store_at(i)->name;
+        if (store_at(i)->for_logs && strcmp(key, "log") != 0) {
+            continue;
+        }
+        if (strcmp(store_at(i)->name, name) == 0) {
+            return OK;
+        }
+        names[count++] = store_at(i)->name;
     }
     return choice_fail(s, c, config_key_find("storage", key), name, names);
 }

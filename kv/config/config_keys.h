@@ -149,16 +149,16 @@
     N(limits, history_keep_revisions, CONFIG_COUNT, 0, UINT64_C(1000000000000), 0,                 \
       "the cluster compacts all but so many revisions; 0: it does not")                            \
     N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 256 * CONFIG_MIB,        \
-      "log kept for nodes that were away; LevelDB needs as much again, and at least 64MiB")        \
+      "log kept for nodes that were away; its files need as much again, and at least 64MiB")       \
     N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, 1000000,                              \
       "or this many entries, if that is less")
 
 #define CONFIG_STORAGE_KEYS(N, B, T)                                                               \
-    T(storage, log, "leveldb", "where the log is kept: leveldb or memory")                         \
+    T(storage, log, "segments", "where a new log is kept: segments, leveldb or memory")            \
     T(storage, state, "leveldb", "where keys and values are kept: leveldb or memory")              \
     B(storage, reserve, true, "refuse puts while the disk still has room to delete and compact")   \
     N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 64 * CONFIG_MIB,  \
-      "LevelDB write buffer of the log; a small limits.log_keep_bytes lowers it")                  \
+      "size of 8 segments, or LevelDB's buffer; a small limits.log_keep_bytes lowers it")          \
     N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB,                 \
       64 * CONFIG_MIB, "LevelDB write buffer of the state")                                        \
     N(storage, state_cache_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, 1024 * CONFIG_GIB,                 \

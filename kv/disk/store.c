@@ -12,10 +12,12 @@
 
 #include "kv/disk/store.h"
 
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/enc.h"
@@ -38,6 +40,7 @@ struct store_batch {
 static const struct store_ops *const store_table[] = {
     &store_leveldb_ops,
     &store_memory_ops,
+    &store_segments_ops,
 };
 
 const struct store_ops *store_at(uint32_t i)
@@ -55,12 +58,27 @@ const struct store_ops *store_by_name(const char *name)
     return NULL;
 }
 
+/* The kind of store that has its marker at this path; else `ops`. */
+static const struct store_ops *kind_on_disk(const struct store_ops *ops, const char *path)
+{
+    for (uint32_t i = 0; ops->marker != NULL && i < ARRAY_SIZE(store_table); i++) {
+        const char *marker = store_table[i]->marker;
+        char name[PATH_MAX];
+        if (marker != NULL && snprintf(name, sizeof name, "%s/%s", path, marker) < PATH_MAX &&
+            access(name, F_OK) == 0) {
+            return store_table[i];
+        }
+    }
+    return ops;
+}
+
 int store_open(const struct store_ops *ops, const char *path, const struct store_options *options,
                struct store **ret_store, struct buf *error)
 {
     ASSERT(path[0] != '\0');
     ASSERT(options->create || options->initial == NULL);
     struct store *s = NULL;
+    ops = kind_on_disk(ops, path);
     int rc = ops->open(path, options, &s, error);
     if (rc != OK) {
         ASSERT(rc < 0);

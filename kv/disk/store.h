@@ -50,7 +50,9 @@ struct store_place {
 };
 
 struct store_ops {
-    const char *name; /* as in the configuration: "leveldb", "memory" */
+    const char *name;   /* as in the configuration: "leveldb", "memory", "segments" */
+    const char *marker; /* a file by which its directory is known; NULL: it has none */
+    bool for_logs;      /* too dear for the state: all keys are in memory, and rows go in order */
     int (*open)(const char *path, const struct store_options *options, struct store **ret_store,
                 struct buf *error);
     void (*close)(struct store *s);
@@ -76,9 +78,10 @@ const struct store_ops *store_by_name(const char *name);
 const struct store_ops *store_at(uint32_t i);
 
 /*
- * Opens. `error` (NULL is legal) receives one human-readable line on failure: path, cause, remedy.
+ * Opens. Among the kinds that have a directory, `ops` counts only for a new one: what is on disk
+ * decides. `error` (NULL is legal) receives one line on failure: path, cause, remedy.
  * Errors: ERR_NOT_FOUND (nothing there and !create), ERR_EXISTS (something there and create),
- * ERR_LOCKED (used by a running process), ERR_CORRUPT, ERR_NO_SPACE, ERR_IO.
+ * ERR_LOCKED (used by a running process), ERR_VERSION, ERR_CORRUPT, ERR_NO_SPACE, ERR_IO.
  */
 MUST_USE int store_open(const struct store_ops *ops, const char *path,
                         const struct store_options *options, struct store **ret_store,

@@ -101,12 +101,11 @@ static bool name_is_litter(const char *name)
     return false;
 }
 
-/* Calls fn for each name in the directory but . and .., until it returns an errno. Returns that, or
- * the errno of the listing itself, or 0. */
-static int dir_visit(int dir_fd, int (*fn)(int fd, const char *name, void *ctx), void *ctx)
+int store_dir_visit(const struct store_dir *d, int (*fn)(int fd, const char *name, void *ctx),
+                    void *ctx)
 {
     int number = 0;
-    int fd = openat(dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = openat(d->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return errno;
     }
@@ -192,7 +191,7 @@ int store_dir_open(const char *path, const char *marker, struct store_dir **ret_
     if (rc != OK) {
         goto out;
     }
-    int number = dir_visit(d->fd, visit_find_content, &content);
+    int number = store_dir_visit(d, visit_find_content, &content);
     if (number != 0) {
         rc = dir_fail(error, "list", d->path, number);
     } else if (!content) {
@@ -223,10 +222,10 @@ static int dir_check_free(const struct store_dir *d, struct buf *error)
         return errno == ENOENT ? OK : dir_fail(error, "look at", d->path, errno);
     }
     bool content = !S_ISDIR(st.st_mode);
-    int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd >= 0) {
-        ERR_IGNORE(dir_visit(fd, visit_find_content, &content)); /* rename will tell. */
-        close(fd);
+    const struct store_dir there = {.fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (there.fd >= 0) {
+        ERR_IGNORE(store_dir_visit(&there, visit_find_content, &content)); /* rename will tell. */
+        close(there.fd);
     }
     if (content) {
         store_error_line(error,
@@ -268,7 +267,7 @@ int store_dir_create(const char *path, struct store_dir **ret_dir, struct buf *e
         rc = ERR_LOCKED;
         goto out;
     }
-    int number = dir_visit(d->fd, visit_unlink, NULL);
+    int number = store_dir_visit(d, visit_unlink, NULL);
     if (number != 0) {
         rc = dir_fail(error, "empty", d->temporary, number);
     }
@@ -307,7 +306,7 @@ static int sync_parent(const char *path)
 int store_dir_commit(struct store_dir *d, struct buf *error)
 {
     ASSERT(d->temporary != NULL);
-    int number = dir_visit(d->fd, visit_sync, NULL);
+    int number = store_dir_visit(d, visit_sync, NULL);
     if (number == 0 && fsync(d->fd) != 0) {
         number = errno;
     }
@@ -337,10 +336,15 @@ const char *store_dir_path(const struct store_dir *d)
     return d->temporary != NULL ? d->temporary : d->path;
 }
 
+int store_dir_fd(const struct store_dir *d)
+{
+    return d->fd;
+}
+
 uint64_t store_dir_size(const struct store_dir *d)
 {
     uint64_t size = 0;
-    ERR_IGNORE(dir_visit(d->fd, visit_size, &size)); /* Documented: what can be read counts. */
+    ERR_IGNORE(store_dir_visit(d, visit_size, &size)); /* Documented: what can be read counts. */
     return size;
 }
 
@@ -359,7 +363,7 @@ static int dir_remove(const char *path, struct buf *error)
     struct store_dir *d = dir_new(path);
     int rc = dir_lock(d, path, error);
     if (rc == OK) {
-        int number = dir_visit(d->fd, visit_unlink, NULL);
+        int number = store_dir_visit(d, visit_unlink, NULL);
         if (number == 0 && rmdir(path) != 0) {
             number = errno;
         }
@@ -369,8 +373,9 @@ static int dir_remove(const char *path, struct buf *error)
     return rc;
 }
 
-int store_dir_destroy(const char *path, struct buf *error)
+int store_dir_destroy(const char *path, void *device, struct buf *error)
 {
+    (void) device;
     char *temporary = path_join(path, ".tmp");
     int rc = dir_remove(temporary, error);
     free(temporary);

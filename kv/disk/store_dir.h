@@ -47,15 +47,24 @@ MUST_USE int store_dir_sync(struct store_dir *d, struct buf *error);
  */
 const char *store_dir_path(const struct store_dir *d);
 
+/* The directory, for openat and its kind. Valid until close. Any thread. */
+int store_dir_fd(const struct store_dir *d);
+
+/* Calls fn for each name in it, until that returns an errno. Returns that, or the errno of the
+ * listing itself, or 0. */
+int store_dir_visit(const struct store_dir *d, int (*fn)(int fd, const char *name, void *ctx),
+                    void *ctx);
+
 /* The bytes of all files, by their sizes; 0 when it cannot be read. Any thread. */
 uint64_t store_dir_size(const struct store_dir *d);
 
 /* The bytes that this process may still write to its file system; 0 when unknown. Any thread. */
 uint64_t store_dir_free(const struct store_dir *d);
 
-/* Deletes `path` and `path.tmp` with their files, if they are there. Not durable.
+/* Deletes `path` and `path.tmp` with their files, if they are there. Not durable. It serves as
+ * store_ops.destroy, and ignores `device`.
  * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO. */
-MUST_USE int store_dir_destroy(const char *path, struct buf *error);
+MUST_USE int store_dir_destroy(const char *path, void *device, struct buf *error);
 
 /* Unlocks and frees; deletes nothing. NULL is legal. */
 void store_dir_close(struct store_dir *d);

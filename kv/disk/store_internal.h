@@ -36,6 +36,7 @@ struct store_iter {
 
 extern const struct store_ops store_leveldb_ops;
 extern const struct store_ops store_memory_ops;
+extern const struct store_ops store_segments_ops;
 
 /* Fills and empties the common part; between them the implementation owns it. */
 void store_base_init(struct store *s, const struct store_ops *ops);

@@ -239,7 +239,7 @@ static int store_leveldb_open(const char *path, const struct store_options *opti
     store_base_init(&s->base, &store_leveldb_ops);
     options_init(s, options);
     int rc = options->create ? create_at(s, path, options->initial, error)
-                             : store_dir_open(path, "CURRENT", &s->dir, error);
+                             : store_dir_open(path, store_leveldb_ops.marker, &s->dir, error);
     if (rc != OK) {
         goto out;
     }
@@ -414,12 +414,6 @@ static uint64_t store_leveldb_disk_size(struct store *base)
     return store_dir_size(s->dir);
 }
 
-static int store_leveldb_destroy(const char *path, void *device, struct buf *error)
-{
-    (void) device;
-    return store_dir_destroy(path, error);
-}
-
 /* An iterator of LevelDB keeps the write buffers and tables of its moment alive. A snapshot keeps
  * only rows, on disk. */
 static int iter_leveldb_new(struct store *base, struct store_iter **ret_iter)
@@ -495,6 +489,7 @@ static void iter_leveldb_next(struct store_iter *base)
 
 const struct store_ops store_leveldb_ops = {
     .name = "leveldb",
+    .marker = "CURRENT",
     .open = store_leveldb_open,
     .close = store_leveldb_close,
     .get = store_leveldb_get,
@@ -508,5 +503,5 @@ const struct store_ops store_leveldb_ops = {
     .iter_seek = iter_leveldb_seek,
     .iter_next = iter_leveldb_next,
     .iter_pause = iter_leveldb_pause,
-    .destroy = store_leveldb_destroy,
+    .destroy = store_dir_destroy,
 };

@@ -41,8 +41,8 @@ static int join(struct server *s, struct buf *error)
 {
     const struct ticket *ticket = s->options->join;
     if (is_volatile(s->options)) {
-        ERR_IGNORE(buf_printf(error, "a node that joins needs a disk; set storage.log and "
-                                     "storage.state to leveldb"));
+        ERR_IGNORE(buf_printf(error, "a node that joins needs a disk; remove storage.log and "
+                                     "storage.state from its configuration"));
         return ERR_INVALID;
     }
     struct tls_identity *proof =

@@ -47,7 +47,7 @@ TEST(test_logstore_missing_is_not_found)
 TEST(test_logstore_write_behind_a_failed_one_fails_too)
 {
     struct test_logstore *t = *state;
-    if (t->rows->ops == store_by_name("leveldb")) {
+    if (t->rows->ops != &sim_store_ops) {
         return; /* only the model disk fails on demand */
     }
     test_logstore_open(t, true);

@@ -252,8 +252,8 @@ TEST(test_logstore_damaged_table_stops_recovery)
     uint32_t corrupt = 0;
     char file[TEMPDIR_PATH_MAX];
     char sound[4096];
-    if (t->rows->ops == &sim_store_ops) {
-        return; /* tests/sim/test_disk_faithful.c */
+    if (t->rows->ops != store_by_name("leveldb")) {
+        return; /* tests/unit/test_store_segments.c, tests/sim/test_disk_faithful.c */
     }
     test_logstore_open(t, true);
     test_logstore_append(t, 1, 1, 150);

@@ -13,7 +13,7 @@ from load import BENCH, Load, check
 from small_disk import Disk
 from synod_cluster import LOCAL, SYNOD, Cluster, run_cases, wait_for
 
-# Small buffers: write-ahead files and tables in both databases after little data.
+# Small buffers: many segments, write-ahead files and tables after little data.
 SMALL = {"timing": {"election_ms": 300},
          "storage": {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536,
                      "reserve": "false"}}
@@ -107,19 +107,25 @@ def garbage(data):
 
 ANYWHERE = (flip(0.0), flip(0.21), flip(0.5), flip(0.77), zero, garbage, cut(0.5), cut_tail, empty,
             gone)
-DAMAGES = {"*.log": ANYWHERE, "*.ldb": ANYWHERE,
+LEVELDB = {"*.log": ANYWHERE, "*.ldb": ANYWHERE,
            "MANIFEST-*": (flip(0.3), flip(0.9), garbage, cut(0.5), empty, gone),
            "CURRENT": (flip(0.5), garbage, cut(0.5), empty, gone)}
+DAMAGES = {"log": {"*.seg": ANYWHERE, "SEGMENTS": LEVELDB["CURRENT"]}, "state": LEVELDB}
 # Nothing a crash leaves looks like these: they must be refused. The others may pass, if what is
 # then served is right.
 CERTAIN = ("flip", "zero", "garbage", "gone")
 
 
+def files_of(c, database, pattern):
+    return glob.glob(os.path.join(c[VICTIM].data_dir, database, pattern))
+
+
 def newest(c, database, pattern):
     """The newest file of that kind at the victim's that holds anything."""
-    files = [f for f in glob.glob(os.path.join(c[VICTIM].data_dir, database, pattern))
-             if os.path.getsize(f) > 0]
+    files = [f for f in files_of(c, database, pattern) if os.path.getsize(f) > 0]
     assert files, f"the image has no {database}/{pattern}: write more"
+    if pattern == "*.seg":  # the last two may end in sectors that mean nothing
+        return sorted(files)[-3]
     return max(files)
 
 
@@ -145,7 +151,7 @@ def sweep(c):
     it was refused, and what was served, rightly."""
     refused, served = 0, []
     for database in ("log", "state"):
-        for pattern, changes in DAMAGES.items():
+        for pattern, changes in DAMAGES[database].items():
             for number, change in enumerate(changes):
                 kind = change.__qualname__.split(".")[0]
                 what = f"{kind} ({number}) of {database}/{pattern}"
@@ -190,16 +196,24 @@ def zeros(data):
     return data + bytes(1000)
 
 
-def crash_tails(engine):
+def unwritten(data):
+    """The last tenth of a segment's records never reached the disk: blank sectors are there."""
+    sectors = [data[at:at + 512] for at in range(0, len(data), 512)]
+    end = next(i for i, sector in enumerate(sectors) if not any(sector[4:]))
+    return data[:end * 9 // 10 * 512] + sectors[end] * (end // 10 + 2)
+
+
+def crash_tails(engine, log="segments"):
     """D8: an incomplete record at the end was never acknowledged; the node starts without it. And a
     state that is behind the log is replayed; a log that lost its tail (a disk that lied about a
     sync) is filled by the other nodes, which have it."""
     # Large buffers: all of the state is in its write-ahead file, and may go back to nothing.
-    with Image(engine, 1500, {"timing": SMALL["timing"]}) as c:
+    with Image(engine, 1500, {"timing": SMALL["timing"], "storage": {"log": log}}) as c:
+        tail, lose = ("*.seg", unwritten) if log == "segments" else ("*.log", cut(0.9))
         for change in (torn, torn_header, zeros):
             c.put_back()
-            for database in ("log", "state"):
-                change_file(newest(c, database, "*.log"), change)
+            change_file(max(files_of(c, "log", tail)), change)
+            change_file(newest(c, "state", "*.log"), change)
             assert c.try_start(), f"{change.__name__}: {c[VICTIM].log()}"
             serve_rightly(c)
         c.put_back()
@@ -208,7 +222,7 @@ def crash_tails(engine):
         serve_rightly(c)
         c.put_back()
         change_file(newest(c, "state", "*.log"), empty)
-        change_file(newest(c, "log", "*.log"), cut(0.9))
+        change_file(max(files_of(c, "log", tail)), lose)
         assert c.try_start(), c[VICTIM].log()
         serve_rightly(c)
 
@@ -218,7 +232,7 @@ def test_raft_torn_and_lost_tails():
 
 
 def test_multipaxos_torn_and_lost_tails():
-    crash_tails("multipaxos")
+    crash_tails("multipaxos", "leveldb")
 
 
 def test_paxos_torn_and_lost_tails():

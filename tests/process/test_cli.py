@@ -453,7 +453,7 @@ def test_cluster_up_keeps_the_data_of_nodes_in_another_container():
             r = subprocess.run([*inside, SYNOD, "cluster", *args, "--dir", l.dir], capture_output=True)
             expect(r, LOCAL, "", "stop it first" if args[0] == "up" else "in another container")
         expect(synod("put", "a", "1", "--endpoints", l.endpoints.split(",")[0]), OK)
-        assert l.pid("n1") and os.path.exists(os.path.join(l.dir, "n1", "log", "CURRENT"))
+        assert l.pid("n1") and os.path.exists(os.path.join(l.dir, "n1", "log", "SEGMENTS"))
 
 
 def test_cluster_follows_its_members():

@@ -28,7 +28,7 @@ def files(node, pattern):
 
 def damage(node):
     node.kill()
-    with open(files(node, "log/CURRENT")[0], "w", encoding="utf-8") as f:
+    with open(files(node, "log/SEGMENTS")[0], "w", encoding="utf-8") as f:
         f.write("evidence")
 
 
@@ -82,10 +82,10 @@ def test_without_a_quorum_the_data_stays_and_then_the_node_heals():
         assert f"{c[2].peer_port}: connection refused" in c[3].log()
         refused(usual(c[3]), "used by a running process")
         assert c[3].stop() == OK
-        assert files(c[3], "log/CURRENT") and not files(c[3], "damaged-*")
+        assert files(c[3], "log/SEGMENTS") and not files(c[3], "damaged-*")
         c.start(2, 3)
         back(c, c[3], 4)
-        assert os.path.getsize(files(c[3], "damaged-*/log/CURRENT")[0]) == len("evidence")
+        assert os.path.getsize(files(c[3], "damaged-*/log/SEGMENTS")[0]) == len("evidence")
         c.kill(2)
         c.restart(3)
         c.put("new", "with its vote", node=3)
@@ -184,7 +184,7 @@ def test_the_only_voter_does_not_heal():
     with Cluster(nodes=1) as c:
         begin(c)
         damage(c[1])
-        refused(usual(c[1]), "CURRENT is damaged", "no other voter", "restore a copy")
+        refused(usual(c[1]), "SEGMENTS is damaged", "no other voter", "restore a copy")
 
 
 # ---- Joining

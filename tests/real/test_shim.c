@@ -176,7 +176,7 @@ static void case_hangs(const char *data)
     CHECK(fsync(fd) == 0);
 }
 
-/* ---- With LevelDB */
+/* ---- With the stores */
 
 static struct logstore *open_log(const char *data)
 {
@@ -185,7 +185,7 @@ static struct logstore *open_log(const char *data)
     const struct logstore_options options = {.create = &identity};
     struct logstore *log = NULL;
     (void) snprintf(path, sizeof path, "%s/log/store", data);
-    CHECK(logstore_open(store_by_name("leveldb"), path, &options, &log, NULL) == OK);
+    CHECK(logstore_open(store_by_name("segments"), path, &options, &log, NULL) == OK);
     return log;
 }
 
@@ -204,7 +204,7 @@ static void case_log_syncs(const char *data)
     for (uint64_t i = 1; i <= 50; i++) {
         CHECK(write_epoch(log, i) == OK);
     }
-    CHECK(shim->log_syncs - before == 50);
+    CHECK(shim->log_syncs - before == 50 + 2); /* the file grows twice */
     CHECK(shim->state_syncs == 0);
     logstore_close(log);
 }

@@ -198,6 +198,7 @@ static void tear(struct run *r, uint32_t begun, struct file_image *ret_image)
         loss.torn = true;
         loss.torn_node = e->node;
         loss.torn_size = e->offset + e->size / 2;
+        loss.parts_lost = ~UINT64_C(1); /* an append has more than one sector */
     }
     struct file_state *state = file_state_new(r->journal, point);
     file_image_build(state, &loss, ret_image);

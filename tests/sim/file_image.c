@@ -19,12 +19,16 @@ enum {
     SECTOR = 512,
     PATH_SIZE = 1024,
     ROOT = 0,
+    PARTS_MAX = 64,
+    SUBSET_PARTS_MAX = 6,
 };
 
 /* A file with its data as it was written, and how much of it is durable. */
 struct state_node {
     bool is_dir;
     bool is_new; /* not synced since it got its name */
+    bool in_place;
+    uint8_t *durable; /* in_place: the first `synced` bytes on the disk; NULL: those of `data` */
     uint8_t *data;
     size_t size;
     size_t capacity;
@@ -57,13 +61,32 @@ static void node_write(struct state_node *n, const struct file_event *e)
 {
     size_t end = (size_t) e->offset + e->size;
     ASSERT(e->offset <= n->size);
-    ASSERT(e->offset >= n->synced); /* Nothing durable is written over: LevelDB only appends. */
+    ASSERT(e->in_place || e->offset >= n->synced); /* LevelDB only appends. */
+    n->in_place = e->in_place;
+    if (e->offset < n->synced && n->durable == NULL) {
+        n->durable = xmemdup(n->data, n->synced);
+    }
     if (end > n->capacity) {
         n->capacity = end * 2;
         n->data = xrealloc(n->data, n->capacity);
     }
     memcpy(n->data + e->offset, e->data, e->size);
     n->size = end > n->size ? end : n->size;
+}
+
+static bool sector_unsynced(const struct state_node *n, size_t at)
+{
+    return at + SECTOR > n->synced ||
+           (n->durable != NULL && memcmp(n->durable + at, n->data + at, SECTOR) != 0);
+}
+
+static size_t sectors_unsynced(const struct state_node *n)
+{
+    size_t count = 0;
+    for (size_t at = 0; at + SECTOR <= n->size; at += SECTOR) {
+        count += sector_unsynced(n, at) ? 1 : 0;
+    }
+    return count;
 }
 
 static void change_add(struct file_state *s, uint32_t at)
@@ -98,6 +121,8 @@ static void state_sync(struct file_state *s, uint32_t node)
     for (uint32_t i = 0; i < s->changes_count && works; i++) {
         s->changes[i].sure[FILE_NAMES_JOURNALED] = true;
     }
+    free(n->durable);
+    n->durable = NULL;
     n->synced = n->size;
     n->is_new = false;
 }
@@ -168,6 +193,7 @@ void file_state_free(struct file_state *s)
         return;
     }
     for (uint32_t i = 0; i < s->nodes_count; i++) {
+        free(s->nodes[i].durable);
         free(s->nodes[i].data);
     }
     free(s->changes);
@@ -179,10 +205,11 @@ void file_state_free(struct file_state *s)
 
 void file_loss_text(const struct file_loss *loss, char ret_text[FILE_LOSS_TEXT_MAX])
 {
-    char torn[64] = "";
+    char torn[96] = "";
     if (loss->torn) {
-        (void) snprintf(torn, sizeof torn, ", file %u torn at byte %llu",
-                        (unsigned) loss->torn_node, (unsigned long long) loss->torn_size);
+        (void) snprintf(torn, sizeof torn, ", file %u torn at byte %llu, parts %llx lost",
+                        (unsigned) loss->torn_node, (unsigned long long) loss->torn_size,
+                        (unsigned long long) loss->parts_lost);
     }
     (void) snprintf(ret_text, FILE_LOSS_TEXT_MAX, "un-synced data %s, %u changes of names %s%s",
                     loss->data_kept ? "kept" : "lost", (unsigned) loss->names_taken,
@@ -243,6 +270,31 @@ static void losses_add_cuts(struct losses *l, const struct file_state *s, uint32
     }
 }
 
+static void losses_add_parts(struct losses *l, const struct file_state *s, uint64_t lost)
+{
+    losses_add(l, (struct file_loss){.data_kept = true,
+                                     .torn = true,
+                                     .torn_node = s->written,
+                                     .parts_lost = lost});
+}
+
+/* Of a few sectors every subset. Of more: each alone, all but each, all before and from each. */
+static void losses_add_sectors(struct losses *l, const struct file_state *s, uint32_t blocks_max)
+{
+    uint64_t parts = u64_min(sectors_unsynced(&s->nodes[s->written]), PARTS_MAX);
+    for (uint64_t lost = 1; parts <= SUBSET_PARTS_MAX && lost >> parts == 0; lost++) {
+        losses_add_parts(l, s, lost);
+    }
+    uint64_t step = blocks_max == 0 ? 1 : parts / blocks_max + 1;
+    for (uint64_t i = 0; parts > SUBSET_PARTS_MAX && i < parts; i += step) {
+        uint64_t bit = UINT64_C(1) << i;
+        losses_add_parts(l, s, bit);
+        losses_add_parts(l, s, ~bit);
+        losses_add_parts(l, s, bit - 1);
+        losses_add_parts(l, s, ~(bit - 1));
+    }
+}
+
 /* Changes of names that a crash may take. */
 static uint32_t unsure_count(const struct file_state *s, enum file_names rule)
 {
@@ -270,7 +322,11 @@ struct file_loss *file_state_losses(const struct file_state *s, uint32_t blocks_
             losses_add(&l, loss);
         }
     }
-    losses_add_cuts(&l, s, blocks_max);
+    if (s->nodes[s->written].in_place) {
+        losses_add_sectors(&l, s, blocks_max);
+    } else {
+        losses_add_cuts(&l, s, blocks_max);
+    }
     *ret_count = l.count;
     return l.list;
 }
@@ -370,6 +426,21 @@ static size_t size_before(const struct file_state *s, uint32_t node, uint32_t en
     return size;
 }
 
+static void lose_sectors(const struct state_node *n, uint64_t lost, struct file_image_name *name)
+{
+    size_t count = sectors_unsynced(n);
+    for (size_t at = 0, i = 0; at + SECTOR <= name->size; at += SECTOR) {
+        if (!sector_unsynced(n, at) || (lost >> i++ * u64_min(count, PARTS_MAX) / count & 1) == 0) {
+            continue;
+        }
+        if (at < n->synced) {
+            memcpy(name->data + at, n->durable + at, SECTOR);
+        } else {
+            memset(name->data + at, at / SECTOR % 2 == 0 ? 0 : 0xa5, SECTOR);
+        }
+    }
+}
+
 /* The data of a node after the crash. */
 static void data_of(const struct file_state *s, const struct file_loss *loss, uint32_t node,
                     uint32_t end, struct file_image_name *name)
@@ -382,13 +453,15 @@ static void data_of(const struct file_state *s, const struct file_loss *loss, ui
         ASSERT(size >= n->synced || loss->rule == FILE_NAMES_STRICT);
         size = u64_max(size, n->synced);
     }
-    size = torn ? (size_t) loss->torn_size : size;
+    size = torn && !n->in_place ? (size_t) loss->torn_size : size;
     if (!loss->data_kept && n->doubt_from < n->doubt_to && n->synced <= n->doubt_to) {
         size = n->doubt_from; /* Nothing behind it was synced: a shorter file. */
     }
     name->data = xmemdup(n->data, size);
     name->size = size;
-    if (!loss->data_kept && n->doubt_to < size) {
+    if (n->in_place) {
+        lose_sectors(n, torn ? loss->parts_lost : loss->data_kept ? 0 : UINT64_MAX, name);
+    } else if (!loss->data_kept && n->doubt_to < size) {
         memset(name->data + n->doubt_from, 0, n->doubt_to - n->doubt_from);
     }
 }

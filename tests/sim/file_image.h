@@ -6,6 +6,8 @@
  *
  *  - data of a file that was synced is there; of the data behind that, all, nothing or a beginning.
  *    What a failed sync was to make durable stays in doubt for ever, whatever is synced later.
+ *  - of a file that is written in place, any of the un-synced sectors may be as they were. Those
+ *    that were behind its end hold garbage then.
  *  - changes of names (create, rename, unlink) and the lengths of files become durable in their
  *    order, so a crash takes the last ones of them. FILE_NAMES_JOURNALED, as ext4 and XFS: a sync
  *    that has anything to do commits all that came before. FILE_NAMES_STRICT, as btrfs: a sync of
@@ -26,7 +28,8 @@ struct file_loss {
     bool torn;            /* one file has a part of its un-synced data instead: */
     uint32_t names_taken; /* the last so many of the changes of names that a crash may take */
     uint32_t torn_node;
-    uint64_t torn_size; /* torn: the data up to here is there */
+    uint64_t torn_size;  /* torn: the data up to here is there */
+    uint64_t parts_lost; /* torn in place: a bit for each un-synced sector, or each 64th of them */
 };
 
 enum { FILE_LOSS_TEXT_MAX = 160 };

@@ -3,7 +3,7 @@
  * disk: what a crash or a failed call leaves opens again, and holds what was acknowledged (D2, D4,
  * D6, D7).
  *
- * That the model leaves what real files leave, and nothing else, is in test_crash_points_leveldb.c.
+ * That the model leaves what real files leave, and nothing else, is in test_crash_points_files.c.
  */
 
 #include "base/mem.h"

@@ -273,6 +273,26 @@ int64_t file_journal_write_call(int fd, const void *data, size_t size)
     return done;
 }
 
+int64_t file_journal_pwrite_call(int fd, const void *data, size_t size, int64_t offset)
+{
+    struct file_journal *j = take_recorder();
+    const struct live_fd *f = j == NULL ? NULL : fd_find(j, fd);
+    bool fails = f != NULL && strikes(j, FILE_CALL_WRITE);
+    int64_t done = syscall(SYS_pwrite64, fd, data, fails ? size / 3 / 512 * 512 : size, offset);
+    if (f != NULL && done > 0) {
+        event_write(j, f->node, (uint64_t) offset, data, (size_t) done);
+        j->events[j->events_count - 1].in_place = true;
+    }
+    if (fails) {
+        errno = j->fault.number;
+        done = -1;
+    }
+    if (j != NULL) {
+        give_recorder(j);
+    }
+    return done;
+}
+
 int file_journal_sync_call(int fd, bool data_only)
 {
     struct file_journal *j = take_recorder();
@@ -306,20 +326,20 @@ static struct file_event *note_gone(struct file_journal *j, enum file_event_kind
     return e;
 }
 
-int file_journal_rename_call(const char *from, const char *to)
+int file_journal_rename_call(int directory, const char *from, const char *to)
 {
     struct file_journal *j = take_recorder();
     if (j == NULL) {
-        return (int) syscall(SYS_renameat, AT_FDCWD, from, AT_FDCWD, to);
+        return (int) syscall(SYS_renameat, directory, from, directory, to);
     }
-    const struct place a = place_of(j, AT_FDCWD, from);
-    const struct place b = place_of(j, AT_FDCWD, to);
+    const struct place a = place_of(j, directory, from);
+    const struct place b = place_of(j, directory, to);
     int rc = -1;
     ASSERT((a.dir == NOWHERE) == (b.dir == NOWHERE));
     if (a.dir != NOWHERE && strikes(j, FILE_CALL_RENAME)) {
         errno = j->fault.number;
     } else {
-        rc = (int) syscall(SYS_renameat, AT_FDCWD, from, AT_FDCWD, to);
+        rc = (int) syscall(SYS_renameat, directory, from, directory, to);
         if (rc == 0 && a.dir != NOWHERE) {
             struct file_event *e = note_gone(j, FILE_RENAME, &a);
             e->to_dir = b.dir;

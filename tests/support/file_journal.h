@@ -27,9 +27,10 @@ enum file_event_kind {
 };
 
 struct file_event {
-    uint8_t kind; /* enum file_event_kind */
-    bool is_dir;  /* LINK: of a directory */
-    int thread;   /* who did it */
+    uint8_t kind;  /* enum file_event_kind */
+    bool is_dir;   /* LINK: of a directory */
+    bool in_place; /* WRITE: by pwrite, which may overwrite what is durable */
+    int thread;    /* who did it */
     uint32_t node;
     uint32_t dir; /* LINK, UNLINK, RENAME: where the name is, or was */
     char *name;
@@ -52,7 +53,7 @@ enum file_call {
 struct file_fault {
     uint32_t calls;  /* sum of enum file_call: which are counted */
     uint32_t before; /* this many of them succeed first */
-    int number;      /* the errno; a write appends a third of its data before */
+    int number;      /* the errno; a write stores a third of its data before */
 };
 
 struct file_journal;
@@ -92,8 +93,9 @@ bool file_journal_quiet_since(struct file_journal *j, uint32_t n);
 /* The calls; each returns what the C library's function would. directory: AT_FDCWD or open. */
 int file_journal_open_call(int directory, const char *path, int flags, uint32_t mode);
 int64_t file_journal_write_call(int fd, const void *data, size_t size);
+int64_t file_journal_pwrite_call(int fd, const void *data, size_t size, int64_t offset);
 int file_journal_sync_call(int fd, bool data_only);
-int file_journal_rename_call(const char *from, const char *to);
+int file_journal_rename_call(int directory, const char *from, const char *to);
 int file_journal_unlink_call(int directory, const char *path, int flags);
 int file_journal_mkdir_call(const char *path, uint32_t mode);
 int file_journal_close_call(int fd);

@@ -19,14 +19,24 @@
 
 enum { WALK_FILES_MAX = 16 };
 
-void tempdir_make(char ret_path[TEMPDIR_PATH_MAX])
+static void make_in(const char *usual, char ret_path[TEMPDIR_PATH_MAX])
 {
     const char *base = getenv("TMPDIR");
     int length = snprintf(ret_path, TEMPDIR_PATH_MAX, "%s/synod-test-XXXXXX",
-                          base == NULL || base[0] == '\0' ? "/tmp" : base);
+                          base == NULL || base[0] == '\0' ? usual : base);
     ASSERT(length > 0 && length < TEMPDIR_PATH_MAX);
     char *made = mkdtemp(ret_path);
     ASSERT(made != NULL);
+}
+
+void tempdir_make(char ret_path[TEMPDIR_PATH_MAX])
+{
+    make_in("/tmp", ret_path);
+}
+
+void tempdir_make_in_memory(char ret_path[TEMPDIR_PATH_MAX])
+{
+    make_in(access("/dev/shm", W_OK | X_OK) == 0 ? "/dev/shm" : "/tmp", ret_path);
 }
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)

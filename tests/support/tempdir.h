@@ -15,6 +15,9 @@ enum { TEMPDIR_PATH_MAX = 512 };
 /* Makes a new empty directory and writes its path. */
 void tempdir_make(char ret_path[TEMPDIR_PATH_MAX]);
 
+/* The same in memory, if there is a place for it and no TMPDIR: a sync costs nothing there. */
+void tempdir_make_in_memory(char ret_path[TEMPDIR_PATH_MAX]);
+
 /* Removes a directory with all that is in it; one that is not there is all right. */
 void tempdir_remove(const char *path);
 

@@ -17,8 +17,8 @@ static const struct store_ops *current_rows;
 
 const char *test_logstore_choose(uint32_t i)
 {
-    current_rows = i == 0 ? store_by_name("leveldb") : &sim_store_ops;
-    return i < 2 ? current_rows->name : NULL;
+    current_rows = i < 2 ? store_by_name(i == 0 ? "segments" : "leveldb") : &sim_store_ops;
+    return i < 3 ? current_rows->name : NULL;
 }
 
 int test_logstore_setup(void **state)

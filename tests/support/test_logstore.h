@@ -17,7 +17,7 @@ struct test_logstore {
     struct logstore_recovery found; /* by the last test_logstore_recover */
 };
 
-/* Of cmocka, for each test; and for TEST_VARIANTS: LevelDB, then the model disk of the simulator.
+/* Of cmocka, for each test; and for TEST_VARIANTS: segments, LevelDB, the simulator's model disk.
  * The log is closed at the end. */
 int test_logstore_setup(void **state);
 int test_logstore_teardown(void **state);

@@ -90,7 +90,7 @@ TEST(test_config_what_is_not_said_has_its_default)
     assert_true(c->consensus.pre_vote);
     assert_int_equal(c->limits.request_bytes_max, 1572864);
     assert_int_equal(c->limits.txn_ops_max, 128);
-    assert_string_equal(c->storage.log, "leveldb");
+    assert_string_equal(c->storage.log, "segments");
     assert_int_equal(c->storage.log_write_buffer_bytes, 64 << 20);
     assert_null(c->self);
     for (uint32_t i = 0; config_key_at(i) != NULL; i++) {
@@ -123,7 +123,7 @@ TEST(test_config_values_go_where_their_key_says)
     assert_int_equal(c->limits.request_bytes_max, 65536);
     assert_int_equal(c->limits.txn_ops_max, 7);
     assert_string_equal(c->storage.state, "memory");
-    assert_string_equal(c->storage.log, "leveldb");
+    assert_string_equal(c->storage.log, "segments");
     assert_int_equal(c->lines[config_key_find("timing", "heartbeat_ms")], 9);
 }
 
@@ -333,6 +333,7 @@ TEST(test_config_choices_are_checked_and_guessed)
     error = (const char *) f->error.data;
     assert_non_null(strstr(error, "test.yaml:6: storage.log must be one of "));
     assert_null(strstr(error, "did you mean"));
+    assert_int_equal(parse(f, MEMBERS "storage:\n  state: segments\n"), ERR_INVALID);
     assert_int_equal(parse(f, MEMBERS "storage:\n  state: levelbd\n"), ERR_INVALID);
     error = (const char *) f->error.data;
     assert_non_null(strstr(error, "did you mean leveldb?"));

@@ -4,7 +4,7 @@
  * The tests named test_leveldb_* look at LevelDB itself: each shows a behaviour that a guard of
  * ours exists for. When one fails, LevelDB changed: read docs/storage-format.md again.
  *
- * What a crash or a failed call leaves is in tests/sim/test_crash_points_leveldb.c.
+ * What a crash or a failed call leaves is in tests/sim/test_crash_points_files.c.
  */
 
 #include <errno.h>

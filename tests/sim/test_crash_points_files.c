@@ -1,6 +1,6 @@
 /*
- * test_crash_points_leveldb.c - every moment of every short life of the log and of the state
- * database on LevelDB: what a crash or a failed call leaves opens again,
+ * test_crash_points_files.c - every moment of every short life of the log and of the state
+ * database on real files: what a crash or a failed call leaves opens again,
  * and holds what was acknowledged (D2, D4, D6, D7, D8).
  *
  *     CRASH_WORKLOAD="append trim reopen"   runs this one alone, where its words are known
@@ -46,6 +46,8 @@ ssize_t hook_write(int fd, const void *data, size_t size) __asm__("write");
 int hook_fsync(int fd) __asm__("fsync");
 int hook_fdatasync(int fd) __asm__("fdatasync");
 int hook_rename(const char *from, const char *to) __asm__("rename");
+int hook_renameat(int directory, const char *from, int same, const char *to) __asm__("renameat");
+ssize_t hook_getrandom(void *data, size_t size, unsigned flags) __asm__("getrandom");
 int hook_unlink(const char *path) __asm__("unlink");
 int hook_unlinkat(int directory, const char *path, int flags) __asm__("unlinkat");
 int hook_rmdir(const char *path) __asm__("rmdir");
@@ -103,7 +105,13 @@ int hook_fdatasync(int fd)
 
 int hook_rename(const char *from, const char *to)
 {
-    return file_journal_rename_call(from, to);
+    return file_journal_rename_call(AT_FDCWD, from, to);
+}
+
+int hook_renameat(int directory, const char *from, int same, const char *to)
+{
+    ASSERT(same == directory);
+    return file_journal_rename_call(directory, from, to);
 }
 
 int hook_unlink(const char *path)
@@ -131,7 +139,7 @@ int hook_close(int fd)
     return file_journal_close_call(fd);
 }
 
-/* Nothing below calls these two; if LevelDB begins to, the journal lacks something. */
+/* Nothing below calls this; if LevelDB begins to, the journal lacks something. */
 int hook_ftruncate(int fd, off_t size)
 {
     (void) size;
@@ -142,12 +150,15 @@ int hook_ftruncate(int fd, off_t size)
 
 ssize_t hook_pwrite(int fd, const void *data, size_t size, off_t offset)
 {
-    (void) data;
-    (void) size;
-    (void) offset;
-    file_journal_refuse(fd);
-    errno = ENOSYS;
-    return -1;
+    return (ssize_t) file_journal_pwrite_call(fd, data, size, offset);
+}
+
+/* The same workload leaves the same files, so that each image is looked at once. */
+ssize_t hook_getrandom(void *data, size_t size, unsigned flags)
+{
+    (void) flags;
+    memset(data, 7, size);
+    return (ssize_t) size;
 }
 
 /* ---- many workloads at once ---- */
@@ -236,18 +247,6 @@ static void tally_add(struct crash_tally *sum, const struct crash_tally *t)
     }
 }
 
-/* Files in memory when there is a place for them: a sync of those costs nothing. */
-static void scratch_make(char ret_dir[TEMPDIR_PATH_MAX])
-{
-    if (getenv("TMPDIR") == NULL && access("/dev/shm", W_OK | X_OK) == 0) {
-        setenv("TMPDIR", "/dev/shm", 1);
-        tempdir_make(ret_dir);
-        unsetenv("TMPDIR");
-    } else {
-        tempdir_make(ret_dir);
-    }
-}
-
 /* Starts a process for each worker, as LevelDB's thread is not there in a process that forks
  * later; returns how many there are. */
 static uint32_t start_workers(const struct job *job, const char *dir, struct crash_tally *tallies,
@@ -281,7 +280,7 @@ static void explore(const struct job *job, struct crash_tally *ret_tally)
     struct crash_tally *tallies =
         mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ASSERT(tallies != MAP_FAILED);
-    scratch_make(dir);
+    tempdir_make_in_memory(dir);
     uint32_t workers = start_workers(job, dir, tallies, pids);
     for (uint32_t i = 0; i < workers; i++) {
         int status = 0;
@@ -393,7 +392,7 @@ static void run_apart(void (*fn)(const char *dir))
 {
     char dir[TEMPDIR_PATH_MAX];
     int status = 0;
-    scratch_make(dir);
+    tempdir_make_in_memory(dir);
     fflush(NULL);
     pid_t pid = fork();
     assert_true(pid >= 0);
@@ -424,8 +423,8 @@ static bool thorough(void)
 }
 
 /* Explores, and expects all of it to be done and nothing to be wrong. CRASH_WORKLOAD replaces the
- * workloads, where its words are known. Of whole lives a part of the images is looked at, another
- * one with each SYNOD_SEED. */
+ * workloads, where its words are known. Of whole lives on LevelDB a part of the images is looked
+ * at, another one with each SYNOD_SEED. */
 static void explore_job(struct job job)
 {
     struct crash_tally tally;
@@ -435,8 +434,8 @@ static void explore_job(struct job job)
         skip();
     }
     job.named = named[0] != NULL ? named : job.named;
-    job.target.rows = store_by_name("leveldb");
-    job.scope.sample = !job.scope.whole ? 1 : thorough() ? 8 : 64;
+    job.target.rows = job.target.rows != NULL ? job.target.rows : store_by_name("leveldb");
+    job.scope.sample = !job.scope.whole || job.target.rows->for_logs ? 1 : thorough() ? 8 : 64;
     job.scope.part = (uint32_t) (seed_offset() % job.scope.sample);
     explore(&job, &tally);
     assert_false(tally.red);
@@ -512,6 +511,29 @@ TEST(test_crash_points_of_long_states_leave_what_was_flushed)
         NULL,
     };
     explore_job((struct job){"long states", flushes, {.whole = true}, .named = workloads});
+}
+
+/* The same on segments, with files of 8 KB. */
+TEST(test_crash_points_of_segments_leave_what_was_acknowledged)
+{
+    struct job job = {"raft logs on segments", raft, .length = thorough() ? 3 : 2};
+    job.target.rows = store_by_name("segments");
+    explore_job(job);
+}
+
+/* With files that are used again and deleted, and rows that move. */
+TEST(test_crash_points_of_recycled_segments_leave_what_was_acknowledged)
+{
+    static const char *const workloads[] = {
+        "bulk trimmost jump append hard bulk power append bulk reopen trim append",
+        "bulk bulk jump append append append append append append append append power append "
+        "append append append append promises power power append append group append append",
+        NULL,
+    };
+    struct job job = {"long logs on segments", raft, {.whole = true}, .named = workloads};
+    job.target.rows = store_by_name("segments");
+    job.target.engine = ENGINE_PAXOS;
+    explore_job(job);
 }
 
 /* The model disk that simulations run on leaves what real files leave. */

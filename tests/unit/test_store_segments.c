@@ -1,0 +1,266 @@
+/*
+ * test_store_segments.c - what only the store on segments has: its files, damage to them (D5, D8),
+ * and how it frees them. Crashes are in tests/sim/test_crash_points_files.c.
+ */
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/crc32c.h"
+#include "base/enc.h"
+#include "kv/disk/segments.h"
+#include "tests/support/test.h"
+#include "tests/support/test_store.h"
+
+enum {
+    FILE_SECTORS = 16,
+    FILE_SIZE = FILE_SECTORS * SECTOR_SIZE,
+    ROWS = 40, /* a sector each, behind the first record: the end is in the third file */
+};
+
+struct path {
+    char text[TEMPDIR_PATH_MAX + 32];
+};
+
+static struct path file_of(const struct test_store *t, uint32_t number)
+{
+    struct path path;
+    (void) snprintf(path.text, sizeof path.text, "%s/%010u.seg", t->path, number);
+    return path;
+}
+
+static void create(struct test_store *t)
+{
+    const struct store_options options = {.create = true, .write_buffer_size = 8 * FILE_SIZE};
+    assert_ok(store_open(t->ops, t->path, &options, &t->store, NULL));
+}
+
+static int setup(void **state)
+{
+    *state = test_store_new(store_by_name("segments"));
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    test_store_free(*state);
+    return 0;
+}
+
+static struct test_store *filled(void **state)
+{
+    create(*state);
+    test_store_fill(*state, 0, ROWS);
+    test_store_close(*state);
+    return *state;
+}
+
+/* Exchanges `sector` with the n-th one of the store. */
+static void exchange(const struct test_store *t, uint32_t n, uint8_t sector[SECTOR_SIZE])
+{
+    uint8_t old[SECTOR_SIZE];
+    int fd = open(file_of(t, 1 + n / FILE_SECTORS).text, O_RDWR);
+    assert_int_equal(pread(fd, old, SECTOR_SIZE, n % FILE_SECTORS * SECTOR_SIZE), SECTOR_SIZE);
+    assert_int_equal(pwrite(fd, sector, SECTOR_SIZE, n % FILE_SECTORS * SECTOR_SIZE), SECTOR_SIZE);
+    close(fd);
+    memcpy(sector, old, SECTOR_SIZE);
+}
+
+static void peek(const struct test_store *t, uint32_t n, uint8_t ret_sector[SECTOR_SIZE])
+{
+    uint8_t copy[SECTOR_SIZE] = {0};
+    exchange(t, n, copy);
+    memcpy(ret_sector, copy, SECTOR_SIZE);
+    exchange(t, n, copy);
+}
+
+/* What opening gives while the n-th sector is another. */
+static int rows_with(struct test_store *t, uint32_t n, const uint8_t sector[SECTOR_SIZE])
+{
+    uint8_t copy[SECTOR_SIZE];
+    memcpy(copy, sector, SECTOR_SIZE);
+    exchange(t, n, copy);
+    int rows = test_store_rows(t);
+    test_store_close(t);
+    exchange(t, n, copy);
+    return rows;
+}
+
+static void delete_row(struct test_store *t, uint32_t n)
+{
+    uint8_t key[4];
+    struct store_batch *batch = store_batch_new();
+    enc_put_be32(key, n);
+    store_batch_delete(batch, bytes_of(key, sizeof key));
+    assert_ok(store_write(t->store, batch, true));
+    store_batch_free(batch);
+}
+
+TEST_FIXTURE(setup, teardown)
+
+/* Also in the last record, and in the sector that marks the end. */
+TEST(test_segments_flipped_zeroed_or_misplaced_sector_is_corrupt)
+{
+    static const uint8_t zeros[SECTOR_SIZE];
+    struct test_store *t = filled(state);
+    for (uint32_t n = 0; n < 3 * FILE_SECTORS; n++) {
+        uint8_t sector[SECTOR_SIZE];
+        int expected = n <= 1 + ROWS ? ERR_CORRUPT : ROWS;
+        peek(t, n, sector);
+        sector[n * 13 % SECTOR_SIZE] ^= 4;
+        assert_int_equal(rows_with(t, n, sector), expected);
+        assert_true(expected == ROWS || test_store_says(t, ".seg is damaged"));
+        assert_int_equal(rows_with(t, n, zeros), expected);
+        peek(t, n == 0 ? 1 : (n - 1) % ROWS, sector);
+        assert_int_equal(rows_with(t, n, sector), ERR_CORRUPT);
+    }
+}
+
+TEST(test_segments_write_that_is_lost_is_torn_only_if_it_is_the_last)
+{
+    struct test_store *t = filled(state);
+    uint8_t blank[SECTOR_SIZE];
+    peek(t, 1 + ROWS, blank);
+    for (uint32_t n = 0; n <= ROWS; n++) {
+        assert_int_equal(rows_with(t, n, blank), n == ROWS ? ROWS - 1 : ERR_CORRUPT);
+    }
+}
+
+/* Two crashes at one place: the first keeps the second sector of its record, the next the first. */
+TEST(test_segments_two_torn_records_do_not_make_one)
+{
+    struct test_store *t = filled(state);
+    uint8_t first[SECTOR_SIZE];
+    uint8_t second[SECTOR_SIZE];
+    peek(t, 1 + ROWS, first);
+    test_store_open(t, false);
+    assert_ok(test_store_put(t, ROWS, SECTOR_SIZE, true));
+    test_store_close(t);
+    exchange(t, 1 + ROWS, first);
+    peek(t, 2 + ROWS, second);
+    assert_int_equal(test_store_rows(t), ROWS);
+    assert_ok(test_store_put(t, ROWS + 1, SECTOR_SIZE, true));
+    test_store_close(t);
+    assert_int_equal(rows_with(t, 2 + ROWS, second), ROWS);
+}
+
+TEST(test_segments_missing_cut_swapped_or_foreign_file_is_corrupt)
+{
+    struct test_store *t = filled(state);
+    void *other = test_store_new(t->ops);
+    const struct path aside = file_of(t, 0);
+    (void) filled(&other);
+    for (uint32_t number = 1; number <= 3; number++) {
+        const struct path file = file_of(t, number);
+        const struct path next = file_of(t, number % 3 + 1);
+        assert_int_equal(rename(file.text, aside.text), 0);
+        assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+        assert_int_equal(rename(file_of(other, number).text, file.text), 0);
+        assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+        assert_int_equal(rename(aside.text, file.text), 0);
+        for (int expected = ERR_CORRUPT, round = 0; round < 2; round++, expected = ROWS) {
+            assert_int_equal(renameat2(AT_FDCWD, file.text, AT_FDCWD, next.text, RENAME_EXCHANGE),
+                             0);
+            assert_int_equal(test_store_rows(t), expected);
+            test_store_close(t);
+        }
+    }
+    test_store_free(other);
+    for (uint32_t n = 1 + ROWS; n > 0; n--) {
+        file_cut(file_of(t, 1 + n / FILE_SECTORS).text, n % FILE_SECTORS * SECTOR_SIZE);
+        assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+    }
+}
+
+TEST(test_segments_damage_while_open_fails_the_read)
+{
+    struct test_store *t = filled(state);
+    uint8_t blank[SECTOR_SIZE];
+    peek(t, 1 + ROWS, blank);
+    test_store_open(t, false);
+    file_flip(file_of(t, 1).text, 3 * SECTOR_SIZE + 50, 1);
+    exchange(t, 5, blank);
+    assert_int_equal(test_store_get(t, 2), ERR_CORRUPT);
+    assert_ok(test_store_get(t, 3));
+    assert_int_equal(test_store_get(t, 4), ERR_CORRUPT);
+    assert_non_null(
+        strstr(store_last_error(t->store), "1.seg is damaged: the sector at offset 1536"));
+}
+
+TEST(test_segments_of_another_format_are_refused)
+{
+    struct test_store *t = filled(state);
+    char path[TEMPDIR_PATH_MAX];
+    uint8_t marker[24];
+    assert_true(tempdir_find(t->path, SEGMENTS_MARKER, NULL, 0, path));
+    file_flip(path, 12, 2);
+    assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+    int fd = open(path, O_RDWR);
+    assert_int_equal(read(fd, marker, sizeof marker), sizeof marker);
+    enc_put_u32(marker, crc32c(0, marker + 4, sizeof marker - 4));
+    assert_int_equal(pwrite(fd, marker, sizeof marker, 0), sizeof marker);
+    close(fd);
+    assert_int_equal(test_store_rows(t), ERR_VERSION);
+}
+
+TEST(test_segments_or_leveldb_is_decided_by_the_disk)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        void *made = test_store_new(store_by_name(i == 0 ? "leveldb" : "segments"));
+        struct test_store *t = filled(&made);
+        t->ops = store_by_name(i == 0 ? "segments" : "leveldb");
+        assert_int_equal(test_store_rows(t), ROWS);
+        test_store_free(t);
+    }
+}
+
+/* Rows that stay do not keep their files, be they few and cheap to move, or many. */
+TEST(test_segments_take_a_bounded_part_more_than_their_rows)
+{
+    struct test_store *t = *state;
+    create(t);
+    for (uint32_t rows = 1; rows <= 301; rows += 300) {
+        uint64_t size_max = rows == 1 ? 4 * FILE_SIZE : rows * TEST_ROW_SIZE * 3 + 8 * FILE_SIZE;
+        test_store_fill(t, 0, rows);
+        for (uint32_t i = 0; i < 500; i++) {
+            test_store_fill(t, rows, 1);
+            assert_in_range(store_disk_size(t->store), 1, size_max);
+            if (i % 37 == 0) {
+                assert_int_equal(test_store_rows(t), rows + 1);
+            }
+        }
+    }
+}
+
+TEST(test_segments_keep_the_files_of_an_iterator_and_no_longer)
+{
+    struct test_store *t = filled(state);
+    struct store_iter *it = NULL;
+    uint32_t seen = 0;
+    test_store_open(t, false);
+    assert_ok(store_iter_new(t->store, &it));
+    for (uint32_t i = 0; i < 4 * ROWS; i++) {
+        delete_row(t, i);
+    }
+    for (store_iter_seek(it, bytes_str("")); store_iter_valid(it); store_iter_next(it)) {
+        seen++;
+    }
+    assert_int_equal(seen, ROWS);
+    store_iter_free(it);
+    for (uint32_t i = 0; i < ROWS; i++) {
+        delete_row(t, i);
+    }
+    assert_in_range(store_disk_size(t->store), 1, 6 * FILE_SIZE);
+    assert_int_equal(test_store_rows(t), 0);
+}
+
+TEST(test_segments_of_a_small_log_are_small)
+{
+    struct test_store *t = *state;
+    const struct store_options options = {.create = true};
+    assert_ok(store_open(t->ops, t->path, &options, &t->store, NULL));
+    test_store_fill(t, 0, ROWS);
+    assert_in_range(store_disk_size(t->store), 1, 64 << 10);
+}
