@@ -12,7 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 
 struct arena_chunk {
     struct arena_chunk *next;
@@ -27,7 +27,7 @@ STATIC_ASSERT(offsetof(struct arena_chunk, data) % 16 == 0, "chunks hand out ARE
 static struct arena_chunk *arena_chunk_new(size_t size)
 {
     ASSERT(size <= SIZE_MAX - sizeof(struct arena_chunk));
-    struct arena_chunk *c = pool_alloc(sizeof(struct arena_chunk) + size);
+    struct arena_chunk *c = spare_alloc(sizeof(struct arena_chunk) + size);
     c->next = NULL;
     c->size = size;
     c->used = 0;
@@ -129,7 +129,7 @@ size_t arena_shed(struct arena *a)
     size_t size = c->size;
     a->first->next = c->next;
     a->current = a->first;
-    pool_free(c);
+    spare_free(c);
     return size;
 }
 
@@ -138,7 +138,7 @@ static void arena_free_chunks(struct arena_chunk *c)
 {
     while (c != NULL) {
         struct arena_chunk *next = c->next;
-        pool_free(c);
+        spare_free(c);
         c = next;
     }
 }

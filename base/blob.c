@@ -9,14 +9,14 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 
 STATIC_ASSERT(offsetof(struct blob, data) == 16, "payload bytes start 16-aligned");
 
 struct blob *blob_new(size_t size)
 {
     ASSERT(size <= SIZE_MAX - sizeof(struct blob));
-    struct blob *b = pool_alloc(sizeof(struct blob) + size);
+    struct blob *b = spare_alloc(sizeof(struct blob) + size);
     b->refs = 1;
     b->pad = 0;
     b->size = size;
@@ -62,7 +62,7 @@ void blob_unref(struct blob *b)
     ASSERT(b->refs > 0);
     b->refs--;
     if (b->refs == 0) {
-        pool_free(b);
+        spare_free(b);
     }
 }
 

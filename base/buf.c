@@ -14,7 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 
 /* The first allocation: below this, growing by doubling only costs calls. */
 #define BUF_CAP_MIN ((size_t) 64)
@@ -31,7 +31,7 @@ void buf_init(struct buf *b, size_t size_max)
 void buf_release(struct buf *b)
 {
     if (b->data != NULL) {
-        pool_free(b->data - b->head);
+        spare_free(b->data - b->head);
     }
     buf_init(b, b->size_max);
 }
@@ -73,11 +73,11 @@ int buf_reserve(struct buf *b, size_t more)
         memmove(start, b->data, b->size);
     } else {
         size_t cap = buf_grown_cap(b, need);
-        uint8_t *grown = pool_alloc(cap);
+        uint8_t *grown = spare_alloc(cap);
         if (b->size > 0) {
             memcpy(grown, b->data, b->size);
         }
-        pool_free(start);
+        spare_free(start);
         start = grown;
         b->cap = cap;
     }

@@ -9,7 +9,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "base/pool.h"
+#include "base/spare.h"
 #include "kv/cli/cli.h"
 
 /* Names of sessions must differ between runs; without entropy the process id is what there is. */
@@ -58,6 +58,6 @@ int main(int argc, char **argv)
     (void) signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, we could not wait for a child */
     fill_standard_descriptors();
     keep_memory();
-    pool_start();
+    spare_start();
     return cli_main(&env, argc, argv);
 }

@@ -14,7 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 #include "net/grpc_internal.h"
 #include "net/grpc_text.h"
 
@@ -55,10 +55,10 @@ struct grpc_call *grpc_find_open(struct grpc *g, uint32_t id)
 
 struct grpc_call *grpc_call_add(struct grpc *g, uint32_t id)
 {
-    struct grpc_call *call = pool_zalloc(sizeof *call);
+    struct grpc_call *call = spare_zalloc(sizeof *call);
     call->id = id;
     if (map_put(&g->calls, id, call) != OK) {
-        pool_free(call);
+        spare_free(call);
         return NULL;
     }
     g->last_call = call;
@@ -75,7 +75,7 @@ static void call_remove(struct grpc *g, struct grpc_call *call)
     g->out_ends_call = g->out_ends_call || !call->pulled;
     grpc_message_clear(g, call);
     free(call->text);
-    pool_free(call);
+    spare_free(call);
 }
 
 void grpc_call_end(struct grpc *g, struct grpc_call *call, int status, struct bytes text,
@@ -315,13 +315,13 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
 static void *on_malloc(size_t size, void *user)
 {
     (void) user;
-    return pool_alloc(size);
+    return spare_alloc(size);
 }
 
 static void on_free(void *block, void *user)
 {
     (void) user;
-    pool_free(block);
+    spare_free(block);
 }
 
 static void *on_calloc(size_t count, size_t size, void *user)
@@ -481,7 +481,7 @@ static void calls_end_all(struct grpc *g)
         struct grpc_call *call = value;
         grpc_message_clear(g, call);
         free(call->text);
-        pool_free(call);
+        spare_free(call);
     }
     map_release(&g->calls);
 }

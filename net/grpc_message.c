@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 #include "net/grpc_internal.h"
 
 #define TEXT_MAX 128
@@ -126,7 +126,7 @@ int grpc_message_queue(struct grpc *g, struct grpc_call *call, struct blob *mess
     if (g->queued + g->out.size >= g->limits.output_max) {
         return ERR_LIMIT;
     }
-    struct grpc_out *out = pool_alloc(sizeof *out);
+    struct grpc_out *out = spare_alloc(sizeof *out);
     out->next = NULL;
     out->blob = blob_ref(message);
     if (call->out_first == NULL) {
@@ -171,7 +171,7 @@ static void out_pop(struct grpc *g, struct grpc_call *call)
     call->out_offset = 0;
     g->kept -= out->blob->size;
     blob_unref(out->blob);
-    pool_free(out);
+    spare_free(out);
 }
 
 int grpc_message_write(struct grpc *g, struct grpc_call *call, size_t size)

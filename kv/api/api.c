@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
@@ -126,7 +126,7 @@ struct api_connection *api_next_dirty(struct api *a)
 
 static struct api_call *call_new(struct api *a)
 {
-    struct api_call *call = pool_zalloc(sizeof *call);
+    struct api_call *call = spare_zalloc(sizeof *call);
     call->api = a;
     call->id = a->next_id++;
     return call;
@@ -161,7 +161,7 @@ static void call_free(struct api_call *call, int status)
         list_remove(&call->node);
     }
     api_retain(call, &call->message, NULL);
-    pool_free(call);
+    spare_free(call);
 }
 
 void api_header(const struct api *a, struct Api__ResponseHeader *header)
@@ -361,7 +361,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     struct api_call *call = call_new(a);
     if (map_put(&a->calls, call->id, call) != OK) {
-        pool_free(call);
+        spare_free(call);
         api_wire_finish(c, begin->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
         return;
     }

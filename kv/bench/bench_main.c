@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
 #include "kv/bench/bench_show.h"
@@ -323,7 +323,7 @@ int main(int argc, char **argv)
     struct cli_args args;
     static struct buf error;
     (void) signal(SIGPIPE, SIG_IGN); /* fails only for a bad signal */
-    pool_start();
+    spare_start();
     buf_init(&error, ERROR_MAX);
     if (cli_parse("synod-bench", flags, ARRAY_SIZE(flags), argc, argv, &args, &error) != OK) {
         (void) fprintf(stderr, "%.*s\n", (int) error.size, (const char *) error.data);

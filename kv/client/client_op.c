@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 #include "kv/client/client_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -74,7 +74,7 @@ void client_op_free(struct client_op *op)
     session_give(c, op->session, op->result.outcome == CLIENT_OK);
     blob_unref(op->request.message);
     blob_unref(op->result.message);
-    pool_free(op);
+    spare_free(op);
 }
 
 void client_op_text(struct client_op *op, struct bytes text)
@@ -127,7 +127,7 @@ void client_op_finish(struct client_op *op, uint8_t outcome, bool unknown)
 
 struct client_op *client_op_new(struct client *c, const struct client_request *request)
 {
-    struct client_op *op = pool_zalloc(sizeof *op);
+    struct client_op *op = spare_zalloc(sizeof *op);
     op->client = c;
     op->id = c->next_id++;
     op->request = *request;

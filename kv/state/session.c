@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/pool.h"
+#include "base/spare.h"
 #include "kv/state/session_internal.h"
 
 struct session_table *session_table_new(uint32_t clients_max)
@@ -190,12 +190,12 @@ static void client_use(struct session_table *t, struct client_session *c)
 void session_answer_set(struct client_session *c, const struct session_answer *answer)
 {
     struct session_answer *a = &c->answers[answer->sequence % SESSION_ANSWERS];
-    pool_free((void *) (uintptr_t) a->detail.data);
+    spare_free((void *) (uintptr_t) a->detail.data);
     *a = *answer;
     a->detail = bytes_of(NULL, 0);
     if (a->kept && answer->detail.size > 0) {
         const struct bytes from = answer->detail;
-        a->detail = bytes_of(memcpy(pool_alloc(from.size), from.data, from.size), from.size);
+        a->detail = bytes_of(memcpy(spare_alloc(from.size), from.data, from.size), from.size);
     }
 }
 

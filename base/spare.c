@@ -1,8 +1,8 @@
 /*
- * pool.c - a stack of free blocks for each size; the sizes are those of glibc's malloc.
+ * spare.c - a stack of free blocks for each size; the sizes are those of glibc's malloc.
  */
 
-#include "base/pool.h"
+#include "base/spare.h"
 
 #include <malloc.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "base/mem.h"
 
 /* A block on shelf i has at least SMALLEST + i * STEP bytes. */
-enum { SMALLEST = 24, STEP = 16, SHELVES = (POOL_BLOCK_MAX - SMALLEST + STEP - 1) / STEP + 1 };
+enum { SMALLEST = 24, STEP = 16, SHELVES = (SPARE_BLOCK_MAX - SMALLEST + STEP - 1) / STEP + 1 };
 
 struct shelf {
     void *top;   /* each block begins with the address of the next */
@@ -20,16 +20,16 @@ struct shelf {
 
 static _Thread_local struct shelf shelves[SHELVES];
 
-void pool_start(void)
+void spare_start(void)
 {
 #ifndef __SANITIZE_ADDRESS__
     for (size_t i = 0; i < SHELVES; i++) {
-        shelves[i].room = POOL_KEPT_BYTES / (SMALLEST + i * STEP);
+        shelves[i].room = SPARE_KEPT_BYTES / (SMALLEST + i * STEP);
     }
 #endif
 }
 
-void *pool_alloc(size_t size)
+void *spare_alloc(size_t size)
 {
     size_t i = size <= SMALLEST ? 0 : (size - SMALLEST - 1) / STEP + 1;
     if (i >= SHELVES || shelves[i].top == NULL) {
@@ -42,12 +42,12 @@ void *pool_alloc(size_t size)
     return block;
 }
 
-void *pool_zalloc(size_t size)
+void *spare_zalloc(size_t size)
 {
-    return memset(pool_alloc(size), 0, size);
+    return memset(spare_alloc(size), 0, size);
 }
 
-void pool_free(void *block)
+void spare_free(void *block)
 {
     if (block == NULL) {
         return;
