@@ -17,6 +17,7 @@
 /* ---- depth ---- */
 
 enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_SIZED = 2, WIRE_FIXED32 = 5 };
+enum { SIZE_BYTES_MAX = 5 }; /* protobuf-c refuses a size that is written longer */
 
 /* A message that the scan is in. */
 struct level {
@@ -116,7 +117,7 @@ static int check_depth(const ProtobufCMessageDescriptor *type, struct bytes in)
     return r.failed ? ERR_MALFORMED : OK;
 }
 
-/* ---- in and out ---- */
+/* ---- in ---- */
 
 /* The state behind an allocator. */
 struct source {
@@ -162,6 +163,67 @@ int pb_unpack(const struct ProtobufCMessageDescriptor *type, struct bytes in, st
     *ret_message = message;
     return OK;
 }
+
+/* ---- plain messages ---- */
+
+/* Reads one field into `message`. False: it is not plain, or not written the way that every encoder
+ * writes it; what it means is then for protobuf-c to say. */
+static bool plain_field(struct reader *r, ProtobufCMessage *message)
+{
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    uint32_t key = *r->p++;
+    uint32_t id = key >> 3;
+    if (key >= 0x80 || id == 0 || id > type->n_fields) {
+        return false;
+    }
+    const ProtobufCFieldDescriptor *f = &type->fields[id - 1];
+    const uint8_t *begin = r->p;
+    uint64_t number = reader_varint(r);
+    void *to = (uint8_t *) message + f->offset;
+    if (f->id != id || f->label != PROTOBUF_C_LABEL_NONE || f->flags != 0 ||
+        (key & 7) != (f->type == PROTOBUF_C_TYPE_BYTES ? WIRE_SIZED : WIRE_VARINT)) {
+        return false;
+    }
+    switch (f->type) {
+    case PROTOBUF_C_TYPE_BYTES:
+        if (r->p - begin > SIZE_BYTES_MAX) {
+            return false;
+        }
+        const struct bytes bytes = reader_bytes(r, (size_t) number);
+        *(ProtobufCBinaryData *) to = PB_DATA(bytes);
+        break;
+    case PROTOBUF_C_TYPE_INT64:
+        *(int64_t *) to = (int64_t) number;
+        break;
+    case PROTOBUF_C_TYPE_BOOL:
+        *(protobuf_c_boolean *) to = number != 0;
+        break;
+    default:
+        return false;
+    }
+    return !r->failed;
+}
+
+int pb_view(const struct ProtobufCMessageDescriptor *type, struct bytes in, struct arena *a,
+            struct ProtobufCMessage **ret_message)
+{
+    struct reader r;
+    ProtobufCMessage *message = arena_try_alloc(a, type->sizeof_message);
+    bool plain = message != NULL && in.size <= INT32_MAX;
+    if (plain) {
+        protobuf_c_message_init(type, message);
+    }
+    for (reader_init(&r, in); plain && r.p != r.end;) {
+        plain = plain_field(&r, message);
+    }
+    if (!plain) {
+        return pb_unpack(type, in, a, ret_message);
+    }
+    *ret_message = message;
+    return OK;
+}
+
+/* ---- out ---- */
 
 int pb_pack(const struct ProtobufCMessage *message, struct buf *out)
 {

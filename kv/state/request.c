@@ -35,7 +35,7 @@ int request_decode(uint8_t tag, struct bytes in, uint32_t txn_ops_max, struct ar
     const struct request_type *type = request_type_find(tag);
     struct request request = {.type = type, .read = type != NULL && type->only_read};
     struct ProtobufCMessage *message;
-    int err = type == NULL ? ERR_VERSION : pb_unpack(type->request, in, a, &message);
+    int err = type == NULL ? ERR_VERSION : pb_view(type->request, in, a, &message);
     if (err != OK) {
         return err;
     }

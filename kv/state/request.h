@@ -57,8 +57,8 @@ struct request {
 bool request_is_command(uint8_t tag);
 
 /*
- * Decodes `in` into `a`, where the message lives, and checks it. txn_ops_max: see the rules of a
- * transaction in mvcc_check.c.
+ * Decodes `in` into `a`, and checks it. The message lives as long as both do. txn_ops_max: see the
+ * rules of a transaction in mvcc_check.c.
  * Errors: ERR_VERSION (no part of this program knows the tag), ERR_MALFORMED, ERR_LIMIT (the
  * arena's, or nested too deep), ERR_KEY_EMPTY, ERR_SORT_OPTION, ERR_VALUE_PROVIDED,
  * ERR_LEASE_PROVIDED, ERR_TOO_MANY_OPS, ERR_DUPLICATE_KEY, ERR_LEASE_TTL, ERR_KEY_NOT_FOUND (an

@@ -1,11 +1,12 @@
 /*
  * fuzz_pb.c - the messages of the client API out of arbitrary protobuf; the first byte of the input
- * chooses which. What is accepted can be written as JSON.
+ * chooses which. What is accepted can be written as JSON, and pb_view reads it as pb_unpack does.
  */
 
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
+#include "base/blob.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "proto/health.pb-c.h"
@@ -36,9 +37,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_init(&text, SIZE_MAX / 2);
     int rc = pb_unpack(type, bytes_of(data + 1, size - 1), &arena, &m);
     ASSERT(rc == OK || rc == ERR_MALFORMED || rc == ERR_LIMIT);
+    struct blob *packed = NULL;
     if (rc == OK) {
         pb_json_write(&j, NULL, m);
+        packed = pb_blob(m);
     }
+    arena_reset(&arena);
+    int viewed = pb_view(type, bytes_of(data + 1, size - 1), &arena, &m);
+    ASSERT(viewed == rc || viewed == ERR_LIMIT || rc == ERR_LIMIT); /* they need other memory */
+    if (rc == OK && viewed == OK) {
+        struct blob *again = pb_blob(m);
+        ASSERT(bytes_equal(blob_bytes(again), blob_bytes(packed)));
+        blob_unref(again);
+    }
+    blob_unref(packed);
     buf_release(&text);
     arena_release(&arena);
     return 0;

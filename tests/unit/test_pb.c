@@ -5,6 +5,8 @@
 
 #include "proto/pb.h"
 
+#include <stdio.h>
+
 #include "base/enc.h"
 #include "proto/health.pb-c.h"
 #include "proto/rpc.pb-c.h"
@@ -258,6 +260,62 @@ TEST(test_pb_fields_that_do_not_count)
     const Api__RequestOp *op = ((const Api__TxnRequest *) got)->success[0];
     assert_int_equal(op->request_case, API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
     assert_bytes(PB_BYTES(op->request_delete_range->key), "b");
+}
+
+/* The log means the same whichever of the two reads it. */
+TEST(test_pb_view_agrees_with_unpack)
+{
+    struct wire_fixture *f = *state;
+    static const char *const fields[] = {"0a 01 61",
+                                         "0a 00",
+                                         "12 02 62 63",
+                                         "12 81 80 80 80 00 61",
+                                         "12 81 80 80 80 80 00 61",
+                                         "18 07",
+                                         "18 ff ff ff ff ff ff ff ff ff 01",
+                                         "18 ff ff ff ff ff ff ff ff ff 11",
+                                         "20 80 80 80 80 10",
+                                         "20 00",
+                                         "28 02",
+                                         "38 01",
+                                         "68 0d",
+                                         "70 01",
+                                         "00 00",
+                                         "08 01",
+                                         "1a 01 01",
+                                         "8a 00 01 61",
+                                         "80 01 01",
+                                         "0a 05",
+                                         "18",
+                                         ""};
+    const size_t count = ARRAY_SIZE(fields);
+    for (size_t i = 0; i < count * count * ARRAY_SIZE(types); i++) {
+        const ProtobufCMessageDescriptor *type = types[i / count / count];
+        ProtobufCMessage *copied;
+        ProtobufCMessage *viewed;
+        char hex[128];
+        (void) snprintf(hex, sizeof hex, "%s %s", fields[i % count], fields[i / count % count]);
+        struct bytes in = wire_fixture_place(f, hex);
+        arena_reset(&f->arena);
+        int err = pb_unpack(type, in, &f->arena, &copied);
+        assert_int_equal(pb_view(type, in, &f->arena, &viewed), err);
+        if (err == OK) {
+            buf_clear(&f->in);
+            buf_clear(&f->out);
+            assert_int_equal(pb_pack(copied, &f->in), OK);
+            assert_int_equal(pb_pack(viewed, &f->out), OK);
+            assert_encoded_as_in(f);
+        }
+    }
+}
+
+TEST(test_pb_view_of_a_put_copies_nothing)
+{
+    struct wire_fixture *f = *state;
+    ProtobufCMessage *got;
+    struct bytes in = wire_fixture_place(f, "0a 01 61  12 01 62  18 05  20 01");
+    assert_int_equal(pb_view(&api__put_request__descriptor, in, &f->arena, &got), OK);
+    assert_ptr_equal(((Api__PutRequest *) got)->value.data, in.data + 5);
 }
 
 /* ---- limits ---- */
