@@ -23,13 +23,13 @@
 /* One frame more than the chunk: DATA is 16 KiB at most, a header block 64 KiB. */
 #define OUT_MAX (OUT_CHUNK + (size_t) 256 * 1024)
 /* An output buffer larger than this is given back when there is nothing to send: most connections
- * are idle. */
+ * are idle. So is one that base/spare.h keeps: the next connection then finds it in the cache. */
 #define OUT_KEEP ((size_t) 64 * 1024)
 
 /* What a call costs here, in nghttp2 and at the owner. */
 #define CALL_MEMORY ((size_t) 1024)
 
-#define BLOCK_ARENA_CHUNK ((size_t) 2048)
+#define BLOCK_ARENA_CHUNK ((size_t) 512)
 #define FRAME_HEADER 9
 #define RESETS_PER_SECOND 4096
 #define WINDOW_MIN 65535
@@ -114,12 +114,7 @@ void grpc_reset(struct grpc *g, struct grpc_call *call, uint32_t error_code)
 static void block_reset(struct grpc_block *b, uint32_t call)
 {
     arena_reset(&b->arena);
-    struct grpc_block fresh = {.call = call,
-                               .arena = b->arena,
-                               .timeout_us = UINT64_MAX,
-                               .metadata = b->metadata,
-                               .metadata_capacity = b->metadata_capacity};
-    *b = fresh;
+    *b = (struct grpc_block){.call = call, .arena = b->arena, .timeout_us = UINT64_MAX};
 }
 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -193,6 +188,7 @@ static void headers_received(struct grpc *g, struct grpc_call *call, const nghtt
     } else if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
         grpc_server_headers_done(g, call);
     }
+    arena_release(&g->block.arena);
 }
 
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -496,7 +492,6 @@ void grpc_free(struct grpc *g)
     calls_end_all(g);
     nghttp2_session_del(g->session);
     arena_release(&g->block.arena);
-    free(g->block.metadata);
     buf_release(&g->out);
     free(g->authority);
     free(g);
@@ -554,7 +549,8 @@ struct bytes grpc_output(struct grpc *g)
     }
     g->inside = false;
     g->lost = g->lost || input_lost(g);
-    if (g->out.size == 0 && g->out.cap > u64_min(g->chunk, OUT_KEEP)) {
+    if (g->out.size == 0 &&
+        (g->out.cap <= SPARE_BLOCK_MAX || g->out.cap > u64_min(g->chunk, OUT_KEEP))) {
         buf_release(&g->out);
     }
     return g->broken ? bytes_of(NULL, 0) : buf_bytes(&g->out);
@@ -619,15 +615,15 @@ void grpc_call_set_user(struct grpc *g, uint32_t id, void *user)
 {
     /* Also on a broken connection: the on_end of its calls is still to come and reads the pointer.
      */
-    struct grpc_call *call = map_get(&g->calls, id);
+    struct grpc_call *call = find(g, id);
     if (call != NULL && call->begun && !call->ended) {
         call->user = user;
     }
 }
 
-void *grpc_call_user(const struct grpc *g, uint32_t id)
+void *grpc_call_user(struct grpc *g, uint32_t id)
 {
-    const struct grpc_call *call = map_get(&g->calls, id);
+    const struct grpc_call *call = find(g, id);
     return call == NULL ? NULL : call->user;
 }
 

@@ -57,6 +57,7 @@ struct grpc;
 struct grpc_metadata {
     struct bytes name;  /* lower case */
     struct bytes value; /* as on the wire: "-bin" values are still base64 */
+    bool once;          /* client: the value will not come again, so no table of HPACK keeps it */
 };
 
 /* What a call began with (server side). Borrowed for the callback. */
@@ -213,7 +214,7 @@ void grpc_hold(struct grpc *g, uint32_t call, bool held);
 
 /* Remembers a pointer with the call, also when grpc_broken; a call that is gone is legal. */
 void grpc_call_set_user(struct grpc *g, uint32_t call, void *user);
-void *grpc_call_user(const struct grpc *g, uint32_t call); /* NULL when the call is gone */
+void *grpc_call_user(struct grpc *g, uint32_t call); /* NULL when the call is gone */
 
 /* Calls of the connection whose stream is not closed yet, finished ones with unsent output too. */
 uint32_t grpc_calls(const struct grpc *g);

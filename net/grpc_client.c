@@ -55,8 +55,8 @@ static size_t request_headers(const struct grpc *g, const char *path, uint64_t t
                               char timeout[GRPC_TIMEOUT_TEXT_MAX], nghttp2_nv *nva)
 {
     static const nghttp2_nv fixed[] = {NV(":method", "POST"), NV(":scheme", "http"),
-                                       NV("te", "trailers"), NV("content-type", "application/grpc"),
-                                       NV("user-agent", "synod")};
+                                       NV("te", "trailers"),
+                                       NV("content-type", "application/grpc")};
     /* Pseudo headers come first (RFC 9113, 8.3). */
     size_t count = 0;
     nva[count++] = fixed[0];
@@ -65,7 +65,6 @@ static size_t request_headers(const struct grpc *g, const char *path, uint64_t t
     nva[count++] = nv_bytes(bytes_str(":authority"), bytes_str(g->authority));
     nva[count++] = fixed[2];
     nva[count++] = fixed[3];
-    nva[count++] = fixed[4];
     if (timeout_us != UINT64_MAX) {
         grpc_timeout_format(timeout_us, timeout);
         nva[count++] = nv_bytes(bytes_str("grpc-timeout"), bytes_str(timeout));
@@ -94,11 +93,12 @@ int grpc_call(struct grpc *g, const char *path, uint64_t timeout_us,
     if (call == NULL) {
         return ERR_CLOSED;
     }
-    nghttp2_nv nva[8 + METADATA_MAX];
+    nghttp2_nv nva[7 + METADATA_MAX];
     char timeout[GRPC_TIMEOUT_TEXT_MAX];
     size_t count = request_headers(g, path, timeout_us, timeout, nva);
     for (uint32_t i = 0; i < metadata_count; i++) {
-        nva[count++] = nv_bytes(metadata[i].name, metadata[i].value);
+        nva[count] = nv_bytes(metadata[i].name, metadata[i].value);
+        nva[count++].flags = metadata[i].once ? NGHTTP2_NV_FLAG_NO_INDEX : NGHTTP2_NV_FLAG_NONE;
     }
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = on_read};
     int32_t rv = nghttp2_submit_request(g->session, NULL, nva, count, &provider, NULL);

@@ -73,7 +73,7 @@ struct grpc_block {
     struct arena arena;
     struct bytes path;
     uint64_t timeout_us;
-    struct grpc_metadata *metadata;
+    struct grpc_metadata *metadata; /* in the arena, as all bytes here */
     uint32_t metadata_count;
     uint32_t metadata_capacity;
     uint8_t pseudo; /* server: which pseudo headers were seen */

@@ -27,6 +27,7 @@
 #define TEXT_WIRE_MAX ((size_t) 8192)
 #define TEXT_MAX 256
 #define STATUS_NV_MAX 5
+#define SHORT_ANSWER ((size_t) 16384) /* it is one frame, so it has nothing to share */
 
 /* Streams share the connection by frames instead of one after the other: a long answer must not
  * hold up the short ones behind it (RFC 9218, 4.2 "incremental"). */
@@ -47,12 +48,16 @@ static bool content_type_is_grpc(struct bytes value)
 static void metadata_add(struct grpc_block *b, struct bytes name, struct bytes value)
 {
     if (b->metadata_count == b->metadata_capacity) {
-        b->metadata_capacity = b->metadata_capacity == 0 ? 8 : b->metadata_capacity * 2;
-        b->metadata = xrealloc(b->metadata, b->metadata_capacity * sizeof b->metadata[0]);
+        const struct grpc_metadata *old = b->metadata;
+        b->metadata_capacity = old == NULL ? 4 : b->metadata_capacity * 2;
+        b->metadata = arena_alloc(&b->arena, b->metadata_capacity * sizeof *old);
+        if (old != NULL) {
+            memcpy(b->metadata, old, b->metadata_count * sizeof *old);
+        }
     }
-    struct grpc_metadata *m = &b->metadata[b->metadata_count++];
-    m->name = arena_copy(&b->arena, name);
-    m->value = arena_copy(&b->arena, value);
+    b->metadata[b->metadata_count++] =
+        (struct grpc_metadata){.name = arena_copy(&b->arena, name),
+                               .value = arena_copy(&b->arena, value)};
 }
 
 /*
@@ -246,6 +251,10 @@ static void respond_begin(struct grpc *g, struct grpc_call *call)
     static const nghttp2_nv nva[] = {NV(":status", "200"), NV("content-type", "application/grpc")};
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = on_read};
     call->submitted = true;
+    if (!call->last || call->out_size > SHORT_ANSWER) {
+        grpc_expect(g, nghttp2_session_change_extpri_stream_priority(g->session, (int32_t) call->id,
+                                                                     &priority_incremental, 1));
+    }
     grpc_expect(g, nghttp2_submit_response(g->session, (int32_t) call->id, nva, ARRAY_SIZE(nva),
                                            &provider));
 }
@@ -387,8 +396,6 @@ void grpc_server_headers_done(struct grpc *g, struct grpc_call *call)
         grpc_reset(g, call, NGHTTP2_PROTOCOL_ERROR);
         return;
     }
-    grpc_expect(g, nghttp2_session_change_extpri_stream_priority(g->session, (int32_t) call->id,
-                                                                 &priority_incremental, 1));
     if (refuse_request(g, call)) {
         call->ended = true;
         return;

@@ -160,7 +160,7 @@ static bool headers_read(struct api_connection *c, struct bytes headers, struct 
 {
     static const char prefix[] = "grpc-metadata-";
     struct arena *arena = &c->api->arena;
-    struct grpc_metadata h;
+    struct grpc_metadata h = {0};
     arena_reset(arena);
     struct grpc_metadata *metadata =
         arena_alloc(arena, headers.size / strlen("authorization:") * sizeof *metadata);

@@ -52,6 +52,7 @@ int client_send(struct client *c, uint64_t id, struct blob *message)
     if (op->state != OP_STREAMING) {
         return ERR_AGAIN;
     }
+    c->due_us = 0;
     int err = grpc_call_send(op->grpc, op->grpc_call, message, false);
     return err == ERR_NOT_FOUND ? ERR_CLOSED : err;
 }
@@ -61,6 +62,7 @@ void client_cancel(struct client *c, uint64_t id)
     struct client_op *op = map_get(&c->ops, id);
     if (op != NULL && op->state != OP_GIVEN) {
         client_op_drop(op);
+        c->due_us = 0;
     }
 }
 
@@ -136,26 +138,35 @@ static bool deliver(struct client *c)
 
 static void on_timer(uv_timer_t *timer)
 {
-    (void) timer; /* wakes the loop; the prepare phase does the work */
+    struct client *c = timer->data;
+    c->due_us = 0; /* the prepare phase does the work */
 }
 
+/* A timer that comes too early stays: each call has a later deadline than the one before. */
 static void set_timer(struct client *c)
 {
+    uv_timer_t *timer = &c->handles->timer;
     uint64_t deadline = timer_wheel_deadline(&c->wheel);
-    uint64_t now = c->options.now_us();
-    uint64_t ms = deadline <= now ? 0 : (deadline - now + 999) / 1000;
+    c->due_us = u64_min(c->due_us, deadline);
     if (deadline == UINT64_MAX) {
-        ERR_IGNORE(uv_timer_stop(&c->handles->timer));
         return;
     }
-    ERR_IGNORE(uv_timer_start(&c->handles->timer, on_timer, ms, 0)); /* fails only when closing */
+    uint64_t now = c->options.now_us();
+    uint64_t ms = deadline <= now ? 0 : (deadline - now + 999) / 1000;
+    if (!uv_is_active((uv_handle_t *) timer) || ms < uv_timer_get_due_in(timer)) {
+        ERR_IGNORE(uv_timer_start(timer, on_timer, ms, 0)); /* fails only when closing */
+    }
 }
 
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct client *c = prepare->data;
     struct timer *t;
-    timer_wheel_advance(&c->wheel, c->options.now_us());
+    uint64_t now = c->options.now_us();
+    if (now < c->due_us) {
+        return; /* the loop may have hundreds of clients */
+    }
+    timer_wheel_advance(&c->wheel, now);
     while ((t = timer_wheel_pop(&c->wheel)) != NULL) {
         fire(t);
     }
@@ -163,6 +174,7 @@ static void on_prepare(uv_prepare_t *prepare)
         if (!deliver(c)) {
             return;
         }
+        c->due_us = UINT64_MAX;
         for (uint32_t i = 0; i < c->servers_count; i++) {
             client_server_send(&c->servers[i]); /* what a full connection left waiting */
             client_conn_flush(c->servers[i].conn);
@@ -212,6 +224,12 @@ static void handle_gone(struct client *c)
     }
 }
 
+static void on_conn_event(void *ctx)
+{
+    const struct client_server *e = ctx;
+    e->client->due_us = 0;
+}
+
 static void on_conn_closed(void *ctx)
 {
     const struct client_server *e = ctx;
@@ -233,6 +251,7 @@ static int endpoint_init(struct client *c, const char *name, struct buf *error)
         .grpc = {.on_message = client_on_message, .on_end = client_on_end},
         .on_up = client_on_up,
         .on_down = client_on_down,
+        .on_event = on_conn_event,
         .on_closed = on_conn_closed,
         .ctx = e,
     };

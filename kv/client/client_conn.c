@@ -141,6 +141,7 @@ static void on_socket_closed(uv_handle_t *handle)
 {
     struct conn_socket *s = handle->data;
     struct client_conn *c = s->conn;
+    c->options.on_event(c->options.ctx);
     list_remove(&s->node);
     grpc_free(s->grpc); /* ends its calls */
     free(s);
@@ -205,6 +206,7 @@ static void go_down(struct client_conn *c, const char *format, const char *detai
         socket_close(c->current);
     }
     c->state = CONN_IDLE;
+    c->options.on_event(c->options.ctx);
     c->options.on_down(c->options.ctx, was_up, reason);
 }
 
@@ -245,6 +247,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
         return;
     }
     s->held = false;
+    s->conn->options.on_event(s->conn->options.ctx);
     int err = grpc_feed(s->grpc, bytes_of(read->base, (size_t) size));
     if (err != OK) {
         socket_flush(s); /* what the server should hear about it */
@@ -265,6 +268,7 @@ static void on_written(uv_write_t *write, int status)
         return;
     }
     grpc_sent(s->grpc, size);
+    s->conn->options.on_event(s->conn->options.ctx);
     socket_flush(s);
 }
 
@@ -372,6 +376,7 @@ static void connected(struct conn_socket *s)
     s->held = true;
     ERR_IGNORE(uv_timer_stop(&c->timer));
     c->state = CONN_UP;
+    c->options.on_event(c->options.ctx);
     c->options.on_up(c->options.ctx);
 }
 
@@ -396,6 +401,7 @@ static void on_timeout(uv_timer_t *timer)
     struct client_conn *c = timer->data;
     if (c->state == CONN_RESOLVING) {
         /* The state stays, so that no second lookup begins; a late answer still counts. */
+        c->options.on_event(c->options.ctx);
         c->options.on_down(c->options.ctx, false, "resolving the name takes too long");
         return;
     }

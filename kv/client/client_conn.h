@@ -28,6 +28,8 @@ struct client_conn_options {
     void (*on_up)(void *ctx);
     /* It could not be made, or is gone; the text is borrowed. Calls on it have ended or end now. */
     void (*on_down)(void *ctx, bool was_up, const char *reason);
+    /* Comes with each of the above, and whenever client_conn_flush may have new work. */
+    void (*on_event)(void *ctx);
     void (*on_closed)(void *ctx);
     void *ctx;
 };
@@ -45,7 +47,7 @@ struct grpc *client_conn_grpc(const struct client_conn *c);
 /* The endpoint without the scheme. */
 const char *client_conn_name(const struct client_conn *c);
 
-/* Writes what is waiting. Once per loop turn. */
+/* Writes what is waiting. In each loop turn with new calls or after on_event. */
 void client_conn_flush(struct client_conn *c);
 
 /* Closes everything; calls end; on_closed comes when it is freed, and nothing else after this. */

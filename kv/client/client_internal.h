@@ -65,7 +65,7 @@ struct client_op {
     struct client_session *session;
 
     struct client_result result;
-    char text[CLIENT_TEXT_MAX];
+    char text[CLIENT_TEXT_MAX]; /* the last member: it is not zeroed */
 };
 
 /* An answer of a stream that waits for the prepare phase. */
@@ -93,6 +93,7 @@ struct client_handles; /* of libuv */
 
 struct client {
     struct client_options options;
+    uint64_t due_us; /* the prepare phase has no work before; 0: something has happened */
     struct uv_loop_s *loop;
     struct client_handles *handles;
     uint32_t open; /* handles and connections that keep this alive */

@@ -127,7 +127,8 @@ void client_op_finish(struct client_op *op, uint8_t outcome, bool unknown)
 
 struct client_op *client_op_new(struct client *c, const struct client_request *request)
 {
-    struct client_op *op = spare_zalloc(sizeof *op);
+    struct client_op *op = spare_alloc(sizeof *op);
+    memset(op, 0, offsetof(struct client_op, text) + 1);
     op->client = c;
     op->id = c->next_id++;
     op->request = *request;
@@ -180,8 +181,9 @@ static void session_metadata(const struct client_session *s, struct session_meta
 {
     (void) snprintf(m->id, sizeof m->id, "%llu", (unsigned long long) s->id);
     (void) snprintf(m->sequence, sizeof m->sequence, "%llu", (unsigned long long) s->sequence);
-    m->headers[0] = (struct grpc_metadata){bytes_str("synod-session"), bytes_str(m->id)};
-    m->headers[1] = (struct grpc_metadata){bytes_str("synod-sequence"), bytes_str(m->sequence)};
+    m->headers[0] = (struct grpc_metadata){bytes_str("synod-session"), bytes_str(m->id), false};
+    m->headers[1] =
+        (struct grpc_metadata){bytes_str("synod-sequence"), bytes_str(m->sequence), true};
 }
 
 /* OK, or the call could not be put on this connection now. */
@@ -189,7 +191,8 @@ static int call_begin(struct client_op *op, struct grpc *g)
 {
     struct session_metadata metadata;
     uint64_t now = op->client->options.now_us();
-    uint64_t left = op->deadline_us > now ? op->deadline_us - now : 1;
+    /* In whole milliseconds, most calls have the same header, and HPACK sends one byte for it. */
+    uint64_t left_ms = op->deadline_us > now ? (op->deadline_us - now + 999) / 1000 : 1;
     uint32_t count = 0;
     uint32_t id = 0;
     if (op->request.write) {
@@ -201,11 +204,11 @@ static int call_begin(struct client_op *op, struct grpc *g)
     }
     if (op->request.needs_leader) {
         metadata.headers[count++] =
-            (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true")};
+            (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true"), false};
     }
     bool stream = op->request.on_message != NULL;
-    int err = grpc_call(g, op->request.path, stream ? UINT64_MAX : left, metadata.headers, count,
-                        op, &id);
+    int err = grpc_call(g, op->request.path, stream ? UINT64_MAX : left_ms * 1000, metadata.headers,
+                        count, op, &id);
     if (err != OK) {
         return err;
     }
@@ -336,6 +339,7 @@ static void ask_kind(struct client_op *op, struct client_server *e)
 void client_op_submit(struct client_op *op)
 {
     struct client *c = op->client;
+    c->due_us = 0;
     if (!c->options.retry && op->request.endpoint < 0) {
         struct client_server *first = &c->servers[c->options.first % c->servers_count];
         dial(first);

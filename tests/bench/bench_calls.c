@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/rng.h"
+#include "base/spare.h"
 #include "kv/api/api.h"
 #include "kv/client/client.h"
 #include "proto/pb.h"
@@ -262,6 +263,7 @@ int main(int argc, char **argv)
         (void) fprintf(stderr, "usage: bench_calls raft|multipaxos|paxos put|get\n");
         return 2;
     }
+    spare_start();
     rng_init(&rng, 1);
     arena_init(&arena, 65536, SIZE_MAX);
     buf_init(&head, SIZE_MAX);

@@ -77,7 +77,8 @@ static void step(struct fuzz_input *in, struct front_call **calls)
     uint8_t slot = op % SLOTS;
     if (calls[slot] == NULL || calls[slot]->status != FRONT_OPEN) {
         front.timeout_us = n & 1 ? UINT64_MAX : n * UINT64_C(10000);
-        front.metadata = (struct grpc_metadata){bytes_str("hasleader"), bytes_of("true", n & 4)};
+        front.metadata =
+            (struct grpc_metadata){bytes_str("hasleader"), bytes_of("true", n & 4), false};
         calls[slot] = front_open(slots[slot].path);
     }
     struct front_call *call = calls[slot];

@@ -311,7 +311,8 @@ TEST(test_api_many_canceled_streams_are_no_attack)
 TEST(test_api_client_version_must_be_utf8)
 {
     front_start();
-    front.metadata = (struct grpc_metadata){bytes_str("client-api-version"), bytes_str("3.\xff")};
+    front.metadata =
+        (struct grpc_metadata){bytes_str("client-api-version"), bytes_str("3.\xff"), false};
     struct front_call *w = front_open(CLIENT_WATCH);
     assert_int_equal(put("a", 1)->status, GRPC_INVALID_ARGUMENT);
     assert_ended(w, GRPC_INVALID_ARGUMENT, "etcdserver: invalid client api version");
@@ -323,7 +324,7 @@ TEST(test_api_hasleader_waits_for_a_hand_over_then_refuses_then_ends_streams)
 {
     front_start();
     struct front_call *patient = watch("a");
-    front.metadata = (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true")};
+    front.metadata = (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true"), false};
     struct front_call *w = watch("a");
     node_lead(0);
     front_pass(400 * MS);

@@ -155,14 +155,18 @@ TEST(test_grpc_unary_call_carries_path_message_and_reply)
 TEST(test_grpc_call_carries_deadline_and_metadata)
 {
     struct grpc_metadata metadata[] = {
-        {bytes_str("token"), bytes_str("secret")},
-        {bytes_str("hasleader"), bytes_str("true")},
+        {bytes_str("token"), bytes_str("secret"), true},
+        {bytes_str("hasleader"), bytes_str("true"), false},
+        {bytes_str("a"), bytes_str("1"), false},
+        {bytes_str("b"), bytes_str("2"), false},
+        {bytes_str("c"), bytes_str("3"), false},
     };
     uint32_t call = 0;
-    assert_int_equal(grpc_call(client.g, "/a/b", 2500000, metadata, 2, "user", &call), OK);
+    assert_int_equal(grpc_call(client.g, "/a/b", 2500000, metadata, 5, "user", &call), OK);
     assert_string_equal(grpc_call_user(client.g, call), "user");
     run();
-    assert_events(&server, "begin 1 /a/b timeout=2500000 token=secret hasleader=true\n");
+    assert_events(&server,
+                  "begin 1 /a/b timeout=2500000 token=secret hasleader=true a=1 b=2 c=3\n");
     grpc_call_set_user(server.g, 1, "mine");
     assert_string_equal(grpc_call_user(server.g, 1), "mine");
     assert_int_equal(grpc_finish(server.g, 1, GRPC_OK, NULL), OK);
@@ -556,8 +560,8 @@ TEST(test_grpc_too_large_headers_are_resource_exhausted)
     char value[9000];
     memset(value, 'v', sizeof value);
     struct grpc_metadata metadata[2] = {
-        {bytes_str("a"), bytes_of(value, sizeof value)},
-        {bytes_str("b"), bytes_of(value, sizeof value)},
+        {bytes_str("a"), bytes_of(value, sizeof value), false},
+        {bytes_str("b"), bytes_of(value, sizeof value), false},
     };
     uint32_t call = 0;
     assert_int_equal(grpc_call(client.g, "/a", UINT64_MAX, metadata, 2, NULL, &call), OK);
