@@ -159,11 +159,11 @@
     B(storage, reserve, true, "refuse puts while the disk still has room to delete and compact")   \
     N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 64 * CONFIG_MIB,  \
       "size of 8 segments, or LevelDB's buffer; a small limits.log_keep_bytes lowers it")          \
-    N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB,                 \
-      64 * CONFIG_MIB, "LevelDB write buffer of the state")                                        \
-    N(storage, state_cache_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, 1024 * CONFIG_GIB,                 \
-      64 * CONFIG_MIB, "LevelDB block cache of the state")                                         \
-    N(storage, flush_ms, CONFIG_DURATION, 1, 60000, 20,                                            \
+    N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 4 * CONFIG_MIB, \
+      "LevelDB write buffer of each of the two databases of the state")                            \
+    N(storage, state_cache_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, 1024 * CONFIG_GIB, 4 * CONFIG_MIB, \
+      "LevelDB block cache of each of them")                                                       \
+    N(storage, flush_ms, CONFIG_DURATION, 1, 60000, 200,                                           \
       "a node writes changes of the state to disk this long after the first one")                  \
     N(storage, flush_operations, CONFIG_COUNT, 1, 1000000, 4000, "or when there are this many")    \
     N(storage, flush_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, CONFIG_MIB,                   \

@@ -77,6 +77,9 @@ int store_open(const struct store_ops *ops, const char *path, const struct store
 {
     ASSERT(path[0] != '\0');
     ASSERT(options->create || options->initial == NULL);
+    if (options->series != 0 && ops == &store_leveldb_ops) {
+        return store_series_open(path, options, ret_store, error);
+    }
     struct store *s = NULL;
     ops = kind_on_disk(ops, path);
     int rc = ops->open(path, options, &s, error);

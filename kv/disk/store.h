@@ -29,6 +29,10 @@ struct store_options {
     size_t write_buffer_size; /* bytes kept in memory before a table is written; 0: a default */
     size_t cache_size;        /* bytes of table blocks kept in memory; 0: a default */
 
+    /* Not 0: keys that begin with this byte are put in ascending order, as a rule. A store may use
+     * that to write less. Then give it at every open, and do not use the key "~". */
+    uint8_t series;
+
     /* true: the path must not hold a store yet; false: it must (a missing one is an error, never
      * an empty store over an existing identity). */
     bool create;
@@ -47,6 +51,7 @@ enum { STORE_PLACE_SIZE = 16 };
 /* A place between two keys; all zero: the beginning. */
 struct store_place {
     uint8_t key[STORE_PLACE_SIZE];
+    bool second; /* in the second database, of a store that has two */
 };
 
 struct store_ops {

@@ -5,6 +5,7 @@
 #ifndef SYNOD_KV_DISK_STORE_INTERNAL_H
 #define SYNOD_KV_DISK_STORE_INTERNAL_H
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdbool.h>
 
@@ -37,6 +38,17 @@ struct store_iter {
 extern const struct store_ops store_leveldb_ops;
 extern const struct store_ops store_memory_ops;
 extern const struct store_ops store_segments_ops;
+
+/* What to do after this error of an open. */
+const char *store_leveldb_remedy(int err);
+
+/* store_open for LevelDB with a series, and where that has its second database. */
+MUST_USE int store_series_open(const char *path, const struct store_options *options,
+                               struct store **ret_store, struct buf *error);
+struct store_series_path {
+    char text[2 * PATH_MAX];
+};
+struct store_series_path store_series_path(const char *path);
 
 /* Fills and empties the common part; between them the implementation owns it. */
 void store_base_init(struct store *s, const struct store_ops *ops);

@@ -89,7 +89,7 @@ static int err_of_text(const char *text)
     return ERR_IO;
 }
 
-static const char *remedy_of(int err)
+const char *store_leveldb_remedy(int err)
 {
     switch (err) {
     case ERR_NO_SPACE:
@@ -100,6 +100,8 @@ static const char *remedy_of(int err)
         return "start the node without creating it";
     case ERR_LOCKED:
         return "stop the process that uses it";
+    case ERR_VERSION:
+        return "run the version of synod that wrote it";
     case ERR_CORRUPT:
         return REMEDY;
     default:
@@ -168,7 +170,8 @@ static int db_open(struct store_leveldb *s, struct buf *error)
     }
     s->db = NULL;
     int rc = err_of_text(text);
-    store_error_line(error, "cannot open %s: %s; %s", store_dir_path(s->dir), text, remedy_of(rc));
+    store_error_line(error, "cannot open %s: %s; %s", store_dir_path(s->dir), text,
+                     store_leveldb_remedy(rc));
     leveldb_free(text);
     return rc;
 }
@@ -223,7 +226,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
         rc = store_leveldb_write(&s->base, initial, true);
         if (rc != OK) {
             store_error_line(error, "cannot create %s: %s; %s", path, store_last_error(&s->base),
-                             remedy_of(rc));
+                             store_leveldb_remedy(rc));
             return rc;
         }
     }
@@ -404,7 +407,7 @@ static int store_leveldb_defragment(struct store *base, struct store_place *plac
     /* Behind the row that follows `end`, which may be larger than a slice. */
     for (uint32_t i = STORE_PLACE_SIZE; i > 0 && ++end.key[i - 1] == 0; i--) {
     }
-    *place = end;
+    memcpy(place->key, end.key, sizeof end.key);
     return rc == OK && !last ? ERR_AGAIN : rc;
 }
 
@@ -412,6 +415,12 @@ static uint64_t store_leveldb_disk_size(struct store *base)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
     return store_dir_size(s->dir);
+}
+
+static int store_leveldb_destroy(const char *path, void *device, struct buf *error)
+{
+    int rc = store_dir_destroy(store_series_path(path).text, device, error);
+    return rc == OK ? store_dir_destroy(path, device, error) : rc;
 }
 
 /* An iterator of LevelDB keeps the write buffers and tables of its moment alive. A snapshot keeps
@@ -503,5 +512,5 @@ const struct store_ops store_leveldb_ops = {
     .iter_seek = iter_leveldb_seek,
     .iter_next = iter_leveldb_next,
     .iter_pause = iter_leveldb_pause,
-    .destroy = store_dir_destroy,
+    .destroy = store_leveldb_destroy,
 };

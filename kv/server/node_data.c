@@ -16,6 +16,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/node_dir.h"
+#include "kv/state/rows.h"
 
 #define UNUSED_REMEDY                                                                              \
     "this directory is unused, as its cluster has never begun: if the configuration is right "     \
@@ -94,6 +95,7 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
     struct store_options options = {
         .write_buffer_size = o->state_write_buffer,
         .cache_size = o->state_cache,
+        .series = ROW_RECORD,
         .device = o->device,
     };
     data->state_store = o->state_store;

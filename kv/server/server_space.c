@@ -70,7 +70,7 @@ struct space_options server_space_options(const struct server *s)
     return (struct space_options){
         .quota_bytes = o->replica.space.quota_bytes,
         .log_bytes = reserve ? o->replica.trim_keep_bytes + margin(s) : 0,
-        .buffer_bytes = o->state_write_buffer,
+        .buffer_bytes = 2 * (uint64_t) o->state_write_buffer, /* of two databases */
         .copy_bytes = COPY_BUFFERS * (uint64_t) o->state_write_buffer + COPY_MORE,
     };
 }

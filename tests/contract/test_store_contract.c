@@ -21,20 +21,35 @@
 
 static const struct store_ops *current_ops;
 
-/* Those of the table, then the model disk of the simulator, which no node can be configured with.
- */
+static uint8_t current_series;
+
+/* LevelDB with a series, those of the table, then the model disk of the simulator, which no node
+ * can be configured with. */
 static const char *choose(uint32_t i)
 {
+    current_series = i == 0 ? 3 : 0;
+    if (i-- == 0) {
+        current_ops = store_by_name("leveldb");
+        return "leveldb with a series";
+    }
     bool model = i > 0 && store_at(i - 1) != NULL && store_at(i) == NULL;
     current_ops = model ? &sim_store_ops : store_at(i);
     return current_ops == NULL ? NULL : current_ops->name;
+}
+
+/* With a series every write is synced. */
+static uint32_t writes_count(void)
+{
+    return current_series != 0 ? 500 : 3000;
 }
 
 static struct store_batch *batch;
 
 static int setup(void **state)
 {
-    *state = test_store_new(current_ops);
+    struct test_store *t = test_store_new(current_ops);
+    t->series = current_series;
+    *state = t;
     batch = store_batch_new();
     return 0;
 }
@@ -365,7 +380,7 @@ TEST(test_store_table_finds_by_name)
 
 /* ---- against a model: an array of values by small key ---- */
 
-enum { MODEL_KEYS = 300, MODEL_STEPS = 3000 };
+enum { MODEL_KEYS = 300 };
 
 static struct bytes model_key(uint32_t k, uint8_t key[2])
 {
@@ -422,7 +437,7 @@ TEST(test_store_random_batches_equal_model)
     rng_init(&rng, 1 + seed_offset());
     uint64_t *model = xcalloc(MODEL_KEYS, sizeof model[0]);
     test_store_open(t, true);
-    for (int step = 0; step < MODEL_STEPS; step++) {
+    for (uint32_t step = 0; step < writes_count(); step++) {
         model_step(&rng, model);
         assert_int_equal(store_write(t->store, batch, step % 50 == 0), OK);
         if (step % 100 == 99) {
@@ -467,7 +482,7 @@ static void *read_along(void *arg)
         }
         r->wrong += store_iter_error(it) != OK || rows != 10 ? 1 : 0;
         store_iter_free(it);
-        r->wrong += store_get(r->store, bytes_str("5"), &value) != OK ? 1 : 0;
+        r->wrong += store_get(r->store, bytes_str("\3x"), &value) != OK ? 1 : 0;
         (void) store_disk_size(r->store);
         r->rounds++;
     }
@@ -484,12 +499,12 @@ TEST(test_store_readers_see_whole_batches)
     test_store_open(t, true);
     struct reading reading = {.store = t->store};
     pthread_t threads[2];
-    for (uint64_t n = 1; n <= 3000; n++) {
+    for (uint64_t n = 1; n <= writes_count(); n++) {
         uint8_t value[8];
         enc_put_u64(value, n);
         store_batch_clear(batch);
-        for (char key = '0'; key <= '9'; key++) {
-            store_batch_put(batch, bytes_of(&key, 1), bytes_of(value, sizeof value));
+        for (uint8_t key[2] = {0, 'x'}; key[0] < 10; key[0]++) {
+            store_batch_put(batch, bytes_of(key, sizeof key), bytes_of(value, sizeof value));
         }
         assert_int_equal(store_write(t->store, batch, false), OK);
         if (n == 1) {

@@ -110,7 +110,8 @@ ANYWHERE = (flip(0.0), flip(0.21), flip(0.5), flip(0.77), zero, garbage, cut(0.5
 LEVELDB = {"*.log": ANYWHERE, "*.ldb": ANYWHERE,
            "MANIFEST-*": (flip(0.3), flip(0.9), garbage, cut(0.5), empty, gone),
            "CURRENT": (flip(0.5), garbage, cut(0.5), empty, gone)}
-DAMAGES = {"log": {"*.seg": ANYWHERE, "SEGMENTS": LEVELDB["CURRENT"]}, "state": LEVELDB}
+DAMAGES = {"log": {"*.seg": ANYWHERE, "SEGMENTS": LEVELDB["CURRENT"]}, "state/series": LEVELDB,
+           "state": {"*.log": ANYWHERE}}  # it is small, and has no table yet
 # Nothing a crash leaves looks like these: they must be refused. The others may pass, if what is
 # then served is right.
 CERTAIN = ("flip", "zero", "garbage", "gone")
@@ -150,7 +151,7 @@ def sweep(c):
     """Each kind of damage to each kind of file of both databases of one node; gives how many times
     it was refused, and what was served, rightly."""
     refused, served = 0, []
-    for database in ("log", "state"):
+    for database in DAMAGES:
         for pattern, changes in DAMAGES[database].items():
             for number, change in enumerate(changes):
                 kind = change.__qualname__.split(".")[0]
@@ -214,6 +215,7 @@ def crash_tails(engine, log="segments"):
             c.put_back()
             change_file(max(files_of(c, "log", tail)), change)
             change_file(newest(c, "state", "*.log"), change)
+            change_file(newest(c, "state/series", "*.log"), change)
             assert c.try_start(), f"{change.__name__}: {c[VICTIM].log()}"
             serve_rightly(c)
         c.put_back()

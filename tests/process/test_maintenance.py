@@ -30,7 +30,8 @@ def compact(c):
 
 
 def state_files(node):
-    return sum(f.stat().st_size for f in os.scandir(os.path.join(node.data_dir, "state")))
+    return sum(f.stat().st_size for database in ("state", "state/series")
+               for f in os.scandir(os.path.join(node.data_dir, database)) if f.is_file())
 
 
 def test_defragment_gives_the_disk_its_space_back():

@@ -70,7 +70,7 @@ def test_a_node_alone_finds_damage_while_it_runs_and_replays_its_log():
         applied = c[1].metric("synod_log_last_index")
         wait_for(lambda: c[1].metric("synod_state_durable_index") >= applied, "the state on disk")
         c.restart(1)
-        damage(c[1], "*.ldb")
+        damage(c[1], "series/*.ldb")
         wait_for(lambda: b"old" in c.cli("get", "a", flags=["--rev", "2"]).stdout, "the old value")
         assert "read failed" in c[1].log() and files(c[1], "damaged-*/state")
         assert c.get("a") == "new"

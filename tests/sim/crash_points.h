@@ -78,6 +78,7 @@ struct crash_target {
     bool is_log;    /* a log over these rows; else the rows themselves, as the state database */
     bool is_node;   /* with is_log: the data directory around that log */
     uint8_t engine; /* of the log: ENGINE_RAFT, or one whose log has holes */
+    uint8_t series; /* of the state database */
     size_t write_buffer_size;
     void *device; /* NULL: none */
 };

@@ -277,6 +277,7 @@ int crash_store_open(const struct crash_target *t, const char *path, bool create
         const struct store_options options = {
             .write_buffer_size = t->write_buffer_size,
             .create = create,
+            .series = t->series,
             .initial = create ? initial : NULL,
             .device = t->device,
         };

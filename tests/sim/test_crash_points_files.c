@@ -314,6 +314,7 @@ static const struct crash_target raft = {
     .write_buffer_size = WRITE_BUFFER_MIN,
 };
 static const struct crash_target flushes = {.write_buffer_size = WRITE_BUFFER_MIN};
+static const struct crash_target series = {.series = 'r', .write_buffer_size = WRITE_BUFFER_MIN};
 
 /* The journal of a workload, stopped; ret_ends: the events after each step. */
 static struct file_journal *record(const char *dir, const char *words,
@@ -473,7 +474,7 @@ TEST(test_crash_points_of_seldom_writes_leave_them_whole)
 /* D4: two flushes of the state database, or three. */
 TEST(test_crash_points_of_states_leave_what_was_flushed)
 {
-    explore_job((struct job){"states", flushes, .length = thorough() ? 3 : 2});
+    explore_job((struct job){"states", series, .length = thorough() ? 3 : 2});
 }
 
 /* Installing leaves the old log with the old state, or the new log with the new state. */
@@ -510,7 +511,7 @@ TEST(test_crash_points_of_long_states_leave_what_was_flushed)
         "flood flood flood flood flood flood flood flood flood flood large power put",
         NULL,
     };
-    explore_job((struct job){"long states", flushes, {.whole = true}, .named = workloads});
+    explore_job((struct job){"long states", series, {.whole = true}, .named = workloads});
 }
 
 /* The same on segments, with files of 8 KB. */

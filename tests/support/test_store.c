@@ -58,6 +58,7 @@ int test_store_try_open(struct test_store *t, bool create)
 {
     const struct store_options options = {
         .write_buffer_size = 1 << 20,
+        .series = t->series,
         .create = create,
         .device = t->disk,
     };

@@ -25,6 +25,7 @@ struct test_store {
     char dir[TEMPDIR_PATH_MAX]; /* removed at the end */
     char own_path[TEMPDIR_PATH_MAX];
     const char *path;      /* of the store; may be changed while it is closed */
+    uint8_t series;        /* as in store_options */
     struct sim_disk *disk; /* what a simulated store is on */
     struct store *store;   /* NULL: closed */
     struct buf error;      /* of the last open */

@@ -94,6 +94,9 @@ static bool damage(struct real *r, uint32_t node, const struct scenario_step *st
     if (step->what != SCENARIO_FILE_LOG && access(folder, F_OK) != 0) {
         (void) snprintf(folder, sizeof folder, "%.4000s/state2", data); /* after a snapshot */
     }
+    if (step->what != SCENARIO_FILE_LOG && rng_chance(&r->rng, 1, 2)) {
+        strcat(folder, "/series");
+    }
     switch (step->kind) {
     case STEP_DISK_FLIP:
         return real_files_flip(folder, &r->rng);
