@@ -46,7 +46,11 @@ PACKAGES := libuv libprotobuf-c libnghttp2 openssl yaml-0.1 jansson
 PKG_CFLAGS = $(eval PKG_CFLAGS := $$(shell $(PKG_CONFIG) --cflags $(PACKAGES)))$(PKG_CFLAGS)
 PKG_LIBS = $(eval PKG_LIBS := $$(shell $(PKG_CONFIG) --libs $(PACKAGES)))$(PKG_LIBS)
 CMOCKA_LIBS = $(eval CMOCKA_LIBS := $$(shell $(PKG_CONFIG) --libs cmocka))$(CMOCKA_LIBS)
-LIBS = -Wl,--as-needed $(PKG_LIBS) -lleveldb -lm
+# LevelDB's archive lets kv/disk/store_leveldb.c choose checksums and reads. Its shared library works, too.
+installed = $(filter /%,$(shell $(CC) -print-file-name=$1))
+LEVELDB_LIBS ?= $(if $(and $(call installed,libleveldb.a),$(call installed,libsnappy.so.1)), \
+                  -l:libleveldb.a -l:libsnappy.so.1 -l:libstdc++.so.6,-lleveldb)
+LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) -lm
 
 # The flags of one source file. base/ and consensus/ see nothing but the C library; the rooms that
 # know no messages of the client API see no generated headers.

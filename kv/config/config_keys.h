@@ -136,7 +136,7 @@
       "values kept in memory for reads")                                                           \
     N(limits, state_unwritten_bytes_max, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB,               \
       64 * CONFIG_MIB, "changes not yet on disk; above it new requests wait")                      \
-    N(limits, log_memory_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 64 * CONFIG_MIB,       \
+    N(limits, log_memory_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 16 * CONFIG_MIB,       \
       "recent entries of the log kept in memory")                                                  \
     N(limits, snapshot_bytes_per_second, CONFIG_SIZE, 64 * CONFIG_KIB, 64 * CONFIG_GIB,            \
       16 * CONFIG_MIB, "a node that is far behind takes a peer's state at this rate")              \

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb_check.h"
 #include "kv/disk/remedy.h"
@@ -58,6 +59,30 @@ struct iter_leveldb {
     const leveldb_snapshot_t *snapshot;
     leveldb_iterator_t *it; /* NULL before a seek */
 };
+
+/* Two things that LevelDB's C interface cannot choose, by their C++ names. They take effect if
+ * LevelDB is linked as an archive. Its files are the same either way. */
+
+/* In place of leveldb::crc32c::Extend, which Debian builds without the CPU's instruction. */
+uint32_t leveldb_crc32c(uint32_t crc, const char *data,
+                        size_t size) __asm__("_ZN7leveldb6crc32c6ExtendEjPKcm");
+uint32_t leveldb_crc32c(uint32_t crc, const char *data, size_t size)
+{
+    return crc32c(crc, data, size);
+}
+
+/* How many tables it maps into memory; it reads the others with pread. A mapped table counts as the
+ * node's memory, and a page that the disk cannot read is a SIGBUS instead of an error. */
+__attribute__((weak)) void leveldb_maps_max(int tables) __asm__(
+    "_ZN7leveldb18EnvPosixTestHelper20SetReadOnlyMMapLimitEi");
+
+/* It must be said once, before any other call of LevelDB. */
+__attribute__((constructor)) static void map_no_tables(void)
+{
+    if (leveldb_maps_max != NULL) {
+        leveldb_maps_max(0);
+    }
+}
 
 static bool contains(const char *text, const char *part)
 {

@@ -708,6 +708,27 @@ TEST(test_store_leveldb_create_on_full_disk_is_no_space)
     test_store_open(t, true);
 }
 
+static bool is_mapped(const char *name)
+{
+    char line[1024];
+    bool found = false;
+    FILE *maps = fopen("/proc/self/maps", "r");
+    while (fgets(line, sizeof line, maps) != NULL) {
+        found = found || strstr(line, name) != NULL;
+    }
+    (void) fclose(maps);
+    return found;
+}
+
+TEST(test_store_leveldb_from_the_archive_maps_no_table)
+{
+    struct test_store *t = *state;
+    test_store_open(t, true);
+    test_store_fill(t, 0, 3);
+    assert_int_equal(test_store_rows(t), 3);
+    assert_int_equal(is_mapped(".ldb"), is_mapped("libleveldb.so"));
+}
+
 enum { LARGE_ROW = 50000 };
 
 static void put_large(struct test_store *t, uint32_t count)
