@@ -56,6 +56,8 @@ def leave_behind(c, size):
     write(size)
     wait_for(lambda: all(metric(c[i], "synod_log_first_index") > last + 1 for i in (1, 2)) or
              write(MB // 4), "the others to trim", LONG)
+    last = max(metric(c[i], "synod_log_last_index") for i in (1, 2))  # a snapshot is the state on disk
+    wait_for(lambda: all(metric(c[i], "synod_state_durable_index") >= last for i in (1, 2)), "their flush")
 
 
 def wait_received(c, size):
