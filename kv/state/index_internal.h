@@ -5,6 +5,10 @@
  * all keys in it, and every key searched in it, begin with what the fences have in common.
  * `prefix` is that many bytes (or fewer), and heads[i] the next four bytes of key i, big-endian and
  * padded with zeros. Equal heads decide nothing: then the keys themselves are compared.
+ *
+ * The root has no fences, and keys often begin alike. So an inner node whose heads would all be
+ * equal is `tight`: its prefix is what its separators have in common, and a search checks that
+ * first.
  */
 #ifndef SYNOD_KV_STATE_INDEX_INTERNAL_H
 #define SYNOD_KV_STATE_INDEX_INTERNAL_H
@@ -64,6 +68,7 @@ struct index_sep {
 struct index_node {
     uint16_t count; /* keys of a leaf, children of an inner node */
     bool leaf;
+    bool tight;
     uint32_t prefix;
     int64_t changed;             /* no key below came to life or died after this revision */
     uint32_t heads[NODE_FANOUT]; /* inner: of seps, so heads[0] is not used */

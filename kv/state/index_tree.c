@@ -84,6 +84,13 @@ uint32_t index_leaf_lower(const struct index_leaf *leaf, struct bytes key)
 uint32_t index_inner_child(const struct index_inner *inner, struct bytes key)
 {
     const struct index_node *n = &inner->node;
+    if (n->tight && n->count > 1) {
+        int order = bytes_compare(bytes_of(key.data, u64_min(key.size, n->prefix)),
+                                  bytes_of(inner->seps[1]->key, n->prefix));
+        if (order != 0) {
+            return order < 0 ? 0 : n->count - 1U;
+        }
+    }
     uint32_t head = head_of(key, n->prefix);
     uint32_t low = heads_lower(n->heads, 1, n->count, head);
     if (low == n->count || n->heads[low] != head) {
@@ -207,6 +214,13 @@ static uint32_t fences_prefix(const struct fences *f)
 static void node_rehead(struct index_node *n, const struct fences *f)
 {
     n->prefix = fences_prefix(f);
+    if (!n->leaf) {
+        struct index_sep *const *seps = index_node_inner(n)->seps;
+        uint32_t common =
+            n->count < 2 ? 0 : common_prefix(sep_bytes(seps[1]), sep_bytes(seps[n->count - 1]));
+        n->tight = common >= n->prefix + sizeof n->heads[0];
+        n->prefix = n->tight ? common : n->prefix;
+    }
     for (uint32_t i = n->leaf ? 0 : 1; i < n->count; i++) {
         struct bytes key = n->leaf ? index_key_bytes(index_node_leaf(n)->keys[i])
                                    : sep_bytes(index_node_inner(n)->seps[i]);
@@ -315,8 +329,6 @@ static struct index_inner *inner_split(struct index *x, struct index_inner *inne
     memcpy(right->children, inner->children + keep, count * sizeof right->children[0]);
     memcpy(right->seps, inner->seps + keep, count * sizeof right->seps[0]);
     memcpy(right->live, inner->live + keep, count * sizeof right->live[0]);
-    memcpy(right->node.heads, inner->node.heads + keep, count * sizeof(uint32_t));
-    right->node.prefix = inner->node.prefix;
     inner->node.count = (uint16_t) keep;
     *ret_sep = right->seps[0];
     right->seps[0] = NULL;
@@ -356,12 +368,15 @@ static void child_split(struct index *x, struct index_inner *parent, uint32_t ch
     parent->live[at] = live;
     parent->live[child] -= live;
     parent->node.heads[at] = head_of(sep_bytes(sep), parent->node.prefix);
+    if (at == 1 || at + 1 == parent->node.count) {
+        node_rehead(&parent->node, f); /* its separators may have less in common now */
+    }
     struct fences lf = child_fences(parent, child, f);
     struct fences rf = child_fences(parent, at, f);
-    if (fences_prefix(&lf) != left->prefix) {
+    if (!left->leaf || fences_prefix(&lf) != left->prefix) {
         node_rehead(left, &lf);
     }
-    if (fences_prefix(&rf) != right->prefix) {
+    if (!right->leaf || fences_prefix(&rf) != right->prefix) {
         node_rehead(right, &rf);
     }
 }

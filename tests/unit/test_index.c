@@ -76,7 +76,9 @@ static void model_init(struct model *m, uint64_t seed, uint32_t keys)
     m->keys = xcalloc(keys, sizeof m->keys[0]);
     for (uint32_t i = 0; i < keys; i++) {
         uint8_t key[400];
-        size_t size = make_key(&m->rng, key);
+        size_t size = seed % 3 == 0 && i % 100 != 0 ? strlen("/registry/") : 0;
+        memcpy(key, "/registry/", size); /* with some seeds, nearly all keys begin alike */
+        size += make_key(&m->rng, key + size);
         m->keys[i].key = bytes_of(xmemdup(key, size), size);
     }
     qsort(m->keys, keys, sizeof m->keys[0], compare_keys);
