@@ -123,6 +123,7 @@ static int make_node(const struct processes *p, struct process *n, struct buf *e
     n->page_path = process_text("%s/n%u.shim", p->folder, n->number);
     int rc = shim_page_new(n->page_path, &n->page, error);
     if (rc == OK) {
+        n->page->cached = p->options.loop_disks;
         make_routes(p, n);
         rc = make_data(p, n, error);
     }

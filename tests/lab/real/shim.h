@@ -23,7 +23,7 @@
 #define SHIM_ENV_PAGE "SYNOD_SHIM_PAGE" /* path of the file that is mapped */
 #define SHIM_ENV_ROOT "SYNOD_SHIM_ROOT" /* data directory: absolute, no symbolic links in it */
 
-enum { SHIM_VERSION = 2, SHIM_ROUTES_MAX = 8 };
+enum { SHIM_VERSION = 3, SHIM_ROUTES_MAX = 8 };
 
 /* A connection to `port` of an IPv4 host goes to port `via` of that host. */
 struct shim_route {
@@ -35,7 +35,9 @@ struct shim_route {
 struct shim_page {
     uint32_t version;
     struct shim_route routes[SHIM_ROUTES_MAX]; /* set before the node starts */
-    _Atomic uint64_t sync_delay_us;            /* before each fsync and fdatasync */
+    bool
+        cached; /* so is this: it gets no direct I/O, which a loop disk would keep without a sync */
+    _Atomic uint64_t sync_delay_us;    /* before each fsync and fdatasync */
     _Atomic uint64_t hang_until_us;    /* CLOCK_MONOTONIC; writes and syncs wait until then */
     _Atomic uint32_t lie;              /* syncs return 0 and do nothing */
     _Atomic uint32_t fail_sync_errno;  /* the next sync fails with it (once); 0: none */

@@ -323,6 +323,20 @@ ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset)
     return write_vector(fd, parts, count, offset);
 }
 
+int fcntl(int fd, int command, ...)
+{
+    va_list args;
+    va_start(args, command);
+    long argument = va_arg(args, long); /* as the C library does, whether or not there is one */
+    va_end(args);
+    if (command == F_SETFL && is_watched(fd) && page->cached) {
+        argument &= ~O_DIRECT;
+    }
+    return (int) syscall(SYS_fcntl, fd, command, argument);
+}
+
+int fcntl64(int fd, int command, ...) __attribute__((alias("fcntl")));
+
 /* ---- Connections */
 
 int connect(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
