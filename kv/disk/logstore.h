@@ -2,8 +2,8 @@
  * logstore.h - the durable log of a node: hard state, entries, promises for slots, identity.
  *
  * A log is not a map: append a batch, cut a suffix, drop a prefix, read a range, recover. It is
- * kept as rows of any store (store.h), so the same rules run on LevelDB, in memory and in the
- * simulator. Rows: docs/storage-format.md.
+ * kept as rows of any store (store.h), so the same rules run on segments, on LevelDB, in memory
+ * and in the simulator. Rows: docs/storage-format.md.
  *
  * Every write is one atomic synced batch (group commit: several log_writes in a call). Threads:
  * open, recover, write, trim and close on the writer's; read, reclaim, disk_size and last_error on
@@ -44,7 +44,7 @@ struct welcome {
 };
 
 struct logstore_options {
-    size_t write_buffer_size;      /* 0: 64 MB; 4 MB doubles the CPU and stalls 40-100 ms */
+    size_t write_buffer_size;      /* as in store_options; 0: 64 MB */
     const struct identity *create; /* not NULL: make a new one with this identity; the path must not
                                       hold one. Atomic: complete or not there after a crash */
     const struct welcome *welcome; /* not NULL: it is created with this and the next */

@@ -26,7 +26,8 @@ struct store_batch;
 struct store_iter;
 
 struct store_options {
-    size_t write_buffer_size; /* bytes kept in memory before a table is written; 0: a default */
+    size_t write_buffer_size; /* bytes in memory before a table is written, or of 8 segments; 0: a
+                                 default */
     size_t cache_size;        /* bytes of table blocks kept in memory; 0: a default */
 
     /* Not 0: keys that begin with this byte are put in ascending order, as a rule. A store may use

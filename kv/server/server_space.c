@@ -1,6 +1,6 @@
 /*
  * server_space.c - keeps what LevelDB takes on top of the log within a margin, which is as large as
- * limits.log_keep_bytes.
+ * limits.log_keep_bytes. Segments keep within it by themselves; a round over them ends at once.
  *
  * A worker gives the space of trimmed entries back, in a round for every eighth of the margin that
  * is written. What is written during a round counts three times: as many old bytes die and stay,
