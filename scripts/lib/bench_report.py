@@ -5,10 +5,8 @@ Results are {"about": text, "systems": [name], "runs": {work: {system: [one dict
 
 import collections
 import json
-import os
 import statistics
-import subprocess
-import tempfile
+from pathlib import Path
 
 from synod_cluster import ROOT
 
@@ -162,16 +160,17 @@ class Report:
                  *(self.curve(*curve) for curve in CURVES)]
         return "\n".join(filter(None, parts))
 
-    def plot(self, path):
-        """Latency against throughput, drawn by tests/lab/page/chart.js."""
+    def plot(self):
+        """A page with latency against throughput."""
         series = [{"name": f"{s} {NAMES[f]}", "colour": colour, "dashed": f is P_99,
                    "points": [[self.median(work, s, RATE), self.median(work, s, f) * 1000]
                               for _, work in self.points("latency") if self.runs(work, s)]}
                   for colour, s in enumerate(self.systems) for f in (P_50, P_99)]
         chart = {"title": "Latency of a put against throughput, open loop", "kind": "line", "series": series,
                  "x": {"title": "puts a second", "min": 0}, "y": {"title": "latency", "time": True, "log": True},
-                 "groups": [], "marks": []}
-        with tempfile.NamedTemporaryFile("w") as page, open(path, "w", encoding="utf-8") as svg:
-            print(f'<section id="plot"><figure class="chart"><script>{json.dumps(chart)}</script>',
-                  file=page, flush=True)
-            return subprocess.call([os.path.join(ROOT, "scripts", "page-svg"), page.name, "plot"], stdout=svg) == 0
+                 "about": self.about.replace("`", ""), "marks": []}
+        css, *scripts = (Path(ROOT, "tests/lab/page", name).read_text(encoding="utf-8")
+                         for name in ("page.css", "chart.js", "page.js"))
+        return (f'<!DOCTYPE html>\n<meta charset="utf-8"><title>{chart["title"]}</title><style>{css}</style>\n'
+                f'<main><figure class="chart"><script type="application/json">{json.dumps(chart)}</script>'
+                f'</figure></main>\n<script>{"".join(scripts)}</script>\n')
