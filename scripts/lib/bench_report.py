@@ -110,7 +110,8 @@ class Report:
             form = "{}" + row.figure.unit if row.against is None else "+{} ms" if row.figure is P_999 else "{} x"
             return "" if x is None else form.format(x)
         return table(["work", "must", "aim", *self.systems],
-                     [[row.title, mark(row, row.must), mark(row, row.aim), *(self.cell(row, s) for s in self.systems)]
+                     [[row.title, mark(row, row.must), mark(row, row.aim),
+                       *(self.cell(row, s) for s in self.systems)]
                       for row in ROWS if row.work in self.all])
 
     def notes(self):
@@ -139,13 +140,15 @@ class Report:
         """A put at the leader needs two round trips and one durable write."""
         if "limits" not in self.all:
             return ""
-        us = {name: self.median("limits", "machine", Figure(name, "")) for name in self.runs("limits", "machine")[0]}
+        us = {name: self.median("limits", "machine", Figure(name, ""))
+              for name in self.runs("limits", "machine")[0]}
         rows = [[name, f"{number(value)} µs"] for name, value in us.items()]
         for how in ("alone", "three at once"):
             floor = 2 * us["round trip on loopback"] + us[f"durable write in place, {how}"]
             ratios = [f"; {s} takes {self.median('one', s, P_50) * 1000 / floor:.1f} x" for s in self.systems
                       if self.runs("one", s)]
-            rows.append([f"a put: two round trips and a write in place, {how}", f"{number(floor)} µs{''.join(ratios)}"])
+            rows.append([f"a put: two round trips and a write in place, {how}",
+                         f"{number(floor)} µs{''.join(ratios)}"])
         return table(["limit of the machine", "median"], rows)
 
     def budget(self):

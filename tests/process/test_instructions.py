@@ -17,7 +17,7 @@ import shutil
 import subprocess
 import sys
 
-from synod_cluster import ROOT, Skip, run_cases
+from synod_cluster import ROOT, run_cases
 
 BUILD_DIR = os.environ.get("BUILD_DIR") or os.path.join(ROOT, "build", "release")
 PROGRAM = os.path.join(BUILD_DIR, "tests", "bench", "bench_calls")
@@ -60,15 +60,15 @@ def count():
     return counts
 
 
-def test_calls_cost_what_is_recorded():
+def recorded():
     with open(RECORD, encoding="utf-8") as f:
-        record = json.load(f)
-    for what, here in this_platform().items():
-        if here != record["platform"][what]:
-            raise Skip(f"the record is for {what} {record['platform'][what]}, not {here}")
+        return json.load(f)
+
+
+def test_calls_cost_what_is_recorded():
     changes = []
     for call, now in count().items():
-        changes.append(now / record["instructions"][call] - 1)
+        changes.append(now / recorded()["instructions"][call] - 1)
         print(f"{call}: {now:,} instructions, {changes[-1]:+.1%}")
     assert max(changes) <= TOLERANCE, (
         f"a call has become dearer; callgrind_annotate {BUILD_DIR}/callgrind/raft.put shows where. "
@@ -85,5 +85,9 @@ if sys.argv[1:] == ["--record"]:
     with open(RECORD, "w", encoding="utf-8") as file:
         print(text, file=file)
     print(text)
-else:
-    run_cases(globals(), need=("valgrind", PROGRAM))
+    sys.exit()
+for what, here in this_platform().items() if os.path.exists(PROGRAM) else ():
+    if here != recorded()["platform"][what]:
+        print(f"skipped: the record is for {what} '{recorded()['platform'][what]}', not '{here}'")
+        sys.exit(77)
+run_cases(globals(), need=("valgrind", PROGRAM))
