@@ -14,6 +14,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 from load import BENCH
 from raw_grpc import OPEN_WINDOWS, Caller
@@ -139,19 +140,13 @@ class System(Cluster):
 
     def peak_bytes(self):
         """The largest resident set that a node has had, mapped files included."""
-        return max(int(re.search(r"VmHWM:\s*(\d+)", read(f"/proc/{n.pid}/status"))[1]) * 1024
+        return max(int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{n.pid}/status").read_text())[1]) * 1024
                    for n in self.nodes.values())
 
-    def leveldb_events(self, pattern):
-        """How often the diary of the state's LevelDB says this, at the node where that is rarest."""
-        return min(sum(len(re.findall(pattern, read(os.path.join(n.data_dir, name, "LOG"))))
-                       for name in os.listdir(n.data_dir) if name in ("state", "state2"))
-                   for n in self.nodes.values())
-
-
-def read(path):
-    with open(path, encoding="utf-8") as file:
-        return file.read()
+    def diary_lines(self, pattern):
+        """For each node, how often the LevelDBs of its state have written this into their LOG."""
+        return [sum(len(re.findall(pattern, path.read_text())) for path in Path(n.data_dir).glob("state*/**/LOG"))
+                for n in self.nodes.values()]
 
 
 def report(process):

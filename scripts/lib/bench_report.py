@@ -17,7 +17,8 @@ P_50, P_99, P_999 = (Figure(f"{p}_us", " ms", 1000) for p in ("p50", "p99", "p99
 SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), Figure("cores", " %", 0.01)
 
 # `against` is None: the marks are for the figure itself. FIRST: for its ratio to that of the first
-# system. The name of other work: for the ratio of two rates, or the difference of two times.
+# system. The name of other work: for the ratio to its rate, or for what a p99.9 lies above its p50.
+# A single hiccup in that work would raise its p99.9, and so hide a pause.
 Row = collections.namedtuple("Row", "title work figure against must aim", defaults=[None, None])
 FIRST = object()
 ROWS = (
@@ -31,7 +32,8 @@ ROWS = (
     Row("CPU per get, 16 / 256", "get", CPU, FIRST, 0.12, 0.08),
     Row("puts of 1 MB a second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
     Row("p99.9 of a probe, alone", "probe", P_999, None),
-    Row("... while LevelDB flushes and compacts", "probe, compaction", P_999, "probe", 50, 20),
+    Row("... while LevelDB flushes", "probe, flush", P_999, "probe", 50, 20),
+    Row("... while the history and LevelDB are compacted", "probe, compaction", P_999, "probe", 50, 20),
     Row("... while a snapshot is sent", "probe, snapshot", P_999, "probe", 50, 20),
     Row("... while 100,000 keys are read", "probe, range", P_999, "probe", 50, 20),
     Row("1,000,000 keys: `kill -9` to the first read", "restart", SECONDS, None, 3, 2),
@@ -94,7 +96,8 @@ class Report:
         judged = row.must is not None and system != "etcd"
         if row.against is not None:
             first = row.against is FIRST
-            base = self.median(*((row.work, self.systems[0]) if first else (row.against, system)), row.figure)
+            base = self.median(*((row.work, self.systems[0]) if first else (row.against, system)),
+                               P_50 if row.figure is P_999 else row.figure)
             if not base or first and system == self.systems[0]:
                 return text + failed
             judged = judged and (not first or self.systems[0] == "etcd")
