@@ -20,13 +20,18 @@ struct shelf {
 
 static _Thread_local struct shelf shelves[SHELVES];
 
-void spare_start(void)
+/* Only a program with AddressSanitizer has it, whichever compiler made it. */
+void __asan_init(void) __attribute__((weak));
+
+bool spare_start(void)
 {
-#ifndef __SANITIZE_ADDRESS__
+    if (__asan_init != NULL) {
+        return false;
+    }
     for (size_t i = 0; i < SHELVES; i++) {
         shelves[i].room = SPARE_KEPT_BYTES / (SMALLEST + i * STEP);
     }
-#endif
+    return true;
 }
 
 void *spare_alloc(size_t size)

@@ -9,6 +9,7 @@
 #ifndef SYNOD_BASE_SPARE_H
 #define SYNOD_BASE_SPARE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 enum {
@@ -17,8 +18,8 @@ enum {
 };
 
 /* From now on the calling thread keeps blocks, until the process ends: this is for a main. Under
- * AddressSanitizer it does nothing, so that each use after spare_free is seen. */
-void spare_start(void);
+ * AddressSanitizer it does nothing and returns false, so that each use after spare_free is seen. */
+bool spare_start(void);
 
 /* As xmalloc, and as xcalloc for one element. Any thread. */
 void *spare_alloc(size_t size) __attribute__((malloc, returns_nonnull));

@@ -27,12 +27,13 @@ TEST(test_spare_kept_block_is_large_enough_and_zeroed)
     spare_free(NULL);
 }
 
-#ifndef __SANITIZE_ADDRESS__
 TEST(test_spare_keeps_blocks_up_to_its_limit)
 {
     enum { SIZE = 1000, COUNT = 10 * SPARE_KEPT_BYTES / SIZE };
     static void *blocks[COUNT];
-    spare_start();
+    if (!spare_start()) {
+        return; /* AddressSanitizer's malloc has no figures */
+    }
     for (int round = 0; round < 2; round++) {
         size_t before = mallinfo2().uordblks;
         for (size_t i = 0; i < COUNT; i++) {
@@ -47,4 +48,3 @@ TEST(test_spare_keeps_blocks_up_to_its_limit)
         assert_true(round == 0 || most - before < 19 * SPARE_KEPT_BYTES / 2);
     }
 }
-#endif
