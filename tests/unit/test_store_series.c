@@ -112,6 +112,19 @@ TEST(test_store_series_of_an_old_database_goes_on_and_defragments_in_both)
     assert_int_not_equal(access(t->path, F_OK), 0);
 }
 
+TEST(test_store_series_row_that_is_put_behind_its_delete_stays)
+{
+    static const uint8_t key[] = {LETTER, 0, 0, 7};
+    struct store_batch *batch = store_batch_new();
+    test_store_open(t, true);
+    store_batch_delete(batch, bytes_of(key, sizeof key));
+    store_batch_put(batch, bytes_of(key, sizeof key), bytes_str("new"));
+    assert_ok(store_write(t->store, batch, true));
+    store_batch_free(batch);
+    test_store_open(t, false);
+    assert_ok(test_store_get(t, row(7)));
+}
+
 TEST(test_store_series_that_is_lost_is_damage)
 {
     test_store_open(t, true);
