@@ -7,7 +7,7 @@
  *
  * A batch stays one atom. It takes up to three synced writes, and the second decides:
  *
- *     1. series: the rows that prolong it. They do not count yet
+ *     1. series: the rows that prolong it. They do not count yet, so many go in pieces
  *     2. main:   all rows outside the series, and the ledger: where the series ends now, and
  *     3. series: what the ledger lists: deletes, and whatever follows them in the batch
  *
@@ -26,6 +26,7 @@
 #define LEDGER_KEY "~"
 
 enum { MAIN, SERIES, PARTS };
+enum { PIECE_SIZE = 3 << 20 }; /* of write 1: LevelDB would copy a larger one into fresh memory */
 enum { LEDGER_FORMAT = 1, LEDGER_FRAME = 1 + 4 };
 
 struct store_series {
@@ -144,7 +145,9 @@ static int store_series_write(struct store *base, const struct store_batch *batc
     struct bytes value;
     bool is_delete;
     (void) sync; /* only syncs keep the three writes in order */
-    for (size_t cursor = 0; store_batch_next(batch, &cursor, &key, &value, &is_delete);) {
+    int rc = OK;
+    for (size_t cursor = 0;
+         rc == OK && store_batch_next(batch, &cursor, &key, &value, &is_delete);) {
         struct store_batch *to = s->batches[MAIN];
         ASSERT(!bytes_equal(key, bytes_str(LEDGER_KEY)));
         if (in_series(s, key)) {
@@ -155,8 +158,11 @@ static int store_series_write(struct store *base, const struct store_batch *batc
             }
         }
         batch_add(to, key, value, is_delete);
+        if (store_batch_size(s->batches[SERIES]) >= PIECE_SIZE) {
+            rc = part_write(s, s->parts[SERIES], s->batches[SERIES]);
+        }
     }
-    int rc = part_write(s, s->parts[SERIES], s->batches[SERIES]);
+    rc = rc == OK ? part_write(s, s->parts[SERIES], s->batches[SERIES]) : rc;
     return rc == OK ? commit(s) : rc;
 }
 
