@@ -20,14 +20,14 @@ void log_ruler_init(struct log_ruler *r, struct log_pos trimmed)
     *r = (struct log_ruler){.begin.pos = trimmed, .end.pos = trimmed};
 }
 
-void log_ruler_add(struct log_ruler *r, const struct entry *entry)
+void log_ruler_add(struct log_ruler *r, struct log_pos pos, uint64_t size)
 {
-    if (entry->index <= r->end.pos.index) {
+    if (pos.index <= r->end.pos.index) {
         return;
     }
-    r->end.pos = (struct log_pos){.index = entry->index, .epoch = entry->epoch};
-    r->end.bytes += LOG_RULER_ENTRY_SIZE + entry->value->bytes.size;
-    const struct log_length part = {.entries = (entry->index - r->begin.pos.index) / PARTS,
+    r->end.pos = pos;
+    r->end.bytes += LOG_RULER_ENTRY_SIZE + size;
+    const struct log_length part = {.entries = (pos.index - r->begin.pos.index) / PARTS,
                                     .bytes = (r->end.bytes - r->begin.bytes) / PARTS};
     if (r->count > 0 && !reaches(r, &r->notches[r->count - 1], part)) {
         return;

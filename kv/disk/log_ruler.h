@@ -37,8 +37,9 @@ struct log_ruler {
 /* For a log that begins behind `trimmed`. */
 void log_ruler_init(struct log_ruler *r, struct log_pos trimmed);
 
-/* The next entry, which is chosen. One that recovery has shown already counts once. */
-void log_ruler_add(struct log_ruler *r, const struct entry *entry);
+/* The next entry, which is chosen, and the size of its value. One that recovery has shown already
+ * counts once. */
+void log_ruler_add(struct log_ruler *r, struct log_pos pos, uint64_t size);
 
 /* The highest notch up to index_max behind which the entries or the bytes of `keep` remain; index 0
  * when there is none. The caller trims the log there. */

@@ -109,6 +109,7 @@ int logstore_open(const struct store_ops *rows, const char *path,
         .cache_size = CACHE_SIZE,
         .create = options->create != NULL,
         .initial = options->create != NULL ? s->batch : NULL,
+        .note = logstore_note,
         .device = options->device,
     };
     if (options->create != NULL) {

@@ -37,6 +37,9 @@ struct logstore {
  */
 MUST_USE int logstore_load(struct logstore *s, bool condemned, struct buf *error);
 
+/* For store_options.note: 1 + the epoch of an entry whose checksums all fit; else 0. */
+uint64_t logstore_note(struct bytes key, struct bytes value);
+
 /* Reads the hard state. Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct buf *error);
 

@@ -406,6 +406,29 @@ static int scan_entry(struct logstore *s, const struct store_iter *it, uint64_t 
     return OK;
 }
 
+uint64_t logstore_note(struct bytes key, struct bytes value)
+{
+    struct logrow_entry row;
+    bool sound = key.size == LOGROW_KEY_SIZE_MAX && key.data[0] == LOGROW_ENTRY &&
+                 logrow_get_entry(enc_get_be64(key.data + 1), value, &row) == OK &&
+                 row.head.crc == value_crc(row.head.kind, row.head.count, row.bytes);
+    return sound ? 1 + row.epoch : 0;
+}
+
+/* An entry that is only measured is not read again if the store has had it checked. */
+static int measure_entry(struct logstore *s, const struct store_iter *it, struct log_ruler *ruler,
+                         uint64_t index, struct buf *error)
+{
+    struct entry entry = {.epoch = store_iter_note(it) - 1};
+    int rc = store_iter_note(it) != 0 ? OK : scan_entry(s, it, index, &entry, error);
+    if (rc == OK) {
+        log_ruler_add(ruler, (struct log_pos){.index = index, .epoch = entry.epoch},
+                      store_iter_value(it).size - LOGROW_ENTRY_HEAD_SIZE);
+        value_unref(entry.value);
+    }
+    return rc;
+}
+
 /* Checks all entries and collects those from `from` on. */
 static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t from,
                            struct logstore_recovery *r, struct buf *error)
@@ -413,6 +436,7 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
     struct entry_list list = {.count = 0};
     uint64_t expected = r->trimmed.index + 1;
     int rc = OK;
+    store_iter_skim(it, true);
     scan_seek(it, LOGROW_ENTRY, expected);
     for (;;) {
         uint64_t index = 0;
@@ -425,15 +449,18 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
             rc = corrupt(s, error, LOGROW_ENTRY, expected, "is missing");
             break;
         }
-        rc = scan_entry(s, it, index, &entry, error);
+        if (index >= from && store_iter_note(it) != 0) {
+            store_iter_skim(it, false);
+            scan_seek(it, LOGROW_ENTRY, index);
+            continue;
+        }
+        rc = index >= from ? scan_entry(s, it, index, &entry, error)
+                           : measure_entry(s, it, &r->ruler, index, error);
         if (rc != OK) {
             break;
         }
         if (index >= from) {
             entry_list_take(&list, entry);
-        } else {
-            log_ruler_add(&r->ruler, &entry);
-            value_unref(entry.value);
         }
         r->last = index;
         expected = index + 1;

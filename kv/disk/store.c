@@ -170,6 +170,16 @@ struct bytes store_iter_value(const struct store_iter *it)
     return it->value;
 }
 
+void store_iter_skim(struct store_iter *it, bool skims)
+{
+    it->skims = skims;
+}
+
+uint64_t store_iter_note(const struct store_iter *it)
+{
+    return it->note;
+}
+
 void store_iter_pause(struct store_iter *it)
 {
     it->valid = false;

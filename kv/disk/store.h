@@ -42,6 +42,10 @@ struct store_options {
      * the store is there with these rows, or it is not there. NULL: none. Borrowed. */
     const struct store_batch *initial;
 
+    /* NULL, or a function that a store calls for each row if it reads them all to open. The result
+     * is the row's note (store_iter_skim); 0: none. */
+    uint64_t (*note)(struct bytes key, struct bytes value);
+
     /* What the rows live on, for an implementation that needs one: the model disk of the simulator.
      * Borrowed until close. */
     void *device;
@@ -153,6 +157,11 @@ bool store_iter_valid(
 void store_iter_next(struct store_iter *it); /* only when valid */
 struct bytes store_iter_key(const struct store_iter *it);   /* until the next call on it */
 struct bytes store_iter_value(const struct store_iter *it); /* until the next call on it */
+
+/* While it skims, an iterator does not read the value of a row that has a note, and gives only its
+ * size. store_iter_note is 0 if it has read the value. It holds from the next move on. */
+void store_iter_skim(struct store_iter *it, bool skims);
+uint64_t store_iter_note(const struct store_iter *it);
 
 /* For an iterator that lives long: it lets go of the write buffers and files that it would keep
  * alive. It is not valid until the next seek, and then shows the same rows as before. */

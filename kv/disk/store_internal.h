@@ -32,6 +32,8 @@ struct store_iter {
     bool valid;
     struct bytes key; /* this and `value`: when valid */
     struct bytes value;
+    bool skims;
+    uint64_t note;
     int error; /* what ended it, else OK */
 };
 

@@ -33,9 +33,10 @@ enum {
     CHEAP_FACTOR = 16, /* rows that free so many times their size move without need */
 };
 
-/* What a row of the tree has for a value. Readers look only at the place. */
+/* What a row of the tree has for a value. Readers look only at place and note. */
 struct home {
     struct segments_place place;
+    uint64_t note;
     struct list_node node; /* in `homes` */
     struct store_row *row;
 };
@@ -43,9 +44,10 @@ struct home {
 struct store_segments {
     struct store base;
     struct segments *segments;
-    struct buf record;    /* the next one */
-    struct list homes;    /* of all rows, oldest first */
-    uint64_t bytes;       /* that they take in records */
+    uint64_t (*note)(struct bytes key, struct bytes value); /* while it opens */
+    struct buf record;                                      /* the next one */
+    struct list homes;                                      /* of all rows, oldest first */
+    uint64_t bytes;                                         /* that they take in records */
     uint64_t file_tidied; /* where the end was when cheap moves were last looked for */
 
     pthread_mutex_t lock; /* over `iters`, and changes to `rows` and `homes` */
@@ -117,6 +119,7 @@ static bool index_record(struct store *base, uint64_t position, struct bytes rec
             struct home *h = home_of(row);
             h->place = (struct segments_place){position, (uint32_t) (value.data - record.data),
                                                (uint32_t) value.size};
+            h->note = s->note == NULL ? 0 : s->note(key, value);
             h->row = row;
             s->bytes += home_bytes(h);
             list_push_back(&s->homes, &h->node);
@@ -264,7 +267,9 @@ static int store_segments_open(const char *path, const struct store_options *opt
         .file_size = buffer == 0 ? FILE_SIZE_DEFAULT : buffer / FILES_PER_BUFFER,
         .replay = index_record,
     };
+    s->note = options->note;
     rc = segments_open(path, &segments_options, &s->segments, error);
+    s->note = NULL;
     if (rc != OK) {
         store_segments_close(&s->base);
         return rc;
@@ -310,10 +315,15 @@ static void iter_segments_free(struct store_iter *base)
 static void iter_segments_show(struct iter_segments *it, struct store_row *row)
 {
     if (row != NULL && it->base.error == OK) {
-        it->base.error = segments_read(segments_of(it->base.store)->segments, &it->window,
-                                       home_of(row)->place, &it->value);
+        const struct home *h = home_of(row);
         it->base.key = store_row_key(row);
-        it->base.value = buf_bytes(&it->value);
+        it->base.note = it->base.skims ? h->note : 0;
+        it->base.value = (struct bytes){.size = h->place.size};
+        if (it->base.note == 0) {
+            it->base.error = segments_read(segments_of(it->base.store)->segments, &it->window,
+                                           h->place, &it->value);
+            it->base.value = buf_bytes(&it->value);
+        }
     }
     it->base.valid = row != NULL && it->base.error == OK;
 }

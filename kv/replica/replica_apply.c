@@ -217,7 +217,8 @@ static int entry_begin(struct replica *r)
     if (err != OK) {
         return err;
     }
-    log_ruler_add(&r->ruler, &entry);
+    log_ruler_add(&r->ruler, (struct log_pos){.index = entry.index, .epoch = entry.epoch},
+                  entry.value->bytes.size);
     r->entry_open = true;
     r->entry_value = value_ref(entry.value);
     r->entry_epoch = entry.epoch;

@@ -9,8 +9,10 @@ void replica_trim_init(struct replica *r, const struct logstore_recovery *recove
 {
     r->ruler = recovery->ruler;
     for (uint32_t i = 0; i < recovery->entries_count; i++) {
-        if (recovery->entries[i].index <= state_applied(r->state)) {
-            log_ruler_add(&r->ruler, &recovery->entries[i]);
+        const struct entry *e = &recovery->entries[i];
+        if (e->index <= state_applied(r->state)) {
+            log_ruler_add(&r->ruler, (struct log_pos){.index = e->index, .epoch = e->epoch},
+                          e->value->bytes.size);
         }
     }
 }

@@ -102,6 +102,20 @@ TEST(test_logstore_new_recovers_empty)
     assert_string_equal(test_logstore_read(t, 1, 10, 1000), "");
 }
 
+TEST(test_logstore_recovery_measures_what_it_does_not_give)
+{
+    struct test_logstore *t = *state;
+    test_logstore_open(t, true);
+    test_logstore_append(t, 3, 1, 9);
+    test_logstore_recover(t, 8);
+    const uint64_t bytes = t->found.ruler.end.bytes;
+    test_logstore_open(t, false);
+    assert_string_equal(test_logstore_contents(t, 8), "8@3 9@3");
+    assert_int_equal(t->found.ruler.end.pos.index, 7);
+    assert_int_equal(t->found.ruler.end.pos.epoch, 3);
+    assert_int_equal(t->found.ruler.end.bytes, bytes);
+}
+
 /* ---- writing ---- */
 
 /* Closes the log; the rows of entries and promises that are really there. */
