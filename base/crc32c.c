@@ -79,13 +79,37 @@ uint32_t crc32c_portable(uint32_t crc, const void *data, size_t size)
 
 #if defined(__x86_64__)
 
-/* One 8-byte instruction every three cycles: about 8 GB/s, far above any disk or network here, so
- * the three-way interleaving that would triple it is not worth its tables. */
+enum { LANE = 4096 };
+
+/* What LANE zero bytes make of a CRC: it is multiplied by x^(8 * LANE). */
+static uint64_t behind_lane(uint64_t crc)
+{
+    uint32_t power = 0x35d73a62;
+    uint32_t product = 0;
+    for (uint32_t bit = 32; bit-- > 0;) {
+        product ^= power & -(uint32_t) (crc >> bit & 1);
+        power = power >> 1 ^ (0x82f63b78 & -(power & 1));
+    }
+    return product;
+}
+
+/* The instruction takes three cycles, and one can begin in each. So long input goes in three lanes.
+ */
 __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, const void *data,
                                                                size_t size)
 {
     const uint8_t *p = data;
     uint64_t c = ~crc;
+    for (; size >= 3 * LANE; size -= 3 * LANE, p += 3 * LANE) {
+        uint64_t second = 0;
+        uint64_t third = 0;
+        for (size_t i = 0; i < LANE; i += 8) {
+            c = _mm_crc32_u64(c, enc_get_u64(p + i));
+            second = _mm_crc32_u64(second, enc_get_u64(p + LANE + i));
+            third = _mm_crc32_u64(third, enc_get_u64(p + 2 * LANE + i));
+        }
+        c = behind_lane(behind_lane(c) ^ second) ^ third;
+    }
     while (size >= 8) {
         c = _mm_crc32_u64(c, enc_get_u64(p));
         p += 8;

@@ -78,6 +78,20 @@ TEST(test_crc32c_continued_equals_whole)
     }
 }
 
+TEST(test_crc32c_of_long_input_equals_that_by_bits)
+{
+    static uint8_t data[10 << 12];
+    struct rng rng;
+    rng_init(&rng, 6);
+    for (size_t i = 0; i < sizeof data; i++) {
+        data[i] = (uint8_t) rng_u64(&rng);
+    }
+    for (size_t size = 1 << 12; size < sizeof data; size += 1 << 12) {
+        assert_int_equal(crc32c(7, data + 1, size - 1), crc_by_bits(7, data + 1, size - 1));
+        assert_int_equal(crc32c(7, data + 1, size), crc_by_bits(7, data + 1, size));
+    }
+}
+
 TEST(test_crc32c_reads_nothing_behind_the_data)
 {
     static const uint8_t zeros[64];
