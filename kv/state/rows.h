@@ -9,6 +9,7 @@
  *     'r' main be64, sub be32      record: what one change of one key left, in revision order
  *     's' id be64                  session
  *     't' kind u8, be64            leases: see lease_rows.c
+ *     '~'                          taken by the store, which hides it: see kv/disk/store_series.c
  *
  * Every value begins with
  *
