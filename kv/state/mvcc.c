@@ -383,7 +383,8 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
 static int mvcc_restore_done(struct state *s)
 {
     struct mvcc *m = s->mvcc;
-    if (m->restore_next != m->revision + 1 || m->rows_count != m->stored) {
+    bool newest = m->stored == 0 || m->restore_last.main == m->revision; /* no sweep takes it */
+    if (!newest || m->restore_next != m->revision + 1 || m->rows_count != m->stored) {
         return ERR_CORRUPT; /* the newest revisions are missing */
     }
     if (m->swept < m->compact) {

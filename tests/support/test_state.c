@@ -117,7 +117,7 @@ void set_row(struct bytes key, struct bytes value)
     test.rows[i].value = bytes_dup(value);
 }
 
-static void remove_row(struct bytes key)
+void remove_row(struct bytes key)
 {
     bool there;
     uint32_t i = place_of(key, &there);

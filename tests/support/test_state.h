@@ -78,6 +78,7 @@ uint32_t provide(void);
 /* The record's row on the disk; a new blob, or NULL. */
 struct blob *row_of(struct revision revision);
 void set_row(struct bytes key, struct bytes value);
+void remove_row(struct bytes key);
 /* The rows [first, end) of the disk as a chunk of a snapshot; a new value. */
 struct value *chunk_of(uint32_t first, uint32_t end);
 /* Records on the disk. */

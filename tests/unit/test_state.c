@@ -507,6 +507,25 @@ TEST(test_state_restore_finds_a_missing_row)
     test.rows_count++;
 }
 
+/* D5: the records have files of their own. Older ones may be as many as the meta row says. */
+TEST(test_state_restore_finds_records_that_are_older_than_the_rest)
+{
+    struct state *s = NULL;
+    const struct revision old = {put("a", "old"), 0};
+    uint8_t key[ROW_RECORD_KEY_SIZE];
+    settle();
+    struct blob *row = row_of(old);
+    assert_ok(compact(put("a", "new")));
+    settle();
+    row_record_key(old, key);
+    set_row(bytes_of(key, sizeof key), blob_bytes(row));
+    blob_unref(row);
+    row_record_key((struct revision){old.main + 1, 0}, key);
+    remove_row(bytes_of(key, sizeof key));
+    assert_int_equal(records(), 1);
+    assert_int_equal(restore(&s), ERR_CORRUPT);
+}
+
 TEST(test_state_restore_refuses_foreign_and_unordered_rows)
 {
     static const uint32_t orders[][3] = {{1}, {0, 0}, {0, 1, 1}}; /* each up to the first wrong */
