@@ -14,7 +14,7 @@ SYNC_MS = 300
 
 def delay_syncs(c, ms):
     with open(os.path.join(c.dir, "shim"), "r+b") as page:
-        page.write(PAGE.pack(2, ms * 1000))
+        page.write(PAGE.pack(3, ms * 1000))
 
 
 def start_with_shim(c):

@@ -35,8 +35,8 @@ struct shim_route {
 struct shim_page {
     uint32_t version;
     struct shim_route routes[SHIM_ROUTES_MAX]; /* set before the node starts */
-    bool
-        cached; /* so is this: it gets no direct I/O, which a loop disk would keep without a sync */
+    /* So is this: no direct I/O, which a loop disk would keep without a sync. */
+    bool cached;
     _Atomic uint64_t sync_delay_us;    /* before each fsync and fdatasync */
     _Atomic uint64_t hang_until_us;    /* CLOCK_MONOTONIC; writes and syncs wait until then */
     _Atomic uint32_t lie;              /* syncs return 0 and do nothing */
