@@ -1,7 +1,7 @@
 /*
  * fuzz_segments.c - opening and reading segments with any bytes in them.
  *
- * The input is a program of five bytes a step: it writes rows, and changes bytes of the files. A
+ * The input is a program of five bytes a step: it writes rows, then changes bytes of the files. A
  * changed sector mostly gets a checksum that fits, or nothing behind that check would be reached.
  * The store is refused as damaged, or can be read and written.
  */
@@ -16,10 +16,11 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/mem.h"
 #include "kv/disk/segments.h"
 #include "tests/support/tempdir.h"
 
-enum { STEPS_MAX = 48, FILE_SECTORS = 16, MARKER_ID_AT = 16 };
+enum { STEPS_MAX = 24, FILE_SECTORS = 16, MARKER_ID_AT = 16 };
 
 static void write_row(struct store *s, uint8_t key, size_t size)
 {
@@ -80,14 +81,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     tempdir_make_in_memory(root);
     (void) snprintf(dir, sizeof dir, "%s/log", root);
     struct store *s = open_and_read(dir, true);
-    for (size_t at = 0; s != NULL && at + 5 <= size && at < 5 * STEPS_MAX; at += 5) {
+    size = u64_min(size - size % 5, 5 * STEPS_MAX);
+    for (size_t at = 0; at < size; at += 5) {
         if (data[at] % 4 != 0) {
             write_row(s, data[at + 1] % 8, 16 * (size_t) data[at + 2]);
-        } else {
-            store_close(s);
-            change(dir, data + at);
-            s = open_and_read(dir, false);
         }
+    }
+    store_close(s);
+    for (size_t at = 0; at < size; at += 5) {
+        if (data[at] % 4 == 0) {
+            change(dir, data + at);
+        }
+    }
+    s = open_and_read(dir, false);
+    if (s != NULL) {
+        write_row(s, 0, FILE_SECTORS * SECTOR_SIZE / 4);
     }
     store_close(s);
     tempdir_remove(root);

@@ -22,6 +22,7 @@ WRITE = int(os.environ.get("WRITE_MB", 192)) * MB
 VALUE = int(os.environ.get("VALUE_BYTES", 4096))
 BUFFER = int(os.environ.get("BUFFER_MB", 4)) * MB
 ENGINES = os.environ.get("ENGINES", "paxos").split()  # the one with promises in its log, too
+LOGS = os.environ.get("LOGS", "segments leveldb").split()
 SECTIONS = {"limits": {"log_keep_bytes": KEEP, "log_memory_bytes": BUFFER,
                        "values_cache_bytes": BUFFER, "state_unwritten_bytes_max": BUFFER},
             "storage": {"state_write_buffer_bytes": BUFFER, "state_cache_bytes": BUFFER}}
@@ -72,13 +73,14 @@ def load(c, nodes):
     return report, map(max, zip(*samples))
 
 
-def stays_bounded(engine):
-    with Cluster(engine=engine, sections=SECTIONS) as c:
+def stays_bounded(engine, store):
+    sections = {**SECTIONS, "storage": {**SECTIONS["storage"], "log": store}}
+    with Cluster(engine=engine, sections=sections) as c:
         c.start()
         c.stop(3)
         c.wait_ready(1, 2)
         report, (log, state, memory) = load(c, [c[1], c[2]])
-        print(f"  {engine}: log {log // MB} MiB, state {state // MB} MiB, memory {memory // MB} MiB; "
+        print(f"  {engine}, {store}: log {log // MB} MiB, state {state // MB} MiB, memory {memory // MB} MiB; "
               f"{report['ops_per_second']:.0f} puts/s, {report['server_cpu_us_per_op']:.0f} us of "
               f"CPU each, p99 {report['p99_us'] // 1000} ms, worst {report['max_us'] // 1000} ms")
         assert report["failed"] == 0, report
@@ -88,7 +90,8 @@ def stays_bounded(engine):
 
 def test_disk_and_memory_stay_bounded():
     for engine in ENGINES:
-        stays_bounded(engine)
+        for store in LOGS:
+            stays_bounded(engine, store)
 
 
 run_cases(globals(), need=(SYNOD, BENCH))
