@@ -85,7 +85,7 @@ static int dir_lock(struct store_dir *d, const char *path, struct buf *error)
                          path, path);
         return ERR_LOCKED;
     }
-    /* A file system without flock on directories: LevelDB's own lock has to do. */
+    /* A file system without flock on directories: the lock of the node has to do. */
     return OK;
 }
 
