@@ -21,10 +21,14 @@ struct map_slot {
 #define MAP_SLOTS_MIN ((size_t) 16)
 #define MAP_SLOTS_KEEP ((size_t) 256) /* a larger table shrinks when it is nearly empty */
 
-/* Fibonacci hashing (Knuth 6.4): keys in sequence, as most ids are, hardly ever collide. */
+/* Spreads keys that are small or in sequence over all bits, since the home slot uses the low ones
+ * (the finalizer of splitmix64). */
 static size_t map_home(uint64_t key, size_t slot_count)
 {
-    return (size_t) (key * UINT64_C(0x9e3779b97f4a7c15) >> (64 - __builtin_ctzll(slot_count)));
+    key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    key = (key ^ (key >> 27)) * UINT64_C(0x94d049bb133111eb);
+    key ^= key >> 31;
+    return (size_t) (key & (slot_count - 1));
 }
 
 void map_init(struct map *m, size_t capacity_max)

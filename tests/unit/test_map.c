@@ -176,3 +176,24 @@ TEST(test_map_gives_memory_back_as_it_empties)
     }
     map_release(&m);
 }
+
+/* Keys are also addresses in a slab, and ids that clients choose. A search walks along a run of
+ * used slots, so a hash of one multiplication would make these strides slow. */
+TEST(test_map_spreads_keys_that_come_in_strides)
+{
+    static const uint64_t strides[] = {1, 144, 368, 552, 46368, 100000000, UINT64_C(1) << 34};
+    for (size_t i = 0; i < ARRAY_SIZE(strides); i++) {
+        enum { KEYS = 4096, RUN_MAX = 100 };
+        struct map m;
+        map_init(&m, KEYS);
+        for (uint64_t k = 0; k < KEYS; k++) {
+            assert_ok(map_put(&m, k * strides[i], &m));
+        }
+        for (size_t cursor = 0, last = 0, run = 0; map_next(&m, &cursor, NULL, NULL);) {
+            run = cursor == last + 1 ? run + 1 : 1;
+            last = cursor;
+            assert_in_range(run, 1, RUN_MAX);
+        }
+        map_release(&m);
+    }
+}
