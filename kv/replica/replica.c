@@ -338,8 +338,9 @@ void replica_tick(struct replica *r, uint64_t now_us)
         r->dirty = true;
     }
     replica_leases_tick(r);
-    /* Gossip may be an eighth early or late, so that it can ride along with a heartbeat. */
-    uint64_t slack_us = r->options.gossip_us / 8;
+    /* Gossip may be a little early or late, so that it can ride along with a heartbeat. The others
+     * wait only an election time-out longer (replica_patience_us). */
+    uint64_t slack_us = u64_min(r->options.gossip_us, r->options.consensus.election_us) / 8;
     if (now_us + 2 * slack_us >= r->gossip_at_us) {
         r->gossip_at_us = now_us + r->options.gossip_us + slack_us;
         replica_roster_tick(r);

@@ -560,6 +560,8 @@ TEST(test_replica_deadline_covers_calls_and_gossip)
     node.engine.full = true;
     uint64_t calm = replica_deadline(node.replica);
     assert_true(calm > node.now_us + 60000 * MS);
+    /* Any later, and the others would take this node for silent. */
+    assert_true(calm < node.now_us + node.options.gossip_us + node.options.consensus.election_us);
     assert_ok(node_put_until(1, "a", node.now_us + 10 * MS));
     node_turn();
     assert_true(replica_deadline(node.replica) <= node.now_us + 10 * MS + TICK_US);
