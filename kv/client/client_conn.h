@@ -50,7 +50,7 @@ const char *client_conn_name(const struct client_conn *c);
 /* Writes what is waiting. In each loop turn with new calls or after on_event. */
 void client_conn_flush(struct client_conn *c);
 
-/* Closes everything; calls end; on_closed comes when it is freed, and nothing else after this. */
+/* Closes everything; calls end; on_closed comes when it is freed, and no on_up or on_down. */
 void client_conn_close(struct client_conn *c);
 
 #endif
