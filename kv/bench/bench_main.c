@@ -26,7 +26,8 @@ static const char usage[] =
     "Without --rate, each client waits for its answer, so a stall delays few calls (closed loop).\n"
     "With --rate, calls are due at fixed moments, and latency counts from then (open loop).\n"
     "Latencies include failed calls. The progress goes to stderr.\n"
-    "It repeats no call. While an endpoint is away, its calls go to the next one.\n"
+    "It repeats no call. All endpoints must be up at the start; while one is away later, its\n"
+    "calls go to the next one.\n"
     "watch puts keys that have watchers, and fails unless as many events come as are due.\n"
     "lease gives each key a lease of its own, then measures keep-alives for them in turn.\n"
     "Ctrl-C ends the load early and prints the report.\n"
@@ -70,7 +71,8 @@ static const char *const consistencies[] = {"l", "s", NULL};
 static const char *const formats[] = {"simple", "json", NULL};
 
 static const struct cli_flag flags[] = {
-    [ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST", "host:port,... (127.0.0.1:2379)", NULL},
+    [ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST",
+                   "host:port,... ($SYNOD_ENDPOINTS, or 127.0.0.1:2379)", NULL},
     [CONNECTIONS] = {"connections", 0, FLAG_NUMBER, "N",
                      "connections, spread over the endpoints (8)", NULL},
     [CLIENTS] = {"clients", 0, FLAG_NUMBER, "N",
@@ -226,7 +228,9 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
     o->connections =
         (uint32_t) u64_min(number(&v[CONNECTIONS], 8), u64_max(o->clients, o->streams));
     b->json = v[WRITE_OUT].number == 1;
-    return set_lists(b, v[ENDPOINTS].set ? (char *) (uintptr_t) v[ENDPOINTS].text : usual,
+    char *exported = getenv("SYNOD_ENDPOINTS");
+    char *without = exported != NULL && exported[0] != '\0' ? exported : usual;
+    return set_lists(b, v[ENDPOINTS].set ? (char *) (uintptr_t) v[ENDPOINTS].text : without,
                      (char *) (uintptr_t) v[SERVER_PIDS].text);
 }
 

@@ -60,10 +60,26 @@ def test_terminal_gets_the_progress_and_the_histogram_has_every_call():
         assert report.startswith(f"put: {sum(map(int, bars))} done"), report
 
 
-def script(folder, words):
+def test_endpoints_are_those_of_the_other_commands():
+    with Cluster(nodes=1) as c:
+        c.start()
+        subprocess.run([BENCH, "put", "--total", "1"], env={**os.environ, "SYNOD_ENDPOINTS": c[1].endpoint},
+                       stdout=subprocess.DEVNULL, check=True)
+        assert c[1].metric("etcd_mvcc_put_total") == 1
+
+
+def script(folder, words, **streams):
     words += " --rounds 1 --scale 0.001 --set timing.election_ms=300"
     return subprocess.Popen([Path(ROOT, "scripts/bench"), "--output", folder, *words.split()],
-                            stdout=subprocess.PIPE, text=True)
+                            stdout=subprocess.PIPE, text=True, **streams)
+
+
+def test_script_names_a_mistake_before_it_measures():
+    with tempfile.TemporaryDirectory() as folder:
+        for mistake, named in (("--set storage.flus=3", "flus"), ("--show none.json", "none.json")):
+            bench = script(folder, f"idle --systems raft {mistake}", stderr=subprocess.PIPE)
+            tables, error = bench.communicate(timeout=PATIENCE)
+            assert bench.returncode and not tables and named in error and "Traceback" not in error, error
 
 
 def test_script_prints_its_rows():
