@@ -6,6 +6,7 @@ one that both systems answer alike.
 
 import contextlib
 import ctypes
+import itertools
 import json
 import os
 import re
@@ -75,6 +76,7 @@ class System(Cluster):
         engine, _, program = name.partition("@")
         super().__init__(nodes, engine, sections)
         self.program = etcd if name == "etcd" else os.path.abspath(program or SYNOD)
+        self.seeds = itertools.count(1)  # else a load would find the keys of the last one in the caches
         if name == "etcd":
             self.nodes = {i: EtcdNode(self, i, n.peer_port, n.client_port) for i, n in self.nodes.items()}
 
@@ -107,7 +109,8 @@ class System(Cluster):
         """synod-bench in the background. Its connections go to the nodes in turn."""
         flags = {"endpoints": ",".join(n.endpoint for n in nodes or self.by_rank()),
                  "server_pids": ",".join(str(self[i].pid) for i in self.running()),
-                 "connections": 16, "clients": 256, "write_out": "json", **flags}
+                 "connections": 16, "clients": 256, "write_out": "json",
+                 "seed": next(self.seeds), **flags}
         words = [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
                  for name, value in flags.items()]
         with subprocess.Popen([BENCH, op, *words], stdout=subprocess.PIPE) as process:
