@@ -205,7 +205,7 @@ help:
 	@echo 'make test-clients       etcdctl, client libraries, the storage tests of Kubernetes; names missing tools'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make fuzz [CC=clang]    longer fuzzing; FUZZ_ITERATIONS=$(FUZZ_ITERATIONS)'
-	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 30'
+	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 20'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
 	@echo 'make soak               simulator and other randomised tests with new seeds for SECONDS=$(SECONDS)'
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each (a minute or two)'
