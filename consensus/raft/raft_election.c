@@ -190,7 +190,9 @@ void raft_election_tick(struct raft *r)
             raft_campaign(r);
         } else {
             engine_mark(&r->base, MARK_RAFT_MAY_NOT_STAND);
-            if (r->leader != 0) { /* silent for an election time-out: nobody need wait for it */
+            /* Nobody need wait for a leader that is silent. And a candidate stops asking: each
+             * vote that it gets would put off the voter's own election (R11). */
+            if (r->leader != 0 || r->role == ROLE_CANDIDATE) {
                 raft_become_follower(r, r->term, 0);
             }
             r->election_at_us =

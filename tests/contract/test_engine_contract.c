@@ -319,6 +319,31 @@ TEST(test_engine_first_election_waits_only_for_absent_members)
     }
 }
 
+/* The first node that asks for a vote or a promise hears nobody from then on. */
+static bool deafen_candidate(void *ctx, const struct message *m)
+{
+    uint32_t *deaf = ctx;
+    if (*deaf == 0 && (m->type == MSG_RAFT_VOTE || m->type == MSG_PAXOS_PREPARE)) {
+        *deaf = m->from;
+    }
+    return m->to != *deaf || m->from == *deaf;
+}
+
+/* R11: it must stop asking, because each request that is granted keeps a voter from standing. */
+TEST(test_engine_deaf_candidate_holds_nobody_back)
+{
+    for (uint64_t seed = 1; seed <= 10 && engine_has_leader(ops); seed++) {
+        uint32_t deaf = 0;
+        uint32_t first = start_serving(engine, 5, seed);
+        run(3 * ELECTION_US); /* a node that has just started may always stand */
+        filter(deafen_candidate, &deaf);
+        test_cluster_crash(t, first);
+        run(10 * ELECTION_US);
+        assert_int_not_equal(deaf, 0);
+        assert_true(test_cluster_run_to_leader(t, ELECTION_US));
+    }
+}
+
 /* R12: a node that was cut off comes back without unseating the leader or raising the epoch. While
  * it is away it tries once at most; then it knows that it is alone. */
 TEST(test_engine_returner_does_not_depose_the_leader)
