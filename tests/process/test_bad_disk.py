@@ -111,7 +111,7 @@ LEVELDB = {"*.log": ANYWHERE, "*.ldb": ANYWHERE,
            "MANIFEST-*": (flip(0.3), flip(0.9), garbage, cut(0.5), empty, gone),
            "CURRENT": (flip(0.5), garbage, cut(0.5), empty, gone)}
 DAMAGES = {"log": {"*.seg": ANYWHERE, "SEGMENTS": LEVELDB["CURRENT"]}, "state/series": LEVELDB,
-           "state": {"*.log": ANYWHERE}}  # it is small, and has no table yet
+           "state": {name: LEVELDB[name] for name in ("*.log", "MANIFEST-*", "CURRENT")}}  # no table yet
 # Nothing a crash leaves looks like these: they must be refused. The others may pass, if what is
 # then served is right.
 CERTAIN = ("flip", "zero", "garbage", "gone")
@@ -147,12 +147,12 @@ def serve_rightly(c):
     assert check(c) == c.rows
 
 
-def sweep(c):
-    """Each kind of damage to each kind of file of both databases of one node; gives how many times
+def sweep(c, damages):
+    """Each kind of damage to each kind of file of these databases of one node; gives how many times
     it was refused, and what was served, rightly."""
     refused, served = 0, []
-    for database in DAMAGES:
-        for pattern, changes in DAMAGES[database].items():
+    for database in damages:
+        for pattern, changes in damages[database].items():
             for number, change in enumerate(changes):
                 kind = change.__qualname__.split(".")[0]
                 what = f"{kind} ({number}) of {database}/{pattern}"
@@ -173,9 +173,14 @@ def sweep(c):
 
 def test_damaged_files_are_refused_or_served_rightly():
     with Image("raft", 3000, SMALL) as c:
-        refused, served = sweep(c)
+        refused, served = sweep(c, DAMAGES)
         print(f"refused {refused} times; served, and right: {', '.join(served)}")
-        assert refused > 40
+        assert refused > 50
+
+
+def test_damaged_files_of_a_log_on_leveldb_are_refused_or_served_rightly():
+    with Image("raft", 3000, {**SMALL, "storage": {**SMALL["storage"], "log": "leveldb"}}) as c:
+        assert sweep(c, {"log": LEVELDB})[0] > 20
 
 
 # ---- What a crash leaves

@@ -64,7 +64,8 @@ def load(c, nodes):
     samples = []
     try:
         while bench.poll() is None and not done.wait(0.05):
-            samples += [(size_of(n, "log"), size_of(n, "state/series"), memory_of(n)) for n in nodes]
+            samples += [(size_of(n, "log"), size_of(n, "state") + size_of(n, "state/series"), memory_of(n))
+                        for n in nodes]
     finally:
         bench.kill()
         done.set()
