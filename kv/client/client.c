@@ -39,6 +39,7 @@ uint64_t client_call(struct client *c, const struct client_request *request)
     ASSERT(request->endpoint < (int32_t) c->servers_count);
     ASSERT(request->on_message == NULL || !request->write);
     struct client_op *op = client_op_new(c, request);
+    op->login = c->login != NULL;
     client_op_submit(op);
     return op->id;
 }
@@ -88,10 +89,9 @@ static void fire(struct timer *t)
     case OP_SENT:
         client_op_attempt_timed_out(op);
         return;
-    case OP_WAITING: /* for the kind of the server */
+    case OP_WAITING: /* for a login, or the kind of the server */
         list_remove(&op->node);
-        op->tried |= client_bit(op->endpoint);
-        client_op_submit(op);
+        client_op_move_on(op);
         return;
     default:
         ASSERT(op->state == OP_PAUSED);
@@ -205,6 +205,8 @@ static void client_free(struct client *c)
     while (!list_empty(&c->sessions)) {
         free(list_entry(list_pop_front(&c->sessions), struct client_session, node));
     }
+    blob_unref(c->login);
+    free(c->token);
     free(c->handles);
     free(c);
 }
@@ -289,6 +291,7 @@ int client_new(struct uv_loop_s *loop, const struct client_options *options,
     c->handles = xcalloc(1, sizeof *c->handles);
     c->next_id = 1;
     c->current = options->first % options->endpoints_count;
+    client_login_init(c);
     rng_init(&c->rng, options->seed);
     map_init(&c->ops, OPS_MAX);
     list_init(&c->answers);

@@ -25,6 +25,11 @@
  * Then it stays where it is, without a deadline. If it breaks it ends: only its owner knows how to
  * resume.
  *
+ * Login. With a `user`, calls wait until the client has logged in, and carry its token. If a server
+ * refuses the token, the client logs in again and repeats the call, also without `retry`: the
+ * refused copy was not applied. A write that may be applied keeps its session and sequence. A wrong
+ * password ends the calls that wait; a cluster whose auth is off accepts any.
+ *
  * Loop thread only. The process ignores SIGPIPE.
  */
 #ifndef SYNOD_KV_CLIENT_CLIENT_H
@@ -62,6 +67,7 @@ struct client;
 #define CLIENT_HASH_KV "/etcdserverpb.Maintenance/HashKV"
 #define CLIENT_MEMBER_LIST "/etcdserverpb.Cluster/MemberList"
 #define CLIENT_ALARM "/etcdserverpb.Maintenance/Alarm"
+#define CLIENT_AUTH_STATUS "/etcdserverpb.Auth/AuthStatus"
 #define CLIENT_LEAD "/synod.Configuration/Lead"
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
 #define CLIENT_CHANGE "/synod.Configuration/Change" /* a write */
@@ -81,6 +87,8 @@ struct client_options {
     uint64_t seed;            /* sessions and jitter; give every process another one */
     uint64_t (*now_us)(void); /* a monotonic clock */
     uint32_t answer_max;      /* bytes of one answer */
+    const char *user;         /* NULL: it does not log in; copied, as the password */
+    const char *password;
 };
 
 /* Defaults for everything but endpoints and seed: connect 2 s, back-off 20 ms to 1 s, retry,
@@ -114,7 +122,8 @@ struct client_request {
     int32_t endpoint;     /* CLIENT_ANY, or only this one */
     bool once;            /* as without `retry` */
     bool needs_leader;    /* `hasleader`: a node without a leader refuses or ends the call */
-    bool half_close;      /* of a stream: `message` is the only one to send */
+    bool public;     /* goes without a login if none succeeds in attempt_ms: it needs a quorum */
+    bool half_close; /* of a stream: `message` is the only one to send */
     /* Each answer of a stream, in order, from the loop, before on_done. NULL: not a stream. */
     void (*on_message)(void *ctx, const struct client_result *result);
     void (*on_done)(void *ctx, const struct client_result *result);
@@ -149,6 +158,9 @@ void client_cancel(struct client *c, uint64_t call);
 
 /* As given, without the scheme. */
 const char *client_endpoint(const struct client *c, uint32_t index);
+
+/* Whether this text of a server says that a token is missing, invalid or old. */
+bool client_wants_login(const char *text);
 
 /* ---- One thing at a time ---- */
 

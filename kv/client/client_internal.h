@@ -1,8 +1,7 @@
 /*
- * client_internal.h - the inside of the client; private to client.c, client_op.c and
- * client_retry.c.
+ * client_internal.h - the inside of the client; private to kv/client/.
  *
- *     submit -> WAITING (for a connection, or for the answer to "are you Synod?")
+ *     submit -> WAITING (for a connection, a login, or the answer to "are you Synod?")
  *                  -> SENT -> answered -> DONE (waits for the prepare phase) -> GIVEN
  *                       `-> broke, Unavailable, no answer in time -> next endpoint, or
  *     PAUSED (all endpoints were tried: back-off) -> submit
@@ -10,7 +9,7 @@
  * A stream is STREAMING from its first answer until it is DONE.
  *
  * client.c has the loop and the life cycle, client_op.c one call and its sending, client_retry.c
- * what happens when it does not go well.
+ * what happens when it does not go well, client_login.c the token.
  */
 #ifndef SYNOD_KV_CLIENT_CLIENT_INTERNAL_H
 #define SYNOD_KV_CLIENT_CLIENT_INTERNAL_H
@@ -48,7 +47,10 @@ struct client_op {
     uint64_t id;
     struct list_node node; /* in client_server.waiting or client.done */
     struct client_request request;
-    bool probe; /* our own question whether it is Synod */
+    bool own;         /* a probe or a login: it carries no token */
+    bool probe;       /* our own question whether it is Synod */
+    uint8_t refusals; /* of its token */
+    uint64_t login;   /* the first one whose token it may carry; OP_SENT: the one whose it does */
 
     uint8_t state; /* enum client_op_state */
     bool maybe;    /* a write that was sent and may be applied */
@@ -83,6 +85,7 @@ struct client_server {
     struct list waiting; /* of calls */
     uint8_t kind;        /* enum client_server_kind, of this connection */
     bool probing;
+    bool logging_in;
     bool silent;                    /* a call has timed out there, and no message has come since */
     uint32_t failures;              /* to connect, in a row */
     char reason[CLIENT_REASON_MAX]; /* why the last connection ended */
@@ -112,6 +115,10 @@ struct client {
     struct list answers;  /* of streams: at most what one turn of the loop has read */
     struct list done;     /* results to be given out */
     struct list sessions; /* free ones */
+
+    struct blob *login; /* the request; NULL: there is no user */
+    uint64_t logins;    /* that have succeeded */
+    char *token;        /* of the last one */
 };
 
 /* ---- client.c ---- */
@@ -125,6 +132,10 @@ void client_timer(struct client *c, struct timer *t, uint64_t after_us);
 struct client_op *client_op_new(struct client *c, const struct client_request *request);
 /* Sends it, or lets it wait for a connection or a pause. */
 void client_op_submit(struct client_op *op);
+/* Makes it the client's own call, which goes out before all that wait at this endpoint. */
+void client_op_put_first(struct client_op *op, struct client_server *e);
+/* It has not been sent to its endpoint, and tries the next one; a public call, without login. */
+void client_op_move_on(struct client_op *op);
 /* It is over: its result waits for the prepare phase. */
 void client_op_finish(struct client_op *op, uint8_t outcome, bool unknown);
 /* Forgets it without a result. */
@@ -148,6 +159,20 @@ void client_server_probe(struct client_server *e);
 
 /* With jitter; doubles with each failure in a row. */
 uint64_t client_backoff_us(struct client *c, uint32_t failures);
+
+/* ---- client_login.c ---- */
+
+/* Copies user and password of the options. */
+void client_login_init(struct client *c);
+/* Logs in at this endpoint, unless that is under way. */
+void client_server_login(struct client_server *e);
+/* The server wants another token: repeats the call after a login, or ends it. */
+void client_op_token_refused(struct client_op *op);
+
+static inline bool client_op_needs_login(const struct client_op *op)
+{
+    return op->login > op->client->logins;
+}
 
 /* ---- client_retry.c ---- */
 

@@ -172,7 +172,7 @@ static uint64_t attempt_us(const struct client_op *op)
 
 /* Two numbers as metadata; they tell the server which write this is. */
 struct session_metadata {
-    struct grpc_metadata headers[3]; /* with room for `hasleader` */
+    struct grpc_metadata headers[4]; /* with room for `hasleader` and `token` */
     char id[24];
     char sequence[24];
 };
@@ -206,6 +206,10 @@ static int call_begin(struct client_op *op, struct grpc *g)
         metadata.headers[count++] =
             (struct grpc_metadata){bytes_str("hasleader"), bytes_str("true"), false};
     }
+    if (op->client->token != NULL && !op->own) {
+        metadata.headers[count++] =
+            (struct grpc_metadata){bytes_str("token"), bytes_str(op->client->token), false};
+    }
     bool stream = op->request.on_message != NULL;
     int err = grpc_call(g, op->request.path, stream ? UINT64_MAX : left_ms * 1000, metadata.headers,
                         count, op, &id);
@@ -220,6 +224,7 @@ static int call_begin(struct client_op *op, struct grpc *g)
     }
     op->grpc = g;
     op->grpc_call = id;
+    op->login = op->client->logins;
     return OK;
 }
 
@@ -227,7 +232,7 @@ static int call_begin(struct client_op *op, struct grpc *g)
  * where that is known to be harmless. */
 static bool may_send(struct client_op *op, const struct client_server *e)
 {
-    return !op->maybe || e->kind == SERVER_SYNOD;
+    return (!op->maybe || e->kind == SERVER_SYNOD) && !client_op_needs_login(op);
 }
 
 /* Sends on an endpoint that is up, or leaves the call waiting there. */
@@ -261,10 +266,27 @@ static void dial(struct client_server *e)
     }
 }
 
+/* Logs in if a call waits for that. With `retry`, it does not wait at one endpoint for ever. */
+static void ask_login(struct client_server *e)
+{
+    LIST_FOR_EACH(&e->waiting, node) {
+        struct client_op *op = list_entry(node, struct client_op, node);
+        if (client_op_needs_login(op)) {
+            client_server_login(e);
+            if (e->client->options.retry && !timer_is_set(&op->step)) {
+                client_timer(e->client, &op->step, attempt_us(op));
+            }
+        }
+    }
+}
+
 void client_server_send(struct client_server *e)
 {
     if (!list_empty(&e->waiting)) {
         dial(e); /* the pause is over, or a GOAWAY took the connection that they waited for */
+        if (e->client->login != NULL && client_conn_grpc(e->conn) != NULL) {
+            ask_login(e);
+        }
     }
     LIST_FOR_EACH_SAFE(&e->waiting, node, after) {
         struct client_op *op = list_entry(node, struct client_op, node);
@@ -322,6 +344,12 @@ void client_server_probe(struct client_server *e)
     blob_unref(empty);
     e->probing = true;
     op->probe = true;
+    client_op_put_first(op, e);
+}
+
+void client_op_put_first(struct client_op *op, struct client_server *e)
+{
+    op->own = true;
     op->state = OP_WAITING;
     op->endpoint = (int32_t) e->index;
     list_push_front(&e->waiting, &op->node);
@@ -334,6 +362,17 @@ static void ask_kind(struct client_op *op, struct client_server *e)
         client_server_probe(e);
         client_timer(op->client, &op->step, attempt_us(op));
     }
+}
+
+void client_op_move_on(struct client_op *op)
+{
+    timer_clear(&op->client->wheel, &op->step);
+    if (op->request.public && op->refusals == 0 && client_op_needs_login(op)) {
+        op->login = 0;
+    } else {
+        op->tried |= client_bit(op->endpoint);
+    }
+    client_op_submit(op);
 }
 
 void client_op_submit(struct client_op *op)
@@ -359,7 +398,7 @@ void client_op_submit(struct client_op *op)
     op->state = OP_WAITING;
     list_push_back(&e->waiting, &op->node);
     if (client_conn_grpc(e->conn) != NULL) {
-        if (!may_send(op, e)) {
+        if (op->maybe) {
             ask_kind(op, e);
         }
         send_or_wait(op, e);

@@ -68,6 +68,10 @@ static bool refused_first(const char *text)
 /* The server answered with a status that is not OK. */
 static void answered_no(struct client_op *op)
 {
+    if (client_wants_login(op->text)) {
+        client_op_token_refused(op);
+        return;
+    }
     if (session_expired(op)) {
         /* The server forgot the session. When this was the only copy, it was not applied: go on
          * under a new name. */
@@ -197,8 +201,16 @@ void client_op_timed_out(struct client_op *op)
         client_timer(op->client, &op->timer, CLIENT_LATE_US);
         return;
     }
-    if (op->text[0] == '\0') {
-        client_op_text(op, bytes_str(op->result.attempts == 0 ? "no connection" : "no answer"));
+    /* The server was reached, though this call was not sent. */
+    bool at_login = client_op_needs_login(op) && op->endpoint >= 0 &&
+                    client_conn_grpc(op->client->servers[op->endpoint].conn) != NULL;
+    bool reached = op->result.attempts > 0 || at_login;
+    if (at_login && (op->text[0] == '\0' || client_wants_login(op->text))) {
+        op->result.endpoint = op->endpoint;
+        op->result.status = GRPC_DEADLINE_EXCEEDED;
+        client_op_text(op, bytes_str("no answer to the login"));
+    } else if (op->text[0] == '\0') {
+        client_op_text(op, bytes_str(reached ? "no answer" : "no connection"));
     } else if (op->state == OP_SENT && strcmp(op->text, "no answer") != 0) {
         memcpy(before, op->text, sizeof before);
         /* The last try stands last: the result names its endpoint. A longer text is cut. */
@@ -212,7 +224,7 @@ void client_op_timed_out(struct client_op *op)
     if (op->state == OP_SENT) {
         op->result.status = GRPC_DEADLINE_EXCEEDED;
     }
-    client_op_finish(op, op->result.attempts == 0 ? CLIENT_UNREACHABLE : CLIENT_TIMED_OUT, unknown);
+    client_op_finish(op, reached ? CLIENT_TIMED_OUT : CLIENT_UNREACHABLE, unknown);
 }
 
 /* ---- Endpoints ---- */

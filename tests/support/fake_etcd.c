@@ -18,6 +18,7 @@
 enum { READ_SIZE = 64 * 1024, SCRIPT_MAX = 64, BACKLOG = 16 };
 
 #define WATCH_PATH "/etcdserverpb.Watch/Watch"
+#define LOGIN_PATH "/etcdserverpb.Auth/Authenticate"
 #define STATUS_PATH "/etcdserverpb.Maintenance/Status"
 
 struct connection {
@@ -99,6 +100,15 @@ static void answer_status(struct fake_etcd *f, struct grpc *g, uint32_t call)
     reply(g, call, &status.base);
 }
 
+static void answer_login(const struct fake_etcd *f, struct grpc *g, uint32_t call)
+{
+    struct Api__AuthenticateResponse login = API__AUTHENTICATE_RESPONSE__INIT;
+    char token[16];
+    (void) snprintf(token, sizeof token, "%u", f->calls_count); /* it fits */
+    login.token = token;
+    reply(g, call, &login.base);
+}
+
 static uint64_t parse_u64(struct bytes text)
 {
     uint64_t n = 0;
@@ -122,7 +132,13 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     if (bytes_equal(begin->path, bytes_str(WATCH_PATH))) {
         grpc_call_set_user(g, begin->call, c); /* marks it */
     }
+    if (bytes_equal(begin->path, bytes_str(LOGIN_PATH))) {
+        grpc_call_set_user(g, begin->call, f->calls); /* marks it */
+    }
     for (uint32_t i = 0; i < begin->metadata_count; i++) {
+        if (bytes_equal(begin->metadata[i].name, bytes_str("token"))) {
+            call->token = parse_u64(begin->metadata[i].value);
+        }
         if (bytes_equal(begin->metadata[i].name, bytes_str("synod-session"))) {
             call->session = parse_u64(begin->metadata[i].value);
         }
@@ -153,6 +169,10 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
     }
     if (f->script_at < f->script_count) {
         answer = f->script[f->script_at++];
+    }
+    if (answer.action == FAKE_OK && grpc_call_user(g, id) == f->calls) {
+        answer_login(f, g, id);
+        return;
     }
     switch (answer.action) {
     case FAKE_STATUS:

@@ -4,7 +4,8 @@
  *
  * Status is always answered, as a Synod or a plain etcd; every other call gets the next answer of
  * the script, and when that has run out an empty message with OK. A Watch echoes its messages
- * until it is half closed.
+ * until it is half closed. An Authenticate that is OK gives the number of that call, from 1, as the
+ * token.
  */
 #ifndef SYNOD_TESTS_SUPPORT_FAKE_ETCD_H
 #define SYNOD_TESTS_SUPPORT_FAKE_ETCD_H
@@ -33,6 +34,7 @@ struct fake_answer {
 struct fake_call {
     uint64_t session; /* from the metadata; 0: none */
     uint64_t sequence;
+    uint64_t token; /* 0: none */
 };
 
 enum { FAKE_CALLS_MAX = 256 };

@@ -30,6 +30,7 @@ static struct client *client;
 static struct result results[RESULTS_MAX];
 static uint32_t results_count;
 static uint32_t open_calls;
+static const char *user;
 
 static uint64_t now_us(void)
 {
@@ -51,6 +52,7 @@ static int setup(void **state)
 {
     (void) state;
     client = NULL;
+    user = NULL;
     servers_count = results_count = open_calls = 0;
     memset(results, 0, sizeof results);
     return uv_loop_init(&loop);
@@ -81,6 +83,7 @@ static void start_client_with(bool retry)
     options.endpoints_count = servers_count;
     options.seed = 1;
     options.retry = retry;
+    options.user = options.password = user;
     options.connect_ms = UINT32_MAX; /* the sockets' time is real */
     options.attempt_ms = ATTEMPT_MS;
     options.backoff_min_ms = options.backoff_max_ms = 0;
@@ -238,6 +241,95 @@ TEST(test_client_write_to_synod_keeps_its_name_over_servers)
         assert_int_equal(first.sequence, 1);
         assert_int_equal(second.sequence, 1);
     }
+}
+
+static const struct fake_answer fine = {.action = FAKE_OK};
+static const struct fake_answer bad_token = {FAKE_STATUS, GRPC_UNAUTHENTICATED,
+                                             "etcdserver: invalid auth token"};
+static const struct fake_answer bad_password = {
+    FAKE_STATUS, GRPC_INVALID_ARGUMENT,
+    "etcdserver: authentication failed, invalid user ID or password"};
+
+/* The first server answers logins and calls so; the client has a user. */
+#define START_GUARDED(...)                                                                         \
+    do {                                                                                           \
+        const struct fake_answer script[] = {__VA_ARGS__};                                         \
+        for (size_t k = 0; k < ARRAY_SIZE(script); k++) {                                          \
+            fake_etcd_then(servers[0], script[k]);                                                 \
+        }                                                                                          \
+        user = "ada";                                                                              \
+        start_client();                                                                            \
+    } while (0)
+
+TEST(test_client_calls_share_one_login_also_over_servers)
+{
+    start_servers(2, true);
+    START_GUARDED(fine, fine, no_leader);
+    (void) begin(false, TIMEOUT_MS);
+    assert_int_equal(call(false)->outcome, CLIENT_OK);
+    assert_int_equal(fake_etcd_calls(servers[0]), 3);
+    assert_int_equal(fake_etcd_call(servers[0], 1).token, 1);
+    assert_int_equal(fake_etcd_calls(servers[1]), 1);
+    assert_int_equal(fake_etcd_call(servers[1], 0).token, 1);
+}
+
+TEST(test_client_login_goes_on_when_server_fails_or_hangs)
+{
+    const struct fake_answer failures[] = {no_leader, drop, silence};
+    for (size_t i = 0; i < ARRAY_SIZE(failures); i++) {
+        restart(2, true);
+        START_GUARDED(failures[i]);
+        (void) begin(true, TIMEOUT_MS);
+        run_until_called(0, 1);
+        pass(failures[i].action == FAKE_SILENCE ? ATTEMPT_MS : 0);
+        run();
+        assert_int_equal(results[0].r.outcome, CLIENT_OK);
+        assert_int_equal(results[0].r.attempts, 1);
+        assert_int_equal(fake_etcd_call(servers[1], 1).token, 1);
+    }
+}
+
+TEST(test_client_write_with_old_token_keeps_its_name_only_if_it_may_be_applied)
+{
+    start_servers(1, true);
+    START_GUARDED(fine, bad_token, fine, timed_out, bad_token);
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_int_equal(fake_etcd_calls(servers[0]), 7);
+    struct fake_call refused = fake_etcd_call(servers[0], 1);
+    struct fake_call unknown = fake_etcd_call(servers[0], 3);
+    struct fake_call last = fake_etcd_call(servers[0], 6);
+    assert_true(refused.session != unknown.session);
+    assert_true(last.session == unknown.session && last.sequence == unknown.sequence);
+    assert_int_equal(last.token, 6);
+}
+
+TEST(test_client_wrong_password_ends_a_write_and_keeps_its_doubt)
+{
+    start_servers(1, true);
+    START_GUARDED(bad_password, fine, timed_out, bad_token, bad_password);
+    assert_int_equal(call(true)->outcome, CLIENT_REFUSED);
+    assert_false(results[0].r.unknown);
+    assert_int_equal(fake_etcd_calls(servers[0]), 1);
+    assert_true(call(true)->unknown);
+    assert_string_equal(results[1].text, bad_password.text);
+}
+
+TEST(test_client_write_keeps_its_doubt_when_auth_is_enabled_meanwhile)
+{
+    start_servers(1, true);
+    fake_etcd_then(servers[0], timed_out);
+    fake_etcd_then(servers[0], (struct fake_answer){FAKE_STATUS, GRPC_INVALID_ARGUMENT,
+                                                    "etcdserver: user name is empty"});
+    start_client();
+    assert_true(call(true)->unknown);
+}
+
+TEST(test_client_gives_up_when_every_token_is_refused)
+{
+    start_servers(1, true);
+    START_GUARDED(fine, bad_token, fine, bad_token, fine, bad_token, fine, bad_token, fine,
+                  bad_token);
+    assert_int_equal(call(false)->status, GRPC_UNAUTHENTICATED);
 }
 
 TEST(test_client_write_to_etcd_is_never_sent_twice)
