@@ -48,6 +48,8 @@ int main(int argc, char **argv)
 {
     const struct cli_env env = {
         .endpoints = getenv("SYNOD_ENDPOINTS"),
+        .user = getenv("SYNOD_USER"),
+        .password = getenv("SYNOD_PASSWORD"),
         .program = "/proc/self/exe",
         .name = argc > 0 ? argv[0] : "synod",
         .seed = make_seed(),

@@ -186,6 +186,10 @@ static void on_done(void *ctx, const struct client_result *r)
         l->err = ERR_UNREACHABLE;
         ERR_IGNORE(buf_printf(l->error, "cannot reach %s: %s; choose servers with --endpoints",
                               client_endpoint(c->connection, (uint32_t) c->endpoint), r->text));
+    } else if (r->status == GRPC_INVALID_ARGUMENT && l->err == OK && l->answered == 0 &&
+               (r->attempts == 0 || client_wants_login(r->text))) {
+        l->err = ERR_INVALID;
+        ERR_IGNORE(buf_printf(l->error, "%s; log in with --user NAME and its password", r->text));
     } else if (measuring(l, now)) {
         count(l, c, r, now);
     }
@@ -412,6 +416,8 @@ static int connect_all(struct load *l)
     options.endpoints = o->endpoints;
     options.endpoints_count = o->endpoints_count;
     options.retry = false;
+    options.user = o->user;
+    options.password = o->password;
     for (uint32_t i = 0; i < o->connections && err == OK; i++) {
         options.first = i % o->endpoints_count;
         options.seed = o->seed + i;

@@ -39,6 +39,8 @@ struct bench_options {
     uint8_t kind;                 /* enum bench_kind */
     const char *const *endpoints; /* host:port */
     uint32_t endpoints_count;
+    const char *user; /* NULL: none; each connection logs in */
+    const char *password;
     uint32_t connections; /* spread over the endpoints in turn */
     uint32_t clients;     /* calls under way at most, spread over the connections in turn */
     uint32_t value_size;
@@ -78,7 +80,8 @@ struct bench_result {
 void bench_key(const struct bench_options *options, uint64_t number, uint8_t *ret_key);
 
 /* Runs the load; *ret_result is zero before. `error` gets a line. Errors: ERR_UNREACHABLE (an
- * endpoint does not answer), ERR_INVALID (an endpoint does not parse), ERR_IO. */
+ * endpoint does not answer), ERR_INVALID (an endpoint does not parse, or the login fails), ERR_IO.
+ */
 MUST_USE int bench_run(const struct bench_options *options, struct bench_result *ret_result,
                        struct buf *error);
 

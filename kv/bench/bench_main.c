@@ -14,6 +14,7 @@
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
 #include "kv/bench/bench_show.h"
+#include "kv/cli/cli_login.h"
 #include "kv/cli/cli_options.h"
 #include "kv/client/client.h"
 
@@ -44,6 +45,8 @@ static const char usage_tail[] =
 
 enum {
     ENDPOINTS,
+    USER,
+    PASSWORD,
     CONNECTIONS,
     CLIENTS,
     VALUE_SIZE,
@@ -73,6 +76,8 @@ static const char *const formats[] = {"simple", "json", NULL};
 static const struct cli_flag flags[] = {
     [ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST",
                    "host:port,... ($SYNOD_ENDPOINTS, or 127.0.0.1:2379)", NULL},
+    [USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
+    [PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [CONNECTIONS] = {"connections", 0, FLAG_NUMBER, "N",
                      "connections, spread over the endpoints (8)", NULL},
     [CLIENTS] = {"clients", 0, FLAG_NUMBER, "N",
@@ -105,6 +110,7 @@ static const struct cli_flag flags[] = {
 struct bench_setup {
     struct bench_options options;
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
+    struct cli_login login;
     struct bench_pids pids;
     bool json;
     struct bench_progress shown;
@@ -343,7 +349,15 @@ int main(int argc, char **argv)
     setup.options.on_measure = on_measure;
     setup.options.on_progress = on_progress;
     setup.options.ctx = &setup;
-    int err = bench_run(&setup.options, &result, &error);
+    int err =
+        cli_login_read((struct cli_login_texts){args.values[USER].text, args.values[PASSWORD].text},
+                       (struct cli_login_texts){getenv("SYNOD_USER"), getenv("SYNOD_PASSWORD")},
+                       &setup.login, &error);
+    setup.options.user = setup.login.user[0] != '\0' ? setup.login.user : NULL;
+    setup.options.password = setup.login.password;
+    if (err == OK) {
+        err = bench_run(&setup.options, &result, &error);
+    }
     bench_show_progress_end();
     if (err != OK) {
         (void) fprintf(stderr, "synod-bench: %.*s\n", (int) error.size, (const char *) error.data);

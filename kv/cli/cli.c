@@ -63,6 +63,22 @@ static const struct cli_command *const commands[] = {
     &cli_member_promote,
     &cli_member_update,
     &cli_member_lead,
+    &cli_user_add,
+    &cli_user_passwd,
+    &cli_user_delete,
+    &cli_user_get,
+    &cli_user_list,
+    &cli_user_grant_role,
+    &cli_user_revoke_role,
+    &cli_role_add,
+    &cli_role_delete,
+    &cli_role_get,
+    &cli_role_list,
+    &cli_role_grant_permission,
+    &cli_role_revoke_permission,
+    &cli_auth_enable,
+    &cli_auth_disable,
+    &cli_auth_status,
     &cli_help,
     &cli_version,
     &cli_completion,
@@ -363,6 +379,12 @@ static int take_common(struct cli *cli, const struct cli_value *common)
         cli->patience_ms = cli->timeout_ms;
     }
     cli->json = common[COMMON_WRITE_OUT].set && common[COMMON_WRITE_OUT].number == 1;
+    if (cli_login_read((struct cli_login_texts){common[COMMON_USER].text,
+                                                common[COMMON_PASSWORD].text},
+                       (struct cli_login_texts){cli->env->user, cli->env->password}, &cli->login,
+                       &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
     return split_endpoints(cli, endpoints);
 }
 

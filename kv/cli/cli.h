@@ -21,6 +21,8 @@ enum cli_exit {
 /* What the main knows and nobody below it asks for. Borrowed. */
 struct cli_env {
     const char *endpoints; /* SYNOD_ENDPOINTS, or NULL */
+    const char *user;      /* SYNOD_USER, or NULL */
+    const char *password;  /* SYNOD_PASSWORD, or NULL */
     const char *program;   /* path to run this program again */
     const char *name;      /* how the user called it, for hints */
     uint64_t seed;

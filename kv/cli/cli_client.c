@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "net/grpc.h"
 #include "proto/pb.h"
@@ -25,6 +26,8 @@ int cli_connect(struct cli *cli)
     options.endpoints_count = cli->endpoints_count;
     options.seed = cli->env->seed;
     options.retry = !cli->once;
+    options.user = cli->login.user[0] != '\0' ? cli->login.user : NULL;
+    options.password = cli->login.password;
     int err = client_blocking_new(&options, &cli->client, &cli->error);
     return err == OK ? CLI_OK : cli_fail_error(cli, err == ERR_INVALID ? CLI_USAGE : CLI_LOCAL);
 }
@@ -60,6 +63,34 @@ static const char *where(const struct cli *cli, const struct client_result *resu
     return result->endpoint < 0
                ? "no endpoint"
                : client_endpoint(client_blocking_client(cli->client), (uint32_t) result->endpoint);
+}
+
+const char *cli_auth_advice(const struct cli *cli, const char *text)
+{
+    static const char *const advice[][2] = {
+        {"authentication failed", "; check --user and the password; root sets a new one with "
+                                  "'synod user passwd NAME'"},
+        {"permission denied", "; 'synod user get NAME --detail' shows what a user may do; users, "
+                              "members and maintenance need the role root"},
+        {"root user does not exist", "; create it with 'synod user add root'"},
+        {"user name already exists", "; 'synod user passwd NAME' changes its password"},
+        {"user name not found", "; 'synod user list' shows the users"},
+        {"role name already exists", "; 'synod role get ROLE' shows it"},
+        {"role name not found", "; create it with 'synod role add ROLE', or see 'synod role list'"},
+        {"role is not granted", "; 'synod user get NAME' shows the user's roles"},
+        {"permission is not granted", "; name the range as 'synod role get ROLE' shows it"},
+        {"invalid auth management", "; a range must not be empty, and the user root and its role "
+                                    "root stay until 'synod auth disable'"},
+    };
+    if (cli->login.user[0] == '\0' && client_wants_login(text)) {
+        return "; the cluster wants a login: give --user NAME, or set SYNOD_USER";
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(advice); i++) {
+        if (strstr(text, advice[i][0]) != NULL) {
+            return advice[i][1];
+        }
+    }
+    return "";
 }
 
 /* What to say about a result that is not OK. */
@@ -105,6 +136,8 @@ static void describe(const struct cli *cli, const struct client_result *result,
     } else if (result->status == GRPC_UNIMPLEMENTED) {
         ERR_IGNORE(buf_printf(ret_text, "; this server does not know the call; name the nodes of a "
                                         "Synod cluster with --endpoints"));
+    } else if (result->outcome == CLIENT_REFUSED) {
+        ERR_IGNORE(buf_printf(ret_text, "%s", cli_auth_advice(cli, result->text)));
     }
 }
 
@@ -125,6 +158,7 @@ int cli_ask(struct cli *cli, const struct cli_question *question,
     struct client_request call = {
         .path = question->path,
         .write = question->write,
+        .public = question->public,
         .timeout_ms = cli->timeout_ms,
         .endpoint = CLIENT_ANY,
     };
@@ -200,7 +234,15 @@ bool cli_is_final(const struct client_result *result)
 {
     return result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
            result->status == GRPC_RESOURCE_EXHAUSTED || result->status == GRPC_PERMISSION_DENIED ||
-           result->status == GRPC_UNAUTHENTICATED;
+           result->status == GRPC_UNAUTHENTICATED || cli_is_denied(result);
+}
+
+/* By the text, because etcd's lock service gives all of them the code Unknown. */
+bool cli_is_denied(const struct client_result *result)
+{
+    return strstr(result->text, "etcdserver: permission denied") != NULL ||
+           strstr(result->text, "etcdserver: authentication failed") != NULL ||
+           strstr(result->text, "etcdserver: user name is empty") != NULL;
 }
 
 int cli_fail_result(struct cli *cli, const struct client_result *result)

@@ -16,6 +16,8 @@ const struct cli_flag cli_common_flags[] = {
                           "servers to ask: HOST:PORT,... (default $SYNOD_ENDPOINTS, or "
                           "127.0.0.1:2379)",
                           NULL},
+    [COMMON_USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
+    [COMMON_PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [COMMON_TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
                         "give up after this, retries included (default 5s)", NULL},
     [COMMON_WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT", "simple (default) or json",
@@ -58,7 +60,7 @@ void cli_help_overview(struct cli *cli)
             group = c->group;
             cli_print(cli, "\n%s:\n", group);
         }
-        cli_print(cli, "  %-18s %s\n", c->name, c->summary);
+        cli_print(cli, "  %-22s %s\n", c->name, c->summary);
     }
     cli_print_bytes(cli, bytes_str(overview_tail));
 }
@@ -70,7 +72,7 @@ bool cli_help_group(struct cli *cli, const char *word)
     for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
         const struct cli_command *c = cli_command_at(i);
         if (strncmp(c->name, word, size) == 0 && c->name[size] == ' ') {
-            cli_print(cli, "  %-18s %s\n", c->name, c->summary);
+            cli_print(cli, "  %-22s %s\n", c->name, c->summary);
             found = true;
         }
     }

@@ -14,6 +14,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "kv/cli/cli.h"
+#include "kv/cli/cli_login.h"
 #include "kv/cli/cli_options.h"
 #include "kv/client/client.h"
 
@@ -48,7 +49,7 @@ struct cli_command {
     uint32_t flags_count;
     uint32_t words_min;
     uint32_t words_max;
-    bool client; /* takes --endpoints, --timeout and -w, and talks to servers */
+    bool client; /* takes the common flags, and talks to servers */
     int (*run)(struct cli *cli, const struct cli_args *args); /* gives an enum cli_exit */
 };
 
@@ -69,7 +70,8 @@ struct cli {
     bool once;            /* cli_connect makes a client that repeats no call */
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
     uint32_t endpoints_count;
-    bool endpoints_given;           /* by the user, not the default */
+    bool endpoints_given; /* by the user, not the default */
+    struct cli_login login;
     struct client_blocking *client; /* made by cli_connect */
 };
 
@@ -82,6 +84,11 @@ extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_watch, c
 extern const struct cli_command cli_lease_grant, cli_lease_revoke, cli_lease_ttl, cli_lease_list;
 extern const struct cli_command cli_alarm_list, cli_alarm_disarm;
 extern const struct cli_command cli_lease_keep_alive, cli_lock, cli_elect;
+extern const struct cli_command cli_user_add, cli_user_passwd, cli_user_delete, cli_user_get;
+extern const struct cli_command cli_user_list, cli_user_grant_role, cli_user_revoke_role;
+extern const struct cli_command cli_role_add, cli_role_delete, cli_role_get, cli_role_list;
+extern const struct cli_command cli_role_grant_permission, cli_role_revoke_permission;
+extern const struct cli_command cli_auth_enable, cli_auth_disable, cli_auth_status;
 
 /* All commands; NULL past the end. */
 const struct cli_command *cli_command_at(uint32_t i);
@@ -126,7 +133,15 @@ extern const struct cli_command cli_help, cli_version, cli_completion;
 
 /* The flags every command, and every client's command, has besides its own. */
 extern const struct cli_flag cli_common_flags[];
-enum cli_common { COMMON_HELP, COMMON_ENDPOINTS, COMMON_TIMEOUT, COMMON_WRITE_OUT, COMMON_COUNT };
+enum cli_common {
+    COMMON_HELP,
+    COMMON_ENDPOINTS,
+    COMMON_USER,
+    COMMON_PASSWORD,
+    COMMON_TIMEOUT,
+    COMMON_WRITE_OUT,
+    COMMON_COUNT
+};
 /* How many of them `command` has. */
 uint32_t cli_common_count(const struct cli_command *command);
 
@@ -147,6 +162,7 @@ struct cli_question {
     bool write;
     const struct ProtobufCMessage *request;
     const struct ProtobufCMessageDescriptor *answer; /* its type */
+    bool public;                                     /* see client_request */
     const char *if_timed_out; /* advice after a time-out that left nothing open; NULL: none */
     const char *if_unknown;   /* advice for a write whose outcome is unknown */
 };
@@ -176,6 +192,12 @@ void *cli_decode(struct cli *cli, const struct client_result *result,
 
 /* Whether a server refused the call in a way that no retry will change. */
 bool cli_is_final(const struct client_result *result);
+
+/* Whether it refused the user: for no login, a wrong password or a missing permission. */
+bool cli_is_denied(const struct client_result *result);
+
+/* What to do about a server's text on users and roles, behind "; ". Else "". */
+const char *cli_auth_advice(const struct cli *cli, const char *text);
 
 /* Says why cli_decode gave NULL, and gives the exit code. */
 int cli_fail_result(struct cli *cli, const struct client_result *result);

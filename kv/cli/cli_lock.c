@@ -45,6 +45,7 @@ struct lock {
     bool queued;         /* the Lock or Campaign call is open */
     struct bytes key;    /* empty until that call has succeeded */
     bool gone;           /* the cluster said that the lease or the key does not exist */
+    bool denied;         /* it has refused our user a call for the lease, and we have said so */
     struct cli_guard *guard;
 };
 
@@ -115,6 +116,14 @@ static void rest(struct lock *l, uint64_t ms)
 
 /* ---- The lease and the key ---- */
 
+static void note_denial(struct lock *l, const struct client_result *result)
+{
+    if (cli_is_denied(result) && !l->denied && l->code == CLI_OK) {
+        (void) cli_fail_result(l->cli, result); /* a holder goes on until its deadline */
+        l->denied = true;
+    }
+}
+
 static struct client_result write_lease(struct lock *l, const char *path,
                                         const struct ProtobufCMessage *request)
 {
@@ -147,9 +156,11 @@ static bool release(struct lock *l)
     struct Api__LeaseRevokeRequest request = API__LEASE_REVOKE_REQUEST__INIT;
     request.id = l->lease;
     l->key.size = 0;
-    int status =
-        request.id == 0 ? GRPC_OK : write_lease(l, CLIENT_LEASE_REVOKE, &request.base).status;
-    l->lease = status == GRPC_OK || status == GRPC_NOT_FOUND ? 0 : l->lease;
+    if (l->lease != 0) {
+        struct client_result result = write_lease(l, CLIENT_LEASE_REVOKE, &request.base);
+        note_denial(l, &result);
+        l->lease = result.status == GRPC_OK || result.status == GRPC_NOT_FOUND ? 0 : l->lease;
+    }
     return l->lease == 0;
 }
 
@@ -170,11 +181,13 @@ static bool renew(struct lock *l, int32_t endpoint)
     struct client_result result = cli_try(l->cli, call, &request.base);
     const struct Api__LeaseKeepAliveResponse *lease =
         cli_decode(l->cli, &result, &api__lease_keep_alive_response__descriptor);
+    note_denial(l, &result);
     l->gone |= lease != NULL && lease->ttl <= 0;
     if (lease == NULL || l->gone) {
         return false;
     }
     l->renewed_ms = sent_ms;
+    l->denied = false;
     return true;
 }
 
@@ -260,6 +273,8 @@ static const struct Api__RangeResponse *acquire(struct lock *l)
             } else if (first || cli_is_final(&granted)) {
                 l->code = cli_fail_result(l->cli, &granted);
             }
+        } else if (l->denied) {
+            l->code = CLI_REFUSED;
         }
         const struct Api__RangeResponse *held =
             l->key.size > 0 ? read_key(l, deadline_ms(l)) : NULL;
@@ -299,10 +314,11 @@ static void hold(struct lock *l)
 
 static int fail_lost(const struct lock *l)
 {
-    return cli_fail(l->cli, l->gone ? CLI_REFUSED : CLI_TIMED_OUT, "lost '%s'%s: %s", l->name,
-                    l->command != NULL ? " and stopped the command" : "",
-                    l->gone
-                        ? "somebody deleted its key or revoked its lease"
+    return cli_fail(l->cli, l->gone || l->denied ? CLI_REFUSED : CLI_TIMED_OUT, "lost '%s'%s: %s",
+                    l->name, l->command != NULL ? " and stopped the command" : "",
+                    l->gone ? "somebody deleted its key or revoked its lease"
+                    : l->denied
+                        ? "its user may no longer renew the lease"
                         : "could not renew the lease in time; see 'synod status', or raise --ttl");
 }
 

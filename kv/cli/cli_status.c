@@ -36,6 +36,7 @@ int cli_ask_status(struct cli *cli, struct cli_node_status *rows)
             .message = empty,
             .timeout_ms = cli->timeout_ms,
             .endpoint = (int32_t) i,
+            .public = true,
         };
     }
     client_blocking_call(cli->client, requests, cli->endpoints_count, results);
@@ -60,17 +61,15 @@ int cli_ask_status(struct cli *cli, struct cli_node_status *rows)
 
 /* ---- status ---- */
 
-static void add_dead_row(struct cli_table *t, const char *endpoint,
+static void add_dead_row(const struct cli *cli, struct cli_table *t, const char *endpoint,
                          const struct cli_node_status *row)
 {
     cli_table_add(t, "%s", endpoint);
     for (uint32_t i = 1; i < STATUS_COLUMNS - 1; i++) {
         cli_table_add(t, "-");
     }
-    cli_table_add(t, "%s",
-                  row->outcome == CLIENT_UNREACHABLE ? row->error
-                  : row->outcome == CLIENT_TIMED_OUT ? "no answer in time"
-                                                     : row->error);
+    cli_table_add(t, "%s%s", row->outcome == CLIENT_TIMED_OUT ? "no answer in time" : row->error,
+                  row->outcome == CLIENT_REFUSED ? cli_auth_advice(cli, row->error) : "");
 }
 
 /* The texts with `between` between them. */
@@ -144,7 +143,7 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *endpoint,
     cli_table_add(t, "%" PRIu64, s->raftindex);
     cli_table_add(t, "%" PRIu64, s->raftappliedindex);
     cli_table_add(t, "%" PRId64, s->header->revision);
-    if (synod) {
+    if (s->synod_state_hash != 0) { /* only root sees it */
         cli_table_add(t, "%016" PRIx64, s->synod_state_hash);
     } else {
         cli_table_add(t, "-");
@@ -175,7 +174,7 @@ void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
         if (rows[i].outcome == CLIENT_OK) {
             add_row(cli, &t, cli->endpoints[i], rows[i].status, commit_max);
         } else {
-            add_dead_row(&t, cli->endpoints[i], &rows[i]);
+            add_dead_row(cli, &t, cli->endpoints[i], &rows[i]);
         }
     }
     cli_table_print(cli, &t);
@@ -204,15 +203,17 @@ static void print_status_json(struct cli *cli, const struct cli_node_status *row
 int cli_status_exit(const struct cli *cli, const struct cli_node_status *rows)
 {
     uint32_t good = 0;
+    uint32_t refused = 0;
     uint32_t unreachable = 0;
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         good += rows[i].outcome == CLIENT_OK;
+        refused += rows[i].outcome == CLIENT_REFUSED;
         unreachable += rows[i].outcome == CLIENT_UNREACHABLE;
     }
     if (good == cli->endpoints_count) {
         return CLI_OK;
     }
-    if (good > 0) {
+    if (good > 0 || refused == cli->endpoints_count) {
         return CLI_REFUSED;
     }
     return unreachable > 0 ? CLI_UNREACHABLE : CLI_TIMED_OUT;

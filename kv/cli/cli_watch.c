@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/json.h"
@@ -25,6 +26,7 @@ struct stream {
     struct cli *cli;
     const char *path;
     const struct ProtobufCMessage *request; /* opens it, each time with what it holds then */
+    struct bytes key;         /* one that the stream shows, so that its user may read it */
     struct blob *after_check; /* sent after each check; NULL: it takes only one request */
     const struct ProtobufCMessageDescriptor *answer;
     int (*on_answer)(struct stream *s, const void *answer); /* gives an exit code */
@@ -45,7 +47,7 @@ static void on_message(void *ctx, const struct client_result *result)
         s->answered = true;
         cli_flush(s->cli);
     }
-    if (s->code != CLI_OK || s->cli->out_failed) {
+    if (s->code != CLI_OK || s->cli->out_failed || !s->open) {
         client_blocking_wake(s->cli->client);
     }
 }
@@ -53,7 +55,7 @@ static void on_message(void *ctx, const struct client_result *result)
 static void on_done(void *ctx, const struct client_result *result)
 {
     struct stream *s = ctx;
-    if (s->code == CLI_OK && cli_is_final(result)) {
+    if (s->code == CLI_OK && cli_is_final(result) && !client_wants_login(result->text)) {
         s->code = cli_fail_result(s->cli, result);
     } else if (s->code == CLI_OK && result->status != GRPC_UNAVAILABLE) {
         cli_note("synod %s: the stream ended (%s: %s); resuming", s->cli->command->name,
@@ -71,15 +73,16 @@ static bool goes_on(const struct stream *s)
     return s->code == CLI_OK && !s->cli->out_failed;
 }
 
-static struct client_result check(struct cli *cli, int32_t endpoint)
+static struct client_result check(const struct stream *s, int32_t endpoint)
 {
+    struct cli *cli = s->cli;
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
     const struct client_request call = {
         .path = CLIENT_RANGE,
         .timeout_ms = endpoint == CLIENT_ANY ? cli->timeout_ms : cli->timeout_ms / 2 + 1,
         .endpoint = endpoint,
     };
-    range.key = PB_DATA(bytes_str("health"));
+    range.key = PB_DATA(s->key.size > 0 ? s->key : bytes_of("", 1));
     range.count_only = true;
     return cli_try(cli, call, &range.base);
 }
@@ -107,7 +110,7 @@ static void follow_at(struct stream *s, int32_t endpoint)
             break;
         }
         s->answered = false;
-        bool healthy = check(s->cli, endpoint).outcome == CLIENT_OK;
+        bool healthy = check(s, endpoint).outcome == CLIENT_OK;
         if (!healthy && !s->answered) { /* our work on an answer may have used up the time */
             break;
         }
@@ -118,21 +121,21 @@ static void follow_at(struct stream *s, int32_t endpoint)
     client_cancel(client, call);
 }
 
-/* Gives up only if no node serves at the start. Gives an exit code. */
+/* Gives up only if no node serves at the start, or the user is refused. Gives an exit code. */
 static int follow(struct stream *s)
 {
     bool begun = false;
     bool waits = false;
     s->code = cli_connect(s->cli);
     while (goes_on(s)) {
-        struct client_result found = check(s->cli, CLIENT_ANY);
+        struct client_result found = check(s, CLIENT_ANY);
         if (found.outcome == CLIENT_OK) {
             if (waits) {
                 cli_note("synod %s: resuming at %s", s->cli->command->name,
                          s->cli->endpoints[found.endpoint]);
             }
             follow_at(s, found.endpoint);
-        } else if (!begun) {
+        } else if (!begun || cli_is_denied(&found)) {
             return cli_fail_result(s->cli, &found);
         } else if (!waits) {
             cli_note("synod %s: no node serves (%s); still trying", s->cli->command->name,
@@ -172,11 +175,15 @@ int cli_listen(struct cli *cli, const char *name)
 {
     struct Api__LeaderRequest request = API__LEADER_REQUEST__INIT;
     struct listener l = {0};
+    size_t size = strlen(name) + sizeof "/";
+    char *prefix = arena_alloc(&cli->arena, size);
+    (void) snprintf(prefix, size, "%s/", name); /* it fits */
     request.name = PB_DATA(bytes_str(name));
     l.stream = (struct stream){
         .cli = cli,
         .path = CLIENT_OBSERVE,
         .request = &request.base,
+        .key = bytes_str(prefix),
         .answer = &api__leader_response__descriptor,
         .on_answer = on_leader,
     };
@@ -281,9 +288,13 @@ static int on_response(struct stream *s, const void *answer)
                         "or watch what is left with --rev %" PRId64,
                         next, response->compact_revision);
     }
+    if (response->canceled && client_wants_login(response->cancel_reason)) {
+        s->open = false; /* the next check logs in, or fails */
+        return CLI_OK;
+    }
     if (response->canceled || response->header == NULL) {
-        return cli_fail(s->cli, CLI_REFUSED, "the server canceled the watch: %s",
-                        response->cancel_reason);
+        return cli_fail(s->cli, CLI_REFUSED, "the server canceled the watch: %s%s",
+                        response->cancel_reason, cli_auth_advice(s->cli, response->cancel_reason));
     }
     if (response->n_events > 0) {
         return take_events(w, response);
@@ -317,6 +328,7 @@ static int run_watch(struct cli *cli, const struct cli_args *args)
         .cli = cli,
         .path = CLIENT_WATCH,
         .request = &create.base,
+        .key = PB_BYTES(w.create.key),
         .after_check = pb_blob(&progress.base),
         .answer = &api__watch_response__descriptor,
         .on_answer = on_response,

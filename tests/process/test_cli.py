@@ -22,7 +22,10 @@ COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down",
             "cluster engine", "cluster renew", "serve", "status", "member list", "member add",
             "member remove", "member replace", "member promote", "member update", "member lead",
             "watch", "lease grant", "lease revoke", "lease ttl", "lease list", "lease keep-alive",
-            "lock", "elect", "hash", "defrag", "help", "version", "completion"]
+            "lock", "elect", "hash", "defrag", "help", "version", "completion",
+            "user add", "user passwd", "user delete", "user get", "user list", "user grant-role",
+            "user revoke-role", "role add", "role delete", "role get", "role list", "auth enable",
+            "role grant-permission", "role revoke-permission", "auth disable", "auth status"]
 
 shared = None  # one node for the cases that only need a server
 
