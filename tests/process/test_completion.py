@@ -81,7 +81,7 @@ def test_each_command_and_flag_of_the_help_is_offered():
     overview = synod("help").stdout.decode().split("First steps")[0]
     for line in overview.splitlines():
         if line.startswith("  "):
-            *group, last = line[:20].split()
+            *group, last = line[:24].split()
             assert offered(*group, "").count(last) == 1, line
             flags = synod("help", *group, last).stdout.decode().split("Flags:")[1].split("\n\n")[0]
             flags = [f[6:].split()[0] for f in flags.splitlines() if f[6:8] == "--"]
