@@ -84,6 +84,23 @@
     X(ERR_LEASE_TTL, -113, "the TTL of the lease is too large")                                    \
     X(ERR_ALARM_CORRUPT, -114, "the alarm CORRUPT stands")                                         \
     X(ERR_ANSWER_TOO_LARGE, -130, "the answer is too large")                                       \
+    X(ERR_USER_EMPTY, -140, "the request names no user")                                           \
+    X(ERR_AUTH_TOKEN, -141, "the token is not valid, or no longer")                                \
+    X(ERR_PERMISSION, -142, "the user lacks the permission")                                       \
+    X(ERR_AUTH_FAILED, -143, "the user name or the password is wrong")                             \
+    X(ERR_AUTH_OFF, -144, "authentication is off")                                                 \
+    X(ERR_AUTH_MANAGEMENT, -145, "root must stay, and a permission needs a range")                 \
+    X(ERR_ROOT_USER, -146, "the user root does not exist")                                         \
+    X(ERR_ROOT_ROLE, -147, "the user root lacks the role root")                                    \
+    X(ERR_USER_EXISTS, -148, "the user exists already")                                            \
+    X(ERR_USER_UNKNOWN, -149, "the user does not exist")                                           \
+    X(ERR_ROLE_EMPTY, -150, "the role has no name")                                                \
+    X(ERR_ROLE_EXISTS, -151, "the role exists already")                                            \
+    X(ERR_ROLE_UNKNOWN, -152, "the role does not exist")                                           \
+    X(ERR_ROLE_NOT_GRANTED, -153, "the user does not have the role")                               \
+    X(ERR_PERMISSION_EMPTY, -154, "the request names no permission")                               \
+    X(ERR_PERMISSION_NOT_GRANTED, -155, "the role does not have the permission")                   \
+    X(ERR_AUTH_FULL, -156, "users and roles fill the space that they have")                        \
     X(ERR_IO, -1001, "a read or write failed")                                                     \
     X(ERR_NO_SPACE, -1002, "no space left on the device")                                          \
     X(ERR_CORRUPT, -1003, "stored data is corrupt")                                                \

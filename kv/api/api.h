@@ -63,6 +63,8 @@ struct api_connection {
     uint32_t reads_max;
     uint32_t streams;
     struct list reads_waiting; /* of struct api_call */
+    struct blob *common_name;  /* of its certificate; NULL: none */
+    uint64_t hashed;           /* api.hashes when one of its passwords had its turn last */
 };
 
 struct api *api_new(const struct api_options *options, struct replica *replica);
@@ -87,6 +89,10 @@ uint64_t api_deadline(const struct api *a);
  * is empty; then it closes if api_connection_finished. */
 void api_connection_init(struct api *a, struct api_connection *c);
 void api_connection_release(struct api_connection *c); /* ends its calls */
+
+/* The client has proved a certificate with this common name, which is copied. Its calls of gRPC
+ * that bring no token are those of the user of that name. Once, before the first feed. */
+void api_connection_certify(struct api_connection *c, struct bytes common_name);
 
 /* Errors: those of grpc_feed and http1_feed, and of making a connection of gRPC. All of them: read
  * no more; the connection is finished when its output is sent. */

@@ -41,11 +41,17 @@ void api_connection_release(struct api_connection *c)
     grpc_free(c->grpc); /* ends its calls */
     api_gateway_release(c);
     http1_release(&c->http1);
+    blob_unref(c->common_name);
     c->api->bytes -= c->bytes;
     list_remove(&c->node);
     if (list_node_linked(&c->dirty)) {
         list_remove(&c->dirty);
     }
+}
+
+void api_connection_certify(struct api_connection *c, struct bytes common_name)
+{
+    c->common_name = bytes_empty(common_name) ? NULL : blob_copy(common_name);
 }
 
 /* ---- What a connection costs, and how long it has been idle */

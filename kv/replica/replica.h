@@ -155,7 +155,8 @@ void replica_configured(struct replica *r);
 /*
  * Client calls. `call` names the call in the answer and is chosen by the caller, unique while open.
  * deadline_us absolute, UINT64_MAX none. Each returns OK when the call was taken; its answer comes
- * in replica_output.replies. Any error: not taken, certainly not applied.
+ * in replica_output.replies. Any error: not taken, certainly not applied. The state judges the
+ * `caller` of a call where that runs. For a call without one, ask auth_check_root before.
  * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max),
  * ERR_NOT_BEGUN (the founding members have not all met),
  * ERR_CONTESTED (another member has another state, and no majority has decided: replica_gossip.c),
@@ -169,6 +170,7 @@ struct replica_write_args {
     struct bytes request; /* the client's message, as request_decode took it; copied */
     uint64_t session;     /* a client's own (bit 63 set), for retries through other nodes; or 0 */
     uint64_t sequence;    /* with session: the client's number for this command */
+    struct caller caller;
 };
 MUST_USE int replica_write(struct replica *r, const struct replica_write_args *args);
 
@@ -178,6 +180,7 @@ struct replica_read_args {
     uint8_t tag;          /* of a request that only reads */
     bool serializable;    /* answer from this node's state, now */
     struct bytes request; /* the client's message, kept (copied) until answered */
+    struct caller caller;
 };
 MUST_USE int replica_read(struct replica *r, const struct replica_read_args *args);
 
@@ -188,6 +191,7 @@ struct replica_keep_alive_args {
     uint64_t call;
     uint64_t deadline_us;
     int64_t lease;
+    struct caller caller;
 };
 MUST_USE int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args);
 
@@ -244,6 +248,9 @@ MUST_USE int replica_defragment(struct replica *r, uint64_t call);
  * cluster has begun, the founders. The addresses are those that count here (options.file). Valid
  * until the next input. */
 const struct configuration *replica_members(const struct replica *r);
+
+/* What is applied here, for the questions of kv/state/auth.h. Valid until the next input. */
+const struct state *replica_state(const struct replica *r);
 
 /* For the streams of clients; valid for the replica's life. */
 struct watch_hub *replica_watch_hub(const struct replica *r);

@@ -107,6 +107,11 @@ static void releases_check(struct replica *r)
     }
 }
 
+const struct state *replica_state(const struct replica *r)
+{
+    return r->state;
+}
+
 /* Watchers. */
 
 struct watch_hub *replica_watch_hub(const struct replica *r)

@@ -6,6 +6,7 @@
  */
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+#include "kv/state/auth.h"
 #include "kv/state/timeline.h"
 
 enum {
@@ -73,6 +74,7 @@ void replica_compact_tick(struct replica *r)
     r->dirty = true;
     if (revision != 0) {
         c->again_us = r->now_us + r->options.retry_us; /* CORRUPT refuses it */
+        c->call->caller.user = auth_enabled(r->state) ? CALLER_NODE : 0;
         replica_propose_take(r, c->call, TAG_COMPACT, state_compaction_new(revision));
     } else {
         const struct timeline_tick tick = {.passed_ms = passed_us / 1000,

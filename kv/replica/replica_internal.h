@@ -87,6 +87,7 @@ struct call {
     struct state_result *result; /* write: waits until the space is released */
     struct list riders;          /* own: the keep-alives that wait for it */
     int64_t lease;               /* keep-alive */
+    struct caller caller;        /* read, keep-alive, own */
     struct stages stages;        /* unless it is in a batch */
     int64_t revision;            /* hash */
 };

@@ -7,6 +7,7 @@
  */
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+#include "kv/state/auth.h"
 #include "kv/state/lease.h"
 
 enum {
@@ -30,19 +31,32 @@ struct blob *replica_grant_new(const struct replica *r, struct bytes request)
 
 /* Renewals. */
 
-/* Proposes the keep-alives that were collected. They ride on the call of the command. */
+/* Proposes the collected keep-alives of one caller, and returns their number. They ride on the call
+ * of the command. */
+static uint32_t renew_for(struct replica *r, struct caller caller)
+{
+    int64_t ids[RENEW_IDS_MAX];
+    uint32_t count = 0;
+    struct call *call = replica_call_own(r, r->lessor.collected_deadline_us);
+    call->caller = caller;
+    LIST_FOR_EACH_SAFE(&r->lessor.collected, node, after) {
+        const struct call *rider = list_entry(node, struct call, node);
+        if (caller_same(rider->caller, caller)) {
+            ids[count++] = rider->lease;
+            list_remove(node);
+            list_push_back(&call->riders, node);
+        }
+    }
+    replica_propose_take(r, call, TAG_LEASE_RENEW, lease_renew_new(ids, count));
+    return count;
+}
+
 static void renew(struct replica *r)
 {
     struct lessor *l = &r->lessor;
-    int64_t ids[RENEW_IDS_MAX];
     uint32_t count = 0;
-    LIST_FOR_EACH(&l->collected, node) {
-        ids[count++] = list_entry(node, struct call, node)->lease;
-    }
-    if (count > 0) {
-        struct call *call = replica_call_own(r, l->collected_deadline_us);
-        list_splice_back(&call->riders, &l->collected);
-        replica_propose_take(r, call, TAG_LEASE_RENEW, lease_renew_new(ids, count));
+    while (!list_empty(&l->collected)) {
+        count += renew_for(r, list_entry(list_first(&l->collected), struct call, node)->caller);
     }
     l->collected_count = 0;
     l->collected_deadline_us = 0;
@@ -59,6 +73,7 @@ int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *
     struct call *call = replica_call_open(r, args->call, args->deadline_us);
     call->kind = CALL_KEEP_ALIVE;
     call->lease = args->lease;
+    call->caller = args->caller;
     list_push_back(&l->collected, &call->node);
     l->collected_deadline_us = u64_max(l->collected_deadline_us, args->deadline_us);
     if (++l->collected_count == RENEW_IDS_MAX) {
@@ -79,7 +94,8 @@ void replica_lease_done(struct replica *r, struct call *call, int err)
     LIST_FOR_EACH_SAFE(&call->riders, node, after) {
         struct call *rider = list_entry(node, struct call, node);
         int64_t ttl = leases_ttl(r->state, rider->lease);
-        struct replica_reply *reply = replica_reply(r, rider, err, NULL);
+        int own_err = err != OK ? err : auth_check_lease(r->state, rider->caller, rider->lease);
+        struct replica_reply *reply = replica_reply(r, rider, own_err, NULL);
         reply->renewed.ttl = ttl;
         reply->renewed.revision = state_revision(r->state);
     }

@@ -29,6 +29,7 @@ int replica_read(struct replica *r, const struct replica_read_args *args)
     struct call *call = replica_call_open(r, args->call, args->deadline_us);
     call->kind = CALL_READ;
     call->tag = args->tag;
+    call->caller = args->caller;
     call->request = blob_copy(args->request);
     r->call_bytes += args->request.size;
     replica_stages_start(r, &call->stages, args->serializable ? STAGE_APPLY : STAGE_QUEUE);
@@ -228,7 +229,8 @@ int replica_reads_run(struct replica *r)
             reads_look_ahead(r);
         }
         struct state_result *result = NULL;
-        int err = state_read(r->state, call->tag, blob_bytes(call->request), &result);
+        int err =
+            state_read_as(r->state, call->caller, call->tag, blob_bytes(call->request), &result);
         if (err_is_fatal(err)) {
             return err;
         }

@@ -536,19 +536,28 @@ static bool window_full(const struct replica *r)
 
 static void command_add(struct replica *r, struct call *call, const struct replica_write_args *args)
 {
-    struct batch *b = batch_open(r, args->request.size);
+    struct blob *payload = NULL;
     struct command command = {
         .tag = args->tag,
         .session = args->session,
         .sequence = args->sequence,
         .payload = args->request,
     };
+    if (!caller_same(args->caller, (struct caller){0})) {
+        payload = command_payload_new(args->request, args->caller);
+        command.tag |= TAG_WITH_CALLER;
+        command.payload = blob_bytes(payload);
+    }
+    struct batch *b = batch_open(r, command.payload.size);
     if (args->session == 0) {
         command.session = r->session;
         command.sequence = b->first_sequence + b->own_count;
     }
     int err = value_builder_add(&r->builder, &command);
     ASSERT(err == OK); /* batch_open made room */
+    if (payload != NULL) {
+        blob_unref(payload);
+    }
     if (args->session == 0) {
         b->own_count++;
         r->sequence_queued++;
@@ -565,7 +574,9 @@ void replica_propose_take(struct replica *r, struct call *call, uint8_t tag, str
         replica_reply(r, call, ERR_TOO_MANY_REQUESTS, NULL);
     } else {
         command_add(r, call,
-                    &(struct replica_write_args){.tag = tag, .request = blob_bytes(payload)});
+                    &(struct replica_write_args){.tag = tag,
+                                                 .request = blob_bytes(payload),
+                                                 .caller = call->caller});
     }
     blob_unref(payload);
 }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/state/auth.h"
 #include "kv/state/lease_internal.h"
 #include "kv/state/mvcc.h"
 #include "proto/pb.h"
@@ -16,12 +17,6 @@
 enum {
     AGES_HEARD_SIZE_MAX = 16 * 1024,
     KEY_UNITS = 4, /* of work, to sort and copy a key of a lease */
-};
-
-/* A key of a lease. */
-struct attachment {
-    struct list_node node;
-    struct bytes key; /* the index's */
 };
 
 uint64_t leases_count(const struct state *s)
@@ -245,17 +240,24 @@ static ProtobufCMessage *apply_renew(struct run *run, const ProtobufCMessage *me
 {
     const Api__LeaseBatch *r = (const Api__LeaseBatch *) message;
     struct leases *t = run->state->leases;
-    if (r->n_ids > 0) {
+    size_t count = 0;
+    int64_t *ids = xcalloc(r->n_ids, sizeof *ids);
+    for (size_t i = 0; i < r->n_ids; i++) {
+        ids[count] = r->ids[i];
+        count += auth_check_lease(run->state, run->state->caller, r->ids[i]) == OK;
+    }
+    if (count > 0) {
         t->renewal++;
-        for (size_t i = 0; i < r->n_ids; i++) {
-            struct lease *lease = lease_find(t, r->ids[i]);
+        for (size_t i = 0; i < count; i++) {
+            struct lease *lease = lease_find(t, ids[i]);
             if (lease != NULL) {
                 lease_renew(run->state, lease);
                 run->state->counts.renewed++;
             }
         }
-        lease_journal_add(t, r->ids, r->n_ids);
+        lease_journal_add(t, ids, count);
     }
+    free(ids);
     return run_response(run, &api__lease_batch_response__descriptor);
 }
 

@@ -25,8 +25,15 @@ struct lease {
     uint64_t serial; /* rises along leases.all */
     int64_t id;
     int64_t ttl;      /* seconds */
-    struct list keys; /* of struct attachment, in no order */
+    struct list keys; /* of struct attachment, as they came */
     uint32_t keys_count;
+};
+
+/* A key of a lease. */
+struct attachment {
+    struct list_node node;
+    struct bytes key;   /* the index's */
+    uint64_t permitted; /* what auth_rules.c remembers of it and of those before it */
 };
 
 struct leases {

@@ -111,7 +111,8 @@ void state_look_ahead(struct state *s, const struct command *commands, uint32_t 
     for (const struct command *c = commands; c < commands + count; c++) {
         struct reader r;
         reader_init(&r, c->payload);
-        if ((c->tag == TAG_PUT || c->tag == TAG_RANGE) && reader_u8(&r) == KEY_FIELD) {
+        bool put = (c->tag & ~TAG_WITH_CALLER) == TAG_PUT;
+        if ((put || c->tag == TAG_RANGE) && reader_u8(&r) == KEY_FIELD) {
             keys[keys_count] = reader_bytes(&r, (size_t) reader_varint(&r));
             keys_count += !r.failed;
             reads = c->tag == TAG_RANGE;

@@ -6,7 +6,7 @@
  * that make a command exactly-once, kept answers, flush, start, hash) works for it as it is.
  *
  * A part changes keys by mvcc_put and mvcc_delete. It reports any other change that the nodes have
- * to agree on by state_mix.
+ * to agree on by state_mix. Its requests are root's until auth_rules.c has a rule for them.
  */
 #ifndef SYNOD_KV_STATE_PART_H
 #define SYNOD_KV_STATE_PART_H
@@ -21,6 +21,7 @@
     X(leases)        /* leases, and which keys they hold */                                        \
     X(alarms)        /* which commands are refused for now */                                      \
     X(timeline)      /* how old some revisions are */                                              \
+    X(auth)          /* users, and what they may do */                                             \
     X(session_table) /* which commands were applied, and what was answered */
 
 struct ProtobufCMessageDescriptor;

@@ -4,8 +4,11 @@
 
 #include "kv/state/request.h"
 
+#include "base/enc.h"
 #include "kv/state/state_internal.h"
 #include "proto/pb.h"
+
+enum { CALLER_SIZE = 8 + 8 };
 
 #define PART_POINTER(name) &name##_part,
 const struct part *const state_parts[PARTS_COUNT] = {STATE_PARTS(PART_POINTER)};
@@ -23,9 +26,29 @@ const struct request_type *request_type_find(uint8_t tag)
     return NULL;
 }
 
+struct blob *command_payload_new(struct bytes message, struct caller caller)
+{
+    struct blob *payload = blob_resize(blob_copy(message), message.size + CALLER_SIZE);
+    enc_put_u64(payload->data + message.size, caller.user);
+    enc_put_u64(payload->data + message.size + 8, caller.login);
+    return payload;
+}
+
+struct caller command_open(struct command *command)
+{
+    bool has_caller = (command->tag & TAG_WITH_CALLER) != 0;
+    command->tag &= (uint8_t) ~TAG_WITH_CALLER;
+    if (!has_caller || command->payload.size < CALLER_SIZE) {
+        return (struct caller){0};
+    }
+    command->payload.size -= CALLER_SIZE;
+    const uint8_t *at = command->payload.data + command->payload.size;
+    return (struct caller){enc_get_u64(at), enc_get_u64(at + 8)};
+}
+
 bool request_is_command(uint8_t tag)
 {
-    const struct request_type *type = request_type_find(tag);
+    const struct request_type *type = request_type_find(tag & (uint8_t) ~TAG_WITH_CALLER);
     return type != NULL && !type->only_read;
 }
 

@@ -20,6 +20,8 @@
 #include "base/err.h"
 
 struct ProtobufCMessage;
+struct blob;
+struct command;
 struct request_type;
 
 /* What a command in the log is (struct command). On disk and on the wire: numbers never change. The
@@ -44,7 +46,49 @@ enum request_tag {
     TAG_TICK = 15,         /* Api__Tick */
 
     TAG_RANGE_PAGE = 20, /* as TAG_RANGE, in key order; a large answer ends early, with `more` */
+
+    /* The requests of etcd's Auth service. A password is in the log only as its hash. */
+    TAG_AUTH_ENABLE = 30,
+    TAG_AUTH_DISABLE = 31,
+    TAG_AUTH_STATUS = 32, /* reads only, as the GETs and LISTs do */
+    TAG_USER_ADD = 33,
+    TAG_USER_DELETE = 34,
+    TAG_USER_PASSWORD = 35,
+    TAG_USER_GRANT = 36,
+    TAG_USER_REVOKE = 37,
+    TAG_USER_GET = 38,
+    TAG_USER_LIST = 39,
+    TAG_ROLE_ADD = 40,
+    TAG_ROLE_DELETE = 41,
+    TAG_ROLE_GRANT = 42,
+    TAG_ROLE_REVOKE = 43,
+    TAG_ROLE_GET = 44,
+    TAG_ROLE_LIST = 45,
+
+    /* Added to the tag of a command whose payload has a caller behind the message: user u64,
+     * login u64. Only the node sets a tag, so no bytes of a client can name a user. */
+    TAG_WITH_CALLER = 0x80,
 };
+
+/* Who makes a request (auth.h). All zero: nobody. User 0 with a login: a token that is not valid.
+ */
+struct caller {
+    uint64_t user;  /* auth_changes when the user was added, so no other ever has this number */
+    uint64_t login; /* auth_changes when it gave its password; 0: it has shown a certificate */
+};
+
+#define CALLER_NODE UINT64_MAX /* as a user: the node itself, which may do everything */
+
+static inline bool caller_same(struct caller a, struct caller b)
+{
+    return a.user == b.user && a.login == b.login;
+}
+
+/* The payload of a command with TAG_WITH_CALLER; one reference. */
+struct blob *command_payload_new(struct bytes message, struct caller caller);
+
+/* Takes the caller out of a command, which then has the plain tag and message. */
+struct caller command_open(struct command *command);
 
 struct request {
     const struct request_type *type; /* see part.h */

@@ -9,6 +9,7 @@
  *     'r' main be64, sub be32      record: what one change of one key left, in revision order
  *     's' id be64                  session
  *     't' kind u8, be64            leases: see lease_rows.c
+ *     'u'                          users and roles, once there was one: see auth_table.c
  *     '~'                          taken by the store, which hides it: see kv/disk/store_series.c
  *
  * Every value begins with
@@ -25,7 +26,8 @@
  *    37  hash u64             state hash
  *    45  session clock u64    see kv/state/session.h
  *    53  records u64          how many record rows there are: one that lacks is noticed
- *    61  sessions u64         the same of session rows
+ *    61  sessions u32         the same of session rows
+ *    65  auth changes u32     which row of users there has to be; 0: none
  *
  * A record continues with
  *
@@ -65,6 +67,7 @@ enum {
     ROW_RECORD = 'r',
     ROW_SESSION = 's',
     ROW_LEASE = 't',
+    ROW_AUTH = 'u',
 };
 
 struct row_meta {
@@ -75,7 +78,8 @@ struct row_meta {
     uint64_t hash;
     uint64_t session_clock;
     uint64_t records;
-    uint64_t sessions;
+    uint32_t sessions;
+    uint32_t auth_changes;
 };
 
 /* The content of a record; key and value are borrowed from the row. */

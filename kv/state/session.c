@@ -228,6 +228,12 @@ void session_applied(struct session_table *t, uint64_t id, uint64_t sequence,
     }
 }
 
+const struct session_answer *session_last(const struct session_table *t, uint64_t id)
+{
+    const struct client_session *c = map_get(&t->by_id, id);
+    return c == NULL ? NULL : &c->answers[c->highest % SESSION_ANSWERS];
+}
+
 void session_used(struct session_table *t, uint64_t id)
 {
     struct client_session *c = map_get(&t->by_id, id);

@@ -25,7 +25,7 @@
  *     node:   1 u8 | incarnation u32 | mark u64 | count varint |
  *             count times, above the mark: gap varint, run varint
  *     client: 2 u8 | last use u64 | highest u64 | count u8 | count times, by sequence:
- *             highest - sequence u8 | -err varint | 0 u8 | tag u8 | kept u8 |
+ *             highest - sequence u8 | -err varint | user varint | tag u8 | kept u8 |
  *             detail size varint, detail
  *
  * kept: 0 no detail, 3 detail of this version. An answer with another number is expired: what
@@ -65,6 +65,7 @@ enum session_verdict {
 /* What a client session keeps of an answer. detail is opaque here. */
 struct session_answer {
     uint64_t sequence;
+    uint64_t user; /* caller.user of the command */
     int err;
     uint8_t tag; /* of the command */
     bool kept;   /* false: detail was too large */
@@ -86,6 +87,9 @@ enum session_verdict session_check(const struct session_table *t, uint64_t id, u
  * client sessions (its detail is copied), else not looked at. */
 void session_applied(struct session_table *t, uint64_t id, uint64_t sequence,
                      const struct session_answer *answer);
+
+/* The answer to the highest sequence of a client session, borrowed; NULL: there is none. */
+const struct session_answer *session_last(const struct session_table *t, uint64_t id);
 
 /* A known client session was used by a duplicate. */
 void session_used(struct session_table *t, uint64_t id);

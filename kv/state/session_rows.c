@@ -88,7 +88,7 @@ static void client_encode(const struct client_session *c, struct buf *b)
         }
         put_u8(b, (uint8_t) back);
         put_varint(b, (uint64_t) - (int64_t) a->err);
-        put_u8(b, 0);
+        put_varint(b, a->user);
         put_u8(b, a->tag);
         put_u8(b, a->kept ? KEPT : 0);
         put_varint(b, a->detail.size);
@@ -184,7 +184,7 @@ static int client_restore(struct session_table *t, uint64_t id, struct reader *r
         struct session_answer a = {.sequence = 0};
         uint8_t back = reader_u8(r);
         uint64_t err = reader_varint(r);
-        (void) reader_varint(r);
+        a.user = reader_varint(r);
         a.tag = reader_u8(r);
         uint8_t kept = reader_u8(r);
         a.kept = kept == KEPT || (kept != 0 && err != 0); /* an error has no detail to be read */

@@ -169,6 +169,10 @@ MUST_USE int state_provide(struct state *s, struct revision revision, struct blo
 MUST_USE int state_read(struct state *s, uint8_t tag, struct bytes request,
                         struct state_result **ret_result);
 
+/* The same for a caller; state_read is for nobody. */
+MUST_USE int state_read_as(struct state *s, struct caller caller, uint8_t tag, struct bytes request,
+                           struct state_result **ret_result);
+
 /* Key of the row that holds a revision's record; any thread. */
 void state_row_key(struct revision revision, uint8_t ret_key[STATE_ROW_KEY_SIZE]);
 

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "kv/state/alarm.h"
+#include "kv/state/auth_internal.h"
 #include "kv/state/mvcc.h"
 #include "kv/state/session.h"
 
@@ -19,7 +20,8 @@ static int request_plan(struct state *s, uint8_t tag, struct bytes in, struct re
         return err;
     }
     m->wanted_count = 0;
-    err = alarms_admit(s, request);
+    err = s->auth->enabled ? auth_admit(s, s->caller, request) : OK;
+    err = err != OK ? err : alarms_admit(s, request);
     if (err == OK && request->type->plan != NULL) {
         err = request->type->plan(s, request->message, false);
     }
@@ -51,6 +53,7 @@ static void session_enter(struct state *s, const struct command *command, const 
     if ((command->session & SESSION_CLIENT_BIT) != 0) {
         answer.err = res->pub.err;
         answer.tag = command->tag;
+        answer.user = s->caller.user;
         if (answer.err == OK) {
             answer_encode(res, &detail);
             answer.detail = buf_bytes(&detail);
@@ -84,19 +87,44 @@ static struct state_result *not_applied(struct state *s, const struct session_an
     return &res->pub;
 }
 
+/* A client names its session itself. One that names another user's must neither get the answers
+ * that are kept there, nor push them out. */
+static bool session_is_foreign(const struct state *s, uint64_t session,
+                               const struct session_answer *kept)
+{
+    if (!s->auth->enabled || (session & SESSION_CLIENT_BIT) == 0) {
+        return false;
+    }
+    const struct session_answer *last = session_last(s->session_table, session);
+    return (last != NULL && last->user != s->caller.user) ||
+           (kept != NULL && (kept->user != s->caller.user || auth_check_user(s, s->caller) != OK));
+}
+
 int state_apply(struct state *s, uint64_t index, const struct command *command, bool want_result,
                 struct state_result **ret_result)
 {
+    struct command opened;
     const struct session_answer *answer = NULL;
     struct request request;
     ASSERT(index == s->applied + 1);
+    s->caller = (struct caller){0};
+    if ((command->tag & TAG_WITH_CALLER) != 0) {
+        opened = *command;
+        s->caller = command_open(&opened);
+        command = &opened;
+    }
     s->verdict = SESSION_APPLY;
     if (command->session != 0) {
         s->verdict =
             (uint8_t) session_check(s->session_table, command->session, command->sequence, &answer);
+        if (session_is_foreign(s, command->session, answer)) {
+            s->verdict = SESSION_EXPIRED;
+            answer = NULL;
+        } else if (s->verdict != SESSION_APPLY) {
+            session_used(s->session_table, command->session);
+        }
         if (s->verdict != SESSION_APPLY) {
             s->entry_open = true;
-            session_used(s->session_table, command->session);
             *ret_result = want_result ? not_applied(s, answer) : NULL;
             return OK;
         }
@@ -110,7 +138,7 @@ int state_apply(struct state *s, uint64_t index, const struct command *command, 
     if (res != NULL) {
         res->pub.err = err;
     }
-    if (err == OK) {
+    if (err == OK && (res != NULL || !request.read)) {
         request_run(s, &request, res);
     }
     s->entry_open = true;
@@ -143,7 +171,14 @@ void state_apply_done(struct state *s, uint64_t index)
 
 int state_read(struct state *s, uint8_t tag, struct bytes in, struct state_result **ret_result)
 {
+    return state_read_as(s, (struct caller){0}, tag, in, ret_result);
+}
+
+int state_read_as(struct state *s, struct caller caller, uint8_t tag, struct bytes in,
+                  struct state_result **ret_result)
+{
     struct request request;
+    s->caller = caller;
     int err = request_plan(s, tag, in, &request);
     if (err == ERR_AGAIN || err_is_fatal(err)) {
         return err;

@@ -25,7 +25,8 @@ struct state {
 #define STATE_MEMBER(name) struct name *name;
     STATE_PARTS(STATE_MEMBER)
     struct state_options options;
-    struct arena arena; /* of the request being run */
+    struct arena arena;   /* of the request being run, */
+    struct caller caller; /* and who makes it */
 
     uint64_t applied;
     uint64_t flushed; /* reached by the last flush begun */

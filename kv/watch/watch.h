@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "kv/state/request.h"
 
 struct Api__WatchCreateRequest;
 struct watch_hub;
@@ -39,7 +40,9 @@ struct watch_response {
     bool canceled;
     bool fragment;
     /* Why a watcher is refused (created and canceled): ERR_EXISTS (its id), ERR_INVALID (its range
-     * is empty), ERR_COMPACTED (its start is negative), ERR_TOO_MANY_REQUESTS (watchers_max). */
+     * is empty), ERR_COMPACTED (its start is negative), ERR_TOO_MANY_REQUESTS (watchers_max),
+     * those of auth_check_read. With the last ones it is also canceled later, when its caller loses
+     * the permission: before any event that is applied behind the loss. */
     int refusal;
     int64_t compact_revision; /* canceled because its next event may be compacted; else 0 */
     /* Each piece is one or more encoded fields `events` with tag and length, shared by all watchers
@@ -52,6 +55,8 @@ struct watch_response {
 /* A stream without watchers. watch_hub_next_ready names it by `owner`, which is not NULL. The
  * caller limits the number of streams, and frees all of them before the replica. */
 struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner);
+/* Whose it is, if anybody's; before the first watcher. */
+void watch_stream_set_caller(struct watch_stream *stream, struct caller caller);
 void watch_stream_free(struct watch_stream *stream); /* with its watchers; NULL is legal */
 
 /*

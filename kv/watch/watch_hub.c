@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "kv/state/auth.h"
 #include "kv/state/history.h"
 #include "kv/watch/watch_internal.h"
 
@@ -115,6 +116,33 @@ void cohort_advance(struct watch_hub *hub, int64_t revision)
     c->next = revision + 1;
 }
 
+/* Cancels the watcher unless its caller may read all of its keys. */
+static void judge(struct watcher *w, const struct state *s)
+{
+    if (w->canceled) {
+        return;
+    }
+    const struct bytes end = bytes_empty(w->range.end) ? bytes_of("", 1) : w->range.end;
+    w->denial = auth_check_read(s, w->stream->caller, w->range.begin, end);
+    if (w->denial != OK) {
+        watcher_cancel(w);
+    }
+}
+
+/* Before any event of a state with other permissions. A new watcher is judged when it joins. */
+static void judge_all(struct watch_hub *hub, const struct state *s)
+{
+    LIST_FOR_EACH(&hub->streams, at) {
+        LIST_FOR_EACH(&list_entry(at, struct watch_stream, node)->watchers, node) {
+            struct watcher *w = list_entry(node, struct watcher, node);
+            if (w->created_at != 0) {
+                judge(w, s);
+            }
+        }
+    }
+    hub->auth_changes = auth_changes(s);
+}
+
 /* Finds the place of a watcher that is new, was parked, or whose cohort cannot go on. */
 static void join(struct watch_hub *hub, struct watcher *w, const struct state *s)
 {
@@ -123,6 +151,8 @@ static void join(struct watch_hub *hub, struct watcher *w, const struct state *s
         floor = state_compact_revision(s); /* so that all nodes answer alike */
         w->created_at = hub->revision;
         w->next = w->start == 0 ? hub->revision + 1 : w->start;
+        judge(w, s);
+        w->denied_at_once = w->denial != OK;
         watcher_ready(w);
     }
     if (w->canceled) {
@@ -168,6 +198,9 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     ASSERT(state_revision(s) >= hub->revision);
     hub->revision = state_revision(s);
     hub->now_us = now_us;
+    if (hub->auth_changes != auth_changes(s)) {
+        judge_all(hub, s);
+    }
     while (hub->cohorts_count > 0 && hub->cohorts[0]->next < history_floor(s)) {
         join(hub, cohort_pop(hub->cohorts[0]), s);
     }

@@ -63,16 +63,19 @@ struct watcher {
     struct slice single; /* is the queue while one is enough, as for most watchers */
     uint32_t queue_head, queue_count, queue_capacity;
     int refusal;
+    int denial; /* why its caller may not have it, or no longer */
     bool no_put, no_delete, prev_kv, fragment, progress_notify; /* as asked */
     bool announced;                                             /* `created` is out */
     bool canceled;
-    bool active; /* it had events in this interval of progress */
+    bool denied_at_once; /* to its client it is a refusal */
+    bool active;         /* it had events in this interval of progress */
     uint8_t keys[];
 };
 
 struct watch_stream {
     struct watch_hub *hub;
     void *owner;
+    struct caller caller;
     struct list_node node;     /* in hub.streams */
     struct list_node announce; /* in hub.ready */
     struct list_node asks;     /* in hub.asking */
@@ -141,6 +144,7 @@ struct watch_hub {
     uint64_t now_us;
     int64_t revision;        /* of the state, at the last run */
     bool busy;               /* a request came since */
+    uint64_t auth_changes;   /* of the state, when all watchers were judged last */
     struct list streams;     /* by progress_at_us */
     struct list ready;       /* of streams */
     struct list asking;      /* streams with progress_requests */

@@ -323,8 +323,11 @@ static void events_take(struct watcher *w, struct watch_response *response)
 static struct watch_response watcher_respond(struct watcher *w)
 {
     struct watch_stream *stream = w->stream;
-    struct watch_response response = {.id = w->id, .created = !w->announced, .refusal = w->refusal};
-    if (w->refusal != OK || (w->announced && w->canceled && w->queue == NULL)) {
+    struct watch_response response = {.id = w->id, .created = !w->announced};
+    if (w->refusal != OK || w->denied_at_once ||
+        (w->announced && w->canceled && w->queue == NULL)) {
+        response.id = w->denied_at_once ? WATCH_ID_NONE : w->id;
+        response.refusal = w->refusal != OK ? w->refusal : w->denial;
         response.canceled = true;
         response.compact_revision = w->compact_revision;
         response.revision = w->compact_revision == 0 ? stream->hub->revision : 0; /* as etcd */
@@ -422,6 +425,11 @@ struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner)
     progress_schedule(stream);
     hub->figures.streams++;
     return stream;
+}
+
+void watch_stream_set_caller(struct watch_stream *stream, struct caller caller)
+{
+    stream->caller = caller;
 }
 
 void watch_stream_free(struct watch_stream *stream)

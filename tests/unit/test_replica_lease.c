@@ -37,9 +37,9 @@ static void pass_ms(uint32_t ms)
 
 static void keep_alive(uint64_t call, int64_t lease)
 {
-    assert_ok(
-        replica_keep_alive(node.replica,
-                           &(struct replica_keep_alive_args){call, node.now_us + 1000000, lease}));
+    assert_ok(replica_keep_alive(node.replica,
+                                 &(struct replica_keep_alive_args){call, node.now_us + 1000000,
+                                                                   .lease = lease}));
 }
 
 static uint32_t unchosen(void)

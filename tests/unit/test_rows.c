@@ -140,7 +140,7 @@ TEST(test_rows_newer_format_is_version)
 
 TEST(test_rows_meta_comes_back_and_is_checked)
 {
-    struct row_meta m = {9, 8, 7, -1, UINT64_C(0xfedcba9876543210), 5, 10, 11};
+    struct row_meta m = {9, 8, 7, -1, UINT64_C(0xfedcba9876543210), 5, 10, 11, 12};
     struct row_meta back;
     uint8_t row[ROW_META_SIZE];
     row_meta_encode(&m, row);

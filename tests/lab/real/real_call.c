@@ -19,7 +19,7 @@
 
 enum { BACKOFF_MIN_MS = 5, BACKOFF_MAX_MS = 50, ANSWER_MAX = 64 << 20 };
 
-struct caller {
+struct sender {
     struct real_calls *calls;
     uint32_t id;
     struct client *once;  /* sends a call once, to one node */
@@ -34,7 +34,7 @@ struct real_calls {
     struct real_calls_options options;
     struct rng rng;
     struct arena arena;
-    struct caller callers[RUN_CALLERS_MAX];
+    struct sender callers[RUN_CALLERS_MAX];
 };
 
 static const struct {
@@ -99,7 +99,7 @@ static int refusal(const struct client_result *r)
     }
 }
 
-static int err_of(const struct caller *c, const struct client_result *r)
+static int err_of(const struct sender *c, const struct client_result *r)
 {
     switch (r->outcome) {
     case CLIENT_OK:
@@ -126,7 +126,7 @@ struct run_configuration real_calls_configuration(const struct ProtobufCMessage 
 
 static void on_done(void *ctx, const struct client_result *r)
 {
-    struct caller *c = ctx;
+    struct sender *c = ctx;
     struct real_calls *calls = c->calls;
     ProtobufCMessage *response = NULL;
     int err = err_of(c, r);
@@ -187,7 +187,7 @@ static const ProtobufCMessageDescriptor *encode(const struct run_call *call,
 
 void real_calls_begin(struct real_calls *calls, const struct run_call *call)
 {
-    struct caller *c = &calls->callers[call->client];
+    struct sender *c = &calls->callers[call->client];
     bool repeats = c->again != NULL && !call->bound &&
                    rng_chance(&calls->rng, calls->options.scenario->retry_percent, 100);
     struct client_request request = {.write = call->writes,
@@ -204,14 +204,14 @@ void real_calls_begin(struct real_calls *calls, const struct run_call *call)
 
 void real_calls_cancel(struct real_calls *calls, uint32_t client)
 {
-    struct caller *c = &calls->callers[client];
+    struct sender *c = &calls->callers[client];
     if (c->via != NULL) {
         client_cancel(c->via, c->call);
         c->via = NULL;
     }
 }
 
-static int connect_caller(struct caller *c, struct uv_loop_s *loop, struct buf *error)
+static int connect_caller(struct sender *c, struct uv_loop_s *loop, struct buf *error)
 {
     const struct real_calls_options *options = &c->calls->options;
     struct client_options o;
@@ -261,7 +261,7 @@ int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *opti
 void real_calls_close(struct real_calls *calls)
 {
     for (uint32_t i = 0; i < RUN_CALLERS_MAX; i++) {
-        struct caller *c = &calls->callers[i];
+        struct sender *c = &calls->callers[i];
         if (c->once != NULL) {
             client_close(c->once, NULL, NULL);
         }

@@ -99,7 +99,7 @@ static int submit(struct sim *sim, struct node *n, const struct run_call *call, 
         ASSERT(err == OK);
         int64_t lease = ((Api__LeaseKeepAliveRequest *) request)->id;
         return replica_keep_alive(n->replica,
-                                  &(struct replica_keep_alive_args){id, deadline, lease});
+                                  &(struct replica_keep_alive_args){id, deadline, .lease = lease});
     }
     if (!call->writes) {
         return replica_read(n->replica, &(struct replica_read_args){.call = id,
