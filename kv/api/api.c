@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/enc.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/spare.h"
@@ -60,6 +61,9 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->streams);
     list_init(&a->woken);
     list_init(&a->renewing);
+    map_init(&a->uses, UINT32_MAX);
+    list_init(&a->uses_by_age);
+    list_init(&a->passwords);
     timer_wheel_init(&a->timeouts);
     arena_init(&a->arena, API_ARENA_CHUNK,
                (size_t) options->grpc.message_max + API_DECODED_BYTES +
@@ -80,6 +84,9 @@ void api_free(struct api *a)
         blob_unref(key);
     }
     map_release(&a->abandoned);
+    api_tokens_forget(a, 0);
+    map_release(&a->uses);
+    free(a->password);
     arena_release(&a->arena);
     buf_release(&a->out);
     free(a->tallies);
@@ -161,6 +168,9 @@ static void call_free(struct api_call *call, int status)
         list_remove(&call->node);
     }
     api_retain(call, &call->message, NULL);
+    if (call->token != NULL) {
+        api_retain(call, &call->token, NULL);
+    }
     spare_free(call);
 }
 
@@ -264,9 +274,7 @@ static void refuse_path(struct api_connection *c, const struct grpc_begin *begin
     const struct bytes path = begin->path;
     char unknown[256];
     const char *text = unknown;
-    if (bytes_has_prefix(path, bytes_str("/etcdserverpb.Auth/"))) {
-        text = "synod: users and roles are not implemented: every client may do everything";
-    } else if (bytes_equal(path, bytes_str("/etcdserverpb.Maintenance/Downgrade"))) {
+    if (bytes_equal(path, bytes_str("/etcdserverpb.Maintenance/Downgrade"))) {
         text = "synod: downgrades are not implemented: Synod has no cluster version to lower";
     } else {
         (void) snprintf(unknown, sizeof unknown, "unknown service or method %.*s", (int) path.size,
@@ -312,6 +320,15 @@ static bool read_session(struct api_call *call, const struct grpc_begin *begin)
            parse_number(metadata(begin, "synod-sequence", "0"), &call->sequence) &&
            (call->session == 0) == (call->sequence == 0) &&
            (call->session == 0 || call->session >> 63 == 1);
+}
+
+static void read_token(struct api_call *call, const struct grpc_begin *begin)
+{
+    struct bytes token = metadata(begin, "token", NULL);
+    token = bytes_empty(token) ? metadata(begin, "authorization", NULL) : token;
+    if (!bytes_empty(token)) {
+        api_token_keep(call, token);
+    }
 }
 
 void api_set_deadline(struct api_call *call, uint64_t timeout_us)
@@ -382,15 +399,18 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     api_wire_set_user(c, begin->call, call);
     int err = admit(call, begin);
-    if (err == OK && takes_many(call->method)) {
-        err = api_stream_begin(call);
+    if (begin->metadata_count > 0) {
+        read_token(call, begin);
     }
     if (err != OK) {
         api_fail(call, err);
+    } else if (takes_many(call->method)) {
+        api_set_deadline(call, call->timeout_us);
+        api_start(call);
     }
 }
 
-static int execute(struct api_call *call, const struct blob *message)
+static int execute(struct api_call *call, struct bytes message)
 {
     struct api *a = call->api;
     const struct api_method *m = call->method;
@@ -398,12 +418,56 @@ static int execute(struct api_call *call, const struct blob *message)
     int err = OK;
     arena_reset(&a->arena);
     if (m->request != NULL) {
-        err = pb_unpack(m->request, blob_bytes(message), &a->arena, &request);
+        err = pb_unpack(m->request, message, &a->arena, &request);
     }
     if (err == OK && m->stream != NULL && call->stream == NULL) {
         err = api_stream_begin(call);
     }
     return err != OK ? err : m->execute(call, request);
+}
+
+/* Keeps a request of a stream that is not admitted yet, behind its size. Flow control bounds them.
+ */
+static void early_keep(struct api_call *call, struct bytes message)
+{
+    struct blob *early = blob_ref(call->message);
+    size_t at = blob_bytes(early).size;
+    api_retain(call, &call->message, NULL);
+    early = blob_resize(early, at + 4 + message.size);
+    enc_put_u32(early->data + at, (uint32_t) message.size);
+    memcpy(early->data + at + 4, message.data, message.size);
+    api_retain(call, &call->message, early);
+}
+
+static int stream_start(struct api_call *call)
+{
+    struct reader early;
+    int err = api_stream_begin(call);
+    reader_init(&early, blob_bytes(call->message));
+    if (call->caught_up) {
+        api_wire_hold(call->connection, call->grpc_call, false);
+    }
+    while (err == OK && reader_left(&early) > 0) {
+        err = execute(call, reader_bytes(&early, reader_u32(&early)));
+    }
+    api_retain(call, &call->message, NULL);
+    return err;
+}
+
+void api_start(struct api_call *call)
+{
+    int err = api_admit(call);
+    if (err == ERR_AGAIN) {
+        api_wire_hold(call->connection, call->grpc_call, takes_many(call->method));
+        return;
+    }
+    if (err == OK) {
+        err = takes_many(call->method) ? stream_start(call)
+                                       : execute(call, blob_bytes(call->message));
+    }
+    if (err != OK) {
+        api_fail(call, err);
+    }
 }
 
 static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
@@ -414,8 +478,10 @@ static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
         return;
     }
     call->api->received_bytes += message->size;
-    if (takes_many(call->method)) {
-        int err = execute(call, message);
+    if (takes_many(call->method) && call->stream == NULL) {
+        early_keep(call, blob_bytes(message));
+    } else if (takes_many(call->method)) {
+        int err = execute(call, blob_bytes(message));
         if (err != OK) {
             api_fail(call, err);
         }
@@ -435,7 +501,9 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
     }
     call->half_closed = true;
     if (takes_many(call->method)) {
-        api_wake(call);
+        if (call->stream != NULL) { /* else its start wakes it */
+            api_wake(call);
+        }
         return;
     }
     if (call->message == NULL) {
@@ -443,10 +511,7 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         return;
     }
     api_set_deadline(call, call->timeout_us); /* only now: until here the client took the time */
-    int err = execute(call, call->message);
-    if (err != OK) {
-        api_fail(call, err);
-    }
+    api_start(call);
 }
 
 static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct bytes text,

@@ -41,6 +41,9 @@ struct api_options {
     uint64_t slow_us; /* a read or write that takes so long gets a line in the log; 0: none does */
     void (*figures)(void *ctx, struct api_figures *ret_figures); /* as they are now */
     void (*metrics)(void *ctx, struct buf *out); /* appends the owner's own (net/metrics.h) */
+    /* Has another thread run api_password_hash. Not again before api_password_done. */
+    void (*hash)(void *ctx);
+    uint64_t (*wall_us)(void); /* since 1970: the nodes compare the age of a token by it */
     void *ctx;
 };
 
@@ -136,6 +139,12 @@ struct api_connection *api_greediest(const struct api *a);
 /* Hands an answer of the replica to its call; takes the result over. A call that is gone is fine.
  */
 void api_reply(struct api *a, const struct replica_reply *reply);
+
+/* Any thread: the work that api_options.hash asks for. */
+void api_password_hash(struct api *a);
+
+/* That work is done. After api_clock. */
+void api_password_done(struct api *a);
 
 /* The next connection that may have new output since it was last returned, or NULL. */
 struct api_connection *api_next_dirty(struct api *a);

@@ -134,13 +134,14 @@ static int member_promote(struct api_call *call, const struct ProtobufCMessage *
 
 const struct api_method api_cluster_methods[] = {
     {"/etcdserverpb.Cluster/MemberList", member_list, &api__member_list_request__descriptor, 0,
-     NULL},
-    {"/etcdserverpb.Cluster/MemberAdd", member_add, &api__member_add_request__descriptor, 0, NULL},
+     NULL, API_USER_HERE},
+    {"/etcdserverpb.Cluster/MemberAdd", member_add, &api__member_add_request__descriptor, 0, NULL,
+     API_ROOT},
     {"/etcdserverpb.Cluster/MemberUpdate", member_update, &api__member_update_request__descriptor,
-     0, NULL},
+     0, NULL, API_ROOT},
     {"/etcdserverpb.Cluster/MemberRemove", member_remove, &api__member_remove_request__descriptor,
-     0, NULL},
+     0, NULL, API_ROOT},
     {"/etcdserverpb.Cluster/MemberPromote", member_promote,
-     &api__member_promote_request__descriptor, 0, NULL},
+     &api__member_promote_request__descriptor, 0, NULL, API_ROOT},
     {0},
 };

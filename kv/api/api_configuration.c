@@ -191,9 +191,10 @@ static int configuration_lead(struct api_call *call, const struct ProtobufCMessa
 
 const struct api_method api_configuration_methods[] = {
     {"/synod.Configuration/Get", configuration_get, &api__configuration_request__descriptor, 0,
-     NULL},
-    {"/synod.Configuration/Change", configuration_change, &api__change_request__descriptor, 0,
-     NULL},
-    {"/synod.Configuration/Lead", configuration_lead, &api__lead_request__descriptor, 0, NULL},
+     NULL, API_GUEST},
+    {"/synod.Configuration/Change", configuration_change, &api__change_request__descriptor, 0, NULL,
+     API_ROOT},
+    {"/synod.Configuration/Lead", configuration_lead, &api__lead_request__descriptor, 0, NULL,
+     API_ROOT},
     {0},
 };

@@ -121,6 +121,7 @@ static int read_begin(struct api_call *call)
         .tag = call->tag,
         .serializable = call->serializable,
         .request = blob_bytes(call->message),
+        .caller = call->caller,
     };
     int err = replica_read(call->api->replica, &args);
 

@@ -97,8 +97,9 @@ static const struct api_stream_ops health_stream = {
 };
 
 const struct api_method api_health_methods[] = {
-    {"/grpc.health.v1.Health/Check", health_check, &api__health_check_request__descriptor, 0, NULL},
+    {"/grpc.health.v1.Health/Check", health_check, &api__health_check_request__descriptor, 0, NULL,
+     API_OPEN},
     {"/grpc.health.v1.Health/Watch", health_watch, &api__health_check_request__descriptor, 0,
-     &health_stream},
+     &health_stream, API_OPEN},
     {0},
 };

@@ -16,6 +16,7 @@ struct Api__ResponseHeader;
 struct ProtobufCMessage;
 struct ProtobufCMessageDescriptor;
 struct api_call;
+struct api_password;
 struct api_stream;
 struct watch_stream;
 
@@ -43,6 +44,19 @@ struct api_stream_ops {
     void (*release)(struct api_call *call);
 };
 
+/* Whom a method is for while auth is on. This node's state decides, but it catches up before it
+ * refuses anybody. The state machine judges the requests of a method again where they run. */
+enum api_access {
+    API_ROOT = 0,  /* the node catches up in any case */
+    API_ROOT_HERE, /* it needs no quorum, or the state machine has the last word */
+    API_USER,
+    API_USER_HERE, /* it shows no keys, and works at a node that is far behind the token */
+    API_GUEST,     /* the same, and for nobody too: without a quorum nobody can log in */
+    API_WATCHER,   /* the hub refuses each watcher, as etcd's clients expect */
+    API_LOGIN,     /* everybody; the node catches up first */
+    API_OPEN,      /* no token is looked at */
+};
+
 /* `execute` gets the decoded request and either answers at once (api_answer, api_finish), hands the
  * call to the replica, or lets a stream go on; an error it returns is answered by the caller. */
 struct api_method {
@@ -51,6 +65,7 @@ struct api_method {
     const struct ProtobufCMessageDescriptor *request; /* NULL: nothing is decoded for `execute` */
     uint8_t tag;                         /* enum request_tag, for api_execute; else 0 */
     const struct api_stream_ops *stream; /* NULL: the request time-out ends the call */
+    enum api_access access;
 };
 
 /* The calls of one method, since the start. */
@@ -92,11 +107,14 @@ struct api_call {
     bool submitted;    /* the replica owes an answer */
     bool read;         /* the request only reads; and the state of any node may answer it: */
     bool serializable;
-    struct list_node node; /* while a read, or a keep-alive, waits for its turn */
+    bool caught_up;        /* api_admit has waited for that */
+    struct list_node node; /* while a read, a keep-alive or a password waits for its turn */
     uint64_t timeout_us;   /* the client's; UINT64_MAX: none */
     uint64_t deadline_us;  /* of what the replica is asked */
     uint64_t session;      /* 0: none */
     uint64_t sequence;
+    struct caller caller; /* from api_admit on */
+    struct blob *token;   /* NULL: it has none */
     struct blob *message; /* the request, until the replica has it */
     /* Gets the replica's reply, also an error, and borrows it. NULL: the client gets it. */
     void (*answer)(struct api_call *call, const struct replica_reply *reply);
@@ -124,7 +142,7 @@ struct api {
     struct rng rng;
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */
-    struct map abandoned;    /* id -> blob: the key of a waiter that ended during its put */
+    struct map abandoned;    /* id -> blob: key and caller of a waiter that ended during its put */
     struct list connections; /* of struct api_connection */
     struct list dirty;       /* of struct api_connection */
     struct list streams;     /* of struct api_stream */
@@ -141,6 +159,11 @@ struct api {
     uint32_t tallies_count;
     uint64_t received_bytes; /* of messages, as the next one */
     uint64_t sent_bytes;
+    struct map uses; /* of tokens, see api_caller.c */
+    struct list uses_by_age;
+    struct list passwords;         /* of struct api_call: they wait to be hashed */
+    struct api_password *password; /* the one whose turn it is; NULL: none */
+    uint64_t hashes;               /* turns so far */
     struct api_slow slow;
     struct arena arena; /* reset per request */
     struct buf out;     /* encoding of one message of a stream */
@@ -159,6 +182,9 @@ extern const struct api_method api_configuration_methods[];
 
 /* api.c: how the protocol of c tells of its calls. They do not use their `struct grpc`. */
 struct grpc_callbacks api_callbacks(struct api_connection *c);
+
+/* Executes the call if api_admit lets it in. It may end the call. */
+void api_start(struct api_call *call);
 
 /* There may be output. */
 void api_mark_dirty(struct api_connection *c);
@@ -232,6 +258,22 @@ void api_fail(struct api_call *call, int err);
 /* As api_finish, with a text of our own behind "synod: ". Returns OK, for a method to return. */
 int api_refuse(struct api_call *call, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* ---- api_caller.c ---- */
+
+enum { API_TOKEN_TEXT_SIZE = 64 };
+
+void api_token_make(const struct api *a, struct caller caller,
+                    char ret_text[API_TOKEN_TEXT_SIZE + 1]);   /* while auth is on */
+void api_token_keep(struct api_call *call, struct bytes text); /* of its metadata */
+void api_tokens_forget(struct api *a, size_t keep); /* those that were not used for longest */
+
+/* Finds the caller, and whether the method is for it. Errors: ERR_AGAIN (the node catches up first,
+ * and then calls api_start), those of auth_check_root and replica_read. */
+MUST_USE int api_admit(struct api_call *call);
+
+/* Whether the caller is root now. Errors: those of auth_check_root. */
+MUST_USE int api_check_root(const struct api_call *call);
 
 /* ---- api_wire.c: as their namesakes in net/grpc.h, for whatever protocol c speaks ---- */
 

@@ -38,6 +38,7 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
         .request = in,
         .session = call->session,
         .sequence = call->sequence,
+        .caller = call->caller,
     };
     struct request request;
     int err = request_decode(args.tag, in, a->options.txn_ops_max, &a->arena, &request);
@@ -194,11 +195,11 @@ static const struct api_stream_ops pager_ops = {
 };
 
 const struct api_method api_kv_methods[] = {
-    {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE, NULL},
-    {"/etcdserverpb.KV/RangeStream", range_stream, NULL, 0, &pager_ops},
-    {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT, NULL},
-    {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE, NULL},
-    {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN, NULL},
-    {"/etcdserverpb.KV/Compact", api_execute, NULL, TAG_COMPACT, NULL},
+    {"/etcdserverpb.KV/Range", api_execute, NULL, TAG_RANGE, NULL, API_USER},
+    {"/etcdserverpb.KV/RangeStream", range_stream, NULL, 0, &pager_ops, API_USER},
+    {"/etcdserverpb.KV/Put", api_execute, NULL, TAG_PUT, NULL, API_USER},
+    {"/etcdserverpb.KV/DeleteRange", api_execute, NULL, TAG_DELETE, NULL, API_USER},
+    {"/etcdserverpb.KV/Txn", api_execute, NULL, TAG_TXN, NULL, API_USER},
+    {"/etcdserverpb.KV/Compact", api_execute, NULL, TAG_COMPACT, NULL, API_ROOT_HERE},
     {0},
 };

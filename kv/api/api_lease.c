@@ -95,6 +95,7 @@ static bool renew(struct api_call *call)
         .call = a->next_id++,
         .deadline_us = a->now_us + a->options.request_timeout_us,
         .lease = (int64_t) enc_get_u64(k->waiting.data),
+        .caller = call->caller,
     };
     struct renewal renewal = {.id = args.call, .lease = args.lease, .err = ERR_AGAIN};
     if (a->renewals >= a->options.renewals_max || map_put(&a->calls, args.call, call) != OK) {
@@ -188,11 +189,11 @@ static const struct api_stream_ops keep_alive_ops = {
 };
 
 const struct api_method api_lease_methods[] = {
-    {"/etcdserverpb.Lease/LeaseGrant", api_execute, NULL, TAG_LEASE_GRANT, NULL},
-    {"/etcdserverpb.Lease/LeaseRevoke", api_execute, NULL, TAG_LEASE_REVOKE, NULL},
-    {"/etcdserverpb.Lease/LeaseTimeToLive", api_execute, NULL, TAG_LEASE_TTL, NULL},
-    {"/etcdserverpb.Lease/LeaseLeases", api_execute, NULL, TAG_LEASE_LIST, NULL},
+    {"/etcdserverpb.Lease/LeaseGrant", api_execute, NULL, TAG_LEASE_GRANT, NULL, API_USER},
+    {"/etcdserverpb.Lease/LeaseRevoke", api_execute, NULL, TAG_LEASE_REVOKE, NULL, API_USER},
+    {"/etcdserverpb.Lease/LeaseTimeToLive", api_execute, NULL, TAG_LEASE_TTL, NULL, API_USER},
+    {"/etcdserverpb.Lease/LeaseLeases", api_execute, NULL, TAG_LEASE_LIST, NULL, API_USER},
     {"/etcdserverpb.Lease/LeaseKeepAlive", keep_alive_request,
-     &api__lease_keep_alive_request__descriptor, 0, &keep_alive_ops},
+     &api__lease_keep_alive_request__descriptor, 0, &keep_alive_ops, API_USER},
     {0},
 };

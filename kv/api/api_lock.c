@@ -284,9 +284,9 @@ static int waiter_begin(struct api_call *call, struct bytes name, int64_t lease)
  * - after ours: so the key must still have the mod revision of our put;
  * - before ours: so a key that we did not create must still have another one ahead of it.
  */
-static void waiter_leave(struct api *a, const struct waiter *w)
+static void waiter_leave(struct api *a, const struct waiter *w, struct bytes key,
+                         struct caller caller)
 {
-    const struct bytes key = blob_bytes(w->key);
     struct guarded untouched;
     struct guarded behind;
     guarded_init(&untouched, key, 0);
@@ -312,6 +312,7 @@ static void waiter_leave(struct api *a, const struct waiter *w)
         .deadline_us = UINT64_MAX,
         .tag = TAG_TXN,
         .request = blob_bytes(request),
+        .caller = caller,
     };
     ERR_IGNORE(replica_write(a->replica, &args)); /* then the key ends with its lease */
     blob_unref(request);
@@ -320,24 +321,29 @@ static void waiter_leave(struct api *a, const struct waiter *w)
 static void waiter_release(struct api_call *call)
 {
     struct waiter *w = call->state;
-    if (w->putting && map_put(&call->api->abandoned, call->id, w->key) == OK) {
-        blob_ref(w->key);
+    struct blob *left = w->putting ? command_payload_new(blob_bytes(w->key), call->caller) : NULL;
+    if (left != NULL && map_put(&call->api->abandoned, call->id, left) == OK) {
+        blob_ref(left);
         api_returned(call); /* so the put goes on, and api_lock_abandoned learns its fate */
     } else if (w->put != 0) {
-        waiter_leave(call->api, w);
+        waiter_leave(call->api, w, blob_bytes(w->key), call->caller);
     }
+    blob_unref(left);
     api_retain(call, &w->key, NULL);
     api_retain(call, &w->value, NULL);
 }
 
 void api_lock_abandoned(struct api *a, const struct replica_reply *reply)
 {
-    struct waiter w = {.key = map_remove(&a->abandoned, reply->call)};
-    if (w.key != NULL && reply->err == OK) {
+    struct blob *left = map_remove(&a->abandoned, reply->call);
+    if (left != NULL && reply->err == OK) {
+        struct waiter w = {0};
+        struct command key = {.tag = TAG_WITH_CALLER, .payload = blob_bytes(left)};
+        const struct caller caller = command_open(&key);
         waiter_place(&w, reply->result);
-        waiter_leave(a, &w);
+        waiter_leave(a, &w, key.payload, caller);
     }
-    blob_unref(w.key);
+    blob_unref(left);
 }
 
 static int lock(struct api_call *call, const struct ProtobufCMessage *message)
@@ -534,13 +540,16 @@ static const struct api_stream_ops observer_ops = {
 };
 
 const struct api_method api_lock_methods[] = {
-    {"/v3lockpb.Lock/Lock", lock, &api__lock_request__descriptor, 0, &waiter_ops},
-    {"/v3lockpb.Lock/Unlock", unlock, &api__unlock_request__descriptor, 0, NULL},
+    {"/v3lockpb.Lock/Lock", lock, &api__lock_request__descriptor, 0, &waiter_ops, API_USER},
+    {"/v3lockpb.Lock/Unlock", unlock, &api__unlock_request__descriptor, 0, NULL, API_USER},
     {"/v3electionpb.Election/Campaign", campaign, &api__campaign_request__descriptor, 0,
-     &waiter_ops},
-    {"/v3electionpb.Election/Proclaim", proclaim, &api__proclaim_request__descriptor, 0, NULL},
-    {"/v3electionpb.Election/Resign", resign, &api__resign_request__descriptor, 0, NULL},
-    {"/v3electionpb.Election/Leader", leader_get, &api__leader_request__descriptor, 0, NULL},
-    {"/v3electionpb.Election/Observe", observe, &api__leader_request__descriptor, 0, &observer_ops},
+     &waiter_ops, API_USER},
+    {"/v3electionpb.Election/Proclaim", proclaim, &api__proclaim_request__descriptor, 0, NULL,
+     API_USER},
+    {"/v3electionpb.Election/Resign", resign, &api__resign_request__descriptor, 0, NULL, API_USER},
+    {"/v3electionpb.Election/Leader", leader_get, &api__leader_request__descriptor, 0, NULL,
+     API_USER},
+    {"/v3electionpb.Election/Observe", observe, &api__leader_request__descriptor, 0, &observer_ops,
+     API_USER},
     {0},
 };

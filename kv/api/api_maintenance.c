@@ -69,7 +69,8 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     response.storageversion = SYNOD_API_VERSION;
     response.synod_engine = PB_TEXT(engine_name(engine_by_id(c->engine)));
     response.synod_role = PB_TEXT(consensus_role_name(c->role));
-    response.synod_state_hash = status.hash;
+    /* From one hash to the next, a user could try out what others have written. */
+    response.synod_state_hash = api_check_root(call) == OK ? status.hash : 0;
     response.synod_last_index = c->last;
     response.synod_durable_index = status.durable_applied;
     response.synod_incarnation = status.incarnation;
@@ -101,8 +102,9 @@ static void answer_hash(struct api_call *call, const struct replica_reply *reply
 {
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
     Api__HashKVResponse response = API__HASH_KVRESPONSE__INIT;
-    if (reply->err != OK) {
-        api_fail(call, reply->err);
+    int err = reply->err != OK ? reply->err : api_check_root(call); /* the rows may be newer */
+    if (err != OK) {
+        api_fail(call, err);
         return;
     }
     const struct scan *scan = &reply->view->scan;
@@ -157,14 +159,15 @@ static int maintenance_move_leader(struct api_call *call, const struct ProtobufC
 }
 
 const struct api_method api_maintenance_methods[] = {
-    {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0, NULL},
-    {"/etcdserverpb.Maintenance/Alarm", api_execute, NULL, TAG_ALARM, NULL},
-    {"/etcdserverpb.Maintenance/Defragment", maintenance_defragment, NULL, 0, &lasting},
-    {"/etcdserverpb.Maintenance/Hash", maintenance_hash, NULL, 0, &lasting},
+    {"/etcdserverpb.Maintenance/Status", maintenance_status, NULL, 0, NULL, API_GUEST},
+    {"/etcdserverpb.Maintenance/Alarm", api_execute, NULL, TAG_ALARM, NULL, API_USER},
+    {"/etcdserverpb.Maintenance/Defragment", maintenance_defragment, NULL, 0, &lasting,
+     API_ROOT_HERE},
+    {"/etcdserverpb.Maintenance/Hash", maintenance_hash, NULL, 0, &lasting, API_ROOT_HERE},
     {"/etcdserverpb.Maintenance/HashKV", maintenance_hash, &api__hash_kvrequest__descriptor, 0,
-     &lasting},
-    {"/etcdserverpb.Maintenance/Snapshot", api_snapshot, NULL, 0, &api_snapshot_stream},
+     &lasting, API_ROOT_HERE},
+    {"/etcdserverpb.Maintenance/Snapshot", api_snapshot, NULL, 0, &api_snapshot_stream, API_ROOT},
     {"/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader,
-     &api__move_leader_request__descriptor, 0, NULL},
+     &api__move_leader_request__descriptor, 0, NULL, API_ROOT},
     {0},
 };

@@ -3,6 +3,7 @@
  * (docs/storage-format.md has its format).
  *
  * The stream holds one chunk of rows. It asks the replica for the next when the client has read it.
+ * It ends when its caller is root no longer.
  */
 #include <inttypes.h>
 #include <openssl/evp.h>
@@ -57,8 +58,9 @@ static void on_scanned(struct api_call *call, const struct replica_reply *reply)
     struct download *d = call->state;
     const struct replica_view *view = reply->view;
     char head[BLOCK_SIZE] = "";
-    if (reply->err != OK) {
-        api_fail(call, reply->err);
+    int err = reply->err != OK ? reply->err : api_check_root(call);
+    if (err != OK) {
+        api_fail(call, err);
         return;
     }
     int size =
@@ -79,8 +81,9 @@ static void on_scanned(struct api_call *call, const struct replica_reply *reply)
 static void on_rows(struct api_call *call, const struct replica_reply *reply)
 {
     struct download *d = call->state;
-    if (reply->err != OK) {
-        api_fail(call, reply->err);
+    int err = reply->err != OK ? reply->err : api_check_root(call);
+    if (err != OK) {
+        api_fail(call, err);
         return;
     }
     ASSERT(reply->view->rows.size <= d->rows_left);

@@ -103,6 +103,7 @@ struct watch_stream *api_watchers(struct api_call *call)
 {
     if (call->stream->watchers == NULL) {
         call->stream->watchers = watch_stream_new(replica_watch_hub(call->api->replica), call);
+        watch_stream_set_caller(call->stream->watchers, call->caller);
     }
     return call->stream->watchers;
 }

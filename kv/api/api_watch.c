@@ -31,6 +31,12 @@ static int watch_request(struct api_call *call, const struct ProtobufCMessage *m
 static const char *cancel_reason(int refusal)
 {
     switch (refusal) {
+    case ERR_PERMISSION:
+        return "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+    case ERR_AUTH_TOKEN:
+        return "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+    case ERR_USER_EMPTY:
+        return "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";
     case OK:
         return "";
     case ERR_EXISTS:
@@ -92,6 +98,7 @@ static int watch_pull(struct api_call *call)
 static const struct api_stream_ops watch_ops = {.requests = true, .pull = watch_pull};
 
 const struct api_method api_watch_methods[] = {
-    {"/etcdserverpb.Watch/Watch", watch_request, &api__watch_request__descriptor, 0, &watch_ops},
+    {"/etcdserverpb.Watch/Watch", watch_request, &api__watch_request__descriptor, 0, &watch_ops,
+     API_WATCHER},
     {0},
 };

@@ -104,6 +104,13 @@ void server_fail_replica(struct server *s, int err)
     }
 }
 
+static uint64_t wall_us(void)
+{
+    uv_timeval64_t now = {0};
+    ERR_IGNORE(uv_gettimeofday(&now)); /* cannot fail */
+    return (uint64_t) now.tv_sec * 1000000 + (uint64_t) now.tv_usec;
+}
+
 static void figures(void *ctx, struct api_figures *ret_figures)
 {
     struct server *s = ctx;
@@ -515,6 +522,8 @@ static int start(struct server *s, struct buf *error)
     api.seed = s->options->transport.seed + s->data.id + (s->data.incarnation << 32);
     api.figures = figures;
     api.metrics = server_metrics;
+    api.hash = server_hash_password;
+    api.wall_us = wall_us;
     api.ctx = s;
     s->api = api_new(&api, s->replica);
     err = server_disk_start(s, error);

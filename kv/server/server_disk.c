@@ -293,6 +293,31 @@ static void snapshot_done(void *ctx, struct job *base)
     free(job);
 }
 
+static void password_run(void *ctx, struct list *jobs)
+{
+    (void) jobs; /* there is only one */
+    api_password_hash(((struct server *) ctx)->api);
+}
+
+static void password_done(void *ctx, struct job *job)
+{
+    struct server *s = ctx;
+    (void) job;
+    if (s->password_worker != NULL) {
+        api_clock(s->api, server_now_us());
+        api_password_done(s->api);
+    }
+}
+
+void server_hash_password(void *ctx)
+{
+    struct server *s = ctx;
+    if (s->password_worker != NULL) {
+        int err = worker_submit(s->password_worker, &s->password_job);
+        ASSERT(err == OK); /* the API asks for one at a time */
+    }
+}
+
 int server_disk_start(struct server *s, struct buf *error)
 {
     const struct {
@@ -306,6 +331,7 @@ int server_disk_start(struct server *s, struct buf *error)
         {&s->snapshot_worker,
          {"synod-snapshot", SNAPSHOT_QUEUE_MAX, snapshot_run, snapshot_done, s}},
         {&s->defragment_worker, {"synod-defrag", 1, defragment_run, snapshot_done, s}},
+        {&s->password_worker, {"synod-password", 1, password_run, password_done, s}},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(workers); i++) {
@@ -322,6 +348,9 @@ int server_disk_start(struct server *s, struct buf *error)
 
 void server_disk_stop(struct server *s)
 {
+    struct worker *passwords = s->password_worker;
+    s->password_worker = NULL; /* first, so that its last job begins no other */
+    worker_close(passwords);
     worker_close(s->log_worker);
     worker_close(s->space_worker);
     worker_close(s->state_worker);

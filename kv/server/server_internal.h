@@ -118,6 +118,8 @@ struct server {
     struct worker *read_worker;
     struct worker *snapshot_worker;
     struct worker *defragment_worker;
+    struct worker *password_worker;
+    struct job password_job;
     struct arena peer_arena;  /* decoding of peer messages */
     struct buf peer_head;     /* encoding of peer messages */
     struct tls_identity *key; /* who this node is to its peers */
@@ -203,6 +205,7 @@ void server_members_note(struct server *s); /* once the cluster has begun: for l
 
 /* server_disk.c: the workers. */
 MUST_USE int server_disk_start(struct server *s, struct buf *error);
+void server_hash_password(void *ctx);    /* api_options.hash */
 void server_disk_stop(struct server *s); /* runs what is queued to its end */
 void server_disk_carry_out(struct server *s, struct replica_output *output);
 bool server_disk_behind(const struct server *s); /* too many writes wait: take no more from peers */

@@ -161,17 +161,29 @@ def test_checks_meet_no_error():
         assert "ERROR" not in report, report
 
 
+def test_users_and_roles():
+    with three_nodes(ENGINES[0]) as c:
+        assert "Authentication Status: false" in ctl(c, "auth status")
+        for line in ("user add root:r", "user grant-role root root", "user add u:p", "role add r",
+                     "role grant-permission r read k", "user grant-role u r", "auth enable"):
+            ctl(c, line)
+        ctl(c, "get k --user u:p")
+        assert "permission denied" in refused(c, "put k v --user u:p")
+        assert "user name is empty" in refused(c, "get k")
+        assert "Roles: r" in ctl(c, "user get u --user u:p")
+        assert "KV Read:\n\tk\n" in ctl(c, "role get r --user u:p")
+        ctl(c, "user passwd u --interactive=false --user root:r", stdin="q\n")
+        assert "authentication failed" in refused(c, "get k --user u:p")
+        ctl(c, "auth disable --user root:r")
+        for line in "role revoke-permission r k", "user revoke-role u r", "role delete r", "user delete u":
+            ctl(c, line)
+        assert ctl(c, "user list").split() == ["root"] and ctl(c, "role list").split() == []
+
+
 def test_what_is_missing_is_named():
     if "etcd" in ENGINES:
         raise Skip("etcd has these")
     with three_nodes(ENGINES[0]) as c:
-        assert "Authentication Status: false" in ctl(c, "auth status")
-        for line in ("auth enable", "auth disable", "user add u:p", "user get u",
-                     "user list", "user passwd u --interactive=false", "user grant-role u r",
-                     "user revoke-role u r", "user delete u", "role add r", "role get r",
-                     "role list", "role grant-permission r read k", "role revoke-permission r k",
-                     "role delete r"):
-            assert re.search("Error: .*Unimplemented.*users", refused(c, line, stdin="p\n")), line
         for line in "downgrade validate 3.6", "downgrade enable 3.6", "downgrade cancel":
             assert re.search("Error: .*Unimplemented.*downgrade", refused(c, line), re.I), line
 

@@ -104,7 +104,7 @@ def test_errors_have_the_fields_of_all_versions():
         assert post(n, "lease/revoke", {"ID": 1}) == (404, error(5, "etcdserver: requested lease not found"))
         assert post(n, "kv/put", b'{"key":') == (400, error(3, "unexpected EOF"))
         assert post(n, "kv/nothing", {}) == (404, error(5, "Not Found"))
-        assert post(n, "auth/user/list", {})[0] == 501
+        assert post(n, "maintenance/downgrade", {})[0] == 501
         assert n.http("/v3beta/kv/put") == (501, json.dumps(error(12, "Method Not Allowed"), separators=(",", ":")))
         assert post(n, "kv/put", {"key": "YQ==", "value": b64(bytes(1600000))}) == (
             400, error(3, "etcdserver: request is too large"))

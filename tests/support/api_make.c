@@ -47,9 +47,9 @@ uint8_t api_tag(const void *message)
 {
     uint8_t tag = 1;
     const struct request_type *type = request_type_find(tag);
-    while (type->request != ((const ProtobufCMessage *) message)->descriptor) {
+    while (type == NULL || type->request != ((const ProtobufCMessage *) message)->descriptor) {
         type = request_type_find(++tag);
-        ASSERT(type != NULL);
+        ASSERT(tag < TAG_WITH_CALLER);
     }
     return tag;
 }

@@ -41,6 +41,17 @@ static void on_reply(const struct replica_reply *reply)
     api_reply(front.api, reply);
 }
 
+static void hash(void *ctx)
+{
+    (void) ctx;
+    front.hashing = true;
+}
+
+static uint64_t wall_us(void)
+{
+    return node.now_us;
+}
+
 void front_make(uint32_t nodes)
 {
     node_make(&scripted_leader_ops, nodes);
@@ -54,6 +65,8 @@ void front_make(uint32_t nodes)
         .streams_max = 1000,
         .renewals_max = 16384,
         .election_us = 500000,
+        .hash = hash,
+        .wall_us = wall_us,
     };
     grpc_limits_init(&front.options.grpc);
 }
@@ -132,6 +145,12 @@ bool front_turn(void)
         replica_status(node.replica, &status);
         node_read_done((struct read_state){.ctx = node.engine.reads[--node.engine.reads_count],
                                            .index = status.applied});
+        moved = true;
+    }
+    if (front.hashing && !front.hashes_stalled) {
+        front.hashing = false;
+        api_password_hash(front.api);
+        api_password_done(front.api);
         moved = true;
     }
     api_work(front.api);

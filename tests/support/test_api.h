@@ -50,6 +50,8 @@ struct test_api {
     bool stalled;                  /* the engine chooses nothing */
     bool reads_stalled;            /* it confirms no read */
     uint64_t timeout_us;           /* of new calls */
+    bool hashes_stalled;           /* no password is hashed */
+    bool hashing;                  /* one waits for that */
     struct grpc_metadata metadata; /* of new calls; no name: none */
 };
 

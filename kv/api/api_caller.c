@@ -1,0 +1,187 @@
+/*
+ * api_caller.c - who makes a call, and whether its method is for that user (docs/auth.md).
+ *
+ * A token is the base64 of
+ *
+ *     caller.user u64 | caller.login u64 | when it was made, u64 microseconds since 1970 |
+ *     24 bytes of the HMAC-SHA-256 of these under auth_key
+ *
+ * Every node can check one. A node also remembers when it saw a token last: that renews the token
+ * here, and saves the HMAC.
+ */
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/enc.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "kv/api/api_internal.h"
+#include "kv/state/auth.h"
+
+enum {
+    LOGIN_AT = 8,
+    MADE_AT = 16,
+    SIGNED_SIZE = 24,
+    TOKEN_SIZE = API_TOKEN_TEXT_SIZE / 4 * 3,
+    TOKEN_LIFE_US = 300 * 1000 * 1000,
+    USES_MAX = 65536,
+};
+
+#define USER_UNKNOWN (CALLER_NODE - 1) /* no user has this number */
+
+/* A token that this node has found good. */
+struct use {
+    struct list_node node;
+    uint64_t used_us;
+    uint8_t token[TOKEN_SIZE];
+};
+
+/* Fills in what follows the signed bytes. */
+static void sign(const struct api *a, uint8_t token[TOKEN_SIZE])
+{
+    const struct bytes key = auth_key(replica_state(a->replica));
+    uint8_t mac[EVP_MAX_MD_SIZE];
+    const uint8_t *done =
+        HMAC(EVP_sha256(), key.data, (int) key.size, token, SIGNED_SIZE, mac, NULL);
+    ASSERT(done != NULL); /* only memory can lack */
+    memcpy(token + SIGNED_SIZE, mac, TOKEN_SIZE - SIGNED_SIZE);
+}
+
+void api_token_make(const struct api *a, struct caller caller,
+                    char ret_text[API_TOKEN_TEXT_SIZE + 1])
+{
+    uint8_t token[TOKEN_SIZE];
+    enc_put_u64(token, caller.user);
+    enc_put_u64(token + LOGIN_AT, caller.login);
+    enc_put_u64(token + MADE_AT, a->options.wall_us());
+    sign(a, token);
+    (void) EVP_EncodeBlock((uint8_t *) ret_text, token, TOKEN_SIZE); /* its size is known */
+}
+
+/* Of the bytes that are no secret, so the time of a look-up tells nothing. */
+static uint64_t use_key(const struct api *a, const uint8_t *token)
+{
+    return hash64_bytes(a->options.seed, bytes_of(token, SIGNED_SIZE));
+}
+
+void api_tokens_forget(struct api *a, size_t keep)
+{
+    while (map_size(&a->uses) > keep) {
+        struct use *use = list_entry(list_pop_front(&a->uses_by_age), struct use, node);
+        free(map_remove(&a->uses, use_key(a, use->token)));
+    }
+}
+
+/* Whether it is ours and has not run out. The state knows whether its login has ended. */
+static bool token_is_good(struct api *a, const uint8_t *token)
+{
+    struct use *use = map_get(&a->uses, use_key(a, token));
+    if (use == NULL || CRYPTO_memcmp(use->token, token, TOKEN_SIZE) != 0 ||
+        a->clock_us - use->used_us > TOKEN_LIFE_US) {
+        uint8_t ours[TOKEN_SIZE];
+        memcpy(ours, token, SIGNED_SIZE);
+        sign(a, ours);
+        if (CRYPTO_memcmp(ours, token, TOKEN_SIZE) != 0 ||
+            a->options.wall_us() > enc_get_u64(token + MADE_AT) + TOKEN_LIFE_US) {
+            return false;
+        }
+    }
+    if (use == NULL) {
+        api_tokens_forget(a, USES_MAX - 1);
+        use = xcalloc(1, sizeof *use);
+        int err = map_put(&a->uses, use_key(a, token), use);
+        ASSERT(err == OK);
+    } else {
+        list_remove(&use->node);
+    }
+    memcpy(use->token, token, TOKEN_SIZE);
+    use->used_us = a->clock_us;
+    list_push_back(&a->uses_by_age, &use->node);
+    return true;
+}
+
+void api_token_keep(struct api_call *call, struct bytes text)
+{
+    const struct bytes bearer = bytes_str("Bearer ");
+    struct blob *token = blob_new(TOKEN_SIZE);
+    text = bytes_after(text, bytes_has_prefix(text, bearer) ? bearer.size : 0);
+    if (text.size != API_TOKEN_TEXT_SIZE ||
+        EVP_DecodeBlock(token->data, text.data, API_TOKEN_TEXT_SIZE) != TOKEN_SIZE) {
+        memset(token->data, 0, TOKEN_SIZE); /* as bad as any other that we have not signed */
+    }
+    api_retain(call, &call->token, token);
+}
+
+/* A certificate does not count in JSON: a proxy that shows one would lend it to all its clients. */
+static struct caller caller_of(struct api_call *call, const struct state *s)
+{
+    const struct api_connection *c = call->connection;
+    if (call->token != NULL && auth_enabled(s)) {
+        const uint8_t *token = call->token->data;
+        return token_is_good(call->api, token)
+                   ? (struct caller){enc_get_u64(token), enc_get_u64(token + LOGIN_AT)}
+                   : (struct caller){.login = 1};
+    }
+    if (call->token != NULL || c->common_name == NULL || c->grpc == NULL) {
+        return (struct caller){0};
+    }
+    struct bytes hash;
+    uint64_t user = auth_login(s, blob_bytes(c->common_name), &hash).user;
+    return (struct caller){.user = user == 0 && auth_enabled(s) ? USER_UNKNOWN : user};
+}
+
+static void caught_up(struct api_call *call, const struct replica_reply *reply)
+{
+    call->answer = NULL;
+    call->caught_up = true;
+    if (reply->err != OK) {
+        api_fail(call, reply->err);
+    } else {
+        api_start(call);
+    }
+}
+
+/* A linearizable read brings this node's state up to date. Errors: those of replica_read. */
+static int catch_up(struct api_call *call)
+{
+    const struct replica_read_args args = {
+        .call = call->id,
+        .deadline_us = call->deadline_us,
+        .tag = TAG_AUTH_STATUS,
+    };
+    struct blob *message = blob_ref(call->message); /* the replica does not get this one */
+    int err = api_await(call, replica_read(call->api->replica, &args), caught_up);
+    api_retain(call, &call->message, message);
+    return err;
+}
+
+int api_admit(struct api_call *call)
+{
+    const struct state *s = replica_state(call->api->replica);
+    const enum api_access access = call->method->access;
+    int err = OK;
+    if (access == API_OPEN) {
+        return OK;
+    }
+    if (access != API_LOGIN) {
+        call->caller = caller_of(call, s);
+        err = access == API_ROOT || access == API_ROOT_HERE ? auth_check_root(s, call->caller)
+                                                            : auth_check_user(s, call->caller);
+    }
+    err = access == API_GUEST && call->token == NULL ? OK : err;
+    bool behind = call->token != NULL && access != API_USER_HERE && access != API_GUEST &&
+                  enc_get_u64(call->token->data + LOGIN_AT) > auth_changes(s);
+    if (!call->caught_up && (err != OK || behind || access == API_ROOT || access == API_LOGIN)) {
+        err = catch_up(call);
+        return err != OK ? err : ERR_AGAIN;
+    }
+    return access == API_WATCHER ? OK : err;
+}
+
+int api_check_root(const struct api_call *call)
+{
+    return auth_check_root(replica_state(call->api->replica), call->caller);
+}

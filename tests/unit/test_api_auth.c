@@ -1,0 +1,206 @@
+/*
+ * test_api_auth.c - tokens, passwords, certificates, and whom each method is for.
+ */
+#include "kv/api/api_internal.h"
+#include "kv/client/client.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
+#include "tests/support/test.h"
+#include "tests/support/test_api.h"
+
+#define AUTH "/etcdserverpb.Auth/"
+#define SECOND UINT64_C(1000000)
+/* Of "pw" at cost 4, so that these tests are quick. */
+#define HASH "JDJhJDA0JGFiY2RlZmdoaWprbG1ub3BxcnN0dXV5dlBYSWJ1N3hlNi9DRUQyRHpYOHo2U2kwOU1semxX"
+
+static const char *root, *alice;
+
+static void use(const char *token)
+{
+    front.metadata = (struct grpc_metadata){.name = bytes_str(token == NULL ? NULL : "token"),
+                                            .value = bytes_str(token)};
+}
+
+static struct front_call *ask(const char *token, const char *path, const void *request)
+{
+    use(token);
+    struct front_call *call = front_unary(path, request);
+    front_settle();
+    return call;
+}
+
+static struct front_call *authenticate(const char *name, const char *password)
+{
+    return ask(NULL, AUTH "Authenticate",
+               API_NEW(AuthenticateRequest, authenticate_request, .name = PB_TEXT(name),
+                       .password = PB_TEXT(password)));
+}
+
+static const char *token_of(struct front_call *call)
+{
+    const Api__AuthenticateResponse *r = front_take(call, &api__authenticate_response__descriptor);
+    return r == NULL ? NULL : r->token;
+}
+
+static int get(const char *token)
+{
+    return ask(token, CLIENT_RANGE, API_RANGE("a", .serializable = true))->status;
+}
+
+static void figures(void *ctx, struct api_figures *ret_figures)
+{
+    (void) ctx;
+    *ret_figures = (struct api_figures){0};
+}
+
+/* Alice may read and write "a". */
+static int setup(void **state)
+{
+    (void) state;
+    front_make(1);
+    front.options.figures = figures;
+    front_start();
+    ask(NULL, AUTH "UserAdd", USER_ADD("root", .hashedpassword = HASH));
+    ask(NULL, AUTH "UserAdd", USER_ADD("alice", .hashedpassword = HASH));
+    ask(NULL, AUTH "UserGrantRole", USER_GRANT("root", "root"));
+    ask(NULL, AUTH "RoleAdd", ROLE_ADD("r"));
+    ask(NULL, AUTH "RoleGrantPermission", ROLE_GRANT("r", READWRITE, "a"));
+    ask(NULL, AUTH "UserGrantRole", USER_GRANT("alice", "r"));
+    ask(NULL, AUTH "AuthEnable", AUTH_ENABLE);
+    root = token_of(authenticate("root", "pw"));
+    alice = token_of(authenticate("alice", "pw"));
+    return get(alice);
+}
+
+static int teardown(void **state)
+{
+    (void) state;
+    front_end();
+    return 0;
+}
+
+TEST_FIXTURE(setup, teardown)
+
+TEST(test_api_auth_every_method_refuses_nobody_but_the_few_that_are_open)
+{
+    static const char open[] = "/Authenticate /AuthStatus /Status /Get /Check /Watch";
+    static const char roots[] = "/Compact /Defragment /Hash /HashKV /Snapshot /MoveLeader /Change "
+                                "/Lead /MemberAdd /MemberUpdate /MemberRemove /MemberPromote";
+    for (uint32_t i = 0; i < front.api->tallies_count; i++) {
+        const char *path = front.api->tallies[i].method->path;
+        const struct front_call *call = ask(NULL, path, AUTH_DISABLE);
+        bool refused = strcmp(call->text, "etcdserver: user name is empty") == 0;
+        assert_int_equal(refused, strstr(open, strrchr(path, '/')) == NULL);
+        if (strstr(roots, strrchr(path, '/')) != NULL) {
+            assert_int_equal(ask(alice, path, AUTH_DISABLE)->status, GRPC_PERMISSION_DENIED);
+        }
+    }
+    const Api__StatusResponse *status =
+        front_take(ask(alice, CLIENT_STATUS, AUTH_DISABLE), &api__status_response__descriptor);
+    assert_int_equal(status->synod_state_hash, 0);
+}
+
+TEST(test_api_auth_no_character_of_a_token_can_be_changed)
+{
+    char forged[API_TOKEN_TEXT_SIZE + 1];
+    for (size_t i = 0; i < API_TOKEN_TEXT_SIZE; i++) {
+        memcpy(forged, alice, sizeof forged);
+        forged[i] = forged[i] == 'A' ? 'B' : 'A';
+        assert_int_equal(get(forged), GRPC_UNAUTHENTICATED);
+    }
+    assert_int_equal(get("short"), GRPC_UNAUTHENTICATED);
+}
+
+TEST(test_api_auth_a_token_lives_while_it_is_used)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        front_pass(299 * SECOND);
+        assert_int_equal(get(alice), GRPC_OK);
+    }
+    assert_int_equal(get(root), GRPC_UNAUTHENTICATED);
+    front_pass(301 * SECOND);
+    assert_int_equal(get(alice), GRPC_UNAUTHENTICATED);
+}
+
+TEST(test_api_auth_a_node_catches_up_before_it_refuses)
+{
+    front.reads_stalled = true;
+    struct front_call *put = ask(NULL, CLIENT_PUT, API_PUT("b", "1"));
+    struct front_call *keep = ask(NULL, CLIENT_LEASE_KEEP_ALIVE, API_KEEP_ALIVE(5));
+    assert_int_equal(put->status, FRONT_OPEN);
+    assert_int_equal(ask(root, AUTH "AuthDisable", AUTH_DISABLE)->status, GRPC_OK);
+    front.reads_stalled = false;
+    front_settle();
+    front_pass(SECOND);
+    assert_int_equal(put->status, GRPC_OK);
+    assert_int_equal(keep->status, GRPC_OK);
+    assert_int_equal(keep->count, 1);
+}
+
+TEST(test_api_auth_a_password_that_changes_while_it_is_checked_gives_no_token)
+{
+    front.hashes_stalled = true;
+    struct front_call *login = authenticate("alice", "pw");
+    ask(root, AUTH "UserChangePassword", USER_PASSWORD("alice", .hashedpassword = HASH));
+    front.hashes_stalled = false;
+    front_settle();
+    assert_int_equal(login->status, GRPC_INVALID_ARGUMENT);
+    assert_int_equal(get(alice), GRPC_UNAUTHENTICATED);
+}
+
+TEST(test_api_auth_only_the_right_password_logs_in)
+{
+    ask(root, AUTH "UserChangePassword", USER_PASSWORD("alice", .password = "new"));
+    assert_non_null(token_of(authenticate("alice", "new")));
+    assert_string_equal(authenticate("root", "new")->text, authenticate("bob", "")->text);
+    assert_int_equal(ask(root, AUTH "UserAdd", USER_ADD("bob", .hashedpassword = "x"))->status,
+                     GRPC_INVALID_ARGUMENT);
+}
+
+TEST(test_api_auth_logins_that_wait_are_bounded)
+{
+    front.hashes_stalled = true;
+    struct front_call *first = authenticate("alice", "pw");
+    struct front_call *second = authenticate("alice", "pw");
+    for (uint32_t i = 1; i < 128; i++) {
+        assert_int_equal(authenticate("alice", "pw")->status, FRONT_OPEN);
+    }
+    assert_int_equal(authenticate("alice", "pw")->status, GRPC_RESOURCE_EXHAUSTED);
+    front_pass(6 * SECOND);
+    front.hashes_stalled = false;
+    front_settle();
+    assert_int_equal(first->status, GRPC_OK);
+    assert_int_equal(second->status, GRPC_RESOURCE_EXHAUSTED);
+}
+
+TEST(test_api_auth_a_certificate_names_a_user_unless_a_token_does)
+{
+    api_connection_certify(&front.connection, bytes_str("alice"));
+    assert_int_equal(get(NULL), GRPC_OK);
+    assert_int_equal(ask(NULL, CLIENT_PUT, API_PUT("b", ""))->status, GRPC_PERMISSION_DENIED);
+    assert_int_equal(ask(root, AUTH "UserDelete", USER_DELETE("alice"))->status, GRPC_OK);
+    assert_int_equal(get(NULL), GRPC_PERMISSION_DENIED);
+}
+
+TEST(test_api_auth_a_watcher_gets_nothing_behind_a_revocation)
+{
+    const ProtobufCMessageDescriptor *type = &api__watch_response__descriptor;
+    struct front_call *refused = ask(alice, CLIENT_WATCH, API_WATCH("a", API_TO("b")));
+    const Api__WatchResponse *r = front_take(refused, type);
+    assert_true(r->created && r->canceled && r->watch_id == -1);
+
+    struct front_call *watch = ask(alice, CLIENT_WATCH, API_WATCH("a"));
+    ask(root, CLIENT_PUT, API_PUT("a", "1"));
+    front.stalled = true;
+    ask(root, AUTH "UserRevokeRole", USER_REVOKE("alice", "r"));
+    ask(root, CLIENT_PUT, API_PUT("a", "2"));
+    front.stalled = false;
+    front_settle();
+    assert_int_equal(watch->count, 3); /* created, one event, canceled */
+    for (uint32_t i = 0; i < 3; i++) {
+        r = front_take(watch, type);
+    }
+    assert_true(r->canceled && r->watch_id == 0);
+    assert_string_equal(r->cancel_reason,
+                        "rpc error: code = PermissionDenied desc = etcdserver: permission denied");
+}
