@@ -13,6 +13,7 @@ NODES ?= 3
 ENGINE ?=
 DIR ?= synod-data
 DETACH ?=
+TLS ?=
 BASE_PORT ?=
 ALL ?=
 SECONDS ?= 600
@@ -174,7 +175,7 @@ mutants:
 cluster:
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) all
-	@$(BIN)/synod cluster up --nodes '$(NODES)' --dir '$(DIR)' $(if $(DETACH),--detach) \
+	@$(BIN)/synod cluster up --nodes '$(NODES)' --dir '$(DIR)' $(if $(DETACH),--detach) $(if $(filter-out 0,$(TLS)),--tls) \
 	  $(if $(ENGINE),--engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
 
 cluster-down:
@@ -211,7 +212,7 @@ help:
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each (a minute or two)'
 	@echo 'make figures            reproduces published experiments: build/figures.html'
 	@echo 'make mutants            one broken rule at a time: does the simulator find it?'
-	@echo 'make cluster            a local cluster; NODES=$(NODES) ENGINE=$(or $(ENGINE),raft) DIR=$(DIR) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT)'
+	@echo 'make cluster            a local cluster; NODES=$(NODES) ENGINE=$(or $(ENGINE),raft) DIR=$(DIR) TLS=$(TLS) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT)'
 	@echo 'make cluster-down       stop it'
 	@echo 'make install            to DESTDIR and PREFIX=$(PREFIX)'
 	@echo 'make compile_commands.json   for editors'

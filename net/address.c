@@ -68,6 +68,16 @@ int address_parse(const char *host, uint16_t port, struct sockaddr_storage *ret_
     return OK;
 }
 
+bool address_is_loopback(const char *host)
+{
+    struct sockaddr_in6 six;
+    if (uv_ip6_addr(host, 0, &six) != 0) {
+        return strncmp(host, "127.", 4) == 0;
+    }
+    return IN6_IS_ADDR_LOOPBACK(&six.sin6_addr) ||
+           (IN6_IS_ADDR_V4MAPPED(&six.sin6_addr) && six.sin6_addr.s6_addr[12] == 127);
+}
+
 int address_try(const char *host, uint16_t port)
 {
     struct sockaddr_storage address;

@@ -54,7 +54,7 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH ? 1 : 0;
 }
 
-BIO_METHOD *tls_bio_method_new(void)
+static BIO_METHOD *method_new(void)
 {
     BIO_METHOD *method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "synod");
     bool good = method != NULL && BIO_meth_set_read(method, bio_read) == 1 &&
@@ -89,9 +89,14 @@ void tls_on_message(int writing, int version, int type, const void *data, size_t
 
 void tls_init(struct tls *s, const struct tls_identity *identity, bool accepted, struct buf *out)
 {
-    *s = (struct tls){.out = out, .accepted = accepted};
-    s->ssl = SSL_new(identity->context);
-    BIO *bio = BIO_new(identity->method);
+    tls_attach(s, identity->context, accepted, out);
+}
+
+void tls_attach(struct tls *s, SSL_CTX *context, bool accepted, struct buf *out)
+{
+    *s = (struct tls){.method = method_new(), .out = out, .accepted = accepted};
+    s->ssl = SSL_new(context);
+    BIO *bio = BIO_new(s->method);
     ASSERT(s->ssl != NULL);
     ASSERT(bio != NULL);
     BIO_set_data(bio, s);
@@ -108,7 +113,9 @@ void tls_init(struct tls *s, const struct tls_identity *identity, bool accepted,
 void tls_release(struct tls *s)
 {
     SSL_free(s->ssl);
+    BIO_meth_free(s->method);
     s->ssl = NULL;
+    s->method = NULL;
 }
 
 /* ---- What can go wrong */
@@ -243,7 +250,7 @@ int tls_send(struct tls *s, struct bytes data)
     }
     size_t sent = 0;
     s->records += (uint32_t) ((data.size + TLS_RECORD_SIZE - 1) / TLS_RECORD_SIZE);
-    if (s->records > TLS_KEY_RECORDS_MAX) {
+    if (s->records > TLS_KEY_RECORDS_MAX && SSL_version(s->ssl) == TLS1_3_VERSION) {
         s->records = 0;
         if (SSL_key_update(s->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) != 1) {
             return broke_tls(s);

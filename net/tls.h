@@ -7,7 +7,8 @@
  * certificate that TLS wants around a key is made in memory; nobody reads names or dates in it, so
  * no wrong clock locks a node out.
  *
- * Sans-I/O: bytes in, bytes out. Not here: sockets (net/transport), frames (net/frame).
+ * Sans-I/O: bytes in, bytes out. Not here: sockets (net/transport), frames (net/frame),
+ * clients (net/tls_channel).
  */
 #ifndef SYNOD_NET_TLS_H
 #define SYNOD_NET_TLS_H
@@ -74,6 +75,7 @@ bool tls_verify(const uint8_t key[TLS_KEY_SIZE], struct bytes text,
 /* One end of a stream. Embedded; it must not move. All members are private. */
 struct tls {
     struct ssl_st *ssl;
+    struct bio_method_st *method;
     struct bytes in;
     struct buf *out;
     bool accepted;

@@ -46,16 +46,18 @@ static int system_error(struct buf *error, const char *path)
     return key_error(error, path, number == ENOSPC ? ERR_NO_SPACE : ERR_IO, strerror(number));
 }
 
-/* Writes both keys, synced. False: errno says why. */
-static bool key_write(int fd, EVP_PKEY *key)
+/* Writes, syncs and closes. False: errno says why. */
+static bool text_write(int fd, BIO *text, bool secret)
 {
     FILE *file = fdopen(fd, "w");
     if (file == NULL) {
         (void) close(fd);
         return false;
     }
-    bool good = PEM_write_PKCS8PrivateKey(file, key, NULL, NULL, 0, NULL, NULL) == 1 &&
-                PEM_write_PUBKEY(file, key) == 1 && fflush(file) == 0 && fsync(fd) == 0;
+    char *data = NULL;
+    size_t size = (size_t) BIO_get_mem_data(text, &data);
+    bool good = (secret || fchmod(fd, 0644) == 0) && fwrite(data, 1, size, file) == size &&
+                fflush(file) == 0 && fsync(fd) == 0;
     int number = errno;
     good = fclose(file) == 0 && good;
     errno = good ? 0 : number;
@@ -82,38 +84,44 @@ static bool sync_folder(const char *path)
     return good;
 }
 
-int tls_identity_create(const char *path, struct buf *error)
+bool tls_file_write(const char *path, BIO *text, bool secret)
 {
     static const char pattern[] = ".XXXXXX";
     size_t size = strlen(path);
     char *temporary = xmalloc(size + sizeof pattern);
     memcpy(temporary, path, size);
     memcpy(temporary + size, pattern, sizeof pattern);
-    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
-    ASSERT(key != NULL); /* only without memory or entropy */
-    int err = OK;
     int fd = mkstemp(temporary); /* readable by the owner alone */
-    if (fd < 0) {
-        err = system_error(error, path);
-        goto out;
-    }
     /* A link, unlike a rename, never replaces a key that is there. */
-    if (!key_write(fd, key) || link(temporary, path) != 0) {
+    bool good = fd >= 0 && text_write(fd, text, secret) &&
+                (secret ? link(temporary, path) : rename(temporary, path)) == 0;
+    int number = errno;
+    if (fd >= 0) {
+        (void) unlink(temporary); /* a file that stays does no harm */
+    }
+    free(temporary);
+    errno = number;
+    return good && sync_folder(path);
+}
+
+int tls_identity_create(const char *path, struct buf *error)
+{
+    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+    BIO *text = BIO_new(BIO_s_mem());
+    bool good = PEM_write_bio_PKCS8PrivateKey(text, key, NULL, NULL, 0, NULL, NULL) == 1 &&
+                PEM_write_bio_PUBKEY(text, key) == 1;
+    ASSERT(good); /* only without memory or entropy */
+    int err = OK;
+    if (!tls_file_write(path, text, true)) {
         err = errno == EEXIST ? key_error(error, path, ERR_EXISTS, "it exists already")
                               : system_error(error, path);
     }
-    (void) unlink(temporary); /* a file that stays does no harm */
-    if (err == OK && !sync_folder(path)) {
-        err = system_error(error, path);
-    }
-out:
+    BIO_free(text);
     EVP_PKEY_free(key);
-    free(temporary);
     return err;
 }
 
-/* Without this OpenSSL asks at the terminal for the password of a key that has one. */
-static int no_password(char *to, int size, int writing, void *ctx)
+int tls_no_password(char *to, int size, int writing, void *ctx)
 {
     (void) to;
     (void) size;
@@ -125,8 +133,8 @@ static int no_password(char *to, int size, int writing, void *ctx)
 /* Both halves of the file, if they belong together; NULL if not. */
 static EVP_PKEY *key_read(FILE *file)
 {
-    EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, no_password, NULL);
-    EVP_PKEY *public_key = PEM_read_PUBKEY(file, NULL, no_password, NULL);
+    EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, tls_no_password, NULL);
+    EVP_PKEY *public_key = PEM_read_PUBKEY(file, NULL, tls_no_password, NULL);
     bool good = key != NULL && public_key != NULL && EVP_PKEY_is_a(key, "ED25519") == 1 &&
                 EVP_PKEY_eq(key, public_key) == 1;
     EVP_PKEY_free(public_key);
@@ -226,7 +234,6 @@ static struct tls_identity *identity_take(EVP_PKEY *key)
     ASSERT(good == 1);
     ASSERT(size == TLS_KEY_SIZE);
     identity->context = context_new(key);
-    identity->method = tls_bio_method_new();
     EVP_PKEY_free(key);
     return identity;
 }
@@ -262,7 +269,6 @@ void tls_identity_free(struct tls_identity *identity)
         return;
     }
     SSL_CTX_free(identity->context);
-    BIO_meth_free(identity->method);
     free(identity);
 }
 

@@ -29,6 +29,7 @@ struct api_figures {
 
 struct api_options {
     uint64_t seed; /* of the ids of changes; another at each node and in each life */
+    bool tls;      /* clients reach the members by https */
     uint32_t txn_ops_max;
     uint32_t request_bytes_max; /* etcd: 1.5 MiB; a larger write is "too large" */
     size_t response_bytes_max;  /* of one encoded answer */

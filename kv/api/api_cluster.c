@@ -13,12 +13,12 @@
 #include "proto/rpc.pb-c.h"
 
 /* A list of one URL. */
-static char **urls_of(struct api *a, const char *address)
+static char **urls_of(struct api *a, bool tls, const char *address)
 {
-    size_t size = sizeof "http://" + strlen(address);
+    size_t size = sizeof "https://" + strlen(address);
     char **urls = arena_alloc(&a->arena, sizeof *urls);
     urls[0] = arena_alloc(&a->arena, size);
-    (void) snprintf(urls[0], size, "http://%s", address); /* it fits */
+    (void) snprintf(urls[0], size, "%s://%s", tls ? "https" : "http", address); /* it fits */
     return urls;
 }
 
@@ -31,12 +31,12 @@ static Api__Member *member_of(struct api *a, uint32_t id)
     if (from == NULL) {
         return m; /* a later change has removed it */
     }
-    m->peerurls = urls_of(a, from->peer);
+    m->peerurls = urls_of(a, false, from->peer);
     m->n_peerurls = from->peer[0] != '\0';
     m->islearner = from->suffrage == SUFFRAGE_LEARNER;
     if (!from->invited) { /* without a name, etcdctl shows "unstarted" */
         m->name = PB_TEXT(from->name);
-        m->clienturls = urls_of(a, from->client);
+        m->clienturls = urls_of(a, a->options.tls, from->client);
         m->n_clienturls = from->client[0] != '\0';
     }
     return m;

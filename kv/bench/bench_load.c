@@ -415,6 +415,7 @@ static int connect_all(struct load *l)
     client_options_init(&options);
     options.endpoints = o->endpoints;
     options.endpoints_count = o->endpoints_count;
+    options.tls = o->tls;
     options.retry = false;
     options.user = o->user;
     options.password = o->password;

@@ -23,6 +23,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "kv/bench/bench_histogram.h"
+#include "net/tls_channel.h"
 
 enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH, BENCH_LEASE, BENCH_GRANT };
 enum { BENCH_KEY_SIZE_MAX = 1024 };
@@ -41,6 +42,7 @@ struct bench_options {
     uint32_t endpoints_count;
     const char *user; /* NULL: none; each connection logs in */
     const char *password;
+    struct tls_files tls;
     uint32_t connections; /* spread over the endpoints in turn */
     uint32_t clients;     /* calls under way at most, spread over the connections in turn */
     uint32_t value_size;

@@ -50,6 +50,7 @@ static const struct cli_command *const commands[] = {
     &cli_cluster_engine,
     &cli_cluster_renew,
     &cli_serve,
+    &cli_cert,
     &cli_status,
     &cli_alarm_list,
     &cli_alarm_disarm,
@@ -363,7 +364,12 @@ static int split_endpoints(struct cli *cli, const char *list)
 static int take_common(struct cli *cli, const struct cli_value *common)
 {
     const char *endpoints = ENDPOINTS_DEFAULT;
-    if (!cli->command->client) {
+    const struct cli_value none = {0};
+    bool client = cli->command->client; /* `cluster` has no such flags, but is a client, too */
+    cli->tls.ca = cli_text(client ? &common[COMMON_CACERT] : &none, cli->env->tls.ca);
+    cli->tls.cert = cli_text(client ? &common[COMMON_CERT] : &none, cli->env->tls.cert);
+    cli->tls.key = cli_text(client ? &common[COMMON_KEY] : &none, cli->env->tls.key);
+    if (!client) {
         return CLI_OK;
     }
     if (common[COMMON_ENDPOINTS].set) {

@@ -9,6 +9,8 @@
 
 #include <stdint.h>
 
+#include "net/tls_channel.h"
+
 enum cli_exit {
     CLI_OK = 0,          /* also a get of a key that is not there */
     CLI_REFUSED = 1,     /* the server said no; status, cluster: something is not as it should be */
@@ -23,6 +25,7 @@ struct cli_env {
     const char *endpoints; /* SYNOD_ENDPOINTS, or NULL */
     const char *user;      /* SYNOD_USER, or NULL */
     const char *password;  /* SYNOD_PASSWORD, or NULL */
+    struct tls_files tls;  /* SYNOD_CERT, SYNOD_KEY, SYNOD_CACERT */
     const char *program;   /* path to run this program again */
     const char *name;      /* how the user called it, for hints */
     uint64_t seed;

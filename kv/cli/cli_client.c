@@ -24,6 +24,7 @@ int cli_connect(struct cli *cli)
     client_options_init(&options);
     options.endpoints = cli->endpoints;
     options.endpoints_count = cli->endpoints_count;
+    options.tls = cli->tls;
     options.seed = cli->env->seed;
     options.retry = !cli->once;
     options.user = cli->login.user[0] != '\0' ? cli->login.user : NULL;

@@ -140,6 +140,7 @@ enum {
     UP_FIRST_REVISION,
     UP_DIR,
     UP_BASE_PORT,
+    UP_TLS,
     UP_DETACH,
     UP_FRESH,
     UP_WAIT,
@@ -157,6 +158,8 @@ static const struct cli_flag up_flags[] = {
     [UP_BASE_PORT] = {"base-port", 0, FLAG_NUMBER, "PORT",
                       "clients on PORT, PORT+2, ..., peers one above (default 2379, 22379, ...)",
                       NULL},
+    [UP_TLS] = {"tls", 0, FLAG_SWITCH, NULL,
+                "from now on clients need TLS and a certificate; makes DIR/certs", NULL},
     [UP_DETACH] = {"detach", 'd', FLAG_SWITCH, NULL, "return when the cluster is ready", NULL},
     [UP_FRESH] = {"fresh", 0, FLAG_SWITCH, NULL, "first delete all data of the cluster in DIR",
                   NULL},
@@ -300,7 +303,8 @@ static int configure(struct cluster *c, const struct cli_args *args)
         code = cli_fail_error(c->cli, CLI_LOCAL);
     }
     bool same = bytes_equal(buf_bytes(&old), buf_bytes(&text));
-    if (code == CLI_OK && (fresh || !same) && runs(c)) {
+    bool secures = c->tls && access(cluster_path(c, CLI_CERT_DIR, "/ca.crt"), F_OK) != 0;
+    if (code == CLI_OK && (fresh || !same || secures) && runs(c)) {
         code = cli_fail(c->cli, CLI_LOCAL,
                         "a cluster runs in %s: stop it first, with 'synod cluster down --dir %s'",
                         c->dir, c->dir);
@@ -325,6 +329,7 @@ static int run_up(struct cli *cli, const struct cli_args *args)
         return cli_fail_error(cli, CLI_LOCAL);
     }
     c.engine = v[UP_ENGINE].set ? v[UP_ENGINE].text : NULL;
+    c.tls = v[UP_TLS].set;
     cli->timeout_ms = STATUS_TIMEOUT_MS;
     int code = load(&c);
     if (code == CLI_OK) {

@@ -5,6 +5,7 @@
  *     DIR/cluster.yaml    its configuration
  *     DIR/NAME/           data of a node
  *     DIR/NAME.log        what it logs
+ *     DIR/certs/          the files of `synod cert`, if its clients speak TLS
  *
  * A node runs while the key in its data directory is locked, whoever started it.
  */
@@ -24,6 +25,8 @@ struct cluster {
     const char *dir;       /* as the user wrote it */
     struct config *config; /* NULL: there is none yet */
     const char *engine;    /* that --engine asked for; NULL: none */
+    bool tls;              /* --tls */
+    const char *certs;     /* DIR/certs if it counts, else NULL */
     bool changed;          /* a node knows a later configuration than the first */
 };
 
@@ -35,7 +38,7 @@ const char *cluster_path(const struct cluster *c, const char *name, const char *
 uint32_t cluster_directories(const struct cluster *c, const char *ret_names[NODES_MAX]);
 
 /* Replaces the members of c->config by those that DIR has now, each named as its directory. Sets
- * cli->endpoints to theirs, and c->changed. Gives an enum cli_exit. */
+ * cli->endpoints to theirs, and cli->tls, c->certs and c->changed. Gives an enum cli_exit. */
 int cluster_use_endpoints(struct cluster *c);
 
 /* Whether no node has data yet. */

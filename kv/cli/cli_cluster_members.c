@@ -124,6 +124,22 @@ static void follow_cards(struct cluster *c)
     c->config->cluster.members_count = found;
 }
 
+/* Gives the scheme. For a file that names its own certificates, the environment names the user's.
+ */
+static const char *use_tls(struct cluster *c)
+{
+    struct cli *cli = c->cli;
+    const char *certs = cluster_path(c, CLI_CERT_DIR, "");
+    if (c->tls || node_dir_has(certs, "ca.crt")) {
+        c->certs = certs;
+        cli->tls = cli_cert_files(cli, certs, CLI_CERT_USER, "root");
+    } else if (c->config->tls.cert[0] == '\0') {
+        cli->tls = (struct tls_files){0};
+        return "";
+    }
+    return "https://";
+}
+
 int cluster_use_endpoints(struct cluster *c)
 {
     struct cli *cli = c->cli;
@@ -139,8 +155,9 @@ int cluster_use_endpoints(struct cluster *c)
         return cli_fail(cli, CLI_LOCAL, "the cluster in %s has more than %d nodes", c->dir,
                         (int) CLIENT_ENDPOINTS_MAX);
     }
+    const char *scheme = use_tls(c);
     for (uint32_t i = 0; i < count; i++) {
-        cli->endpoints[i] = cli_address(cli, "", &c->config->cluster.members[i].client);
+        cli->endpoints[i] = cli_address(cli, scheme, &c->config->cluster.members[i].client);
     }
     cli->endpoints_count = count;
     return CLI_OK;

@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -38,6 +39,7 @@ struct node {
     int64_t pid; /* 0: it does not run */
     bool ours;   /* a child of this process */
     bool ready;
+    char answer[256];          /* why not */
     const char *listen_client; /* a node that was moved while it was down must be told */
     const char *listen_peer;
 };
@@ -190,7 +192,7 @@ static int check_addresses(struct run *r, struct node *n)
 static int spawn(struct run *r, struct node *n)
 {
     struct cluster *c = r->cluster;
-    const char *const args[] = {
+    const char *args[] = {
         "synod",
         "serve",
         "--config",
@@ -203,10 +205,18 @@ static int spawn(struct run *r, struct node *n)
         n->listen_client,
         "--listen-peer",
         n->listen_peer,
-        /* Founders that lost their data would begin a second cluster beside the later members. */
-        c->changed ? NULL : "--init",
+        NULL,
+        NULL,
+        NULL,
         NULL,
     };
+    const char **more = &args[ARRAY_SIZE(args) - 4];
+    if (c->certs != NULL) {
+        *more++ = "--tls-dir";
+        *more++ = c->certs;
+    }
+    /* Founders that lost their data would begin a second cluster beside the later members. */
+    *more = c->changed ? NULL : "--init";
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
@@ -252,6 +262,8 @@ static bool ask(struct run *r, struct blob *question)
         client_blocking_call(r->cluster->cli->client, requests, count, results);
     }
     for (uint32_t i = 0; i < count; i++) {
+        (void) snprintf(r->nodes[requests[i].endpoint].answer, sizeof r->nodes[0].answer, "%s",
+                        results[i].text); /* a longer one is cut */
         r->nodes[requests[i].endpoint].ready = results[i].outcome == CLIENT_OK;
         ready += results[i].outcome == CLIENT_OK;
     }
@@ -285,8 +297,8 @@ static int wait_ready(struct run *r, bool is_new_cluster, uint64_t wait_ms)
     }
     for (uint32_t i = 0; i < r->count && code == CLI_TIMED_OUT; i++) {
         if (!r->nodes[i].ready) {
-            cli_note("%s does not answer; the last line of its log: %.1000s", r->nodes[i].name,
-                     cluster_last_log(r->cluster, r->nodes[i].name));
+            cli_note("%s does not answer (%s); the last line of its log: %.1000s", r->nodes[i].name,
+                     r->nodes[i].answer, cluster_last_log(r->cluster, r->nodes[i].name));
         }
     }
     blob_unref(question);
@@ -317,6 +329,16 @@ static const char *running_engine(const struct cli *cli, const struct cli_node_s
     return engine;
 }
 
+/* With its whole path, so that it works in any directory. */
+static void print_file(struct cli *cli, const char *variable, const char *path)
+{
+    char *whole = path == NULL ? NULL : realpath(path, NULL);
+    if (whole != NULL) {
+        cli_print(cli, "\n  export SYNOD_%s='%.3000s'", variable, whole);
+    }
+    free(whole);
+}
+
 /* What the user can do now. */
 static void tell_ready(struct run *r, uint32_t running)
 {
@@ -342,11 +364,16 @@ static void tell_ready(struct run *r, uint32_t running)
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         cli_print(cli, "%s%s", i == 0 ? "" : ",", cli->endpoints[i]);
     }
+    print_file(cli, "CACERT", cli->tls.ca);
+    print_file(cli, "CERT", cli->tls.cert);
+    print_file(cli, "KEY", cli->tls.key);
     cli_print(cli,
               "\n  %s put greeting hello\n  %s get greeting\n  %s status\n"
-              "  etcdctl --endpoints $SYNOD_ENDPOINTS get greeting\n"
+              "  etcdctl --endpoints $SYNOD_ENDPOINTS%s%s get greeting\n"
               "  %s cluster engine %s    # changes the engine while the cluster serves\n",
-              program, program, program, program, other);
+              program, program, program, cli->tls.ca == NULL ? "" : " --cacert \"$SYNOD_CACERT\"",
+              cli->tls.cert == NULL ? "" : " --cert \"$SYNOD_CERT\" --key \"$SYNOD_KEY\"", program,
+              other);
     if (running == r->count) {
         cli_print(cli,
                   "  kill -9 %" PRId64 "    # %s dies; now put, get and status again\n"
@@ -395,6 +422,10 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
     for (; code == CLI_OK && r.count < c->config->cluster.members_count; r.count++) {
         const struct config_member *m = &c->config->cluster.members[r.count];
         r.nodes[r.count] = (struct node){.name = m->name, .id = m->id};
+    }
+    if (code == CLI_OK && c->certs != NULL) {
+        code = cli_cert_complete(c->cli, c->certs, c->config);
+        cli_flush(c->cli);
     }
     code = code != CLI_OK ? code : run_begin(&r);
     if (code != CLI_OK) {

@@ -25,6 +25,7 @@ enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
 #define CLI_FOREVER_MS (UINT64_C(365) * 24 * 3600 * 1000)
 
 struct cli;
+struct config;
 struct config_address;
 struct Api__ChangeRequest;
 struct Api__ConfigurationResponse;
@@ -72,10 +73,11 @@ struct cli {
     uint32_t endpoints_count;
     bool endpoints_given; /* by the user, not the default */
     struct cli_login login;
+    struct tls_files tls;
     struct client_blocking *client; /* made by cli_connect */
 };
 
-extern const struct cli_command cli_serve, cli_release, cli_status, cli_defrag, cli_hash;
+extern const struct cli_command cli_serve, cli_release, cli_status, cli_defrag, cli_hash, cli_cert;
 extern const struct cli_command cli_member_list, cli_member_add, cli_member_remove, cli_member_lead;
 extern const struct cli_command cli_member_replace, cli_member_promote, cli_member_update;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
@@ -138,6 +140,9 @@ enum cli_common {
     COMMON_ENDPOINTS,
     COMMON_USER,
     COMMON_PASSWORD,
+    COMMON_CACERT,
+    COMMON_CERT,
+    COMMON_KEY,
     COMMON_TIMEOUT,
     COMMON_WRITE_OUT,
     COMMON_COUNT
@@ -212,6 +217,19 @@ int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bo
 
 /* Checks --first-revision; if it is given, it replaces *revision. Gives an exit code. */
 int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision);
+
+/* ---- cli_cert.c ---- */
+
+#define CLI_CERT_DIR "certs"
+#define CLI_CERT_NODE "node-"
+#define CLI_CERT_USER "user-"
+
+/* The files of a node or a user (`kind`) in a directory of `synod cert`; they need not exist. */
+struct tls_files cli_cert_files(struct cli *cli, const char *dir, const char *kind,
+                                const char *name);
+
+/* Makes what is missing there: the authority, the members, the user root. Gives an exit code. */
+int cli_cert_complete(struct cli *cli, const char *dir, const struct config *c);
 
 /* ---- cli_lease.c ---- */
 

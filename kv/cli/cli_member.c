@@ -124,7 +124,7 @@ static void print_change(struct cli *cli, const struct order *o)
 }
 
 /* False: a later change has taken the invitation back. */
-static bool join_command(struct order *o, struct buf *out)
+static bool join_command(struct order *o, bool tls, struct buf *out)
 {
     const Api__ConfigurationMember *new = member_by_id(o->after, o->after->member);
     size_t count = o->after->n_members;
@@ -138,7 +138,8 @@ static bool join_command(struct order *o, struct buf *out)
     }
     o->ticket.configuration = o->after->number;
     return new != NULL && o->ticket.pins_count > 0 &&
-           ticket_command(&o->ticket, new->name, new->peer, new->client, out) == OK;
+           ticket_command(&o->ticket, new->name, new->peer, new->client, out) == OK &&
+           (!tls || buf_printf(out, " --tls-dir " CLI_CERT_DIR) == OK);
 }
 
 static int tell(struct cli *cli, struct order *o)
@@ -148,7 +149,8 @@ static int tell(struct cli *cli, struct order *o)
     struct buf command;
     int code = CLI_OK;
     buf_init(&command, SIZE_MAX);
-    if (invited && !join_command(o, &command)) {
+    bool tls = client_speaks_tls(&cli->tls, cli->endpoints[0]);
+    if (invited && !join_command(o, tls, &command)) {
         code = cli_fail(
             cli, CLI_REFUSED,
             "another change has removed the new member %u at once; see 'synod member list'",
@@ -161,6 +163,10 @@ static int tell(struct cli *cli, struct order *o)
         cli_print(cli, "\n");
     } else {
         print_change(cli, o);
+        if (invited && tls) {
+            cli_print(cli,
+                      "The new node needs a certificate: 'synod cert --node NAME --hosts HOST'.\n");
+        }
         if (invited) {
             cli_print(cli, "Run this on the new machine, and add --data-dir DIR. "
                            "It holds a secret that works once:\n");

@@ -234,6 +234,12 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     return OK;
 }
 
+const char *cli_text(const struct cli_value *flag, const char *variable)
+{
+    const char *text = flag->set ? flag->text : variable;
+    return text == NULL || text[0] == '\0' ? NULL : text;
+}
+
 int cli_describe(const struct cli_flag *flags, uint32_t count, struct buf *out)
 {
     int err = OK;

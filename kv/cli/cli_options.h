@@ -34,6 +34,21 @@ struct cli_flag {
     const char *const *choices; /* FLAG_CHOICE: NULL-terminated */
 };
 
+/* The rows of a client's three flags for TLS, named as in etcdctl. */
+#define CLI_FLAG_CACERT                                                                            \
+    {                                                                                              \
+        "cacert", 0, FLAG_TEXT, "FILE", "speak TLS, and trust this authority ($SYNOD_CACERT)",     \
+            NULL                                                                                   \
+    }
+#define CLI_FLAG_CERT                                                                              \
+    {                                                                                              \
+        "cert", 0, FLAG_TEXT, "FILE", "show this certificate ($SYNOD_CERT)", NULL                  \
+    }
+#define CLI_FLAG_KEY                                                                               \
+    {                                                                                              \
+        "key", 0, FLAG_TEXT, "FILE", "its private key ($SYNOD_KEY)", NULL                          \
+    }
+
 struct cli_value {
     bool set;
     const char *text; /* borrowed from argv */
@@ -53,6 +68,9 @@ struct cli_args {
  */
 MUST_USE int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_count,
                        int argc, char **argv, struct cli_args *ret_args, struct buf *error);
+
+/* The text of a flag, else that of a variable of the environment (NULL legal). NULL for "". */
+const char *cli_text(const struct cli_value *flag, const char *variable);
 
 /* Appends a line of help for each flag. Errors: ERR_LIMIT. */
 MUST_USE int cli_describe(const struct cli_flag *flags, uint32_t count, struct buf *out);

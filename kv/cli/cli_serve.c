@@ -13,6 +13,7 @@
 #include "kv/config/config.h"
 #include "kv/server/node_dir.h"
 #include "kv/server/server.h"
+#include "kv/server/server_tls.h"
 #include "net/address.h"
 
 enum { HELP_MAX = 64 * 1024 };
@@ -27,6 +28,7 @@ enum {
     SERVE_CLIENT,
     SERVE_LISTEN_PEER,
     SERVE_LISTEN_CLIENT,
+    SERVE_TLS_DIR,
     SERVE_TRACE,
     SERVE_LOG_LEVEL,
     SERVE_CHECK,
@@ -55,6 +57,8 @@ static const struct cli_flag serve_flags[] = {
                            "listen for peers here, not at the member's address", NULL},
     [SERVE_LISTEN_CLIENT] = {"listen-client", 0, FLAG_TEXT, "HOST:PORT", "the same for clients",
                              NULL},
+    [SERVE_TLS_DIR] = {"tls-dir", 0, FLAG_TEXT, "DIR",
+                       "clients speak TLS; DIR has the files of 'synod cert'", NULL},
     [SERVE_TRACE] = {"trace", 0, FLAG_TEXT, "FILE", "write trace events to FILE", NULL},
     [SERVE_LOG_LEVEL] = {"log-level", 0, FLAG_CHOICE, "LEVEL", "error, warn, info or debug",
                          levels},
@@ -305,6 +309,18 @@ static void map_places(const struct config *c, const struct cli_args *args,
     o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);
 }
 
+static void map_tls(struct cli *cli, const struct config *c, const struct cli_args *args,
+                    struct server_options *o)
+{
+    const char *dir = args->values[SERVE_TLS_DIR].text;
+    o->tls = dir != NULL
+                 ? cli_cert_files(cli, dir, CLI_CERT_NODE, text_or(args, SERVE_NAME, c->self->name))
+                 : (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
+    o->tls_role = strcmp(c->tls.client_certs, "optional") == 0 ? TLS_SERVER : TLS_SERVER_STRICT;
+    o->handshakes_max = (uint32_t) c->limits.handshakes_max;
+    o->api.tls = o->tls.cert != NULL;
+}
+
 int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision)
 {
     if (flag->set && (flag->number < 1 || (uint64_t) flag->number > FIRST_REVISION_MAX)) {
@@ -333,6 +349,13 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     map_timing(s->config, o);
     map_limits(s->config, o);
     map_places(s->config, args, o);
+    map_tls(cli, s->config, args, o);
+    if (o->tls.ca == NULL && strcmp(s->config->tls.client_certs, "required") == 0) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "%s requires certificates of clients, but names no authority for them; set "
+                        "tls.ca, or give --tls-dir",
+                        s->config->file);
+    }
     /* Only jitter; the server mixes node and incarnation into its own choices. */
     o->transport.seed = cli->env->seed;
     return CLI_OK;
@@ -383,16 +406,38 @@ static void check_names(const struct config *c)
     }
 }
 
+/* The files of the chosen node, or else those of all. Clients may know a node by another name. */
+static int check_tls(struct cli *cli, const struct cli_args *args, struct serve *s, bool all)
+{
+    struct config *c = s->config;
+    for (uint32_t i = 0; i < (all ? c->cluster.members_count : 1) && s->options.api.tls; i++) {
+        buf_clear(&cli->error);
+        int err = all ? config_set_node(c, c->cluster.members[i].id, &cli->error) : OK;
+        map_tls(cli, c, args, &s->options);
+        err =
+            err != OK ? err : server_tls_check(&s->options.tls, c->self->client.host, &cli->error);
+        const struct bytes why = buf_bytes(&cli->error);
+        if (err == ERR_MISMATCH) {
+            cli_note("warning: %.*s, the client address of %s; add it with 'synod cert --hosts'",
+                     (int) why.size, (const char *) why.data, c->self->name);
+        } else if (err != OK) {
+            return cli_fail(cli, CLI_LOCAL, "TLS of %s: %.*s%s", c->self->name, (int) why.size,
+                            (const char *) why.data,
+                            all ? "; --node NAME checks only one node" : "");
+        }
+    }
+    return CLI_OK;
+}
+
 /* A file for all nodes needs no node to be checked. */
 static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
     struct config *c = s->config;
     const char *node = args->values[SERVE_NODE].text;
-    int code =
-        choose_node(cli, c, c->self == NULL && node == NULL ? c->cluster.members[0].name : node);
-    if (code == CLI_OK) {
-        code = map_options(cli, args, s);
-    }
+    bool all = c->self == NULL && node == NULL;
+    int code = choose_node(cli, c, all ? c->cluster.members[0].name : node);
+    code = code != CLI_OK ? code : map_options(cli, args, s);
+    code = code != CLI_OK ? code : check_tls(cli, args, s, all);
     if (code == CLI_OK) {
         check_names(c);
         cli_print(cli, "%s is valid: cluster '%s', engine %s, %u member%s\n", c->file,

@@ -7,6 +7,7 @@
 #include "kv/client/client.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <uv.h>
 
 #include "base/mem.h"
@@ -207,6 +208,7 @@ static void client_free(struct client *c)
     }
     blob_unref(c->login);
     free(c->token);
+    tls_context_free(c->tls);
     free(c->handles);
     free(c);
 }
@@ -243,6 +245,13 @@ static void on_handle_closed(uv_handle_t *handle)
     handle_gone(handle->data);
 }
 
+bool client_speaks_tls(const struct tls_files *f, const char *name)
+{
+    return strncmp(name, "https://", 8) == 0 ||
+           (strncmp(name, "http://", 7) != 0 &&
+            (f->ca != NULL || f->cert != NULL || f->key != NULL));
+}
+
 static int endpoint_init(struct client *c, const char *name, struct buf *error)
 {
     struct client_server *e = &c->servers[c->servers_count];
@@ -265,7 +274,12 @@ static int endpoint_init(struct client *c, const char *name, struct buf *error)
     grpc_limits_init(&options.limits);
     options.limits.message_max = c->options.answer_max;
     options.limits.streams_max = STREAMS_MAX;
-    int err = client_conn_new(&options, &e->conn, error);
+    int err = OK;
+    if (client_speaks_tls(&c->options.tls, name)) {
+        err = c->tls != NULL ? OK : tls_context_open(&c->options.tls, TLS_CLIENT, &c->tls, error);
+        options.tls = c->tls;
+    }
+    err = err != OK ? err : client_conn_new(&options, &e->conn, error);
     if (err == OK) {
         c->servers_count++;
         c->open++;

@@ -43,6 +43,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "net/tls_channel.h"
 
 struct uv_loop_s;
 struct client;
@@ -75,12 +76,13 @@ struct client;
 enum { CLIENT_ENDPOINTS_MAX = 32, CLIENT_ANY = -1 };
 
 struct client_options {
-    const char *const *endpoints; /* "host:port", "http://host:port", "[::1]:port"; copied */
+    const char *const *endpoints; /* "host:port", "https://host:port", "[::1]:port"; copied */
     uint32_t endpoints_count;
-    uint32_t first;          /* where to begin: index of an endpoint */
-    uint64_t connect_ms;     /* of one attempt to connect */
-    uint64_t attempt_ms;     /* without an answer for so long: try elsewhere; 0: a share of the
-                                call's timeout */
+    struct tls_files tls; /* read by client_new; with any, an endpoint without a scheme is https */
+    uint32_t first;       /* where to begin: index of an endpoint */
+    uint64_t connect_ms;  /* of one attempt to connect */
+    uint64_t attempt_ms;  /* without an answer for so long: try elsewhere; 0: a share of the
+                             call's timeout */
     uint64_t backoff_min_ms; /* between two rounds over the endpoints, doubling, with jitter */
     uint64_t backoff_max_ms;
     bool retry;               /* false: each call is sent once, as for measuring */
@@ -133,7 +135,8 @@ struct client_request {
 /*
  * Makes a client on `loop`, which stays alive until client_close. `error` (NULL legal) gets one
  * line. After a failure the next turns of the loop close what the call has opened.
- * Errors: ERR_INVALID (an endpoint does not parse, or there is none or too many).
+ * Errors: ERR_INVALID (an endpoint does not parse, there is none or too many, or a file of `tls` is
+ * of no use).
  */
 MUST_USE int client_new(struct uv_loop_s *loop, const struct client_options *options,
                         struct client **ret_client, struct buf *error);
@@ -155,6 +158,9 @@ MUST_USE int client_send(struct client *c, uint64_t call, struct blob *message);
 
 /* Drops a call: no more callbacks. A write may be applied all the same. One that ended is legal. */
 void client_cancel(struct client *c, uint64_t call);
+
+/* Whether a client with these files speaks TLS to this endpoint. */
+bool client_speaks_tls(const struct tls_files *files, const char *endpoint);
 
 /* As given, without the scheme. */
 const char *client_endpoint(const struct client *c, uint32_t index);

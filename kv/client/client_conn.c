@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "net/address.h"
+#include "net/tls_channel.h"
 
 enum { READ_SIZE = 64 * 1024, REASON_MAX = 256 };
 
@@ -28,8 +29,10 @@ struct conn_socket {
     struct list_node node; /* in conn->sockets */
     struct client_conn *conn;
     struct grpc *grpc; /* NULL until connected */
-    size_t writing;    /* bytes of the write under way */
-    bool held;         /* calls stay here until the server has said something */
+    struct tls_channel *tls;
+    struct buf plain; /* what `tls` has made of one read */
+    size_t writing;   /* bytes of the write under way */
+    bool held;        /* calls stay here until the server has said something */
     bool closing;
     char buffer[READ_SIZE];
 };
@@ -41,6 +44,7 @@ struct client_conn {
     uint16_t port;
     uint8_t state; /* enum conn_state */
     bool closing;
+    bool rejected;
     uint32_t handles; /* that keep this alive: sockets, timer */
     uv_timer_t timer;
     struct address_lookup *lookup; /* while it resolves */
@@ -96,9 +100,8 @@ static int parse_endpoint(struct client_conn *c, const char *endpoint, struct bu
 {
     const char *name = endpoint;
     if (strncmp(name, "https://", 8) == 0) {
-        return bad_endpoint(error, endpoint, "TLS is not supported by this version; use http://");
-    }
-    if (strncmp(name, "http://", 7) == 0) {
+        name += 8;
+    } else if (strncmp(name, "http://", 7) == 0) {
         name += 7;
     }
     size_t size = strlen(name);
@@ -144,6 +147,8 @@ static void on_socket_closed(uv_handle_t *handle)
     c->options.on_event(c->options.ctx);
     list_remove(&s->node);
     grpc_free(s->grpc); /* ends its calls */
+    tls_channel_free(s->tls);
+    buf_release(&s->plain);
     free(s);
     handle_gone(c);
 }
@@ -196,7 +201,7 @@ void client_conn_close(struct client_conn *c)
 static void go_down(struct client_conn *c, const char *format, const char *detail)
 {
     char reason[REASON_MAX];
-    bool was_up = c->state == CONN_UP;
+    bool was_up = c->state == CONN_UP && !c->rejected;
     if (c->closing || c->state == CONN_IDLE) {
         return;
     }
@@ -232,6 +237,27 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
     *ret_buf = uv_buf_init(s->buffer, sizeof s->buffer);
 }
 
+/* Turns what was read into what the server says. False: the socket broke. */
+static bool socket_open_bytes(struct conn_socket *s, struct bytes *in)
+{
+    const char *reason = NULL;
+    if (s->tls != NULL) {
+        buf_clear(&s->plain);
+        if (tls_channel_feed(s->tls, *in, &s->plain) == ERR_MALFORMED) {
+            reason = tls_channel_reason(s->tls);
+            socket_flush(s); /* the alert, for the server's log */
+        }
+        *in = buf_bytes(&s->plain);
+    } else if (s->held && memmem(in->data, in->size, TLS_ONLY, strlen(TLS_ONLY)) != NULL) {
+        reason = "it speaks TLS; use https:// and --cacert";
+    }
+    if (reason != NULL) {
+        s->conn->rejected = s->held;
+        socket_broke(s, "%s", reason);
+    }
+    return reason == NULL;
+}
+
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
 {
     struct conn_socket *s = stream->data;
@@ -246,9 +272,16 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
         socket_broke(s, "connection lost: %s", uv_strerror((int) size));
         return;
     }
-    s->held = false;
+    struct bytes in = bytes_of(read->base, (size_t) size);
+    if (!socket_open_bytes(s, &in)) {
+        return;
+    }
+    if (in.size > 0) {
+        s->held = false;
+        s->conn->rejected = false;
+    }
     s->conn->options.on_event(s->conn->options.ctx);
-    int err = grpc_feed(s->grpc, bytes_of(read->base, (size_t) size));
+    int err = grpc_feed(s->grpc, in);
     if (err != OK) {
         socket_flush(s); /* what the server should hear about it */
         socket_broke(s, "%s", "the server there does not speak gRPC (HTTP/2)");
@@ -267,23 +300,43 @@ static void on_written(uv_write_t *write, int status)
         socket_broke(s, "connection lost: %s", uv_strerror(status));
         return;
     }
-    grpc_sent(s->grpc, size);
+    if (s->tls == NULL) {
+        grpc_sent(s->grpc, size);
+    }
     s->conn->options.on_event(s->conn->options.ctx);
     socket_flush(s);
+}
+
+/* The channel has a copy of what it encrypts, so to gRPC that is sent. */
+static struct bytes socket_output(struct conn_socket *s)
+{
+    struct bytes plain = s->held ? bytes_of(NULL, 0) : grpc_output(s->grpc);
+    if (s->tls == NULL) {
+        return plain;
+    }
+    struct bytes out = tls_channel_output(s->tls, plain);
+    if (plain.size > 0) {
+        grpc_sent(s->grpc, plain.size);
+    }
+    return out;
 }
 
 /* Writes at once what the socket takes, and leaves the rest to libuv. */
 static void socket_flush(struct conn_socket *s)
 {
-    while (!s->closing && !s->held && s->grpc != NULL && s->writing == 0) {
-        struct bytes out = grpc_output(s->grpc);
+    while (!s->closing && s->grpc != NULL && s->writing == 0) {
+        struct bytes out = socket_output(s);
         uv_buf_t b = uv_buf_init((char *) (uintptr_t) out.data, (unsigned) out.size);
         if (out.size == 0) {
             return;
         }
         int n = uv_try_write((uv_stream_t *) &s->tcp, &b, 1);
-        if (n > 0) {
+        if (n > 0 && s->tls == NULL) {
             grpc_sent(s->grpc, (size_t) n);
+            continue;
+        }
+        b = n > 0 ? uv_buf_init(b.base + n, (unsigned) out.size - (unsigned) n) : b;
+        if (b.len == 0) {
             continue;
         }
         s->write.data = s;
@@ -314,6 +367,11 @@ void client_conn_flush(struct client_conn *c)
 struct grpc *client_conn_grpc(const struct client_conn *c)
 {
     return c->state == CONN_UP && c->current != NULL ? c->current->grpc : NULL;
+}
+
+bool client_conn_rejected(const struct client_conn *c)
+{
+    return c->rejected;
 }
 
 const char *client_conn_name(const struct client_conn *c)
@@ -366,6 +424,10 @@ static void connected(struct conn_socket *s)
     if (err < 0) {
         go_down(c, "cannot read: %s", uv_strerror(err));
         return;
+    }
+    if (c->options.tls != NULL) {
+        s->tls = tls_channel_new(c->options.tls, c->host);
+        buf_init(&s->plain, SIZE_MAX);
     }
     /* Only the preface leaves. So far just the kernel has accepted the connection: a server that
      * stops now resets it, and nobody could tell what became of a write. */

@@ -18,10 +18,12 @@
 
 struct uv_loop_s;
 struct client_conn;
+struct tls_context;
 
 struct client_conn_options {
     struct uv_loop_s *loop;
-    const char *endpoint; /* see client_options.endpoints; copied */
+    const char *endpoint;          /* see client_options.endpoints; copied */
+    const struct tls_context *tls; /* NULL: plain text; must outlive the connection */
     uint64_t connect_ms;
     struct grpc_limits limits;
     struct grpc_callbacks grpc; /* of every connection made; on_goaway is this module's */
@@ -43,6 +45,10 @@ void client_conn_connect(struct client_conn *c);
 
 /* Where new calls go; NULL when it is not up. */
 struct grpc *client_conn_grpc(const struct client_conn *c);
+
+/* Whether the last attempt failed because the two ends disagree about TLS. That shows only after
+ * on_up, but before any call has left. */
+bool client_conn_rejected(const struct client_conn *c);
 
 /* The endpoint without the scheme. */
 const char *client_conn_name(const struct client_conn *c);

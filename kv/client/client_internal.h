@@ -98,6 +98,7 @@ struct client {
     struct client_options options;
     uint64_t due_us; /* the prepare phase has no work before; 0: something has happened */
     struct uv_loop_s *loop;
+    struct tls_context *tls; /* NULL: no endpoint needs it */
     struct client_handles *handles;
     uint32_t open; /* handles and connections that keep this alive */
     bool closing;

@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "kv/client/client_internal.h"
 
+static void connect_failed(struct client_op *op, const char *reason);
+
 /* ---- Failures ---- */
 
 /* Synod says these before a write was handed on (K3); etcd says "no leader" later, too. */
@@ -150,6 +152,11 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     op->grpc = NULL;
     timer_clear(&op->client->wheel, &op->step);
     op->result.status = status;
+    if (refused && client_conn_rejected(e->conn) && !op->late) {
+        op->result.attempts--; /* it never left */
+        connect_failed(op, e->reason);
+        return;
+    }
     if (status == GRPC_OK && (op->result.message != NULL || op->state == OP_STREAMING)) {
         client_op_finish(op, CLIENT_OK, false);
         return;
@@ -232,7 +239,7 @@ void client_op_timed_out(struct client_op *op)
 void client_on_up(void *ctx)
 {
     struct client_server *e = ctx;
-    e->failures = 0;
+    e->failures = client_conn_rejected(e->conn) ? e->failures : 0;
     e->kind = SERVER_UNKNOWN;
     if (e->client->options.retry) {
         client_server_probe(e);
@@ -246,7 +253,6 @@ static void connect_failed(struct client_op *op, const char *reason)
     const struct client *c = op->client;
     uint32_t all = UINT32_MAX >> (32 - c->servers_count);
     uint32_t wanted = op->request.endpoint >= 0 ? client_bit(op->request.endpoint) : all;
-    list_remove(&op->node);
     op->unreachable |= client_bit(op->endpoint);
     op->tried |= client_bit(op->endpoint);
     /* A node that runs and does not serve says more about the cluster than one that is down. */
@@ -277,6 +283,6 @@ void client_on_down(void *ctx, bool was_up, const char *reason)
     list_init(&waiting);
     list_splice_back(&waiting, &e->waiting);
     while (!list_empty(&waiting)) {
-        connect_failed(list_entry(list_first(&waiting), struct client_op, node), reason);
+        connect_failed(list_entry(list_pop_front(&waiting), struct client_op, node), reason);
     }
 }

@@ -120,8 +120,8 @@ static int section_unknown(const struct config_source *s, const struct config_it
                            meant);
     }
     return config_fail(s, item->line,
-                       "unknown section %s; there are cluster, node, timing, consensus, limits "
-                       "and storage",
+                       "unknown section %s; there are cluster, node, tls, timing, consensus, "
+                       "limits and storage",
                        item->section);
 }
 
@@ -482,27 +482,30 @@ static int path_expand(struct config *c, const struct config_member *m, const ch
     return rc == OK ? OK : ERR_INVALID;
 }
 
-static int path_fail(const struct config_source *s, const struct config *c, const char *key,
-                     const char *path)
-{
-    return config_fail(s, c->lines[config_key_find("node", key)],
-                       "node.%s may hold {cluster}, {name} and {id} and at most %d characters, "
-                       "not \"%.80s\"",
-                       key, PATH_SIZE_MAX - 1, path);
-}
-
 static int self_set(struct config *c, const struct config_member *m, struct buf *error)
 {
-    struct config_source s = {.file = c->file, .error = error};
-    const char *data_dir;
-    int rc = path_expand(c, m, c->node.data_dir, &data_dir);
-    if (rc != OK) {
-        return path_fail(&s, c, "data_dir", c->node.data_dir);
-    }
-    const char *trace;
-    rc = path_expand(c, m, c->node.trace, &trace);
-    if (rc != OK) {
-        return path_fail(&s, c, "trace", c->node.trace);
+    const struct config_source s = {.file = c->file, .error = error};
+    struct {
+        const char *section;
+        const char *key;
+        const char **field;
+        const char *path;
+    } paths[] = {
+        {"node", "data_dir", &c->data_dir, c->node.data_dir},
+        {"node", "trace", &c->trace_path, c->node.trace},
+        {"tls", "cert", &c->tls_cert, c->tls.cert},
+        {"tls", "key", &c->tls_key, c->tls.key},
+        {"tls", "ca", &c->tls_ca, c->tls.ca},
+    };
+    int rc;
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        if (path_expand(c, m, paths[i].path, &paths[i].path) != OK) {
+            return config_fail(
+                &s, c->lines[config_key_find(paths[i].section, paths[i].key)],
+                "%s.%s may hold {cluster}, {name} and {id} and at most %d characters, "
+                "not \"%.80s\"",
+                paths[i].section, paths[i].key, PATH_SIZE_MAX - 1, paths[i].path);
+        }
     }
     struct config_address peer = m->peer;
     struct config_address client = m->client;
@@ -518,8 +521,9 @@ static int self_set(struct config *c, const struct config_member *m, struct buf 
     c->self = m;
     c->listen_peer = peer;
     c->listen_client = client;
-    c->data_dir = data_dir;
-    c->trace_path = trace[0] == '\0' ? NULL : trace;
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        *paths[i].field = paths[i].path[0] == '\0' ? NULL : paths[i].path;
+    }
     return OK;
 }
 

@@ -71,6 +71,9 @@ struct config {
         CONFIG_NODE_KEYS(CONFIG_NUMBER_FIELD, CONFIG_BOOL_FIELD, CONFIG_TEXT_FIELD)
     } node;
     struct {
+        CONFIG_TLS_KEYS(CONFIG_NUMBER_FIELD, CONFIG_BOOL_FIELD, CONFIG_TEXT_FIELD)
+    } tls;
+    struct {
         CONFIG_TIMING_KEYS(CONFIG_NUMBER_FIELD, CONFIG_BOOL_FIELD, CONFIG_TEXT_FIELD)
     } timing;
     struct {
@@ -90,6 +93,9 @@ struct config {
     struct config_address listen_client;
     const char *data_dir;   /* placeholders replaced */
     const char *trace_path; /* placeholders replaced; NULL: no trace */
+    const char *tls_cert;   /* the same; NULL: none */
+    const char *tls_key;
+    const char *tls_ca;
 
     bool joined;      /* of config_load_joined */
     const char *file; /* name in error messages */

@@ -146,6 +146,25 @@ static int texts_check(const struct config_source *s, const struct config *c)
     return choice_fail(s, c, config_key_find("node", "log_level"), c->node.log_level, levels);
 }
 
+/* Half a section must not leave the port open. Errors: ERR_INVALID. */
+static int tls_check(const struct config_source *s, const struct config *c)
+{
+    static const char *const modes[] = {"auto", "required", "optional", NULL};
+    const char *mode = c->tls.client_certs;
+    if (strcmp(mode, modes[0]) != 0 && strcmp(mode, modes[1]) != 0 && strcmp(mode, modes[2]) != 0) {
+        return choice_fail(s, c, config_key_find("tls", "client_certs"), mode, modes);
+    }
+    const char *given = c->tls.cert[0] != '\0'  ? "cert"
+                        : c->tls.key[0] != '\0' ? "key"
+                        : c->tls.ca[0] != '\0'  ? "ca"
+                                                : NULL;
+    if (given != NULL && (c->tls.cert[0] == '\0' || c->tls.key[0] == '\0')) {
+        return config_fail(s, c->lines[config_key_find("tls", given)],
+                           "TLS needs both tls.cert and tls.key; 'synod cert' makes the files");
+    }
+    return OK;
+}
+
 /* Errors: ERR_INVALID. */
 static int listen_check(const struct config_source *s, const struct config *c)
 {
@@ -242,6 +261,9 @@ int config_check(const struct config_source *s, const struct config *c)
     }
     if (rc == OK) {
         rc = texts_check(s, c);
+    }
+    if (rc == OK) {
+        rc = tls_check(s, c);
     }
     if (rc == OK) {
         rc = listen_check(s, c);

@@ -32,6 +32,13 @@
     T(node, log_level, "info", "error, warn, info or debug")                                       \
     T(node, trace, "", "file for trace events, placeholders as in data_dir; empty: none")
 
+#define CONFIG_TLS_KEYS(N, B, T)                                                                   \
+    T(tls, cert, "",                                                                               \
+      "the node's certificate for clients, placeholders as in data_dir; empty: no TLS")            \
+    T(tls, key, "", "its private key")                                                             \
+    T(tls, ca, "", "authorities that sign certificates of clients; empty: clients show none")      \
+    T(tls, client_certs, "auto", "required or optional; auto: required if there is a tls.ca")
+
 #define CONFIG_TIMING_KEYS(N, B, T)                                                                \
     N(timing, election_ms, CONFIG_DURATION, 10, 50000, 500,                                        \
       "a node that hears no leader for this long starts an election")                              \
@@ -67,7 +74,7 @@
     N(timing, connect_timeout_ms, CONFIG_DURATION, 10, 600000, 2000,                               \
       "a node gives up an attempt to connect to a peer after this")                                \
     N(timing, handshake_timeout_ms, CONFIG_DURATION, 10, 600000, 5000,                             \
-      "a peer that connected must say who it is within this")                                      \
+      "a peer that connected must say who it is within this, and a client finish TLS")             \
     N(timing, watch_progress_ms, CONFIG_DURATION, 10, 86400000, 600000,                            \
       "a watcher that asks for progress and gets no events is told the revision this often")       \
     N(timing, compaction_ms, CONFIG_DURATION, 10, 86400000, 300000,                                \
@@ -98,6 +105,8 @@
     N(limits, window_bytes, CONFIG_SIZE, 65535, INT32_MAX, CONFIG_MIB,                             \
       "HTTP/2 flow control window")                                                                \
     N(limits, connections_max, CONFIG_COUNT, 1, 1000000, 4096, "client connections")               \
+    N(limits, handshakes_max, CONFIG_COUNT, 1, 1000000, 512,                                       \
+      "those of them in their TLS handshake; more wait, and displace the oldest")                  \
     N(limits, streams_max, CONFIG_COUNT, 1, 1000000, 1024,                                         \
       "concurrent calls on one client connection; it doubles when streams take half of it")        \
     N(limits, node_streams_max, CONFIG_COUNT, 1, 1000000, 32768,                                   \
@@ -172,6 +181,7 @@
 #define CONFIG_KEYS(N, B, T)                                                                       \
     CONFIG_CLUSTER_KEYS(N, B, T)                                                                   \
     CONFIG_NODE_KEYS(N, B, T)                                                                      \
+    CONFIG_TLS_KEYS(N, B, T)                                                                       \
     CONFIG_TIMING_KEYS(N, B, T)                                                                    \
     CONFIG_CONSENSUS_KEYS(N, B, T)                                                                 \
     CONFIG_LIMITS_KEYS(N, B, T)                                                                    \

@@ -507,6 +507,23 @@ static int share_files(struct server *s, struct buf *error)
     return OK;
 }
 
+/* A command that lacks a flag must not open the port to everybody. */
+static int keep_tls(struct server *s, struct buf *error)
+{
+    const char *dir = s->options->data_dir;
+    bool had = node_dir_has(dir, "tls");
+    if (had && !s->options->api.tls) {
+        ERR_IGNORE(buf_printf(error,
+                              "this node has served its clients with TLS, and now has no "
+                              "certificate; give --tls-dir DIR, or a --config FILE with tls.cert; "
+                              "to serve in plain text, delete %s/tls",
+                              dir));
+        return ERR_INVALID;
+    }
+    const struct bytes text = bytes_str("While this file exists, the node starts only with TLS.\n");
+    return had || !s->options->api.tls ? OK : node_dir_write(dir, "tls", text, error);
+}
+
 static int start(struct server *s, struct buf *error)
 {
     struct api_options api = s->options->api;
@@ -515,6 +532,7 @@ static int start(struct server *s, struct buf *error)
         return err;
     }
     err = server_open(s, error);
+    err = err != OK ? err : keep_tls(s, error);
     if (err != OK) {
         return err;
     }
@@ -566,9 +584,13 @@ static void log_start(struct server *s)
         DIAG_WARN("this node has no state: calls wait for a peer that has applied entry %" PRIu64,
                   status.log_first - 1);
     }
-    DIAG_INFO("serving clients on %s, peers on %s",
+    DIAG_INFO("serving clients on %s%s, peers on %s", o->api.tls ? "https://" : "",
               address_text(s->client_place.host.text, s->client_place.port).text,
               address_text(s->peer_place.host.text, s->peer_place.port).text);
+    if (!o->api.tls && !address_is_loopback(s->client_place.host.text)) {
+        DIAG_WARN("this node listens beyond loopback without TLS: others on the network can read "
+                  "and change its clients' traffic; 'synod cert --help' says how to turn TLS on");
+    }
 }
 
 static void release(struct server *s)
@@ -674,7 +696,9 @@ int server_run(const struct server_options *options, struct buf *error)
     }
     ERR_IGNORE(uv_gettimeofday(&started)); /* fails only without a place for it */
     process.started_s = (uint64_t) started.tv_sec;
-    int err = live_on(&s, error);
+    int err = server_tls_new(&options->tls, options->tls_role, &process.tls, error);
+    err = err != OK ? err : live_on(&s, error);
+    server_tls_free(process.tls);
     for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
         uv_close((uv_handle_t *) &signals[i], NULL);
     }

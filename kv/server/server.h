@@ -17,6 +17,7 @@
 #include "kv/disk/store.h"
 #include "kv/replica/replica.h"
 #include "kv/server/ticket.h"
+#include "net/tls_channel.h"
 #include "net/transport.h"
 
 /* Everything a node needs to know; all strings and arrays are borrowed until server_run returns. */
@@ -38,6 +39,9 @@ struct server_options {
     const char *listen_peer; /* HOST:PORT; "": the member's own address */
     const char *listen_client;
     uint32_t connections_max;
+    struct tls_files tls; /* of the client port; without `cert` it speaks plain text */
+    enum tls_role tls_role;
+    uint32_t handshakes_max; /* each lasts transport.handshake_timeout_ms at most */
 
     struct transport_options transport; /* only limits, times and seed */
     struct replica_options replica;     /* the server fills in who the node is, and the trace */

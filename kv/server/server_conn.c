@@ -1,7 +1,12 @@
 /*
  * server_conn.c - the sockets of clients: bytes between libuv and the API, one write per loop turn
  * and connection; and who has to go when there are too many, or they cost too much.
+ *
+ * At a port with TLS, a connection is a stranger until its handshake has succeeded. Strangers are
+ * limited in number, in time, and in their share of each turn. One that is refused stays until it
+ * closes, because a reset would destroy the alert that tells it why.
  */
+#include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <uv.h>
@@ -16,14 +21,22 @@ enum {
     TURN_CONNECTIONS = 64, /* accepted in a turn of the loop; each costs 10 to 20 us */
     KEEPALIVE_S = 30,      /* of silence before a probe, and between probes */
     KEEPALIVE_PROBES = 3,
+    TURN_HANDSHAKES_US = 2000, /* then the other strangers wait for the next turn */
+    STRANGER_SAFE_MS = 500,    /* so long no newer one displaces it */
+    STRANGERS_TICK_MS = 50,
 };
 
 struct server_clients {
     struct server *server;
     uv_tcp_t listener;
     bool listening;
-    uint32_t taken; /* connections in this turn */
-    bool more;      /* libuv holds one back until the next turn */
+    uint32_t taken;        /* connections in this turn */
+    bool more;             /* libuv holds one back until the next turn */
+    struct list strangers; /* the oldest first */
+    uint32_t strangers_count;
+    uint64_t strangers_us; /* spent on them in this turn */
+    uv_timer_t timer;      /* runs while there are any */
+    struct buf plain;      /* what TLS makes of the read buffer */
     uint8_t
         read_buffer[READ_BUFFER_SIZE]; /* one for all: bytes are consumed in the read callback */
 };
@@ -34,7 +47,14 @@ struct client {
     uv_tcp_t tcp;
     uv_write_t write;
     uv_shutdown_t shutdown;
-    size_t writing; /* bytes of the output that `write` has to bring away; 0: none under way */
+    struct tls_channel *tls;   /* NULL: plain text */
+    struct list_node stranger; /* linked while it is one */
+    uint64_t accepted_ms;
+    struct sockaddr_in6 address; /* or one of IPv4 */
+    size_t output;               /* bytes of the API's output that `write` has to bring away */
+    bool writing;
+    bool heard;     /* a byte has come */
+    bool refused;   /* its TLS has failed */
     bool paused;    /* the last read has filled the buffer */
     bool full;      /* reading has stopped until the API has room */
     bool ended;     /* the client has closed its side */
@@ -44,7 +64,33 @@ struct client {
 
 static void on_closed(uv_handle_t *handle)
 {
-    free(handle->data);
+    struct client *c = handle->data;
+    tls_channel_free(c->tls);
+    free(c);
+}
+
+static void stranger_leave(struct client *c)
+{
+    if (list_node_linked(&c->stranger)) {
+        list_remove(&c->stranger);
+        c->clients->strangers_count--;
+    }
+}
+
+/* Counts and logs, once for each connection; what its channel knows goes before `reason`. A probe
+ * that only connects is no failure. */
+static void client_blame(struct client *c, const char *reason)
+{
+    char host[NI_MAXHOST] = "?";
+    if (c->tls != NULL && tls_channel_reason(c->tls)[0] != '\0') {
+        reason = tls_channel_reason(c->tls);
+    }
+    if (c->heard && !c->refused) {
+        ERR_IGNORE(getnameinfo((struct sockaddr *) &c->address, sizeof c->address, host,
+                               sizeof host, NULL, 0, NI_NUMERICHOST));
+        server_tls_failed(c->clients->server->process->tls, host, reason);
+    }
+    c->refused = c->tls != NULL;
 }
 
 static void client_close(struct client *c)
@@ -54,6 +100,7 @@ static void client_close(struct client *c)
     }
     c->closing = true;
     c->clients->server->clients_count--;
+    stranger_leave(c);
     api_connection_release(&c->api);
     uv_close((uv_handle_t *) &c->tcp, on_closed);
 }
@@ -66,7 +113,8 @@ static void client_finish(struct client *c)
         return;
     }
     c->lingering = true;
-    if (c->clients->listening || c->ended ||
+    bool told = c->refused && list_node_linked(&c->stranger);
+    if ((c->clients->listening && !told) || c->ended ||
         uv_shutdown(&c->shutdown, (uv_stream_t *) &c->tcp, NULL) != 0) {
         client_close(c);
     }
@@ -75,6 +123,27 @@ static void client_finish(struct client *c)
 static void client_flush(struct client *c);
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf);
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf);
+
+static void client_sent(struct client *c)
+{
+    if (c->output > 0) { /* else it was only TLS that spoke */
+        api_connection_sent(&c->api, c->output);
+    }
+}
+
+/* The next bytes for the socket. The API counts its output until the encrypted copy is gone. */
+static struct bytes client_output(struct client *c)
+{
+    struct bytes out = c->refused ? bytes_of(NULL, 0) : api_connection_output(&c->api);
+    c->output = out.size;
+    if (c->tls == NULL) {
+        return out;
+    }
+    if (out.size == 0 && api_connection_finished(&c->api)) {
+        tls_channel_end(c->tls);
+    }
+    return tls_channel_output(c->tls, out);
+}
 
 static void on_written(uv_write_t *request, int status)
 {
@@ -86,8 +155,8 @@ static void on_written(uv_write_t *request, int status)
         client_close(c);
         return;
     }
-    api_connection_sent(&c->api, c->writing);
-    c->writing = 0;
+    client_sent(c);
+    c->writing = false;
     api_clock(c->clients->server->api, server_now_us());
     client_flush(c);
 }
@@ -103,8 +172,8 @@ static void client_flush(struct client *c)
         client_close(c);
         return;
     }
-    while (c->writing == 0) {
-        struct bytes out = api_connection_output(&c->api);
+    while (!c->writing) {
+        struct bytes out = client_output(c);
         uv_buf_t buf = uv_buf_init((char *) (uintptr_t) out.data, (unsigned) out.size);
         int n = 0;
         if (c->full && !api_connection_full(&c->api)) {
@@ -112,7 +181,7 @@ static void client_flush(struct client *c)
             ERR_IGNORE(uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read)); /* it is open */
         }
         if (out.size == 0) {
-            if (api_connection_finished(&c->api)) {
+            if (c->refused || api_connection_finished(&c->api)) {
                 client_finish(c);
             }
             return;
@@ -127,13 +196,13 @@ static void client_flush(struct client *c)
         }
         n = n < 0 ? 0 : n;
         if ((size_t) n == out.size) {
-            api_connection_sent(&c->api, out.size);
+            client_sent(c);
             continue;
         }
         buf.base += n;
         buf.len -= (size_t) n;
         c->write.data = c;
-        c->writing = out.size;
+        c->writing = true;
         if (uv_write(&c->write, (uv_stream_t *) &c->tcp, &buf, 1, on_written) != 0) {
             client_close(c);
         }
@@ -161,7 +230,60 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
     struct client *c = handle->data;
     (void) suggested;
-    *ret_buf = uv_buf_init((char *) c->clients->read_buffer, c->paused ? 0 : READ_BUFFER_SIZE);
+    bool wait = c->paused ||
+                (c->clients->strangers_us >= TURN_HANDSHAKES_US && list_node_linked(&c->stranger));
+    *ret_buf = uv_buf_init((char *) c->clients->read_buffer, wait ? 0 : READ_BUFFER_SIZE);
+}
+
+/* Turns *in into what the client says. False: that is its last word. */
+static bool client_decrypt(struct client *c, struct bytes *in)
+{
+    struct server_clients *clients = c->clients;
+    bool stranger = list_node_linked(&c->stranger);
+    uint64_t began_us = stranger ? server_now_us() : 0;
+    buf_clear(&clients->plain);
+    int err = tls_channel_feed(c->tls, *in, &clients->plain);
+    if (err == ERR_MALFORMED) {
+        client_blame(c, "its TLS failed");
+        buf_clear(&clients->plain);
+    } else if (stranger && tls_channel_secured(c->tls)) {
+        stranger_leave(c);
+        api_connection_certify(&c->api, tls_channel_name(c->tls));
+    }
+    clients->strangers_us += stranger ? server_now_us() - began_us : 0;
+    *in = buf_bytes(&clients->plain);
+    return err != ERR_EOF;
+}
+
+/* Errors: those of api_connection_feed, ERR_EOF. */
+static int client_feed(struct client *c, struct bytes in)
+{
+    if (!c->heard && c->tls == NULL && tls_is_hello(in)) {
+        c->heard = true;
+        client_blame(c, "it speaks TLS, and this node does not; its endpoint must begin with "
+                        "http://, or this node needs a certificate (--tls-dir)");
+    }
+    c->heard = true;
+    bool more = c->tls == NULL || client_decrypt(c, &in);
+    int err = api_connection_feed(&c->api, in);
+    return err != OK || more ? err : ERR_EOF;
+}
+
+/* `orderly`: the client has only closed its side, and may wait for answers. */
+static void client_end(struct client *c, bool orderly)
+{
+    if (list_node_linked(&c->stranger)) {
+        client_blame(c, "it left during the TLS handshake; perhaps it does not accept this node's "
+                        "certificate, or its host name");
+    }
+    c->ended = orderly && !c->lingering && api_connection_feed_end(&c->api);
+    if (!c->ended && c->tls != NULL && orderly) {
+        tls_channel_end(c->tls);
+        client_flush(c);
+    }
+    if (!c->ended) {
+        client_close(c);
+    }
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
@@ -173,16 +295,16 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
     api_clock(c->clients->server->api, server_now_us());
     if (n < 0) {
-        c->ended = n == UV_EOF && !c->lingering && api_connection_feed_end(&c->api);
-        if (!c->ended) {
-            client_close(c);
-        }
+        client_end(c, n == UV_EOF);
         return;
     }
-    int err = c->lingering ? OK : api_connection_feed(&c->api, bytes_of(buf->base, (size_t) n));
+    int err = c->lingering ? OK : client_feed(c, bytes_of(buf->base, (size_t) n));
     c->full = err == OK && api_connection_full(&c->api);
     if (err != OK || c->full) {
         ERR_IGNORE(uv_read_stop(stream));
+    }
+    if (err == ERR_EOF) {
+        client_end(c, true);
     }
     server_clients_bound(c->clients->server);
 }
@@ -229,6 +351,43 @@ static void keep_alive(uv_tcp_t *tcp)
     }
 }
 
+/* Closes the oldest stranger if it has had so much time. */
+static bool stranger_expire(struct server_clients *clients, uint64_t ms, const char *reason)
+{
+    struct list_node *node = list_first(&clients->strangers);
+    struct client *c = node == NULL ? NULL : list_entry(node, struct client, stranger);
+    if (c == NULL || uv_now(clients->server->loop) - c->accepted_ms < ms) {
+        return false;
+    }
+    client_blame(c, reason);
+    client_close(c);
+    return true;
+}
+
+/* The turn behind it also takes a connection that was held back. */
+static void on_strangers_tick(uv_timer_t *timer)
+{
+    struct server_clients *clients = timer->data;
+    while (stranger_expire(clients, clients->server->options->transport.handshake_timeout_ms,
+                           "its TLS handshake took longer than timing.handshake_timeout_ms")) {
+    }
+    if (list_empty(&clients->strangers)) {
+        ERR_IGNORE(uv_timer_stop(timer));
+    }
+}
+
+static void stranger_join(struct client *c)
+{
+    struct server_clients *clients = c->clients;
+    c->accepted_ms = uv_now(clients->server->loop);
+    list_push_back(&clients->strangers, &c->stranger);
+    clients->strangers_count++;
+    if (!uv_is_active((uv_handle_t *) &clients->timer)) {
+        ERR_IGNORE(uv_timer_start(&clients->timer, on_strangers_tick, STRANGERS_TICK_MS,
+                                  STRANGERS_TICK_MS)); /* not closing */
+    }
+}
+
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct server_clients *clients = listener->data;
@@ -238,7 +397,11 @@ static void on_connection(uv_stream_t *listener, int status)
         DIAG_WARN("cannot accept a client: %s", uv_strerror(status));
         return;
     }
-    clients->more = clients->taken == TURN_CONNECTIONS;
+    clients->more = clients->taken == TURN_CONNECTIONS ||
+                    (clients->strangers_count >= s->options->handshakes_max &&
+                     !stranger_expire(clients, STRANGER_SAFE_MS,
+                                      "its TLS handshake had to give way to a newer one; raise "
+                                      "limits.handshakes_max, unless this is an attack"));
     if (clients->more) {
         return; /* else libuv would go on for as long as new ones come */
     }
@@ -258,6 +421,12 @@ static void on_connection(uv_stream_t *listener, int status)
     keep_alive(&c->tcp);
     api_connection_init(s->api, &c->api);
     s->clients_count++;
+    int size = sizeof c->address; /* a client that is gone has none any more */
+    ERR_IGNORE(uv_tcp_getpeername(&c->tcp, (struct sockaddr *) &c->address, &size));
+    c->tls = server_tls_accept(s->process->tls);
+    if (c->tls != NULL) {
+        stranger_join(c);
+    }
 }
 
 static int bind_listener(struct server *s, struct server_clients *clients, struct buf *error)
@@ -291,7 +460,11 @@ int server_clients_start(struct server *s, struct buf *error)
     struct server_clients *clients = xcalloc(1, sizeof *clients);
     clients->server = s;
     ERR_IGNORE(uv_tcp_init(s->loop, &clients->listener)); /* makes no system call */
+    ERR_IGNORE(uv_timer_init(s->loop, &clients->timer));
     clients->listener.data = clients;
+    clients->timer.data = clients;
+    list_init(&clients->strangers);
+    buf_init(&clients->plain, SIZE_MAX);
     clients->listening = true;
     s->clients = clients;
     return bind_listener(s, clients, error);
@@ -304,6 +477,7 @@ void server_clients_flush(struct server *s)
         client_flush(container_of(c, struct client, api));
     }
     s->clients->taken = 0;
+    s->clients->strangers_us = 0;
     if (s->clients->more && s->clients->listening) {
         on_connection((uv_stream_t *) &s->clients->listener, 0);
     }
@@ -314,6 +488,7 @@ static void stop_listening(struct server_clients *clients)
     if (clients->listening) {
         clients->listening = false;
         uv_close((uv_handle_t *) &clients->listener, NULL);
+        uv_close((uv_handle_t *) &clients->timer, NULL);
     }
 }
 
@@ -350,6 +525,9 @@ bool server_clients_gone(const struct server *s)
 
 void server_clients_free(struct server *s)
 {
+    if (s->clients != NULL) {
+        buf_release(&s->clients->plain);
+    }
     free(s->clients);
     s->clients = NULL;
 }

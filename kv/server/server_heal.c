@@ -101,7 +101,8 @@ static void advise(const struct server *s, struct buf *error)
     for (uint32_t i = 0; c != NULL && i < c->members.count && named < VOTERS_MAX; i++) {
         const struct member_attributes *m = &c->attributes[i];
         if (!m->invited && strcmp(m->name, name) != 0) {
-            ERR_IGNORE(buf_printf(error, "%s%s", named++ == 0 ? " --endpoints " : ",", m->client));
+            ERR_IGNORE(buf_printf(error, "%s%s%s", named++ == 0 ? " --endpoints " : ",",
+                                  o->api.tls ? "https://" : "", m->client));
         }
     }
     ERR_IGNORE(buf_printf(error, "' and then, with this --data-dir, the command that it prints, "

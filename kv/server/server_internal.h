@@ -13,6 +13,7 @@
 #include "kv/server/node_data.h"
 #include "kv/server/node_dir.h"
 #include "kv/server/server.h"
+#include "kv/server/server_tls.h"
 #include "kv/server/trace_json.h"
 #include "kv/server/worker.h"
 #include "net/address.h"
@@ -66,6 +67,7 @@ struct server_process {
     bool locked; /* the data directory */
     int lock_fd;
     uint64_t started_s; /* since 1970 */
+    struct server_tls *tls;
 };
 
 /* Rounds in which the log's space is given back. The atomic ones are shared with the log writer. */

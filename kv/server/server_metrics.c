@@ -155,6 +155,7 @@ void server_metrics(void *ctx, struct buf *out)
     write_syncs(out, "etcd_disk_backend_commit_duration_seconds", "Synced writes of the state.",
                 &s->state_syncs);
     write_sockets(s, out);
+    server_tls_metrics(s->process->tls, out);
     write_peers(s, out);
     write_process(s, out);
 }

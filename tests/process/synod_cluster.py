@@ -89,7 +89,8 @@ def synod(*args, stdin=None, timeout=PATIENCE, env=None):
     if isinstance(stdin, str):
         stdin = stdin.encode()
     environment = dict(os.environ)
-    environment.pop("SYNOD_ENDPOINTS", None)
+    for name in "ENDPOINTS", "CACERT", "CERT", "KEY":
+        environment.pop("SYNOD_" + name, None)
     environment.update(env or {})
     arguments = [a if isinstance(a, (str, bytes)) else str(a) for a in args]
     return subprocess.run([SYNOD, *arguments], input=stdin if stdin is not None else b"",

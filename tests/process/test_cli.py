@@ -272,7 +272,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["get", "a", "--timeout", "soon"], "a duration is needed"),
             (["get", "a", "--endpoints", "localhost"], "host:port is needed"),
             (["get", "a", "--endpoints", "h:0"], "the port is a number"),
-            (["get", "a", "--endpoints", "https://h:1"], "TLS is not supported"),
+            (["get", "a", "--endpoints", "h:1", "--cacert", "/none"], "cannot read /none"),
             (["get", "a", "--endpoints", ","], "no endpoint given"),
             (["compact", "x"], "is not a revision"),
             (["serve"], "--config FILE is needed"),

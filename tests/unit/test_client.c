@@ -623,10 +623,9 @@ TEST(test_client_may_be_closed_by_a_result)
 
 TEST(test_client_refuses_endpoints_that_do_not_parse)
 {
-    static const char *const bad[] = {"",         "host",        "host:", ":2379",
-                                      "host:0",   "h:65536",     "h:1x",  "::1:2379",
-                                      "[::1:2",   "https://h:1", "h: 1",  "http://:2379",
-                                      "http://h/"};
+    static const char *const bad[] = {"",        "host",         "host:",    ":2379",  "host:0",
+                                      "h:65536", "h:1x",         "::1:2379", "[::1:2", "https://h",
+                                      "h: 1",    "http://:2379", "http://h/"};
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
         struct client_options options;
         struct buf error;

@@ -494,7 +494,7 @@ TEST(test_config_unknown_names_are_guessed)
     assert_refused(f, MEMBERS "timings:\n",
                    "test.yaml:5: unknown section timings; did you mean timing?");
     assert_refused(f, MEMBERS "colours:\n  red: 1\n",
-                   "test.yaml:5: unknown section colours; there are cluster, node, timing, "
+                   "test.yaml:5: unknown section colours; there are cluster, node, tls, timing, "
                    "consensus, limits and storage");
 }
 

@@ -1,0 +1,293 @@
+/*
+ * server_tls.c - see server_tls.h.
+ *
+ * The thread compares contents. So it does not matter how a file changes: in place, by a rename, or
+ * by a symbolic link somewhere in its path. New contents count when two looks in a row find them,
+ * because certificate and key seldom change at the same moment.
+ */
+#include "kv/server/server_tls.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/diag.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "net/metrics.h"
+
+enum {
+    LOOK_NS = 500 * 1000 * 1000,
+    DAY_S = 24 * 3600,
+    WARN_S = 14 * DAY_S, /* before the certificate expires */
+    LINES_MAX = 16,      /* about clients, in LINES_S */
+    LINES_S = 60,
+};
+
+struct server_tls {
+    struct tls_files files; /* own copies: a thread that hangs outlives the caller */
+    enum tls_role role;
+    pthread_t thread;
+
+    uv_mutex_t mutex; /* of the next six */
+    uv_cond_t wake;
+    struct tls_context *context;
+    bool refused; /* the files are of no use */
+    bool reading;
+    bool stopping;
+
+    /* The thread's. Contents, by their hash. */
+    uint64_t used;
+    uint64_t seen;
+    uint64_t blamed;
+    int64_t warn_s; /* not before */
+
+    /* The loop's. */
+    uint64_t failures;
+    uint64_t left_out; /* since the last line */
+    struct {
+        uint64_t hash;
+        uint64_t until_s;
+    } lines[LINES_MAX];
+};
+
+static int64_t now_s(void)
+{
+    uv_timeval64_t now;
+    ERR_IGNORE(uv_gettimeofday(&now)); /* fails only without a place for it */
+    return now.tv_sec;
+}
+
+/* ---- The files */
+
+/* Gives the hash of what the files hold, or of why they cannot be read: then `error` has a line. */
+static uint64_t read_files(const struct server_tls *t, struct tls_texts *texts, struct buf *error)
+{
+    ERR_IGNORE(tls_texts_read(texts, &t->files, error));
+    uint64_t hash = hash64_bytes(0, buf_bytes(error));
+    hash = hash64_bytes(hash, buf_bytes(&texts->cert));
+    hash = hash64_bytes(hash, buf_bytes(&texts->key));
+    return hash64_bytes(hash, buf_bytes(&texts->ca));
+}
+
+/* A refused one is tried again with each look: it may only be early. */
+static void reload(struct server_tls *t, const struct tls_texts *texts, struct buf *error)
+{
+    struct tls_context *next = NULL;
+    int err = error->size > 0 ? ERR_INVALID : tls_context_new(texts, t->role, &next, error);
+    err = err != OK ? err : tls_context_check_dates(next, now_s(), error);
+    struct tls_context *unused = err == OK ? t->context : next;
+    uv_mutex_lock(&t->mutex);
+    t->context = err == OK ? next : t->context;
+    t->refused = err != OK;
+    uv_mutex_unlock(&t->mutex);
+    tls_context_free(unused);
+    if (err == OK) {
+        t->used = t->seen;
+        t->warn_s = 0;
+        DIAG_INFO("the TLS files have changed: new connections get the certificate that is valid "
+                  "until %s",
+                  tls_context_expiry(t->context).text);
+    } else if (t->blamed != t->seen) {
+        DIAG_WARN("the TLS files have changed, but this node keeps the old ones: %.*s",
+                  (int) error->size, (const char *) error->data);
+    }
+    t->blamed = t->seen;
+}
+
+/* Once a day, and when it happens. */
+static void warn_of_dates(struct server_tls *t, struct buf *error)
+{
+    const struct tls_date end = tls_context_expiry(t->context);
+    int64_t now = now_s();
+    if (now < t->warn_s) {
+        return;
+    }
+    buf_clear(error);
+    if (tls_context_check_dates(t->context, now, error) != OK) {
+        DIAG_WARN("clients will refuse %s: %.*s", t->files.cert, (int) error->size,
+                  (const char *) error->data);
+    } else if (end.s - now < WARN_S) {
+        DIAG_WARN("%s expires at %s; renew it ('synod cert --renew')", t->files.cert, end.text);
+    }
+    t->warn_s = now < end.s && end.s < now + DAY_S ? end.s : now + DAY_S;
+}
+
+static void destroy(struct server_tls *t)
+{
+    uv_cond_destroy(&t->wake);
+    uv_mutex_destroy(&t->mutex);
+    free((char *) (uintptr_t) t->files.cert);
+    free((char *) (uintptr_t) t->files.key);
+    free((char *) (uintptr_t) t->files.ca);
+    free(t);
+}
+
+/* Waits for the next look. False: the node stops. */
+static bool begin_reading(struct server_tls *t)
+{
+    uv_mutex_lock(&t->mutex);
+    if (!t->stopping) {
+        (void) uv_cond_timedwait(&t->wake, &t->mutex, LOOK_NS); /* early is no harm */
+    }
+    bool reading = t->reading = !t->stopping;
+    uv_mutex_unlock(&t->mutex);
+    return reading;
+}
+
+static void *follow(void *arg)
+{
+    struct server_tls *t = arg;
+    struct buf error;
+    bool left = false; /* alone, by server_tls_free */
+    buf_init(&error, DIAG_TEXT_MAX);
+    warn_of_dates(t, &error);
+    while (!left && begin_reading(t)) {
+        struct tls_texts texts;
+        buf_clear(&error);
+        uint64_t hash = read_files(t, &texts, &error);
+        uv_mutex_lock(&t->mutex);
+        t->reading = false;
+        t->refused = t->refused && hash != t->used;
+        left = t->stopping;
+        uv_mutex_unlock(&t->mutex);
+        if (!left && hash == t->seen && hash != t->used) {
+            reload(t, &texts, &error);
+        }
+        if (!left) {
+            warn_of_dates(t, &error);
+        }
+        t->seen = hash;
+        tls_texts_release(&texts);
+    }
+    buf_release(&error);
+    if (left) {
+        destroy(t);
+    }
+    return NULL;
+}
+
+int server_tls_new(const struct tls_files *files, enum tls_role role, struct server_tls **ret_tls,
+                   struct buf *error)
+{
+    struct server_tls *t = xcalloc(1, sizeof *t);
+    int err = OK;
+    ASSERT(uv_mutex_init(&t->mutex) == 0);
+    ASSERT(uv_cond_init(&t->wake) == 0);
+    if (files->cert != NULL) {
+        struct tls_texts texts;
+        t->files = (struct tls_files){.cert = xstrdup(files->cert),
+                                      .key = xstrdup(files->key),
+                                      .ca = files->ca == NULL ? NULL : xstrdup(files->ca)};
+        t->role = role;
+        t->used = read_files(t, &texts, error);
+        err = error->size > 0 ? ERR_INVALID : tls_context_new(&texts, role, &t->context, error);
+        tls_texts_release(&texts);
+    }
+    if (t->context != NULL && pthread_create(&t->thread, NULL, follow, t) != 0) {
+        ERR_IGNORE(buf_printf(error, "cannot start a thread; raise their limit (ulimit -u)"));
+        err = ERR_IO;
+    }
+    if (err != OK) {
+        tls_context_free(t->context);
+        destroy(t);
+        return err;
+    }
+    *ret_tls = t;
+    return OK;
+}
+
+void server_tls_free(struct server_tls *t)
+{
+    if (t == NULL) {
+        return;
+    }
+    const pthread_t thread = t->thread;
+    uv_mutex_lock(&t->mutex);
+    t->stopping = true;
+    bool reading = t->reading;
+    if (reading) {
+        tls_context_free(t->context); /* the rest is the thread's, if its read ever ends */
+    }
+    uv_cond_signal(&t->wake);
+    uv_mutex_unlock(&t->mutex);
+    if (reading) {
+        (void) pthread_detach(thread); /* these two never fail for a thread of ours */
+        return;
+    }
+    if (t->files.cert != NULL) {
+        (void) pthread_join(thread, NULL);
+    }
+    tls_context_free(t->context);
+    destroy(t);
+}
+
+int server_tls_check(const struct tls_files *files, const char *host, struct buf *error)
+{
+    struct tls_context *context = NULL;
+    int err = tls_context_open(files, TLS_SERVER, &context, error);
+    err = err != OK ? err : tls_context_check_dates(context, now_s(), error);
+    if (err == OK && !tls_context_covers(context, host)) {
+        ERR_IGNORE(buf_printf(error, "%s is not for %s", files->cert, host));
+        err = ERR_MISMATCH;
+    }
+    tls_context_free(context);
+    return err;
+}
+
+/* ---- Clients */
+
+struct tls_channel *server_tls_accept(struct server_tls *t)
+{
+    uv_mutex_lock(&t->mutex);
+    struct tls_channel *channel = t->context == NULL ? NULL : tls_channel_new(t->context, NULL);
+    uv_mutex_unlock(&t->mutex);
+    return channel;
+}
+
+void server_tls_failed(struct server_tls *t, const char *host, const char *reason)
+{
+    uint64_t hash = hash64_bytes(hash64_bytes(0, bytes_str(host)), bytes_str(reason));
+    uint64_t now = uv_hrtime() / 1000000000;
+    size_t place = LINES_MAX;
+    bool said = false;
+    t->failures++;
+    for (size_t i = 0; i < LINES_MAX; i++) {
+        place = t->lines[i].until_s <= now ? i : place;
+        said = said || (t->lines[i].until_s > now && t->lines[i].hash == hash);
+    }
+    if (said || place == LINES_MAX) {
+        t->left_out++;
+        return;
+    }
+    t->lines[place].hash = hash;
+    t->lines[place].until_s = now + LINES_S;
+    if (t->left_out == 0) {
+        DIAG_WARN("client %s: %s", host, reason);
+    } else {
+        DIAG_WARN("client %s: %s (%" PRIu64 " earlier failures of TLS got no line)", host, reason,
+                  t->left_out);
+    }
+    t->left_out = 0;
+}
+
+void server_tls_metrics(struct server_tls *t, struct buf *out)
+{
+    uv_mutex_lock(&t->mutex);
+    bool on = t->context != NULL;
+    const struct metric metrics[] = {
+        {"synod_tls_failures_total", COUNTER,
+         "Client connections whose TLS failed, or that did not agree whether to speak it.",
+         t->failures},
+        {"synod_tls_certificate_expiry_seconds", GAUGE,
+         "When the certificate of the client port expires, since 1970.",
+         on ? (uint64_t) tls_context_expiry(t->context).s : 0},
+        {"synod_tls_files_refused", GAUGE,
+         "1 while the TLS files are of no use, and the node serves with earlier ones.", t->refused},
+    };
+    uv_mutex_unlock(&t->mutex);
+    metrics_write(out, metrics, on ? ARRAY_SIZE(metrics) : 1);
+}

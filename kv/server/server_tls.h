@@ -1,0 +1,37 @@
+/*
+ * server_tls.h - the certificates of a node's client port, kept up to date; and what its log and
+ * its metrics say about them, and about clients whose TLS fails. Loop thread.
+ *
+ * A thread of its own reads the files, so a disk that hangs holds up nothing, not even the stop.
+ */
+#ifndef SYNOD_KV_SERVER_SERVER_TLS_H
+#define SYNOD_KV_SERVER_SERVER_TLS_H
+
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "net/tls_channel.h"
+
+struct server_tls;
+
+/* Reads the files, whose paths are borrowed, and follows them from then on. Without files->cert
+ * there is no TLS. Errors, with a line in `error`: those of tls_context_open, ERR_IO (no thread).
+ */
+MUST_USE int server_tls_new(const struct tls_files *files, enum tls_role role,
+                            struct server_tls **ret_tls, struct buf *error);
+void server_tls_free(struct server_tls *t); /* NULL legal */
+
+/* For a new connection, with the newest files. NULL without TLS. */
+struct tls_channel *server_tls_accept(struct server_tls *t);
+
+/* Counts a failed handshake. Logs it, unless the same was said in the last minute, or much else. */
+void server_tls_failed(struct server_tls *t, const char *host, const char *reason);
+
+void server_tls_metrics(struct server_tls *t, struct buf *out);
+
+/* Whether a node could serve with these files now, for clients that dial `host`. Blocks.
+ * Errors, with a line in `error`: ERR_INVALID, ERR_MISMATCH (all is well but the host). */
+MUST_USE int server_tls_check(const struct tls_files *files, const char *host, struct buf *error);
+
+#endif
