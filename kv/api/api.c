@@ -15,6 +15,7 @@
 #include "base/spare.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
+#include "kv/state/auth.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -324,10 +325,13 @@ static bool read_session(struct api_call *call, const struct grpc_begin *begin)
 
 static void read_token(struct api_call *call, const struct grpc_begin *begin)
 {
-    struct bytes token = metadata(begin, "token", NULL);
-    token = bytes_empty(token) ? metadata(begin, "authorization", NULL) : token;
-    if (!bytes_empty(token)) {
-        api_token_keep(call, token);
+    for (uint32_t i = 0; i < begin->metadata_count; i++) {
+        const struct grpc_metadata *m = &begin->metadata[i];
+        if (m->value.size > 0 && (bytes_equal(m->name, bytes_str("token")) ||
+                                  bytes_equal(m->name, bytes_str("authorization")))) {
+            api_token_keep(call, m->value);
+            return;
+        }
     }
 }
 
@@ -399,9 +403,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     api_wire_set_user(c, begin->call, call);
     int err = admit(call, begin);
-    if (begin->metadata_count > 0) {
-        read_token(call, begin);
-    }
+    read_token(call, begin);
     if (err != OK) {
         api_fail(call, err);
     } else if (takes_many(call->method)) {
@@ -456,7 +458,10 @@ static int stream_start(struct api_call *call)
 
 void api_start(struct api_call *call)
 {
-    int err = api_admit(call);
+    bool plain = call->method->access == API_USER && call->token == NULL &&
+                 call->connection->common_name == NULL &&
+                 !auth_enabled(replica_state(call->api->replica));
+    int err = plain ? OK : api_admit(call);
     if (err == ERR_AGAIN) {
         api_wire_hold(call->connection, call->grpc_call, takes_many(call->method));
         return;

@@ -209,11 +209,19 @@ def test_without_a_quorum_the_advice_works():
         c.start()
         with intercepted(timeout="1s") as (client, caller):
             relay(client, c[1], b"raft", lambda: c.kill(2, 3))
-        said(caller.result(), TIMED_OUT, "outcome is unknown", "'synod cluster engine' shows")
+        said(caller.result(), TIMED_OUT, "nothing was changed", "a majority")
         said(command(c.endpoints, "renew", timeout="200ms"), TIMED_OUT, "nothing was changed",
              "a majority")
         c.start()
         said(command(c.endpoints, "engine", "raft"), OK, "configuration 1 runs raft")
+
+
+def test_a_change_whose_answer_is_lost_has_an_unknown_outcome():
+    with Cluster(engine="paxos") as c:
+        c.start()
+        with intercepted(timeout="2s") as (client, caller):
+            relay(client, c[1], b"raft", lose_answer=True)
+        said(caller.result(), TIMED_OUT, "outcome is unknown", "'synod cluster engine' shows")
 
 
 def test_server_without_the_service_is_named():

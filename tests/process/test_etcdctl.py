@@ -82,8 +82,7 @@ def history(c):
 def errors(c):
     assert "requested lease not found" in etcdctl(c, "put", "l", "v", "--lease=1234", code=1)
     assert "key not found" in etcdctl(c, "put", "nothing", "--ignore-value", code=1)
-    # A service that is not there yet is said to be so, and the connection survives.
-    assert "Unimplemented desc = synod: users and roles" in etcdctl(c, "user", "list", code=1)
+    assert etcdctl(c, "user", "list") == ""
     assert etcdctl(c, "--user", "nobody:secret", "get", "missing") == ""
 
 
