@@ -4,7 +4,7 @@
  * A token is the base64 of
  *
  *     caller.user u64 | caller.login u64 | when it was made, u64 microseconds since 1970 |
- *     24 bytes of the HMAC-SHA-256 of these under auth_key
+ *     24 bytes of the HMAC-SHA-256 of these and the cluster's id, under auth_key
  *
  * Every node can check one. A node also remembers when it saw a token last: that renews the token
  * here, and saves the HMAC.
@@ -44,8 +44,11 @@ static void sign(const struct api *a, uint8_t token[TOKEN_SIZE])
 {
     const struct bytes key = auth_key(replica_state(a->replica));
     uint8_t mac[EVP_MAX_MD_SIZE];
+    uint8_t text[SIGNED_SIZE + 8];
+    memcpy(text, token, SIGNED_SIZE);
+    enc_put_u64(text + SIGNED_SIZE, a->cluster_id); /* a copy of the state has the same key */
     const uint8_t *done =
-        HMAC(EVP_sha256(), key.data, (int) key.size, token, SIGNED_SIZE, mac, NULL);
+        HMAC(EVP_sha256(), key.data, (int) key.size, text, sizeof text, mac, NULL);
     ASSERT(done != NULL); /* only memory can lack */
     memcpy(token + SIGNED_SIZE, mac, TOKEN_SIZE - SIGNED_SIZE);
 }
