@@ -31,6 +31,10 @@ def logs(node, text):
     wait_for(lambda: text in node.log(), f"'{text}' in the log")
 
 
+def metric_in(connection, name):
+    return int(re.search(rf"^{name} (\d+)", connection.makefile().read(), re.M)[1])
+
+
 class Secure(Cluster):
     """One node with TLS. `live` is a link to the directory of its files, as in Kubernetes."""
 
@@ -78,7 +82,7 @@ class Secure(Cluster):
     def metric(self, name):
         with self.connect() as s:  # the end of the answer is a close_notify
             s.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
-            return int(re.search(rf"^{name} (\d+)", s.makefile().read(), re.M)[1])
+            return metric_in(s, name)
 
 
 def test_real_clients_are_served():
@@ -235,6 +239,25 @@ def test_handshakes_are_limited_in_number_and_time():
             logs(c.node, why)
             friend.sendall(b"GET /health HTTP/1.0\r\n\r\n")
             assert b" 200 " in friend.recv(100)
+
+
+def test_flood_of_handshakes_does_not_hold_up_a_client():
+    with Secure(timing={"handshake_timeout_ms": "10m"}) as c, contextlib.ExitStack() as stack:
+        c.up()
+        written = ssl.MemoryBIO()
+        with contextlib.suppress(ssl.SSLWantReadError):
+            c.context().wrap_bio(ssl.MemoryBIO(), written).do_handshake()
+        hello = written.read()
+        friend = stack.enter_context(c.connect())
+        strangers = [stack.enter_context(c.dial()) for _ in range(300)]
+        wait_for(lambda: c.metric("synod_connections") > 301, "all to be accepted")
+        c.node.pause()
+        for s in strangers:
+            s.sendall(hello + b"garbage")  # fails when the node has done its work
+        friend.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
+        c.node.resume()
+        assert metric_in(friend, "synod_tls_failures_total") < 150
+        wait_for(lambda: c.metric("synod_tls_failures_total") == 300, "all to be served")
 
 
 def test_start_and_check_find_bad_files():
