@@ -63,6 +63,9 @@ int tls_context_new(const struct tls_texts *texts, enum tls_role role,
 int tls_context_open(const struct tls_files *files, enum tls_role role,
                      struct tls_context **ret_context, struct buf *error) MUST_USE;
 
+/* One more of the same, for the caller to free; far cheaper. NULL gives NULL. */
+struct tls_context *tls_context_copy(const struct tls_context *c);
+
 void tls_context_free(struct tls_context *c); /* NULL legal */
 
 struct tls_date {

@@ -283,6 +283,18 @@ int tls_context_open(const struct tls_files *files, enum tls_role role,
     return err;
 }
 
+struct tls_context *tls_context_copy(const struct tls_context *c)
+{
+    if (c == NULL) {
+        return NULL;
+    }
+    struct tls_context *copy = xmalloc(sizeof *copy);
+    int good = SSL_CTX_up_ref(c->context);
+    ASSERT(good == 1);
+    *copy = *c;
+    return copy;
+}
+
 void tls_context_free(struct tls_context *c)
 {
     if (c != NULL) {

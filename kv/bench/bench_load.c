@@ -422,6 +422,7 @@ static int connect_all(struct load *l)
     for (uint32_t i = 0; i < o->connections && err == OK; i++) {
         options.first = i % o->endpoints_count;
         options.seed = o->seed + i;
+        options.twin = i == 0 ? NULL : l->connections[0];
         err = client_new(&l->loop, &options, &l->connections[i], l->error);
     }
     return err;

@@ -276,6 +276,9 @@ static int endpoint_init(struct client *c, const char *name, struct buf *error)
     options.limits.streams_max = STREAMS_MAX;
     int err = OK;
     if (client_speaks_tls(&c->options.tls, name)) {
+        if (c->tls == NULL && c->options.twin != NULL) {
+            c->tls = tls_context_copy(c->options.twin->tls);
+        }
         err = c->tls != NULL ? OK : tls_context_open(&c->options.tls, TLS_CLIENT, &c->tls, error);
         options.tls = c->tls;
     }

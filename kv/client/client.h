@@ -79,10 +79,12 @@ struct client_options {
     const char *const *endpoints; /* "host:port", "https://host:port", "[::1]:port"; copied */
     uint32_t endpoints_count;
     struct tls_files tls; /* read by client_new; with any, an endpoint without a scheme is https */
-    uint32_t first;       /* where to begin: index of an endpoint */
-    uint64_t connect_ms;  /* of one attempt to connect */
-    uint64_t attempt_ms;  /* without an answer for so long: try elsewhere; 0: a share of the
-                             call's timeout */
+    const struct client
+        *twin;      /* NULL, or an open client with the same `tls`, which has read them already */
+    uint32_t first; /* where to begin: index of an endpoint */
+    uint64_t connect_ms;     /* of one attempt to connect */
+    uint64_t attempt_ms;     /* without an answer for so long: try elsewhere; 0: a share of the
+                                call's timeout */
     uint64_t backoff_min_ms; /* between two rounds over the endpoints, doubling, with jitter */
     uint64_t backoff_max_ms;
     bool retry;               /* false: each call is sent once, as for measuring */

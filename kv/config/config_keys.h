@@ -105,7 +105,7 @@
     N(limits, window_bytes, CONFIG_SIZE, 65535, INT32_MAX, CONFIG_MIB,                             \
       "HTTP/2 flow control window")                                                                \
     N(limits, connections_max, CONFIG_COUNT, 1, 1000000, 4096, "client connections")               \
-    N(limits, handshakes_max, CONFIG_COUNT, 1, 1000000, 512,                                       \
+    N(limits, handshakes_max, CONFIG_COUNT, 1, 1000000, 1024,                                      \
       "those of them in their TLS handshake; more wait, and displace the oldest")                  \
     N(limits, streams_max, CONFIG_COUNT, 1, 1000000, 1024,                                         \
       "concurrent calls on one client connection; it doubles when streams take half of it")        \

@@ -22,7 +22,9 @@ enum {
     KEEPALIVE_S = 30,      /* of silence before a probe, and between probes */
     KEEPALIVE_PROBES = 3,
     TURN_HANDSHAKES_US = 2000, /* then the other strangers wait for the next turn */
-    STRANGER_SAFE_MS = 500,    /* so long no newer one displaces it */
+    /* So long no newer one displaces it. With much less, a crowd of busy clients that connect at
+       once would only displace each other. */
+    STRANGER_SAFE_MS = 2000,
     STRANGERS_TICK_MS = 50,
 };
 

@@ -234,7 +234,7 @@ def test_handshakes_are_limited_in_number_and_time():
             strangers = [stack.enter_context(c.dial()) for _ in range(4)]
             for s in strangers:
                 s.sendall(b"\x16\x03\x01")
-            said(c.ask("put", "a", "1"), OK, "OK")
+            said(c.ask("put", "a", "1", "--timeout", "20s"), OK, "OK")
             assert strangers[0].recv(1) == b""
             logs(c.node, why)
             friend.sendall(b"GET /health HTTP/1.0\r\n\r\n")
