@@ -161,6 +161,7 @@ static void *follow(void *arg)
             warn_of_dates(t, &error);
         }
         t->seen = hash;
+        t->blamed = hash == t->used ? 0 : t->blamed;
         tls_texts_release(&texts);
     }
     buf_release(&error);
