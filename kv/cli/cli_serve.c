@@ -143,7 +143,7 @@ static int choose_joined(struct cli *cli, struct config *c, const struct cli_arg
         struct node_card card;
         bool settling = node_dir_has(dir, "joining/members");
         node_card_load(&card, settling ? node_dir_path(dir, "joining").text : dir);
-        name = card.id == 0
+        name = card.id == 0 || (!settling && node_card_is_foreign(&card, dir))
                    ? NULL
                    : arena_strdup(&cli->arena, configuration_member(&card.members, card.id)->name);
     }

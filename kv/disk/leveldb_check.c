@@ -6,8 +6,9 @@
  *     crc u32 (masked crc32c of type and data) | size u16 | type u8 | data
  *
  * with type FULL, or FIRST MIDDLE* LAST for a record that spans blocks; fewer than 7 bytes at the
- * end of a block are padding. The records of a MANIFEST are version edits, of which we need the
- * number of the oldest live write-ahead file.
+ * end of a block are padding. The records of a MANIFEST are version edits, which add up to a list
+ * of the live files. Those of a write-ahead file are batches: sequence number u64 | count u32 |
+ * rows.
  */
 
 #include "kv/disk/leveldb_check.h"
@@ -20,13 +21,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/map.h"
 #include "base/mem.h"
+#include "kv/disk/leveldb_table.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_internal.h"
 
@@ -36,6 +39,9 @@ enum {
     EDIT_SIZE_MAX = 64 << 20, /* a version edit is far smaller; a larger one is damage */
     FILES_MAX = 4096,         /* write-ahead files in a directory; there are one or two */
     PATH_SIZE = 4096,
+    NAME_SIZE = 64,
+    BATCH_HEAD_SIZE = 8 + 4,
+    SEQUENCE_BITS = 56,
 };
 
 enum record_type {
@@ -58,11 +64,22 @@ enum edit_tag {
     EDIT_PREV_LOG_NUMBER = 9,
 };
 
-/* What the MANIFEST says about write-ahead files. */
-struct live_logs {
-    bool known; /* the edits could be read */
+/* What the MANIFEST says, as far as it is sound. */
+struct version {
+    char file[PATH_SIZE];
+    uint64_t size; /* up to the end of its last sound edit */
+    bool known;    /* the edits could be read */
     uint64_t log_number;
     uint64_t prev_log_number;
+    uint64_t last_sequence;
+    uint64_t in_tables; /* a sequence number that a table has had */
+    struct map tables;  /* number -> struct leveldb_table */
+};
+
+/* What the write-ahead files have shown so far. */
+struct batches {
+    uint64_t next;        /* sequence number of the next one; 0: there was none */
+    char torn[PATH_SIZE]; /* a file that ends in something incomplete, or "" */
 };
 
 /* A walk through one file. */
@@ -71,13 +88,13 @@ struct walk {
     struct buf *error;
     uint64_t offset; /* of the block in the file */
     uint8_t block[BLOCK_SIZE];
-    size_t size;            /* bytes in the block; fewer than BLOCK_SIZE in the last one only */
-    bool zeros;             /* only zeros may follow */
-    bool torn;              /* ends in an incomplete record, or in zeros */
-    bool in_record;         /* between FIRST and LAST */
-    uint64_t records;       /* complete ones */
-    struct buf record;      /* fragments so far, when edits are wanted */
-    struct live_logs *logs; /* NULL: records are not looked into */
+    size_t size;       /* bytes in the block; fewer than BLOCK_SIZE in the last one only */
+    bool zeros;        /* only zeros may follow */
+    bool torn;         /* ends in an incomplete record, or in zeros */
+    bool in_record;    /* between FIRST and LAST */
+    struct buf record; /* fragments so far; of a batch, only until it has its head */
+    struct version *version;
+    struct batches *batches; /* NULL: it is the MANIFEST */
 };
 
 static int walk_corrupt(struct walk *w, size_t at, const char *what)
@@ -99,26 +116,19 @@ static bool all_zero(const uint8_t *p, size_t size)
     return true;
 }
 
-/* LevelDB stores crc32c rotated and offset, because it checksums data that holds checksums. */
-static uint32_t crc_unmask(uint32_t masked)
-{
-    uint32_t rotated = masked - 0xa282ead8u;
-    return (rotated >> 17) | (rotated << 15);
-}
-
 /* Whether the record at `header` is complete within `left` bytes of data if only its size field is
  * not believed. A record that a crash cut short is not, as its checksum covers what is missing. */
 static bool complete_but_for_size(const uint8_t *header, size_t left)
 {
-    uint32_t want = crc_unmask(enc_get_u32(header));
+    uint32_t want = enc_get_u32(header);
     uint32_t crc = crc32c(0, header + 6, 1);
     for (size_t size = 0; size < left; size++) {
-        if (crc == want) {
+        if (leveldb_crc_mask(crc) == want) {
             return true;
         }
         crc = crc32c(crc, header + HEADER_SIZE + size, 1);
     }
-    return crc == want;
+    return leveldb_crc_mask(crc) == want;
 }
 
 /* Whether a writer may have begun a record at `at` in a block with this header: none is larger than
@@ -128,8 +138,30 @@ static bool may_be_begun(const uint8_t *header, size_t at)
     return enc_get_u16(header + 4) <= BLOCK_SIZE - HEADER_SIZE - at && header[6] <= RECORD_LAST;
 }
 
+/* A key of a table ends in its sequence number. */
+static struct bytes read_key(struct reader *r, struct version *v)
+{
+    struct bytes key = reader_bytes(r, reader_varint(r));
+    if (key.size >= 8) {
+        v->in_tables = u64_max(v->in_tables, enc_get_u64(key.data + key.size - 8) >> 8);
+    }
+    return key;
+}
+
+static void read_table(struct reader *r, struct version *v)
+{
+    (void) reader_varint(r); /* the level */
+    uint64_t number = reader_varint(r);
+    uint64_t size = reader_varint(r);
+    struct bytes first = read_key(r, v);
+    (void) read_key(r, v);
+    const struct leveldb_table table = {size, first.size, crc32c_bytes(0, first)};
+    free(map_remove(&v->tables, number));
+    ERR_IGNORE(map_put(&v->tables, number, xmemdup(&table, sizeof table))); /* it has no limit */
+}
+
 /* Reads one version edit. LevelDB judges what this check does not understand. */
-static void read_edit(struct bytes edit, struct live_logs *logs)
+static void read_edit(struct bytes edit, struct version *v)
 {
     struct reader r;
     reader_init(&r, edit);
@@ -137,13 +169,15 @@ static void read_edit(struct bytes edit, struct live_logs *logs)
         uint64_t tag = reader_varint(&r);
         switch (tag) {
         case EDIT_LOG_NUMBER:
-            logs->log_number = reader_varint(&r);
+            v->log_number = reader_varint(&r);
             break;
         case EDIT_PREV_LOG_NUMBER:
-            logs->prev_log_number = reader_varint(&r);
+            v->prev_log_number = reader_varint(&r);
+            break;
+        case EDIT_LAST_SEQUENCE:
+            v->last_sequence = reader_varint(&r);
             break;
         case EDIT_NEXT_FILE:
-        case EDIT_LAST_SEQUENCE:
             (void) reader_varint(&r);
             break;
         case EDIT_COMPARATOR:
@@ -155,24 +189,49 @@ static void read_edit(struct bytes edit, struct live_logs *logs)
             break;
         case EDIT_DELETED_FILE:
             (void) reader_varint(&r);
-            (void) reader_varint(&r);
+            free(map_remove(&v->tables, reader_varint(&r)));
             break;
         case EDIT_NEW_FILE:
-            (void) reader_varint(&r);
-            (void) reader_varint(&r);
-            (void) reader_varint(&r);
-            (void) reader_bytes(&r, reader_varint(&r));
-            (void) reader_bytes(&r, reader_varint(&r));
+            read_table(&r, v);
             break;
         default:
             r.failed = true;
             break;
         }
     }
-    logs->known = logs->known && !r.failed;
+    v->known = v->known && !r.failed;
 }
 
-/* A record with a good checksum: keeps the order of fragments, collects edits. */
+/* Batches follow each other without a gap. The first is newer than the tables, and the MANIFEST has
+ * seen at most one write buffer behind its beginning. */
+static int read_batch(struct walk *w, size_t at)
+{
+    const struct version *v = w->version;
+    struct batches *b = w->batches;
+    struct reader r;
+    reader_init(&r, buf_bytes(&w->record));
+    uint64_t first = reader_u64(&r);
+    bool fits = b->next != 0 ? first == b->next
+                             : first > v->in_tables && v->last_sequence + 1 - first <= UINT32_MAX;
+    b->next = first + reader_u32(&r);
+    if (b->torn[0] != '\0') {
+        store_error_line(w->error,
+                         "%s is damaged: it ends in an incomplete record, though a newer file has "
+                         "later ones; " REMEDY,
+                         b->torn);
+        return ERR_CORRUPT;
+    }
+    if (!fits) {
+        store_error_line(w->error,
+                         "%s does not fit %s: the record at offset %" PRIu64 " is not the next "
+                         "one, so a file is cut, old, or of another database; " REMEDY,
+                         w->file, v->file, w->offset + at);
+        return ERR_CORRUPT;
+    }
+    return OK;
+}
+
+/* A record with a good checksum: keeps the order of fragments, and reads what they make. */
 static int walk_record(struct walk *w, size_t at, uint8_t type, struct bytes data)
 {
     bool begins = type == RECORD_FULL || type == RECORD_FIRST;
@@ -184,18 +243,22 @@ static int walk_record(struct walk *w, size_t at, uint8_t type, struct bytes dat
         return walk_corrupt(w, at, begins ? "a record has no end" : "a record has no beginning");
     }
     w->in_record = !ends;
-    w->records += ends ? 1 : 0;
-    if (w->logs == NULL) {
-        return OK;
-    }
-    if (buf_append_bytes(&w->record, data) != OK) {
+    bool wanted = w->batches == NULL || w->record.size < BATCH_HEAD_SIZE;
+    if (wanted && buf_append_bytes(&w->record, data) != OK) {
         return walk_corrupt(w, at, "a version edit is too large");
     }
-    if (ends) {
-        read_edit(buf_bytes(&w->record), w->logs);
-        buf_clear(&w->record);
+    if (!ends) {
+        return OK;
     }
-    return OK;
+    int rc = OK;
+    if (w->batches != NULL) {
+        rc = read_batch(w, at);
+    } else {
+        read_edit(buf_bytes(&w->record), w->version);
+        w->version->size = w->offset + at + HEADER_SIZE + data.size;
+    }
+    buf_clear(&w->record);
+    return rc;
 }
 
 /* The records of the current block. */
@@ -223,7 +286,7 @@ static int walk_block(struct walk *w)
             w->torn = true;
             return OK;
         }
-        if (crc32c(0, p + 6, 1 + size) != crc_unmask(enc_get_u32(p))) {
+        if (leveldb_crc_mask(crc32c(0, p + 6, 1 + size)) != enc_get_u32(p)) {
             return walk_corrupt(w, at, "the checksum of a record differs");
         }
         int rc = walk_record(w, at, type, bytes_of(p + HEADER_SIZE, size));
@@ -260,20 +323,23 @@ static int walk_read(struct walk *w, int fd)
     return OK;
 }
 
-/* Walks a file to its end. ret_torn: it ends in something incomplete. */
-static int walk_file(const char *file, struct live_logs *logs, struct buf *error, bool *ret_torn,
-                     uint64_t *ret_records)
+/* Walks a file to its end. */
+static int walk_file(const char *file, struct version *version, struct batches *batches,
+                     struct buf *error)
 {
     struct walk *w = xcalloc(1, sizeof *w);
     w->file = file;
     w->error = error;
-    w->logs = logs;
+    w->version = version;
+    w->batches = batches;
     buf_init(&w->record, EDIT_SIZE_MAX);
     int rc = OK;
     int fd = open(file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        store_error_line(error, "cannot read %s: %s; " REMEDY, file, strerror(errno));
         rc = errno == ENOENT ? ERR_CORRUPT : ERR_IO;
+        store_error_line(error, "cannot read %s%s: %s; %s", file,
+                         batches == NULL ? ", which CURRENT names" : "", strerror(errno),
+                         store_remedy(rc));
         goto out;
     }
     for (;;) {
@@ -287,9 +353,8 @@ static int walk_file(const char *file, struct live_logs *logs, struct buf *error
         }
         w->offset += BLOCK_SIZE;
     }
-    if (rc == OK) {
-        *ret_torn = w->torn || w->in_record;
-        *ret_records = w->records;
+    if (batches != NULL && (w->torn || w->in_record)) {
+        (void) snprintf(batches->torn, PATH_SIZE, "%s", file); /* it fits */
     }
 out:
     if (fd >= 0) {
@@ -307,12 +372,20 @@ static void file_path(char ret_file[PATH_SIZE], const char *path, const char *na
     ASSERT(length >= 0);
 }
 
-/* The name in CURRENT, which is "MANIFEST-" and digits and a newline. */
-static int read_current(const char *path, char ret_name[64], struct buf *error)
+static void numbered_path(char ret_file[PATH_SIZE], const char *path, uint64_t number,
+                          const char *suffix)
+{
+    char name[NAME_SIZE];
+    (void) snprintf(name, sizeof name, "%06" PRIu64 ".%s", number, suffix); /* it fits */
+    file_path(ret_file, path, name);
+}
+
+/* The file that CURRENT names: "MANIFEST-" and digits and a newline. */
+static int read_current(const char *path, char ret_file[PATH_SIZE], struct buf *error)
 {
     char file[PATH_SIZE];
     file_path(file, path, "CURRENT");
-    char text[64] = "";
+    char text[NAME_SIZE] = "";
     size_t size = 0;
     FILE *f = fopen(file, "re");
     if (f != NULL) {
@@ -326,8 +399,8 @@ static int read_current(const char *path, char ret_name[64], struct buf *error)
         store_error_line(error, "%s is damaged: it does not name a MANIFEST; " REMEDY, file);
         return ERR_CORRUPT;
     }
-    memcpy(ret_name, text, size - 1);
-    ret_name[size - 1] = '\0';
+    text[size - 1] = '\0';
+    file_path(ret_file, path, text);
     return OK;
 }
 
@@ -350,7 +423,7 @@ static int compare_numbers(const void *a, const void *b)
 }
 
 /* The numbers of the live write-ahead files in the directory, ascending. */
-static int list_logs(const char *path, const struct live_logs *logs, uint64_t *ret_numbers,
+static int list_logs(const char *path, const struct version *v, uint64_t *ret_numbers,
                      size_t *ret_count, struct buf *error)
 {
     DIR *dir = opendir(path);
@@ -363,7 +436,7 @@ static int list_logs(const char *path, const struct live_logs *logs, uint64_t *r
     while ((entry = readdir(dir)) != NULL && count < FILES_MAX) {
         uint64_t number = 0;
         if (log_file_number(entry->d_name, &number) &&
-            (number >= logs->log_number || number == logs->prev_log_number)) {
+            (number >= v->log_number || number == v->prev_log_number)) {
             ret_numbers[count] = number;
             count++;
         }
@@ -374,71 +447,144 @@ static int list_logs(const char *path, const struct live_logs *logs, uint64_t *r
     return OK;
 }
 
-/* Walks the write-ahead files from the newest to the oldest: only the newest one that holds
- * anything may end in something incomplete, as the older were complete before it was begun. */
-static int check_logs(const char *path, const struct live_logs *logs, const uint64_t *numbers,
-                      size_t count, struct buf *error)
+static int misfit(const char *file, const char *flaw, const struct version *v, struct buf *error)
 {
-    if (logs->log_number > 0 && (count == 0 || numbers[0] > logs->log_number)) {
-        store_error_line(error,
-                         "%s is damaged: write-ahead file %06" PRIu64 ".log is missing; "
-                         "acknowledged writes are lost; " REMEDY,
-                         path, logs->log_number);
-        return ERR_CORRUPT;
+    store_error_line(error, "%s %s, so it does not fit %s; " REMEDY, file, flaw, v->file);
+    return ERR_CORRUPT;
+}
+
+static int check_logs(const char *path, struct version *v, struct buf *error)
+{
+    char file[PATH_SIZE];
+    struct batches batches = {0};
+    uint64_t *numbers = xcalloc(FILES_MAX, sizeof numbers[0]);
+    size_t count = 0;
+    int rc = list_logs(path, v, numbers, &count, error);
+    if (rc == OK && (count == 0 || numbers[0] > v->log_number)) {
+        numbered_path(file, path, v->log_number, "log");
+        rc = misfit(file, "is missing", v, error);
     }
-    bool newer_written = false;
-    for (size_t i = count; i > 0; i--) {
-        char name[64];
-        char file[PATH_SIZE];
-        bool torn = false;
-        uint64_t records = 0;
-        (void) snprintf(name, sizeof name, "%06" PRIu64 ".log", numbers[i - 1]);
-        file_path(file, path, name);
-        int rc = walk_file(file, NULL, error, &torn, &records);
-        if (rc != OK) {
-            return rc;
+    for (size_t i = 0; rc == OK && i < count; i++) {
+        numbered_path(file, path, numbers[i], "log");
+        rc = walk_file(file, v, &batches, error);
+    }
+    free(numbers);
+    return rc;
+}
+
+static int check_tables(const char *path, const struct version *v, struct buf *error)
+{
+    char file[PATH_SIZE];
+    uint64_t number;
+    void *table;
+    for (size_t cursor = 0; map_next(&v->tables, &cursor, &number, &table);) {
+        numbered_path(file, path, number, "ldb");
+        const char *flaw = leveldb_table_flaw(file, table);
+        if (flaw != NULL) {
+            return misfit(file, flaw, v, error);
         }
-        if (torn && newer_written) {
-            store_error_line(error,
-                             "%s is damaged: it ends in an incomplete record, though a newer file "
-                             "has later ones; " REMEDY,
-                             file);
-            return ERR_CORRUPT;
-        }
-        newer_written = newer_written || records > 0;
     }
     return OK;
 }
 
+/* Sets `v` also after an error. */
+static int version_read(const char *path, struct version *v, struct buf *error)
+{
+    *v = (struct version){.known = true};
+    map_init(&v->tables, SIZE_MAX / 64);
+    if (strlen(path) + NAME_SIZE >= PATH_SIZE) {
+        store_error_line(error, "the path %.64s... is too long", path);
+        return ERR_IO;
+    }
+    int rc = read_current(path, v->file, error);
+    rc = rc == OK ? walk_file(v->file, v, NULL, error) : rc;
+    if (rc == OK && v->known && v->log_number == 0) {
+        store_error_line(error, "%s is damaged at offset %" PRIu64 ": it ends too early; " REMEDY,
+                         v->file, v->size);
+        return ERR_CORRUPT;
+    }
+    return rc;
+}
+
+static void version_release(struct version *v)
+{
+    void *table;
+    for (size_t cursor = 0; map_next(&v->tables, &cursor, NULL, &table);) {
+        free(table);
+    }
+    map_release(&v->tables);
+}
+
+static int check_files(const char *path, struct version *v, struct buf *error)
+{
+    int rc = check_logs(path, v, error);
+    return rc == OK ? check_tables(path, v, error) : rc;
+}
+
 int leveldb_check(const char *path, struct buf *error)
 {
-    char manifest[64];
-    char file[PATH_SIZE];
-    struct live_logs logs = {.known = true};
-    bool torn = false;
-    uint64_t records = 0;
-    uint64_t *numbers = xcalloc(FILES_MAX, sizeof numbers[0]);
-    size_t count = 0;
-    int rc = ERR_IO;
-    if (strlen(path) + sizeof manifest >= PATH_SIZE) {
-        store_error_line(error, "the path %.64s... is too long", path);
-        goto out;
+    struct version v;
+    size_t said = error == NULL ? 0 : error->size;
+    int rc = version_read(path, &v, error);
+    if (rc == OK && v.known) {
+        rc = check_files(path, &v, error);
+    } else if (rc == ERR_CORRUPT && v.known && v.log_number > 0 &&
+               check_files(path, &v, NULL) == OK && truncate(v.file, (off_t) v.size) == 0) {
+        /* The tables of that version and all batches since are there, so no row is missing. */
+        rc = OK;
+        if (error != NULL) {
+            buf_truncate(error, said);
+        }
     }
-    rc = read_current(path, manifest, error);
-    if (rc != OK) {
-        goto out;
-    }
-    file_path(file, path, manifest);
-    rc = walk_file(file, &logs, error, &torn, &records);
-    if (rc != OK || !logs.known) {
-        goto out;
-    }
-    rc = list_logs(path, &logs, numbers, &count, error);
-    if (rc != OK) {
-        goto out;
-    }
-    rc = check_logs(path, &logs, numbers, count, error);
-out:
-    free(numbers);
+    version_release(&v);
     return rc;
+}
+
+void leveldb_note_damage(const char *path, struct store *owner, const char *text)
+{
+    char line[STORE_ERROR_MAX];
+    char file[PATH_SIZE];
+    struct version v;
+    uint64_t number;
+    uint64_t offset;
+    ERR_IGNORE(version_read(path, &v, NULL)); /* then fewer tables are looked at */
+    for (size_t cursor = 0; map_next(&v.tables, &cursor, &number, NULL);) {
+        numbered_path(file, path, number, "ldb");
+        if (leveldb_table_find_damage(file, &offset)) {
+            (void) snprintf(line, sizeof line, "%.800s is damaged at offset %" PRIu64 ": %.150s",
+                            file, offset, text);
+            store_base_note(owner, line);
+            break;
+        }
+    }
+    version_release(&v);
+}
+
+/* ---- creating ---- */
+
+static bool write_file(int dir, const char *name, struct bytes content)
+{
+    int fd = openat(dir, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    if (fd < 0) {
+        return false;
+    }
+    errno = ENOSPC; /* for a short write */
+    bool done = write(fd, content.data, content.size) == (ssize_t) content.size;
+    return close(fd) == 0 && done;
+}
+
+bool leveldb_found(int dir)
+{
+    uint8_t record[HEADER_SIZE + 5 + ENC_VARINT_MAX] = {
+        [6] = RECORD_FULL, EDIT_LOG_NUMBER, 0, EDIT_NEXT_FILE, 2, EDIT_LAST_SEQUENCE};
+    uint64_t random = 0;
+    if (getrandom(&random, sizeof random, 0) != sizeof random) {
+        return false;
+    }
+    const uint64_t quarter = UINT64_C(1) << (SEQUENCE_BITS - 2); /* the upper half is for writes */
+    size_t size = 5 + enc_put_varint(record + HEADER_SIZE + 5, quarter + random % quarter);
+    record[4] = (uint8_t) size;
+    enc_put_u32(record, leveldb_crc_mask(crc32c(0, record + 6, 1 + size)));
+    return write_file(dir, "MANIFEST-000001", bytes_of(record, HEADER_SIZE + size)) &&
+           write_file(dir, "CURRENT", bytes_str("MANIFEST-000001\n"));
 }

@@ -9,7 +9,10 @@
  *  - a record header was zeroed: the rest of its 32 KiB block is skipped as preallocated space,
  *  - the whole write-ahead file is missing.
  *
- * Each of them shortens a log whose entries were promised to others (D5, D8). A torn end is legal
+ * It also takes a write-ahead file or a table of another database for its own. So each database
+ * begins at a random sequence number, and those in a file show where it belongs.
+ *
+ * Each of these shortens a log whose entries were promised to others (D5, D8). A torn end is legal
  * in one place only: at the end of the newest write-ahead file and of the MANIFEST, as an
  * incomplete record or as zeros up to the end of the file.
  *
@@ -21,11 +24,24 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+struct store;
+
 /*
  * Reads the CURRENT, MANIFEST and live write-ahead files in the directory `path`, which nobody has
- * open. Assumes that all writes of the database were synced.
+ * open, and the first key of each table. Assumes that all writes of the database were synced.
+ *
+ * After a failed write to its MANIFEST, LevelDB may write on behind the torn record, but it deletes
+ * no more files. So this cuts a MANIFEST at its first damage if the edits before it lose no row.
  * Errors: ERR_CORRUPT, ERR_IO; `error` receives a line with file and offset.
  */
 MUST_USE int leveldb_check(const char *path, struct buf *error);
+
+/* LevelDB does not say in which table a checksum differs. This reads the tables at `path`, also of
+ * an open database. If one is damaged, store_last_error of the owner gets file, offset and `text`.
+ */
+void leveldb_note_damage(const char *path, struct store *owner, const char *text);
+
+/* Writes an empty database into the empty directory `dir`, without a sync. False: see errno. */
+MUST_USE bool leveldb_found(int dir);
 
 #endif

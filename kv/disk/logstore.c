@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -130,6 +131,10 @@ int logstore_open(const struct store_ops *rows, const char *path,
 void logstore_close(struct logstore *s)
 {
     if (s != NULL) {
+        if (s->witness != NULL) {
+            close(s->witness_fd);
+        }
+        free(s->witness);
         store_close(s->store);
         store_batch_free(s->batch);
         free(s->path);
@@ -154,6 +159,9 @@ int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarnation)
     int rc = store_write(s->store, s->batch, true);
     if (rc == OK) {
         s->incarnation++;
+        rc = logstore_tell_witness(s);
+    }
+    if (rc == OK) {
         *ret_incarnation = s->incarnation;
     }
     return rc;
@@ -299,6 +307,7 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
     }
     if (hard != NULL) {
         put_hard(s->batch, hard); /* Only the last one can ever be read. */
+        s->epoch = hard->epoch;
     }
     at.written += count;
     put_number(s->batch, LOGROW_WRITTEN, 0, at.written);
@@ -306,7 +315,8 @@ int logstore_write(struct logstore *s, const struct log_write *const *writes, ui
         add_sweep(s->batch, &at, SWEEP_WRITE + 2 * (entries + bytes / LOG_RULER_ENTRY_SIZE));
         put_trimmed(s->batch, &at.trimmed);
     }
-    return commit_batch(s, &at);
+    int rc = commit_batch(s, &at);
+    return rc == OK ? logstore_tell_witness(s) : rc;
 }
 
 /* Deletes all that the trims so far left. */

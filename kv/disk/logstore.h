@@ -109,6 +109,17 @@ const struct identity *logstore_identity(const struct logstore *s);
  * counts (node_data.h). */
 uint64_t logstore_snapshots(const struct logstore *s);
 
+/*
+ * A log whose last file was cut, or replaced by an older copy, looks like one after a crash. So
+ * from now on the file at `path` gets the counts of writes and starts, after each has become
+ * durable and without a sync of its own. It may lag, but is never ahead of a sound log. A file that
+ * is missing, damaged or of another `key` says nothing. Call it once, before the first write.
+ * Errors: ERR_STALE (the log lacks writes that the file has counted, and is condemned now),
+ * ERR_CORRUPT, ERR_NO_SPACE, ERR_IO. `error` receives one line.
+ */
+MUST_USE int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,
+                              struct buf *error);
+
 /* Counts this start of the node, durably, and returns the count (from 1). Messages to an earlier
  * life are recognised by it. Errors: ERR_NO_SPACE, ERR_IO (fatal both). */
 MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarnation);

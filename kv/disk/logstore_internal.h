@@ -1,6 +1,6 @@
 /*
- * logstore_internal.h - the log store from the inside: logstore.c writes, logstore_read.c reads.
- * Only these two include it.
+ * logstore_internal.h - the log store from the inside: logstore.c writes, logstore_read.c reads,
+ * logstore_witness.c counts in a second place. Only these include it.
  */
 #ifndef SYNOD_KV_DISK_LOGSTORE_INTERNAL_H
 #define SYNOD_KV_DISK_LOGSTORE_INTERNAL_H
@@ -29,7 +29,17 @@ struct logstore {
     struct log_cursors at;
     int failure; /* of a write: `at` stays behind it, so later writes do not fit */
     struct store_batch *batch;
+    uint64_t epoch; /* of the hard state, for the witness */
+    char *witness;  /* its path; NULL: there is none, and the next two mean nothing */
+    int witness_fd;
+    uint32_t witness_seed;
 };
+
+/* Tells the witness where the log is. Errors: as logstore_write. */
+MUST_USE int logstore_tell_witness(struct logstore *s);
+
+/* Says that the log lacks write `seen`. Returns ERR_STALE. */
+MUST_USE int logstore_stale(const struct logstore *s, uint64_t seen, struct buf *error);
 
 /*
  * Reads from the store what the fields above say. `condemned`: as in logstore_options.

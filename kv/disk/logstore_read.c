@@ -163,6 +163,17 @@ static int load_snapshots(struct logstore *s, struct buf *row, struct buf *error
     return load_number(s, LOGROW_SNAPSHOTS, &s->at.snapshots, row, error);
 }
 
+int logstore_stale(const struct logstore *s, uint64_t seen, struct buf *error)
+{
+    store_error_line(
+        error,
+        "%s is stale: it ends at write %" PRIu64 ", and lacks write %" PRIu64
+        " of this node; somebody restored an old copy or cut a file there, or the disk lost synced "
+        "writes; " REMEDY,
+        s->path, s->at.written, seen);
+    return ERR_STALE;
+}
+
 /* D9: a log that was condemned once is never believed again. */
 static int load_stale(struct logstore *s, bool condemned, struct buf *row, struct buf *error)
 {
@@ -176,15 +187,7 @@ static int load_stale(struct logstore *s, bool condemned, struct buf *row, struc
         return rc;
     }
     s->condemned = true;
-    if (condemned) {
-        return OK;
-    }
-    store_error_line(error,
-                     "%s is stale: another node has seen write %" PRIu64 " of this node, which "
-                     "this log lacks; somebody restored an old copy, or the disk lost synced "
-                     "writes; " REMEDY,
-                     s->path, s->seen);
-    return ERR_STALE;
+    return condemned ? OK : logstore_stale(s, s->seen, error);
 }
 
 int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct buf *error)

@@ -206,7 +206,7 @@ static int write_ahead(struct segments *g, const struct record *r, uint64_t file
     uint64_t file_end = (file + 1) * g->file_sectors;
     bool spare = false;
     while (g->file_last < file) {
-        spare = g->file_first < file_needed;
+        spare = g->file_first < file_needed && g->file_first >= g->file_sound;
         int rc = add_file(g, spare);
         if (rc != OK) {
             return rc;
@@ -226,7 +226,8 @@ static int delete_file(struct segments *g)
 {
     char name[SEGMENT_NAME_SIZE];
     segment_name(g->file_first++, name);
-    return unlinkat(store_dir_fd(g->dir), name, 0) == 0 ? sync_names(g) : failed(g, "delete", name);
+    bool gone = unlinkat(store_dir_fd(g->dir), name, 0) == 0 || errno == ENOENT;
+    return gone ? sync_names(g) : failed(g, "delete", name);
 }
 
 int segments_append(struct segments *g, struct bytes record, struct segments_keep keep)
@@ -240,7 +241,8 @@ int segments_append(struct segments *g, struct bytes record, struct segments_kee
         u64_min(g->kept, u64_min(keep.for_replay, keep.for_readers)) / g->file_sectors;
     uint64_t to = u64_min(block_ceiling(r.end), g->prepared);
     int rc = r.end < g->prepared ? OK : write_ahead(g, &r, file_needed);
-    if (rc == OK && g->file_first + SPARE_FILES < file_needed) {
+    uint64_t spares = g->file_first < g->file_sound ? 0 : SPARE_FILES;
+    if (rc == OK && g->file_first + spares < file_needed) {
         rc = delete_file(g); /* one at a time, lest a record wait long */
     }
     if (rc == OK) {

@@ -53,9 +53,12 @@ struct segments_options {
 
     /* Gets each record, oldest first, and returns whether it makes sense. */
     bool (*replay)(struct store *owner, uint64_t position, struct bytes record);
+    /* The records so far do not count: damage follows them, and the replay begins anew. */
+    void (*forget)(struct store *owner);
 };
 
 /* Opens, checks every sector, and replays at least the records that the last append wanted kept.
+ * Damage before those is no error.
  * Errors: those of store_open. */
 MUST_USE int segments_open(const char *path, const struct segments_options *options,
                            struct segments **ret_segments, struct buf *error);

@@ -27,6 +27,7 @@ struct sector {
 };
 
 static const char misplaced[] = "belongs elsewhere";
+static const char lost[] = "has lost what was written to it";
 
 static int damaged(const struct segments *g, uint64_t position, const char *flaw)
 {
@@ -113,7 +114,7 @@ int segments_read(const struct segments *g, struct segments_window *w, struct se
         struct sector sector;
         rc = sector_need(g, w, position, to, &sector);
         if (rc == OK && sector.record != place.record) {
-            rc = damaged(g, position, "has lost what was written to it");
+            rc = damaged(g, position, lost);
         }
         if (rc == OK) {
             rc = buf_append(out, sector.bytes + SECTOR_HEAD_SIZE + at % SECTOR_ROOM,
@@ -152,8 +153,7 @@ static int settle_file(const struct segments *g, uint64_t file)
 {
     int fd = segment_open(g, file, O_RDWR);
     if (fd < 0) {
-        return errno == ENOENT ? damaged(g, file * g->file_sectors, "is missing, with its file")
-                               : segment_failed(g, "open", file);
+        return errno == ENOENT ? OK : segment_failed(g, "open", file); /* the scan judges a gap */
     }
     int rc = fdatasync(fd) == 0 ? OK : segment_failed(g, "sync", file);
     (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it fails only where there is no cache */
@@ -168,7 +168,8 @@ static int find_files(struct segments *g)
     if (errno != 0) {
         return segment_failed(g, "list the files beside", 1);
     }
-    if (l.count == 0 || l.last >= UINT64_MAX / 2 / g->file_sectors) {
+    if (l.count == 0 || l.last >= UINT64_MAX / 2 / g->file_sectors ||
+        l.last - l.first >= 2 * l.count) {
         store_base_note(g->owner, "it is damaged: its segments are missing");
         return ERR_CORRUPT;
     }
@@ -205,20 +206,34 @@ static int scan_record(struct segments *g, struct segments_window *w, struct buf
     return whole ? OK : ERR_NOT_FOUND;
 }
 
-/* Replays from the first record that begins in the first file. */
+/* Moves `end` on to the next record. Damage on the way is noted, and is harmless if no record
+ * before this one is needed. Errors: ERR_CORRUPT (there is none), ERR_IO. */
+static int find_record(struct segments *g, struct segments_window *w)
+{
+    for (; g->end < (g->file_last + 1) * g->file_sectors; g->end++) {
+        struct sector sector;
+        int rc = sector_get(g, w, g->end, g->end + 1, &sector);
+        if (rc != OK || sector.record == g->end) {
+            return rc;
+        }
+        if (sector.record == 0) {
+            (void) damaged(g, g->end, sector.flaw != NULL ? sector.flaw : lost);
+            g->file_sound = g->end / g->file_sectors + 1;
+        }
+        if (sector.bytes == NULL) { /* the file ends here */
+            g->end += g->file_sectors - 1 - g->end % g->file_sectors;
+        }
+    }
+    return damaged(g, g->file_first * g->file_sectors, "is followed by no record");
+}
+
+/* Replays from `end` on, as far as the records are whole. */
 static int scan_records(struct segments *g, struct segments_window *w,
                         const struct segments_options *options)
 {
-    struct sector sector = {0};
     struct buf record;
-    int rc = OK;
-    for (g->end = g->file_first * g->file_sectors;; g->end++) {
-        rc = sector_need(g, w, g->end, g->end + 1, &sector);
-        if (rc != OK || sector.record == 0 || sector.record == g->end) {
-            break;
-        }
-    }
     uint64_t begin = g->end;
+    int rc = OK;
     g->kept = 0;
     buf_init(&record, SIZE_MAX / 2);
     while (rc == OK && (rc = scan_record(g, w, &record)) == OK) {
@@ -227,12 +242,12 @@ static int scan_records(struct segments *g, struct segments_window *w,
         if (g->kept > g->end || !options->replay(g->owner, g->end, bytes)) {
             rc = damaged(g, g->end, "begins a record that makes no sense");
         }
+        if (rc == OK && g->kept >= begin) {
+            store_base_forget(g->owner); /* all damage so far was harmless */
+        }
         g->end += record_sectors(bytes.size);
     }
     buf_release(&record);
-    if (rc == ERR_NOT_FOUND && g->kept < begin) {
-        return damaged(g, begin, "follows records that are missing");
-    }
     return rc == ERR_NOT_FOUND ? OK : rc;
 }
 
@@ -269,12 +284,29 @@ static int scan_rest(struct segments *g, struct segments_window *w)
     return OK;
 }
 
+/* After damage the replay begins anew with the next record: the damaged one may have deleted rows
+ * of those before. It counts if it begins no later than the oldest record to keep. */
 int segments_scan(struct segments *g, const struct segments_options *options)
 {
     struct segments_window w = {0};
+    uint64_t begin = 0;
     int rc = find_files(g);
-    rc = rc == OK ? scan_records(g, &w, options) : rc;
-    rc = rc == OK ? scan_rest(g, &w) : rc;
+    g->end = g->file_first * g->file_sectors;
+    while (rc == OK && (rc = find_record(g, &w)) == OK) {
+        begin = g->end;
+        rc = scan_records(g, &w, options);
+        rc = rc == OK ? scan_rest(g, &w) : rc;
+        if (rc != ERR_CORRUPT) {
+            break;
+        }
+        options->forget(g->owner);
+        g->file_sound = g->end / g->file_sectors + 1;
+        g->end++;
+        rc = OK;
+    }
     segments_window_release(&w);
+    if (rc == OK && g->kept < begin) {
+        return damaged(g, g->kept > 0 ? g->kept : begin, "is missing");
+    }
     return rc;
 }

@@ -348,6 +348,11 @@ void store_base_note(struct store *s, const char *text)
     pthread_mutex_unlock(&s->error_lock);
 }
 
+void store_base_forget(struct store *s)
+{
+    s->error_set = false;
+}
+
 const char *store_last_error(struct store *s)
 {
     pthread_mutex_lock(&s->error_lock);

@@ -190,6 +190,9 @@ bool store_settled(struct store *s);
 /* Approximate bytes on disk. Any thread. */
 uint64_t store_disk_size(struct store *s);
 
+/* What to do after this error of an open or a read; a static text. */
+const char *store_remedy(int err);
+
 /* The implementation's own words for its first fatal failure; "" when none. For the one log line
  * before stopping. Valid until close. Any thread. */
 const char *store_last_error(struct store *s);

@@ -41,9 +41,6 @@ extern const struct store_ops store_leveldb_ops;
 extern const struct store_ops store_memory_ops;
 extern const struct store_ops store_segments_ops;
 
-/* What to do after this error of an open. */
-const char *store_leveldb_remedy(int err);
-
 /* store_open for LevelDB with a series, and where that has its second database. */
 MUST_USE int store_series_open(const char *path, const struct store_options *options,
                                struct store **ret_store, struct buf *error);
@@ -58,6 +55,9 @@ void store_base_release(struct store *s);
 
 /* Keeps `text` for store_last_error if it is the first. Any thread. */
 void store_base_note(struct store *s, const char *text);
+
+/* Drops that text. Only while the store opens. */
+void store_base_forget(struct store *s);
 
 /* Writes one formatted line into `error` (NULL is legal), cut where the buffer ends. */
 void store_error_line(struct buf *error, const char *format, ...)

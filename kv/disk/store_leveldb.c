@@ -7,11 +7,12 @@
  *  - a damaged record is skipped, a flipped bit in a table is returned as data: options_init and
  *    iter_leveldb_seek set paranoid_checks and verify_checksums, for every read and iterator;
  *  - damage at certain places is dropped even so: leveldb_check runs before every open;
- *  - a missing database is created in silence: create_if_missing only in create_at;
+ *  - a missing database is created in silence: create_if_missing is never set;
  *  - a failed write may be forgotten by the next one: the facade (store_write) stops at the first;
  *  - values are compressed with Snappy: off, it costs more time than it saves here.
  */
 
+#include <errno.h>
 #include <inttypes.h>
 #include <leveldb/c.h>
 #include <limits.h>
@@ -99,9 +100,6 @@ static int err_of_text(const char *text)
     if (contains(text, "does not exist (create_if_missing is false)")) {
         return ERR_NOT_FOUND;
     }
-    if (contains(text, "exists (error_if_exists is true)")) {
-        return ERR_EXISTS;
-    }
     if (contains(text, "lock ") &&
         (contains(text, "already held") || contains(text, "Resource temporarily unavailable"))) {
         return ERR_LOCKED;
@@ -114,15 +112,13 @@ static int err_of_text(const char *text)
     return ERR_IO;
 }
 
-const char *store_leveldb_remedy(int err)
+const char *store_remedy(int err)
 {
     switch (err) {
     case ERR_NO_SPACE:
         return "free space on that file system, then start the node again";
     case ERR_NOT_FOUND:
         return "create the node";
-    case ERR_EXISTS:
-        return "start the node without creating it";
     case ERR_LOCKED:
         return "stop the process that uses it";
     case ERR_VERSION:
@@ -140,6 +136,9 @@ static int leveldb_fail(struct store_leveldb *s, char *text)
     int rc = err_of_text(text);
     if (!err_is_fatal(rc)) {
         rc = ERR_IO; /* On an open database these cannot be what they seem. */
+    }
+    if (rc == ERR_CORRUPT && store_last_error(&s->base)[0] == '\0') {
+        leveldb_note_damage(store_dir_path(s->dir), &s->base, text);
     }
     store_base_note(&s->base, text);
     leveldb_free(text);
@@ -196,7 +195,7 @@ static int db_open(struct store_leveldb *s, struct buf *error)
     s->db = NULL;
     int rc = err_of_text(text);
     store_error_line(error, "cannot open %s: %s; %s", store_dir_path(s->dir), text,
-                     store_leveldb_remedy(rc));
+                     store_remedy(rc));
     leveldb_free(text);
     return rc;
 }
@@ -239,11 +238,13 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (rc != OK) {
         return rc;
     }
-    leveldb_options_set_create_if_missing(s->options, 1);
-    leveldb_options_set_error_if_exists(s->options, 1);
+    if (!leveldb_found(store_dir_fd(s->dir))) {
+        const char *text = strerror(errno);
+        rc = errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO;
+        store_error_line(error, "cannot create %s: %s; %s", path, text, store_remedy(rc));
+        return rc;
+    }
     rc = db_open(s, error);
-    leveldb_options_set_create_if_missing(s->options, 0);
-    leveldb_options_set_error_if_exists(s->options, 0);
     if (rc != OK) {
         return rc;
     }
@@ -251,7 +252,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
         rc = store_leveldb_write(&s->base, initial, true);
         if (rc != OK) {
             store_error_line(error, "cannot create %s: %s; %s", path, store_last_error(&s->base),
-                             store_leveldb_remedy(rc));
+                             store_remedy(rc));
             return rc;
         }
     }

@@ -130,6 +130,14 @@ static bool index_record(struct store *base, uint64_t position, struct bytes rec
     return true;
 }
 
+static void index_clear(struct store *base)
+{
+    struct store_segments *s = segments_of(base);
+    store_tree_clear(&s->rows);
+    list_init(&s->homes);
+    s->bytes = 0;
+}
+
 /* ---- writing ---- */
 
 static void add_field(struct buf *record, uint64_t code, struct bytes bytes)
@@ -266,6 +274,7 @@ static int store_segments_open(const char *path, const struct store_options *opt
         .create = options->create ? &initial : NULL,
         .file_size = buffer == 0 ? FILE_SIZE_DEFAULT : buffer / FILES_PER_BUFFER,
         .replay = index_record,
+        .forget = index_clear,
     };
     s->note = options->note;
     rc = segments_open(path, &segments_options, &s->segments, error);

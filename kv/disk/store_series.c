@@ -33,7 +33,8 @@ struct store_series {
     struct store base;
     struct store *parts[PARTS];
     uint8_t letter;
-    struct buf begin; /* rows up to here were in the main database before there was a ledger */
+    size_t piece_size; /* no more than a write buffer */
+    struct buf begin;  /* rows up to here were in the main database before there was a ledger */
 
     /* The writer's. */
     struct buf end;
@@ -158,7 +159,7 @@ static int store_series_write(struct store *base, const struct store_batch *batc
             }
         }
         batch_add(to, key, value, is_delete);
-        if (store_batch_size(s->batches[SERIES]) >= PIECE_SIZE) {
+        if (store_batch_size(s->batches[SERIES]) >= s->piece_size) {
             rc = part_write(s, s->parts[SERIES], s->batches[SERIES]);
         }
     }
@@ -246,7 +247,7 @@ static int explained(struct store_series *s, const char *path, int rc, struct bu
 {
     if (rc != OK) {
         store_error_line(error, "cannot open %s: %s %s; %s", path, err_text(rc),
-                         store_last_error(&s->base), store_leveldb_remedy(rc));
+                         store_last_error(&s->base), store_remedy(rc));
     }
     return rc;
 }
@@ -281,6 +282,8 @@ int store_series_open(const char *path, const struct store_options *options,
     plain.series = 0;
     store_base_init(&s->base, &store_series_ops);
     s->letter = options->series;
+    s->piece_size =
+        plain.write_buffer_size == 0 ? PIECE_SIZE : u64_min(plain.write_buffer_size, PIECE_SIZE);
     buf_init(&s->begin, SIZE_MAX / 2);
     buf_init(&s->end, SIZE_MAX / 2);
     buf_init(&s->ledger, SIZE_MAX / 2);

@@ -12,6 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/crc32c.h"
+#include "base/enc.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
@@ -214,10 +216,13 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
         err = o->open_key(o->ctx, path, !there, &data->key, error);
     }
     if (err == OK && !node_key_none(&known) && !node_key_equal(&known, &data->key)) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s is %s, and the other members know this node by it; restore %s "
-                              "from a copy",
-                              path, there ? "not the key that this node had" : "missing", path));
+        ERR_IGNORE(there ? buf_printf(error,
+                                      "%s is not the key that this node had, or %s/log is another "
+                                      "node's",
+                                      path, o->dir)
+                         : buf_printf(error, "%s is missing", path));
+        ERR_IGNORE(buf_printf(
+            error, "; the other members know this node by its key: restore %s from a copy", path));
         err = ERR_CORRUPT;
     }
     free(path);
@@ -246,12 +251,16 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
         err = state_restore_done(data->machine);
     }
 out:
-    store_iter_free(it);
     if (err != OK) {
-        ERR_IGNORE(
-            buf_printf(error, "data directory %s: state database, row %" PRIu64 ": %s %s; " REMEDY,
-                       o->dir, data->rows + 1, err_text(err), store_last_error(data->state)));
+        const char *cause = store_last_error(data->state);
+        ERR_IGNORE(buf_printf(error, "%s, row %" PRIu64 ": %s; %s", data->state_path,
+                              data->rows + 1,
+                              cause[0] != '\0'     ? cause
+                              : err == ERR_VERSION ? "this version of synod lacks its format"
+                                                   : "it is damaged, or rows are missing",
+                              store_remedy(err)));
     }
+    store_iter_free(it);
     return err;
 }
 
@@ -312,13 +321,25 @@ static int create(const struct node_data_options *o, struct logstore_options log
     return open_log(o, log, data, error);
 }
 
-static void tell_unused(const struct node_data *data, struct buf *error)
+/* The log is another node's. If the key is not, the rest of the directory may be this node's. */
+static int explain_mismatch(const struct node_data_options *o, struct node_data *data,
+                            struct buf *error)
 {
-    struct logstore_recovery recovery = {0};
-    if (logstore_recover(data->log, UINT64_MAX, &recovery, NULL) == OK && is_unused(&recovery)) {
-        ERR_IGNORE(buf_printf(error, "; " UNUSED_REMEDY));
+    struct buf line;
+    int err = ERR_MISMATCH;
+    if (logstore_recover(data->log, UINT64_MAX, &data->recovery, NULL) != OK) {
+        return err;
     }
-    logstore_recovery_release(&recovery);
+    buf_init(&line, error->size_max);
+    if (is_unused(&data->recovery)) {
+        ERR_IGNORE(buf_printf(error, "; " UNUSED_REMEDY));
+    } else if (has(o, "key") && open_key(o, data, &line) == ERR_CORRUPT) {
+        buf_clear(error);
+        ERR_IGNORE(buf_append_bytes(error, buf_bytes(&line)));
+        err = ERR_CORRUPT;
+    }
+    buf_release(&line);
+    return err;
 }
 
 void node_data_cut_advice(struct buf *error)
@@ -363,10 +384,7 @@ static int open_existing(const struct node_data_options *o, struct node_data *da
         return err;
     }
     err = check_identity(o, data, error);
-    if (err == ERR_MISMATCH) {
-        tell_unused(data, error);
-    }
-    return err == OK ? read_state(o, data, error) : err;
+    return err == OK ? read_state(o, data, error) : explain_mismatch(o, data, error);
 }
 
 /* An empty state gets the committed entries by loads: all at once might not fit into memory. */
@@ -417,6 +435,70 @@ static int renew_state(const struct node_data_options *o, struct node_data *data
                      : err;
 }
 
+/* The rows do not say whose state they are, because snapshots take them from node to node. */
+enum { OWNER_SIZE = 4 + NODE_KEY_SIZE };
+enum owner { OWNER_UNKNOWN, OWNER_SELF, OWNER_OTHER };
+
+static const char *const databases[] = {".", "series"};
+
+static enum owner owner_of(const char *dir, const struct node_key *key)
+{
+    uint8_t bytes[OWNER_SIZE];
+    if (node_dir_read(dir, "owner", bytes, sizeof bytes) != sizeof bytes ||
+        enc_get_u32(bytes) != crc32c(0, bytes + 4, NODE_KEY_SIZE)) {
+        return OWNER_UNKNOWN;
+    }
+    return memcmp(bytes + 4, key->bytes, NODE_KEY_SIZE) == 0 ? OWNER_SELF : OWNER_OTHER;
+}
+
+static bool on_files(const struct store_ops *store, const void *device)
+{
+    return device == NULL && store_persists(store);
+}
+
+int node_data_own(const struct node_data *data, const char *path, struct buf *error)
+{
+    uint8_t bytes[OWNER_SIZE];
+    int err = OK;
+    enc_put_u32(bytes, crc32c(0, data->key.bytes, NODE_KEY_SIZE));
+    memcpy(bytes + 4, data->key.bytes, NODE_KEY_SIZE);
+    for (size_t i = 0; i < ARRAY_SIZE(databases) && err == OK; i++) {
+        const struct node_path dir = node_dir_path(path, databases[i]);
+        if (on_files(data->state_store, data->state_options.device) &&
+            owner_of(dir.text, &data->key) != OWNER_SELF) {
+            err = node_dir_write(dir.text, "owner", bytes_of(bytes, sizeof bytes), error);
+        }
+    }
+    return err;
+}
+
+/* Another node's state says nothing about the log, so that is read again as for an empty one. */
+static int check_owner(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(databases) && data->damage == NULL && data->rows > 0; i++) {
+        const struct node_path dir = node_dir_path(data->state_path, databases[i]);
+        if (o->device == NULL && owner_of(dir.text, &data->key) == OWNER_OTHER) {
+            ERR_IGNORE(buf_printf(error, "%s is another node's, as its file 'owner' shows",
+                                  i == 0 ? data->state_path : dir.text));
+            note_damage(data, error);
+            state_free(data->machine);
+            data->machine = NULL;
+            logstore_recovery_release(&data->recovery);
+            return read_log(data, error);
+        }
+    }
+    return OK;
+}
+
+static int check_log_end(const struct node_data_options *o, struct node_data *data,
+                         struct buf *error)
+{
+    return on_files(o->log_store, o->device)
+               ? logstore_witness(data->log, node_dir_path(o->dir, "written").text, &data->key,
+                                  error)
+               : OK;
+}
+
 /* Leaves a state that fits the log, or an empty one. An error moves nothing, unless it is the
  * disk's. */
 static int mend_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
@@ -428,9 +510,9 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
     if (applied > log->last ||
         (data->state == NULL && !exists(o, data->state_path) && exists(o, data->spare_path))) {
         ERR_IGNORE(buf_printf(error,
-                              "data directory %s: log and state do not fit together: the log is "
-                              "older, and may lack votes and promises; " REMEDY,
-                              o->dir));
+                              "%s/log and %s do not fit together: the log is older, and may "
+                              "lack votes and promises; " REMEDY,
+                              o->dir, data->state_path));
         return ERR_CORRUPT;
     }
     if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {
@@ -470,33 +552,21 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     } else {
         err = refuse_to_create(o, error);
     }
-    if (err != OK) {
-        goto out;
-    }
-    err = read_log(&data, error);
-    if (err != OK) {
-        goto out;
-    }
-    err = check_engine(o, &data, error);
-    if (err != OK) {
-        goto out;
-    }
-    err = check_members(o, &data, error);
-    if (err != OK) {
-        goto out;
-    }
-    err = open_key(o, &data, error);
-    if (err != OK) {
-        goto out;
-    }
-    err = mend_state(o, &data, error);
+    err = err != OK ? err : read_log(&data, error);
+    err = err != OK ? err : check_engine(o, &data, error);
+    err = err != OK ? err : check_members(o, &data, error);
+    err = err != OK ? err : open_key(o, &data, error);
+    err = err != OK ? err : check_log_end(o, &data, error);
+    err = err != OK ? err : check_owner(o, &data, error);
+    err = err != OK ? err : mend_state(o, &data, error);
+    err = err != OK ? err : node_data_own(&data, data.state_path, error);
     if (err != OK) {
         goto out;
     }
     err = logstore_bump_incarnation(data.log, &data.incarnation);
     if (err != OK) {
-        ERR_IGNORE(buf_printf(error, "data directory %s: %s: %s", o->dir, err_text(err),
-                              logstore_last_error(data.log)));
+        ERR_IGNORE(buf_printf(error, "data directory %s: %s: %s; %s", o->dir, err_text(err),
+                              logstore_last_error(data.log), store_remedy(err)));
         goto out;
     }
     *ret_data = data;

@@ -11,6 +11,9 @@
  * key is either new or has lost it: as long as it holds no configuration nobody knows the old key,
  * and a new one does.
  *
+ * Two small files show what is out of place, and may be missing: `written` is the log's witness
+ * (logstore_witness), and `owner` in each database of the state has the node's public key.
+ *
  * A snapshot fills a spare state store, and then takes the place of the old one. So `state` and
  * `state2` take turns: `state2` counts while logstore_snapshots is odd.
  *
@@ -99,9 +102,9 @@ struct node_data {
  * gets one line. Errors: ERR_NOT_FOUND (there is none and !create), ERR_MISMATCH (data of another
  * cluster or node, of one that began with other members, or an unused directory of another engine),
  * ERR_LOCKED, ERR_CORRUPT (also: the log or the key is missing, or the log is older than the
- * state), ERR_STATE_DAMAGED (the log is sound, but there is no set_aside), ERR_COMPACTED (the same,
- * but the log is trimmed and the node has no peer), ERR_VERSION, ERR_NO_SPACE, ERR_IO, and those of
- * open_key.
+ * state), ERR_STALE, ERR_STATE_DAMAGED (the log is sound, but there is no set_aside), ERR_COMPACTED
+ * (the same, but the log is trimmed and the node has no peer), ERR_VERSION, ERR_NO_SPACE, ERR_IO,
+ * and those of open_key.
  */
 MUST_USE int node_data_open(const struct node_data_options *options, struct node_data *ret_data,
                             struct buf *error);
@@ -112,6 +115,9 @@ MUST_USE int node_data_open(const struct node_data_options *options, struct node
 MUST_USE int node_data_join(const struct node_data_options *options,
                             const struct configuration *founders, const struct welcome *welcome,
                             struct buf *error);
+
+/* Marks the state at this path as this node's, if it is on files. Errors: ERR_NO_SPACE, ERR_IO. */
+MUST_USE int node_data_own(const struct node_data *data, const char *path, struct buf *error);
 
 /* Leaves only the cause in a line about a damaged state. A store's advice is meant for a log. */
 void node_data_cut_advice(struct buf *error);

@@ -18,6 +18,7 @@
 #include "base/diag.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "net/tls.h"
 
 enum { CARD_VERSION = 1, CARD_INVITED = 1, CARD_MOVED = 2 };
 
@@ -110,15 +111,21 @@ void node_card_set(struct node_card *card, const struct configuration *members)
 
 void node_card_load(struct node_card *card, const char *dir)
 {
-    FILE *file = fopen(node_dir_path(dir, "members").text, "re");
-    card->size = 0;
-    if (file != NULL) {
-        card->size = fread(card->bytes, 1, sizeof card->bytes, file);
-        (void) fclose(file); /* nothing was written */
-    }
+    card->size = node_dir_read(dir, "members", card->bytes, sizeof card->bytes);
     if (!card_decode(card)) {
         memset(card, 0, sizeof *card);
     }
+}
+
+bool node_card_is_foreign(const struct node_card *card, const char *dir)
+{
+    struct tls_identity *key = NULL;
+    const struct node_key *named = configuration_key(&card->members, card->id);
+    bool foreign = named != NULL &&
+                   tls_identity_open(node_dir_path(dir, "key").text, &key, NULL) == OK &&
+                   memcmp(tls_identity_key(key), named, NODE_KEY_SIZE) != 0;
+    tls_identity_free(key);
+    return foreign;
 }
 
 /* ---- Files */
@@ -172,6 +179,17 @@ uint64_t node_dir_free(const char *dir)
 int node_dir_sync(const char *dir, struct buf *error)
 {
     return sync_dir(dir) ? OK : failed(error, "sync", dir, "");
+}
+
+size_t node_dir_read(const char *dir, const char *name, uint8_t *ret_bytes, size_t size_max)
+{
+    size_t size = 0;
+    FILE *file = fopen(node_dir_path(dir, name).text, "re");
+    if (file != NULL) {
+        size = fread(ret_bytes, 1, size_max, file);
+        (void) fclose(file); /* nothing was written */
+    }
+    return size;
 }
 
 int node_dir_write(const char *dir, const char *name, struct bytes content, struct buf *error)

@@ -47,6 +47,9 @@ void node_card_set(struct node_card *card, const struct configuration *members);
 /* Reads DIR/members. If that is missing or damaged, all is zero. */
 void node_card_load(struct node_card *card, const char *dir);
 
+/* Whether the card names another key than DIR/key. Then one of the two is another node's. */
+bool node_card_is_foreign(const struct node_card *card, const char *dir);
+
 /* DIR/NAME. One that is cut is too long for the system, too. */
 struct node_path node_dir_path(const char *dir, const char *name);
 
@@ -60,6 +63,9 @@ uint64_t node_dir_free(const char *dir);
 
 /* Makes the names in the directory durable. */
 MUST_USE int node_dir_sync(const char *dir, struct buf *error);
+
+/* Reads the beginning of a file. Returns the number of bytes; 0 also if it cannot be read. */
+size_t node_dir_read(const char *dir, const char *name, uint8_t *ret_bytes, size_t size_max);
 
 /* Replaces a file, durably and as one atom. */
 MUST_USE int node_dir_write(const char *dir, const char *name, struct bytes content,

@@ -189,6 +189,9 @@ static int spare_write(struct node_data *data, struct snapshot_job *job, struct 
                          error);
     }
     if (err == OK && job->last) {
+        err = node_data_own(data, data->spare_path, error);
+    }
+    if (err == OK && job->last) {
         job->state = spare->machine;
         spare->machine = NULL;
     }

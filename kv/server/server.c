@@ -648,7 +648,7 @@ static int live(struct server *s, int cause, struct buf *error)
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
-    int err = server_open_dir(s, error);
+    int err = server_open_dir(s, cause == OK, error);
     if (err == OK) {
         err = cause == OK ? serve(s, error) : server_heal(s, cause, error);
     }

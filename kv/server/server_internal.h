@@ -158,8 +158,9 @@ void server_fail(struct server *s, int err, const char *format, ...)
 /* The same, for a fatal error of the replica's. */
 void server_fail_replica(struct server *s, int err);
 
-/* server_open.c. Finishes a join, and learns from the card what the options leave open. */
-MUST_USE int server_open_dir(struct server *s, struct buf *error);
+/* server_open.c. Finishes a join, and learns from the card what the options leave open. A
+ * life that `serves` ignores another node's card; one that heals judges that itself. */
+MUST_USE int server_open_dir(struct server *s, bool serves, struct buf *error);
 
 /* Then opens the data, makes the replica, and finds where to listen. */
 MUST_USE int server_open(struct server *s, struct buf *error);

@@ -83,7 +83,7 @@ int server_listen_find(struct server *s, const struct member_attributes *self, s
     int err = find_both(s, self);
     if (err == OK && (s->peer_place.port == 0 || s->client_place.port == 0)) {
         ERR_IGNORE(buf_printf(error,
-                              "data directory %s does not say where node %u listens; "
+                              "%s/members is lost, or does not say where node %u listens; "
                               "give a --config FILE that lists it, or "
                               "--listen-peer and --listen-client",
                               s->options->data_dir, s->data.id));

@@ -117,7 +117,7 @@ int server_not_ours(const struct server *s, const char *name, const char *cluste
     return ERR_MISMATCH;
 }
 
-int server_open_dir(struct server *s, struct buf *error)
+int server_open_dir(struct server *s, bool serves, struct buf *error)
 {
     const struct server_options *o = s->options;
     const struct node_card *card = &s->found;
@@ -129,6 +129,9 @@ int server_open_dir(struct server *s, struct buf *error)
         }
     }
     node_card_load(&s->found, o->data_dir);
+    if (serves && node_card_is_foreign(card, o->data_dir)) {
+        memset(&s->found, 0, sizeof s->found); /* if it is the key, the log shows that */
+    }
     s->identity = o->identity;
     s->machine = o->replica.state;
     if (card->id != 0 && o->replica.file == NULL) {

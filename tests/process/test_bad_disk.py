@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What disks do: files of a stopped node are damaged, cut or lost (D5, D8), the disk is full (K8,
-D7) or read-only. A node either refuses to start, with one line that names the file or what is
+"""What disks do: a crash tears files (D8), parts of a directory are lost (D5), the disk is full (K8,
+D7) or read-only. test_damage.py has damage to each file. A node either refuses to start, with one line that names the file or what is
 missing, or serves what is right: every acknowledged write, on every node.
 """
 
@@ -71,50 +71,14 @@ class Image(Cluster):
         return "serving clients" in n.log()
 
 
-# ---- Damage: functions of the bytes of a file; None: the file goes away
-
-def flip(where):
-    def change(data):
-        at = min(int(len(data) * where), len(data) - 1)
-        return data[:at] + bytes([data[at] ^ 0x10]) + data[at + 1:]
-    return change
-
-
-def zero(data):
-    at = len(data) // 2
-    return data[:at] + bytes(min(512, len(data) - at)) + data[at + 512:]
-
+# ---- Damage: functions of the bytes of a file
 
 def cut(where):
     return lambda data: data[:int(len(data) * where)]
 
 
-def cut_tail(data):
-    return data[:-10]
-
-
 def empty(data):
     return b""
-
-
-def gone(data):
-    return None
-
-
-def garbage(data):
-    return b"\xff" * len(data)
-
-
-ANYWHERE = (flip(0.0), flip(0.21), flip(0.5), flip(0.77), zero, garbage, cut(0.5), cut_tail, empty,
-            gone)
-LEVELDB = {"*.log": ANYWHERE, "*.ldb": ANYWHERE,
-           "MANIFEST-*": (flip(0.3), flip(0.9), garbage, cut(0.5), empty, gone),
-           "CURRENT": (flip(0.5), garbage, cut(0.5), empty, gone)}
-DAMAGES = {"log": {"*.seg": ANYWHERE, "SEGMENTS": LEVELDB["CURRENT"]}, "state/series": LEVELDB,
-           "state": {name: LEVELDB[name] for name in ("*.log", "MANIFEST-*", "CURRENT")}}  # no table yet
-# Nothing a crash leaves looks like these: they must be refused. The others may pass, if what is
-# then served is right.
-CERTAIN = ("flip", "zero", "garbage", "gone")
 
 
 def files_of(c, database, pattern):
@@ -125,19 +89,14 @@ def newest(c, database, pattern):
     """The newest file of that kind at the victim's that holds anything."""
     files = [f for f in files_of(c, database, pattern) if os.path.getsize(f) > 0]
     assert files, f"the image has no {database}/{pattern}: write more"
-    if pattern == "*.seg":  # the last two may end in sectors that mean nothing
-        return sorted(files)[-3]
     return max(files)
 
 
 def change_file(path, change):
     with open(path, "rb") as f:
         data = change(f.read())
-    if data is None:
-        os.unlink(path)
-    else:
-        with open(path, "wb") as f:
-            f.write(data)
+    with open(path, "wb") as f:
+        f.write(data)
 
 
 def serve_rightly(c):
@@ -145,42 +104,6 @@ def serve_rightly(c):
     c.start(*[i for i in c.ids if i != VICTIM])
     c.wait_ready(VICTIM)
     assert check(c) == c.rows
-
-
-def sweep(c, damages):
-    """Each kind of damage to each kind of file of these databases of one node; gives how many times
-    it was refused, and what was served, rightly."""
-    refused, served = 0, []
-    for database in damages:
-        for pattern, changes in damages[database].items():
-            for number, change in enumerate(changes):
-                kind = change.__qualname__.split(".")[0]
-                what = f"{kind} ({number}) of {database}/{pattern}"
-                c.put_back()
-                change_file(newest(c, database, pattern), change)
-                try:
-                    if c.try_start():
-                        assert kind not in CERTAIN, "was not noticed"
-                        serve_rightly(c)
-                        served.append(what)
-                    else:
-                        last_words(c[VICTIM], c[VICTIM].data_dir, REMEDY)
-                        refused += 1
-                except AssertionError as e:
-                    raise AssertionError(f"{what}: {e}") from e
-    return refused, served
-
-
-def test_damaged_files_are_refused_or_served_rightly():
-    with Image("raft", 3000, SMALL) as c:
-        refused, served = sweep(c, DAMAGES)
-        print(f"refused {refused} times; served, and right: {', '.join(served)}")
-        assert refused > 50
-
-
-def test_damaged_files_of_a_log_on_leveldb_are_refused_or_served_rightly():
-    with Image("raft", 3000, {**SMALL, "storage": {**SMALL["storage"], "log": "leveldb"}}) as c:
-        assert sweep(c, {"log": LEVELDB})[0] > 20
 
 
 # ---- What a crash leaves
@@ -211,8 +134,8 @@ def unwritten(data):
 
 def crash_tails(engine, log="segments"):
     """D8: an incomplete record at the end was never acknowledged; the node starts without it. And a
-    state that is behind the log is replayed; a log that lost its tail (a disk that lied about a
-    sync) is filled by the other nodes, which have it."""
+    state that is behind the log is replayed; a log that lost its tail is stale. If its witness
+    is lost too (a disk that lied about a sync), the other nodes fill it."""
     # Large buffers: all of the state is in its write-ahead file, and may go back to nothing.
     with Image(engine, 1500, {"timing": SMALL["timing"], "storage": {"log": log}}) as c:
         tail, lose = ("*.seg", unwritten) if log == "segments" else ("*.log", cut(0.9))
@@ -227,10 +150,14 @@ def crash_tails(engine, log="segments"):
         change_file(newest(c, "state", "*.log"), empty)
         assert c.try_start(), c[VICTIM].log()
         serve_rightly(c)
-        c.put_back()
-        change_file(newest(c, "state", "*.log"), empty)
-        change_file(max(files_of(c, "log", tail)), lose)
-        assert c.try_start(), c[VICTIM].log()
+        for witness in (True, False):
+            c.put_back()
+            change_file(newest(c, "state", "*.log"), empty)
+            change_file(max(files_of(c, "log", tail)), lose)
+            if not witness:
+                os.unlink(os.path.join(c[VICTIM].data_dir, "written"))
+            assert c.try_start() != witness, c[VICTIM].log()
+            assert witness == ("log is stale" in c[VICTIM].log())
         serve_rightly(c)
 
 

@@ -24,7 +24,8 @@ def state_of_another_cluster(c):
         other.kill()
         state = os.path.join(c[ODD].data_dir, "state")
         shutil.rmtree(state)
-        shutil.copytree(os.path.join(other[1].data_dir, "state"), state)
+        shutil.copytree(os.path.join(other[1].data_dir, "state"), state,
+                        ignore=shutil.ignore_patterns("owner"))  # which would tell at once
 
 
 def cluster(engine):

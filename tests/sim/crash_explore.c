@@ -3,12 +3,6 @@
  *
  * A run is creation, step 0, and then one step for each operation. POWER ends a run's journal and
  * goes on with the torn image under a new one, in which everything before is durable.
- *
- * One thing is LevelDB's own and cannot be helped from outside: when the write of a MANIFEST fails
- * in the middle of a compaction, because the memtable filled meanwhile, the compaction goes on and
- * appends to the same MANIFEST behind the torn record (1.23, DBImpl::DoCompactionWork does not ask
- * how CompactMemTable ended). The writer gets the error and stops, but the files do not open again.
- * Such an image may be refused with ERR_CORRUPT; it may not be read as anything else.
  */
 
 #include "tests/sim/crash_explore.h"
@@ -48,7 +42,6 @@ struct run {
     const struct crash_expected *expected;
     struct file_fault fault; /* calls 0: none */
     struct file_journal *journal;
-    int thread; /* which runs the workload */
     struct crash_store store;
     bool struck;                        /* the fault, in an earlier journal */
     uint32_t outcomes;                  /* seen */
@@ -73,23 +66,6 @@ static void red(struct run *r, const char *where, struct bytes what)
 
 /* ---- images ---- */
 
-/* Whether another thread wrote on in a file in which a call had failed. */
-static bool is_spoilt(const struct run *r, uint32_t point)
-{
-    uint32_t struck_at = 0;
-    if (!file_journal_struck(r->journal, &struck_at) || struck_at >= point) {
-        return false;
-    }
-    const struct file_event *failed = file_journal_event(r->journal, struck_at);
-    bool spoilt = false;
-    for (uint32_t i = struck_at + 1; i < point; i++) {
-        const struct file_event *e = file_journal_event(r->journal, i);
-        spoilt = spoilt || (e->kind == FILE_WRITE && e->node == failed->node &&
-                            e->thread == failed->thread && e->thread != r->thread);
-    }
-    return spoilt;
-}
-
 /* What may be in the store after a crash at this point, and a number for it. */
 static uint64_t allowed_at(const struct run *r, uint32_t point, struct crash_allowed *ret_allowed)
 {
@@ -102,9 +78,8 @@ static uint64_t allowed_at(const struct run *r, uint32_t point, struct crash_all
         .first = done == 0 ? 0 : done - 1,
         .last = under_way ? done : done - 1,
         .absent = done == 0,
-        .may_refuse = is_spoilt(r, point),
     };
-    uint64_t key = hash64_mix(a.absent ? 1 : 0, a.may_refuse ? 1 : 0);
+    uint64_t key = a.absent ? 1 : 0;
     for (uint32_t step = a.first; step <= a.last; step++) {
         key = hash64_mix(key, r->expected->hash[step]);
     }
@@ -129,7 +104,6 @@ static void check_image(struct run *r, const struct file_image *image,
     if (allowed->absent || allowed->last > allowed->first) {
         r->outcomes |= r->fault.calls == 0 ? outcome : outcome << CRASH_FAULT_SHIFT;
     }
-    x->tally->spoilt += outcome == CRASH_REFUSED ? 1 : 0;
     tempdir_remove(x->image);
     buf_release(&why);
 }
@@ -308,7 +282,6 @@ static void run_all(struct run *r)
     int made = mkdir(x->recorded, 0700);
     ASSERT(made == 0);
     r->failed_step = CRASH_STEPS_MAX;
-    r->thread = file_journal_thread();
     r->journal = file_journal_start(x->recorded);
     for (uint32_t step = 0;
          step <= r->expected->workload.count && r->failed_step == CRASH_STEPS_MAX; step++) {

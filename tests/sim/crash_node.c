@@ -38,7 +38,6 @@ int crash_node_open(const struct crash_target *t, const char *path, bool create,
         .machine = &(struct state_options){.sessions_max = 4},
         .create = create,
         .open_key = open_key,
-        .device = ret_store, /* any: then it makes no directory, and these stores need none */
     };
     struct buf unread;
     buf_init(&unread, 4096);

@@ -302,8 +302,6 @@ uint32_t crash_check(const struct crash_expected *e, const char *path,
     } else if (rc == ERR_STALE) {
         uint32_t step = find_step(e, allowed, bytes_str("stale"));
         outcome = step < CRASH_STEPS_MAX ? outcome_of(allowed, step) : 0;
-    } else if (rc == ERR_CORRUPT && allowed->may_refuse) {
-        outcome = CRASH_REFUSED;
     }
     if (rc != OK && outcome == 0) {
         say_error(why, absent ? "cannot be created" : "does not open", rc, buf_bytes(&error));

@@ -52,10 +52,11 @@ enum {
     X(CONFIGURE, "configure") /* another configuration */                                          \
     X(CONDEMN, "condemn")     /* it is not to be opened again; the last of a workload */           \
     /* the state database */                                                                       \
-    X(PUT, "put")     /* four new rows */                                                          \
-    X(MIX, "mix")     /* a row replaced, one deleted, one new */                                   \
-    X(LARGE, "large") /* a row of 2,000 bytes and a small one */                                   \
-    X(FLOOD, "flood") /* rows of 40 KB in all */                                                   \
+    X(PUT, "put")       /* four new rows */                                                        \
+    X(MIX, "mix")       /* a row replaced, one deleted, one new */                                 \
+    X(LARGE, "large")   /* a row of 2,000 bytes and a small one */                                 \
+    X(FLOOD, "flood")   /* rows of 40 KB in all */                                                 \
+    X(PIECES, "pieces") /* 144 KB of new rows, which a series writes in three pieces */            \
     /* both */                                                                                     \
     X(REOPEN, "reopen") /* closed and opened */                                                    \
     X(POWER, "power")   /* a power loss tears a write that was under way; opened */
@@ -165,9 +166,6 @@ struct crash_allowed {
     uint32_t first;
     uint32_t last;
     bool absent; /* its creation was under way: there may be none */
-
-    /* ERR_CORRUPT is right too: LevelDB itself has spoilt its files, in a way nobody can help. */
-    bool may_refuse;
 };
 
 /* What was found; to be added up. */
@@ -175,7 +173,6 @@ enum crash_outcome {
     CRASH_ABSENT = 1,      /* no store, and one can be created */
     CRASH_BEFORE = 2,      /* what was acknowledged, and no more */
     CRASH_AFTER = 4,       /* and what was under way */
-    CRASH_REFUSED = 8,     /* ERR_CORRUPT, where that is right */
     CRASH_FAULT_SHIFT = 4, /* outcomes after a failed call are kept so far to the left */
 };
 
@@ -188,7 +185,6 @@ struct crash_tally {
     uint64_t checked; /* of these, looked at */
     uint64_t faults;  /* calls that failed */
     uint64_t refused; /* of these: the operation failed; else it could go on without the call */
-    uint64_t spoilt;  /* images that were refused, as they may: see crash_explore.c */
     bool red;
     char text[3072]; /* of the first that was wrong */
 };

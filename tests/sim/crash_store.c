@@ -221,6 +221,11 @@ static void fill_batch(struct store_batch *batch, uint32_t op, struct crash_plac
             put_row(batch, at, next + i - i % 3, VALUE_MAX);
         }
         break;
+    case CRASH_OP_PIECES:
+        for (uint32_t i = 0; i < 36; i++) {
+            put_row(batch, at, next + i, VALUE_MAX);
+        }
+        break;
     default:
         UNREACHABLE();
     }

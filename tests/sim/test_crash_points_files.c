@@ -240,7 +240,6 @@ static void tally_add(struct crash_tally *sum, const struct crash_tally *t)
     sum->checked += t->checked;
     sum->faults += t->faults;
     sum->refused += t->refused;
-    sum->spoilt += t->spoilt;
     if (t->red && !sum->red) {
         sum->red = true;
         memcpy(sum->text, t->text, sizeof sum->text);
@@ -295,11 +294,11 @@ static void explore(const struct job *job, struct crash_tally *ret_tally)
     tempdir_remove(dir);
     munmap(tallies, size);
     printf("# %s: %llu workloads, %llu points, %llu crashes, %llu of %llu images checked, "
-           "%llu failed calls, %llu of them refused, %llu images spoilt by LevelDB\n",
+           "%llu failed calls, %llu of them refused\n",
            job->what, (unsigned long long) sum.workloads, (unsigned long long) sum.points,
            (unsigned long long) sum.crashes, (unsigned long long) sum.checked,
            (unsigned long long) sum.images, (unsigned long long) sum.faults,
-           (unsigned long long) sum.refused, (unsigned long long) sum.spoilt);
+           (unsigned long long) sum.refused);
     if (sum.red) {
         printf("# RED: %s\n", sum.text);
     }
@@ -436,7 +435,8 @@ static void explore_job(struct job job)
     }
     job.named = named[0] != NULL ? named : job.named;
     job.target.rows = job.target.rows != NULL ? job.target.rows : store_by_name("leveldb");
-    job.scope.sample = !job.scope.whole || job.target.rows->for_logs ? 1 : thorough() ? 8 : 64;
+    bool all = job.scope.sample == 1 || !job.scope.whole || job.target.rows->for_logs;
+    job.scope.sample = all ? 1 : thorough() ? 8 : 64;
     job.scope.part = (uint32_t) (seed_offset() % job.scope.sample);
     explore(&job, &tally);
     assert_false(tally.red);
@@ -514,7 +514,14 @@ TEST(test_crash_points_of_long_states_leave_what_was_flushed)
     explore_job((struct job){"long states", series, {.whole = true}, .named = workloads});
 }
 
-/* The same on segments, with files of 8 KB. */
+/* The pieces of a large batch count only with its ledger. */
+TEST(test_crash_points_between_pieces_leave_all_of_the_batch_or_none)
+{
+    static const char *const workloads[] = {"put pieces", NULL};
+    explore_job((struct job){"pieces", series, {.whole = true, .sample = 1}, .named = workloads});
+}
+
+/* Logs on segments, with files of 8 KB. */
 TEST(test_crash_points_of_segments_leave_what_was_acknowledged)
 {
     struct job job = {"raft logs on segments", raft, .length = thorough() ? 3 : 2};

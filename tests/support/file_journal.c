@@ -81,7 +81,7 @@ static void give_recorder(struct file_journal *j)
 
 /* ---- events ---- */
 
-int file_journal_thread(void)
+static int file_journal_thread(void)
 {
     return (int) syscall(SYS_gettid);
 }

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/enc.h"
 #include "consensus/consensus.h"
 #include "kv/server/node_data.h"
 #include "tests/lab/sim/disk.h"
@@ -233,6 +235,24 @@ TEST(test_node_data_state_that_failed_at_work_is_set_aside)
     dir.found_damage = true;
     assert_ok(open_dir(false));
     assert_int_equal(dir.moves, 1);
+}
+
+TEST(test_node_data_state_of_a_newer_format_is_no_damage)
+{
+    struct store *store;
+    struct store_batch *batch = store_batch_new();
+    uint8_t row[5] = {2};
+    assert_ok(open_dir(true));
+    enc_put_u32(row + 1, crc32c(0, "m\2", 2));
+    store_batch_put(batch, bytes_str("m"), bytes_of(row, sizeof row));
+    assert_ok(store_open(&sim_store_ops, "d/state", &(struct store_options){.device = dir.disk},
+                         &store, NULL));
+    assert_ok(store_write(store, batch, true));
+    store_close(store);
+    store_batch_free(batch);
+    assert_int_equal(open_dir(false), ERR_VERSION);
+    assert_string_equal(dir.error, "d/state, row 1: this version of synod lacks its format; run "
+                                   "the version of synod that wrote it");
 }
 
 TEST(test_node_data_old_log_is_no_damage_of_the_state)

@@ -10,11 +10,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <leveldb/c.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -391,28 +393,89 @@ TEST(test_store_leveldb_cut_log_is_a_prefix)
 }
 
 /* An older write-ahead file was complete before the newer one was begun. */
-TEST(test_store_leveldb_torn_older_log_is_corrupt)
+TEST(test_store_leveldb_cut_older_log_is_corrupt)
 {
     struct test_store *t = *state;
     char older[TEMPDIR_PATH_MAX];
     char newer[TEMPDIR_PATH_MAX];
     make(t, false);
     (void) snprintf(older, sizeof older, "%s", log_of(t));
-    (void) snprintf(newer, sizeof newer, "%.400s/000999.log", t->path);
-    file_cut(older, file_size(older) - 3);
-    file_write(newer, "");
-    assert_int_equal(leveldb_check(t->path, NULL), OK); /* Begun, nothing in it yet. */
-    (void) unlink(newer);
+    (void) snprintf(newer, sizeof newer, "%.400s/000999.log", sound);
+    test_store_open(t, false);
+    fill(t, ROWS, 1);
+    assert_int_equal(rename(log_of(t), newer), 0); /* Both are live now. */
     restore(t);
-    assert_int_equal(link(older, newer), 0);
-    assert_int_equal(leveldb_check(t->path, NULL), OK);
-    (void) unlink(older); /* And a torn copy of it in its place. */
-    (void) snprintf(newer, sizeof newer, "%.400s/%s", sound, strrchr(older, '/') + 1);
-    assert_int_equal(rename(newer, older), 0);
-    file_cut(older, file_size(older) - 3);
-    buf_clear(&t->error);
-    assert_int_equal(leveldb_check(t->path, &t->error), ERR_CORRUPT);
-    assert_true(test_store_says(t, older));
+    assert_ok(leveldb_check(t->path, NULL));
+    size_t record = file_size(older) / ROWS;
+    const size_t sizes[] = {ROWS * record - 3, (ROWS - 1) * record, 0}; /* torn, then holes */
+    for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
+        file_cut(older, sizes[i]);
+        assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+        assert_true(test_store_says(t, i == 0 ? older : "000999.log"));
+    }
+    restore(t);
+    file_cut(older, sizes[0]);
+    file_cut(file_of(t, "000999", NULL), 0); /* Begun, nothing in it yet. */
+    assert_int_equal(test_store_rows(t), ROWS - 1);
+}
+
+/* ---- a write to the MANIFEST fails ---- */
+
+enum { ROWS_BEFORE = 100, ROWS_MEANWHILE = 6000 }; /* the second are more than a write buffer */
+
+static _Atomic bool hooked;
+static struct test_store *_Atomic opened;
+static _Atomic int manifest_writes = -1; /* since the write buffer was filled */
+
+/* As a compaction begins, LevelDB's thread stops to fill the write buffer. Then one write to the
+ * MANIFEST is short, the next finds the disk full, and those after it succeed. */
+ssize_t hook_write(int fd, const void *data, size_t size) __asm__("write");
+ssize_t hook_write(int fd, const void *data, size_t size)
+{
+    char link[32];
+    char path[TEMPDIR_PATH_MAX] = "";
+    (void) snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (!hooked || gettid() == getpid() || readlink(link, path, sizeof path - 1) < 0) {
+        return syscall(SYS_write, fd, data, size);
+    }
+    if (manifest_writes < 0) {
+        while (opened == NULL) {
+            (void) sched_yield();
+        }
+        manifest_writes = 0;
+        fill(opened, ROWS_BEFORE, ROWS_MEANWHILE);
+    } else if (strstr(path, "MANIFEST-") != NULL) {
+        size = ++manifest_writes == 1 ? size / 2 : size;
+        if (manifest_writes == 2) {
+            errno = ENOSPC;
+            return -1;
+        }
+    }
+    return syscall(SYS_write, fd, data, size);
+}
+
+TEST(test_store_leveldb_opens_again_after_a_failed_write_to_the_manifest)
+{
+    struct test_store *t = *state;
+    bool reported = false;
+    test_store_open(t, true);
+    for (int table = 1; table <= 4; table++) { /* the fourth starts a compaction */
+        fill(t, 0, ROWS_BEFORE);
+        hooked = table == 4;
+        test_store_open(t, false);
+    }
+    opened = t;
+    while (manifest_writes < 3) { /* LevelDB writes on behind the torn record */
+        (void) sched_yield();
+    }
+    assert_int_equal(test_store_put(t, 0, VALUE_SIZE, true), ERR_NO_SPACE);
+    keep(t);
+    hooked = false;
+    (void) raw_rows(sound, (struct raw_options){true, true, false}, &reported);
+    assert_true(reported); /* and alone it does not open that */
+    assert_int_equal(test_store_rows(t), ROWS_BEFORE + ROWS_MEANWHILE);
+    fill(t, ROWS_BEFORE + ROWS_MEANWHILE, 1);
+    assert_int_equal(test_store_rows(t), ROWS_BEFORE + ROWS_MEANWHILE + 1);
 }
 
 /* ---- other files ---- */

@@ -100,12 +100,12 @@ static void delete_row(struct test_store *t, uint32_t n)
 
 TEST_FIXTURE(setup, teardown)
 
-/* Also in the last record, and in the sector that marks the end. */
+/* Also in the last record, and in the sector that marks the end. The first record has no row. */
 TEST(test_segments_flipped_zeroed_or_misplaced_sector_is_corrupt)
 {
     static const uint8_t zeros[SECTOR_SIZE];
     struct test_store *t = filled(state);
-    for (uint32_t n = 0; n < 3 * FILE_SECTORS; n++) {
+    for (uint32_t n = 1; n < 3 * FILE_SECTORS; n++) {
         uint8_t sector[SECTOR_SIZE];
         int expected = n <= 1 + ROWS ? ERR_CORRUPT : ROWS;
         peek(t, n, sector);
@@ -113,7 +113,7 @@ TEST(test_segments_flipped_zeroed_or_misplaced_sector_is_corrupt)
         assert_int_equal(rows_with(t, n, sector), expected);
         assert_true(expected == ROWS || test_store_says(t, ".seg is damaged"));
         assert_int_equal(rows_with(t, n, zeros), expected);
-        peek(t, n == 0 ? 1 : (n - 1) % ROWS, sector);
+        peek(t, (n - 1) % ROWS, sector);
         assert_int_equal(rows_with(t, n, sector), ERR_CORRUPT);
     }
 }
@@ -123,7 +123,7 @@ TEST(test_segments_write_that_is_lost_is_torn_only_if_it_is_the_last)
     struct test_store *t = filled(state);
     uint8_t blank[SECTOR_SIZE];
     peek(t, 1 + ROWS, blank);
-    for (uint32_t n = 0; n <= ROWS; n++) {
+    for (uint32_t n = 1; n <= ROWS; n++) {
         assert_int_equal(rows_with(t, n, blank), n == ROWS ? ROWS - 1 : ERR_CORRUPT);
     }
 }
@@ -171,6 +171,38 @@ TEST(test_segments_missing_cut_swapped_or_foreign_file_is_corrupt)
     for (uint32_t n = 1 + ROWS; n > 0; n--) {
         file_cut(file_of(t, 1 + n / FILE_SECTORS).text, n % FILE_SECTORS * SECTOR_SIZE);
         assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+    }
+}
+
+/* The first two files have only deleted rows. A delete that damage hides must not bring its row
+ * back, and a damaged file must not be used again: its sectors would mark the end some day. */
+TEST(test_segments_damage_before_the_oldest_row_is_harmless)
+{
+    struct test_store *t = *state;
+    for (uint32_t n = 0; n <= 2 * FILE_SECTORS; n++) {
+        struct store_iter *it = NULL;
+        tempdir_remove(t->path);
+        create(t);
+        assert_ok(store_iter_new(t->store, &it)); /* keeps all files */
+        for (uint32_t i = 0; i < FILE_SECTORS + 1; i++) {
+            test_store_fill(t, 100 + i, 1);
+            delete_row(t, 100 + i);
+        }
+        test_store_fill(t, 0, 2);
+        store_iter_free(it);
+        test_store_close(t);
+        if (n < 2 * FILE_SECTORS) {
+            file_flip(file_of(t, 1 + n / FILE_SECTORS).text, n % FILE_SECTORS * SECTOR_SIZE + 30,
+                      1);
+        } else {
+            assert_int_equal(unlink(file_of(t, 2).text), 0);
+        }
+        for (uint32_t rows = 2; rows < (n % FILE_SECTORS == 9 ? 4 * FILE_SECTORS : 4); rows++) {
+            assert_int_equal(test_store_rows(t), rows);
+            assert_string_equal(store_last_error(t->store), "");
+            test_store_fill(t, rows, 1);
+        }
+        test_store_close(t);
     }
 }
 

@@ -17,7 +17,8 @@
  * a database gives ERR_NOT_FOUND.
  *
  * Not modelled: sectors that survive out of order, zeros where data should be, an open that is
- * interrupted (it is one event), more than two write-ahead files.
+ * interrupted (it is one event), more than two write-ahead files, and the checks of sequence
+ * numbers and of the log's witness: the model opens a hole or a lost end that a real node refuses.
  *
  * sim_store_ops is store.h over it (options.device is the disk, never NULL), for the log and for
  * the state. Deterministic: choices come from the seed given at the start. One thread.
