@@ -235,15 +235,15 @@ bool cli_is_final(const struct client_result *result)
 {
     return result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
            result->status == GRPC_RESOURCE_EXHAUSTED || result->status == GRPC_PERMISSION_DENIED ||
-           result->status == GRPC_UNAUTHENTICATED || cli_is_denied(result);
+           result->status == GRPC_UNAUTHENTICATED || cli_is_denied(result->text);
 }
 
 /* By the text, because etcd's lock service gives all of them the code Unknown. */
-bool cli_is_denied(const struct client_result *result)
+bool cli_is_denied(const char *text)
 {
-    return strstr(result->text, "etcdserver: permission denied") != NULL ||
-           strstr(result->text, "etcdserver: authentication failed") != NULL ||
-           strstr(result->text, "etcdserver: user name is empty") != NULL;
+    return strstr(text, "etcdserver: permission denied") != NULL ||
+           strstr(text, "etcdserver: authentication failed") != NULL ||
+           strstr(text, "etcdserver: user name is empty") != NULL;
 }
 
 int cli_fail_result(struct cli *cli, const struct client_result *result)

@@ -20,7 +20,6 @@
 #include "base/mem.h"
 #include "kv/cli/cli_cluster.h"
 #include "net/address.h"
-#include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
@@ -30,8 +29,6 @@ enum {
     ASK_MS = 500,
     FREE_POLLS = 20, /* a node that was killed lets go of its lock a moment before its ports */
 };
-
-#define READY_KEY "synod-cluster-up"
 
 struct node {
     const char *name;
@@ -242,8 +239,8 @@ static int spawn(struct run *r, struct node *n)
     return CLI_OK;
 }
 
-/* Asks each node that has not served yet for a linearizable read: one that answers also reaches a
- * quorum. Gives whether all that run are ready. */
+/* Asks each node that has not served yet for a linearizable read that needs no login: one that
+ * answers also reaches a quorum. Gives whether all that run are ready. */
 static bool ask(struct run *r, struct blob *question)
 {
     struct client_request requests[CLIENT_ENDPOINTS_MAX];
@@ -251,7 +248,7 @@ static bool ask(struct run *r, struct blob *question)
     uint32_t count = 0;
     for (uint32_t i = 0; i < r->count; i++) {
         if (r->nodes[i].pid != 0 && !r->nodes[i].ready) {
-            requests[count++] = (struct client_request){.path = CLIENT_RANGE,
+            requests[count++] = (struct client_request){.path = CLIENT_AUTH_STATUS,
                                                         .message = question,
                                                         .timeout_ms = ASK_MS,
                                                         .endpoint = (int32_t) i};
@@ -277,11 +274,9 @@ static bool ask(struct run *r, struct blob *question)
  * cluster took its address after check_addresses, and is ready before this node tries to listen. */
 static int wait_ready(struct run *r, bool is_new_cluster, uint64_t wait_ms)
 {
-    struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
     uint64_t began = cli_now_ms();
     int code = cli_connect(r->cluster->cli);
-    range.key = PB_DATA(bytes_str(READY_KEY));
-    struct blob *question = pb_blob(&range.base);
+    struct blob *question = blob_new(0); /* an AuthStatusRequest has no fields */
     bool ready = false;
     while (code == CLI_OK && !ready) {
         ready = ask(r, question);

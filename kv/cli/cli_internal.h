@@ -198,8 +198,8 @@ void *cli_decode(struct cli *cli, const struct client_result *result,
 /* Whether a server refused the call in a way that no retry will change. */
 bool cli_is_final(const struct client_result *result);
 
-/* Whether it refused the user: for no login, a wrong password or a missing permission. */
-bool cli_is_denied(const struct client_result *result);
+/* Whether its text refuses the user: for no login, a wrong password or a missing permission. */
+bool cli_is_denied(const char *text);
 
 /* What to do about a server's text on users and roles, behind "; ". Else "". */
 const char *cli_auth_advice(const struct cli *cli, const char *text);

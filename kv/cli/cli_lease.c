@@ -171,7 +171,7 @@ static int keep_alive(struct cli *cli, const struct Api__LeaseKeepAliveRequest *
         struct client_result result = cli_try(cli, call, &renew->base);
         const struct Api__LeaseKeepAliveResponse *lease =
             cli_decode(cli, &result, &api__lease_keep_alive_response__descriptor);
-        if (lease == NULL && (ttl_ms == 0 || cli_is_denied(&result))) {
+        if (lease == NULL && (ttl_ms == 0 || cli_is_denied(result.text))) {
             return cli_fail_result(cli, &result);
         }
         if (lease == NULL && !waits) {

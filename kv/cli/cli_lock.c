@@ -118,7 +118,7 @@ static void rest(struct lock *l, uint64_t ms)
 
 static void note_denial(struct lock *l, const struct client_result *result)
 {
-    if (cli_is_denied(result) && !l->denied && l->code == CLI_OK) {
+    if (cli_is_denied(result->text) && !l->denied && l->code == CLI_OK) {
         (void) cli_fail_result(l->cli, result); /* a holder goes on until its deadline */
         l->denied = true;
     }

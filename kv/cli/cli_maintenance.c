@@ -228,6 +228,7 @@ static int await_revision(struct cli *cli, struct node *nodes, int64_t *revision
 struct verdict {
     uint32_t compared; /* the most members that have one compact revision */
     bool differ;
+    bool denied;
     bool moving; /* a compaction came in between */
 };
 
@@ -238,6 +239,7 @@ static struct verdict judge(const struct cli *cli, const struct node *nodes)
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         const Api__HashKVResponse *a = nodes[i].answer;
         uint32_t peers = 0;
+        v.denied |= cli_is_denied(nodes[i].is.error);
         v.moving |= strstr(nodes[i].is.error, "has been compacted") != NULL;
         for (uint32_t k = 0; a != NULL && k < cli->endpoints_count; k++) {
             const Api__HashKVResponse *b = nodes[k].answer;
@@ -298,7 +300,7 @@ static int print_verdict(struct cli *cli, const struct node *nodes, int64_t revi
         cli_print(cli, "%s: %u of %u members agree at revision %" PRId64 "\n",
                   all ? "equal" : "incomplete", v.compared, cli->endpoints_count, revision);
     }
-    return v.differ ? CLI_REFUSED : all ? CLI_OK : CLI_TIMED_OUT;
+    return v.differ || v.denied ? CLI_REFUSED : all ? CLI_OK : CLI_TIMED_OUT;
 }
 
 static int run_hash(struct cli *cli, const struct cli_args *args)

@@ -135,7 +135,7 @@ static int follow(struct stream *s)
                          s->cli->endpoints[found.endpoint]);
             }
             follow_at(s, found.endpoint);
-        } else if (!begun || cli_is_denied(&found)) {
+        } else if (!begun || cli_is_denied(found.text)) {
             return cli_fail_result(s->cli, &found);
         } else if (!waits) {
             cli_note("synod %s: no node serves (%s); still trying", s->cli->command->name,

@@ -117,6 +117,7 @@ void client_op_token_refused(struct client_op *op)
     if (!op->maybe) {
         client_op_rename(op); /* the session may keep the refusal as its answer */
     }
+    op->text[0] = '\0';
     op->login++;
     client_op_submit(op);
 }

@@ -212,7 +212,7 @@ void client_op_timed_out(struct client_op *op)
     bool at_login = client_op_needs_login(op) && op->endpoint >= 0 &&
                     client_conn_grpc(op->client->servers[op->endpoint].conn) != NULL;
     bool reached = op->result.attempts > 0 || at_login;
-    if (at_login && (op->text[0] == '\0' || client_wants_login(op->text))) {
+    if (at_login && op->text[0] == '\0') {
         op->result.endpoint = op->endpoint;
         op->result.status = GRPC_DEADLINE_EXCEEDED;
         client_op_text(op, bytes_str("no answer to the login"));
