@@ -34,6 +34,8 @@ import traceback
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SYNOD = os.environ.get("SYNOD") or os.path.join(ROOT, "build", "synod")
+for variable in "SYNOD_USER", "SYNOD_PASSWORD":  # those of whoever runs the tests
+    os.environ.pop(variable, None)
 # Exit codes of the program (kv/cli/cli.h).
 OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL = range(6)
 # The sanitizers and a busy machine make everything slower; deadlines are generous, never waited out.
@@ -381,7 +383,8 @@ class Cluster:
             rows = [status[i] for i in self.running()]
             if not all(rows) or len({r.get("raftAppliedIndex", 0) for r in rows}) != 1:
                 return None
-            return {r.get("synod_state_hash", "") for r in rows}
+            found = {r.get("synod_state_hash", "") for r in rows}
+            return None if "" in found and len(found) > 1 else found  # "": a login was too slow
         hashes = wait_for(equal, "all nodes to have applied the same", timeout)
         assert len(hashes) == 1, f"state hashes differ at the same index: {hashes}"
         return hashes.pop()

@@ -220,4 +220,5 @@ def test_the_page_works_with_curl():
             run(block.replace("127.0.0.1:2379", n.endpoint))
 
 
-run_cases(globals())
+if __name__ == "__main__":
+    run_cases(globals())

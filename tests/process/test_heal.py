@@ -270,4 +270,5 @@ def test_a_member_joins_after_etcdctl():
             back(c, n, 2)
 
 
-run_cases(globals())
+if __name__ == "__main__":
+    run_cases(globals())

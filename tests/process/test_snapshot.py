@@ -284,4 +284,5 @@ def test_cost_of_a_transfer_with_the_default_settings():
         assert ratio <= 2
 
 
-run_cases(globals(), need=(SYNOD, BENCH))
+if __name__ == "__main__":
+    run_cases(globals(), need=(SYNOD, BENCH))

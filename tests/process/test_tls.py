@@ -169,6 +169,8 @@ def test_common_name_is_the_user():
         said(c.ask("get", "b", flags=c.flags("user-alice")), REFUSED, "permission denied")
         said(c.ask("get", "a", flags=c.flags("user-bob")), REFUSED, "permission denied")
         said(c.ask("get", "a", flags=c.flags()[:2]), REFUSED, "user name is empty")
+        said(c.ask("user", "add", "eve:pw"), OK, "created")  # a login beats root's certificate
+        said(c.ask("get", "b", "--user", "eve:pw"), REFUSED, "permission denied")
 
 
 def test_node_without_tls_says_so():

@@ -5,6 +5,7 @@
 //	random_test.go     a random sequence, and what it must reach
 //	requests_test.go   its requests
 //	watch_test.go      its watchers
+//	auth_test.go       another sequence, with users and roles
 //	explained_test.go  the differences that it tolerates
 //	errors_test.go     the errors that it cannot reach
 package differ
@@ -84,7 +85,7 @@ func startEtcd(t *testing.T, count int) (members []*os.Process, conns []*grpc.Cl
 			"--listen-client-urls", url(9370+i), "--advertise-client-urls", url(9370+i),
 			"--listen-peer-urls", url(9380+i), "--initial-advertise-peer-urls", url(9380+i),
 			"--initial-cluster", strings.Join(founders, ","), "--unsafe-no-fsync", "--log-level=panic",
-			"--watch-progress-notify-interval", progressInterval.String())
+			"--bcrypt-cost=4", "--watch-progress-notify-interval", progressInterval.String())
 		etcd.Stderr = os.Stderr
 		etcd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		must(0, etcd.Start())
@@ -133,6 +134,19 @@ func call(ctx context.Context, conn *grpc.ClientConn, method string, requests ..
 		}
 		a.messages = append(a.messages, response)
 	}
+}
+
+// first gives the first answer of a stream that does not end by itself.
+func first(ctx context.Context, conn *grpc.ClientConn, method string, request proto.Message) answer {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	stream, responses := open(ctx, conn, method)
+	stream.SendMsg(request) // RecvMsg tells what went wrong
+	response := responses.New().Interface()
+	if err := stream.RecvMsg(response); err != nil {
+		return answer{err: err}
+	}
+	return answer{messages: []proto.Message{response}}
 }
 
 // outcome is the code and the text.
