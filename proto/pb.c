@@ -44,8 +44,8 @@ static const ProtobufCMessageDescriptor *field_message(const ProtobufCFieldDescr
 /* Whether a message of `type` can hold one that holds another: only such types can recurse. */
 static bool can_nest(const ProtobufCMessageDescriptor *type)
 {
-    const ProtobufCFieldDescriptor *end = type->fields + type->n_fields;
-    for (const ProtobufCFieldDescriptor *f = type->fields; f < end; f++) {
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *f = &type->fields[i];
         if (f->type == PROTOBUF_C_TYPE_MESSAGE && has_message(f->descriptor)) {
             return true;
         }

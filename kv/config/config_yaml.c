@@ -22,6 +22,11 @@ int config_fail(const struct config_source *s, uint32_t line, const char *format
     if (s->error == NULL) {
         return ERR_INVALID;
     }
+    for (char *c = text; *c != '\0'; c++) { /* it may quote the file, and must stay one line */
+        if ((uint8_t) *c < ' ') {
+            *c = '?';
+        }
+    }
     buf_clear(s->error);
     /* A message that does not fit into the caller's buffer is lost; the code is not. */
     if (line == 0) {
@@ -238,7 +243,8 @@ int config_yaml_read(const struct config_source *s, struct bytes text, struct ar
     yaml_document_t document;
     int initialized = yaml_parser_initialize(&parser);
     ASSERT(initialized);
-    yaml_parser_set_input_string(&parser, text.data, text.size);
+    yaml_parser_set_input_string(&parser, text.size > 0 ? text.data : (const uint8_t *) "",
+                                 text.size);
     struct reading r = {.source = s, .document = &document, .arena = a};
     int rc;
     if (!yaml_parser_load(&parser, &document)) {

@@ -139,7 +139,7 @@ int logrow_get_trimmed(struct bytes row, struct logrow_trimmed *ret_trimmed)
         .swept = enc_get_u64(row.data + 20),
         .sweep_to = enc_get_u64(row.data + 28),
     };
-    if (t.swept > t.sweep_to || t.sweep_to > t.pos.index) {
+    if (t.swept > t.sweep_to || t.sweep_to > t.pos.index || t.pos.index > LOG_INDEX_MAX) {
         return ERR_CORRUPT;
     }
     *ret_trimmed = t;

@@ -269,7 +269,8 @@ static int scan_index(struct logstore *s, const struct store_iter *it, enum logr
     if (key.size == LOGROW_KEY_SIZE_MAX) {
         *ret_index = enc_get_be64(key.data + 1);
     }
-    return *ret_index > 0 ? OK : corrupt(s, error, tag, 0, "has a key of the wrong form");
+    const bool good = *ret_index > 0 && *ret_index <= LOG_INDEX_MAX;
+    return good ? OK : corrupt(s, error, tag, 0, "has a key of the wrong form");
 }
 
 /* The trimmed row of the iterator's moment. */

@@ -219,6 +219,7 @@ static int ledger_read(struct store_series *s)
         bool is_delete = reader_u8(&r) != 0;
         struct bytes key = get_field(&r);
         batch_add(s->listed, key, get_field(&r), is_delete);
+        r.failed = r.failed || !in_series(s, key);
     }
     return format != LEDGER_FORMAT ? ERR_VERSION : r.failed ? ERR_CORRUPT : OK;
 }

@@ -80,6 +80,7 @@ static bool card_decode(struct node_card *card)
         c->attributes[i].name = get_text(&in);
         c->attributes[i].peer = get_text(&in);
         c->attributes[i].client = get_text(&in);
+        in.failed = in.failed || c->attributes[i].suffrage > SUFFRAGE_LEARNER;
     }
     return !in.failed && membership_valid(&c->members) && configuration_key(c, card->id) != NULL;
 }

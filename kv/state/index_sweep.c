@@ -97,7 +97,7 @@ bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys,
     memset(x->hints, 0, sizeof x->hints);
     while (keys > 0) {
         struct index_path path;
-        if (index_tree_find(x, buf_bytes(cursor), &path)) {
+        if (index_tree_find(x, cursor->size > 0 ? buf_bytes(cursor) : bytes_str(""), &path)) {
             path.slot++;
         }
         const struct index_leaf *leaf = path.leaf;
