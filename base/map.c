@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/secret.h"
 
 struct map_slot {
     uint64_t key;
@@ -22,9 +23,10 @@ struct map_slot {
 #define MAP_SLOTS_KEEP ((size_t) 256) /* a larger table shrinks when it is nearly empty */
 
 /* Spreads keys that are small or in sequence over all bits, since the home slot uses the low ones
- * (the finalizer of splitmix64). */
+ * (the finalizer of splitmix64). Without the secret, anybody could run it backwards. */
 static size_t map_home(uint64_t key, size_t slot_count)
 {
+    key ^= process_secret;
     key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     key = (key ^ (key >> 27)) * UINT64_C(0x94d049bb133111eb);
     key ^= key >> 31;

@@ -2,8 +2,8 @@
  * map.h - a hash map from uint64_t to pointers, with a maximum.
  *
  * Open addressing with linear probing; removal shifts back what follows, so there are no
- * tombstones. The values are the caller's; the map frees none of them. Iteration order is a
- * function of the operations made, but means nothing: never let it decide what is replicated.
+ * tombstones. The values are the caller's; the map frees none of them. Iteration order follows
+ * from the operations made and from base/secret.h: never let it decide what is replicated.
  */
 #ifndef SYNOD_BASE_MAP_H
 #define SYNOD_BASE_MAP_H

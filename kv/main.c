@@ -9,6 +9,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "base/secret.h"
 #include "base/spare.h"
 #include "kv/cli/cli.h"
 
@@ -64,5 +65,6 @@ int main(int argc, char **argv)
     fill_standard_descriptors();
     keep_memory();
     spare_start();
+    process_secret = make_seed(); /* not env.seed, of which clients see something */
     return cli_main(&env, argc, argv);
 }

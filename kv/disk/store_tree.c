@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/secret.h"
 #include "kv/disk/store_internal.h"
 
 struct tree_node {
@@ -33,7 +34,7 @@ struct store_row *store_row_new(struct bytes key, struct bytes value, bool delet
     r->key_size = (uint32_t) key.size;
     r->value_size = (uint32_t) value.size;
     r->deleted = deleted;
-    r->priority = hash64_bytes(0, key);
+    r->priority = hash64_bytes(process_secret, key);
     if (key.size > 0) {
         memcpy(r->data, key.data, key.size);
     }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/secret.h"
 #include "kv/state/auth.h"
 #include "kv/state/history.h"
 #include "kv/watch/watch_internal.h"
@@ -22,7 +23,7 @@ struct watch_hub *watch_hub_new(const struct watch_options *options)
 {
     struct watch_hub *hub = xcalloc(1, sizeof *hub);
     hub->options = *options;
-    rng_init(&hub->rng, 1);
+    rng_init(&hub->rng, process_secret + 1);
     list_init(&hub->streams);
     list_init(&hub->ready);
     list_init(&hub->asking);
