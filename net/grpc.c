@@ -28,6 +28,9 @@
 
 /* What a call costs here, in nghttp2 and at the owner. */
 #define CALL_MEMORY ((size_t) 1024)
+/* What nghttp2 keeps for a frame that waits, and at most for the name and value of one header. */
+#define FRAME_MEMORY ((size_t) 256)
+#define HEADER_MEMORY ((size_t) 128 * 1024)
 
 #define BLOCK_ARENA_CHUNK ((size_t) 512)
 #define FRAME_HEADER 9
@@ -117,6 +120,27 @@ static void block_reset(struct grpc_block *b, uint32_t call)
     *b = (struct grpc_block){.call = call, .arena = b->arena, .timeout_us = UINT64_MAX};
 }
 
+/* nghttp2 also decodes the header blocks that it ignores, and tells of those only here. */
+static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *user)
+{
+    (void) session;
+    struct grpc *g = user;
+    g->in_headers = head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_CONTINUATION;
+    return 0;
+}
+
+static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame, int error,
+                            void *user)
+{
+    (void) session;
+    (void) error;
+    struct grpc *g = user;
+    if (frame->hd.type == NGHTTP2_HEADERS && map_size(&g->calls) >= g->limits.streams_max) {
+        GRPC_REFUSED(g, streams);
+    }
+    return 0;
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     (void) session;
@@ -143,6 +167,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct grpc_block *b = &g->block;
     b->size += name_size + value_size + GRPC_HEADER_OVERHEAD;
     if (b->size > g->limits.headers_max) {
+        if (!b->too_large) {
+            GRPC_REFUSED(g, headers);
+        }
         b->too_large = true;
         return 0;
     }
@@ -195,6 +222,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
 {
     (void) session;
     struct grpc *g = user;
+    g->in_headers = false;
     if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
         grpc_server_shutdown_acked(g);
         return 0;
@@ -254,6 +282,11 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
         /* Only now, because nghttp2 lets a PING overtake. Its answer must show that the client has
          * read this GOAWAY (RFC 9113, 6.8). */
         grpc_expect(g, nghttp2_submit_ping(g->session, NGHTTP2_FLAG_NONE, NULL));
+    }
+    if (frame->hd.type == NGHTTP2_GOAWAY &&
+        (frame->goaway.error_code == NGHTTP2_INTERNAL_ERROR ||
+         frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM)) {
+        GRPC_REFUSED(g, floods); /* that is how nghttp2 answers too many resets or settings */
     }
     if (frame->hd.type != NGHTTP2_HEADERS) {
         return 0;
@@ -341,6 +374,7 @@ void grpc_limits_init(struct grpc_limits *l)
     l->headers_max = 16 * 1024;
     l->output_max = (size_t) 64 * 1024 * 1024;
     l->window = 1024 * 1024;
+    l->refusals = NULL;
 }
 
 static bool limits_valid(const struct grpc_limits *l)
@@ -356,6 +390,8 @@ static int session_callbacks(nghttp2_session_callbacks **ret_callbacks)
     if (nghttp2_session_callbacks_new(&c) != 0) {
         return ERR_LIMIT;
     }
+    nghttp2_session_callbacks_set_on_begin_frame_callback(c, on_begin_frame);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(c, on_invalid_frame);
     nghttp2_session_callbacks_set_on_begin_headers_callback(c, on_begin_headers);
     nghttp2_session_callbacks_set_on_header_callback(c, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(c, on_data_chunk);
@@ -520,7 +556,10 @@ int grpc_feed(struct grpc *g, struct bytes in)
     ssize_t n = nghttp2_session_mem_recv(g->session, in.data, in.size);
     g->inside = false;
     if (n == NGHTTP2_ERR_FLOODED) {
+        GRPC_REFUSED(g, floods);
         grpc_break(g);
+    } else if (n == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS) {
+        GRPC_REFUSED(g, floods);
     }
     g->lost = n < 0;
     if (g->broken) {
@@ -644,5 +683,8 @@ size_t grpc_queued(const struct grpc *g)
 
 size_t grpc_memory(const struct grpc *g)
 {
-    return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY;
+    /* A refused stream is no call, but its reset waits here until the client reads. */
+    return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY +
+           nghttp2_session_get_outbound_queue_size(g->session) * FRAME_MEMORY +
+           (g->in_headers ? HEADER_MEMORY + g->block.arena.used : 0);
 }

@@ -99,6 +99,14 @@ struct grpc_callbacks {
     void *ctx;
 };
 
+/* How often clients have run into the limits of a server. */
+struct grpc_refusals {
+    uint64_t messages;
+    uint64_t streams;
+    uint64_t headers;
+    uint64_t floods; /* connections ended for too many RST_STREAM, CONTINUATION, PING or SETTINGS */
+};
+
 struct grpc_limits {
     uint32_t message_max; /* bytes of a received message: beyond, the call ends with
                              ResourceExhausted "grpc: received message larger than max (N vs. M)",
@@ -108,6 +116,8 @@ struct grpc_limits {
     size_t output_max;    /* bytes waiting for output beyond which grpc_send answers ERR_LIMIT; a
                              single message may be larger */
     uint32_t window;      /* flow control window of streams and connection, 65535 to 2^31-1 */
+
+    struct grpc_refusals *refusals; /* borrowed, and counted up; NULL is legal */
 };
 
 /* Defaults: 2 MiB messages (etcd's), 1024 calls, 16 KiB headers, 64 MiB output, 1 MiB window. */

@@ -100,6 +100,7 @@ struct grpc {
     bool broken;        /* nothing more goes in or out */
     bool lost;          /* a protocol error ended the input */
     bool shutting_down; /* server: grpc_shutdown was called */
+    bool in_headers;    /* the input has stopped inside a header block, or behind a refused one */
     bool going_away;    /* client: GOAWAY was received */
     char *authority;
 
@@ -171,6 +172,9 @@ void grpc_client_fail(struct grpc *g, struct grpc_call *call, int status, const 
 
 /* Bytes of a header in a header list beyond name and value (RFC 9113, 6.5.2). */
 enum { GRPC_HEADER_OVERHEAD = 32 };
+
+/* Counts in a member of struct grpc_refusals. */
+#define GRPC_REFUSED(g, what) ((void) ((g)->limits.refusals && ++(g)->limits.refusals->what))
 
 /* "name" of a literal: comparison by size first. */
 #define GRPC_IS(bytes, literal)                                                                    \

@@ -52,6 +52,7 @@ static bool message_begin(struct grpc *g, struct grpc_call *call)
             snprintf(text, sizeof text, "grpc: %s larger than max (%u vs. %u)",
                      g->server ? "received message" : "the answer is", size, g->limits.message_max);
         ASSERT(n > 0);
+        GRPC_REFUSED(g, messages);
         message_fail(g, call, GRPC_RESOURCE_EXHAUSTED, text);
         return false;
     }

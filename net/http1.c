@@ -334,7 +334,7 @@ int http1_next(struct http1 *h, struct http1_request *ret_request)
         h->closed = h->client_closed || (h->ending && h->in.size == 0);
     }
     if (err != OK) {
-        return ERR_AGAIN;
+        return err;
     }
     buf_consume(&h->in, ret_request->size);
     h->left = ret_request->body_size;

@@ -77,7 +77,8 @@ void http1_feed_end(struct http1 *h);
 bool http1_client_closed(const struct http1 *h);
 
 /* The next request, borrowed until the next http1_feed, http1_next or http1_body. Errors: ERR_AGAIN
- * (there is none, or the output is not sent yet, or the answer before is not complete). */
+ * (there is none, or the output is not sent yet, or the answer before is not complete),
+ * ERR_MALFORMED and ERR_TOO_LARGE (as of http1_parse; the last answer is in the output). */
 MUST_USE int http1_next(struct http1 *h, struct http1_request *ret_request);
 
 /*

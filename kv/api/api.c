@@ -50,6 +50,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
 {
     struct api *a = xcalloc(1, sizeof *a);
     a->options = *options;
+    a->options.grpc.refusals = &a->refused.wire;
     a->replica = replica;
     a->next_id = 1;
     a->lost_us = UINT64_MAX;

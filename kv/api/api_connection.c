@@ -277,7 +277,9 @@ struct bytes api_connection_output(struct api_connection *c)
         grpc_set_chunk(c->grpc, chunk_size(c));
         out = grpc_output(c->grpc);
     } else {
-        if (http1_next(&c->http1, &request) == OK) {
+        const int err = http1_next(&c->http1, &request);
+        c->api->refused.wire.headers += err == ERR_TOO_LARGE;
+        if (err == OK) {
             if (!api_gateway_begin(c, &request)) {
                 api_http(c->api, &request, &c->http1);
             }

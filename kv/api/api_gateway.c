@@ -267,6 +267,7 @@ static int request_read(struct api_connection *c, struct bytes *in)
         api_callbacks(c).on_message(c, NULL, CALL, message);
         blob_unref(message);
     } else if (err != ERR_AGAIN) {
+        c->api->refused.wire.messages += err == ERR_TOO_LARGE;
         api_finish(g->call, err == ERR_TOO_LARGE ? GRPC_RESOURCE_EXHAUSTED : GRPC_INVALID_ARGUMENT,
                    json_to_pb_error(g->reader));
     }

@@ -93,6 +93,15 @@ struct api_slow {
     uint64_t left_out_max_us;
 };
 
+/* How often each limit has refused something. */
+struct api_refusals {
+    struct grpc_refusals wire; /* also in HTTP/1.1 */
+    uint64_t requests;
+    uint64_t transactions;
+    uint64_t answers;
+    uint64_t streams;
+};
+
 struct api_call {
     struct api *api;
     struct api_connection *connection;
@@ -165,6 +174,7 @@ struct api {
     struct api_password *password; /* the one whose turn it is; NULL: none */
     uint64_t hashes;               /* turns so far */
     struct api_slow slow;
+    struct api_refusals refused;
     struct arena arena; /* reset per request */
     struct buf out;     /* encoding of one message of a stream */
 };

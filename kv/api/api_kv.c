@@ -16,6 +16,7 @@ static int refuse_request(struct api_call *call, size_t size)
 {
     const struct api_error error = api_error_of(ERR_REQUEST_TOO_LARGE);
     char text[256];
+    call->api->refused.requests++;
     if (call->session == 0) {
         return ERR_REQUEST_TOO_LARGE;
     }
@@ -45,9 +46,10 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
 
     (void) none;
     if (err == ERR_LIMIT) { /* too many fields, or too deep: another try would not help */
-        return args.tag == TAG_TXN ? ERR_TOO_MANY_OPS : ERR_REQUEST_TOO_LARGE;
+        err = args.tag == TAG_TXN ? ERR_TOO_MANY_OPS : ERR_REQUEST_TOO_LARGE;
     }
     if (err != OK) {
+        a->refused.transactions += err == ERR_TOO_MANY_OPS;
         return err;
     }
     if (a->learner && !request.serializable) {

@@ -30,6 +30,7 @@ struct large {
 void api_refuse_size(struct api_call *call, uint64_t size)
 {
     char text[320];
+    call->api->refused.answers++;
     (void) snprintf(text, sizeof text,
                     "grpc: trying to send message larger than max (%" PRIu64
                     " vs. %zu): the answer would have about so many bytes; "

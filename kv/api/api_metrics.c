@@ -146,6 +146,7 @@ static void write_requests(const struct api *a, const struct replica_status *s, 
         {"etcd_network_client_grpc_sent_bytes_total", COUNTER, "Bytes of messages to clients.",
          a->sent_bytes},
         {"synod_calls", GAUGE, "Requests under way.", s->calls},
+        {"synod_calls_bytes", GAUGE, "What counts towards limits.call_bytes_max.", s->call_bytes},
         {"synod_streams", GAUGE, "What counts towards limits.node_streams_max.", a->streams_count},
         {"synod_writes_total", COUNTER, "Writes taken.", s->writes},
         {"synod_reads_total", COUNTER, "Reads taken.", s->reads},
@@ -161,6 +162,22 @@ static void write_requests(const struct api *a, const struct replica_status *s, 
     };
 
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
+}
+
+static void write_limits(const struct api *a, const struct replica_status *s, struct buf *out)
+{
+    const char *name = "synod_limit_refusals_total";
+    metric_head(out, name, COUNTER, "Requests, streams or connections that a limit has refused.");
+    metric_series(out, name, "limit=\"streams_max\"", a->refused.wire.streams);
+    metric_series(out, name, "limit=\"node_streams_max\"", a->refused.streams);
+    metric_series(out, name, "limit=\"headers_bytes_max\"", a->refused.wire.headers);
+    metric_series(out, name, "limit=\"receive_bytes_max\"", a->refused.wire.messages);
+    metric_series(out, name, "limit=\"request_bytes_max\"", a->refused.requests);
+    metric_series(out, name, "limit=\"txn_ops_max\"", a->refused.transactions);
+    metric_series(out, name, "limit=\"response_bytes_max\"", a->refused.answers);
+    metric_series(out, name, "limit=\"calls_max\"", s->refused_calls);
+    metric_series(out, name, "limit=\"call_bytes_max\"", s->refused_bytes);
+    metric_series(out, name, "limit=\"frames\"", a->refused.wire.floods);
 }
 
 /* ---- Calls by method */
@@ -280,6 +297,7 @@ void api_metrics(struct api *a, struct buf *out)
     write_space(&status, out);
     write_watches(a, out);
     write_requests(a, &status, out);
+    write_limits(a, &status, out);
     write_methods(a, out);
     write_peers(a, &status, out);
     a->options.metrics(a->options.ctx, out);

@@ -48,6 +48,7 @@ int api_stream_begin(struct api_call *call)
     }
     uint32_t reserve = call->method->stream->reserve ? (a->options.streams_max + 3) / 4 : 0;
     if (a->streams_count >= a->options.streams_max + reserve) {
+        a->refused.streams++;
         return ERR_TOO_MANY_REQUESTS;
     }
     api_stream_open(call, call->method->stream);

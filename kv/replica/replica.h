@@ -426,6 +426,8 @@ struct replica_status {
     bool contested; /* a member has another state, and no majority has decided: calls wait */
     bool refusing;  /* for so long that they are refused: ERR_CONTESTED */
     uint64_t writes, reads, retries, forwards, strays, refused; /* counters */
+    uint64_t refused_calls, refused_bytes; /* of `refused`: by calls_max, by call_bytes_max */
+    uint64_t call_bytes;                   /* what counts towards that */
     uint64_t writes_pending; /* calls of replica_write whose commands are not applied yet */
     uint64_t writes_failed;  /* those that have ended so: by their deadlines, or replica_cancel */
     struct state_counts counts;

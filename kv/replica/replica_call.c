@@ -47,9 +47,11 @@ int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
     } else if (map_size(&r->calls) >= r->options.calls_max ||
                map_size(&r->fetches) >= 2 * (size_t) r->options.calls_max) {
         replica_mark(r, MARK_REPLICA_REFUSED_CALLS);
+        r->refused_calls++;
         err = ERR_TOO_MANY_REQUESTS;
     } else if (r->call_bytes > 0 && r->call_bytes + bytes > r->options.call_bytes_max) {
         replica_mark(r, MARK_REPLICA_REFUSED_BYTES);
+        r->refused_bytes++;
         err = ERR_TOO_MANY_REQUESTS;
     } else if (r->caught_up &&
                log_commit(r->log) - log_applied(r->log) > r->options.apply_lag_max) {

@@ -500,7 +500,7 @@ struct replica {
     struct out_arrays out[2];
     uint32_t out_now; /* which of the two is being filled */
 
-    uint64_t writes, reads, retries, forwards_sent, strays, refused;
+    uint64_t writes, reads, retries, forwards_sent, strays, refused, refused_calls, refused_bytes;
     uint64_t writes_applied, writes_failed; /* of `writes` */
 };
 

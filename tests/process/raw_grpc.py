@@ -12,6 +12,7 @@ from synod_cluster import PATIENCE
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
+CONTINUATION = 9
 END_STREAM, END_HEADERS = 1, 4
 
 
@@ -27,8 +28,9 @@ def headers(path):
 
 
 def call(stream, body, path="/etcdserverpb.KV/Put"):
-    return (frame(HEADERS, END_HEADERS, stream, headers(path)) +
-            frame(DATA, END_STREAM, stream, body))
+    starts = range(0, max(len(body), 1), 16384)
+    return frame(HEADERS, END_HEADERS, stream, headers(path)) + b"".join(
+        frame(DATA, END_STREAM * (i == starts[-1]), stream, body[i:i + 16384]) for i in starts)
 
 
 def message(body, size=None, compressed=0):

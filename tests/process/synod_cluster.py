@@ -168,6 +168,12 @@ class Node:
         lines = self.http("/metrics")[1].splitlines()
         return sum(int(line.split()[1]) for line in lines if line.startswith(name + " "))
 
+    def memory(self):
+        """What the process has in memory, and the most it ever had, in bytes."""
+        with open(f"/proc/{self.pid}/status", encoding="ascii") as f:
+            lines = dict(line.split(":", 1) for line in f)
+        return tuple(int(lines[name].split()[0]) * 1024 for name in ("VmRSS", "VmHWM"))
+
     def signal(self, number):
         assert self.running(), f"{self.name} does not run"
         self.process.send_signal(number)

@@ -13,8 +13,8 @@ import struct
 import subprocess
 
 from load import BENCH, Load
-from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, PING, PREFACE, RST_STREAM,
-                      SETTINGS, call, frame, headers, message, put_request)
+from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, PREFACE, RST_STREAM, call,
+                      frame, headers, message, put_request)
 from synod_cluster import (LOCAL, PATIENCE, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, free_ports,
                            run_cases, synod, wait_for)
 
@@ -185,7 +185,7 @@ def check_etcdctl(c):
         assert r.returncode != 0 and text in r.stderr, r.stderr
 
 
-# ---- Garbage on the port of clients; test_strangers.py has that of peers
+# ---- Garbage on the port of clients; test_attacks.py has floods, test_strangers.py the peers
 
 def client_garbage():
     noise = os.urandom(20000)
@@ -201,12 +201,6 @@ def client_garbage():
     yield HELLO + frame(HEADERS, 0, 1, headers("/x")) + frame(DATA, 0, 1, noise[:100])
     yield HELLO + frame(DATA, END_STREAM, 7, noise[:100])  # a stream that is not open
     yield HELLO + frame(HEADERS, END_HEADERS, 2, headers("/x"))  # a stream of the server's
-    yield HELLO + b"".join(frame(PING, 0, 0, b"12345678") for _ in range(20000))
-    yield HELLO + b"".join(frame(SETTINGS, 0, 0) for _ in range(20000))
-    # Rapid reset (CVE-2023-44487).
-    yield HELLO + b"".join(
-        frame(HEADERS, END_HEADERS, 2 * i + 1, headers("/etcdserverpb.KV/Range")) +
-        frame(RST_STREAM, 0, 2 * i + 1, struct.pack(">I", 8)) for i in range(5000))
 
 
 def exchange(port, data):

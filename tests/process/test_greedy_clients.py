@@ -19,13 +19,6 @@ SLACK = (512 if os.environ.get("BUILD") == "asan" else 48) * MIB
 RANGE = "/etcdserverpb.KV/Range"
 
 
-def memory(node):
-    """What the process has in memory, and the most it ever had, in bytes."""
-    with open(f"/proc/{node.pid}/status", encoding="ascii") as f:
-        lines = dict(line.split(":", 1) for line in f)
-    return tuple(int(lines[name].split()[0]) * 1024 for name in ("VmRSS", "VmHWM"))
-
-
 class Bystander(threading.Thread):
     """Puts at fixed moments; a put counts from the moment it was due, so that nothing is hidden by
     waiting for the one before."""
@@ -62,7 +55,7 @@ def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
             reader.socket.sendall(OPEN_WINDOWS)
             reader.call(range_request(b"big/", b"big0"), RANGE)
         calm = Bystander(c[1], 3).median()
-        before = memory(c[1])[0]
+        before = c[1].memory()[0]
         bystander = Bystander(c[1], 8)
         greedy = []
         for _ in range(40):
@@ -76,7 +69,7 @@ def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
                 except OSError:
                     pass  # closed in its face
         median = bystander.median()
-        most = memory(c[1])[1] - before
+        most = c[1].memory()[1] - before
         print(f"    median {calm * 1000:.1f} ms alone, {median * 1000:.1f} ms beside; "
               f"{most / MIB:.0f} MiB more")
         assert most < BUDGET + SLACK
@@ -111,7 +104,7 @@ def test_a_client_that_asks_for_more_than_the_budget_gets_it_as_it_reads():
 def test_half_sent_requests_cost_bounded_memory():
     with Cluster(nodes=1, sections={"limits": LIMITS}) as c:
         c.start()
-        before = memory(c[1])[0]
+        before = c[1].memory()[0]
         with Caller(c[1].client_port) as s:
             try:
                 for i in range(300):
@@ -122,7 +115,7 @@ def test_half_sent_requests_cost_bounded_memory():
                         s.ping()
             except OSError:
                 pass  # closed in its face
-        assert memory(c[1])[1] - before < BUDGET + SLACK
+        assert c[1].memory()[1] - before < BUDGET + SLACK
         c.put("a", "1")
 
 
@@ -207,7 +200,7 @@ def test_connections_that_come_together_are_all_served():
 def test_calls_that_ended_cost_little():
     with Cluster(nodes=1) as c:
         c.start()
-        before = memory(c[1])[0]
+        before = c[1].memory()[0]
         idle = []
         streams = range(1, 2001, 2)
         for _ in range(50):
@@ -220,7 +213,7 @@ def test_calls_that_ended_cost_little():
                 kind, flags, _ = s.frame()
                 ended += kind == HEADERS and flags & END_STREAM
             idle.append(s)
-        took = (memory(c[1])[0] - before) / len(idle)
+        took = (c[1].memory()[0] - before) / len(idle)
         print(f"    {took / 1024:.0f} KiB a connection")
         assert took < 215 * 1024 or os.environ.get("BUILD") == "asan"
         for s in idle:
