@@ -16,8 +16,8 @@ DETACH ?=
 TLS ?=
 BASE_PORT ?=
 ALL ?=
-SECONDS ?= 600
-FUZZ_ITERATIONS ?= 200000
+SECONDS ?=
+TARGETS ?=
 WERROR ?= -Werror
 PROTOC_C ?= protoc-c
 PKG_CONFIG ?= pkg-config
@@ -69,7 +69,12 @@ PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 GEN_H := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
-$(foreach f,$(FOLDERS),$(eval SRC_$f := $(filter-out $(MAINS),$(wildcard $f/*.c $f/*/*.c))))
+# The build for libFuzzer leaves out what no fuzz target calls: half of the lines.
+UNUSED_fuzz := kv/cli/% kv/bench/% kv/client/% \
+               $(filter-out tests/lab/sim/disk%,$(wildcard tests/lab/*/*.c))
+LEFT_OUT := $(MAINS) $(UNUSED_$(BUILD))
+
+$(foreach f,$(FOLDERS),$(eval SRC_$f := $(filter-out $(LEFT_OUT),$(wildcard $f/*.c $f/*/*.c))))
 $(foreach f,$(FOLDERS),$(eval OBJ_$f := $(SRC_$f:%.c=$(OBJ)/%.o)))
 OBJ_proto += $(GEN_C:$(GEN)/%.c=$(OBJ)/gen/%.o)
 
@@ -81,7 +86,7 @@ SHIM := $(OUT)/shim_preload.so
 # benchmark; all of tests/support, whatever its name.
 TEST_SRC := $(filter-out tests/support/%,$(wildcard tests/*/test_*.c))
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
-SRC_testsupport := $(filter-out tests/fuzz/% tests/bench/% $(MAINS) $(SHIM_SRC) $(TEST_SRC), \
+SRC_testsupport := $(filter-out tests/fuzz/% tests/bench/% $(LEFT_OUT) $(SHIM_SRC) $(TEST_SRC), \
                                 $(wildcard tests/*/*.c tests/*/*/*.c))
 OBJ_testsupport := $(SRC_testsupport:%.c=$(OBJ)/%.o)
 
@@ -142,12 +147,11 @@ asan-test:
 	@$(SUBMAKE) BUILD=asan check
 	@scripts/run-tests --build asan --only c,sim,process,fuzz
 
-# With clang, libFuzzer under the sanitizers; otherwise the driver of tests/fuzz under them.
 fuzz:
-	@CC='$(CC)' MAKE='$(MAKE)' scripts/fuzz $(FUZZ_ITERATIONS)
+	@scripts/fuzz $(or $(SECONDS),20) $(TARGETS)
 
 soak: check
-	@scripts/run-tests --build $(BUILD) --soak $(SECONDS)
+	@scripts/run-tests --build $(BUILD) --soak $(or $(SECONDS),600)
 
 # Every fault script on every engine, TRIALS of each in the simulator: a minute or two on two cores.
 TRIALS ?= 6
@@ -205,10 +209,10 @@ help:
 	@echo 'make test-unit          the C tests of unit, contract, paper, scenario'
 	@echo 'make test-clients       etcdctl, client libraries, the storage tests of Kubernetes; names missing tools'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
-	@echo 'make fuzz [CC=clang]    longer fuzzing; FUZZ_ITERATIONS=$(FUZZ_ITERATIONS)'
+	@echo 'make fuzz               each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 20'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
-	@echo 'make soak               simulator and other randomised tests with new seeds for SECONDS=$(SECONDS)'
+	@echo 'make soak               simulator and other randomised tests with new seeds for SECONDS=600'
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each (a minute or two)'
 	@echo 'make figures            reproduces published experiments: build/figures.html'
 	@echo 'make mutants            one broken rule at a time: does the simulator find it?'

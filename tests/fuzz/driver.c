@@ -5,8 +5,9 @@
  *   fuzz_x [--seed N] [--iterations N] [--size-max N] [--corpus DIR] [FILE...]
  *
  * With FILEs, each is run once as it is. Otherwise every file of the corpus is run as it is, then
- * `iterations` mutants are. Inputs end at a page that cannot be read. When the target dies, the
- * input is left in crash-<name>-<seed>-<iteration>, to be passed back as FILE.
+ * `iterations` mutants are, or fewer if SIGUSR1 comes. Inputs end at a page that cannot be read.
+ * When the target dies, the input is left in crash-<name>-<seed>-<iteration>, to be passed back as
+ * FILE.
  */
 
 #include "tests/fuzz/fuzz.h"
@@ -51,6 +52,7 @@ struct fuzz {
 static struct bytes crash_input;
 static char crash_path[256];
 static const char *fuzz_name;
+static volatile sig_atomic_t enough;
 
 /* From the sanitizers' run-time, where there is one. */
 void __sanitizer_set_death_callback(void (*callback)(void)) __attribute__((weak));
@@ -78,8 +80,14 @@ static void crash_signal(int number)
     raise(number);
 }
 
-static void crash_handler_install(void)
+static void enough_signal(int number)
 {
+    enough = number;
+}
+
+static void handlers_install(void)
+{
+    signal(SIGUSR1, enough_signal);
     /* The sanitizers handle SIGSEGV themselves and call back. */
     if (__sanitizer_set_death_callback != NULL) {
         __sanitizer_set_death_callback(crash_save);
@@ -304,7 +312,7 @@ int main(int argc, char **argv)
     rng_init(&f.rng, f.options.seed);
     guard_init(&f.guard, f.options.size_max);
     f.work = xmalloc(f.options.size_max);
-    crash_handler_install();
+    handlers_install();
 
     int status = 0;
     if (first_file < argc) {
@@ -323,7 +331,7 @@ int main(int argc, char **argv)
         for (size_t i = 0; i < f.corpus_count; i++) {
             fuzz_run(&f, blob_bytes(f.corpus[i]));
         }
-        for (uint64_t i = 0; i < f.options.iterations; i++) {
+        for (uint64_t i = 0; i < f.options.iterations && !enough; i++) {
             fuzz_mutant(&f);
         }
     }

@@ -31,15 +31,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) {
         return 0;
     }
-    const ProtobufCMessageDescriptor *type =
-        data[0] & 1 ? &api__txn_request__descriptor : &api__status_response__descriptor;
+    static const ProtobufCMessageDescriptor *const types[] = {
+        &api__status_response__descriptor, &api__txn_request__descriptor,
+        &api__auth_role_grant_permission_request__descriptor,
+        &api__auth_user_add_request__descriptor};
+    const ProtobufCMessageDescriptor *type = types[data[0] % 2 + data[0] / 128 * 2];
     const struct bytes text = bytes_of(data + 1, size - 1);
     struct buf whole;
     struct buf pieces;
     buf_init(&whole, SIZE_MAX);
     buf_init(&pieces, SIZE_MAX);
     int err = json_in_pieces(type, text, size, &whole);
-    ASSERT(json_in_pieces(type, text, data[0] / 8 + 1u, &pieces) == err);
+    ASSERT(json_in_pieces(type, text, data[0] / 8 % 16 + 1u, &pieces) == err);
     ASSERT(bytes_equal(buf_bytes(&whole), buf_bytes(&pieces)));
     if (err == OK) {
         check_grammar(text);

@@ -9,6 +9,7 @@
 #include "base/blob.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "proto/election.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
@@ -16,17 +17,19 @@
 
 enum { ARENA_MAX = 1 << 22 };
 
-static const ProtobufCServiceDescriptor *const services[] = {&api__kv__descriptor,
-                                                             &api__maintenance__descriptor,
-                                                             &api__cluster__descriptor,
-                                                             &api__health__descriptor};
+static const ProtobufCServiceDescriptor *const services[2][4] = {
+    {&api__kv__descriptor, &api__maintenance__descriptor, &api__cluster__descriptor,
+     &api__health__descriptor},
+    {&api__auth__descriptor, &api__lease__descriptor, &api__watch__descriptor,
+     &api__election__descriptor},
+};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
         return 0;
     }
-    const ProtobufCServiceDescriptor *service = services[data[0] % ARRAY_SIZE(services)];
+    const ProtobufCServiceDescriptor *service = services[data[0] / 128][data[0] % 4];
     const ProtobufCMethodDescriptor *method = &service->methods[data[0] / 4 % service->n_methods];
     const ProtobufCMessageDescriptor *type = data[0] / 64 % 2 == 0 ? method->input : method->output;
     struct arena arena;

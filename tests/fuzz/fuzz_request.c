@@ -10,7 +10,7 @@
 #include "kv/state/session.h"
 #include "kv/state/state.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
+#include "tests/support/auth_make.h"
 
 static struct state_result *apply(struct state *s, const struct command *command)
 {
@@ -41,6 +41,11 @@ static void run(uint8_t tag, struct bytes in, struct arena *a)
                                     .payload = api_bytes(API_PUT(keys[i], keys[i] + i % 2), a)};
         state_result_free(apply(s, &put));
     }
+    const void *const others[] = {API_GRANT(1, 5), USER_ADD("a"), ROLE_ADD("a")};
+    for (size_t i = 0; tag > TAG_RANGE && i < ARRAY_SIZE(others); i++) {
+        const struct command c = {.tag = api_tag(others[i]), .payload = api_bytes(others[i], a)};
+        state_result_free(apply(s, &c));
+    }
     struct state_result *read = NULL;
     if (request_decode(tag, in, UINT32_MAX, a, &request) == OK && request.read) {
         int err = state_read(s, tag, in, &read);
@@ -68,7 +73,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const uint8_t tags[] = {TAG_RANGE, TAG_PUT, TAG_DELETE, TAG_TXN, TAG_COMPACT};
     struct arena arena;
     arena_init(&arena, 4096, 1 << 22);
-    if (size > 0) {
+    if (size > 0 && data[0] >= 128 && request_is_command(data[0] - 128)) {
+        run(data[0] - 128, bytes_of(data + 1, size - 1), &arena);
+    } else if (size > 0) {
         run(tags[data[0] % ARRAY_SIZE(tags)], bytes_of(data + 1, size - 1), &arena);
     }
     arena_release(&arena);

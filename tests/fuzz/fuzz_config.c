@@ -1,0 +1,52 @@
+/*
+ * fuzz_config.c - any text as a configuration file. A byte 1 and the byte behind it stand for a
+ * line with a key of the table, so that every key is a few mutations away.
+ *
+ * The file is refused with one line that names it, or has members in order.
+ */
+#include "tests/fuzz/fuzz.h"
+
+#include "base/assert.h"
+#include "base/enc.h"
+#include "kv/config/config.h"
+
+static void expect_line(const struct buf *error)
+{
+    ASSERT(error->size > 4 && memcmp(error->data, "file", 4) == 0);
+    ASSERT(memchr(error->data, '\n', error->size) == NULL);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct fuzz_input in = {data, size};
+    struct buf text;
+    struct buf error;
+    buf_init(&text, SIZE_MAX);
+    buf_init(&error, 4096);
+    while (in.left > 0) {
+        const uint8_t c = fuzz_next(&in);
+        const uint8_t n = c == 1 ? fuzz_next(&in) : 0;
+        const struct config_key *key = c == 1 ? config_key_at(n % 128) : NULL;
+        ERR_IGNORE(key == NULL ? buf_put_u8(&text, c)
+                   : n < 128   ? buf_printf(&text, "\n%s:\n  %s: ", key->section, key->key)
+                               : buf_printf(&text, "\n  %s: ", key->key));
+    }
+    struct config *c = NULL;
+    if (config_parse(buf_bytes(&text), "file", &c, &error) != OK) {
+        expect_line(&error);
+    }
+    for (uint32_t i = 0; c != NULL && i < c->cluster.members_count; i++) {
+        const struct config_member *m = &c->cluster.members[i];
+        ASSERT(m->id > (i == 0 ? 0 : m[-1].id));
+        ASSERT(configuration_name_valid(m->name));
+        if (config_set_node(c, m->id, &error) == OK) {
+            ASSERT(c->self == m);
+        } else {
+            expect_line(&error);
+        }
+    }
+    config_free(c);
+    buf_release(&text);
+    buf_release(&error);
+    return 0;
+}

@@ -1,0 +1,87 @@
+/*
+ * fuzz_leveldb.c - leveldb_check on files with any records in them, mostly under right checksums.
+ *
+ * A step is `how | size | bytes`, and appends to one file. The files are refused with a reason. Or
+ * they pass, and still pass when a crash cuts the newest write-ahead file.
+ *
+ * run-tests: 2000 inputs
+ */
+#include "tests/fuzz/fuzz.h"
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/enc.h"
+#include "base/mem.h"
+#include "kv/disk/leveldb_check.h"
+#include "kv/disk/leveldb_table.h"
+#include "kv/server/node_dir.h"
+#include "tests/support/tempdir.h"
+
+enum { STEPS_MAX = 24, BLOCK_SIZE = 32768, HEADER_SIZE = 7 };
+enum { STEP_RAW = 32, STEP_FILL = 64, STEP_TABLE = 128 };
+
+static const char *const names[] = {"MANIFEST-2", "000003.log", "000004.log", "CURRENT",
+                                    "000005.ldb"};
+enum { NEWEST = 2, CURRENT, TABLE };
+
+static void step(struct fuzz_input *in, struct buf *files)
+{
+    static const uint8_t zeros[BLOCK_SIZE];
+    const uint8_t how = fuzz_next(in);
+    struct buf *file = &files[how & STEP_TABLE ? TABLE : how % TABLE];
+    struct bytes data = fuzz_bytes(in, fuzz_next(in));
+    if (how & STEP_FILL) { /* to the end of the block, or nearly */
+        data = bytes_of(zeros, (0 - file->size - HEADER_SIZE - data.size) % BLOCK_SIZE);
+    }
+    if ((how & (STEP_RAW | STEP_TABLE)) == 0) {
+        uint8_t header[HEADER_SIZE] = {[6] = how / 4 % 8};
+        enc_put_u32(header, leveldb_crc_mask(crc32c_bytes(crc32c(0, header + 6, 1), data)));
+        header[4] = (uint8_t) data.size;
+        header[5] = (uint8_t) (data.size >> 8);
+        ERR_IGNORE(buf_append(file, header, sizeof header));
+    }
+    ERR_IGNORE(buf_append_bytes(file, data));
+    if ((how & (STEP_RAW | STEP_TABLE)) == STEP_TABLE) {
+        uint8_t crc[4];
+        enc_put_u32(crc, leveldb_crc_mask(crc32c_bytes(0, data)));
+        ERR_IGNORE(buf_append(file, crc, sizeof crc));
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct fuzz_input in = {data, size};
+    struct buf files[ARRAY_SIZE(names)];
+    struct buf error;
+    char dir[TEMPDIR_PATH_MAX];
+    tempdir_make_in_memory(dir);
+    buf_init(&error, 4096);
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        buf_init(&files[i], SIZE_MAX);
+    }
+    const uint8_t cut = fuzz_next(&in);
+    for (uint32_t i = 0; i < STEPS_MAX && in.left > 0; i++) {
+        step(&in, files);
+    }
+    if (files[CURRENT].size == 0) {
+        ERR_IGNORE(buf_printf(&files[CURRENT], "%s\n", names[0]));
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        ASSERT(node_dir_write(dir, names[i], buf_bytes(&files[i]), NULL) == OK);
+    }
+    uint64_t offset = 0;
+    (void) leveldb_table_find_damage(node_dir_path(dir, names[TABLE]).text, &offset);
+    ASSERT(offset <= files[TABLE].size);
+    const int err = leveldb_check(dir, &error);
+    ASSERT(err == (error.size == 0 ? OK : ERR_CORRUPT));
+    if (err == OK) {
+        file_cut(node_dir_path(dir, names[NEWEST]).text, files[NEWEST].size * cut / 256);
+        ASSERT(leveldb_check(dir, &error) == OK);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        buf_release(&files[i]);
+    }
+    buf_release(&error);
+    tempdir_remove(dir);
+    return 0;
+}
