@@ -53,7 +53,7 @@ enum {
     X(CONDEMN, "condemn")     /* it is not to be opened again; the last of a workload */           \
     /* the state database */                                                                       \
     X(PUT, "put")       /* four new rows */                                                        \
-    X(MIX, "mix")       /* a row replaced, one deleted, one new */                                 \
+    X(MIX, "mix")       /* two rows replaced, one deleted, one new */                              \
     X(LARGE, "large")   /* a row of 2,000 bytes and a small one */                                 \
     X(FLOOD, "flood")   /* rows of 40 KB in all */                                                 \
     X(PIECES, "pieces") /* 144 KB of new rows, which a series writes in three pieces */            \

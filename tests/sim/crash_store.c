@@ -211,6 +211,7 @@ static void fill_batch(struct store_batch *batch, uint32_t op, struct crash_plac
         (void) snprintf(key, sizeof key, "row-%05" PRIu64, next - 2);
         store_batch_delete(batch, bytes_str(key));
         put_row(batch, at, next, 60);
+        put_row(batch, at, 0, 20); /* outside a series, as the meta row */
         break;
     case CRASH_OP_LARGE:
         put_row(batch, at, next, 2000);

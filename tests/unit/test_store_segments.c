@@ -191,17 +191,20 @@ TEST(test_segments_damage_before_the_oldest_row_is_harmless)
         test_store_fill(t, 0, 2);
         store_iter_free(it);
         test_store_close(t);
+        const struct path file = file_of(t, n < FILE_SECTORS ? 1 : 2);
+        int fd = open(file.text, O_RDONLY);
         if (n < 2 * FILE_SECTORS) {
-            file_flip(file_of(t, 1 + n / FILE_SECTORS).text, n % FILE_SECTORS * SECTOR_SIZE + 30,
-                      1);
+            file_flip(file.text, n % FILE_SECTORS * SECTOR_SIZE + 30, 1);
         } else {
-            assert_int_equal(unlink(file_of(t, 2).text), 0);
+            assert_int_equal(unlink(file.text), 0);
         }
-        for (uint32_t rows = 2; rows < (n % FILE_SECTORS == 9 ? 4 * FILE_SECTORS : 4); rows++) {
-            assert_int_equal(test_store_rows(t), rows);
-            assert_string_equal(store_last_error(t->store), "");
-            test_store_fill(t, rows, 1);
-        }
+        assert_int_equal(test_store_rows(t), 2);
+        assert_string_equal(store_last_error(t->store), "");
+        test_store_fill(t, 2, 2);
+        struct stat st;
+        assert_true(fstat(fd, &st) == 0 && st.st_nlink == 0);
+        close(fd);
+        assert_int_equal(test_store_rows(t), 4);
         test_store_close(t);
     }
 }
