@@ -116,7 +116,7 @@ struct obs_report *observer_report(struct observer *o, struct obs_record *r,
 static bool made_by_node(const struct observer *o, const struct command *command)
 {
     bool client = (command->session & SESSION_CLIENT_BIT) != 0;
-    switch (command->tag) {
+    switch (command->tag & ~TAG_WITH_CALLER) {
     case TAG_LEASE_GRANT:
     case TAG_LEASE_RENEW:
     case TAG_LEASE_EXPIRE:

@@ -165,6 +165,11 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
         (void) fprintf(out, "             %" PRIu64 " events watched, %" PRIu64 " leases expired\n",
                        r->counts[COUNT_WATCHED], r->counts[COUNT_EXPIRED]);
     }
+    if (s->users > 0) {
+        (void) fprintf(out,
+                       "             users were permitted %" PRIu64 " times, denied %" PRIu64 "\n",
+                       r->counts[COUNT_PERMITTED], r->counts[COUNT_DENIED]);
+    }
     print_broken(r, out);
     if (r->counts[COUNT_CHANGES] > 0) {
         (void) fprintf(out, "  changes    %" PRIu64 " made, %" PRIu64 " superseded; %s ran last\n",

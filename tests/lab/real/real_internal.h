@@ -139,7 +139,7 @@ void real_member_turn(struct real *r); /* looks for nodes that heal, and for oth
 bool real_member_removed(const struct real *r, uint32_t node, const char *said);
 
 /* real_watch.c */
-void real_watch(struct world *w, uint32_t stream, uint32_t node);
+void real_watch(struct world *w, uint32_t stream, uint32_t node, struct caller caller);
 void real_send(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
 void real_read(struct world *w, uint32_t stream, uint64_t responses);
 void real_streams_turn(struct real *r);

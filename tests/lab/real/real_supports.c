@@ -65,6 +65,11 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
         err = ERR_UNSUPPORTED;
     }
     scenario_release(&plain);
+    if (err == OK && scenario->users > 0) {
+        ERR_IGNORE(
+            buf_printf(error, "clients users: only the simulator shows the log that judges them"));
+        err = ERR_UNSUPPORTED;
+    }
     if (err == OK) {
         err = processes_supported(scenario, error);
     }

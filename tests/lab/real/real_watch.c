@@ -41,7 +41,7 @@ static void on_message(void *ctx, const struct client_result *result)
     arena_init(&arena, 1 << 14, SIZE_MAX / 4);
     if (pb_unpack(&api__watch_response__descriptor, blob_bytes(result->message), &arena,
                   &response) == OK) {
-        run_watched(s->real->run, s->number, (const Api__WatchResponse *) response);
+        run_watched(s->real->run, s->number, (const Api__WatchResponse *) response, OK);
     } else {
         run_fail(s->real->run, "K5", "node %u sends what is no WatchResponse", s->node);
     }
@@ -70,8 +70,9 @@ void real_stream_free(struct real_stream *s)
     free(s);
 }
 
-void real_watch(struct world *w, uint32_t stream, uint32_t node)
+void real_watch(struct world *w, uint32_t stream, uint32_t node, struct caller caller)
 {
+    (void) caller; /* real_supports refuses users */
     struct real *r = (struct real *) w;
     struct real_stream *s = xmalloc(sizeof *s);
     struct client_options o;

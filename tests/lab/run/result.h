@@ -67,6 +67,8 @@
     X(OUTRUN, "watchers outrun by a compaction")                                                   \
     X(RENEWED, "leases granted or renewed")                                                        \
     X(EXPIRED, "leases expired")                                                                   \
+    X(PERMITTED, "calls and events permitted to users")                                            \
+    X(DENIED, "calls and watches denied to users")                                                 \
     X(UNDECIDED, "histories that took the checker too long")                                       \
     X(LOG_SYNCS, "log writes made durable") /* groups: one sync each */                            \
     X(STATE_SYNCS, "state writes made durable")                                                    \

@@ -314,6 +314,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->configurations[0].engine = engine_number(scenario->engine);
     r->configurations[0].listed = true;
     run_ledger_begin(r);
+    rights_init(&r->rights);
     trigger_init(&r->trigger, scenario);
     rng_init(&r->rate_rng, scenario->seed ^ UINT64_C(0x72617465));
     map_init(&r->seen, SEEN_MAX);
@@ -364,6 +365,7 @@ void run_free(struct run *r)
     r->result->engine = engine_number(run_engine(r));
     free(r->configurations);
     free(r->ledger.cells);
+    rights_release(&r->rights);
     run_clients_release(r);
     trigger_release(&r->trigger);
     map_release(&r->seen);

@@ -20,6 +20,7 @@
 #define SYNOD_TESTS_LAB_RUN_RUN_H
 
 #include "base/bytes.h"
+#include "tests/lab/check/rights.h"
 #include "tests/lab/run/result.h"
 
 struct Api__RangeResponse;
@@ -39,12 +40,13 @@ struct link_state {
     uint64_t clog_until_us; /* what is sent before then arrives after it */
 };
 
-/* Operators change the configuration, and holders have leases. To a world they are clients,
- * numbered behind the others. */
+/* Operators change the configuration, holders have leases, and users have rights. To a world they
+ * are clients, numbered behind the others. */
 enum {
     RUN_OPERATORS_MAX = 8,
     RUN_HOLDERS_FIRST = SCENARIO_CLIENTS_MAX + RUN_OPERATORS_MAX,
-    RUN_CALLERS_MAX = RUN_HOLDERS_FIRST + SCENARIO_HOLDERS_MAX,
+    RUN_USERS_FIRST = RUN_HOLDERS_FIRST + SCENARIO_HOLDERS_MAX,
+    RUN_CALLERS_MAX = RUN_USERS_FIRST + SCENARIO_USERS_MAX,
 };
 
 /* The member that has a node's address. */
@@ -79,6 +81,7 @@ struct run_call {
     bool current; /* the answer must show all that was answered before the call */
     uint8_t tag;  /* enum request_tag; TAG_LEASE_RENEW: one LeaseKeepAliveRequest */
     struct bytes request;
+    struct caller caller;
     const struct change *change; /* not NULL: in place of a request, as for replica_change */
     /* ADD, REPLACE: the world adds this node's name and addresses to the change. Unless the rules
      * are etcd's it adds a ticket, too: the same one for the same change->id. */
@@ -114,10 +117,12 @@ struct world_ops {
     void (*cancel)(struct world *w, uint32_t client);
     /* run_status comes if the node answers. */
     void (*ask)(struct world *w, uint32_t node);
+    /* Only with users: the index that the node has applied; for node 0, the one that is chosen. */
+    uint64_t (*applied)(struct world *w, uint32_t node);
 
     /* Opens a Watch stream in place of the last one of that number. run_watched comes for each
      * response, until run_stream_ended. After that the next two do nothing. */
-    void (*watch)(struct world *w, uint32_t stream, uint32_t node);
+    void (*watch)(struct world *w, uint32_t stream, uint32_t node, struct caller caller);
     void (*send)(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
     /* The client stalls after about so many more responses; at first UINT64_MAX. */
     void (*read)(struct world *w, uint32_t stream, uint64_t responses);
@@ -172,12 +177,22 @@ void run_take_event(struct run *r, const struct trace_event *event);
 void run_note(struct run *r, uint32_t node, const char *note); /* TRACE_FAULT; static */
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer);
 void run_status(struct run *r, uint32_t node, const struct run_status *status);
-void run_watched(struct run *r, uint32_t stream, const struct Api__WatchResponse *response);
+/* refusal: the error for which the node refuses or ends a watcher, else OK. */
+void run_watched(struct run *r, uint32_t stream, const struct Api__WatchResponse *response,
+                 int refusal);
 void run_stream_ended(struct run *r, uint32_t stream);
 /* If scenario_coordinates: what the chosen log does, before any client hears of it. All keys at
  * the next revision; and how far the history is compacted. */
-void run_log_revision(struct run *r, const struct Api__RangeResponse *all);
+void run_log_revision(struct run *r, uint64_t index, const struct Api__RangeResponse *all);
 void run_log_compacted(struct run *r, int64_t revision);
+/* With users: each command of a client that the chosen log applies, before its revisions. */
+struct run_command {
+    uint64_t index;
+    struct rights_ask ask;
+    int err;
+    bool changed; /* keys, leases or rights */
+};
+void run_log_command(struct run *r, const struct run_command *command);
 /* Fails the run if anybody has said something else of that number (C8). */
 void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told);
 void run_node_up(struct run *r, uint32_t node);

@@ -69,6 +69,9 @@ static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t v
 
 void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
 {
+    if (key.space == KEY_USER) {
+        return; /* their values are all the same */
+    }
     uint64_t number =
         key.space == KEY_LIST ? hash64_bytes(1, value) | 1 : run_value_number(r, key, value);
     if (number == 0) {

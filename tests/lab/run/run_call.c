@@ -24,7 +24,7 @@ enum {
 
 struct bytes run_key_text(char text[KEY_SIZE], struct run_key key)
 {
-    static const char *const forms[KEY_SPACES] = {"r%u", "l%u", "t%ua", "t%ub", "e%02u"};
+    static const char *const forms[KEY_SPACES] = {"r%u", "l%u", "t%ua", "t%ub", "e%02u", "u%u"};
     int size = snprintf(text, KEY_SIZE, forms[key.space], key.number);
     return bytes_of(text, (size_t) size);
 }

@@ -27,6 +27,9 @@ enum {
 uint32_t run_keys_of(const struct run *r, uint8_t space)
 {
     uint32_t keys = r->scenario->keys;
+    if (space == KEY_USER) {
+        return r->scenario->users > 0 ? RIGHTS_KEYS : 0;
+    }
     if (space == KEY_LEASED) {
         return HOLDER_KEYS * r->scenario->holders;
     }
@@ -221,6 +224,7 @@ static void call(struct run *r, struct run_client *c)
                             .writes = run_op_writes(&c->op),
                             .again = run_op_writes(&c->op) && c->op.attempts > 1,
                             .local = local,
+                            .caller = run_root(r),
                             .current = !local && c->op.sequence == 0,
                             .timeout_us = r->phase == PHASE_STRICT ? r->strict_timeout_us
                                                                    : r->scenario->timeout_us};
@@ -415,6 +419,10 @@ static void leave(struct run *r, struct run_client *c)
 
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer)
 {
+    if (client >= RUN_USERS_FIRST) {
+        run_user_answered(r, &r->users[client - RUN_USERS_FIRST], answer);
+        return;
+    }
     if (client >= RUN_HOLDERS_FIRST) {
         run_holder_answered(r, &r->holders[client - RUN_HOLDERS_FIRST], answer);
         return;
@@ -481,6 +489,7 @@ void run_clients_begin(struct run *r)
         rng_init(&r->holders[i].rng,
                  r->scenario->seed ^ UINT64_C(0x6c65617365) ^ (uint64_t) i << 50);
     }
+    run_users_begin(r);
     if (by_rate(r)) {
         next_moment(r);
     }
@@ -492,6 +501,9 @@ void run_clients_release(struct run *r)
         for (uint32_t key = 0; key < SCENARIO_KEYS_MAX; key++) {
             free(r->clients[i].list_text[key]);
         }
+    }
+    for (uint32_t i = 0; i < r->scenario->users; i++) {
+        arena_release(&r->users[i].arena);
     }
 }
 
@@ -522,6 +534,11 @@ void run_clients_turn(struct run *r, uint64_t now)
             run_holder_turn(r, &r->holders[i]);
         }
     }
+    for (uint32_t i = 0; i < r->scenario->users && !run_over(r); i++) {
+        if (r->users[i].wake_us <= now) {
+            run_user_turn(r, &r->users[i]);
+        }
+    }
 }
 
 uint64_t run_clients_due(const struct run *r)
@@ -535,6 +552,9 @@ uint64_t run_clients_due(const struct run *r)
     }
     for (uint32_t i = 0; i < r->scenario->holders; i++) {
         due_us = u64_min(due_us, r->holders[i].wake_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->users; i++) {
+        due_us = u64_min(due_us, r->users[i].wake_us);
     }
     return due_us;
 }

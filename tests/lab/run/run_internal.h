@@ -11,6 +11,7 @@
  *     run_answer.c  what an answer means, and the end of an operation in the history
  *     run_watch.c   clients that watch
  *     run_lease.c   clients that hold leases
+ *     run_user.c    clients whose rights change
  *     run_ledger.c  what each revision has done
  */
 #ifndef SYNOD_TESTS_LAB_RUN_RUN_INTERNAL_H
@@ -32,7 +33,7 @@ enum {
     PATIENCE_US = 200000, /* beyond the deadline of a call: the node is gone */
     STREAM_WATCHERS = 4,
     HOLDER_KEYS = 2,
-    LEDGER_KEYS_MAX = 2 * SCENARIO_KEYS_MAX + HOLDER_KEYS * SCENARIO_HOLDERS_MAX,
+    LEDGER_KEYS_MAX = 2 * SCENARIO_KEYS_MAX + HOLDER_KEYS * SCENARIO_HOLDERS_MAX + RIGHTS_KEYS,
     NEVER_RECORDED = UINT32_MAX,
 };
 
@@ -62,8 +63,9 @@ struct run_node {
     struct run_status status;
 };
 
-/* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 .. */
-enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_LEASED, KEY_SPACES };
+/* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 ..,
+ * u0 .. of users */
+enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_LEASED, KEY_USER, KEY_SPACES };
 
 struct run_key {
     uint8_t space; /* enum key_space */
@@ -169,7 +171,8 @@ struct run_watcher {
     bool covers[LEDGER_KEYS_MAX];
     uint8_t deeds; /* that pass its filter */
     bool prev_kv, fragment;
-    uint64_t next; /* it knows all before this cell; 0: it starts where its node is */
+    uint64_t since; /* its node had applied so much when it was asked for */
+    uint64_t next;  /* it knows all before this cell; 0: it starts where its node is */
 };
 
 struct run_stream {
@@ -177,7 +180,8 @@ struct run_stream {
     struct rng rng;
     uint64_t wake_us;
     uint32_t node; /* 0: it is not open */
-    int64_t ids;   /* the last one given to a watcher */
+    struct caller caller;
+    int64_t ids; /* the last one given to a watcher */
     struct run_watcher watchers[STREAM_WATCHERS];
 };
 
@@ -203,6 +207,17 @@ struct run_holder {
     bool overdue;              /* the call began when all leases had to be gone */
     bool none_listed;          /* PHASE_DRAIN: it has seen that no lease is left, */
     bool done;                 /* and then that no key is */
+};
+
+struct run_user {
+    uint32_t number;
+    struct rng rng;
+    uint64_t wake_us;
+    bool waits;
+    struct run_call call; /* the last one */
+    struct rights_ask ask;
+    uint64_t since;     /* no state before this index may judge it */
+    struct arena arena; /* of its request */
 };
 
 struct run {
@@ -235,6 +250,8 @@ struct run {
     struct ledger ledger;
     struct run_stream streams[SCENARIO_STREAMS_MAX];
     struct run_holder holders[SCENARIO_HOLDERS_MAX];
+    struct run_user users[SCENARIO_USERS_MAX];
+    struct rights rights;
     int64_t ppm[SCENARIO_NODES_MAX + 1]; /* by node: the drift of its clock */
     uint64_t fastest_us, fastest_at_us;  /* what the fastest clock showed, and when */
     uint64_t well_us;                    /* when PHASE_DRAIN began */
@@ -351,6 +368,16 @@ void run_holder_answered(struct run *r, struct run_holder *h, const struct run_a
 void run_holder_misses(struct run *r, struct run_key key, int64_t revision); /* it is not there */
 void run_clock_fault(struct run *r, uint32_t node, const struct scenario_step *step);
 uint64_t run_leases_bound_us(const struct run *r); /* in a cluster that is well, all end by then */
+
+/* run_user.c */
+void run_users_begin(struct run *r);
+void run_user_turn(struct run *r, struct run_user *u);
+void run_user_answered(struct run *r, struct run_user *u, const struct run_answer *answer);
+struct caller run_root(const struct run *r);                   /* nobody in a run without users */
+struct caller run_login(const struct run *r, struct rng *rng); /* any other user, or nobody */
+/* Fails the run unless a moment of the window gives the verdict that `who` got. */
+void run_user_judge(struct run *r, struct rights_window window, const struct rights_ask *ask,
+                    int verdict, const char *who);
 
 /* run_ledger.c. What cannot be true fails the run, which then names the witness `who`. */
 void run_ledger_begin(struct run *r);

@@ -220,6 +220,7 @@ static void call(struct run *r, struct run_holder *h, uint8_t tag, const void *r
                                                      .bound = true,
                                                      .writes = request_is_command(tag),
                                                      .current = true,
+                                                     .caller = run_root(r),
                                                      .tag = tag,
                                                      .request = buf_bytes(&r->request),
                                                      .timeout_us = r->scenario->timeout_us});

@@ -120,11 +120,14 @@ void run_ledger_wrote(struct run *r, struct run_key key, int64_t revision, enum 
     }
 }
 
-void run_log_revision(struct run *r, const Api__RangeResponse *all)
+void run_log_revision(struct run *r, uint64_t index, const Api__RangeResponse *all)
 {
     struct ledger *l = &r->ledger;
     const Api__KeyValue *kvs[LEDGER_KEYS_MAX] = {NULL};
     l->revision++;
+    if (r->scenario->users > 0) {
+        rights_keys(&r->rights, index, l->revision, all);
+    }
     for (size_t i = 0; i < all->n_kvs; i++) {
         kvs[run_ledger_find(r, all->kvs[i], "the log") % l->width] = all->kvs[i];
     }

@@ -139,14 +139,40 @@ static void take(struct run *r, struct run_watcher *w, const Api__WatchResponse 
     }
 }
 
-void run_watched(struct run *r, uint32_t stream, const Api__WatchResponse *response)
+/* K9: its user could read the range when the watcher began, and at each event or later. */
+static void judge(struct run *r, const struct run_stream *s, const struct run_watcher *w,
+                  const Api__WatchResponse *response, int refusal)
 {
+    const struct rights_ask ask = {s->caller, TAG_RANGE, API_RANGE(w->key, API_TO(w->end))};
+    size_t count = response->n_events;
+    int64_t revision = count > 0 ? response->events[count - 1]->kv->mod_revision : 0;
+    bool begins = response->created && !w->cancels; /* else the node need not have judged it */
+    if (refusal != OK || (r->scenario->users > 0 && (count > 0 || begins))) {
+        run_user_judge(r, (struct rights_window){w->since, revision, INT64_MAX}, &ask, refusal,
+                       w->name);
+    }
+}
+
+/* The refusal of a new watcher has no id. It answers the oldest request. */
+static int64_t watcher_meant(const struct run_stream *s, const Api__WatchResponse *response)
+{
+    int64_t oldest = INT64_MAX;
+    for (const struct run_watcher *w = s->watchers; w < s->watchers + STREAM_WATCHERS; w++) {
+        oldest = w->state == WATCHER_ASKED && w->id < oldest ? w->id : oldest;
+    }
+    return response->created && response->canceled ? oldest : response->watch_id;
+}
+
+void run_watched(struct run *r, uint32_t stream, const Api__WatchResponse *response, int refusal)
+{
+    int64_t id = watcher_meant(&r->streams[stream], response);
     bool to_all = response->watch_id == ALL_WATCHERS && !response->created;
     bool expected = to_all || (response->canceled && !response->created); /* two may cross */
     for (uint32_t i = 0; i < STREAM_WATCHERS; i++) {
         struct run_watcher *w = &r->streams[stream].watchers[i];
-        if (to_all ? w->state == WATCHER_CREATED
-                   : w->state >= WATCHER_ASKED && w->id == response->watch_id) {
+        if (to_all ? w->state == WATCHER_CREATED : w->state >= WATCHER_ASKED && w->id == id) {
+            judge(r, &r->streams[stream], w, response, refusal);
+            w->cancels = w->cancels || refusal != OK;
             take(r, w, response);
             expected = true;
         } else if (w->state == WATCHER_CREATED) {
@@ -171,19 +197,29 @@ void run_stream_ended(struct run *r, uint32_t stream)
 
 /* Requests. */
 
-static struct bytes any_key(const struct run *r, struct rng *rng)
+static bool is_user(const struct run *r, const struct run_stream *s)
 {
+    return r->scenario->users > 0 && s->number % 2 == 0;
+}
+
+static struct bytes any_key(const struct run *r, struct run_stream *s)
+{
+    struct rng *rng = &s->rng;
+    if (is_user(r, s)) {
+        return rights_probe((uint32_t) rng_between(rng, 1, RIGHTS_PROBES - 1));
+    }
     return r->ledger.keys[rng_below(rng, r->ledger.width)].name;
 }
 
-static void choose(const struct run *r, struct rng *rng, struct run_watcher *w)
+static void choose(const struct run *r, struct run_stream *s, struct run_watcher *w)
 {
+    struct rng *rng = &s->rng;
     const struct bytes open = bytes_of("", 1);
     *w = (struct run_watcher){.state = WATCHER_WANTED, .deeds = DEED_PUT | DEED_DELETE};
-    w->key = any_key(r, rng);
+    w->key = any_key(r, s);
     if (rng_chance(rng, 2, 3)) {
         w->key = rng_chance(rng, 1, 3) ? open : w->key;
-        w->end = any_key(r, rng);
+        w->end = any_key(r, s);
         w->end = bytes_compare(w->key, w->end) < 0 && rng_chance(rng, 1, 2) ? w->end : open;
     }
     for (uint32_t i = 0; i < r->ledger.width; i++) {
@@ -218,6 +254,7 @@ static void create(struct run *r, struct run_stream *s, struct run_watcher *w)
     }
     w->state = WATCHER_ASKED;
     w->id = ++s->ids;
+    w->since = r->scenario->users > 0 ? r->world->ops->applied(r->world, s->node) : 0;
     w->next = run_ledger_row(r, next_revision(r, w)); /* a fragment may have left a part */
     (void) snprintf(w->name, sizeof w->name, "watcher %" PRId64 " of stream %u on node %u", w->id,
                     s->number, s->node);
@@ -249,15 +286,18 @@ static void move(struct run *r, struct run_stream *s)
 {
     run_stream_ended(r, s->number);
     s->node = run_any_node(r, &s->rng);
-    r->world->ops->watch(r->world, s->number, s->node);
+    s->caller = is_user(r, s) ? run_login(r, &s->rng) : run_root(r);
+    r->world->ops->watch(r->world, s->number, s->node, s->caller);
 }
 
 static void act(struct run *r, struct run_stream *s)
 {
     struct run_watcher *w = &s->watchers[rng_below(&s->rng, STREAM_WATCHERS)];
     uint64_t percent = rng_below(&s->rng, 100);
-    if (w->state == WATCHER_FREE) {
-        choose(r, &s->rng, w);
+    if (is_user(r, s) && percent >= 95) {
+        move(r, s); /* and log in again */
+    } else if (w->state == WATCHER_FREE) {
+        choose(r, s, w);
     } else if (percent < 2) {
         move(r, s);
     } else if (percent < 15) {

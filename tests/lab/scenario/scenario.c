@@ -48,7 +48,7 @@ uint32_t scenario_founders(const struct scenario *s)
 
 bool scenario_coordinates(const struct scenario *s)
 {
-    return s->streams > 0 || s->holders > 0;
+    return s->streams > 0 || s->holders > 0 || s->users > 0;
 }
 
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)

@@ -36,6 +36,7 @@ enum {
     SCENARIO_CLIENTS_MAX = 64,
     SCENARIO_STREAMS_MAX = 8,
     SCENARIO_HOLDERS_MAX = 8,
+    SCENARIO_USERS_MAX = 8,
     SCENARIO_KEYS_MAX = 64,
     SCENARIO_STEPS_MAX = 4096,
     SCENARIO_NODE_IT = 0xfffd,     /* the node that made the step's condition true */
@@ -265,6 +266,7 @@ struct scenario {
     uint32_t clients;
     uint32_t streams; /* further clients, which watch */
     uint32_t holders; /* and which hold leases */
+    uint32_t users;   /* and whose rights change; the first one changes them */
     uint32_t keys;
     struct scenario_span think; /* between two calls of a client; not looked at with a rate */
     uint32_t rate; /* calls a second of all clients together, begun at random moments that do
@@ -320,7 +322,7 @@ uint64_t scenario_start_us(const struct scenario *s);
 /* Nodes 1 to this one found the cluster, each under its number as its id. */
 uint32_t scenario_founders(const struct scenario *s);
 
-/* Does anybody watch, or hold leases? */
+/* Does anybody watch, hold leases, or act as a user? */
 bool scenario_coordinates(const struct scenario *s);
 
 /* LIVENESS: does the link between the two heal at the end? */

@@ -37,6 +37,7 @@ const struct field scenario_fields[] = {
     {"clients", "reads", UNIT_READS, IN(reads_local), 1, 1, true},
     {"clients", "streams", UNIT_COUNT, IN(streams), 1, SCENARIO_STREAMS_MAX, true},
     {"clients", "holders", UNIT_COUNT, IN(holders), 1, SCENARIO_HOLDERS_MAX, true},
+    {"clients", "users", UNIT_COUNT, IN(users), 1, SCENARIO_USERS_MAX, true},
 #define X(name, word) {"mix", word, UNIT_COUNT, IN(mix[SCENARIO_OP_##name]), 0, MILLION, true},
     SCENARIO_OP_MAP(X)
 #undef X

@@ -281,6 +281,15 @@ static void draw_coordination(struct swarm *w)
     }
 }
 
+static void draw_users(struct swarm *w)
+{
+    swarm_domain(w, DOMAIN_USERS);
+    if (w->s->seed % 10 == 0) {
+        w->s->users = (uint32_t) swarm_draw(w, 3, SCENARIO_USERS_MAX);
+        w->s->streams = (uint32_t) swarm_draw(w, 2, 6);
+    }
+}
+
 /* ---- Take-overs: a leader is cut off a moment after it began, with much under way ---- */
 
 /* More is under way than an election leaves time for. It costs, so the run is short. */
@@ -406,6 +415,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
         draw_faults(&w);
     }
     draw_coordination(&w);
+    draw_users(&w);
     if (ret_scenario->mode == SCENARIO_LIVENESS) {
         swarm_end_liveness(&w);
     }

@@ -35,6 +35,7 @@ enum swarm_domain {
     DOMAIN_SNAPSHOTS,
     DOMAIN_MEMBERS,
     DOMAIN_COORDINATION,
+    DOMAIN_USERS,
 };
 
 struct swarm {

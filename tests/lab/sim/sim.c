@@ -177,6 +177,7 @@ static const struct world_ops ops = {
     .call = sim_call,
     .cancel = sim_cancel,
     .ask = sim_ask,
+    .applied = sim_applied,
     .watch = sim_watch,
     .send = sim_send,
     .read = sim_read,

@@ -98,23 +98,31 @@ static int submit(struct sim *sim, struct node *n, const struct run_call *call, 
                             &sim->scratch, &request);
         ASSERT(err == OK);
         int64_t lease = ((Api__LeaseKeepAliveRequest *) request)->id;
-        return replica_keep_alive(n->replica,
-                                  &(struct replica_keep_alive_args){id, deadline, .lease = lease});
+        return replica_keep_alive(n->replica, &(struct replica_keep_alive_args){id, deadline, lease,
+                                                                                call->caller});
     }
     if (!call->writes) {
         return replica_read(n->replica, &(struct replica_read_args){.call = id,
                                                                     .deadline_us = deadline,
                                                                     .tag = call->tag,
                                                                     .serializable = call->local,
-                                                                    .request = call->request});
+                                                                    .request = call->request,
+                                                                    .caller = call->caller});
     }
-    observer_submit(sim->observer, call->tag, call->request);
+    if (call->caller.user == 0) {
+        observer_submit(sim->observer, call->tag, call->request);
+    } else { /* P2: the log must not name another user */
+        struct blob *payload = command_payload_new(call->request, call->caller);
+        observer_submit(sim->observer, call->tag | TAG_WITH_CALLER, blob_bytes(payload));
+        blob_unref(payload);
+    }
     return replica_write(n->replica, &(struct replica_write_args){.call = id,
                                                                   .deadline_us = deadline,
                                                                   .tag = call->tag,
                                                                   .request = call->request,
                                                                   .session = call->session,
-                                                                  .sequence = call->sequence});
+                                                                  .sequence = call->sequence,
+                                                                  .caller = call->caller});
 }
 
 static struct change completed(const struct run_call *call)
@@ -196,6 +204,16 @@ void sim_call_broken(struct sim *sim, uint32_t client, uint64_t id)
     if (sim->calls[client].id == id) {
         answer(sim, client, &(struct replica_reply){.err = ERR_TIMEOUT});
     }
+}
+
+uint64_t sim_applied(struct world *w, uint32_t node)
+{
+    struct sim *sim = sim_of(w);
+    if (node == 0) {
+        return observer_committed(sim->observer);
+    }
+    const struct replica *replica = sim->nodes[node].replica;
+    return replica == NULL ? 0 : state_applied(replica_state(replica));
 }
 
 void sim_ask(struct world *w, uint32_t node)

@@ -297,6 +297,7 @@ void sim_wipe(struct sim *sim, struct node *n); /* its disk is a new one */
 void sim_call(struct world *w, const struct run_call *call);
 void sim_cancel(struct world *w, uint32_t client);
 void sim_ask(struct world *w, uint32_t node);
+uint64_t sim_applied(struct world *w, uint32_t node);
 void sim_call_reply(struct sim *sim, struct node *n, const struct replica_reply *reply);
 void sim_call_broken(struct sim *sim, uint32_t client, uint64_t id); /* EVENT_BROKEN */
 void sim_calls_break(struct sim *sim, const struct node *n);         /* the node is gone */
@@ -308,7 +309,7 @@ void sim_replay_keep(struct sim *sim, const struct log_write *w); /* its values 
 void sim_replay(struct sim *sim);                              /* tells the run what is committed */
 void sim_streams_turn(struct sim *sim, const struct node *n);  /* after each replica_take */
 void sim_streams_break(struct sim *sim, const struct node *n); /* before its replica is freed */
-void sim_watch(struct world *w, uint32_t stream, uint32_t node);
+void sim_watch(struct world *w, uint32_t stream, uint32_t node, struct caller caller);
 void sim_send(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
 void sim_read(struct world *w, uint32_t stream, uint64_t responses);
 

@@ -5,7 +5,11 @@
  * keys after each revision. So what is expected owes nothing to the code that makes events or reads
  * the history. This machine never flushes, and so has all values in memory.
  */
+#include <string.h>
+
 #include "base/assert.h"
+#include "kv/state/auth.h"
+#include "kv/state/session.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -49,21 +53,54 @@ void sim_replay_keep(struct sim *sim, const struct log_write *w)
     }
 }
 
+/* K9 is about the commands of clients. A renewal says nothing but by what it changes. */
+static void tell_command(struct sim *sim, struct command command, struct run_command *told)
+{
+    struct request request;
+    told->ask.caller = command_open(&command);
+    arena_reset(&sim->scratch);
+    if (request_decode(command.tag, command.payload, UINT32_MAX, &sim->scratch, &request) != OK ||
+        told->ask.caller.user == CALLER_NODE || command.tag == TAG_LEASE_EXPIRE ||
+        command.tag == TAG_ALARM_CAUSES || command.tag == TAG_TICK) {
+        return;
+    }
+    const Api__LeaseBatch *batch = (const Api__LeaseBatch *) request.message;
+    if (command.tag != TAG_LEASE_RENEW) {
+        told->ask = (struct rights_ask){told->ask.caller, command.tag, request.message};
+        run_log_command(sim->run, told);
+    } else if (told->changed && batch->n_ids == 1) {
+        told->ask =
+            (struct rights_ask){told->ask.caller, TAG_LEASE_REVOKE, API_REVOKE(batch->ids[0])};
+        run_log_command(sim->run, told);
+    }
+}
+
 static void replay_command(struct sim *sim, const struct command *command)
 {
     struct state *s = sim->replayed;
     struct state_result *all = NULL;
     int64_t revision = state_revision(s);
-    int err = state_apply(s, state_applied(s) + 1, command, false, &all);
+    uint64_t index = state_applied(s) + 1;
+    uint64_t changes = auth_changes(s);
+    struct state_counts before = state_counts(s);
+    int err = state_apply(s, index, command, sim->scenario->users > 0, &all);
     ASSERT(err == OK);
+    if (all != NULL && state_verdict(s) == SESSION_APPLY) {
+        struct state_counts after = state_counts(s);
+        bool changed = auth_changes(s) != changes || memcmp(&before, &after, sizeof after) != 0;
+        tell_command(sim, *command,
+                     &(struct run_command){index, .err = all->err, .changed = changed});
+    }
+    state_result_free(all);
     run_log_compacted(sim->run, state_compact_revision(s));
     while (++revision <= state_revision(s)) {
         const Api__RangeRequest *request = API_RANGE("a", API_TO_LAST, .revision = revision);
         arena_reset(&sim->scratch);
-        err = state_read(s, TAG_RANGE, api_bytes(request, &sim->scratch), &all);
+        err = state_read_as(s, (struct caller){.user = CALLER_NODE}, TAG_RANGE,
+                            api_bytes(request, &sim->scratch), &all);
         ASSERT(err == OK);
         ASSERT(all->done);
-        run_log_revision(sim->run, (const Api__RangeResponse *) all->response);
+        run_log_revision(sim->run, index, (const Api__RangeResponse *) all->response);
         state_result_free(all);
     }
 }
@@ -109,7 +146,7 @@ static void deliver(struct sim *sim, const struct sim_stream *s, const struct wa
     to->canceled = from->canceled;
     to->fragment = from->fragment;
     to->compact_revision = from->compact_revision;
-    run_watched(sim->run, (uint32_t) (s - sim->streams), to);
+    run_watched(sim->run, (uint32_t) (s - sim->streams), to, from->refusal);
 }
 
 /* Like a server, it looks only at streams that the hub has named. */
@@ -142,7 +179,7 @@ void sim_streams_break(struct sim *sim, const struct node *n)
     }
 }
 
-void sim_watch(struct world *w, uint32_t stream, uint32_t node)
+void sim_watch(struct world *w, uint32_t stream, uint32_t node, struct caller caller)
 {
     struct sim *sim = (struct sim *) w;
     struct sim_stream *s = &sim->streams[stream];
@@ -152,6 +189,7 @@ void sim_watch(struct world *w, uint32_t stream, uint32_t node)
         sim_streams_break(sim, s->node);
     } else {
         s->stream = watch_stream_new(replica_watch_hub(s->node->replica), s);
+        watch_stream_set_caller(s->stream, caller);
     }
 }
 
