@@ -10,7 +10,7 @@ import urllib.request
 
 from load import BENCH
 from small_disk import Disk
-from synod_cluster import OK, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
 
 MIB = 1 << 20
 FAST = {"election_ms": 300, "gossip_ms": 50}
@@ -36,15 +36,24 @@ def takes_puts(c):
 
 
 def flood(c, value_size):
-    """Puts new keys through all nodes, as fast as they go, until there is an alarm."""
+    """Puts new keys through all nodes, as fast as they go, until there is an alarm. Gives some keys
+    that were acknowledged meanwhile."""
+    keys = []
+
+    def full():
+        if c.cli("put", f"mine{len(keys)}", "1").returncode == OK:
+            keys.append(f"mine{len(keys)}")
+        return c.running() != c.ids or alarms(c)
+
     command = [BENCH, "put", "--endpoints", ",".join(c.endpoints), "--sequential", "--duration", "1h",
                "--key-space", "100000000", "--value-size", str(value_size)]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as bench:
         try:
-            wait_for(lambda: c.running() != c.ids or alarms(c), "an alarm", timeout=300, step=0.2)
+            wait_for(full, "an alarm", timeout=300, step=0.2)
         finally:
             bench.kill()
-    assert c.running() == c.ids
+    assert c.running() == c.ids and keys
+    return keys
 
 
 def make_room(c):
@@ -85,14 +94,53 @@ def test_disks_that_fill_together_recover():
         for i in c.ids:
             stack.enter_context(Disk(c, i, f"{DISK_MIB or 112}m"))
         c.start()
-        flood(c, int(os.environ.get("SYNOD_VALUE_SIZE", 30000)))
+        keys = flood(c, int(os.environ.get("SYNOD_VALUE_SIZE", 30000)))
         assert set(alarms(c).values()) <= {"disk"}
         assert any("is filling up" in c[i].log() for i in c.ids)
         c.restart()
+        assert all(c.get(key, node=i) == "1" for key in keys for i in c.ids)
         full = [s["dbSize"] for s in c.status().values()]
         make_room(c)
         wait_for(lambda: all(s["dbSize"] < min(full) / 4 for s in c.status().values()),
                  "the disks to get their space back", timeout=120)
+        assert c.running() == c.ids
+        c.wait_equal()
+
+
+def test_disks_that_others_fill_to_the_last_byte_recover():
+    """What the stranger has taken stays taken, but for a little that lets the nodes start."""
+    with Cluster(engine="raft", sections=SMALL) as c, contextlib.ExitStack() as stack:
+        disks = [stack.enter_context(Disk(c, i, "288m")) for i in c.ids]
+        c.start()
+        subprocess.run([BENCH, "put", "--endpoints", ",".join(c.endpoints), "--sequential", "--warmup", "0",
+                        "--clients", "32", "--total", "900", "--key-space", "900", "--value-size", "100000"],
+                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
+        keys = {f"mine{n}" for n in range(20)}
+        for key in keys:
+            c.put(key, "1")
+        for disk in disks:
+            disk.fill(8 * MIB)
+        wait_for(lambda: alarms(c) == {1: "disk", 2: "disk", 3: "disk"}, "three alarms")
+        for disk in disks:
+            disk.fill(0)
+        deleted, unknown = set(), set()
+
+        def stopped():  # under the alarm, only deletes write
+            key = min(keys - deleted - unknown, default="none")
+            done = c.cli("del", key, flags=["--timeout", "1s"]).returncode == OK
+            (deleted if done else unknown).add(key)
+            return len(c.running()) < 2
+        wait_for(stopped, "the full disks to stop the nodes", step=0)
+        for i in set(c.ids) - set(c.running()):
+            assert c[i].wait() == LOCAL and "space left on" in c[i].log().splitlines()[-1]
+        c.kill()
+        for disk in disks:
+            disk.fill(8 * MIB)
+        c.start()
+        for i in c.ids:
+            found = set(c.cli("get", "", node=i, flags=["--prefix", "--keys-only"]).stdout.decode().split())
+            assert len(found - keys) == 900 and (found & keys) - unknown == keys - deleted - unknown
+        make_room(c)
         assert c.running() == c.ids
         c.wait_equal()
 
