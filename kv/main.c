@@ -2,10 +2,15 @@
  * main.c - the program `synod`: node, client and local clusters in one binary. Everything is in
  * kv/cli/; here is what only a main may do.
  */
+#include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <malloc.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -45,6 +50,46 @@ static void fill_standard_descriptors(void)
     }
 }
 
+/*
+ * D6: a node ends within a sync that fails. The kernel reports such an error once and marks the
+ * pages clean, so a second try would succeed and prove nothing (Rebello et al., ATC 2020). LevelDB
+ * would tell of one in its own thread only at the next write, and may try again before. So these
+ * two functions stand before those of the C library, for all code in the process.
+ */
+static bool is_node;
+static int (*next_fsync)(int fd);
+static int (*next_fdatasync)(int fd);
+
+static int synced_or_exit(int fd, int result)
+{
+    if (result == 0 || !is_node) {
+        return result;
+    }
+    int number = errno;
+    char link[32];
+    char path[PATH_MAX] = "";
+    flockfile(stderr); /* for good: one line is enough */
+    (void) snprintf(link, sizeof link, "/proc/self/fd/%d", fd); /* it fits */
+    bool named = readlink(link, path, sizeof path - 1) > 0;
+    (void) fprintf(stderr,
+                   "synod serve: cannot sync %s: %s; this node has acknowledged nothing that "
+                   "depends on it, and does not try again; %s, then start the node again\n",
+                   named ? path : "a file of the data directory", strerror(number),
+                   number == ENOSPC || number == EDQUOT ? "free space on that file system"
+                                                        : "check the disk and the kernel log");
+    _exit(CLI_LOCAL);
+}
+
+int fsync(int fd)
+{
+    return synced_or_exit(fd, next_fsync(fd));
+}
+
+int fdatasync(int fd)
+{
+    return synced_or_exit(fd, next_fdatasync(fd));
+}
+
 int main(int argc, char **argv)
 {
     const struct cli_env env = {
@@ -62,6 +107,9 @@ int main(int argc, char **argv)
     /* A peer or a reader of our output that is gone is an error code, not the end. */
     (void) signal(SIGPIPE, SIG_IGN); /* fails only for a bad signal */
     (void) signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, we could not wait for a child */
+    is_node = argc > 1 && strcmp(argv[1], "serve") == 0;
+    *(void **) &next_fsync = dlsym(RTLD_NEXT, "fsync");
+    *(void **) &next_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
     fill_standard_descriptors();
     keep_memory();
     spare_start();

@@ -123,6 +123,8 @@ int server_open_dir(struct server *s, bool serves, struct buf *error)
     const struct node_card *card = &s->found;
     if (node_dir_has(o->data_dir, "lock") || node_dir_has(o->data_dir, "joining")) {
         int err = server_lock(s, error);
+        /* The last process may have ended between a rename and its sync. */
+        err = err != OK ? err : node_dir_sync(o->data_dir, error);
         err = err != OK ? err : node_dir_settle(o->data_dir, error);
         if (err != OK) {
             return err;
