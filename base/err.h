@@ -68,6 +68,7 @@
     X(ERR_CLIENT_VERSION, -39, "the API version that the client names is no UTF-8")                \
     X(ERR_DISK_FULL, -45, "the disk has too little free space for this")                           \
     X(ERR_VIEW_LOST, -46, "the node has given up this view of its state")                          \
+    X(ERR_DISK_HANGS, -55, "the disk of this node hangs")                                          \
     X(ERR_KEY_EMPTY, -100, "the key is not provided")                                              \
     X(ERR_KEY_NOT_FOUND, -101, "the key does not exist")                                           \
     X(ERR_VALUE_PROVIDED, -102, "a value is provided where none is allowed")                       \

@@ -340,6 +340,7 @@ static int step(struct consensus *c, const struct message *m)
         return ERR_INVALID;
     }
     e->heard_us[rank] = u64_max(e->now_us, 1);
+    disk_note_peer(e, rank, m);
     e->ops->step(e, m);
     return OK;
 }
@@ -461,6 +462,7 @@ void consensus_stored(struct consensus *c, uint64_t write_id)
 {
     struct engine *e = enter(c);
     ASSERT(write_id <= c->out.write_id);
+    disk_note_stored(e);
     struct list_node *node;
     while ((node = list_first(&c->out.outstanding)) != NULL) {
         struct outstanding *o = list_entry(node, struct outstanding, node);
@@ -685,6 +687,7 @@ void engine_write_hard(struct engine *e, const struct hard_state *hard)
     if (due && !o->hard_due) {
         o->hard_due = true;
         o->hard_since_us = e->now_us;
+        e->electing = true;
     }
     if (due || hard->commit != o->hard.commit) {
         o->hard_fresh = true;
@@ -721,20 +724,6 @@ void engine_read_done(struct engine *e, struct read_state read)
                                              .ctx = read.ctx,
                                              .index = read.index});
     }
-}
-
-uint64_t engine_write_age(const struct engine *e)
-{
-    const struct output *o = e->out;
-    const struct list_node *node = list_first(&o->outstanding);
-    if (node != NULL) {
-        return e->now_us -
-               list_entry((struct list_node *) node, struct outstanding, node)->since_us;
-    }
-    if (o->write != NULL) {
-        return e->now_us - o->write_since_us;
-    }
-    return o->hard_due ? e->now_us - o->hard_since_us : 0;
 }
 
 uint64_t engine_heard(const struct engine *e, uint64_t within_us)

@@ -79,7 +79,7 @@ struct consensus_options {
     /* basic paxos: random, doubling back-off after a lost duel, from [0, min) up to [0, max) */
     uint64_t backoff_min_us;
     uint64_t backoff_max_us;
-    uint64_t disk_stuck_us; /* a leader whose oldest write is older than this steps aside */
+    uint64_t disk_stuck_us; /* a disk hangs if a job has waited longer: see consensus_disks */
 
     uint32_t message_bytes_max; /* payload bytes in one append/accept/learn message */
     uint32_t inflight_max;      /* unanswered appends per peer, undecided slots of this proposer */
@@ -272,6 +272,23 @@ MUST_USE int consensus_read(struct consensus *c, uint64_t ctx);
 
 /* All writes up to and including write_id are durable. */
 void consensus_stored(struct consensus *c, uint64_t write_id);
+
+/*
+ * What the caller knows of disks; it holds until the next call, and is all zero at first. A node
+ * stands aside while a write or a job of the caller has waited for more than disk_stuck_us, and
+ * several times as long as `peers_us`. It then hands over if it leads, and stands for no election.
+ * So disks that are equally slow depose nobody. The only voter never stands aside.
+ */
+struct disk_report {
+    uint64_t own_us;   /* how long the caller's oldest job has waited */
+    uint64_t peers_us; /* how long jobs take on the best disk of another voter */
+};
+struct disk_verdict {
+    uint64_t write_wait_us; /* for so long writes have waited, and none became durable */
+    uint64_t write_lag_us;  /* how long a write takes here; 0 unless that is long */
+    bool aside;
+};
+struct disk_verdict consensus_disks(struct consensus *c, struct disk_report report);
 
 /* The state machine has applied up to index (<= commit). */
 void consensus_applied(struct consensus *c, uint64_t index);

@@ -2,6 +2,7 @@
  * consensus_internal.h - what the files of the facade share.
  *
  *     consensus.c     the calls of consensus.h, and the output of engines
+ *     disk_watch.c    slow and hanging disks
  *     border.c        one configuration ends and the next begins
  *     border_pull.c   how a node gets the entries that no engine sends it
  */
@@ -43,6 +44,9 @@ struct output {
     uint64_t write_since_us;
     uint64_t write_id; /* of the newest write handed out */
     struct list outstanding;
+    uint64_t stored_us;  /* when a write became durable last */
+    uint64_t took_us[2]; /* how long the disk took for that, and the time before */
+    struct disk_report disks;
     struct hard_state hard; /* newest that the engine set */
     bool hard_fresh;        /* it differs from what the last write holds */
     bool hard_due;          /* and in more than the commit hint */
@@ -120,6 +124,14 @@ bool consensus_numbers_valid(struct consensus *c, const struct message *m);
 
 /* consensus_status, also within a call. */
 void consensus_status_of(const struct consensus *c, struct consensus_status *ret_status);
+
+/* disk_watch.c */
+
+/* The oldest write is about to be taken as durable. */
+void disk_note_stored(struct engine *e);
+
+/* A message of the voter with this rank came. */
+void disk_note_peer(struct engine *e, int rank, const struct message *m);
 
 /* border.c */
 void border_init(struct border *b, const struct engine_ops *founded,

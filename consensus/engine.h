@@ -31,6 +31,9 @@ struct engine {
     uint64_t heard_us[NODES_MAX];
     uint64_t heard_start_us; /* when the instance first ticked */
     bool flush_wanted;       /* engines set it; the facade clears it before it calls flush */
+    /* The facade sets it when term, vote or promise change; engines clear it for a leader. */
+    bool electing;
+    uint64_t lag_us[NODES_MAX]; /* by rank: write_age_us of the last heartbeat */
     struct output *out;
 };
 
@@ -112,8 +115,20 @@ void engine_read_done(struct engine *e, struct read_state read);
  * never reads the store. */
 void engine_offer(struct engine *e, uint32_t to);
 
-/* Age of the oldest write that is not yet durable, 0 when none. */
-uint64_t engine_write_age(const struct engine *e);
+/* Slow disks (disk_watch.c). Nothing safe depends on these. */
+
+/* Whether this node must not lead: see consensus_disks. */
+bool engine_stands_aside(const struct engine *e);
+
+/* For heartbeats: how long a write takes here. 0 unless that is long. */
+uint64_t engine_write_lag(const struct engine *e);
+
+/* Whether the disks of a quorum are so slow that two writes in a row, begun at this time, may still
+ * be under way. A timer that would undo them must be set again. */
+bool engine_awaits_disks(const struct engine *e, uint64_t since_us);
+
+/* The same for the election that has changed this node's term, vote or promise last. */
+bool engine_awaits_election(const struct engine *e);
 
 /* Bitmap by rank of members heard from within the last `within_us`; self always included. */
 uint64_t engine_heard(const struct engine *e, uint64_t within_us);

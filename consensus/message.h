@@ -210,7 +210,7 @@ struct message {
     uint64_t ctx;        /* read or round identifier, echoed */
     /* bitmap by member rank: peers the sender heard from within an election time-out */
     uint64_t seen;
-    uint64_t write_age_us; /* age of the sender's oldest write not yet durable */
+    uint64_t write_age_us; /* how long the sender's disk takes; 0: not long */
     uint64_t applied;      /* replica gossip: applied, and in hash the state hash at hash_index */
     uint64_t hash_index;
     uint64_t hash;

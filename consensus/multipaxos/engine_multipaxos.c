@@ -132,7 +132,7 @@ void mp_send_heartbeats(struct multipaxos *mp)
     m->commit = log_commit(e->log);
     m->last = log_stable(e->log);
     m->seen = engine_heard(e, e->options.election_us);
-    m->write_age_us = engine_write_age(e);
+    m->write_age_us = engine_write_lag(e);
     m->ctx = leads ? mp->reads.round : 0;
     engine_broadcast_now(e, m);
     message_free(m);
@@ -193,6 +193,7 @@ void mp_follow(struct multipaxos *mp, uint32_t leader, uint64_t ballot, bool con
     if (confirmed) {
         mp->led_by = leader;
         mp->candidate.tries = 0;
+        mp->e.electing = false;
         mp->leader_changes++;
         engine_trace(&mp->e, (struct trace_event){.kind = TRACE_BECAME_FOLLOWER,
                                                   .epoch = ballot,
@@ -253,8 +254,7 @@ static void on_leader_heartbeat(struct multipaxos *mp, const struct message *m)
         reject_heartbeat(mp, m);
         return;
     }
-    bool connected = !o->quorum_connected || quorum_reached(&o->members, m->seen);
-    if (connected && m->write_age_us <= o->disk_stuck_us) {
+    if (!o->quorum_connected || quorum_reached(&o->members, m->seen)) {
         mp->view.heard_us = e->now_us;
         mp_election_reset(mp);
     }
@@ -347,7 +347,7 @@ static void on_chosen(struct multipaxos *mp, const struct message *m)
 static void on_timeout_now(struct multipaxos *mp, const struct message *m)
 {
     if (mp->role != ROLE_LEADER && mp->candidate.stage != MP_PREPARING &&
-        m->epoch >= mp->acceptor.promised_all) {
+        m->epoch >= mp->acceptor.promised_all && !engine_stands_aside(&mp->e)) {
         engine_mark(&mp->e, MARK_MULTIPAXOS_TRANSFER);
         mp_prepare(mp); /* asked to by the leader, which has stepped aside */
     }
@@ -433,6 +433,8 @@ static void multipaxos_tick(struct engine *e)
     if (mp->role != ROLE_LEADER) {
         if (mp->candidate.stage != MP_IDLE) {
             mp_candidate_tick(mp);
+        } else if (e->now_us >= mp->election_us && engine_awaits_election(e)) {
+            mp_election_reset(mp);
         } else if (e->now_us >= mp->election_us) {
             mp_stand(mp);
         }

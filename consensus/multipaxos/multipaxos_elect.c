@@ -113,7 +113,7 @@ static bool eligible(const struct multipaxos *mp)
 {
     const struct consensus_options *o = &mp->e.options;
     return (!o->quorum_connected || reach_quorum(&mp->reach, &mp->e)) &&
-           engine_write_age(&mp->e) <= o->disk_stuck_us;
+           !engine_stands_aside(&mp->e);
 }
 
 /* How long this candidate waits; [min, max] unless the options say otherwise. */
@@ -376,6 +376,9 @@ void mp_candidate_tick(struct multipaxos *mp)
     uint64_t t = e->options.election_us;
     if (c->stage == MP_ASKING && e->now_us >= c->give_up_us) {
         mp_stand(mp); /* costs nothing and raises no ballot: again at once */
+    } else if (c->stage == MP_PREPARING && e->now_us >= c->give_up_us &&
+               engine_awaits_election(e)) {
+        c->give_up_us = e->now_us + t / 2;
     } else if (c->stage == MP_PREPARING && e->now_us >= c->give_up_us) {
         mp_step_down(mp, "no quorum of promises");
         if (timer_candidate_own(&e->options)) {

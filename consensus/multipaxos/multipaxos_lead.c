@@ -153,6 +153,7 @@ void mp_lead(struct multipaxos *mp)
     mp->led_by = e->options.self;
     mp->leader_changes++;
     mp->candidate.tries = 0;
+    e->electing = false;
     engine_trace(e, (struct trace_event){.kind = TRACE_BECAME_LEADER,
                                          .epoch = lead->ballot,
                                          .index = log_last(e->log)});
@@ -371,6 +372,20 @@ static bool left_for_hub(struct multipaxos *mp)
     return true;
 }
 
+/* The peer with the longest durable log, among those that are heard if there are any. */
+static uint32_t best_follower(const struct multipaxos *mp)
+{
+    const struct engine *e = &mp->e;
+    uint32_t best = e->self_rank == 0 ? 1 : 0;
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        if ((int) r != e->self_rank && reach_heard(e, r) &&
+            (!reach_heard(e, best) || mp->peer_stable[r] > mp->peer_stable[best])) {
+            best = r;
+        }
+    }
+    return e->options.members.ids[best];
+}
+
 void mp_lead_tick(struct multipaxos *mp)
 {
     struct engine *e = &mp->e;
@@ -384,9 +399,9 @@ void mp_lead_tick(struct multipaxos *mp)
         mp_step_down(mp, "hears no quorum");
         return;
     }
-    if (engine_write_age(e) > o->disk_stuck_us) {
+    if (engine_stands_aside(e)) {
         engine_mark(e, MARK_MULTIPAXOS_DISK_STUCK);
-        mp_step_down(mp, "disk stuck");
+        mp_hand_over(mp, best_follower(mp), "disk stuck");
         return;
     }
     if (overtaken(mp)) {

@@ -84,7 +84,7 @@ static void send_heartbeats(struct paxos *px)
     m->commit = log_commit(e->log);
     m->last = log_stable(e->log);
     m->seen = engine_heard(e, e->options.election_us);
-    m->write_age_us = engine_write_age(e);
+    m->write_age_us = engine_write_lag(e);
     engine_broadcast_now(e, m);
     message_free(m);
 }
@@ -120,6 +120,10 @@ static void watch(struct paxos *px)
         return;
     }
     bool same = px->watch_index == first;
+    if (same && engine_awaits_disks(&px->e, px->watched_us)) {
+        px->watch_us = px->e.now_us + patience(px, first);
+        return;
+    }
     /* Whoever has finished some of the slots that it watched goes on with the others at once. */
     bool goes_on = !same && px->watch_tries > 0 && first <= px->watch_last;
     px->watch_tries = same ? px->watch_tries : 0;
@@ -129,6 +133,7 @@ static void watch(struct paxos *px)
         px->watch_tries += px->watch_tries < WATCH_DOUBLINGS_MAX ? 1 : 0;
     }
     px->watch_index = first;
+    px->watched_us = px->e.now_us;
     px->watch_last = goes_on ? px->watch_last : last;
     px->watch_us = px->e.now_us + patience(px, first);
 }

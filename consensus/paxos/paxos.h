@@ -34,6 +34,7 @@ struct px_round {
     struct value *own;   /* ours, wants a slot; NULL: we only finish the slot */
     struct value *value; /* what phase 2 sends */
     uint64_t due_us;     /* repeat the request, or end of the back-off */
+    uint64_t began_us;   /* of PX_ACCEPT or PX_BACKOFF */
     uint32_t duels;      /* lost in a row */
 };
 
@@ -90,6 +91,7 @@ struct paxos {
     uint64_t want;        /* highest slot that a read waits for */
     uint64_t watch_index; /* lowest unfinished slot being watched; 0: none */
     uint64_t watch_last;  /* highest slot in use when the watch began */
+    uint64_t watched_us;  /* since when, or when we tried last */
     uint64_t watch_us;    /* when to finish it ourselves */
     uint32_t watch_tries; /* how often we tried, since it is the lowest */
     struct list batches;

@@ -420,6 +420,7 @@ static void begin_accept(struct paxos *px, struct px_round *r)
     r->yes = 0;
     r->no = 0;
     r->unsent = true;
+    r->began_us = e->now_us;
     r->due_us = e->now_us + e->options.resend_us;
     e->flush_wanted = true;
     engine_trace(e, (struct trace_event){.kind = TRACE_PROPOSE,
@@ -492,6 +493,7 @@ static void lost_duel(struct paxos *px, struct px_round *r)
     if (r->own != NULL && r->bound) {
         engine_mark(&px->e, MARK_PAXOS_DUEL_BACKOFF);
         r->phase = PX_BACKOFF;
+        r->began_us = px->e.now_us;
         r->due_us = px->e.now_us + backoff(px, r->duels);
         r->duels++;
         return;
@@ -540,6 +542,11 @@ void px_rounds_tick(struct paxos *px)
         }
         if (!px_connected(px)) {
             engine_mark(&px->e, MARK_PAXOS_UNCONNECTED);
+            r->due_us = px->e.now_us + px->e.options.resend_us;
+            continue;
+        }
+        bool contested = r->phase == PX_BACKOFF || (r->phase == PX_ACCEPT && r->no != 0);
+        if (contested && engine_awaits_disks(&px->e, r->began_us)) {
             r->due_us = px->e.now_us + px->e.options.resend_us;
             continue;
         }

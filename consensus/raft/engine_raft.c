@@ -23,7 +23,7 @@ struct message *raft_message(const struct raft *r, enum message_type type, uint3
     struct message *m = message_new(type, to);
     m->epoch = r->term;
     m->seen = engine_heard(&r->base, r->base.options.election_us);
-    m->write_age_us = engine_write_age(&r->base);
+    m->write_age_us = engine_write_lag(&r->base);
     return m;
 }
 
@@ -68,6 +68,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint32_t leader)
     if (leader != 0) {
         raft_fetch_cancel(r);
         r->failed_rounds = 0;
+        r->base.electing = false;
         r->leader_changes += leader != r->leader ? 1 : 0;
     }
     r->role = ROLE_FOLLOWER;

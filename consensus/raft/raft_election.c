@@ -56,8 +56,8 @@ bool raft_sticky(const struct raft *r)
 bool raft_may_stand(const struct raft *r)
 {
     const struct consensus_options *o = &r->base.options;
-    if (raft_members(r) > 1 && engine_write_age(&r->base) > o->disk_stuck_us) {
-        return false; /* its own vote would never become durable */
+    if (engine_stands_aside(&r->base)) {
+        return false;
     }
     if (!o->quorum_connected || raft_members(r) == 1) {
         return true;
@@ -185,7 +185,9 @@ void raft_election_tick(struct raft *r)
         r->alive_at_us =
             now + (r->leader == 0 ? reach_interval(&r->reach, &r->base, usual_us) : usual_us);
     }
-    if (now >= r->election_at_us) {
+    if (now >= r->election_at_us && engine_awaits_election(&r->base)) {
+        raft_reset_timer(r);
+    } else if (now >= r->election_at_us) {
         if (raft_may_stand(r)) {
             raft_campaign(r);
         } else {
@@ -327,8 +329,7 @@ void raft_on_timeout_now(struct raft *r, const struct message *m)
 {
     /* Thesis 3.10: "the target server starts a new election", without waiting and without a
      * pre-vote, which the living leader would spoil. */
-    if (r->role == ROLE_LEADER || m->from != r->leader ||
-        engine_write_age(&r->base) > r->base.options.disk_stuck_us) {
+    if (r->role == ROLE_LEADER || m->from != r->leader || engine_stands_aside(&r->base)) {
         return;
     }
     start_election(r, true);

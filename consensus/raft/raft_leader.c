@@ -36,6 +36,7 @@ void raft_become_leader(struct raft *r)
     r->leader = r->base.options.self;
     r->leader_changes++;
     r->failed_rounds = 0;
+    r->base.electing = false;
     r->term_start = log_last(log) + 1;
     r->heartbeat_at_us = r->base.now_us + r->base.options.heartbeat_us;
     r->transfer_to = 0;
@@ -140,7 +141,7 @@ static uint32_t best_follower(const struct raft *r)
  * could not serve alone: it hands over, and if nobody takes over in time it steps down. */
 static void check_disk(struct raft *r)
 {
-    if (raft_members(r) == 1 || engine_write_age(&r->base) <= r->base.options.disk_stuck_us) {
+    if (!engine_stands_aside(&r->base)) {
         return;
     }
     if (r->transfer_to == 0) {
@@ -196,7 +197,7 @@ void raft_leader_tick(struct raft *r)
          * the prior leader aborts the transfer and resumes accepting client requests." */
         engine_mark(&r->base, MARK_RAFT_TRANSFER_ABORTED);
         r->transfer_to = 0;
-        if (raft_members(r) > 1 && engine_write_age(&r->base) > o->disk_stuck_us) {
+        if (engine_stands_aside(&r->base)) {
             raft_step_down(r, "disk stuck");
             return;
         }

@@ -24,7 +24,10 @@ struct api;
 
 /* What the owner knows and the replica does not. */
 struct api_figures {
-    uint64_t disk_size; /* bytes of the state database; at least those in use */
+    uint64_t disk_size;     /* bytes of the state database; at least those in use */
+    uint64_t scrub_rounds;  /* since the start */
+    uint32_t scrub_percent; /* of the round under way, 1 to 99; 0: there is none */
+    const char *damage;     /* what the scrubber has found; NULL: nothing */
 };
 
 struct api_options {

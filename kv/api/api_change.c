@@ -100,10 +100,11 @@ int api_refuse_change(struct api_call *call, const struct replica_reply *reply)
     case ERR_MEMBER_VOTES:
         return api_refuse(call, no, "member %u is a voter already; see 'synod member list'", id);
     case ERR_MEMBER_BEHIND:
-        return api_refuse(call, GRPC_ABORTED,
-                          "member %u does not answer or has not caught up; start it, and wait "
-                          "until 'synod member list' shows it as ready",
-                          id);
+        return api_refuse(
+            call, GRPC_ABORTED,
+            "member %u does not answer or has not caught up, or its disk hangs; start it, and wait "
+            "until 'synod member list' shows it as ready",
+            id);
     case ERR_LAST_VOTER:
         return api_refuse(call, GRPC_ABORTED,
                           "member %u is the last voter; first add a member and let it catch up, "

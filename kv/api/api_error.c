@@ -64,6 +64,8 @@ static const struct {
      {GRPC_UNAVAILABLE,
       "synod: the state of this node differs from that of another, and no majority has decided yet "
       "which of the two is right"}},
+    {ERR_DISK_HANGS,
+     {GRPC_UNAVAILABLE, "synod: the disk of this node hangs; nothing was done; ask another node"}},
     {ERR_DISK_FULL,
      {GRPC_RESOURCE_EXHAUSTED,
       "synod: the disk of this node has too little free space to defragment; no data is harmed; "

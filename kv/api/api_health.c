@@ -20,7 +20,7 @@ bool api_serving(const struct api *a)
         present += status.peers[i].present && status.peers[i].voter;
         leads = leads || (status.peers[i].present && status.peers[i].id == c->proposer);
     }
-    return !status.refusing &&
+    return !status.refusing && !status.disk.refusing &&
            (c->proposer == c->self || c->changing ? present > voters.count / 2 : leads);
 }
 
@@ -28,6 +28,9 @@ const char *api_unhealthy(const struct api *a)
 {
     struct replica_status status;
     replica_status(a->replica, &status);
+    if (status.disk.hangs != NULL) {
+        return "the disk of this node hangs";
+    }
     if (status.snapshot_from != 0) {
         return "this node is catching up by a snapshot";
     }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "base/version.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
@@ -30,6 +31,7 @@ static char *alarm_text(struct api *a, const struct alarm *alarm)
 static int maintenance_status(struct api_call *call, const struct ProtobufCMessage *request)
 {
     char catching_up[96];
+    char hangs[64];
     struct api *a = call->api;
     struct replica_status status;
     const struct consensus_status *c = &status.consensus;
@@ -50,10 +52,16 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     response.raftappliedindex = status.applied;
     response.islearner = a->learner;
     response.dbsizequota = status.space.quota == 0 ? -1 : (int64_t) status.space.quota;
-    char **errors = arena_alloc(&a->arena, (2 + status.alarms_count) * sizeof *errors);
+    char **errors = arena_alloc(&a->arena, (4 + status.alarms_count) * sizeof *errors);
     response.errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response.n_errors++] = "etcdserver: no leader";
+    }
+    if (status.disk.hangs != NULL) {
+        uint64_t us = u64_max(status.disk.log_wait_us, status.disk.state_wait_us);
+        (void) snprintf(hangs, sizeof hangs, "the disk of the %s hangs (%" PRIu64 " s)",
+                        status.disk.hangs, us / 1000000); /* it fits */
+        errors[response.n_errors++] = hangs;
     }
     if (status.snapshot_from != 0) {
         (void) snprintf(catching_up, sizeof catching_up,

@@ -104,6 +104,9 @@ static void write_space(const struct replica_status *s, struct buf *out)
                                  "limits.quota_bytes, for the size in use.", s->space.quota};
     const struct metric metrics[] = {
         {"etcd_disk_defrag_inflight", GAUGE, "1 during a defragmentation.", s->defragmenting},
+        {"synod_disk_hangs", GAUGE,
+         "1 while a job has waited for the disk for more than timing.disk_stuck_ms.",
+         s->disk.hangs != NULL},
         {"synod_disk_free_bytes", GAUGE, "Free on the disk of the data directory.",
          s->space.disk_free},
         {"synod_disk_reserve_bytes", GAUGE, "With less than this free, a voter raises NOSPACE.",

@@ -56,7 +56,7 @@
       "paxos: longest first back-off after a lost duel; it doubles")                               \
     N(timing, backoff_max_ms, CONFIG_DURATION, 1, 60000, 500, "paxos: longest back-off")           \
     N(timing, disk_stuck_ms, CONFIG_DURATION, 10, 600000, 2000,                                    \
-      "a leader whose oldest disk write is older than this steps aside")                           \
+      "a disk hangs if a job waits longer; its node then leaves the lead to a better one")         \
     N(timing, request_timeout_ms, CONFIG_DURATION, 10, 3600000, 6000,                              \
       "longest time for a request; its timeout if the client sets none")                           \
     N(timing, slow_request_ms, CONFIG_DURATION, 0, 3600000, 300,                                   \

@@ -344,6 +344,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
     if (now_us + 2 * slack_us >= r->gossip_at_us) {
         r->gossip_at_us = now_us + r->options.gossip_us + slack_us;
         replica_roster_tick(r);
+        replica_disk_tick(r);
         replica_gossip_send(r);
         replica_promote(r);
         replica_compact_tick(r);
@@ -628,6 +629,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .leases = leases_count(r->state),
         .size_in_use = state_size_in_use(r->state),
         .space = replica_space_status(r),
+        .disk = r->disk.status,
         .incarnation = r->options.incarnation,
         .calls = (uint32_t) map_size(&r->calls),
         .caught_up = r->caught_up,

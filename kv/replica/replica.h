@@ -160,6 +160,7 @@ void replica_configured(struct replica *r);
  * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max),
  * ERR_NOT_BEGUN (the founding members have not all met),
  * ERR_CONTESTED (another member has another state, and no majority has decided: replica_gossip.c),
+ * ERR_DISK_HANGS (disk_status.refusing),
  * ERR_NO_SPACE_QUOTA (a write without a session that NOSPACE refuses),
  * ERR_EXISTS (the call's name is in use), ERR_INVALID (not a client's session, or sequence 0).
  */
@@ -282,6 +283,11 @@ struct disk_measure {
 uint64_t replica_flushed_bytes(const struct replica *r);
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk);
 
+/* Sets what the pump has found damaged, although nothing has needed it yet (bits; 0: nothing). The
+ * node serves on until disk_status.may_mend. */
+enum disk_damage { DAMAGE_LOG = 1, DAMAGE_STATE = 2 };
+void replica_disk_damaged(struct replica *r, uint8_t damage);
+
 /* The job is done, and its error is not fatal. Takes it back. */
 void replica_snapshot_done(struct replica *r, struct snapshot_job *job);
 
@@ -401,6 +407,15 @@ struct space_status {
     uint64_t disk_percent;  /* the node's files and the reserve, of its files and what is free */
 };
 
+/* As of the last round of gossip: see replica_disk.c. */
+struct disk_status {
+    uint64_t log_wait_us;   /* for so long writes of the log have waited, and none was done */
+    uint64_t state_wait_us; /* of a flush, or of a read that applying waits for */
+    const char *hangs;      /* which disk does: "log" or "state"; NULL: none */
+    bool refusing;          /* calls get ERR_DISK_HANGS */
+    bool may_mend; /* the cluster can do without what is damaged here: the pump ends this life */
+};
+
 struct replica_status {
     struct consensus_status consensus;
     bool begun;          /* else this node takes no part yet */
@@ -417,6 +432,7 @@ struct replica_status {
     uint64_t size_in_use;
     bool defragmenting;
     struct space_status space;
+    struct disk_status disk;
     const struct alarm *alarms; /* as applied here; valid until the next input */
     uint32_t alarms_count;
     uint64_t incarnation;

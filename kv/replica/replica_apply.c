@@ -50,6 +50,7 @@ void replica_want(struct replica *r, enum wanted_by by)
     ASSERT(count > 0);
     struct fetch *f = replica_fetch_new(r, xmemdup(revisions, count * sizeof *revisions), count);
     r->wanted_by = (uint8_t) by;
+    r->disk.read_since_us = r->now_us;
     replica_push_fetch(r, f);
 }
 
@@ -157,6 +158,7 @@ static void load_entries(struct replica *r, uint64_t first)
     uint64_t last = u64_min(log_commit(r->log), log_mem_first(r->log) - 1);
     ASSERT(first <= last);
     r->loading = true;
+    r->disk.read_since_us = r->now_us;
     r->load_id += 2;
     replica_push_load(r, (struct load){.id = r->load_id | 1,
                                        .first = first,
@@ -422,6 +424,7 @@ void replica_flush(struct replica *r)
     r->out_flush = state_flush_begin(r->state);
     if (r->out_flush != NULL) {
         r->flushing = true;
+        r->disk.flush_since_us = r->now_us;
         r->flush_epoch = r->entry_epoch;
         r->flush_index = state_flush_index(r->out_flush);
     }
@@ -438,6 +441,7 @@ void replica_state_flushed(struct replica *r, struct state_flush *flush, int err
         return;
     }
     r->durable = index;
+    r->disk.flush_took_us = r->now_us - r->disk.flush_since_us;
     r->space.flushed_bytes += r->space.flushing_bytes;
     r->dirty = true;
 }

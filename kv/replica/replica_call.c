@@ -42,6 +42,8 @@ int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
         err = ERR_NOT_BEGUN;
     } else if (r->contested >= CONTEST_PATIENCE) {
         err = ERR_CONTESTED;
+    } else if (r->disk.status.refusing) {
+        err = ERR_DISK_HANGS;
     } else if (map_get(&r->calls, id) != NULL) {
         err = ERR_EXISTS;
     } else if (map_size(&r->calls) >= r->options.calls_max ||
@@ -168,14 +170,14 @@ void replica_call_expire(struct replica *r, struct call *call)
     replica_reply(r, call, err, NULL);
 }
 
-void replica_calls_refuse(struct replica *r)
+void replica_calls_refuse(struct replica *r, int err)
 {
     for (uint32_t i = 0; i < r->call_chunks_count * CALL_CHUNK; i++) {
         struct call *call = &r->call_chunks[i / CALL_CHUNK][i % CALL_CHUNK];
         bool sent =
             call->kind != CALL_READ && (call->batch == NULL || call->batch->state == BATCH_SENT);
         if (call->kind != 0) {
-            replica_reply(r, call, sent ? ERR_TIMEOUT : ERR_CONTESTED, NULL);
+            replica_reply(r, call, sent ? ERR_TIMEOUT : err, NULL);
         }
     }
 }

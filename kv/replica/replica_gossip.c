@@ -4,6 +4,7 @@
  *
  * Gossip carries the sender's applied index, a hash of its state, where its log begins, in `reject`
  * whether it is stopping, in `hint` its proposer and epoch, and in `ctx` the settled configuration.
+ * `write_age_us` and `seen` tell of its disks (replica_disk.c).
  * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease.h).
  * It is not part of any protocol: losing it costs time only.
  *
@@ -96,7 +97,7 @@ void replica_gossip_vouch(struct replica *r)
 void replica_gossip_send(struct replica *r)
 {
     if (r->contested != 0 && ++r->contested == CONTEST_PATIENCE) {
-        replica_calls_refuse(r);
+        replica_calls_refuse(r, ERR_CONTESTED);
     }
     struct value *ages = leases_ages_new(r->state);
     for (uint32_t i = 0; i < r->peers_count; i++) {
@@ -110,6 +111,8 @@ void replica_gossip_send(struct replica *r)
         m->hash = r->hashes[m->hash_index & HASH_MASK];
         m->last = confirmed_to(r);
         m->reject = r->stopping;
+        m->write_age_us = r->disk.lag_us;
+        m->seen = r->disk.damage | (r->disk.aside ? DISK_ASIDE : 0U);
         m->pos.index = log_trimmed(r->log).index;
         m->ctx = r->roster.settled;
         /* An observer that is not heard here must take its calls elsewhere. */
@@ -218,6 +221,8 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     peer->confirmed = m->last;
     peer->trimmed = m->pos.index;
     peer->stopping = m->reject;
+    peer->disk_lag_us = m->write_age_us;
+    peer->disk_flaws = (uint8_t) m->seen;
     peer->proposes = m->hint.index == peer->id;
     peer->epoch = m->hint.epoch;
     replica_settled_hear(r, (uint32_t) m->ctx);

@@ -9,6 +9,7 @@
  *     replica_change.c  calls that change the configuration
  *     replica_lease.c   keep-alives collected, expiries proposed
  *     replica_space.c   the quota and the end of the disk: this node's alarm
+ *     replica_disk.c    a disk that hangs, or has damage that nothing has needed yet
  *     replica_compact.c compaction by time and by revisions
  *     replica_apply.c   entries into the state machine, rows fetched, flush, loads
  *     replica_result.c  answers that take several steps
@@ -276,6 +277,20 @@ struct space {
     uint64_t defragmented_us; /* and the time */
 };
 
+/* See replica_disk.c. */
+enum { DISK_ASIDE = 4 }; /* in gossip, beside the bits of enum disk_damage */
+struct disk_watch {
+    struct disk_status status;
+    uint64_t flush_since_us; /* of the last flush */
+    uint64_t flush_took_us;  /* of the last one that is done */
+    uint64_t read_since_us;  /* of the last read that applying has waited for */
+    uint64_t lag_us;         /* for gossip: how long the slower disk takes */
+    bool suspect;            /* a job was too old in the last round */
+    bool aside;
+    uint8_t damage;
+    uint64_t damage_us; /* when that changed */
+};
+
 /* See replica_compact.c. */
 struct compactor {
     struct call *call;     /* the command under way; NULL none */
@@ -317,6 +332,8 @@ struct peer {
     uint64_t differs;      /* lowest index at which it had another one since; 0 none */
     uint64_t differs_life; /* its incarnation then */
     bool stopping;         /* as its last gossip said */
+    uint8_t disk_flaws;    /* the same: DISK_ASIDE, enum disk_damage */
+    uint64_t disk_lag_us;  /* the same */
     uint64_t trimmed;      /* the same: its log begins behind this index */
     bool proposes;         /* the same: it takes the commands of others, */
     uint64_t epoch;        /* in this epoch */
@@ -406,6 +423,7 @@ struct replica {
 
     struct lessor lessor;
     struct space space;
+    struct disk_watch disk;
     struct compactor compactor;
 
     /* Applying. */
@@ -532,7 +550,7 @@ void replica_call_expire(struct replica *r, struct call *call);
  * an own call has none. */
 struct replica_reply *replica_reply(struct replica *r, struct call *call, int err,
                                     struct state_result *result);
-void replica_calls_refuse(struct replica *r); /* ends all: the state is contested */
+void replica_calls_refuse(struct replica *r, int err); /* ends all; ERR_TIMEOUT if it was sent */
 void replica_calls_close(struct replica *r);
 void replica_calls_release(struct replica *r);
 
@@ -601,6 +619,9 @@ uint64_t replica_deference_us(const struct replica *r); /* how long it leaves on
 /* replica_compact.c */
 void replica_compact_note(struct replica *r); /* after applying */
 void replica_compact_tick(struct replica *r); /* once in a round of gossip */
+
+/* replica_disk.c */
+void replica_disk_tick(struct replica *r); /* once in a round of gossip */
 
 /* replica_space.c */
 void replica_space_run(struct replica *r);

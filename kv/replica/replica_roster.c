@@ -242,10 +242,11 @@ bool replica_present(const struct replica *r, const struct peer *peer)
 bool replica_ready(const struct replica *r, const struct peer *peer)
 {
     if (peer->id == r->self) {
-        return !r->stopping && !r->stateless;
+        return !r->stopping && !r->stateless && !r->disk.aside;
     }
     /* In a young or idle cluster, the level alone would pass an empty observer. */
-    return replica_present(r, peer) && !peer->stopping && peer->applied >= r->roster.level &&
+    return replica_present(r, peer) && !peer->stopping && (peer->disk_flaws & DISK_ASIDE) == 0 &&
+           peer->applied >= r->roster.level &&
            (peer->vote != 0 || peer->configuration >= r->configuration);
 }
 

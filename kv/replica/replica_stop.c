@@ -15,12 +15,12 @@ void replica_stop(struct replica *r)
     r->dirty = true;
 }
 
-/* Whether this is a peer that is there and does not stop. */
+/* Whether this is a peer that is there, does not stop, and may lead. */
 static bool stays(const struct replica *r, uint32_t id)
 {
     const struct peer *peer = replica_peer(r, id);
-    return peer != NULL && !peer->stopping && peer->heard_us != 0 &&
-           r->now_us <= peer->heard_us + r->options.consensus.election_us;
+    return peer != NULL && !peer->stopping && (peer->disk_flaws & DISK_ASIDE) == 0 &&
+           peer->heard_us != 0 && r->now_us <= peer->heard_us + r->options.consensus.election_us;
 }
 
 /* Of the peers that stay, the one with the most complete log. 0: they are no quorum. */

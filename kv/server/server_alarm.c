@@ -1,5 +1,5 @@
 /*
- * server_alarm.c - what the log says about space and alarms.
+ * server_alarm.c - what the log says about space, alarms and a disk that hangs.
  */
 #include <inttypes.h>
 
@@ -32,9 +32,23 @@ static void log_alarm(const struct alarm *a)
     }
 }
 
+static void log_hang(struct server *s, const struct disk_status *disk)
+{
+    if (disk->hangs != NULL && !s->alarm.hangs) {
+        DIAG_WARN("the disk of the %s in %s hangs: a job has waited for more than "
+                  "timing.disk_stuck_ms; if another voter has a better disk, this node does not "
+                  "lead; check the disk and the kernel log",
+                  disk->hangs, s->options->data_dir);
+    } else if (disk->hangs == NULL && s->alarm.hangs) {
+        DIAG_INFO("the disk answers again");
+    }
+    s->alarm.hangs = disk->hangs != NULL;
+}
+
 void server_alarm_note(struct server *s, const struct replica_status *status)
 {
     const struct space_status *space = &status->space;
+    log_hang(s, &status->disk);
     if (warning_due(&s->alarm.quota_warned, space->quota_percent)) {
         DIAG_WARN("keys and history take %" PRIu64 " %% of limits.quota_bytes; at 100 %% the "
                   "cluster refuses puts; drop old revisions with 'synod compact REV', or raise "

@@ -83,6 +83,7 @@ struct server_space {
 struct server_alarm {
     bool quota_warned;
     bool disk_warned;
+    bool hangs;
     uint32_t count; /* of the alarms */
 };
 
@@ -236,7 +237,7 @@ extern const struct metric_bounds server_sync_bounds;
 extern const struct metric_bounds server_round_trip_bounds;
 void server_metrics(void *ctx, struct buf *out); /* for api_options */
 
-/* server_alarm.c. Logs what has changed about space and alarms. */
+/* server_alarm.c. Logs what has changed about space, alarms and a disk that hangs. */
 void server_alarm_note(struct server *s, const struct replica_status *status);
 
 /* server_space.c. Run and done are those of its worker. */

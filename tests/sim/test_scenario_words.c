@@ -93,7 +93,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "cut, join, clog, link, isolate, rejoin, partition, heal, disk, "
          "clock"},
         {"scenario 2\nat 1s disk 1 crash",
-         "line 2: `crash`: unknown fault; one of slow, delay, hang, lie, eio, enospc, "
+         "line 2: `crash`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
          "flip, lose, wipe, save, restore"},
         {"scenario 2\nat 1s clock 1 hang",
          "line 2: `hang`: unknown fault; one of jump, stop, drift"},

@@ -351,6 +351,8 @@ static void note_fault(struct diagram *d, const struct diagram_event *e)
         add_span(d, e, SPAN_PAUSED, step_lasts(s, e->time_us, STEP_PAUSE));
     } else if (strcmp(note, "hung disk") == 0) {
         add_span(d, e, SPAN_DISK, step_lasts(s, e->time_us, STEP_DISK_HANG));
+    } else if (strcmp(note, "hung state disk") == 0) {
+        add_span(d, e, SPAN_DISK, step_lasts(s, e->time_us, STEP_STATE_HANG));
     }
 }
 

@@ -143,6 +143,9 @@ bool real_fault(struct world *w, uint32_t node, const struct scenario_step *step
     case STEP_DISK_HANG:
         atomic_store(&page->hang_until_us, r->start_us + until_us);
         return true;
+    case STEP_STATE_HANG:
+        atomic_store(&page->state_hang_until_us, r->start_us + until_us);
+        return true;
     case STEP_DISK_LIE:
         n->lie_until_us = until_us;
         atomic_store(&page->lie, 1);
@@ -168,6 +171,7 @@ void real_mend(struct world *w, uint32_t node)
     struct shim_page *page = processes_shim(r->processes, node);
     atomic_store(&page->sync_delay_us, default_sync_delay(r->scenario));
     atomic_store(&page->hang_until_us, 0);
+    atomic_store(&page->state_hang_until_us, 0);
     atomic_store(&page->lie, 0);
     atomic_store(&page->fail_sync_errno, 0);
     atomic_store(&page->fail_write_errno, 0);

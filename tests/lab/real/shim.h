@@ -50,6 +50,11 @@ struct shim_page {
     _Atomic uint64_t writes, bytes;
     _Atomic uint64_t failed; /* calls that were made to fail */
     _Atomic uint64_t lied;
+    _Atomic uint64_t state_hang_until_us; /* as hang_until_us, for the state alone */
+    /* Not "": fail_sync_errno waits for a path below the root that matches, as for fnmatch with
+     * FNM_PATHNAME. `retried` counts the syncs of such paths after a failure. */
+    _Atomic uint64_t retried;
+    char fail_path[32];
 };
 
 /* The harness' side: makes the file and maps it. */

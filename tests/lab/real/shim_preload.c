@@ -14,6 +14,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <netinet/in.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -111,19 +112,24 @@ static void number_text(int number, char *to)
     *to = '\0';
 }
 
+static void path_of(int fd, char path[PATH_BYTES])
+{
+    char link[32] = "/proc/self/fd/";
+    number_text(fd, link + strlen(link));
+    ssize_t size = readlink(link, path, PATH_BYTES - 1);
+    path[size < 0 ? 0 : size] = '\0';
+}
+
 /* Remembers a descriptor that was just opened; returns it. */
 static int opened(int fd)
 {
-    char link[32] = "/proc/self/fd/";
     char path[PATH_BYTES];
     int kept = errno;
     if (page == NULL || fd < 0) {
         return fd;
     }
-    number_text(fd, link + strlen(link));
-    ssize_t size = readlink(link, path, sizeof path - 1);
     enum file_kind kind = FILE_NONE;
-    path[size < 0 ? 0 : size] = '\0';
+    path_of(fd, path);
     if (strncmp(path, root, root_size) == 0 &&
         (path[root_size] == '/' || path[root_size] == '\0')) {
         const char *rest = path + root_size;
@@ -153,10 +159,11 @@ static void wait_us(uint64_t us)
     errno = kept;
 }
 
-static void wait_hang(void)
+static void wait_hang(int fd)
 {
-    for (uint64_t now = now_us(); now < atomic_load(&page->hang_until_us); now = now_us()) {
-        wait_us(atomic_load(&page->hang_until_us) - now);
+    while (now_us() < atomic_load(&page->hang_until_us) ||
+           (kind_of(fd) == FILE_STATE && now_us() < atomic_load(&page->state_hang_until_us))) {
+        wait_us(SLICE_US);
     }
 }
 
@@ -173,6 +180,16 @@ static void wait_delay(void)
 
 /* ---- Syncs */
 
+static bool is_meant(int fd)
+{
+    char path[PATH_BYTES];
+    if (page->fail_path[0] == '\0') {
+        return true;
+    }
+    path_of(fd, path);
+    return fnmatch(page->fail_path, path + root_size, FNM_PATHNAME) == 0;
+}
+
 /* What a sync is to give instead of being done; 1: do it. */
 static int before_sync(int fd)
 {
@@ -185,8 +202,10 @@ static int before_sync(int fd)
                                           : &page->other_syncs,
                      1);
     wait_delay();
-    wait_hang();
-    uint32_t failed = atomic_exchange(&page->fail_sync_errno, 0);
+    wait_hang(fd);
+    bool meant = is_meant(fd);
+    atomic_fetch_add(&page->retried, meant && atomic_load(&page->failed) > 0);
+    uint32_t failed = meant ? atomic_exchange(&page->fail_sync_errno, 0) : 0;
     if (failed != 0) {
         atomic_fetch_add(&page->failed, 1);
         errno = (int) failed;
@@ -223,7 +242,7 @@ int sync_file_range(int fd, off64_t offset, off64_t size, unsigned int flags)
 static ssize_t before_write(int fd, size_t size)
 {
     int expected = fd;
-    wait_hang();
+    wait_hang(fd);
     if (atomic_load(&short_fd) == fd && atomic_compare_exchange_strong(&short_fd, &expected, -1)) {
         atomic_fetch_add(&page->failed, 1);
         errno = ENOSPC;

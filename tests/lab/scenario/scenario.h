@@ -85,6 +85,7 @@ struct scenario_span {
     X(DISK_SLOW, "disk NODE slow FACTOR", "slow disk", DISK_SLOW, HARMS | LEADER)                  \
     X(DISK_DELAY, "disk NODE delay TIME", "slow disk", DISK_SLOW, HARMS | LEADER) /* each sync */  \
     X(DISK_HANG, "disk NODE hang FOR", "hung disk", NONE, HARMS | LEADER)                          \
+    X(STATE_HANG, "disk NODE hang-state FOR", "hung state disk", NONE, HARMS | LEADER)             \
     X(DISK_LIE, "disk NODE lie FOR", "lying disk", NONE, HARMS | LEADER)                           \
     X(DISK_EIO, "disk NODE eio CALL", "EIO", NONE, HARMS | LEADER)                                 \
     X(DISK_ENOSPC, "disk NODE enospc", "ENOSPC", NONE, HARMS | LEADER)                             \

@@ -47,6 +47,7 @@ static void measure(struct swarm *w, struct scenario_step *step)
         break;
     case STEP_DISK_HANG: /* around the time after which a leader steps aside */
         step->for_us = swarm_draw(w, stuck / 4, 2 * stuck);
+        step->kind = step->for_us % 3 == 0 ? STEP_STATE_HANG : STEP_DISK_HANG;
         break;
     case STEP_CLOCK_JUMP:
         step->for_us = 0;

@@ -86,6 +86,9 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
 {
     struct sim *sim = (struct sim *) w;
     struct node *n = &sim->nodes[node];
+    n->disk_troubled |= step->kind >= STEP_DISK_SLOW && step->kind <= STEP_STATE_HANG;
+    n->time_troubled |=
+        step->kind == STEP_PAUSE || step->kind == STEP_SLOW || step->kind >= STEP_CLOCK_JUMP;
     switch (step->kind) {
     case STEP_PAUSE:
         n->paused_until_us = until_us;
@@ -117,6 +120,9 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
         return true;
     case STEP_DISK_HANG:
         n->hung_until_us = until_us;
+        return true;
+    case STEP_STATE_HANG:
+        n->state_hung_until_us = until_us;
         return true;
     case STEP_DISK_EIO:
         sim_disk_fail(n->disk, step->what, ERR_IO);
@@ -152,6 +158,7 @@ void sim_mend(struct world *w, uint32_t node)
     n->delay_us = 0;
     n->lies_until_us = 0;
     n->hung_until_us = 0;
+    n->state_hung_until_us = 0;
     n->paused_until_us = 0;
     n->slow_until_us = 0;
 }

@@ -135,6 +135,12 @@ struct node {
     uint64_t factor;           /* disk times are multiplied by it */
     uint64_t delay_us;         /* and each sync takes so much longer */
     uint64_t hung_until_us;
+    uint64_t state_hung_until_us; /* the same, but the log goes on */
+    bool disk_troubled;           /* it was slow or hung at some time */
+    bool time_troubled;           /* its clock was wrong, or it got too little CPU */
+    uint64_t log_since_us;        /* of log_group */
+    uint64_t flush_since_us;
+    uint64_t elections;     /* as sim_io_judge saw them last */
     uint64_t lies_until_us; /* what it says is synced is not */
     uint64_t paused_until_us;
     uint64_t slow_until_us;
@@ -240,6 +246,7 @@ void sim_io_load(struct sim *sim, struct node *n, const struct load *load);
 void sim_io_fetch(struct sim *sim, struct node *n, const struct replica_fetch *fetch);
 void sim_io_event(struct sim *sim, struct node *n, struct event *event);
 /* The node dies: some of what is under way reaches the disk, the rest is dropped. */
+void sim_io_judge(struct sim *sim, struct node *n); /* D10, at the end of a turn */
 void sim_io_abandon(struct sim *sim, struct node *n, bool power);
 void sim_io_release(struct node *n); /* drops all of it */
 

@@ -6,6 +6,7 @@
  * are answered when they are done. What a crash finds under way reaches the disk whole, in part, or
  * not at all, and nobody gets an answer.
  */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,6 +96,7 @@ void sim_io_start(struct sim *sim, struct node *n)
             break;
         }
     }
+    n->log_since_us = sim->now_us;
     push(sim, n, EVENT_LOG, sim->scenario->log_disk, NULL);
 }
 
@@ -207,6 +209,7 @@ void sim_io_flush(struct sim *sim, struct node *n, struct state_flush *flush)
 {
     ASSERT(n->flush == NULL);
     n->flush = flush;
+    n->flush_since_us = sim->now_us;
     observer_flushing(sim->observer, n->id, state_flush_index(flush));
     push(sim, n, EVENT_STATE, sim->scenario->state_disk, NULL);
 }
@@ -370,8 +373,11 @@ static void fetch_done(struct sim *sim, struct node *n, struct replica_fetch *f)
 
 void sim_io_event(struct sim *sim, struct node *n, struct event *event)
 {
-    if (n->hung_until_us > sim->now_us) {
-        event->time_us = n->hung_until_us;
+    bool log =
+        event->kind == EVENT_LOG || event->kind == EVENT_CONFIGURE || event->kind == EVENT_LOAD;
+    uint64_t free_us = u64_max(n->hung_until_us, log ? 0 : n->state_hung_until_us);
+    if (free_us > sim->now_us) {
+        event->time_us = free_us;
         sim_push(sim, *event);
         event->object = NULL;
         return;
@@ -395,6 +401,39 @@ void sim_io_event(struct sim *sim, struct node *n, struct event *event)
     default:
         fetch_done(sim, n, event->object);
         break;
+    }
+}
+
+/* D10. It judges only while the other disks were always well, and this node's clock. */
+void sim_io_judge(struct sim *sim, struct node *n)
+{
+    const struct scenario *s = sim->scenario;
+    const uint64_t *o = s->options;
+    struct replica_status status;
+    struct membership voters;
+    if (!n->disk_troubled || n->time_troubled) {
+        return;
+    }
+    bool writes = !list_empty(&n->log_group) && syncs(n, EVENT_LOG);
+    uint64_t since_us = u64_min(writes ? n->log_since_us : sim->now_us,
+                                n->flush != NULL ? n->flush_since_us : sim->now_us);
+    replica_status(n->replica, &status);
+    bool stood = status.consensus.elections > n->elections;
+    n->elections = status.consensus.elections;
+    configuration_voters(replica_members(n->replica), &voters);
+    /* Gossip notices it in two rounds, and a hand-over is given up after a time-out. */
+    uint64_t limit_us = u64_max(o[OPTION_DISK_STUCK], 16 * (s->log_disk.max + s->state_disk.max)) +
+                        3 * o[OPTION_GOSSIP] + o[OPTION_ELECTION] + 2 * o[OPTION_HEARTBEAT];
+    bool judged = sim->now_us - since_us > limit_us && voters.count > 1 &&
+                  status.consensus.configuration == replica_members(n->replica)->number &&
+                  status.consensus.engine != ENGINE_PAXOS;
+    for (uint32_t i = 1; judged && i <= s->nodes; i++) {
+        judged = i == n->number || !(sim->nodes[i].disk_troubled || sim->nodes[i].time_troubled);
+    }
+    if (judged && (stood || status.consensus.role == ROLE_LEADER)) {
+        run_fail(sim->run, "D10", "node %u %s, although only its disk hangs, since %" PRIu64 " ms",
+                 n->number, stood ? "stands for election" : "leads",
+                 (sim->now_us - since_us) / 1000);
     }
 }
 

@@ -151,6 +151,7 @@ void sim_node_leave(struct sim *sim, struct node *n)
     if (sim->now_us < n->slow_until_us) {
         n->busy_until_us = sim->now_us + n->turn_us;
     }
+    sim_io_judge(sim, n);
     set_wake(sim, n);
     sim_member_turn(sim, n);
 }

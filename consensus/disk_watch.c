@@ -1,0 +1,93 @@
+/*
+ * disk_watch.c - what follows from slow and hanging disks, for all engines.
+ *
+ * A node whose disk is much worse than another's stands aside. If the disks of a quorum are slow,
+ * nobody can do better: then timers wait for them, or no election and no slot would ever finish.
+ */
+#include "base/mem.h"
+#include "consensus/consensus_internal.h"
+
+enum {
+    NOTABLE_PARTS = 16, /* of disk_stuck_us; the usual time-outs cover shorter writes */
+    /* On equal disks one job may take so many times as long as another: it waits for the one before
+     * it, or is several syncs. Two writes in a row take as long. */
+    SPREAD = 4,
+};
+
+/* Age of the oldest write that is not yet durable, 0 when none. */
+static uint64_t write_age(const struct engine *e)
+{
+    const struct output *o = e->out;
+    const struct list_node *node = list_first(&o->outstanding);
+    if (node != NULL) {
+        return e->now_us -
+               list_entry((struct list_node *) node, struct outstanding, node)->since_us;
+    }
+    if (o->write != NULL) {
+        return e->now_us - o->write_since_us;
+    }
+    return o->hard_due ? e->now_us - o->hard_since_us : 0;
+}
+
+/* For how long the disk has had a write to do, and has finished none. */
+static uint64_t write_wait(const struct engine *e)
+{
+    return u64_min(write_age(e), e->now_us - e->out->stored_us);
+}
+
+void disk_note_stored(struct engine *e)
+{
+    struct output *o = e->out;
+    o->took_us[1] = o->took_us[0];
+    o->took_us[0] = write_wait(e);
+    o->stored_us = e->now_us;
+}
+
+/* Other messages may have waited for the disk, and tell of the time before. */
+void disk_note_peer(struct engine *e, int rank, const struct message *m)
+{
+    if (m->type == MSG_PAXOS_HEARTBEAT || m->type == MSG_RAFT_ALIVE ||
+        m->type == MSG_RAFT_HEARTBEAT || m->type == MSG_RAFT_HEARTBEAT_REPLY) {
+        e->lag_us[rank] = m->write_age_us;
+    }
+}
+
+struct disk_verdict consensus_disks(struct consensus *c, struct disk_report report)
+{
+    c->out.disks = report;
+    return (struct disk_verdict){.write_wait_us = write_wait(c->engine),
+                                 .write_lag_us = engine_write_lag(c->engine),
+                                 .aside = engine_stands_aside(c->engine)};
+}
+
+bool engine_stands_aside(const struct engine *e)
+{
+    uint64_t age_us = u64_max(write_wait(e), e->out->disks.own_us);
+    return age_us > e->options.disk_stuck_us && age_us / SPREAD > e->out->disks.peers_us &&
+           (e->self_rank < 0 || e->options.members.count > 1);
+}
+
+/* One long write does not make a slow disk: it may have hung, and be well again. */
+uint64_t engine_write_lag(const struct engine *e)
+{
+    const uint64_t *took_us = e->out->took_us;
+    uint64_t lag_us = u64_max(write_age(e), u64_min(took_us[0], took_us[1]));
+    return lag_us > e->options.disk_stuck_us / NOTABLE_PARTS ? lag_us : 0;
+}
+
+bool engine_awaits_disks(const struct engine *e, uint64_t since_us)
+{
+    const struct membership *members = &e->options.members;
+    uint64_t heard = engine_heard(e, e->options.election_us);
+    uint64_t done = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint64_t lag_us = (int) i == e->self_rank ? engine_write_lag(e) : e->lag_us[i];
+        done |= (uint64_t) (lag_us <= (e->now_us - since_us) / SPREAD) << i;
+    }
+    return quorum_reached(members, heard) && !quorum_reached(members, heard & done);
+}
+
+bool engine_awaits_election(const struct engine *e)
+{
+    return e->electing && engine_awaits_disks(e, e->out->hard_since_us);
+}
