@@ -24,8 +24,9 @@ struct api;
 
 /* What the owner knows and the replica does not. */
 struct api_figures {
-    uint64_t disk_size;     /* bytes of the state database; at least those in use */
-    uint64_t scrub_rounds;  /* since the start */
+    uint64_t disk_size;    /* bytes of the state database; at least those in use */
+    uint64_t scrub_rounds; /* since the start, as the next one */
+    uint64_t scrub_bytes;
     uint32_t scrub_percent; /* of the round under way, 1 to 99; 0: there is none */
     const char *damage;     /* what the scrubber has found; NULL: nothing */
 };

@@ -63,6 +63,9 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
                         status.disk.hangs, us / 1000000); /* it fits */
         errors[response.n_errors++] = hangs;
     }
+    if (figures.damage != NULL) {
+        errors[response.n_errors++] = PB_TEXT(figures.damage);
+    }
     if (status.snapshot_from != 0) {
         (void) snprintf(catching_up, sizeof catching_up,
                         "catching up: %" PRIu64 " MB of a snapshot from node %u",
@@ -84,6 +87,8 @@ static int maintenance_status(struct api_call *call, const struct ProtobufCMessa
     response.synod_incarnation = status.incarnation;
     response.synod_configuration = c->configuration;
     response.synod_quota_percent = status.space.quota_percent;
+    response.synod_scrub_rounds = figures.scrub_rounds;
+    response.synod_scrub_percent = figures.scrub_percent;
     response.synod_disk_percent = status.space.disk_percent;
     api_answer(call, &header, &response.base);
     return OK;

@@ -127,6 +127,21 @@ static void write_space(const struct replica_status *s, struct buf *out)
     metric_series(out, name, "type=\"CORRUPT\"", corrupt);
 }
 
+static void write_scrub(const struct api_figures *f, struct buf *out)
+{
+    const struct metric metrics[] = {
+        {"synod_scrub_rounds_total", COUNTER, "Rounds in which this node has reread its files.",
+         f->scrub_rounds},
+        {"synod_scrub_bytes_total", COUNTER, "Bytes reread and checked.", f->scrub_bytes},
+        {"synod_scrub_percent", GAUGE, "Progress of the round under way; 0: there is none.",
+         f->scrub_percent},
+        {"synod_scrub_damaged", GAUGE, "1 while this node serves with damage that it knows of.",
+         f->damage != NULL},
+    };
+
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
+}
+
 static void write_watches(const struct api *a, struct buf *out)
 {
     const struct watch_figures w = watch_hub_figures(replica_watch_hub(a->replica));
@@ -298,6 +313,7 @@ void api_metrics(struct api *a, struct buf *out)
     write_consensus(a, &status, out);
     write_state(&figures, &status, out);
     write_space(&status, out);
+    write_scrub(&figures, out);
     write_watches(a, out);
     write_requests(a, &status, out);
     write_limits(a, &status, out);

@@ -231,6 +231,7 @@ static void map_timing(const struct config *c, struct server_options *o)
     o->transport.reconnect_max_ms = c->timing.reconnect_max_ms;
     o->transport.connect_timeout_ms = c->timing.connect_timeout_ms;
     o->transport.handshake_timeout_ms = c->timing.handshake_timeout_ms;
+    o->scrub_pause_us = c->storage.scrub_pause_ms * 1000;
     o->grace_us = c->timing.grace_ms * 1000;
 }
 
@@ -258,6 +259,7 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->trim_keep_bytes = c->limits.log_keep_bytes;
     r->flush_operations = (uint32_t) c->storage.flush_operations;
     r->flush_bytes = c->storage.flush_bytes;
+    o->scrub_rate = c->storage.scrub_bytes_per_second;
     r->state.cache_bytes_max = c->limits.values_cache_bytes;
     r->state.sessions_max = (uint32_t) c->limits.sessions_max;
     r->watch.watchers_max = (uint32_t) c->limits.watchers_max;

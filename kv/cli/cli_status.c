@@ -16,7 +16,7 @@
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 
-enum { STATUS_COLUMNS = 13, MEMBER_COLUMNS = 6, NEARLY_FULL_PERCENT = 80 };
+enum { STATUS_COLUMNS = 14, MEMBER_COLUMNS = 6, NEARLY_FULL_PERCENT = 80 };
 
 /* ---- Asking ---- */
 
@@ -117,7 +117,7 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *endpoint,
 {
     bool synod = s->synod_engine[0] != '\0';
     uint64_t epoch = epoch_local(s->raftterm);
-    char errors[256];
+    char errors[512];
     describe_errors(s, errors, sizeof errors);
     cli_table_add(t, "%s", endpoint);
     cli_table_add(t, synod ? "%" PRIu64 : "%" PRIx64, s->header->member_id);
@@ -149,14 +149,19 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *endpoint,
         cli_table_add(t, "-");
     }
     cli_table_add(t, "%" PRIu64, commit_max - u64_min(commit_max, s->raftappliedindex));
+    if (s->synod_scrub_percent != 0) {
+        cli_table_add(t, "%" PRIu32 "%%", s->synod_scrub_percent);
+    } else {
+        cli_table_add(t, "%s", s->synod_scrub_rounds != 0 ? "done" : "-");
+    }
     cli_table_add(t, "%s%s%s", cli_size(cli, s->dbsize), errors[0] == '\0' ? "" : "  ! ", errors);
 }
 
 void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
 {
     static const char *const heads[STATUS_COLUMNS] = {
-        "ENDPOINT", "NODE",    "CONFIG",   "ENGINE",     "ROLE", "TERM",    "LEADER",
-        "COMMIT",   "APPLIED", "REVISION", "STATE HASH", "LAG",  "DB SIZE",
+        "ENDPOINT", "NODE",    "CONFIG",   "ENGINE",     "ROLE", "TERM",  "LEADER",
+        "COMMIT",   "APPLIED", "REVISION", "STATE HASH", "LAG",  "SCRUB", "DB SIZE",
     };
     struct cli_table t;
     uint64_t commit_max = 0;
@@ -245,8 +250,9 @@ const struct cli_command cli_status = {
         "configuration, and TERM the term or highest ballot (round.node) within it. LEADER is the\n"
         "id of the node that it follows. LAG counts the committed entries that it has not applied\n"
         "yet. Nodes that have applied the same index have the same STATE HASH. If an endpoint\n"
-        "does not answer, its row shows the error, and the exit code is not 0. Behind '!' stand\n"
-        "alarms, and a quota or disk that is 80 % full.\n",
+        "does not answer, its row shows the error, and the exit code is not 0. SCRUB shows how\n"
+        "far the node has reread its files. Behind '!' stand alarms, damage, a disk that hangs,\n"
+        "and a quota or disk that is 80 % full.\n",
     .examples = "  synod status --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379\n"
                 "  synod status -w json | jq '.[].Status.leader'\n",
     .client = true,

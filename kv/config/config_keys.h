@@ -172,6 +172,10 @@
       "LevelDB write buffer of each of the two databases of the state")                            \
     N(storage, state_cache_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, 1024 * CONFIG_GIB, 4 * CONFIG_MIB, \
       "LevelDB block cache of each of them")                                                       \
+    N(storage, scrub_bytes_per_second, CONFIG_SIZE, 0, 64 * CONFIG_GIB, 4 * CONFIG_MIB,            \
+      "a node rereads and checks its files at this rate; 0: it does not")                          \
+    N(storage, scrub_pause_ms, CONFIG_DURATION, 1, 365 * UINT64_C(86400000), 6 * 3600000,          \
+      "between two such rounds; the first begins at most a minute after the start")                \
     N(storage, flush_ms, CONFIG_DURATION, 1, 60000, 200,                                           \
       "a node writes changes of the state to disk this long after the first one")                  \
     N(storage, flush_operations, CONFIG_COUNT, 1, 1000000, 4000, "or when there are this many")    \

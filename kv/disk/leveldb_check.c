@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -31,6 +32,7 @@
 #include "base/mem.h"
 #include "kv/disk/leveldb_table.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
 
 enum {
@@ -558,6 +560,99 @@ void leveldb_note_damage(const char *path, struct store *owner, const char *text
         }
     }
     version_release(&v);
+}
+
+/* ---- scrubbing ---- */
+
+/* LevelDB reads these files only when it opens, so nobody misses them in the cache. */
+static int visit_uncache(int dir, const char *name, void *bytes)
+{
+    struct stat st;
+    bool read = strstr(name, ".log") != NULL || strstr(name, "MANIFEST") != NULL ||
+                strcmp(name, "CURRENT") == 0;
+    int fd = read ? openat(dir, name, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd >= 0) {
+        *(uint64_t *) bytes += fstat(fd, &st) == 0 ? (uint64_t) st.st_size : 0;
+        (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it fails only without a cache */
+        close(fd);
+    }
+    return 0;
+}
+
+/* Checks all but the blocks of the tables, and lists those. */
+static int scrub_begin(const struct store_dir *dir, struct leveldb_scrub *pass, uint64_t *bytes,
+                       struct buf *error)
+{
+    struct version v;
+    ERR_IGNORE(store_dir_visit(dir, visit_uncache, bytes)); /* then the cache is read */
+    errno = 0;
+    int rc = version_read(store_dir_path(dir), &v, error);
+    rc = rc == OK && v.known ? check_logs(store_dir_path(dir), &v, error) : rc;
+    if (rc != OK && errno != 0) { /* a lack of descriptors or of rights is no damage */
+        rc = errno == EIO || errno == ENOENT ? ERR_CORRUPT : ERR_IO;
+    }
+    if (rc == OK) {
+        pass->tables = xcalloc(map_size(&v.tables) + 1, sizeof pass->tables[0]);
+        for (size_t cursor = 0; map_next(&v.tables, &cursor, &pass->tables[pass->count], NULL);) {
+            pass->count++;
+        }
+    }
+    version_release(&v);
+    return rc;
+}
+
+/* A table never changes, but a compaction may have replaced it since the pass began. */
+static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struct buf *error)
+{
+    char file[PATH_SIZE];
+    struct stat st;
+    struct version v;
+    uint64_t offset = 0;
+    numbered_path(file, path, number, "ldb");
+    bool missing = stat(file, &st) != 0;
+    if (missing && errno != ENOENT) {
+        store_error_line(error, "cannot look at %s: %s", file, strerror(errno));
+        return ERR_IO;
+    }
+    *bytes += missing ? 0 : (uint64_t) st.st_size;
+    if (!missing && !leveldb_table_find_damage(file, &offset)) {
+        return OK;
+    }
+    bool live = version_read(path, &v, NULL) == OK && map_get(&v.tables, number) != NULL;
+    if (live && missing) {
+        (void) misfit(file, "is missing", &v, error);
+    } else if (live) {
+        store_error_line(error, "%s is damaged at offset %" PRIu64, file, offset);
+    }
+    version_release(&v);
+    return live ? ERR_CORRUPT : OK;
+}
+
+/* Files come, grow and go meanwhile. What that makes a reader see names a file or an offset that
+ * has just changed, so it is not the same three times. */
+int leveldb_scrub(const struct store_dir *dir, struct leveldb_scrub *pass, uint64_t *bytes,
+                  struct buf *error)
+{
+    enum { SAME = 3, TRIES = 8 };
+    uint32_t said = 0;
+    uint32_t same = 0;
+    bool begins = pass->count == 0;
+    int rc = ERR_IO;
+    for (uint32_t i = 0; i < TRIES && rc != OK && same < SAME; i++) {
+        buf_clear(error);
+        rc = begins ? scrub_begin(dir, pass, bytes, error)
+                    : scrub_table(store_dir_path(dir), pass->tables[pass->count - 1], bytes, error);
+        uint32_t crc = crc32c_bytes(0, buf_bytes(error));
+        same = crc == said ? same + 1 : 1;
+        said = crc;
+    }
+    pass->count -= begins ? 0 : 1;
+    if (rc == OK && pass->count > 0) {
+        return ERR_AGAIN;
+    }
+    free(pass->tables);
+    *pass = (struct leveldb_scrub){0};
+    return rc != OK && same < SAME ? ERR_IO : rc;
 }
 
 /* ---- creating ---- */

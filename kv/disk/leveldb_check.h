@@ -25,6 +25,7 @@
 #include "base/err.h"
 
 struct store;
+struct store_dir;
 
 /*
  * Reads the CURRENT, MANIFEST and live write-ahead files in the directory `path`, which nobody has
@@ -40,6 +41,17 @@ MUST_USE int leveldb_check(const char *path, struct buf *error);
  * an open database. If one is damaged, store_last_error of the owner gets file, offset and `text`.
  */
 void leveldb_note_damage(const char *path, struct store *owner, const char *text);
+
+/* A pass of store_scrub. All zero: at its beginning. */
+struct leveldb_scrub {
+    uint64_t *tables; /* numbers of those that are left; for free() */
+    size_t count;
+};
+
+/* store_scrub for the open database in `dir`: first all files but the tables, then one table each
+ * time. It changes no file. */
+MUST_USE int leveldb_scrub(const struct store_dir *dir, struct leveldb_scrub *pass, uint64_t *bytes,
+                           struct buf *error);
 
 /* Writes an empty database into the empty directory `dir`, without a sync. False: see errno. */
 MUST_USE bool leveldb_found(int dir);

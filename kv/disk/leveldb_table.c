@@ -15,9 +15,32 @@
 
 enum { FOOTER_SIZE = 48, TRAILER_SIZE = 1 + 4, ROW_HEAD_MAX = 3 * ENC_VARINT_MAX };
 
+enum { DIRECT_SIZE = 4096, PIECE_SIZE = 256 << 10 };
+
 #define MAGIC UINT64_C(0xdb4775248b80fb57)
 
-/* Up to `size_max` bytes from the beginning of a file, for free(). NULL: see errno. */
+static size_t aligned(size_t size)
+{
+    return (size + DIRECT_SIZE - 1) / DIRECT_SIZE * DIRECT_SIZE;
+}
+
+/* Reads so many bytes, in pieces, so that the syncs of a log can pass. False: see errno. */
+static bool read_all(int fd, uint8_t *data, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        errno = 0;
+        ssize_t got =
+            pread(fd, data + done, u64_min(aligned(size - done), PIECE_SIZE), (off_t) done);
+        if (got <= 0) {
+            return false;
+        }
+        done += (size_t) got;
+    }
+    return true;
+}
+
+/* Up to `size_max` bytes from the beginning of a file, for free(). They come from the disk, where
+ * the file system allows that, and push nothing out of the page cache. NULL: see errno. */
 static uint8_t *load(const char *file, uint64_t size_max, uint64_t *ret_file_size)
 {
     struct stat st;
@@ -26,9 +49,9 @@ static uint8_t *load(const char *file, uint64_t size_max, uint64_t *ret_file_siz
     if (fd >= 0 && fstat(fd, &st) == 0) {
         size_t size = u64_min((uint64_t) st.st_size, size_max);
         *ret_file_size = (uint64_t) st.st_size;
-        data = xmalloc(size + 1);
-        errno = 0;
-        if (pread(fd, data, size, 0) != (ssize_t) size) {
+        data = aligned_alloc(DIRECT_SIZE, aligned(size + 1));
+        (void) fcntl(fd, F_SETFL, O_DIRECT); /* else the page cache is used */
+        if (data != NULL && !read_all(fd, data, size)) {
             free(data);
             data = NULL;
         }
@@ -107,7 +130,8 @@ bool leveldb_table_find_damage(const char *file, uint64_t *ret_offset)
 {
     uint64_t size = 0;
     uint8_t *data = load(file, UINT64_MAX, &size);
-    bool damaged = data != NULL && !is_sound(bytes_of(data, size), ret_offset);
+    *ret_offset = 0;
+    bool damaged = data == NULL ? errno == EIO : !is_sound(bytes_of(data, size), ret_offset);
     free(data);
     return damaged;
 }

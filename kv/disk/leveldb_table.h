@@ -32,7 +32,8 @@ static inline uint32_t leveldb_crc_mask(uint32_t crc)
 /* Why the file is not that table, as in "is missing"; NULL: it is. Reads only the first key. */
 const char *leveldb_table_flaw(const char *file, const struct leveldb_table *table);
 
-/* Reads the whole file, and says whether and where a block or the footer is damaged. */
+/* Reads the whole file, and says whether and where a block or the footer is damaged. If the disk
+ * cannot read it, the offset is 0. */
 bool leveldb_table_find_damage(const char *file, uint64_t *ret_offset);
 
 #endif

@@ -402,6 +402,11 @@ bool logstore_settled(struct logstore *s)
     return store_settled(s->store);
 }
 
+int logstore_scrub(struct logstore *s, uint64_t *bytes, struct buf *error)
+{
+    return store_scrub(s->store, bytes, error);
+}
+
 uint64_t logstore_disk_size(struct logstore *s)
 {
     return store_disk_size(s->store);

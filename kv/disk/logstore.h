@@ -186,6 +186,9 @@ MUST_USE int logstore_release(struct logstore *s);
 MUST_USE int logstore_read(struct logstore *s, uint64_t first, uint64_t last, uint64_t bytes_max,
                            struct entry_list *ret_entries);
 
+/* As store_scrub. */
+MUST_USE int logstore_scrub(struct logstore *s, uint64_t *bytes, struct buf *error);
+
 /* Approximate bytes on disk. */
 uint64_t logstore_disk_size(struct logstore *s);
 

@@ -278,10 +278,11 @@ static int write_marker(const struct segments *g)
     return rc;
 }
 
-static int read_marker(struct segments *g)
+int segments_read_marker(struct segments *g)
 {
     uint8_t marker[SECTOR_SIZE] = {0};
     int fd = openat(store_dir_fd(g->dir), SEGMENTS_MARKER, O_RDONLY | O_CLOEXEC);
+    (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* else the cache is read */
     ssize_t size = fd < 0 ? -1 : read(fd, marker, sizeof marker);
     int rc = size < 0 ? failed(g, "read", SEGMENTS_MARKER) : OK;
     if (fd >= 0) {
@@ -349,7 +350,7 @@ int segments_open(const char *path, const struct segments_options *options,
         rc = explain(g, path, create_files(g, options), error);
         rc = rc == OK ? store_dir_commit(g->dir, error) : rc;
     }
-    rc = rc == OK ? explain(g, path, read_marker(g), error) : rc;
+    rc = rc == OK ? explain(g, path, segments_read_marker(g), error) : rc;
     rc = rc == OK ? store_dir_sync(g->dir, error) : rc; /* a killed process may not have */
     rc = rc == OK ? explain(g, path, segments_scan(g, options), error) : rc;
     if (rc != OK) {

@@ -84,6 +84,9 @@ MUST_USE int segments_append(struct segments *g, struct bytes record, struct seg
 MUST_USE int segments_read(const struct segments *g, struct segments_window *w,
                            struct segments_place place, struct buf *out);
 
+/* As store_scrub, for the records to keep. Appends must hold the write_lock of the owner. */
+MUST_USE int segments_scrub(struct segments *g, uint64_t *bytes, struct buf *error);
+
 /* Leaves an empty one. */
 void segments_window_release(struct segments_window *w);
 

@@ -25,6 +25,8 @@ struct segments {
     struct store_dir *dir;
     uint32_t id;           /* random; it begins every checksum, so files of another log fail */
     uint32_t file_sectors; /* file n has the positions from n times this on */
+    uint64_t scrub_at;     /* the scrubber's pass goes on from here */
+    uint64_t scrub_last;   /* to `end`, as that was when it began; 0: there is none */
 
     /* Of the appender. */
     uint64_t file_first; /* all files from this to file_last are there */
@@ -70,6 +72,9 @@ int segment_open(const struct segments *g, uint64_t file, int flags);
 
 /* Notes that a call has failed with errno. Returns ERR_NO_SPACE or ERR_IO. */
 MUST_USE int segment_failed(const struct segments *g, const char *doing, uint64_t file);
+
+/* Sets id and file_sectors. Errors: ERR_CORRUPT, ERR_VERSION, ERR_IO. */
+MUST_USE int segments_read_marker(struct segments *g);
 
 /* Finds the files, replays them, and sets what belongs to the appender. */
 MUST_USE int segments_scan(struct segments *g, const struct segments_options *options);

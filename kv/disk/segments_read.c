@@ -124,6 +124,66 @@ int segments_read(const struct segments *g, struct segments_window *w, struct se
     return rc;
 }
 
+/* ---- scrubbing ---- */
+
+/* The sectors from `from` to `to`, up to the first that is not as it was written. */
+static int scrub_sectors(struct segments *view, uint64_t from, uint64_t to)
+{
+    struct segments_window w = {0};
+    int rc = from == view->kept ? segments_read_marker(view) : OK;
+    for (uint64_t position = from; rc == OK && position < to; position++) {
+        struct sector sector;
+        rc = sector_need(view, &w, position, to, &sector);
+        if (rc == OK && sector.record == 0 && position < view->end) {
+            rc = damaged(view, position, lost);
+        }
+    }
+    rc = rc == ERR_IO && (errno == EIO || errno == ENOENT) ? ERR_CORRUPT : rc;
+    segments_window_release(&w);
+    return rc;
+}
+
+/* The next piece. It reads through a copy of `g`, so that what it finds is no error of the store.
+ * Unless appends wait meanwhile, they may overwrite what it reads. */
+static int scrub_piece(struct segments *g, bool appends_wait, uint64_t *bytes, struct buf *error)
+{
+    struct store notes;
+    store_base_init(&notes, NULL);
+    pthread_mutex_lock(&g->owner->write_lock);
+    struct segments view = *g;
+    if (!appends_wait) {
+        pthread_mutex_unlock(&g->owner->write_lock);
+    }
+    view.owner = &notes;
+    g->scrub_last = g->scrub_last == 0 ? view.end : g->scrub_last;
+    uint64_t from = u64_max(g->scrub_at, view.kept);
+    uint64_t to = u64_max(from, u64_min(from + TRANSFER_SECTORS, g->scrub_last + 1));
+    int rc = scrub_sectors(&view, from, to);
+    if (appends_wait) {
+        pthread_mutex_unlock(&g->owner->write_lock);
+    }
+    *bytes += (to - from) * SECTOR_SIZE;
+    if (rc == OK) {
+        g->scrub_at = to;
+    } else {
+        store_error_line(error, "%s: %s", store_dir_path(g->dir), store_last_error(&notes));
+    }
+    store_base_release(&notes);
+    return rc;
+}
+
+int segments_scrub(struct segments *g, uint64_t *bytes, struct buf *error)
+{
+    int rc = scrub_piece(g, false, bytes, NULL);
+    rc = rc == OK ? OK : scrub_piece(g, true, bytes, error);
+    if (rc == OK && g->scrub_at <= g->scrub_last) {
+        return ERR_AGAIN;
+    }
+    g->scrub_at = 0;
+    g->scrub_last = 0;
+    return rc == OK || rc == ERR_IO ? rc : ERR_CORRUPT;
+}
+
 /* ---- opening ---- */
 
 struct listing {

@@ -203,6 +203,11 @@ int store_defragment(struct store *s, struct store_place *place, uint64_t bytes_
     return s->ops->defragment == NULL ? OK : s->ops->defragment(s, place, bytes_kept);
 }
 
+int store_scrub(struct store *s, uint64_t *bytes, struct buf *error)
+{
+    return s->ops->scrub == NULL ? OK : s->ops->scrub(s, bytes, error);
+}
+
 bool store_settled(struct store *s)
 {
     return s->ops->settled == NULL || s->ops->settled(s);

@@ -80,7 +80,8 @@ struct store_ops {
     void (*iter_pause)(struct store_iter *it); /* NULL: it has nothing to let go */
     /* NULL: the rows are gone when the store is closed. */
     int (*destroy)(const char *path, void *device, struct buf *error);
-    bool (*settled)(struct store *s); /* NULL: always */
+    bool (*settled)(struct store *s);                                  /* NULL: always */
+    int (*scrub)(struct store *s, uint64_t *bytes, struct buf *error); /* NULL: it has no files */
 };
 
 /* Table of implementations; NULL when unknown / past the end. */
@@ -183,6 +184,16 @@ bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint6
  * not begun), those of store_write.
  */
 MUST_USE int store_defragment(struct store *s, struct store_place *place, uint64_t bytes_kept);
+
+/*
+ * Reads the next few megabytes of its files from the disk, not from a cache, checks them, and adds
+ * their size to `bytes`. Any one thread; reads and writes go on meanwhile, and the store stays
+ * usable whatever this finds. After any result but ERR_AGAIN the next call begins a new pass.
+ * Errors: ERR_AGAIN (more follows), ERR_CORRUPT (damage, or the disk cannot read it; seen more than
+ * once), ERR_IO (it could not look, for want of descriptors, say). `error` is empty, and gets one
+ * line.
+ */
+MUST_USE int store_scrub(struct store *s, uint64_t *bytes, struct buf *error);
 
 /* Has it tidied up after store_reclaim? Until then another one costs much more. Any thread. */
 bool store_settled(struct store *s);

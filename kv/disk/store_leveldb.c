@@ -46,6 +46,7 @@ struct store_leveldb {
     struct store base;
     struct store_dir *dir;
     leveldb_t *db;
+    struct leveldb_scrub scrub;
     leveldb_options_t *options;
     size_t write_buffer;
     leveldb_cache_t *cache;
@@ -180,6 +181,7 @@ static void store_leveldb_close(struct store *base)
     leveldb_cache_destroy(s->cache);
     store_dir_close(s->dir); /* Last: it holds the lock. */
     store_base_release(base);
+    free(s->scrub.tables);
     free(s);
 }
 
@@ -443,6 +445,12 @@ static uint64_t store_leveldb_disk_size(struct store *base)
     return store_dir_size(s->dir);
 }
 
+static int store_leveldb_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+{
+    struct store_leveldb *s = container_of(base, struct store_leveldb, base);
+    return leveldb_scrub(s->dir, &s->scrub, bytes, error);
+}
+
 static int store_leveldb_destroy(const char *path, void *device, struct buf *error)
 {
     int rc = store_dir_destroy(store_series_path(path).text, device, error);
@@ -533,6 +541,7 @@ const struct store_ops store_leveldb_ops = {
     .reclaim = store_leveldb_reclaim,
     .defragment = store_leveldb_defragment,
     .settled = store_leveldb_settled,
+    .scrub = store_leveldb_scrub,
     .iter_new = iter_leveldb_new,
     .iter_free = iter_leveldb_free,
     .iter_seek = iter_leveldb_seek,

@@ -292,6 +292,11 @@ static uint64_t store_segments_disk_size(struct store *base)
     return segments_disk_size(segments_of(base)->segments);
 }
 
+static int store_segments_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+{
+    return segments_scrub(segments_of(base)->segments, bytes, error);
+}
+
 /* ---- reading ---- */
 
 static int iter_segments_new(struct store *base, struct store_iter **ret_iter)
@@ -377,6 +382,7 @@ const struct store_ops store_segments_ops = {
     .get = store_segments_get,
     .write = store_segments_write,
     .disk_size = store_segments_disk_size,
+    .scrub = store_segments_scrub,
     .iter_new = iter_segments_new,
     .iter_free = iter_segments_free,
     .iter_seek = iter_segments_seek,

@@ -33,6 +33,7 @@ struct store_series {
     struct store base;
     struct store *parts[PARTS];
     uint8_t letter;
+    uint8_t scrubbed;  /* the part whose turn it is */
     size_t piece_size; /* no more than a write buffer */
     struct buf begin;  /* rows up to here were in the main database before there was a ledger */
 
@@ -397,6 +398,16 @@ static int store_series_defragment(struct store *base, struct store_place *place
     return rc;
 }
 
+static int store_series_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+{
+    struct store_series *s = series_of(base);
+    int rc = store_scrub(s->parts[s->scrubbed], bytes, error);
+    if (rc != ERR_AGAIN) {
+        s->scrubbed = rc == OK && s->scrubbed == MAIN ? SERIES : MAIN;
+    }
+    return rc == OK && s->scrubbed == SERIES ? ERR_AGAIN : rc;
+}
+
 static const struct store_ops store_series_ops = {
     .name = "leveldb",
     .close = store_series_close,
@@ -404,6 +415,7 @@ static const struct store_ops store_series_ops = {
     .write = store_series_write,
     .disk_size = store_series_disk_size,
     .defragment = store_series_defragment,
+    .scrub = store_series_scrub,
     .iter_new = iter_series_new,
     .iter_free = iter_series_free,
     .iter_seek = iter_series_seek,

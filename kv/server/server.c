@@ -117,6 +117,7 @@ static void figures(void *ctx, struct api_figures *ret_figures)
     struct replica_status status;
     replica_status(s->replica, &status);
     *ret_figures = (struct api_figures){.disk_size = u64_max(s->disk_size, status.size_in_use)};
+    server_scrub_figures(s, ret_figures);
 }
 
 static void on_idle(uv_idle_t *idle)
@@ -281,6 +282,10 @@ static void follow_status(struct server *s)
     if (status.begun) {
         server_members_note(s);
         server_disk_save_card(s);
+        server_disk_ask_scrub(s, s->handles->tick_us);
+    }
+    if (status.disk.may_mend && !s->handles->stopping) {
+        server_scrub_mend(s);
     }
     if (status.removed) {
         s->handles->removed = true;
@@ -313,7 +318,7 @@ static void set_timer(struct server *s, uint64_t now)
     if (deadline == UINT64_MAX) { /* the cluster has not begun: the log says so now and then */
         wait_ms = s->await_ms - uv_now(s->loop);
     } else if (deadline > now) {
-        wait_ms = (deadline - now + 999) / 1000;
+        wait_ms = (u64_min(deadline, u64_max(s->scrub.due_us, now)) - now + 999) / 1000;
     }
     ERR_IGNORE(uv_timer_start(&h->timer, on_timer, wait_ms, 0));
 }
@@ -537,6 +542,7 @@ static int start(struct server *s, struct buf *error)
         return err;
     }
     s->disk_size = store_disk_size(s->data.state);
+    server_scrub_start(s);
     api.seed = s->options->transport.seed + s->data.id + (s->data.incarnation << 32);
     api.figures = figures;
     api.metrics = server_metrics;
@@ -608,6 +614,7 @@ static void release(struct server *s)
     node_data_close(&s->data);
     arena_release(&s->peer_arena);
     buf_release(&s->peer_head);
+    buf_release(&s->scrub.error);
     tls_identity_free(s->key);
     buf_release(&s->error);
 }

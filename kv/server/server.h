@@ -34,7 +34,9 @@ struct server_options {
     size_t log_write_buffer;
     size_t state_write_buffer;
     size_t state_cache;
-    bool reserve; /* storage.reserve */
+    bool reserve;        /* storage.reserve */
+    uint64_t scrub_rate; /* bytes a second; 0: no scrubbing */
+    uint64_t scrub_pause_us;
 
     const char *listen_peer; /* HOST:PORT; "": the member's own address */
     const char *listen_client;

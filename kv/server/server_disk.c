@@ -21,8 +21,8 @@ enum {
     LOG_GROUP_BYTES = 8 * 1024 * 1024,
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
-    SNAPSHOT_QUEUE_MAX =
-        NODES_MAX + 2 * VIEWS_MAX + 4, /* snapshot_job.h, one JOB_SIZE, one JOB_CARD */
+    SNAPSHOT_QUEUE_MAX = NODES_MAX + 2 * VIEWS_MAX +
+                         5, /* snapshot_job.h, and one of each kind behind JOB_SNAPSHOT */
     DISK_SIZE_INTERVAL_US = 1000 * 1000,
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };
@@ -35,6 +35,7 @@ enum job_kind {
     JOB_FETCH,
     JOB_SNAPSHOT,
     JOB_SIZE,
+    JOB_SCRUB,
     JOB_CARD
 };
 
@@ -222,8 +223,8 @@ static void read_done(void *ctx, struct job *base)
     free(job);
 }
 
-/* This thread replaces the state database, so it also measures it. The replica keeps flushes and
- * fetches away meanwhile. */
+/* This thread replaces the state database, so it also measures and scrubs it. The replica keeps
+ * flushes and fetches away meanwhile. */
 static void snapshot_run(void *ctx, struct list *jobs)
 {
     struct server *s = ctx;
@@ -233,6 +234,8 @@ static void snapshot_run(void *ctx, struct list *jobs)
             job->disk.log = logstore_disk_size(s->data.log);
             job->disk.state = store_disk_size(s->data.state);
             job->disk.free = node_dir_free(s->options->data_dir);
+        } else if (job->kind == JOB_SCRUB) {
+            server_scrub_run(s);
         } else if (job->kind == JOB_CARD) {
             job->err = node_dir_write(s->options->data_dir, "members",
                                       bytes_of(job->card, job->size), &job->error);
@@ -267,8 +270,11 @@ static void snapshot_done(void *ctx, struct job *base)
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->kind == JOB_SIZE) {
         s->disk_size = job->disk.state;
+        s->log_size = job->disk.log;
         replica_disk_measured(s->replica, &job->disk);
         s->disk_size_pending = false;
+    } else if (job->kind == JOB_SCRUB) {
+        server_scrub_done(s);
     } else if (job->kind == JOB_CARD) {
         if (job->err != OK) {
             DIAG_WARN("%.*s; this node goes on, but may be unable to heal itself",
@@ -392,6 +398,14 @@ void server_disk_save_card(struct server *s)
         s->card_due = false;
         s->card_pending = true;
         submit(s, s->snapshot_worker, job);
+    }
+}
+
+void server_disk_ask_scrub(struct server *s, uint64_t now_us)
+{
+    if (now_us >= s->scrub.due_us) {
+        s->scrub.due_us = UINT64_MAX;
+        submit(s, s->snapshot_worker, job_new(JOB_SCRUB));
     }
 }
 

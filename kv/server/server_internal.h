@@ -79,6 +79,23 @@ struct server_space {
     _Atomic uint64_t began_us; /* 0: no round is under way */
 };
 
+/* See server_scrub.c. */
+struct server_scrub {
+    uint64_t due_us; /* of the next step; UINT64_MAX: one is under way, or there will be none */
+    uint64_t rounds;
+    uint64_t bytes;              /* since the start */
+    uint64_t round_begin;        /* that, when the round began */
+    uint8_t part;                /* whose turn it is */
+    char damage[2][REASON_SIZE]; /* of log and state, as their last passes found it; "": none */
+    uint8_t key[REASON_SIZE];    /* DIR/key, as it was at the start */
+    size_t key_size;
+
+    /* The worker's, during a step. */
+    int err;
+    uint64_t step_bytes;
+    struct buf error;
+};
+
 /* As last logged. */
 struct server_alarm {
     bool quota_warned;
@@ -115,6 +132,7 @@ struct server {
     struct transport *transport;
     struct server_clients *clients;
     struct server_space space;
+    struct server_scrub scrub;
     struct worker *space_worker;
     struct worker *log_worker;
     struct worker *state_worker;
@@ -133,6 +151,7 @@ struct server {
     uint64_t await_ms;            /* when to log which members are missing */
     uint64_t peer_frames_refused; /* disk too far behind: dropped, peers repeat */
     uint64_t disk_size;           /* of the state database; a worker measures it each second */
+    uint64_t log_size;            /* the same of the log */
     uint64_t disk_size_asked_us;
     bool disk_size_pending;
     struct metric_histogram log_syncs;
@@ -214,6 +233,7 @@ void server_disk_stop(struct server *s); /* runs what is queued to its end */
 void server_disk_carry_out(struct server *s, struct replica_output *output);
 bool server_disk_behind(const struct server *s); /* too many writes wait: take no more from peers */
 void server_disk_save_card(struct server *s);    /* if it is due */
+void server_disk_ask_scrub(struct server *s, uint64_t now_us); /* a step, if one is due */
 void server_disk_ask_size(struct server *s, uint64_t now_us);
 
 /* server_peer.c: the other nodes. */
@@ -239,6 +259,13 @@ void server_metrics(void *ctx, struct buf *out); /* for api_options */
 
 /* server_alarm.c. Logs what has changed about space, alarms and a disk that hangs. */
 void server_alarm_note(struct server *s, const struct replica_status *status);
+
+/* server_scrub.c. A step runs on the thread that switches the state, and is done on the loop. */
+void server_scrub_start(struct server *s);
+void server_scrub_run(struct server *s);
+void server_scrub_done(struct server *s);
+void server_scrub_mend(struct server *s); /* ends this life, if there is damage */
+void server_scrub_figures(const struct server *s, struct api_figures *figures);
 
 /* server_space.c. Run and done are those of its worker. */
 void server_space_run(void *ctx, struct list *jobs);
