@@ -74,7 +74,8 @@ static void map_resize(struct map *m, size_t slot_count)
 int map_put(struct map *m, uint64_t key, void *value)
 {
     ASSERT(value != NULL);
-    if (map_get(m, key) != NULL) {
+    struct map_slot *slot = m->slots == NULL ? NULL : map_probe(m->slots, m->slot_count, key);
+    if (slot != NULL && slot->value != NULL) {
         return ERR_EXISTS;
     }
     if (m->size >= m->capacity_max) {
@@ -82,8 +83,8 @@ int map_put(struct map *m, uint64_t key, void *value)
     }
     if (m->size + 1 > m->slot_count / 4 * 3) {
         map_resize(m, m->slot_count == 0 ? MAP_SLOTS_MIN : m->slot_count * 2);
+        slot = map_probe(m->slots, m->slot_count, key);
     }
-    struct map_slot *slot = map_probe(m->slots, m->slot_count, key);
     ASSERT(slot->value == NULL);
     slot->key = key;
     slot->value = value;

@@ -542,6 +542,15 @@ static bool input_lost(const struct grpc *g)
     return !g->shutting_down && !g->going_away && nghttp2_session_want_read(g->session) == 0;
 }
 
+/* After a call into nghttp2. A refused stream is no call, but its reset waits there until the
+ * client reads. */
+static void session_leave(struct grpc *g)
+{
+    g->inside = false;
+    g->in_session = nghttp2_session_get_outbound_queue_size(g->session) * FRAME_MEMORY +
+                    (g->in_headers ? HEADER_MEMORY + g->block.arena.used : 0);
+}
+
 int grpc_feed(struct grpc *g, struct bytes in)
 {
     ASSERT(!g->inside);
@@ -554,7 +563,7 @@ int grpc_feed(struct grpc *g, struct bytes in)
     }
     g->inside = true;
     ssize_t n = nghttp2_session_mem_recv(g->session, in.data, in.size);
-    g->inside = false;
+    session_leave(g);
     if (n == NGHTTP2_ERR_FLOODED) {
         GRPC_REFUSED(g, floods);
         grpc_break(g);
@@ -586,7 +595,7 @@ struct bytes grpc_output(struct grpc *g)
             break;
         }
     }
-    g->inside = false;
+    session_leave(g);
     g->lost = g->lost || input_lost(g);
     if (g->out.size == 0 &&
         (g->out.cap <= SPARE_BLOCK_MAX || g->out.cap > u64_min(g->chunk, OUT_KEEP))) {
@@ -683,8 +692,5 @@ size_t grpc_queued(const struct grpc *g)
 
 size_t grpc_memory(const struct grpc *g)
 {
-    /* A refused stream is no call, but its reset waits here until the client reads. */
-    return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY +
-           nghttp2_session_get_outbound_queue_size(g->session) * FRAME_MEMORY +
-           (g->in_headers ? HEADER_MEMORY + g->block.arena.used : 0);
+    return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY + g->in_session;
 }

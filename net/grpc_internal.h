@@ -115,6 +115,7 @@ struct grpc {
     size_t queued;      /* bytes in the calls' queues */
     size_t kept;        /* of the messages there: each is whole until its last byte is gone */
     size_t received;    /* of messages that are not complete */
+    size_t in_session;  /* what nghttp2 holds beside the calls */
 };
 
 /* ---- grpc.c */
