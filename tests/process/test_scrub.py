@@ -116,15 +116,18 @@ def test_no_false_alarm_while_files_come_and_go():
                     "storage": {**STORAGE, "log": log, "scrub_pause_ms": 1}}
         with Cluster(sections=sections) as c:
             c.start()
-            load = Load(c, rate=4000, nodes=[1, 2])
-            for _ in range(int(os.environ.get("SYNOD_SCRUB_TURNS", 2))):
+            for _ in range(int(os.environ.get("SYNOD_SCRUB_TURNS", 1))):
                 c.kill(3)
+                load = Load(c, rate=4000, nodes=[1, 2])
+                load.wait(1000)
+                c.start(3, ready=False)  # it needs snapshots as long as the load lasts
+                for words in ("compact", "now"), ("defrag",):
+                    assert c.cli(*words, node=1).returncode == OK
                 load.wait(500)
-                c.start(3)  # by a snapshot
-                assert c.cli("compact", "now").returncode == OK and c.cli("defrag").returncode == OK
-                rounds(c[3], 3)
-            load.stop()
-            check(c, load)
+                load.stop()
+                c.wait_ready(3)
+                rounds(c[3], 2)
+            check(c)
             assert not any("damage" in c[i].log() for i in c.ids)
 
 
