@@ -123,8 +123,8 @@ struct watch_hub *replica_watch_hub(const struct replica *r)
 /* No event can be taken back, so watchers see only a state that a majority has confirmed. */
 static bool watchable(const struct replica *r)
 {
-    return r->started && state_applied(r->state) >= r->replay_to && !replica_switching(r) &&
-           r->contested == 0 && replica_state_confirmed(r);
+    return r->started && !replica_state_too_old(r) && !replica_switching(r) && r->contested == 0 &&
+           replica_state_confirmed(r);
 }
 
 void replica_watches_run(struct replica *r)

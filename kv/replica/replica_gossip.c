@@ -4,7 +4,8 @@
  *
  * Gossip carries the sender's applied index, a hash of its state, where its log begins, in `reject`
  * whether it is stopping, in `hint` its proposer and epoch, and in `ctx` the settled configuration.
- * `write_age_us` and `seen` tell of its disks (replica_disk.c).
+ * `write_age_us` and `seen` tell of its disks (replica_disk.c). While auth is on in its state,
+ * `commit` repeats the applied index.
  * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease.h).
  * It is not part of any protocol: losing it costs time only.
  *
@@ -34,6 +35,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+#include "kv/state/auth.h"
 #include "kv/state/lease.h"
 
 enum { HASH_MASK = HASH_RING_SIZE - 1 };
@@ -106,6 +108,7 @@ void replica_gossip_send(struct replica *r)
         }
         struct message *m = replica_message(r, MSG_REPLICA_GOSSIP, r->peers[i].id);
         m->applied = state_applied(r->state);
+        m->commit = auth_enabled(r->state) ? m->applied : 0;
         m->revision = (uint64_t) state_revision(r->state);
         m->hash_index = hash_index(r, &r->peers[i]);
         m->hash = r->hashes[m->hash_index & HASH_MASK];
@@ -178,6 +181,12 @@ bool replica_state_confirmed(const struct replica *r)
     return !r->stateless && confirmed(r, r->found);
 }
 
+bool replica_state_too_old(const struct replica *r)
+{
+    uint64_t applied = state_applied(r->state);
+    return applied < r->replay_to || (applied < r->guarded_at && !auth_enabled(r->state));
+}
+
 bool replica_level_with_peers(const struct replica *r)
 {
     bool told = r->roster.voters.count == 1 && r->roster.voters.ids[0] == r->self;
@@ -218,6 +227,7 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     }
     peer->gossip_life = peer->incarnation;
     peer->applied = m->applied;
+    r->guarded_at = u64_max(r->guarded_at, m->commit);
     peer->confirmed = m->last;
     peer->trimmed = m->pos.index;
     peer->stopping = m->reject;

@@ -484,8 +484,9 @@ struct replica {
     uint64_t trim_under_way; /* index; 0 none */
 
     /* State transfer. */
-    bool stateless;     /* the state is empty and the log trimmed: only a snapshot can help */
-    uint64_t replay_to; /* commit at the start: nothing is read from an older state */
+    bool stateless;      /* the state is empty and the log trimmed: only a snapshot can help */
+    uint64_t replay_to;  /* commit at the start: nothing is read from an older state */
+    uint64_t guarded_at; /* the highest index at which a peer has told that auth is on */
     struct install install;
     uint32_t snapshot_jobs;   /* under way */
     uint32_t sources_opening; /* no flush begins meanwhile, so that their labels are true */
@@ -671,6 +672,9 @@ bool replica_contest_waits(const struct replica *r);
 bool replica_state_confirmed(const struct replica *r);
 /* The state is confirmed, and no peer has told of a later one. */
 bool replica_level_with_peers(const struct replica *r);
+/* Whether reads and watchers must wait: this node has had a newer state, or this one is open to all
+ * and a newer one is not. */
+bool replica_state_too_old(const struct replica *r);
 
 /* replica_trim.c */
 void replica_trim_init(struct replica *r, const struct logstore_recovery *recovery);

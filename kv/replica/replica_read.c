@@ -204,7 +204,7 @@ static void reads_look_ahead(struct replica *r)
 int replica_reads_run(struct replica *r)
 {
     rounds_release(r);
-    if (state_applied(r->state) < r->replay_to) {
+    if (replica_state_too_old(r)) {
         return OK;
     }
     struct list_node *node;

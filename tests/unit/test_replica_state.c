@@ -149,6 +149,18 @@ TEST(test_replica_serializable_read_is_answered_here_and_now)
     assert_string_equal(node_answer(10), "range count=0 more=0 rev=1");
 }
 
+TEST(test_replica_that_hears_of_auth_shows_no_older_state)
+{
+    node_start_leading();
+    const uint64_t next = node_status().applied + 1;
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .applied = next, .commit = next, .hash_index = 99));
+    assert_ok(node_get(10, "a", true));
+    node_turn();
+    assert_null(node_answer(10));
+    node_choose_noops(1);
+    assert_non_null(node_answer(10));
+}
+
 /* Values that are not in memory. */
 
 /* Values on disk only, nothing cached. */
