@@ -6,6 +6,7 @@
 #include "base/enc.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
+#include "kv/state/auth.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -16,6 +17,8 @@ static int watch_request(struct api_call *call, const struct ProtobufCMessage *m
     struct watch_stream *watchers = api_watchers(call);
     switch (request->request_union_case) {
     case API__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
+        watch_stream_deny(watchers,
+                          auth_check_user(replica_state(call->api->replica), call->caller));
         return watch_create(watchers, request->create_request);
     case API__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         watch_cancel(watchers, request->cancel_request->watch_id);

@@ -57,6 +57,8 @@ struct watch_response {
 struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner);
 /* Whose it is, if anybody's; before the first watcher. */
 void watch_stream_set_caller(struct watch_stream *stream, struct caller caller);
+/* Refuses its new watchers with this error, before they count towards watchers_max. OK: no more. */
+void watch_stream_deny(struct watch_stream *stream, int err);
 void watch_stream_free(struct watch_stream *stream); /* with its watchers; NULL is legal */
 
 /*

@@ -86,6 +86,7 @@ struct watch_stream {
     struct map ids; /* of those that are not canceled */
     int64_t id_next;
     uint32_t refusals;
+    int denial; /* see watch_stream_deny */
 
     size_t bytes;           /* queued since it was empty last */
     bool full;              /* decided once for a revision, which is atomic */
@@ -158,6 +159,7 @@ struct watch_hub {
     uint64_t revisions; /* delivered so far, as the next one */
     uint64_t work;      /* done so far, in units of about 50 ns */
     uint64_t weight;    /* of all watchers: see watchers_max */
+    uint32_t refusals;  /* of all streams */
     size_t bytes;       /* of all streams; a series counts once */
     struct watch_figures figures;
 };

@@ -11,6 +11,7 @@
 enum {
     WATCHER_BYTES = 256,         /* see watchers_max */
     REFUSALS_MAX = 4096,         /* unread, of one stream */
+    HUB_REFUSALS_MAX = 65536,    /* of all; beyond, a stream may have one */
     RESPONSE_BYTES = 128 * 1024, /* a response of this size takes no further revision */
     SCARCE_SHARE = 32,           /* see bytes_max */
     OVERDRAFT = 4,               /* see watch_hub_overdrawn */
@@ -122,6 +123,7 @@ static void watcher_free(struct watcher *w)
     }
     if (w->refusal != OK) {
         w->stream->refusals--;
+        w->stream->hub->refusals--;
     } else {
         w->stream->hub->weight -= weight_of(&w->range);
         w->stream->hub->figures.watchers--;
@@ -166,6 +168,9 @@ static int watcher_admit(struct watch_stream *stream, struct watcher *w)
     if (!interval_ends_after(&w->range, w->range.begin)) {
         return ERR_INVALID;
     }
+    if (stream->denial != OK) {
+        return stream->denial;
+    }
     if (stream->hub->weight + weight_of(&w->range) > stream->hub->options.watchers_max) {
         return ERR_TOO_MANY_REQUESTS;
     }
@@ -180,7 +185,7 @@ static int watcher_admit(struct watch_stream *stream, struct watcher *w)
 int watch_create(struct watch_stream *stream, const Api__WatchCreateRequest *request)
 {
     struct watch_hub *hub = stream->hub;
-    if (stream->refusals == REFUSALS_MAX) {
+    if (stream->refusals >= (hub->refusals < HUB_REFUSALS_MAX ? REFUSALS_MAX : 1)) {
         return ERR_TOO_MANY_REQUESTS;
     }
     struct watcher *w = watcher_new(request);
@@ -193,6 +198,7 @@ int watch_create(struct watch_stream *stream, const Api__WatchCreateRequest *req
         w = xrealloc(w, sizeof *w); /* without its keys */
         *w = (struct watcher){.id = WATCH_ID_NONE, .refusal = err, .canceled = true};
         stream->refusals++;
+        hub->refusals++;
     }
     w->stream = stream;
     list_push_back(&stream->watchers, &w->node);
@@ -430,6 +436,11 @@ struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner)
 void watch_stream_set_caller(struct watch_stream *stream, struct caller caller)
 {
     stream->caller = caller;
+}
+
+void watch_stream_deny(struct watch_stream *stream, int err)
+{
+    stream->denial = err;
 }
 
 void watch_stream_free(struct watch_stream *stream)

@@ -3,6 +3,7 @@
  */
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
+#include "kv/watch/watch.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"
 #include "tests/support/test.h"
@@ -180,6 +181,18 @@ TEST(test_api_auth_a_certificate_names_a_user_unless_a_token_does)
     assert_int_equal(ask(NULL, CLIENT_PUT, API_PUT("b", ""))->status, GRPC_PERMISSION_DENIED);
     assert_int_equal(ask(root, AUTH "UserDelete", USER_DELETE("alice"))->status, GRPC_OK);
     assert_int_equal(get(NULL), GRPC_PERMISSION_DENIED);
+}
+
+TEST(test_api_auth_nobody_holds_no_place_of_a_watcher)
+{
+    use(NULL);
+    struct front_call *watch = front_open(CLIENT_WATCH);
+    grpc_hold(front.client, watch->id, true); /* it does not read */
+    for (uint32_t i = 0; i < 3000; i++) {
+        front_send(watch, API_WATCH("a"));
+    }
+    front_settle();
+    assert_int_equal(watch_hub_figures(replica_watch_hub(node.replica)).watchers, 0);
 }
 
 TEST(test_api_auth_a_watcher_gets_nothing_behind_a_revocation)

@@ -146,6 +146,26 @@ TEST(test_watch_creates_are_answered_in_order)
     }
 }
 
+TEST(test_watch_unread_refusals_of_all_streams_are_bounded)
+{
+    struct watch_stream *streams[64];
+    const Api__WatchCreateRequest *empty = REQUEST("a", API_TO("a"));
+    uint32_t unread = 0;
+    for (uint32_t i = 0; i < 64; i++) {
+        streams[i] = watch_stream_new(hub, &streams[i]);
+        while (watch_create(streams[i], empty) == OK) {
+            unread++;
+        }
+    }
+    for (uint32_t i = 0; i < 64; i++) {
+        watch_stream_free(streams[i]);
+    }
+    assert_true(unread < 100000);
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_ok(watch_create(stream, empty));
+    }
+}
+
 TEST(test_watch_gets_its_slice_of_a_revision_from_disk)
 {
     put_abc();
