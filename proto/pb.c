@@ -3,18 +3,20 @@
  *
  * protobuf-c allocates each field; here it gets the memory from an arena, so that a message costs
  * no malloc and is given back by one reset. And it recurses into sub-messages, so how deep those of
- * a stranger nest is looked at first, by a scan that does not recurse.
+ * a stranger nest is looked at first, by a scan that does not recurse. The scan also refuses a zero
+ * byte in a string, where C would end it: the user "root\0eve" must not be root.
  */
 
 #include "proto/pb.h"
 
 #include <protobuf-c/protobuf-c.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/enc.h"
 
-/* ---- depth ---- */
+/* ---- the scan ---- */
 
 enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_SIZED = 2, WIRE_FIXED32 = 5 };
 enum { SIZE_BYTES_MAX = 5 }; /* protobuf-c refuses a size that is written longer */
@@ -41,12 +43,13 @@ static const ProtobufCMessageDescriptor *field_message(const ProtobufCFieldDescr
                : NULL;
 }
 
-/* Whether a message of `type` can hold one that holds another: only such types can recurse. */
-static bool can_nest(const ProtobufCMessageDescriptor *type)
+/* Whether a message of `type` can hold one that holds another: only such types can recurse. Or
+ * whether it has a string. */
+static bool needs_scan(const ProtobufCMessageDescriptor *type)
 {
     for (unsigned i = 0; i < type->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &type->fields[i];
-        if (f->type == PROTOBUF_C_TYPE_MESSAGE && has_message(f->descriptor)) {
+        if (f->type == PROTOBUF_C_TYPE_STRING || field_message(f) != NULL) {
             return true;
         }
     }
@@ -76,7 +79,7 @@ static bool skip(struct reader *r, uint32_t wire_type)
  * seen as deeper there. What it refuses is part of what a log means (kv/state/request.h): it looks
  * only into messages that hold others. Errors: ERR_MALFORMED, ERR_LIMIT (too deep).
  */
-static int check_depth(const ProtobufCMessageDescriptor *type, struct bytes in)
+static int scan(const ProtobufCMessageDescriptor *type, struct bytes in)
 {
     struct level levels[PB_DEPTH_MAX];
     uint32_t level = 0;
@@ -94,8 +97,12 @@ static int check_depth(const ProtobufCMessageDescriptor *type, struct bytes in)
             if (r.failed || r.p > now->end || size > (uint64_t) (now->end - r.p)) {
                 return ERR_MALFORMED;
             }
-            const ProtobufCMessageDescriptor *inner = field_message(
-                protobuf_c_message_descriptor_get_field(now->type, (unsigned) (key >> 3)));
+            const ProtobufCFieldDescriptor *f =
+                protobuf_c_message_descriptor_get_field(now->type, (unsigned) (key >> 3));
+            const ProtobufCMessageDescriptor *inner = field_message(f);
+            if (f != NULL && f->type == PROTOBUF_C_TYPE_STRING && memchr(r.p, 0, size) != NULL) {
+                return ERR_MALFORMED;
+            }
             if (inner == NULL) {
                 (void) reader_bytes(&r, (size_t) size);
             } else if (level + 1 == PB_DEPTH_MAX) {
@@ -150,8 +157,8 @@ int pb_unpack(const struct ProtobufCMessageDescriptor *type, struct bytes in, st
     ProtobufCAllocator allocator = {source_alloc, source_free, &source};
     /* protobuf-c counts in int and unsigned. */
     int err = in.size > INT32_MAX ? ERR_LIMIT : OK;
-    if (err == OK && can_nest(type)) {
-        err = check_depth(type, in);
+    if (err == OK && needs_scan(type)) {
+        err = scan(type, in);
     }
     if (err != OK) {
         return err;

@@ -31,7 +31,8 @@ enum { PB_DEPTH_MAX = 34 };
 
 /*
  * Parses `in` as a message of `type` into `a`; valid until the arena is reset, independent of `in`.
- * Errors: ERR_MALFORMED, ERR_LIMIT (the arena's limit, or deeper than PB_DEPTH_MAX).
+ * Errors: ERR_MALFORMED (also a zero byte in a string of `type` itself), ERR_LIMIT (the arena's
+ * limit, or deeper than PB_DEPTH_MAX).
  */
 MUST_USE int pb_unpack(const struct ProtobufCMessageDescriptor *type, struct bytes in,
                        struct arena *a, struct ProtobufCMessage **ret_message);
