@@ -73,6 +73,7 @@ struct api_connection {
     struct list reads_waiting; /* of struct api_call */
     struct blob *common_name;  /* of its certificate; NULL: none */
     uint64_t hashed;           /* api.hashes when one of its passwords had its turn last */
+    uint64_t address;          /* a hash of the client's, without the port; the server sets it */
 };
 
 struct api *api_new(const struct api_options *options, struct replica *replica);

@@ -2,7 +2,7 @@
  * api_auth.c - etcdserverpb.Auth. Most methods are plain requests to the state machine.
  *
  * Three have a password. bcrypt takes 50 ms or more for it, so another thread hashes one at a time,
- * and the connections take turns. Only the hash goes into the log.
+ * and addresses and connections take turns. Only the hash goes into the log.
  */
 #include <crypt.h>
 #include <openssl/crypto.h>
@@ -24,6 +24,7 @@ enum {
     COST = 10, /* as etcd; each step doubles the time */
     COST_MAX = 14,
     WAITING_MAX = 512,
+    ADDRESS_WAITING_MAX = 384,
     CONNECTION_WAITING_MAX = 128,
 };
 
@@ -87,8 +88,15 @@ static bool is_login(const struct api_call *call)
     return call->method->access == API_LOGIN;
 }
 
-/* Ends the calls that have waited too long. Of the others, gives the oldest of the connection that
- * has been without a turn longest; or NULL. */
+/* The address that had the last turn comes last. Else the connection that has been without a turn
+ * longest comes first. */
+static uint64_t rank(const struct api_connection *c)
+{
+    return c->hashed + (c->address == c->api->hashed_address ? c->api->hashes + 1 : 0);
+}
+
+/* Ends the calls that have waited too long. Of the others, gives the oldest of the first rank; or
+ * NULL. */
 static struct api_call *next_in_turn(struct api *a)
 {
     struct api_call *next = NULL;
@@ -96,7 +104,7 @@ static struct api_call *next_in_turn(struct api *a)
         struct api_call *call = list_entry(node, struct api_call, node);
         if (a->clock_us > call->deadline_us) {
             api_fail(call, ERR_TOO_MANY_REQUESTS);
-        } else if (next == NULL || call->connection->hashed < next->connection->hashed) {
+        } else if (next == NULL || rank(call->connection) < rank(next->connection)) {
             next = call;
         }
     }
@@ -112,6 +120,7 @@ static void hash_next(struct api *a)
     }
     list_remove(&call->node);
     call->connection->hashed = ++a->hashes;
+    a->hashed_address = call->connection->address;
     const struct credentials given = credentials_kept(call);
     struct api_password *p = xcalloc(1, sizeof *p);
     p->call = call->id;
@@ -131,12 +140,15 @@ static void hash_next(struct api *a)
 static int hash_later(struct api_call *call)
 {
     uint32_t all = 0;
+    uint32_t near = 0;
     uint32_t own = 0;
     LIST_FOR_EACH(&call->api->passwords, node) {
+        const struct api_connection *c = list_entry(node, struct api_call, node)->connection;
         all++;
-        own += list_entry(node, struct api_call, node)->connection == call->connection;
+        near += c->address == call->connection->address;
+        own += c == call->connection;
     }
-    if (all >= WAITING_MAX || own >= CONNECTION_WAITING_MAX) {
+    if (all >= WAITING_MAX || near >= ADDRESS_WAITING_MAX || own >= CONNECTION_WAITING_MAX) {
         return ERR_TOO_MANY_REQUESTS;
     }
     list_push_back(&call->api->passwords, &call->node);

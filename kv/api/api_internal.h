@@ -173,6 +173,7 @@ struct api {
     struct list passwords;         /* of struct api_call: they wait to be hashed */
     struct api_password *password; /* the one whose turn it is; NULL: none */
     uint64_t hashes;               /* turns so far */
+    uint64_t hashed_address;       /* who had the last one */
     struct api_slow slow;
     struct api_refusals refused;
     struct arena arena; /* reset per request */

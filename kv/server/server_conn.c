@@ -3,8 +3,8 @@
  * and connection; and who has to go when there are too many, or they cost too much.
  *
  * At a port with TLS, a connection is a stranger until its handshake has succeeded. Strangers are
- * limited in number, in time, and in their share of each turn. One that is refused stays until it
- * closes, because a reset would destroy the alert that tells it why.
+ * limited in number, by address, in time, and in their share of each turn. One that is refused
+ * stays until it closes, because a reset would destroy the alert that tells it why.
  */
 #include <netdb.h>
 #include <netinet/tcp.h>
@@ -12,7 +12,9 @@
 #include <uv.h>
 
 #include "base/diag.h"
+#include "base/hash.h"
 #include "base/mem.h"
+#include "base/secret.h"
 #include "kv/server/server_internal.h"
 
 enum {
@@ -28,6 +30,8 @@ enum {
     STRANGERS_TICK_MS = 50,
 };
 
+#define RAISE "; raise limits.handshakes_max, unless this is an attack"
+
 struct server_clients {
     struct server *server;
     uv_tcp_t listener;
@@ -36,6 +40,7 @@ struct server_clients {
     bool more;             /* libuv holds one back until the next turn */
     struct list strangers; /* the oldest first */
     uint32_t strangers_count;
+    uint64_t flood;        /* the address that crowds them, and whose handshakes fail; 0: none */
     uint64_t strangers_us; /* spent on them in this turn */
     uv_timer_t timer;      /* runs while there are any */
     struct buf plain;      /* what TLS makes of the read buffer */
@@ -95,10 +100,24 @@ static void client_blame(struct client *c, const char *reason)
     c->refused = c->tls != NULL;
 }
 
+/* Whether this address has three quarters of the places of strangers. */
+static bool address_crowds(struct server_clients *clients, uint64_t address)
+{
+    uint32_t max = clients->server->options->handshakes_max;
+    uint32_t own = 0;
+    LIST_FOR_EACH(&clients->strangers, node) {
+        own += list_entry(node, struct client, stranger)->api.address == address;
+    }
+    return own >= max - max / 4;
+}
+
 static void client_close(struct client *c)
 {
     if (c->closing) {
         return;
+    }
+    if (list_node_linked(&c->stranger) && address_crowds(c->clients, c->api.address)) {
+        c->clients->flood = c->api.address;
     }
     c->closing = true;
     c->clients->server->clients_count--;
@@ -374,6 +393,7 @@ static void on_strangers_tick(uv_timer_t *timer)
                            "its TLS handshake took longer than timing.handshake_timeout_ms")) {
     }
     if (list_empty(&clients->strangers)) {
+        clients->flood = 0;
         ERR_IGNORE(uv_timer_stop(timer));
     }
 }
@@ -390,6 +410,26 @@ static void stranger_join(struct client *c)
     }
 }
 
+/* Learns the client's address, and gives its hash. A client that is gone has none any more. */
+static uint64_t client_locate(struct client *c)
+{
+    int size = sizeof c->address;
+    ERR_IGNORE(uv_tcp_getpeername(&c->tcp, (struct sockaddr *) &c->address, &size));
+    c->address.sin6_port = 0; /* that of IPv4 lies there, too */
+    return hash64_bytes(process_secret, bytes_of(&c->address, sizeof c->address));
+}
+
+/* If those of a flood waited in the kernel's queue, all other clients would wait behind them. */
+static bool client_floods(struct client *c, uint64_t address)
+{
+    if (address != c->clients->flood || !address_crowds(c->clients, address)) {
+        return false;
+    }
+    c->heard = true;
+    client_blame(c, "its address has too many TLS handshakes under way" RAISE);
+    return true;
+}
+
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct server_clients *clients = listener->data;
@@ -402,8 +442,7 @@ static void on_connection(uv_stream_t *listener, int status)
     clients->more = clients->taken == TURN_CONNECTIONS ||
                     (clients->strangers_count >= s->options->handshakes_max &&
                      !stranger_expire(clients, STRANGER_SAFE_MS,
-                                      "its TLS handshake had to give way to a newer one; raise "
-                                      "limits.handshakes_max, unless this is an attack"));
+                                      "its TLS handshake had to give way to a newer one" RAISE));
     if (clients->more) {
         return; /* else libuv would go on for as long as new ones come */
     }
@@ -412,7 +451,9 @@ static void on_connection(uv_stream_t *listener, int status)
     c->clients = clients;
     c->tcp.data = c;
     ERR_IGNORE(uv_tcp_init(s->loop, &c->tcp)); /* makes no system call */
-    if (uv_accept(listener, (uv_stream_t *) &c->tcp) != 0 ||
+    bool accepted = uv_accept(listener, (uv_stream_t *) &c->tcp) == 0;
+    uint64_t address = client_locate(c);
+    if (!accepted || client_floods(c, address) ||
         (s->clients_count >= s->clients_max && !make_room(s)) ||
         uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read) != 0) {
         c->closing = true;
@@ -422,9 +463,8 @@ static void on_connection(uv_stream_t *listener, int status)
     ERR_IGNORE(uv_tcp_nodelay(&c->tcp, 1)); /* slower without, not wrong */
     keep_alive(&c->tcp);
     api_connection_init(s->api, &c->api);
+    c->api.address = address;
     s->clients_count++;
-    int size = sizeof c->address; /* a client that is gone has none any more */
-    ERR_IGNORE(uv_tcp_getpeername(&c->tcp, (struct sockaddr *) &c->address, &size));
     c->tls = server_tls_accept(s->process->tls);
     if (c->tls != NULL) {
         stranger_join(c);

@@ -68,8 +68,8 @@ class Secure(Cluster):
         context.load_cert_chain(self.certs / "user-root.crt", self.certs / "user-root.key")
         return context
 
-    def dial(self):
-        return socket.create_connection(("127.0.0.1", self.node.client_port), timeout=PATIENCE)
+    def dial(self, source="127.0.0.1"):
+        return socket.create_connection(("127.0.0.1", self.node.client_port), PATIENCE, (source, 0))
 
     def connect(self, context=None):
         return (context or self.context()).wrap_socket(self.dial(), server_hostname="localhost",
@@ -139,8 +139,7 @@ def test_each_mistake_gets_one_line_at_both_ends():
         assert c.node.http("/health") == (400, "this port speaks TLS: use https://\n")
         assert c.node.log().count("WARN") == len(mistakes)
         for i in range(40):
-            with socket.create_connection(("127.0.0.1", c.node.client_port), PATIENCE,
-                                          (f"127.0.1.{i + 1}", 0)) as s:
+            with c.dial(f"127.0.1.{i + 1}") as s:
                 s.sendall(b"GET")
                 s.recv(1)
         assert c.node.log().count("WARN") == 16
@@ -233,7 +232,7 @@ def test_handshakes_are_limited_in_number_and_time():
         with Secure(**sections) as c, contextlib.ExitStack() as stack:
             c.up()
             friend = stack.enter_context(c.connect())
-            strangers = [stack.enter_context(c.dial()) for _ in range(4)]
+            strangers = [stack.enter_context(c.dial(f"127.0.1.{i + 1}")) for i in range(4)]
             for s in strangers:
                 s.sendall(b"\x16\x03\x01")
             said(c.ask("put", "a", "1", "--timeout", "20s"), OK, "OK")
@@ -241,6 +240,15 @@ def test_handshakes_are_limited_in_number_and_time():
             logs(c.node, why)
             friend.sendall(b"GET /health HTTP/1.0\r\n\r\n")
             assert b" 200 " in friend.recv(100)
+
+
+def test_one_address_leaves_handshakes_to_others():
+    with Secure(limits={"handshakes_max": 4}) as c, contextlib.ExitStack() as stack:
+        c.up()
+        for _ in range(200):
+            stack.enter_context(c.dial("127.0.0.2"))
+        said(c.ask("put", "a", "1", "--timeout", "20s"), OK, "OK")
+        logs(c.node, "client 127.0.0.2: its address has too many")
 
 
 def test_flood_of_handshakes_does_not_hold_up_a_client():

@@ -9,6 +9,7 @@ import re
 import select
 import shutil
 import signal
+import socket
 import subprocess
 import termios
 import threading
@@ -23,7 +24,7 @@ from synod_cluster import (OK, PATIENCE, REFUSED, ROOT, SYNOD, TIMED_OUT, USAGE,
                            run_cases, synod, wait_for)
 from test_gateway import answer, b64, post, request, send
 from test_heal import FAST, back, damage, files
-from test_snapshot import AWAY, cluster, leave_behind
+from test_snapshot import AWAY, bench, cluster, leave_behind
 
 DENIED, NOBODY, BAD_TOKEN = "permission denied", "user name is empty", "invalid auth token"
 MINE, THEIRS = {"key": b64("app/a")}, {"key": b64("top/secret")}
@@ -250,6 +251,41 @@ def test_a_token_works_after_a_snapshot_a_restart_a_join_and_healing():
         new.invite().start()
         works(new)
         c.wait_equal()
+
+
+def test_a_new_node_shows_nobody_the_time_before_auth():
+    with Cluster() as c:
+        c.start()
+        do(c, "put top/secret hidden")
+        bench(c, "--total", 4000, "--value-size", 4000, "--clients", 64)
+        new = Newcomer(c).invite()
+        do(c, "user add root:root-pw", "auth enable")
+        new.start()
+
+        def refused():
+            with contextlib.suppress(OSError):
+                reply = post(new, "kv/range", {**THEIRS, "serializable": True})[1]
+                assert "kvs" not in reply, reply
+                return reply.get("message", "").endswith(NOBODY)
+        wait_for(refused, "the new node to refuse", PATIENCE, 0)
+
+
+def test_a_flood_of_logins_leaves_turns_to_other_addresses():
+    with guarded(Cluster(nodes=1)) as (c, _, _), contextlib.ExitStack() as stack:
+        flood = [stack.enter_context(socket.create_connection(
+            (c[1].host, c[1].client_port), PATIENCE, ("127.0.0.2", 0))) for _ in range(600)]
+        for s in flood:
+            s.sendall(request("auth/authenticate", {"name": "eve"}))
+        assert answer(flood[-1]).status == 429
+        login(c[1], "ada")
+
+
+def test_a_zero_byte_cuts_no_name_or_password_short():
+    with guarded(Cluster(nodes=1)) as (c, root, _):
+        for path, body in [("user/changepw", {"name": "root\0eve", "password": "mine"}),
+                           ("user/add", {"name": "bob", "password": "\0long and random"}),
+                           ("user/grant", {"user": "ada", "role": "root\0of/ada"})]:
+            assert post(c[1], "auth/" + path, body, as_user(root))[0] != 200, body
 
 
 def test_a_write_whose_answer_is_lost_is_applied_once():
