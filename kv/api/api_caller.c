@@ -175,8 +175,9 @@ int api_admit(struct api_call *call)
                                                             : auth_check_user(s, call->caller);
     }
     err = access == API_GUEST && call->token == NULL ? OK : err;
-    bool behind = call->token != NULL && access != API_USER_HERE && access != API_GUEST &&
-                  enc_get_u64(call->token->data + LOGIN_AT) > auth_changes(s);
+    uint64_t login = call->token == NULL ? 0 : enc_get_u64(call->token->data + LOGIN_AT);
+    bool behind = access != API_USER_HERE && access != API_GUEST &&
+                  (login > auth_changes(s) || replica_lacks_auth(call->api->replica));
     if (!call->caught_up && (err != OK || behind || access == API_ROOT || access == API_LOGIN)) {
         err = catch_up(call);
         return err != OK ? err : ERR_AGAIN;

@@ -253,6 +253,9 @@ const struct configuration *replica_members(const struct replica *r);
 /* What is applied here, for the questions of kv/state/auth.h. Valid until the next input. */
 const struct state *replica_state(const struct replica *r);
 
+/* Whether auth is off in that state, and a peer has told of a later one in which it is on. */
+bool replica_lacks_auth(const struct replica *r);
+
 /* For the streams of clients; valid for the replica's life. */
 struct watch_hub *replica_watch_hub(const struct replica *r);
 

@@ -181,10 +181,14 @@ bool replica_state_confirmed(const struct replica *r)
     return !r->stateless && confirmed(r, r->found);
 }
 
+bool replica_lacks_auth(const struct replica *r)
+{
+    return state_applied(r->state) < r->guarded_at && !auth_enabled(r->state);
+}
+
 bool replica_state_too_old(const struct replica *r)
 {
-    uint64_t applied = state_applied(r->state);
-    return applied < r->replay_to || (applied < r->guarded_at && !auth_enabled(r->state));
+    return state_applied(r->state) < r->replay_to || replica_lacks_auth(r);
 }
 
 bool replica_level_with_peers(const struct replica *r)

@@ -672,8 +672,7 @@ bool replica_contest_waits(const struct replica *r);
 bool replica_state_confirmed(const struct replica *r);
 /* The state is confirmed, and no peer has told of a later one. */
 bool replica_level_with_peers(const struct replica *r);
-/* Whether reads and watchers must wait: this node has had a newer state, or this one is open to all
- * and a newer one is not. */
+/* Whether reads and watchers must wait: this node has had a newer state, or it lacks auth. */
 bool replica_state_too_old(const struct replica *r);
 
 /* replica_trim.c */

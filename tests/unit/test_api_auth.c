@@ -183,6 +183,18 @@ TEST(test_api_auth_a_certificate_names_a_user_unless_a_token_does)
     assert_int_equal(get(NULL), GRPC_PERMISSION_DENIED);
 }
 
+TEST(test_api_auth_a_certificate_waits_at_a_node_that_lacks_the_users)
+{
+    front_end();
+    front_make(3);
+    front_start();
+    api_connection_certify(&front.connection, bytes_str("alice"));
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .applied = 99, .commit = 99, .hash_index = 99));
+    const uint32_t proposed = node.engine.proposed_count;
+    ask(NULL, CLIENT_PUT, API_PUT("a", "1"));
+    assert_int_equal(node.engine.proposed_count, proposed); /* it would be nobody's */
+}
+
 TEST(test_api_auth_nobody_holds_no_place_of_a_watcher)
 {
     use(NULL);
