@@ -171,7 +171,7 @@ int leases_restore(struct state *s, struct bytes key, struct bytes row)
         t->renewal = reader_u64(&r);
         t->restore_leases = reader_u64(&r);
         t->restore_journal_ids = reader_u64(&r);
-        good = name == 0;
+        good = name == 0 && t->renewal < ROW_COUNTER_END;
     } else if (key.data[1] == KIND_LEASE) {
         good = restore_lease(t, (int64_t) name, &r);
     } else if (key.data[1] == KIND_JOURNAL) {

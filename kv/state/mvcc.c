@@ -363,7 +363,7 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     if (err == OK) {
         err = row_record_check(revision, row, &record);
     }
-    if (err == OK && bytes_empty(record.key)) {
+    if (err == OK && (bytes_empty(record.key) || (uint64_t) record.version >= ROW_COUNTER_END)) {
         err = ERR_CORRUPT;
     }
     if (err != OK) {

@@ -245,7 +245,9 @@ int row_meta_parse(struct bytes row, struct row_meta *ret_meta)
         .auth_changes = enc_get_u32(rest.data + 60),
     };
     if (m.revision < 1 || m.compact_revision < -1 || m.compact_revision > m.revision ||
-        m.swept_revision < -1 || m.swept_revision > m.compact_revision) {
+        m.swept_revision < -1 || m.swept_revision > m.compact_revision ||
+        m.applied >= ROW_COUNTER_END || (uint64_t) m.revision >= ROW_COUNTER_END ||
+        m.session_clock >= ROW_COUNTER_END) {
         return ERR_CORRUPT;
     }
     *ret_meta = m;

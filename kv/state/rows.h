@@ -70,6 +70,10 @@ enum {
     ROW_AUTH = 'u',
 };
 
+/* No index, revision or other counter ever gets there, not even from the highest first revision. A
+ * row that says so is refused, so counting on cannot overflow. */
+#define ROW_COUNTER_END (UINT64_C(3) << 61)
+
 struct row_meta {
     uint64_t applied;
     int64_t revision;

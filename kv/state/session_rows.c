@@ -168,7 +168,7 @@ static int node_restore(struct session_table *t, uint64_t id, struct reader *r)
         at += gap + run;
         s->highest = at - 1;
     }
-    return r->failed ? ERR_CORRUPT : OK;
+    return r->failed || s->mark >= ROW_COUNTER_END ? ERR_CORRUPT : OK;
 }
 
 static int client_restore(struct session_table *t, uint64_t id, struct reader *r)
