@@ -185,12 +185,17 @@ static int heal_on(struct server *s, int cause, struct buf *error)
     return err;
 }
 
+bool server_heal_rebuilds(const struct server_options *o)
+{
+    return o->heal && node_dir_damaged(o->data_dir) < DAMAGED_MAX;
+}
+
 /* The log is sound, so the node keeps its id (docs/state-transfer.md). */
 static int rebuild(const struct server *s, struct buf *error)
 {
     const char *dir = s->options->data_dir;
     node_data_cut_advice(error);
-    if (!s->options->heal || node_dir_damaged(dir) >= DAMAGED_MAX) {
+    if (!server_heal_rebuilds(s->options)) {
         ERR_IGNORE(buf_printf(error,
                               "; this node does not rebuild its state by itself, because %s; run "
                               "'touch %s/rebuild' and start it again, or " REMEDY_COPY,

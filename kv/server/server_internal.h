@@ -92,6 +92,7 @@ struct server_scrub {
 
     /* The worker's, during a step. */
     int err;
+    bool rebuilds; /* server_heal_rebuilds, when the round began */
     uint64_t step_bytes;
     struct buf error;
 };
@@ -211,6 +212,8 @@ MUST_USE int server_listen_try(struct server *s, const struct member_attributes 
  * stands for a removed member. OK: there is new data to serve from. */
 MUST_USE int server_heal(struct server *s, int cause, struct buf *error);
 bool server_heal_may(const struct server *s, int cause); /* whether to call it */
+/* Whether a node with a damaged state comes back by itself. It reads the directory. */
+bool server_heal_rebuilds(const struct server_options *o);
 bool server_ticket_unspent(const struct server *s); /* the command has a secret that is new here */
 
 /* server_claim.c. Asks the members of the ticket, or (NULL) of the card, until they give a final

@@ -48,6 +48,7 @@ static int scrub_files(struct server *s)
     const char *dir = s->options->data_dir;
     uint8_t key[sizeof c->key];
     int err = OK;
+    c->rebuilds = server_heal_rebuilds(s->options);
     uncache(dir, "key");
     size_t size = node_dir_read(dir, "key", key, sizeof key);
     if (c->key_size > 0 && c->key_size < sizeof key &&
@@ -98,7 +99,9 @@ static void note_damage(struct server *s, char damage[REASON_SIZE])
     } else if (c->err == OK && known) {
         DIAG_INFO("the damaged file is no longer in use");
     }
-    replica_disk_damaged(s->replica, damage_of(c));
+    /* A node that will wait for a person takes its log away, too. */
+    bool stays_away = damage_of(c) != 0 && !c->rebuilds;
+    replica_disk_damaged(s->replica, damage_of(c) | (stays_away ? DAMAGE_LOG : 0));
 }
 
 static void end_part(struct server *s)

@@ -110,6 +110,19 @@ def test_two_damaged_states_are_rebuilt_from_the_third():
         assert check(c) == rows
 
 
+def test_two_damaged_states_serve_on_if_nobody_would_rebuild_them():
+    """If both stopped to ask, the third would be no quorum."""
+    with Cluster(sections={**SMALL, "node": {"heal": "ask"}}) as c:
+        fill(c)
+        c[3].pause()  # so that the one that finds its damage first waits for the other
+        for i in 1, 2:
+            flip(c[i], TABLE)
+        wait_for(lambda: all(c[i].metric("synod_scrub_damaged") for i in (1, 2)), "the damage to be known")
+        c[3].resume()
+        rounds(c[3], 20)
+        assert all(c[i].running() for i in c.ids) and c.cli("put", "still", "here").returncode == OK
+
+
 def test_no_false_alarm_while_files_come_and_go():
     for log in "segments", "leveldb":
         sections = {**SMALL, "limits": {"log_keep_entries": 8},
