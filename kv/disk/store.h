@@ -172,8 +172,8 @@ void store_iter_pause(struct store_iter *it);
 MUST_USE int store_iter_error(const struct store_iter *it);
 
 /* The rows from `first` to `last` are deleted. Gives back the space that they still take, if that
- * is at least size_min, and says whether it was. It takes long, and writes go on meanwhile: use a
- * thread of its own. The next write reports a failure. */
+ * is at least size_min, and says whether it was. It takes long, and writes go on meanwhile unless
+ * the disk is nearly full: use a thread of its own. The next write reports a failure. */
 bool store_reclaim(struct store *s, struct bytes first, struct bytes last, uint64_t size_min);
 
 /*

@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <leveldb/c.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,6 +48,7 @@ struct store_leveldb {
     struct store_dir *dir;
     leveldb_t *db;
     struct leveldb_scrub scrub;
+    pthread_mutex_t compacting; /* held during a compaction that we have asked for */
     leveldb_options_t *options;
     size_t write_buffer;
     leveldb_cache_t *cache;
@@ -179,6 +181,7 @@ static void store_leveldb_close(struct store *base)
     leveldb_readoptions_destroy(s->get_options);
     leveldb_options_destroy(s->options);
     leveldb_cache_destroy(s->cache);
+    pthread_mutex_destroy(&s->compacting);
     store_dir_close(s->dir); /* Last: it holds the lock. */
     store_base_release(base);
     free(s->scrub.tables);
@@ -219,11 +222,25 @@ static void batch_fill(struct store_leveldb *s, const struct store_batch *batch)
     }
 }
 
+/* A write may turn the buffer into a table. If that fails during a compaction that we have asked
+ * for, LevelDB follows a null pointer. So a write waits for its end if the table might not fit. */
+static void await_compaction(struct store_leveldb *s, size_t size)
+{
+    if (pthread_mutex_trylock(&s->compacting) != 0) {
+        if (store_dir_free(s->dir) >= s->write_buffer + size + SLICE_SIZE) {
+            return;
+        }
+        pthread_mutex_lock(&s->compacting);
+    }
+    pthread_mutex_unlock(&s->compacting);
+}
+
 static int store_leveldb_write(struct store *base, const struct store_batch *batch, bool sync)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
     char *text = NULL;
     batch_fill(s, batch);
+    await_compaction(s, store_batch_size(batch));
     leveldb_write(s->db, sync ? s->sync_options : s->async_options, s->batch, &text);
     if (store_batch_size(batch) > BATCH_KEEP_MAX) {
         leveldb_writebatch_destroy(s->batch);
@@ -268,6 +285,7 @@ static int store_leveldb_open(const char *path, const struct store_options *opti
 {
     struct store_leveldb *s = xcalloc(1, sizeof *s);
     store_base_init(&s->base, &store_leveldb_ops);
+    s->compacting = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
     options_init(s, options);
     int rc = options->create ? create_at(s, path, options->initial, error)
                              : store_dir_open(path, store_leveldb_ops.marker, &s->dir, error);
@@ -353,8 +371,10 @@ static uint64_t tables_size(struct store_leveldb *s, struct bytes first, struct 
 static void compact(struct store_leveldb *s, struct bytes first, struct bytes last)
 {
     cut_diary(s);
+    pthread_mutex_lock(&s->compacting);
     leveldb_compact_range(s->db, (const char *) first.data, first.size, (const char *) last.data,
                           last.size);
+    pthread_mutex_unlock(&s->compacting);
 }
 
 /* Left to itself, LevelDB keeps several times the size of a log in deleted rows. */

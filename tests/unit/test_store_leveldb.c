@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <leveldb/c.h>
+#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -868,4 +869,52 @@ TEST(test_store_leveldb_defragment_does_not_fill_the_disk)
     (void) unlink(filler);
     assert_ok(store_defragment(t->store, &place, LARGE_ROW));
     assert_int_equal(test_store_rows(t), 1);
+}
+
+static void *reclaim_all(void *store)
+{
+    return store_reclaim(store, bytes_str(""), bytes_str("\xff"), 0) ? store : NULL;
+}
+
+static bool diary_says(struct test_store *t, const char *text)
+{
+    char diary[4096] = "";
+    FILE *f = fopen(path_with(t, "/LOG"), "re");
+    assert_non_null(f);
+    bool says = fread(diary, 1, sizeof diary - 1, f) > 0 && strstr(diary, text) != NULL;
+    (void) fclose(f);
+    return says;
+}
+
+/* There is room for the write-ahead file, but not for its table. LevelDB would end with SIGSEGV. */
+TEST(test_store_leveldb_write_on_a_tight_disk_waits_for_the_reclaim)
+{
+    enum { COUNT = 100000, BUFFER = 1 << 20 };
+    struct test_store *t = *state;
+    const struct store_options roomy = {0};
+    struct stat st;
+    pthread_t thread;
+    mount_small(t);
+    assert_int_equal(mount(NULL, t->dir, NULL, MS_REMOUNT, "size=16m"), 0);
+    test_store_open(t, true);
+    for (int turn = 0; turn < 3; turn++) { /* leaves a table of rows, and one of their deletes */
+        test_store_close(t);
+        assert_ok(store_open(t->ops, t->path, &roomy, &t->store, NULL));
+        for (uint32_t n = 0; turn == 0 && n < COUNT; n++) {
+            assert_ok(test_store_put(t, n, 20, false));
+        }
+        delete_rows(t, 0, turn == 1 ? COUNT : 0);
+    }
+    test_store_open(t, false);
+    fill_disk(path_with(t, ".filler"));
+    assert_int_equal(stat(path_with(t, ".filler"), &st), 0);
+    assert_int_equal(truncate(path_with(t, ".filler"), st.st_size - BUFFER * 3 / 2), 0);
+    assert_int_equal(pthread_create(&thread, NULL, reclaim_all, t->store), 0);
+    while (!diary_says(t, "Compacting")) {
+        (void) sched_yield();
+    }
+    assert_ok(test_store_put(t, 0, BUFFER, true));
+    assert_ok(test_store_put(t, 1, 20, true));
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_ok(test_store_put(t, 2, 20, true));
 }
