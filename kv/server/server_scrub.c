@@ -94,7 +94,8 @@ static void note_damage(struct server *s, char damage[REASON_SIZE])
     if (c->err == ERR_CORRUPT && !known) {
         DIAG_ERROR("the scrubber has found damage: %s; this node serves on until the others can do "
                    "without its data; if 'synod status' keeps showing it, do not restart this "
-                   "node, and run 'synod snapshot save FILE'",
+                   "node, and save the keys, at a node with a sound state if there is one: "
+                   "synod get '' --from-key -w json",
                    damage);
     } else if (c->err == OK && known) {
         DIAG_INFO("the damaged file is no longer in use");

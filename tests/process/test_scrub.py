@@ -4,6 +4,7 @@
 import glob
 import os
 import re
+import shlex
 import stat
 import time
 
@@ -92,6 +93,8 @@ def test_two_damaged_logs_serve_on_until_they_are_trimmed():
         for i in 2, 3:
             rounds(c[i], 10)
             assert names[i] in c.cli("status", node=i).stdout.decode()
+        advice = re.search("has found damage: .*: synod (.*)", c[2].log())[1]
+        assert b'"kvs"' in c.cli(*shlex.split(advice), node=2).stdout
         c[1].pause()  # and the one that is rid of it last
         load = Load(c, rate=2000, nodes=[2, 3])
         wait_for(lambda: all("no longer in use" in c[i].log() for i in (2, 3)), "the trims")
