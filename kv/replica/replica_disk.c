@@ -69,7 +69,8 @@ static bool may_mend(const struct replica *r)
 {
     const struct disk_watch *d = &r->disk;
     uint64_t sound_logs = 0;
-    bool source = d->damage == DAMAGE_STATE && log_trimmed(r->log).index == 0;
+    bool whole = log_trimmed(r->log).index == 0 && r->trim_under_way == 0;
+    bool source = d->damage == DAMAGE_STATE && whole;
     if (d->damage == 0 || r->now_us < d->damage_us + replica_patience_us(r)) {
         return false;
     }

@@ -19,7 +19,8 @@ void replica_trim_init(struct replica *r, const struct logstore_recovery *recove
 
 void replica_trim(struct replica *r)
 {
-    if (r->trim_under_way != 0 || replica_switching(r)) {
+    /* A node that gives up its state may count on its whole log for the next one. */
+    if (r->trim_under_way != 0 || replica_switching(r) || r->disk.status.may_mend) {
         return;
     }
     const struct log_length keep = {.entries = r->options.trim_keep,

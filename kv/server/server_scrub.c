@@ -5,6 +5,7 @@
  * are written anew from memory if need be. Of other damage the replica is told, and it decides when
  * the cluster can do without this node's data.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,14 +32,15 @@ void server_scrub_start(struct server *s)
 
 /* ---- The worker's thread */
 
-/* The next read goes to the disk. */
-static void uncache(const char *dir, const char *name)
+/* The next read goes to the disk. False: no file can be opened now, which is no damage. */
+static bool uncache(const char *dir, const char *name)
 {
     int fd = open(node_dir_path(dir, name).text, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) {
         (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it fails only without a cache */
         (void) close(fd);                                    /* nothing was written */
     }
+    return fd >= 0 || (errno != EMFILE && errno != ENFILE);
 }
 
 /* Errors: ERR_NOT_FOUND (the card is of no use), and those of writing the key. */
@@ -49,7 +51,9 @@ static int scrub_files(struct server *s)
     uint8_t key[sizeof c->key];
     int err = OK;
     c->rebuilds = server_heal_rebuilds(s->options);
-    uncache(dir, "key");
+    if (!uncache(dir, "key") || !uncache(dir, "members")) {
+        return OK; /* until the next round */
+    }
     size_t size = node_dir_read(dir, "key", key, sizeof key);
     if (c->key_size > 0 && c->key_size < sizeof key &&
         !bytes_equal(bytes_of(key, size), bytes_of(c->key, c->key_size))) {
@@ -57,7 +61,6 @@ static int scrub_files(struct server *s)
         err = node_dir_write(dir, "key", bytes_of(c->key, c->key_size), &c->error);
     }
     struct node_card *card = xmalloc(sizeof *card);
-    uncache(dir, "members");
     node_card_load(card, dir);
     err = err == OK && card->id == 0 ? ERR_NOT_FOUND : err;
     free(card);

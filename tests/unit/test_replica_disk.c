@@ -52,3 +52,26 @@ TEST(test_replica_disk_peers_hear_of_damage_before_the_node_goes)
     assert_int_equal(node_sent(MSG_REPLICA_GOSSIP)->seen, DAMAGE_LOG);
     assert_false(node_status().disk.may_mend);
 }
+
+static void outgrow_the_log(void)
+{
+    node_choose_noops(20);
+    node_pass(2 * node.options.flush_us);
+    node_settle();
+}
+
+TEST(test_replica_disk_log_stays_whole_for_the_next_state)
+{
+    node_start_leading();
+    assert_true(may_mend(DAMAGE_STATE, SILENT, SILENT));
+    outgrow_the_log();
+    assert_int_equal(node.trim.index, 0);
+}
+
+TEST(test_replica_disk_log_that_is_being_trimmed_is_no_source)
+{
+    node_start_leading();
+    outgrow_the_log();
+    assert_int_not_equal(node.trim.index, 0);
+    assert_false(may_mend(DAMAGE_STATE, SILENT, SILENT));
+}
