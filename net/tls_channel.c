@@ -78,6 +78,7 @@ static int on_verify(int good, X509_STORE_CTX *store)
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
         (void) broke(c, "its certificate (%s) is from an unknown authority; %s", who,
                      c->stream.accepted ? "this node trusts only those in tls.ca"
+                     : who[0] == '\0'   ? "a node's peer port shows such a one: use its client port"
                                         : "give the cluster's ca.crt with --cacert");
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:

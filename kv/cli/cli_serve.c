@@ -580,7 +580,8 @@ const struct cli_command cli_serve = {
         "After\n"
         "'etcdctl member add', TOKEN is the peer address of a member. The same "
         "command starts it again,\n"
-        "and so does --data-dir alone. Only --config brings other settings than the defaults.\n",
+        "and so does --data-dir alone (with --tls-dir, if it had that). Only --config brings\n"
+        "other settings than the defaults.\n",
     .examples =
         "  synod serve --config cluster-configs/nodes-3.yaml --node 1 --init\n"
         "  synod serve --config cluster.yaml --node n2 --data-dir /var/lib/synod\n"

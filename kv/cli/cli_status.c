@@ -252,7 +252,7 @@ const struct cli_command cli_status = {
         "yet. Nodes that have applied the same index have the same STATE HASH. If an endpoint\n"
         "does not answer, its row shows the error, and the exit code is not 0. SCRUB shows how\n"
         "far the node has reread its files. Behind '!' stand alarms, damage, a disk that hangs,\n"
-        "and a quota or disk that is 80 % full.\n",
+        "and a quota or disk that is 80 % full. While auth is on, only root sees the hash.\n",
     .examples = "  synod status --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379\n"
                 "  synod status -w json | jq '.[].Status.leader'\n",
     .client = true,

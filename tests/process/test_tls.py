@@ -144,6 +144,7 @@ def test_each_mistake_gets_one_line_at_both_ends():
                 s.recv(1)
         assert c.node.log().count("WARN") == 16
         said(c.ask("put", "a", "1", url=f"http://{c.node.endpoint},{c.url}"), OK, "OK")
+        said(c.ask("get", "a", url=f"127.0.0.1:{c.node.peer_port}"), UNREACHABLE, "peer port")
 
 
 def test_optional_certificate_must_be_good():
