@@ -137,6 +137,7 @@ static bool join_command(struct order *o, bool tls, struct buf *out)
         }
     }
     o->ticket.configuration = o->after->number;
+    o->ticket.tls = tls;
     return new != NULL && o->ticket.pins_count > 0 &&
            ticket_command(&o->ticket, new->name, new->peer, new->client, out) == OK &&
            (!tls || buf_printf(out, " --tls-dir " CLI_CERT_DIR) == OK);

@@ -358,6 +358,11 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
                         "tls.ca, or give --tls-dir",
                         s->config->file);
     }
+    if (s->ticket.tls && !o->api.tls) {
+        return cli_fail(cli, CLI_USAGE,
+                        "this cluster's clients speak TLS, and without a certificate this node "
+                        "would serve its keys in plain text; give --tls-dir DIR");
+    }
     /* Only jitter; the server mixes node and incarnation into its own choices. */
     o->transport.seed = cli->env->seed;
     return CLI_OK;

@@ -16,6 +16,7 @@ enum {
     TOKEN_SIZE = 2 * CODE_SIZE_MAX + TICKET_PINS_MAX * ADDRESS_TEXT_SIZE,
 };
 
+static const char tls_prefix[] = "tls:";
 static const char digits[] = "0123456789abcdefghjkmnpqrstvwxyz"; /* Crockford's */
 
 void ticket_init(struct ticket *t, struct node_key *ret_key)
@@ -87,9 +88,10 @@ static int print_flag(struct buf *out, const char *flag, const char *value)
 int ticket_command(const struct ticket *t, const char *name, const char *peer, const char *client,
                    struct buf *out)
 {
-    char token[TOKEN_SIZE];
+    char token[sizeof tls_prefix + TOKEN_SIZE];
     ASSERT(t->pins_count > 0);
-    size_t used = code_encode(t, token);
+    size_t used = (size_t) (stpcpy(token, t->tls ? tls_prefix : "") - token);
+    used += code_encode(t, token + used);
     for (uint32_t i = 0; i < t->pins_count; i++) {
         used += (size_t) snprintf(token + used, sizeof token - used, "%c%s", i == 0 ? '@' : ',',
                                   t->peers[i].text);
@@ -105,6 +107,8 @@ int ticket_parse(const char *token, struct ticket *ret_ticket, struct buf *error
 {
     struct ticket t = {0};
     const char *at = strchr(token, '@');
+    t.tls = at != NULL && strncmp(token, tls_prefix, strlen(tls_prefix)) == 0;
+    token += t.tls ? strlen(tls_prefix) : 0;
     bool good = at == NULL || code_decode(token, (size_t) (at - token), &t);
     for (const char *p = at == NULL ? token : at + 1; good; p++) {
         struct address_text host;

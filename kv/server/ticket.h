@@ -1,7 +1,7 @@
 /*
  * ticket.h - what `synod member add` hands to `synod serve --join` (docs/members.md).
  *
- *     token:  CODE@HOST:PORT,HOST:PORT,...
+ *     token:  [tls:]CODE@HOST:PORT,HOST:PORT,...
  *     CODE:   base 32 of  secret (16) | configuration u16 | pins (12 each) | CRC-32C u32
  *
  * The secret proves the new node to the cluster. A pin is the start of a member's public key, and
@@ -25,6 +25,7 @@ struct ticket {
     uint32_t pins_count; /* 0: the token had only addresses, and there is no secret */
     struct address_text peers[MEMBERS_MAX]; /* HOST:PORT of members */
     uint32_t peers_count;
+    bool tls; /* the cluster's clients speak TLS, so the new node must not start without it */
 };
 
 /* Makes a ticket with a random secret. Its public key goes into the change. */
