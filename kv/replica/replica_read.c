@@ -229,8 +229,7 @@ int replica_reads_run(struct replica *r)
             reads_look_ahead(r);
         }
         struct state_result *result = NULL;
-        int err =
-            state_read_as(r->state, call->caller, call->tag, blob_bytes(call->request), &result);
+        int err = state_read(r->state, call->caller, call->tag, blob_bytes(call->request), &result);
         if (err_is_fatal(err)) {
             return err;
         }

@@ -166,12 +166,8 @@ MUST_USE int state_provide(struct state *s, struct revision revision, struct blo
 /* Answers a request that only reads, at the applied state; one that breaks a rule, with the error
  * that request_decode gives. Errors: ERR_AGAIN (values are needed first: state_wanted),
  * ERR_CORRUPT, ERR_VERSION (unknown tag). */
-MUST_USE int state_read(struct state *s, uint8_t tag, struct bytes request,
+MUST_USE int state_read(struct state *s, struct caller caller, uint8_t tag, struct bytes request,
                         struct state_result **ret_result);
-
-/* The same for a caller; state_read is for nobody. */
-MUST_USE int state_read_as(struct state *s, struct caller caller, uint8_t tag, struct bytes request,
-                           struct state_result **ret_result);
 
 /* Key of the row that holds a revision's record; any thread. */
 void state_row_key(struct revision revision, uint8_t ret_key[STATE_ROW_KEY_SIZE]);

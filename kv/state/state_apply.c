@@ -169,13 +169,8 @@ void state_apply_done(struct state *s, uint64_t index)
     s->entry_open = false;
 }
 
-int state_read(struct state *s, uint8_t tag, struct bytes in, struct state_result **ret_result)
-{
-    return state_read_as(s, (struct caller){0}, tag, in, ret_result);
-}
-
-int state_read_as(struct state *s, struct caller caller, uint8_t tag, struct bytes in,
-                  struct state_result **ret_result)
+int state_read(struct state *s, struct caller caller, uint8_t tag, struct bytes in,
+               struct state_result **ret_result)
 {
     struct request request;
     s->caller = caller;

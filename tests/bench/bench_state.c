@@ -67,7 +67,7 @@ static struct state_result *read_range(struct bench *b, const Api__RangeRequest 
     struct state_result *res = NULL;
     buf_clear(&b->payload);
     add(b, &r->base);
-    int err = state_read(b->s, TAG_RANGE, buf_bytes(&b->payload), &res);
+    int err = state_read(b->s, (struct caller){0}, TAG_RANGE, buf_bytes(&b->payload), &res);
     ASSERT(err == OK);
     ASSERT(res->err == OK);
     return res;

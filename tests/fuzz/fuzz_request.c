@@ -48,7 +48,7 @@ static void run(uint8_t tag, struct bytes in, struct arena *a)
     }
     struct state_result *read = NULL;
     if (request_decode(tag, in, UINT32_MAX, a, &request) == OK && request.read) {
-        int err = state_read(s, tag, in, &read);
+        int err = state_read(s, (struct caller){0}, tag, in, &read);
         ASSERT(err == OK);
     }
     const struct command command = {tag, SESSION_CLIENT_BIT, 1, in};

@@ -130,7 +130,7 @@ static void run(struct use *u, uint8_t tag, struct blob *payload)
     int err = u->damaged ? ERR_CORRUPT : ERR_AGAIN;
     while (err == ERR_AGAIN) {
         err = writes ? state_apply(u->s, index, &c, true, &res)
-                     : state_read(u->s, tag, c.payload, &res);
+                     : state_read(u->s, (struct caller){0}, tag, c.payload, &res);
         err = err == ERR_AGAIN && provide_wanted(u) != OK ? ERR_CORRUPT : err;
     }
     ASSERT(err == OK || err == ERR_CORRUPT);

@@ -291,10 +291,10 @@ struct state_result *look(const void *message)
 {
     struct bytes request = api_bytes(message, &test.arena);
     struct state_result *res = NULL;
-    int err = state_read(test.s, api_tag(message), request, &res);
+    int err = state_read(test.s, (struct caller){0}, api_tag(message), request, &res);
     while (err == ERR_AGAIN) {
         provide_again();
-        err = state_read(test.s, api_tag(message), request, &res);
+        err = state_read(test.s, (struct caller){0}, api_tag(message), request, &res);
     }
     ASSERT(err == OK);
     return res;

@@ -141,7 +141,7 @@ TEST(test_state_read_checks_the_request)
     expect_read(API_RANGE(""), "ERR_KEY_EMPTY");
     expect_read(API_RANGE("a", .sort_target = 9), "ERR_SORT_OPTION");
     expect_read(API_TXN(API_THEN(API_OP(API_RANGE("")))), "ERR_KEY_EMPTY");
-    assert_ok(state_read(test.s, TAG_RANGE, bytes_str("\x0a"), &res));
+    assert_ok(state_read(test.s, (struct caller){0}, TAG_RANGE, bytes_str("\x0a"), &res));
     assert_string_equal(text_of(res), "ERR_MALFORMED");
 }
 

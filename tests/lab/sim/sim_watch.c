@@ -96,8 +96,8 @@ static void replay_command(struct sim *sim, const struct command *command)
     while (++revision <= state_revision(s)) {
         const Api__RangeRequest *request = API_RANGE("a", API_TO_LAST, .revision = revision);
         arena_reset(&sim->scratch);
-        err = state_read_as(s, (struct caller){.user = CALLER_NODE}, TAG_RANGE,
-                            api_bytes(request, &sim->scratch), &all);
+        err = state_read(s, (struct caller){.user = CALLER_NODE}, TAG_RANGE,
+                         api_bytes(request, &sim->scratch), &all);
         ASSERT(err == OK);
         ASSERT(all->done);
         run_log_revision(sim->run, index, (const Api__RangeResponse *) all->response);
