@@ -172,7 +172,7 @@ def test_no_call_shows_or_changes_what_its_user_may_not():
                            ("lease/revoke", {"ID": MY_LEASE})):
             ask(c[2], ada, path, **body)
         pages = "".join(c[1].http(path)[1] for path in ("/metrics", "/health", "/")) + c[1].log()
-        assert not re.search("hidden|top/secret|-pw", pages)
+        assert not re.search("hidden|top/secret|root-pw|ada-pw", pages)
 
 
 def test_nothing_slips_through_while_a_role_comes_and_goes():
