@@ -477,7 +477,13 @@ static enum outcome judge(const struct life *l, const struct damage *d)
     expect(err == ERR_CORRUPT || err == ERR_STALE || err == ERR_MISMATCH,
            "it is not called damage");
     expect(says(REMEDY) || (says("/key") && says(" from a copy")), "no remedy is named");
-    expect(start(l, SELF, false, &data) != OK, "the second start forgets the damage");
+    /* Only LevelDB's compaction reads a block of dead rows, and a start may be done before it. */
+    bool in_table = says(".ldb is damaged");
+    if (start(l, SELF, false, &data) == OK) {
+        expect(in_table, "the second start forgets the damage");
+        expect_sound(l, &data);
+        return SERVES;
+    }
     bool has_key = open_key(NULL, node_dir_path(dir, "key").text, false, &key, NULL) == OK;
     return has_card && has_key && err != ERR_MISMATCH ? HEALS : REFUSES;
 }
