@@ -80,7 +80,9 @@ def relayed(c, *args, spare=""):
 
 def forward(client, server, word):
     """Passes bytes both ways, up to the client's next request with this word."""
+    deadline = time.monotonic() + PATIENCE
     while True:
+        assert time.monotonic() < deadline, f"no request with {word}"
         source = select.select([client, server], [], [], PATIENCE)[0][0]
         data = source.recv(65536)
         assert data
@@ -129,11 +131,11 @@ def test_watch_prints_events_until_compacted_or_unread():
 def test_slow_watch_of_a_quiet_key_resumes_after_a_compaction():
     with cluster() as c:
         job, client, server = relayed(c, "watch", "quiet", "--rev", "1", spare=c[1].endpoint)
-        forward(client, server, b"quiet")
+        forward(client, server, b"quiet\x18\x01")  # the watch: key and start_revision
         c.put("other", "1")
         c.put("other", "2")
         for _ in range(2):  # it asks for the progress between two checks
-            forward(client, server, b"health")
+            forward(client, server, b"quiet\x48\x01")  # key and count_only
         said(run(c, "compact", 3), OK)
         c.put("quiet", "v")
         client.close()
