@@ -34,8 +34,9 @@ func TestErrorTextsAndCodesAreInEtcdsTable(t *testing.T) {
 			must(0, code.UnmarshalJSON(fmt.Appendf(nil, "%q", found[1])))
 			ours := status.Error(code, found[2])
 			theirs, known := rpctypes.Error(ours).(rpctypes.EtcdError)
-			// The client's table lacks these two.
-			unlisted := slices.ContainsFunc([]error{rpctypes.ErrGRPCInvalidClientAPIVersion, rpctypes.ErrGRPCCanceled},
+			// The client's table lacks these three.
+			unlisted := slices.ContainsFunc([]error{rpctypes.ErrGRPCInvalidClientAPIVersion, rpctypes.ErrGRPCCanceled,
+				rpctypes.ErrGRPCPermissionNotGiven},
 				func(err error) bool { return err.Error() == ours.Error() })
 			assert.True(t, unlisted || known && theirs.Code() == code, "%s: %v", file, ours)
 			count++
