@@ -216,7 +216,7 @@ def test_both_benches_are_their_json():
                    for i, s in enumerate(systems, 1)}
             for k, work in enumerate(["put", "tail", "latency=50", "latency=100", "clients=1", "clients=64"], 1)}
     results = {"about": "`scripts/bench`: made up", "systems": systems, "runs": runs, "command": "scripts/bench",
-               "program": "0.1.0", "commit": "", "seeds": "none"}
+               "program": "1.0.0", "commit": "", "seeds": "none"}
     write("bench.json", json.dumps({**results, **Report(results).page()}))
     subprocess.run([Path(ROOT, "scripts/bench"), "--show", path("bench.json"), "--output", path("")], check=True,
                    capture_output=True)

@@ -96,7 +96,7 @@ def life_of_a_node(install, upgrade, remove, purge):
         sh("echo /usr/lib64 >/etc/ld.so.conf.d/rpm.conf")  # as on an rpm system
         sh(install)
         assert (show("ActiveState"), show("UnitFileState")) == ("inactive", "disabled")
-        sh("ldconfig -p | grep libsynod-consensus.so.0")
+        sh("ldconfig -p | grep libsynod-consensus.so.1")
         sh("cp /usr/share/doc/synod/cluster-configs/nodes-1.yaml /etc/synod.yaml\n"
            "echo 'SYNOD_FLAGS=--node 1 --init' >/etc/default/synod\n"
            "systemctl enable --now synod || { journalctl -u synod; false; }\n"

@@ -139,7 +139,7 @@ MUST_USE int cmd_result_end(struct cmd_result *r, const struct cmd_files *files,
 
 /* ---- cmd_target.c: which run is meant ---- */
 
-/* "0.1.0 4f3a2b1c0d9e": version and the first 12 hex digits of the program's build-id. */
+/* "1.0.0 4f3a2b1c0d9e": version and the first 12 hex digits of the program's build-id. */
 enum { CMD_BUILD_MAX = 48 };
 void cmd_build(char build[CMD_BUILD_MAX]);
 

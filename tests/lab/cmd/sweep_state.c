@@ -5,7 +5,7 @@
  * part of itself:
  *
  *     synod-sim sweep 2
- *     build 0.1.0 4f3a2b1c0d9e
+ *     build 1.0.0 4f3a2b1c0d9e
  *     options raft,paxos from 1 nodes 0 mode -1 beyond 0
  *     elapsed 31415926             us of real time
  *     total 0 17 3                 engine of the options, enum sweep_total, value if it is not 0

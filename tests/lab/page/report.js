@@ -1,7 +1,7 @@
 /*
  * report.js - makes the page of a result out of its JSON, and the files that can be cited.
  *
- *     {"title": "...", "program": "0.1.0 BUILD", "commit": "...", "seeds": "1 to 6",
+ *     {"title": "...", "program": "1.0.0 BUILD", "commit": "...", "seeds": "1 to 6",
  *      "command": "what makes it again", "lead": "A paragraph.", "parts": [...],
  *      "sections": [{"name": "e1", "title": "...", "text": ["paragraphs"], "parts": [...]}]}
  *
