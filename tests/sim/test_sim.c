@@ -69,6 +69,18 @@ TEST(test_sim_clients_that_do_not_think_let_time_pass)
     assert_true(r.counts[COUNT_FAILED] > 0);
 }
 
+/* K2 has one exception: sequence 1 of a session that was evicted. Clients must keep clear of it. */
+TEST(test_sim_clients_do_not_repeat_what_a_small_table_forgets)
+{
+    struct run_result r;
+    run("scenario 2\nnodes 3 spare 2\nlength 308ms\noption resend 114ms\noption sessions 23\n"
+        "clients 30 keys 1 think 0..1ms timeout 5s retry 11%\n"
+        "mix put 6 del 2 append 4 txn 2 local 2\nnetwork delay 100us..3ms loss 0 duplicate 0\n"
+        "disk log 50us..300us state 500us..5ms read 50us..2ms\nat 30ms power-loss 1 for 60ms\n",
+        "paxos", 22000014, &r);
+    must_be_green("paxos", &r);
+}
+
 /* S1. */
 TEST(test_sim_same_scenario_gives_same_trace)
 {

@@ -144,12 +144,20 @@ static uint8_t choose_kind(struct run *r, struct run_client *c)
     return SCENARIO_OP_PUT; /* an empty mix */
 }
 
+/* A session that the table forgot begins anew with 1: such a write is not safe to repeat. */
+static bool may_be_forgotten(const struct run *r, uint64_t sequence)
+{
+    return sequence == 1 &&
+           r->scenario->options[OPTION_SESSIONS] < UINT64_C(2) * SCENARIO_CLIENTS_MAX;
+}
+
 /* K2: whoever asks again for what was done, though more was done since, gets the first answer. */
 static bool choose_past(struct run *r, struct run_client *c)
 {
     bool kept = c->past.sequence != 0 && c->past.sequence + PAST_MAX > c->sequence &&
                 c->past.sequence < c->sequence;
-    if (!kept || r->phase == PHASE_STRICT || !rng_chance(&c->rng, 1, PAST_ONE_IN)) {
+    if (!kept || r->phase == PHASE_STRICT || !rng_chance(&c->rng, 1, PAST_ONE_IN) ||
+        may_be_forgotten(r, c->past.sequence)) {
         return false;
     }
     c->op = c->past;
@@ -312,10 +320,8 @@ static bool may_retry(const struct run *r, struct run_client *c)
     if (op->final || r->phase == PHASE_STRICT) {
         return !op->unknown;
     }
-    /* A session that the table forgot begins anew with 1: such a write is not safe to repeat. */
-    bool forgotten = c->sequence == 1 &&
-                     r->scenario->options[OPTION_SESSIONS] < UINT64_C(2) * SCENARIO_CLIENTS_MAX;
-    if (op->attempts >= ATTEMPTS_MAX || (op->unknown && (c->session == 0 || forgotten))) {
+    if (op->attempts >= ATTEMPTS_MAX ||
+        (op->unknown && (c->session == 0 || may_be_forgotten(r, c->sequence)))) {
         return false;
     }
     return rng_chance(&c->rng, r->scenario->retry_percent, 100);
