@@ -243,6 +243,7 @@ fuzz:
 
 soak: check
 	@scripts/run-tests --build $(BUILD) --soak $(or $(SECONDS),600)
+	@SYNOD_SIM=$(BIN)/synod-sim scripts/soak-real $(or $(SECONDS),600)
 
 # Every fault script on every engine, TRIALS of each in the simulator.
 TRIALS ?= 6
@@ -365,7 +366,7 @@ help:
 	@echo 'make fuzz               each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 20'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
-	@echo 'make soak               simulator and other randomised tests with new seeds for SECONDS=600'
+	@echo 'make soak               randomised tests with new seeds, then real processes: SECONDS=600 each'
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each: build/compare.html'
 	@echo 'make figures            reproduces published experiments: build/figures.html'
 	@echo 'make playground         the engines in a page for the browser: build/playground.html'

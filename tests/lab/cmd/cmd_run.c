@@ -19,6 +19,8 @@ static const struct cmd_flag flags[] = {
      .help = "every event as a line of JSON, as synod serve --trace writes it"},
     {"history", 0, FLAG_TEXT, "FILE", .help = "what clients saw, as synod-sim check reads it"},
     {"real", .help = "on real processes instead of the simulator"},
+    {"tls",
+     .help = "with --real: clients speak TLS, and auth is on; their certificate makes them root"},
     {"counts", .help = "all that was counted, and which rarely taken paths were reached"},
     {"quiet", 'q', .help = "one line for a green run"},
     {"no-fork", .help = "run in this process, for a debugger: a crash is a crash"},
@@ -118,6 +120,7 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
         return err;
     }
     r->scenario = &scenario;
+    trial.limit_s += r->real == NULL ? 0 : (uint32_t) (scenario.length_us / 1000000);
     if (cmd_given(args, "print")) {
         err = print_scenario(&scenario, error);
         goto out;
@@ -134,6 +137,7 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
         const struct story story = {.target = target,
                                     .scenario = &scenario,
                                     .real = r->real != NULL,
+                                    .tls = cmd_given(args, "tls"),
                                     .quiet = cmd_given(args, "quiet"),
                                     .counts = cmd_given(args, "counts")};
         story_print(&story, &result, stdout);
@@ -174,6 +178,9 @@ static int run(const struct cmd_args *args, struct buf *error)
         return cmd_wrong(error, "--print runs nothing: leave it out, or --trace, --history, "
                                 "--quiet and --counts");
     }
+    if (cmd_given(args, "tls") && !cmd_given(args, "real")) {
+        return cmd_wrong(error, "the simulator has no TLS: add --real, or leave out --tls");
+    }
     struct output *outputs = pool_slots(2, sizeof *outputs);
     if (outputs == NULL) {
         return cmd_wrong(error, "no memory: %s", strerror(errno));
@@ -183,6 +190,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     outputs[1].path = cmd_text(args, "history");
     if (cmd_given(args, "real")) {
         real_options_init(&real);
+        real.tls = cmd_given(args, "tls");
         r.real = &real;
     }
     for (struct output *o = outputs; o < outputs + 2 && result == OK; o++) {

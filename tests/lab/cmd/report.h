@@ -16,6 +16,7 @@ struct story {
     const struct cmd_target *target;
     const struct scenario *scenario;
     bool real;   /* it took place on real processes */
+    bool tls;    /* and with --tls */
     bool quiet;  /* one line when green */
     bool counts; /* all that was counted, too */
 };

@@ -117,7 +117,8 @@ static void print_reproduce(const struct story *story, const struct run_result *
     cmd_build(build);
     (void) fprintf(out, "  seed       %" PRIu64 "\n  build      %s\n", story->scenario->seed,
                    build);
-    print_command(story, "  reproduce  ", "run", story->real ? " --real" : "", out);
+    const char *flags = story->tls ? " --real --tls" : story->real ? " --real" : "";
+    print_command(story, "  reproduce  ", "run", flags, out);
     if (r->red && !story->real) {
         print_command(story, "  shrink     ", "shrink", "", out);
         print_command(story, "  film       ", "play", "", out);

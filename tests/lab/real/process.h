@@ -34,6 +34,9 @@ struct processes_options {
 
 enum { PROCESS_PATH_MAX = 4096 };
 
+/* A text that the caller frees. */
+char *process_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
 /* The path of a program or library of this build, by its name: beside the running program, or in
  * the build tree that the running program is in. ERR_NOT_FOUND, with a line. */
 MUST_USE int process_find(const char *name, char ret_path[PROCESS_PATH_MAX], struct buf *error);

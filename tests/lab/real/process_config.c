@@ -189,6 +189,11 @@ static void put_members(const struct processes_options *o, const char *const *ho
     rc = buf_printf(out, "node:\n  log_level: info\n  heal: %s\n",
                     o->scenario->options[OPTION_HEAL] != 0 ? "auto" : "ask");
     ASSERT(rc == OK);
+    if (o->real != NULL && o->real->tls) {
+        rc = buf_printf(out, "tls: {cert: '%s/node.crt', key: '%s/node.key', ca: '%s/ca.crt'}\n",
+                        o->folder, o->folder, o->folder);
+        ASSERT(rc == OK);
+    }
 }
 
 int process_config(const struct processes_options *o, const char *const *hosts, struct buf *out,

@@ -29,9 +29,6 @@ struct process {
     struct loop_disk *disk;
 };
 
-/* A text that the caller frees. */
-char *process_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
 /* The configuration of all nodes as text; hosts by node - 1. Errors: ERR_UNSUPPORTED (an option
  * has a value that a configuration cannot have), with a line. */
 MUST_USE int process_config(const struct processes_options *o, const char *const *hosts,

@@ -298,6 +298,7 @@ void real_begin(struct real *r)
 {
     const struct real_calls_options o = {.scenario = r->scenario,
                                          .endpoints = r->endpoints,
+                                         .tls = r->tls,
                                          .on_answer = on_answer,
                                          .ctx = r};
     int err = real_calls_new(r->loop, &o, &r->calls, r->error);
@@ -421,6 +422,9 @@ static void release(struct real *r)
     for (uint32_t i = 0; i <= SCENARIO_NODES_MAX; i++) {
         trace_read_free(r->nodes[i].trace);
         free(r->nodes[i].saved);
+    }
+    for (uint32_t i = 0; i < TLS_PATHS; i++) {
+        free(r->tls_paths[i]);
     }
     arena_release(&r->arena);
     free(r->events);

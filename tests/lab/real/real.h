@@ -27,6 +27,7 @@ struct real_options {
     const char *synod; /* the program; path */
     const char *shim;  /* the library; path */
     bool netns;        /* links by network namespaces instead of the proxy */
+    bool tls;          /* clients speak TLS; auth is on, and their certificate makes them root */
     /* about once a second: what is going on; false stops the run. NULL: none */
     bool (*progress)(void *ctx, uint64_t now_us, const char *what);
     void *ctx;

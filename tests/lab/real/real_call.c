@@ -218,6 +218,7 @@ static int connect_caller(struct sender *c, struct uv_loop_s *loop, struct buf *
     client_options_init(&o);
     o.endpoints = options->endpoints;
     o.endpoints_count = options->scenario->nodes;
+    o.tls = options->tls;
     o.first = c->id % o.endpoints_count;
     o.backoff_min_ms = BACKOFF_MIN_MS;
     o.backoff_max_ms = BACKOFF_MAX_MS;

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "net/tls_channel.h"
 #include "tests/lab/run/run.h"
 
 struct uv_loop_s;
@@ -18,6 +19,7 @@ struct real_calls;
 struct real_calls_options {
     const struct scenario *scenario;
     const char *const *endpoints; /* "host:port" by node - 1; copied */
+    struct tls_files tls;
     void (*on_answer)(void *ctx, uint32_t client, const struct run_answer *answer);
     void *ctx;
 };

@@ -9,19 +9,21 @@
 #include <uv.h>
 
 #include "base/blob.h"
+#include "net/tls_issue.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/lab/real/netns.h"
 #include "tests/lab/real/proxy.h"
 #include "tests/lab/real/real_internal.h"
-#include "tests/support/api_make.h"
+#include "tests/support/auth_make.h"
 
 enum {
     ASK_TIMEOUT_MS = 2000,
     READ_AGAIN_US = 20000,
     BACKOFF_MIN_MS = 5,
     BACKOFF_MAX_MS = 100,
+    DAYS = 365, /* of certificates */
 };
 
 /* Up. */
@@ -120,17 +122,41 @@ static int make_processes(struct real *r)
 static void name_endpoints(struct real *r)
 {
     for (uint32_t i = 0; i < r->scenario->nodes; i++) {
-        char host[64] = "127.0.0.1";
-        const char *prefix[5];
-        if (r->options->netns) {
-            netns_node(r->links, i + 1, host, prefix);
-        }
         struct real_node *n = &r->nodes[i + 1];
+        const char *prefix[5];
+        (void) snprintf(n->host, sizeof n->host, "127.0.0.1");
+        if (r->options->netns) {
+            netns_node(r->links, i + 1, n->host, prefix);
+        }
         (void) snprintf(n->name, sizeof n->name, "n%u", n->id);
-        n->peer = address_text(host, r->peer_ports[i]);
-        n->client = address_text(host, r->client_ports[i]);
+        n->peer = address_text(n->host, r->peer_ports[i]);
+        n->client = address_text(n->host, r->client_ports[i]);
         r->endpoints[i] = n->client.text;
     }
+}
+
+/* An authority, one certificate for all nodes (process_config.c names it), and one of root. */
+static int make_certificates(struct real *r)
+{
+    static const char *const names[TLS_PATHS] = {"ca.crt",   "ca.key",   "node.crt",
+                                                 "node.key", "root.crt", "root.key"};
+    char **paths = r->tls_paths;
+    const char *hosts[SCENARIO_NODES_MAX];
+    struct tls_date end;
+    for (uint32_t i = 0; i < TLS_PATHS; i++) {
+        paths[i] = process_text("%s/%s", r->folder, names[i]);
+    }
+    for (uint32_t i = 0; i < r->scenario->nodes; i++) {
+        hosts[i] = r->nodes[i + 1].host;
+    }
+    const struct tls_order ca = {paths[0], paths[1], "lab", .days = DAYS};
+    const struct tls_order node = {paths[2], paths[3], "node", hosts, r->scenario->nodes, DAYS};
+    const struct tls_order root = {paths[4], paths[5], "root", .days = DAYS};
+    const struct tls_files signer = {.cert = ca.cert, .key = ca.key};
+    r->tls = (struct tls_files){.cert = root.cert, .key = root.key, .ca = ca.cert};
+    int err = tls_issue_authority(&ca, &end, r->error);
+    err = err != OK ? err : tls_issue(&signer, &node, &end, r->error);
+    return err != OK ? err : tls_issue(&signer, &root, &end, r->error);
 }
 
 static int make_asker(struct real *r)
@@ -139,6 +165,7 @@ static int make_asker(struct real *r)
     client_options_init(&o);
     o.endpoints = r->endpoints;
     o.endpoints_count = r->scenario->nodes;
+    o.tls = r->tls;
     o.backoff_min_ms = BACKOFF_MIN_MS;
     o.backoff_max_ms = BACKOFF_MAX_MS;
     o.retry = false;
@@ -167,10 +194,13 @@ int real_cluster_new(struct real *r)
         }
     }
     if (err == OK) {
+        name_endpoints(r);
+        err = r->options->tls ? make_certificates(r) : OK;
+    }
+    if (err == OK) {
         err = make_processes(r);
     }
     if (err == OK) {
-        name_endpoints(r);
         err = make_asker(r);
     }
     return err;
@@ -283,6 +313,25 @@ static void on_read(void *ctx, const struct client_result *result)
     n->answers = result->outcome == CLIENT_OK;
 }
 
+/* If one of the three calls fails, so does the last, and all begins again. */
+static void on_auth(void *ctx, const struct client_result *result)
+{
+    struct real_node *n = ctx;
+    n->asked = false;
+    n->real->auth_on = ++n->real->auth_calls % 3 == 0 && result->outcome == CLIENT_OK;
+}
+
+static void enable_auth(struct real *r)
+{
+    static const char *const paths[] = {"/etcdserverpb.Auth/UserAdd",
+                                        "/etcdserverpb.Auth/UserGrantRole",
+                                        "/etcdserverpb.Auth/AuthEnable"};
+    const void *const requests[] = {
+        USER_ADD("root", .options = API_NEW(UserAddOptions, user_add_options, .no_password = 1)),
+        USER_GRANT("root", "root"), API_NEW(AuthEnableRequest, auth_enable_request)};
+    ask(r, 1, paths[r->auth_calls % 3], requests[r->auth_calls % 3], on_auth);
+}
+
 void real_ready(struct real *r)
 {
     uint64_t now = uv_hrtime() / 1000;
@@ -292,8 +341,13 @@ void real_ready(struct real *r)
             continue;
         }
         silent = i;
-        if (now >= r->ask_us) { /* a linearizable read */
+        if (now < r->ask_us) {
+            continue;
+        }
+        if (r->auth_on == r->options->tls) { /* a linearizable read */
             ask(r, i, CLIENT_RANGE, API_RANGE("r0"), on_read);
+        } else {
+            enable_auth(r);
         }
     }
     r->ask_us = now >= r->ask_us ? now + READ_AGAIN_US : r->ask_us;

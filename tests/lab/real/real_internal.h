@@ -25,6 +25,8 @@
 
 struct uv_loop_s;
 
+enum { TLS_PATHS = 6 }; /* certificate and key of the authority, of the nodes and of the clients */
+
 struct real_node {
     struct real *real;
     uint32_t id;            /* of the machine */
@@ -32,6 +34,7 @@ struct real_node {
     uint32_t configuration; /* of its last event */
     bool applies;           /* for a new id */
     char name[16];
+    char host[64];
     struct address_text peer;
     struct address_text client;
     struct trace_read *trace;
@@ -73,6 +76,10 @@ struct real {
     uint16_t peer_ports[SCENARIO_NODES_MAX];
     uint16_t client_ports[SCENARIO_NODES_MAX];
     const char *endpoints[SCENARIO_NODES_MAX];
+    struct tls_files tls; /* of all clients */
+    char *tls_paths[TLS_PATHS];
+    uint32_t auth_calls; /* made so far, to turn auth on */
+    bool auth_on;
 
     struct uv_loop_s *loop;
     struct real_handles *handles; /* of libuv */

@@ -48,6 +48,7 @@ void real_member_answered(struct real *r, uint32_t client, struct run_answer *an
         answer->configuration = real_member_list(r, answer->response);
     } else {
         o->ticket.configuration = told->number;
+        o->ticket.tls = r->options->tls;
         add_contacts(&o->ticket, told, true);
         add_contacts(&o->ticket, told, false);
     }

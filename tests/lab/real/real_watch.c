@@ -80,6 +80,8 @@ void real_watch(struct world *w, uint32_t stream, uint32_t node, struct caller c
     client_options_init(&o);
     o.endpoints = &r->endpoints[node - 1];
     o.endpoints_count = 1;
+    o.tls = r->tls;
+    o.twin = r->asker;
     o.retry = false;
     int err = uv_loop_init(&s->loop);
     ASSERT(err == 0);
