@@ -155,9 +155,9 @@ static void announce(const struct compare_options *o)
         seconds += o->run.real ? length + REAL_START_S : length * RUN_MS / 1000 / o->run.workers;
     }
     seconds *= o->engines_count * o->run.trials;
-    (void) fprintf(stderr, "%llu runs, about %.0f %s on an idle machine\n",
-                   (unsigned long long) runs, seconds < 90 ? seconds + 1 : seconds / 60,
-                   seconds < 90 ? "s" : "min");
+    (void) fprintf(stderr, "%llu run%s, about %.0f %s on an idle machine\n",
+                   (unsigned long long) runs, runs == 1 ? "" : "s",
+                   seconds < 90 ? seconds + 1 : seconds / 60, seconds < 90 ? "s" : "min");
 }
 
 static int finish_compare(const struct comparison *c, const struct cmd_args *args,

@@ -133,10 +133,15 @@ void diagram_label(const struct diagram *d, const struct diagram_event *e,
         say(&w, "leader of %s", epoch);
         break;
     case TRACE_BECAME_FOLLOWER:
-        say(&w, "follows %s", epoch);
+        say(&w, "follower in %s", epoch);
         break;
     case TRACE_BECAME_CANDIDATE:
-        say(&w, "candidate for %s", epoch);
+        if (e->engine != ENGINE_RAFT) {
+            say(&w, "candidate"); /* it has no ballot of its own yet */
+        } else {
+            bool pre = e->note != NULL && strcmp(e->note, "pre-vote") == 0;
+            say(&w, "%scandidate for %s", pre ? "pre-" : "", epoch);
+        }
         break;
     case TRACE_VOTE:
         say(&w, "votes for %u in %s", e->to, epoch);
