@@ -86,11 +86,9 @@ def test_lessons_are_true():
     assert not wrong, "not true:\n" + "\n".join(wrong)
 
 
-def test_pages_link_to_lessons_that_exist():
-    names = {lesson["name"] for lesson in lessons.lessons()}
-    for page in ("README.md", "docs/from-paxos-to-raft.md", "docs/playground.md"):
-        linked = set(re.findall(r"html#lesson=([\w-]+)", lessons.read(page)))
-        assert linked <= names, f"{page} links to {linked - names}"
+def test_the_page_lists_each_lesson_with_its_number():
+    listed = re.findall(r"^\| (\d+)\. .*`#lesson=([\w-]+)`", lessons.read("docs/playground.md"), re.M)
+    assert listed == [(str(i), lesson["name"]) for i, lesson in enumerate(lessons.lessons(), 1)]
 
 
 def test_a_wrong_file_is_refused_with_its_line():
