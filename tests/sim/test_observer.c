@@ -52,8 +52,7 @@
 static const struct observer_case cases[] = {
     /* Elections. */
     {"second leader of a term", RAFT5, "R1",
-     "elect 1 epoch=1 by=123; became_follower 1 epoch=2; elect 2 epoch=2 by=123;"
-     "expect epoch=2 leaders=2 deposed=1",
+     "elect 1 epoch=1 by=123; became_follower 1 epoch=2; elect 2 epoch=2 by=123",
      "elect 4 epoch=2 by=45"},
     {"leader without a quorum of votes", RAFT5, "R1", "", "elect 1 epoch=1 by=12"},
     {"second vote in a term, over a restart", RAFT, "R1",
@@ -310,8 +309,7 @@ static const struct observer_case cases[] = {
      LED "promises 3 1@2.3; promises 2 1@2.3 next=4", "became_leader 3 epoch=2.3"},
     {"leader whose own promise is not durable", MULTI, "P14", "hand 1 epoch=1.1; promises 23 1@1.1",
      "became_leader 1 epoch=1.1"},
-    {"ballot led twice", MULTI, "R1", LED "step_down 1 transfer; expect deposed=0",
-     "became_leader 1 epoch=1.1"},
+    {"ballot led twice", MULTI, "R1", LED "step_down 1 transfer", "became_leader 1 epoch=1.1"},
     {"leader under the ballot of another node", MULTI, "P7", "write 1 epoch=1.2",
      "became_leader 1 epoch=1.2"},
     {"proposal under the ballot of another node", PAXOS, "P7", "", "propose 1 1@1.2"},

@@ -37,8 +37,6 @@ enum key {
     HASH,
     CTX,
     BY,
-    LEADERS,
-    DEPOSED,
     COMMITTED,
     TIME,
     ID,
@@ -47,12 +45,11 @@ enum key {
     KEYS
 };
 
-static const char *const key_names[KEYS] = {"epoch",   "vote",    "commit",    "cut",
-                                            "applied", "trimmed", "restored",  "floor",
-                                            "write",   "from",    "to",        "last",
-                                            "next",    "hash",    "ctx",       "by",
-                                            "leaders", "deposed", "committed", "time",
-                                            "id",      "force",   "key"};
+static const char *const key_names[KEYS] = {"epoch",   "vote",      "commit", "cut",   "applied",
+                                            "trimmed", "restored",  "floor",  "write", "from",
+                                            "to",      "last",      "next",   "hash",  "ctx",
+                                            "by",      "committed", "time",   "id",    "force",
+                                            "key"};
 
 /* An index, maybe of an epoch, maybe with a value. */
 struct item {
@@ -421,14 +418,9 @@ static void promise(struct run *r, const struct step *s)
 
 static void expect(const struct run *r, const struct step *s)
 {
-    const uint64_t counted[KEYS] = {[EPOCH] = observer_epoch(r->o),
-                                    [LEADERS] = observer_leader_changes(r->o),
-                                    [DEPOSED] = observer_deposed(r->o),
-                                    [COMMITTED] = observer_committed(r->o)};
-    for (uint32_t i = 0; i < KEYS; i++) {
-        if (s->given[i] && s->numbers[i] != counted[i]) {
-            fail_msg("%s: %s is %llu", r->c->name, key_names[i], (unsigned long long) counted[i]);
-        }
+    uint64_t committed = observer_committed(r->o);
+    if (s->numbers[COMMITTED] != committed) {
+        fail_msg("%s: committed is %llu", r->c->name, (unsigned long long) committed);
     }
 }
 

@@ -36,7 +36,7 @@
  *     send          a message: type, to, epoch, index, last, next, commit, ctx, entries
  *     receive       a message: type, from, index, time, ctx (the sender's life)
  *     TRACE         any kind of trace event by its name: "commit 1 3" is node 1 committing index 3
- *     expect        what the observer counted: leaders, deposed, epoch, committed
+ *     expect        the highest index that the observer has seen `committed`
  *
  * Verbs that do all that is right:
  *

@@ -161,8 +161,6 @@ bool observer_note_leader(struct observer *o, struct obs_node *n, uint64_t epoch
               "became leader, after another node did", at(0, 0))) {
         return false;
     }
-    o->leader_changes++;
-    o->epoch = u64_max(o->epoch, epoch);
     n->leader = true;
     n->lead_epoch = epoch;
     return true;
@@ -454,19 +452,4 @@ void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64
 uint64_t observer_committed(const struct observer *o)
 {
     return o->committed;
-}
-
-uint64_t observer_epoch(const struct observer *o)
-{
-    return o->epoch;
-}
-
-uint64_t observer_leader_changes(const struct observer *o)
-{
-    return o->leader_changes;
-}
-
-uint64_t observer_deposed(const struct observer *o)
-{
-    return o->deposed;
 }

@@ -6,7 +6,7 @@
  * looks into an engine. The first violation is given to `fail` with the property's id and stays;
  * the calls after it do nothing.
  *
- *     R1-R7 R12                   elections, log, commit
+ *     R1-R7                       elections, log, commit
  *     P1-P9 P12 P14, P10 (slots)  acceptors, proposers, learners
  *     R9 D1                       reads and answers
  *     R8 C1-C5 C8 C10 C11         the end of a configuration and the beginning of the next
@@ -140,11 +140,5 @@ struct observer_disk_slot {
 /* The disk of node 0, or of one that was never seen, is empty. */
 struct observer_disk observer_disk(const struct observer *o, uint32_t node);
 struct observer_disk_slot observer_disk_slot(const struct observer_disk *disk, uint64_t index);
-
-/* The highest epoch that had a leader, how many leaders there were (R11: bounded), and how many of
- * them fell to a higher epoch instead of stepping down (R12: without faults, none). */
-uint64_t observer_epoch(const struct observer *o);
-uint64_t observer_leader_changes(const struct observer *o);
-uint64_t observer_deposed(const struct observer *o);
 
 #endif

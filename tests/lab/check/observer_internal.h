@@ -208,9 +208,7 @@ struct observer {
     struct map ballots;  /* ballot -> struct obs_ballot, owned */
     struct map claims;   /* hashes of struct observer_claim */
     struct map asked;    /* id of a change -> struct obs_asked */
-    uint64_t epoch;
-    uint64_t leader_changes;
-    uint64_t deposed;
+
     struct obs_node *nodes[OBSERVER_ID_MAX + 1]; /* by id; observer_node makes them */
 };
 

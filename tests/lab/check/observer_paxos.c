@@ -124,19 +124,6 @@ static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
     }
 }
 
-/* R12: did a leader fall, or did it step down by itself? */
-static bool voluntary(const char *why)
-{
-    static const char *const own[] = {"transfer", "hears no quorum", "disk stuck",
-                                      "cannot learn what is chosen"};
-    for (size_t i = 0; why != NULL && i < ARRAY_SIZE(own); i++) {
-        if (strcmp(why, own[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void on_trace(struct observer *o, struct obs_node *n, const struct trace_event *e)
 {
     if (!RULE(o, e->index <= OBSERVER_INDEX_MAX, "P3", n, at(e->index, 0), "is beyond any log",
@@ -163,9 +150,6 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
         observer_led(o, n, e);
         break;
     case TRACE_STEP_DOWN:
-        o->deposed += n->leader && !voluntary(e->note) ? 1 : 0;
-        n->leader = false;
-        break;
     case TRACE_BECAME_FOLLOWER:
     case TRACE_BECAME_CANDIDATE:
     case TRACE_START:

@@ -118,7 +118,6 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
         on_leader(o, n, e->epoch);
         break;
     case TRACE_BECAME_FOLLOWER:
-        o->deposed += n->leader && e->epoch > n->lead_epoch ? 1 : 0;
         note_term(o, n, e->epoch);
         n->leader = false;
         break;

@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -166,13 +166,6 @@ static int make_all(const struct netns *n)
 
 /* ---- The layer */
 
-static uint64_t now_us(void)
-{
-    struct timespec t;
-    (void) clock_gettime(CLOCK_MONOTONIC, &t); /* cannot fail */
-    return (uint64_t) t.tv_sec * 1000000 + (uint64_t) t.tv_nsec / 1000;
-}
-
 static void netns_address(struct link_layer *l, uint32_t from, uint32_t to, char host[64],
                           uint16_t *ret_port)
 {
@@ -193,7 +186,7 @@ static int netns_set(struct link_layer *l, uint32_t from, uint32_t to,
     ASSERT(to <= n->nodes);
     bool *cut = &n->cut[from - 1][to - 1];
     if (state->delay.max > 0 || state->loss_permyriad > 0 || state->rate > 0 ||
-        state->clog_until_us > now_us()) {
+        state->clog_until_us > uv_hrtime() / 1000) {
         return ERR_UNSUPPORTED;
     }
     if (*cut == state->cut) {
