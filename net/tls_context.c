@@ -1,6 +1,7 @@
 /*
  * tls_context.c - from PEM files to what one end of a client's connection shows and trusts.
  */
+#include "base/text.h"
 #include "net/tls_internal.h"
 
 #include <errno.h>
@@ -33,9 +34,7 @@ int tls_fail(struct buf *error, const char *format, ...)
     va_start(args, format);
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
-    if (error != NULL) {
-        ERR_IGNORE(buf_append_bytes(error, bytes_str(text))); /* only a text */
-    }
+    text_add(error, "%s", text);
     ERR_clear_error();
     return ERR_INVALID;
 }

@@ -6,6 +6,7 @@
  * damaged.
  */
 
+#include "base/text.h"
 #include "net/tls_internal.h"
 
 #include <errno.h>
@@ -34,11 +35,7 @@ enum { CERTIFICATE_SIZE_MAX = 2048 };
 /* One line: which file, what is wrong, and what that means or what to do. */
 static int key_error(struct buf *error, const char *path, int err, const char *text)
 {
-    if (error != NULL) {
-        /* A line that does not fit is not worth a second error. */
-        ERR_IGNORE(buf_printf(error, "key file %s: %s", path, text));
-    }
-    return err;
+    return TEXT_FAIL(error, err, "key file %s: %s", path, text);
 }
 
 static int system_error(struct buf *error, const char *path)

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "net/transport_internal.h"
 
 /* A node that finds the queue full tries again after a second. */
@@ -75,10 +76,9 @@ static void on_connection(uv_stream_t *listener, int status)
 
 static void error_text(struct buf *error, const struct transport_options *options, const char *why)
 {
-    if (error != NULL && options->listen_host != NULL) {
-        /* A line that does not fit is not worth a second error. */
-        ERR_IGNORE(buf_printf(error, "cannot listen for peers on %s: %s",
-                              address_text(options->listen_host, options->listen_port).text, why));
+    if (options->listen_host != NULL) {
+        text_add(error, "cannot listen for peers on %s: %s",
+                 address_text(options->listen_host, options->listen_port).text, why);
     }
 }
 

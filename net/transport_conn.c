@@ -6,6 +6,7 @@
  * take is kept, and no more is encrypted until it is gone.
  */
 
+#include "base/text.h"
 #include "net/transport_internal.h"
 
 #include <limits.h>
@@ -415,12 +416,11 @@ int conn_hear_hello(struct conn *c, const struct blob *body, uint32_t dialled, u
         err = o->on_hello(o->ctx, &g, ret_peer, why);
         if (err == OK && body->data[0] != HELLO_WELCOME) {
             err = ERR_CLOSED;
-            ERR_IGNORE(buf_printf(why, "it refuses this node; its log says why")); /* it fits */
+            text_add(why, "it refuses this node; its log says why");
         }
     }
     if (err != OK && why->size == 0) {
-        ERR_IGNORE(buf_printf(why, "this node does not understand its hello: %s",
-                              err_text(err))); /* it fits */
+        text_add(why, "this node does not understand its hello: %s", err_text(err));
     }
     return err;
 }

@@ -4,10 +4,10 @@
  * These calls name no configuration and follow etcd's rules. A plain MemberAdd makes an observer
  * that gets its vote when it has caught up; to etcd's clients it is a voter from the start.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/rng.h"
+#include "base/text.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -15,10 +15,8 @@
 /* A list of one URL. */
 static char **urls_of(struct api *a, bool tls, const char *address)
 {
-    size_t size = sizeof "https://" + strlen(address);
     char **urls = arena_alloc(&a->arena, sizeof *urls);
-    urls[0] = arena_alloc(&a->arena, size);
-    (void) snprintf(urls[0], size, "%s://%s", tls ? "https" : "http", address); /* it fits */
+    urls[0] = text_in(&a->arena, "%s://%s", tls ? "https" : "http", address);
     return urls;
 }
 

@@ -1,11 +1,11 @@
 /*
  * api_configuration.c - synod.Configuration: Get, Change and Lead.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/api/api_internal.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
@@ -205,12 +205,10 @@ static const char *name_of(struct api *a, const Api__ChangeRequest *request)
 {
     const struct configuration *c = replica_members(a->replica);
     const struct member_attributes *old = configuration_member(c, request->member);
-    char name[16];
     if (!invites(request) || request->name[0] != '\0' || (old != NULL && old->name[0] != '\0')) {
         return request->name;
     }
-    (void) snprintf(name, sizeof name, "n%u", configuration_id_max(c) + 1); /* it fits */
-    return arena_strdup(&a->arena, name);
+    return text_in(&a->arena, "n%u", configuration_id_max(c) + 1);
 }
 
 static int configuration_change(struct api_call *call, const struct ProtobufCMessage *message)

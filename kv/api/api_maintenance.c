@@ -2,37 +2,28 @@
  * api_maintenance.c - etcdserverpb.Maintenance, but for the stream of api_snapshot.c.
  */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 /* As etcd prints it: what is zero is left out. */
-static char *alarm_text(struct api *a, const struct alarm *alarm)
+static char *alarm_text(struct arena *arena, const struct alarm *alarm)
 {
-    char text[64] = "";
-    size_t used = 0;
-    if (alarm->member != 0) { /* all of it fits */
-        used = (size_t) snprintf(text, sizeof text, "memberID:%" PRIu64 " ", alarm->member);
-    }
     const ProtobufCEnumValue *type =
         protobuf_c_enum_descriptor_get_value(&api__alarm_type__descriptor, alarm->type);
-    if (type != NULL) {
-        (void) snprintf(text + used, sizeof text - used, "alarm:%s", type->name);
-    } else {
-        (void) snprintf(text + used, sizeof text - used, "alarm:%" PRId32, alarm->type);
-    }
-    return arena_strdup(&a->arena, text);
+    return text_in(arena, "%salarm:%s",
+                   alarm->member == 0 ? "" : text_in(arena, "memberID:%" PRIu64 " ", alarm->member),
+                   type != NULL ? type->name : text_in(arena, "%" PRId32, alarm->type));
 }
 
 static void add_errors(struct api *a, const struct replica_status *status, const char *damage,
                        Api__StatusResponse *response)
 {
     const struct consensus_status *c = &status->consensus;
-    char text[96];
     char **errors = arena_alloc(&a->arena, (4 + status->alarms_count) * sizeof *errors);
     response->errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
@@ -40,22 +31,22 @@ static void add_errors(struct api *a, const struct replica_status *status, const
     }
     if (status->disk.hangs != NULL) {
         uint64_t us = u64_max(status->disk.log_wait_us, status->disk.state_wait_us);
-        (void) snprintf(text, sizeof text, "the disk of the %s hangs (%" PRIu64 " s)",
-                        status->disk.hangs, us / 1000000); /* it fits */
-        errors[response->n_errors++] = arena_strdup(&a->arena, text);
+        errors[response->n_errors++] =
+            text_in(&a->arena, "the disk of the %s hangs (%" PRIu64 " s)", status->disk.hangs,
+                    us / 1000000);
     }
     if (damage != NULL) {
         errors[response->n_errors++] = PB_TEXT(damage);
     }
     if (status->snapshot_from != 0) {
-        (void) snprintf(text, sizeof text, "catching up: %" PRIu64 " MB of a snapshot from node %u",
-                        status->snapshot_bytes / 1000000, status->snapshot_from); /* it fits */
-        errors[response->n_errors++] = arena_strdup(&a->arena, text);
+        errors[response->n_errors++] =
+            text_in(&a->arena, "catching up: %" PRIu64 " MB of a snapshot from node %u",
+                    status->snapshot_bytes / 1000000, status->snapshot_from);
     } else if (status->stateless) {
         errors[response->n_errors++] = "state lost: waiting for a peer that has one";
     }
     for (uint32_t i = 0; i < status->alarms_count; i++) {
-        errors[response->n_errors++] = alarm_text(a, &status->alarms[i]);
+        errors[response->n_errors++] = alarm_text(&a->arena, &status->alarms[i]);
     }
 }
 

@@ -17,6 +17,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "base/text.h"
 #include "kv/bench/bench_watch.h"
 #include "kv/client/client.h"
 #include "net/grpc.h"
@@ -178,8 +179,7 @@ static void count(struct load *l, const struct caller *c, const struct client_re
 static void fail_unreachable(struct load *l, const char *endpoint, const char *why)
 {
     l->err = ERR_UNREACHABLE;
-    ERR_IGNORE(buf_printf(l->error, "cannot reach %s: %s; choose servers with --endpoints",
-                          endpoint, why));
+    text_add(l->error, "cannot reach %s: %s; choose servers with --endpoints", endpoint, why);
 }
 
 static void on_done(void *ctx, const struct client_result *r)
@@ -194,7 +194,7 @@ static void on_done(void *ctx, const struct client_result *r)
     } else if (r->status == GRPC_INVALID_ARGUMENT && l->err == OK && l->answered == 0 &&
                (r->attempts == 0 || client_wants_login(r->text))) {
         l->err = ERR_INVALID;
-        ERR_IGNORE(buf_printf(l->error, "%s; log in with --user NAME and its password", r->text));
+        text_add(l->error, "%s; log in with --user NAME and its password", r->text);
     } else if (measuring(l, now)) {
         count(l, c, r, now);
     }
@@ -505,8 +505,7 @@ static int run_load(const struct bench_options *options, struct bench_result *re
     l.alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     if (l.alarm_fd < 0 || uv_loop_init(&l.loop) != 0) {
         (void) close(l.alarm_fd); /* if it is open */
-        ERR_IGNORE(buf_printf(error, "cannot make an event loop: raise the limit of open files"));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "cannot make an event loop: raise the limit of open files");
     }
     rng_init(&l.rng, options->seed);
     list_init(&l.free);

@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/client/client_internal.h"
 
 enum {
@@ -296,11 +297,8 @@ int client_new(struct uv_loop_s *loop, const struct client_options *options,
     struct client *c;
     int err = OK;
     if (options->endpoints_count == 0 || options->endpoints_count > CLIENT_ENDPOINTS_MAX) {
-        if (error != NULL) {
-            ERR_IGNORE(buf_printf(error, "between 1 and %d endpoints are needed",
-                                  (int) CLIENT_ENDPOINTS_MAX)); /* only a text */
-        }
-        return ERR_INVALID;
+        return TEXT_FAIL(error, ERR_INVALID, "between 1 and %d endpoints are needed",
+                         (int) CLIENT_ENDPOINTS_MAX);
     }
     c = xcalloc(1, sizeof *c);
     c->options = *options;

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/client/client.h"
 
 /* One result and what it borrows. */
@@ -50,12 +51,7 @@ int client_blocking_new(const struct client_options *options, struct client_bloc
     struct client_blocking *b = xcalloc(1, sizeof *b);
     if (uv_loop_init(&b->loop) != 0) {
         free(b);
-        if (error != NULL) {
-            /* The text is all that could be lost. */
-            ERR_IGNORE(
-                buf_printf(error, "cannot make an event loop: raise the limit of open files"));
-        }
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "cannot make an event loop: raise the limit of open files");
     }
     int err = client_new(&b->loop, options, &b->client, error);
     if (err != OK) {

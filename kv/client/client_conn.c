@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "net/address.h"
 #include "net/tls_channel.h"
 
@@ -60,10 +61,7 @@ static void try_address(struct client_conn *c, const char *reason);
 
 static int bad_endpoint(struct buf *error, const char *endpoint, const char *why)
 {
-    if (error != NULL) {
-        ERR_IGNORE(buf_printf(error, "endpoint '%s': %s", endpoint, why)); /* only a text */
-    }
-    return ERR_INVALID;
+    return TEXT_FAIL(error, ERR_INVALID, "endpoint '%s': %s", endpoint, why);
 }
 
 /* "host:port" or "[v6]:port" into host and port. */

@@ -29,6 +29,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -79,11 +80,10 @@ struct walk {
 
 static int walk_corrupt(struct walk *w, size_t at, const char *what)
 {
-    store_error_line(w->error,
+    return TEXT_FAIL(w->error, ERR_CORRUPT,
                      "%s is damaged at offset %" PRIu64
                      ": %s; acknowledged writes may be lost; " REMEDY,
                      w->file, w->offset + at, what);
-    return ERR_CORRUPT;
 }
 
 static bool all_zero(const uint8_t *p, size_t size)
@@ -235,18 +235,16 @@ static int read_batch(struct walk *w, size_t at)
         v->visitor.batch(v->visitor.ctx, w->file, w->begin, buf_bytes(&w->record));
     }
     if (b->torn[0] != '\0') {
-        store_error_line(w->error,
+        return TEXT_FAIL(w->error, ERR_CORRUPT,
                          "%s is damaged: it ends in an incomplete record, though a newer file has "
                          "later ones; " REMEDY,
                          b->torn);
-        return ERR_CORRUPT;
     }
     if (!fits) {
-        store_error_line(w->error,
+        return TEXT_FAIL(w->error, ERR_CORRUPT,
                          "%s does not fit %s: the record at offset %" PRIu64 " is not the next "
                          "one, so a file is cut, old, or of another database; " REMEDY,
                          w->file, v->file, w->offset + at);
-        return ERR_CORRUPT;
     }
     return OK;
 }
@@ -372,9 +370,9 @@ static int walk_read(struct walk *w, int fd)
             continue;
         }
         if (n < 0) {
-            store_error_line(w->error, "cannot read %s: %s; check the disk and the kernel log",
-                             w->file, strerror(errno));
-            return ERR_IO;
+            return TEXT_FAIL(w->error, ERR_IO,
+                             "cannot read %s: %s; check the disk and the kernel log", w->file,
+                             strerror(errno));
         }
         if (n == 0) {
             break;
@@ -398,9 +396,8 @@ static int walk_file(const char *file, struct leveldb_version *version, struct b
     int fd = open(file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         rc = errno == ENOENT ? ERR_CORRUPT : ERR_IO;
-        store_error_line(error, "cannot read %s%s: %s; %s", file,
-                         batches == NULL ? ", which CURRENT names" : "", strerror(errno),
-                         store_remedy(rc));
+        text_add(error, "cannot read %s%s: %s; %s", file,
+                 batches == NULL ? ", which CURRENT names" : "", strerror(errno), store_remedy(rc));
         goto out;
     }
     for (;;) {
@@ -449,10 +446,9 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct buf *
     size_t size = 0;
     FILE *f = fopen(file, "re");
     if (f == NULL && errno != ENOENT) { /* a lack of descriptors or of rights is no damage */
-        store_error_line(error, "cannot read %s: %s; %s", file, strerror(errno),
+        return TEXT_FAIL(error, ERR_IO, "cannot read %s: %s; %s", file, strerror(errno),
                          errno == EACCES ? "check its owner and permissions"
                                          : store_remedy(ERR_IO));
-        return ERR_IO;
     }
     if (f != NULL) {
         size = fread(text, 1, sizeof text - 1, f);
@@ -462,8 +458,8 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct buf *
     size_t digits = size > prefix ? strspn(text + prefix, "0123456789") : 0;
     if (digits == 0 || strncmp(text, "MANIFEST-", prefix) != 0 || prefix + digits + 1 != size ||
         text[size - 1] != '\n') {
-        store_error_line(error, "%s is damaged: it does not name a MANIFEST; " REMEDY, file);
-        return ERR_CORRUPT;
+        return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: it does not name a MANIFEST; " REMEDY,
+                         file);
     }
     text[size - 1] = '\0';
     file_path(ret_file, path, text);
@@ -494,8 +490,8 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
 {
     DIR *dir = opendir(path);
     if (dir == NULL) {
-        store_error_line(error, "cannot list %s: %s; check its permissions", path, strerror(errno));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "cannot list %s: %s; check its permissions", path,
+                         strerror(errno));
     }
     size_t count = 0;
     const struct dirent *entry = NULL;
@@ -516,8 +512,8 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
 static int misfit(const char *file, const char *flaw, const struct leveldb_version *v,
                   struct buf *error)
 {
-    store_error_line(error, "%s %s, so it does not fit %s; " REMEDY, file, flaw, v->file);
-    return ERR_CORRUPT;
+    return TEXT_FAIL(error, ERR_CORRUPT, "%s %s, so it does not fit %s; " REMEDY, file, flaw,
+                     v->file);
 }
 
 int leveldb_logs_read(const char *path, struct leveldb_version *v, struct buf *error)
@@ -564,15 +560,14 @@ int leveldb_version_read(const char *path, const struct leveldb_visitor *visitor
     v->visitor = visitor == NULL ? v->visitor : *visitor;
     map_init(&v->tables, SIZE_MAX / 64);
     if (strlen(path) + NAME_SIZE >= PATH_SIZE) {
-        store_error_line(error, "the path %.64s... is too long", path);
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "the path %.64s... is too long", path);
     }
     int rc = read_current(path, v->file, error);
     rc = rc == OK ? walk_file(v->file, v, NULL, error) : rc;
     if (rc == OK && v->known && v->log_number == 0) {
-        store_error_line(error, "%s is damaged at offset %" PRIu64 ": it ends too early; " REMEDY,
-                         v->file, v->size);
-        return ERR_CORRUPT;
+        return TEXT_FAIL(error, ERR_CORRUPT,
+                         "%s is damaged at offset %" PRIu64 ": it ends too early; " REMEDY, v->file,
+                         v->size);
     }
     return rc;
 }
@@ -612,8 +607,8 @@ int leveldb_check(const char *path, struct buf *error)
     bool cut = false;
     int rc = leveldb_look(path, NULL, &v, &cut, error);
     if (cut && truncate(v.file, (off_t) v.size) != 0) {
-        store_error_line(error, "cannot cut the damaged end of %s: %s; %s", v.file, strerror(errno),
-                         store_remedy(ERR_IO));
+        text_add(error, "cannot cut the damaged end of %s: %s; %s", v.file, strerror(errno),
+                 store_remedy(ERR_IO));
         rc = ERR_IO;
     }
     leveldb_version_release(&v);
@@ -709,8 +704,7 @@ static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struc
     leveldb_path(file, path, number, "ldb");
     bool missing = stat(file, &st) != 0;
     if (missing && errno != ENOENT) {
-        store_error_line(error, "cannot look at %s: %s", file, strerror(errno));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "cannot look at %s: %s", file, strerror(errno));
     }
     *bytes += missing ? 0 : (uint64_t) st.st_size;
     if (!missing && !leveldb_table_find_damage(file, &offset)) {

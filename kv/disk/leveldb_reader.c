@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/leveldb_check.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -127,8 +128,8 @@ static int read_files(struct leveldb_reader *s, const char *path, struct buf *er
         rc = leveldb_look(path, &visitor, &s->version, &cut, error);
     }
     if (rc == OK && (s->senseless || !s->version.known)) {
-        store_error_line(error, "%s is damaged: a record makes no sense; %s",
-                         s->senseless ? path : s->version.file, store_remedy(ERR_CORRUPT));
+        text_add(error, "%s is damaged: a record makes no sense; %s",
+                 s->senseless ? path : s->version.file, store_remedy(ERR_CORRUPT));
         rc = store_salvaged(&s->salvage, ERR_CORRUPT, error) ? OK : ERR_CORRUPT;
     }
     return rc;

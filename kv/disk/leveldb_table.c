@@ -14,6 +14,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/store_internal.h"
 
 enum { TRAILER_SIZE = 1 + 4, ROW_HEAD_MAX = 3 * ENC_VARINT_MAX, PROBES_MAX = 30 };
@@ -140,10 +141,9 @@ void leveldb_file_close(struct leveldb_file *f)
 int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct buf *error)
 {
     if (rc == ERR_CORRUPT) {
-        store_error_line(error, "%s is damaged at offset %" PRIu64, file, offset);
+        text_add(error, "%s is damaged at offset %" PRIu64, file, offset);
     } else {
-        store_error_line(error, "cannot read %s: %s", file,
-                         strerror(rc == ERR_IO ? errno : ENOENT));
+        text_add(error, "cannot read %s: %s", file, strerror(rc == ERR_IO ? errno : ENOENT));
     }
     return rc == ERR_IO ? ERR_IO : ERR_CORRUPT;
 }

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/logstore_internal.h"
@@ -81,8 +82,7 @@ static int corrupt(struct logstore *s, struct buf *error, enum logrow_tag tag, u
     (void) snprintf(line, sizeof line, "%s: %s%s %s: the log is damaged", s->path, logrow_name(tag),
                     number, what);
     store_base_note(s->store, line);
-    store_error_line(error, "%s; " REMEDY, line);
-    return ERR_CORRUPT;
+    return TEXT_FAIL(error, ERR_CORRUPT, "%s; " REMEDY, line);
 }
 
 /* Passes on what decoding a row gave, and reports it when the row is not sound. */
@@ -96,10 +96,9 @@ static int decoded(struct logstore *s, struct buf *error, enum logrow_tag tag, u
 static int failed(struct logstore *s, struct buf *error, int rc)
 {
     const char *text = store_last_error(s->store);
-    store_error_line(error, "%s: cannot read the log: %s; %s", s->path,
+    return TEXT_FAIL(error, rc, "%s: cannot read the log: %s; %s", s->path,
                      text[0] != '\0' ? text : err_text(rc),
                      rc == ERR_CORRUPT ? REMEDY : "check the disk and the kernel log");
-    return rc;
 }
 
 /* ---- rows that are there once ---- */
@@ -139,10 +138,9 @@ static int load_identity(struct logstore *s, struct buf *row, struct buf *error)
     }
     rc = logrow_get_identity(buf_bytes(row), &s->identity);
     if (rc == ERR_VERSION) {
-        store_error_line(error, "%s: the log has " VERSION_LACKED "; %s", s->path,
+        return TEXT_FAIL(error, rc, "%s: the log has " VERSION_LACKED "; %s", s->path,
                          enc_get_u32(row->data + LOGROW_VERSION_AT), LOGROW_VERSION,
                          store_remedy(rc));
-        return rc;
     }
     s->contiguous = s->identity.engine == ENGINE_RAFT;
     return decoded(s, error, LOGROW_IDENTITY, 0, rc);
@@ -160,13 +158,12 @@ static int load_snapshots(struct logstore *s, struct buf *row, struct buf *error
 
 int logstore_stale(const struct logstore *s, uint64_t seen, struct buf *error)
 {
-    store_error_line(
-        error,
+    return TEXT_FAIL(
+        error, ERR_STALE,
         "%s is stale: it ends at write %" PRIu64 ", and lacks write %" PRIu64
         " of this node; somebody restored an old copy or cut a file there, or the disk lost synced "
         "writes; " REMEDY,
         s->path, s->at.written, seen);
-    return ERR_STALE;
 }
 
 /* D9: a log that was condemned once is never believed again. */
@@ -394,8 +391,8 @@ static int check_format(struct logstore *s, struct buf *error)
     }
     store_iter_free(it);
     if (format > s->format_max) {
-        store_error_line(error, "%s: " FORMAT_LACKED, s->path, (unsigned) format, s->format_max);
-        return ERR_VERSION;
+        return TEXT_FAIL(error, ERR_VERSION, "%s: " FORMAT_LACKED, s->path, (unsigned) format,
+                         s->format_max);
     }
     return OK;
 }

@@ -12,6 +12,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/logstore_internal.h"
 #include "kv/disk/store_internal.h"
 
@@ -48,8 +49,7 @@ int logstore_tell_witness(struct logstore *s)
 
 static int explained(struct logstore *s, int rc, struct buf *error)
 {
-    store_error_line(error, "%s; %s", logstore_last_error(s), store_remedy(rc));
-    return rc;
+    return TEXT_FAIL(error, rc, "%s; %s", logstore_last_error(s), store_remedy(rc));
 }
 
 int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,

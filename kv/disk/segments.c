@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/segments_internal.h"
@@ -333,11 +334,11 @@ static int create_files(struct segments *g, const struct segments_options *optio
 static int explain(const struct segments *g, const char *path, int rc, struct buf *error)
 {
     if (rc != OK) {
-        store_error_line(error, "cannot open %s: %s; %s", path, store_last_error(g->owner),
-                         rc == ERR_CORRUPT    ? REMEDY
-                         : rc == ERR_VERSION  ? store_remedy(rc)
-                         : rc == ERR_NO_SPACE ? "free space on that file system"
-                                              : "check the disk and the kernel log");
+        text_add(error, "cannot open %s: %s; %s", path, store_last_error(g->owner),
+                 rc == ERR_CORRUPT    ? REMEDY
+                 : rc == ERR_VERSION  ? store_remedy(rc)
+                 : rc == ERR_NO_SPACE ? "free space on that file system"
+                                      : "check the disk and the kernel log");
     }
     return rc;
 }

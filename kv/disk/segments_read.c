@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/segments_internal.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -166,7 +167,7 @@ static int scrub_piece(struct segments *g, bool appends_wait, uint64_t *bytes, s
     if (rc == OK) {
         g->scrub_at = to;
     } else {
-        store_error_line(error, "%s: %s", store_dir_path(g->dir), store_last_error(&notes));
+        text_add(error, "%s: %s", store_dir_path(g->dir), store_last_error(&notes));
     }
     store_base_release(&notes);
     return rc;
@@ -382,8 +383,7 @@ int segments_salvage(struct segments *g, const struct segments_options *options)
         store_base_forget(g->owner);
         rc = scan_records(g, &w, options);
         rc = rc == OK ? scan_rest(g, &w) : rc;
-        store_error_line(&line, "cannot open %s: %s", store_dir_path(g->dir),
-                         store_last_error(g->owner));
+        text_add(&line, "cannot open %s: %s", store_dir_path(g->dir), store_last_error(g->owner));
         if (!store_salvaged(&options->salvage, rc, &line)) {
             break;
         }

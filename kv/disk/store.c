@@ -14,7 +14,6 @@
 
 #include <limits.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -391,20 +390,4 @@ bool store_salvaged(const struct store_salvage *salvage, int rc, struct buf *err
     salvage->damage(salvage->ctx, buf_bytes(error));
     buf_clear(error);
     return true;
-}
-
-void store_error_line(struct buf *error, const char *format, ...)
-{
-    if (error == NULL) {
-        return;
-    }
-    char line[STORE_ERROR_MAX];
-    va_list args;
-    va_start(args, format);
-    int length = vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    ASSERT(length >= 0);
-    size_t size = u64_min((uint64_t) length, sizeof line - 1);
-    size = u64_min(size, error->size_max - error->size);
-    ERR_IGNORE(buf_append(error, line, size)); /* It fits: cut above. */
 }

@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_internal.h"
 
@@ -34,12 +35,11 @@ static const char hint_tmp[] = "; its creation was interrupted (there is a .tmp 
 static int dir_fail(struct buf *error, const char *doing, const char *path, int number)
 {
     int rc = store_err_of_errno(number);
-    store_error_line(error, "cannot %s %s: %s; %s", doing, path, strerror(number),
+    return TEXT_FAIL(error, rc, "cannot %s %s: %s; %s", doing, path, strerror(number),
                      rc == ERR_NO_SPACE ? "free space on that file system"
                      : number == ENOENT ? "create the directory that should hold it"
                      : number == EACCES ? "check its owner and permissions"
                                         : "check the disk and the kernel log");
-    return rc;
 }
 
 static struct store_dir *dir_new(const char *path)
@@ -76,11 +76,10 @@ static int dir_lock(struct store_dir *d, const char *path, struct buf *error)
         return OK;
     }
     if (errno == EWOULDBLOCK) {
-        store_error_line(error,
+        return TEXT_FAIL(error, ERR_LOCKED,
                          "cannot open %s: it is used by a running process; stop that process "
                          "(fuser %s shows it); each node needs a data directory of its own",
                          path, path);
-        return ERR_LOCKED;
     }
     /* A file system without flock on directories: the lock of the node has to do. */
     return OK;
@@ -180,8 +179,8 @@ static int dir_open(const char *path, const char *marker, int lock, struct store
     bool content = false;
     int rc = OK;
     if (stat(d->path, &st) != 0 && errno == ENOENT) {
-        store_error_line(error, "cannot open %s: there is no such directory%s; check the path",
-                         d->path, stat(temporary, &st) == 0 ? hint_tmp : "");
+        text_add(error, "cannot open %s: there is no such directory%s; check the path", d->path,
+                 stat(temporary, &st) == 0 ? hint_tmp : "");
         rc = ERR_NOT_FOUND;
         goto out;
     }
@@ -193,13 +192,13 @@ static int dir_open(const char *path, const char *marker, int lock, struct store
     if (number != 0) {
         rc = dir_fail(error, "list", d->path, number);
     } else if (!content) {
-        store_error_line(error, "cannot open %s: the directory is empty; check the path", d->path);
+        text_add(error, "cannot open %s: the directory is empty; check the path", d->path);
         rc = ERR_NOT_FOUND;
     } else if (fstatat(d->fd, marker, &st, 0) != 0) {
-        store_error_line(error,
-                         "cannot open %s: its file %s is missing, so it is damaged, or is no "
-                         "database; " REMEDY,
-                         d->path, marker);
+        text_add(error,
+                 "cannot open %s: its file %s is missing, so it is damaged, or is no "
+                 "database; " REMEDY,
+                 d->path, marker);
         rc = ERR_CORRUPT;
     }
 out:
@@ -238,10 +237,9 @@ static int dir_check_free(const struct store_dir *d, struct buf *error)
         close(there.fd);
     }
     if (content) {
-        store_error_line(error,
+        return TEXT_FAIL(error, ERR_EXISTS,
                          "cannot create %s: it exists already; start the node without --init",
                          d->path);
-        return ERR_EXISTS;
     }
     return OK;
 }
@@ -273,7 +271,7 @@ int store_dir_create(const char *path, struct store_dir **ret_dir, struct buf *e
         goto out;
     }
     if (!dir_still_temporary(d)) {
-        store_error_line(error, "cannot create %s: another process has just created it", d->path);
+        text_add(error, "cannot create %s: another process has just created it", d->path);
         rc = ERR_LOCKED;
         goto out;
     }
@@ -318,8 +316,7 @@ int store_dir_commit(struct store_dir *d, struct buf *error)
     }
     if (rename(d->temporary, d->path) != 0) {
         if (errno == ENOTEMPTY || errno == EEXIST || errno == ENOTDIR) {
-            store_error_line(error, "cannot create %s: it exists already", d->path);
-            return ERR_EXISTS;
+            return TEXT_FAIL(error, ERR_EXISTS, "cannot create %s: it exists already", d->path);
         }
         return dir_fail(error, "rename to", d->path, errno);
     }

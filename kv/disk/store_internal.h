@@ -70,8 +70,4 @@ int store_err_of_errno(int number);
  * now. */
 bool store_salvaged(const struct store_salvage *salvage, int rc, struct buf *error);
 
-/* Writes one formatted line into `error` (NULL is legal), cut where the buffer ends. */
-void store_error_line(struct buf *error, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
 #endif

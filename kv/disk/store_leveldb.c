@@ -26,6 +26,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/leveldb_check.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
@@ -207,8 +208,7 @@ static int db_open(struct store_leveldb *s, struct buf *error)
     }
     s->db = NULL;
     int rc = err_of_text(text);
-    store_error_line(error, "cannot open %s: %s; %s", store_dir_path(s->dir), text,
-                     store_remedy(rc));
+    text_add(error, "cannot open %s: %s; %s", store_dir_path(s->dir), text, store_remedy(rc));
     leveldb_free(text);
     return rc;
 }
@@ -268,8 +268,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (!leveldb_found(store_dir_fd(s->dir))) {
         const char *text = strerror(errno);
         rc = store_err_of_errno(errno);
-        store_error_line(error, "cannot create %s: %s; %s", path, text, store_remedy(rc));
-        return rc;
+        return TEXT_FAIL(error, rc, "cannot create %s: %s; %s", path, text, store_remedy(rc));
     }
     rc = db_open(s, error);
     if (rc != OK) {
@@ -278,9 +277,8 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (initial != NULL) {
         rc = store_leveldb_write(&s->base, initial, true);
         if (rc != OK) {
-            store_error_line(error, "cannot create %s: %s; %s", path, store_last_error(&s->base),
-                             store_remedy(rc));
-            return rc;
+            return TEXT_FAIL(error, rc, "cannot create %s: %s; %s", path,
+                             store_last_error(&s->base), store_remedy(rc));
         }
     }
     leveldb_close(s->db);

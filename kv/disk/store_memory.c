@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/store_internal.h"
 #include "kv/disk/store_tree.h"
 
@@ -43,8 +44,8 @@ static int store_memory_open(const char *path, const struct store_options *optio
                              struct store **ret_store, struct buf *error)
 {
     if (!options->create) {
-        store_error_line(error, "cannot open %s: there is no such store; check the path", path);
-        return ERR_NOT_FOUND;
+        return TEXT_FAIL(error, ERR_NOT_FOUND,
+                         "cannot open %s: there is no such store; check the path", path);
     }
     struct store_memory *s = xcalloc(1, sizeof *s);
     store_base_init(&s->base, &store_memory_ops);

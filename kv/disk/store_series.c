@@ -21,6 +21,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/store_internal.h"
 
@@ -260,8 +261,8 @@ static int recover(struct store_series *s)
 static int explained(struct store_series *s, const char *path, int rc, struct buf *error)
 {
     if (rc != OK) {
-        store_error_line(error, "cannot open %s: %s %s; %s", path, err_text(rc),
-                         store_last_error(&s->base), store_remedy(rc));
+        text_add(error, "cannot open %s: %s %s; %s", path, err_text(rc), store_last_error(&s->base),
+                 store_remedy(rc));
     }
     return rc;
 }

@@ -8,6 +8,7 @@
  * and ends if it lacks the format.
  */
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/replica/replica_internal.h"
 
@@ -61,25 +62,22 @@ bool replica_format_follow(struct replica *r, struct bytes configuration)
 int replica_format_greet(const struct replica *r, const struct peer_hello *h, struct buf *why)
 {
     if (r->format_refused != 0) {
-        ERR_IGNORE(buf_printf(why, FORMAT_LACKED, r->format_refused, r->options.format_max));
-        return ERR_VERSION;
+        return TEXT_FAIL(why, ERR_VERSION, FORMAT_LACKED, r->format_refused, r->options.format_max);
     }
     /* A founder would write such a table down, and then never open its directory again. */
     uint16_t format =
         (uint16_t) u64_max(h->format, h->configuration.begun ? h->configuration.format : 0);
     if (format > r->options.format_max) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u runs format %u, and this node knows formats up to %u; "
-                              "upgrade this node",
-                              h->from, format, r->options.format_max));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH,
+                         "node %u runs format %u, and this node knows formats up to %u; "
+                         "upgrade this node",
+                         h->from, format, r->options.format_max);
     }
     if (h->format_max < replica_format(r)) {
-        ERR_IGNORE(buf_printf(why,
-                              "the cluster runs format %u, and the node there knows formats up to "
-                              "%u; upgrade that node",
-                              replica_format(r), h->format_max));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH,
+                         "the cluster runs format %u, and the node there knows formats up to "
+                         "%u; upgrade that node",
+                         replica_format(r), h->format_max);
     }
     return OK;
 }

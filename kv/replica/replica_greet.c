@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_internal.h"
 
@@ -55,22 +56,18 @@ static int check_places(const struct replica *r, const struct peer_hello *h, uin
             ? "correct the addresses in the configuration"
             : "that passes if one has replaced the other; else correct the addresses";
     if (dialled != 0 && h->from != dialled) {
-        ERR_IGNORE(buf_printf(why, "node %u answers at the address of node %u; %s", h->from,
-                              dialled, remedy));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH, "node %u answers at the address of node %u; %s",
+                         h->from, dialled, remedy);
     }
     if (h->to != 0 && h->to != r->self) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u dialled node %u and reached this node, which is node %u; %s",
-                              h->from, h->to, r->self, remedy));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH,
+                         "node %u dialled node %u and reached this node, which is node %u; %s",
+                         h->from, h->to, r->self, remedy);
     }
     if (h->from == r->self) {
-        ERR_IGNORE(buf_printf(why,
-                              "another node runs as node %u, too; start each node with an id of "
-                              "its own",
-                              h->from));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH,
+                         "another node runs as node %u, too; start each node with an id of its own",
+                         h->from);
     }
     return OK;
 }
@@ -82,39 +79,35 @@ static int check_files(const struct replica *r, const struct peer_hello *h, stru
     char theirs[MEMBERSHIP_TEXT_SIZE];
     char ours[MEMBERSHIP_TEXT_SIZE];
     if (strcmp(h->name, r->options.name) != 0) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u belongs to cluster '%s', this node to '%s'; correct the "
-                              "addresses or the name in the configuration",
-                              h->from, h->name, r->options.name));
+        text_add(why,
+                 "node %u belongs to cluster '%s', this node to '%s'; correct the "
+                 "addresses or the name in the configuration",
+                 h->from, h->name, r->options.name);
     } else if (!membership_equal(&h->members, members)) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u lists members %s, this node lists %s; give all nodes the "
-                              "same configuration",
-                              h->from, membership_text(&h->members, theirs),
-                              membership_text(members, ours)));
+        text_add(why,
+                 "node %u lists members %s, this node lists %s; give all nodes the "
+                 "same configuration",
+                 h->from, membership_text(&h->members, theirs), membership_text(members, ours));
     } else if (membership_rank(members, h->from) < 0 &&
                (h->known == 0 || !r->formation.table.begun)) {
-        ERR_IGNORE(buf_printf(why, "node %u is not among the members %s", h->from,
-                              membership_text(members, ours)));
+        text_add(why, "node %u is not among the members %s", h->from,
+                 membership_text(members, ours));
     } else if (h->engine != engine_number(r->options.engine) &&
                h->configuration.begun == r->formation.table.begun) {
         /* Else one of the two has lost its data, and must be told that. */
-        ERR_IGNORE(buf_printf(why,
-                              "node %u runs engine %s, this node %s; give all nodes the same "
-                              "configuration",
-                              h->from, engine_text(h->engine), engine_name(r->options.engine)));
+        text_add(why, "node %u runs engine %s, this node %s; give all nodes the same configuration",
+                 h->from, engine_text(h->engine), engine_name(r->options.engine));
     } else if (h->sessions_max != r->options.state.sessions_max) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u has limits.sessions_max %u, this node %u; give all nodes "
-                              "the same configuration",
-                              h->from, h->sessions_max, r->options.state.sessions_max));
+        text_add(why,
+                 "node %u has limits.sessions_max %u, this node %u; give all nodes "
+                 "the same configuration",
+                 h->from, h->sessions_max, r->options.state.sessions_max);
     } else if (h->first_revision != r->options.first_revision && !h->configuration.begun &&
                !r->formation.table.begun) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u has first revision %" PRIu64 ", this node %" PRIu64
-                              "; give all nodes the same --first-revision",
-                              h->from, u64_max(h->first_revision, 1),
-                              u64_max(r->options.first_revision, 1)));
+        text_add(why,
+                 "node %u has first revision %" PRIu64 ", this node %" PRIu64
+                 "; give all nodes the same --first-revision",
+                 h->from, u64_max(h->first_revision, 1), u64_max(r->options.first_revision, 1));
     } else {
         return OK;
     }
@@ -133,22 +126,21 @@ static int check_origin(const struct replica *r, const struct peer_hello *h, str
         if (!restored || configuration_find(&h->configuration, &r->options.key) != 0) {
             return OK;
         }
-        ERR_IGNORE(buf_printf(why,
-                              "node %u belongs to a cluster that has begun, and this node was "
-                              "restored to found a new one; to keep that cluster, run 'synod "
-                              "member replace' for this node; to give it up, stop all its nodes",
-                              h->from));
+        text_add(why,
+                 "node %u belongs to a cluster that has begun, and this node was "
+                 "restored to found a new one; to keep that cluster, run 'synod "
+                 "member replace' for this node; to give it up, stop all its nodes",
+                 h->from);
     } else if (restored != (h->applied != 0) || r->stateless) {
-        ERR_IGNORE(buf_printf(why,
-                              "a founder was restored from a snapshot, but node %u is empty; stop "
-                              "that node, and give it the same file with 'synod snapshot restore'",
-                              restored && !r->stateless ? h->from : r->self));
+        text_add(why,
+                 "a founder was restored from a snapshot, but node %u is empty; stop "
+                 "that node, and give it the same file with 'synod snapshot restore'",
+                 restored && !r->stateless ? h->from : r->self);
     } else if (restored && h->hash != replica_state_hash(r)) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u was restored from a snapshot whose hash begins with "
-                              "%016" PRIx64 ", this node from %016" PRIx64
-                              "; restore all founders from one file",
-                              h->from, h->hash, replica_state_hash(r)));
+        text_add(why,
+                 "node %u was restored from a snapshot whose hash begins with %016" PRIx64 ", this "
+                 "node from %016" PRIx64 "; restore all founders from one file",
+                 h->from, h->hash, replica_state_hash(r));
     } else {
         return OK;
     }
@@ -167,21 +159,19 @@ static int check_table(const struct replica *r, const struct node_key *key,
          (own == NULL || node_key_equal(own, key)))) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(why,
-                          "node %u shows a table of the members that contradicts itself; correct "
-                          "its address in the configuration",
-                          h->from));
-    return ERR_MISMATCH;
+    return TEXT_FAIL(why, ERR_MISMATCH,
+                     "node %u shows a table of the members that contradicts itself; correct "
+                     "its address in the configuration",
+                     h->from);
 }
 
 /* D3. `at`: a node that has begun, and how far it is. */
 static void comes_empty(struct buf *why, uint32_t empty, uint32_t at, uint64_t index,
                         const char *meaning)
 {
-    ERR_IGNORE(buf_printf(why,
-                          "node %u comes empty to a cluster that has data (node %u is at index "
-                          "%" PRIu64 ")%s",
-                          empty, at, index, meaning));
+    text_add(why,
+             "node %u comes empty to a cluster that has data (node %u is at index %" PRIu64 ")%s",
+             empty, at, index, meaning);
 }
 
 /* Is this the disk that the id names? */
@@ -190,22 +180,19 @@ static int check_member(const struct replica *r, const struct node_key *key,
 {
     const struct configuration *table = &r->formation.table;
     if (h->configuration.begun && h->configuration.cluster_id != table->cluster_id) {
-        ERR_IGNORE(buf_printf(why,
-                              "node %u belongs to another cluster that is called '%s' (%016" PRIx64
-                              ", this is %016" PRIx64
-                              "); correct the addresses in the configuration",
-                              h->from, h->name, h->configuration.cluster_id, table->cluster_id));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH,
+                         "node %u belongs to another cluster that is called '%s' (%016" PRIx64 ", "
+                         "this is %016" PRIx64 "); correct the addresses in the configuration",
+                         h->from, h->name, h->configuration.cluster_id, table->cluster_id);
     }
     const struct peer *peer = replica_peer(r, h->from);
     if (peer == NULL) {
         bool removed = h->from <= r->roster.newest.retired &&
                        configuration_member(&r->roster.newest, h->from) == NULL;
-        ERR_IGNORE(buf_printf(why, "node %u is no member of configuration %u: %s", h->from,
-                              r->roster.newest.number,
-                              removed ? "it was removed; stop it"
-                                      : "this node has yet to learn of a later one"));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(why, ERR_MISMATCH, "node %u is no member of configuration %u: %s", h->from,
+                         r->roster.newest.number,
+                         removed ? "it was removed; stop it"
+                                 : "this node has yet to learn of a later one");
     }
     if (!node_key_equal(peer->key, key)) {
         comes_empty(why, h->from, r->self, state_applied(r->state),
@@ -222,11 +209,10 @@ static int check_copy(const struct peer *peer, const struct peer_hello *h, struc
     if (h->start == peer->start) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(why,
-                          "node %u runs twice, from two copies of its data directory: one answers "
-                          "at its address, another one dials this node; stop the one that dials",
-                          h->from));
-    return ERR_MISMATCH;
+    return TEXT_FAIL(why, ERR_MISMATCH,
+                     "node %u runs twice, from two copies of its data directory: one answers "
+                     "at its address, another one dials this node; stop the one that dials",
+                     h->from);
 }
 
 /* Has the cluster at a member's address begun with another disk in this node's place? */
@@ -270,8 +256,7 @@ static int greet_claim(struct replica *r, const struct node_key *key, const stru
         return err;
     }
     r->verdict = (uint8_t) (dialled == 0 ? replica_admit(r, key, &h->claim) : CLAIM_PENDING);
-    ERR_IGNORE(buf_printf(why, "the node there has no id yet: it asks to join"));
-    return ERR_AGAIN;
+    return TEXT_FAIL(why, ERR_AGAIN, "the node there has no id yet: it asks to join");
 }
 
 int replica_greet(struct replica *r, const struct node_key *key, const struct peer_hello *hello,
@@ -287,8 +272,7 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
     }
     exchange_rosters(r, key, hello);
     if (r->fatal == ERR_FORKED && configuration_forced(&r->roster.newest)) {
-        ERR_IGNORE(buf_printf(why, "the cluster was repaired without node %u", r->self));
-        return ERR_FORKED;
+        return TEXT_FAIL(why, ERR_FORKED, "the cluster was repaired without node %u", r->self);
     }
     int err = replica_format_greet(r, hello, why);
     if (err == OK) {

@@ -9,6 +9,7 @@
 #include "base/enc.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/logrow.h"
@@ -71,11 +72,11 @@ static void end_row(struct dump *d, const char *path, struct bytes key, int err)
         json_hex(dump_begin(d, "unknown"), "key", key);
         dump_end(d);
     } else {
-        ERR_IGNORE(buf_printf(d->error, "%s: the row ", path)); /* these three may be cut */
+        text_add(d->error, "%s: the row ", path);
         for (size_t i = 0; i < key.size; i++) {
-            ERR_IGNORE(buf_printf(d->error, "%02x", key.data[i]));
+            text_add(d->error, "%02x", key.data[i]);
         }
-        ERR_IGNORE(buf_printf(d->error, " is damaged"));
+        text_add(d->error, " is damaged");
         ERR_IGNORE(dump_go_on(d, ERR_CORRUPT));
     }
 }
@@ -105,7 +106,7 @@ static int view_open(struct dump *d, struct rows_view *v, const char *path, uint
 static int view_close(struct dump *d, struct rows_view *v, int err)
 {
     if (err == OK && (err = store_iter_error(v->it)) != OK) {
-        ERR_IGNORE(buf_printf(d->error, "%s: %s", v->path, store_last_error(v->store)));
+        text_add(d->error, "%s: %s", v->path, store_last_error(v->store));
     }
     store_iter_free(v->it);
     store_close(v->store);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/leveldb_check.h"
 #include "kv/server/dump.h"
 #include "kv/server/node_dir.h"
@@ -17,7 +18,7 @@ enum { TRIES = 10, EDITS_MAX = 20, LEVEL_TABLES_MAX = 12 };
 
 #define U "%" PRIu64
 #define TABLE "%06" PRIu64 ".ldb"
-#define SAY(p, ...) ERR_IGNORE(buf_printf(&(p)->d->line, __VA_ARGS__)) /* it has no limit */
+#define SAY(p, ...) text_add(&(p)->d->line, __VA_ARGS__)
 
 struct drawing {
     struct dump *d;
@@ -213,11 +214,10 @@ static int draw_table(struct drawing *p)
 {
     const uint64_t number = p->d->o->table;
     if (map_get(&p->version.tables, number) == NULL) {
-        ERR_IGNORE(buf_printf(p->d->error,
-                              "the current Version has no table " U "; 'synod dump leveldb "
-                              "--data-dir %s --versions' ends with those that it has",
-                              number, p->d->o->dir));
-        return ERR_NOT_FOUND;
+        return TEXT_FAIL(p->d->error, ERR_NOT_FOUND,
+                         "the current Version has no table " U "; 'synod dump leveldb "
+                         "--data-dir %s --versions' ends with those that it has",
+                         number, p->d->o->dir);
     }
     int err = table_open(p, number);
     const struct reader index_rows = p->index.rows;
@@ -434,11 +434,10 @@ static int draw_once(struct dump *d)
 int dump_draw(struct dump *d)
 {
     if (!node_dir_has(d->o->dir, "CURRENT")) {
-        ERR_IGNORE(buf_printf(d->error,
-                              "%s is no database of LevelDB that this user can read; a drawing "
-                              "needs one, as in: --data-dir /var/lib/synod/state/series",
-                              d->o->dir));
-        return ERR_NOT_FOUND;
+        return TEXT_FAIL(d->error, ERR_NOT_FOUND,
+                         "%s is no database of LevelDB that this user can read; a drawing "
+                         "needs one, as in: --data-dir /var/lib/synod/state/series",
+                         d->o->dir);
     }
     int err = ERR_AGAIN;
     for (uint32_t i = 0; i < TRIES && err == ERR_AGAIN; i++) {
@@ -446,10 +445,10 @@ int dump_draw(struct dump *d)
     }
     if (err == ERR_AGAIN) {
         buf_clear(d->error);
-        ERR_IGNORE(buf_printf(d->error,
-                              "the node changed %s during each of %d tries; run the command again "
-                              "when it writes less",
-                              d->o->dir, TRIES));
+        text_add(d->error,
+                 "the node changed %s during each of %d tries; run the command again "
+                 "when it writes less",
+                 d->o->dir, TRIES);
     }
     return err == ERR_AGAIN ? ERR_IO : err;
 }

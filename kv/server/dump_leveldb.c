@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/leveldb_check.h"
 #include "kv/server/dump.h"
 #include "kv/server/node_dir.h"
@@ -343,10 +344,10 @@ int dump_leveldb(struct dump *d)
         }
     }
     if (!found) {
-        ERR_IGNORE(buf_printf(d->error,
-                              "%s has no database of LevelDB that this user can read; "
-                              "give the data directory of a node (--data-dir)",
-                              d->o->dir));
+        text_add(d->error,
+                 "%s has no database of LevelDB that this user can read; "
+                 "give the data directory of a node (--data-dir)",
+                 d->o->dir);
     }
     return found ? err : ERR_NOT_FOUND;
 }

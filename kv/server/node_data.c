@@ -15,6 +15,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
@@ -64,8 +65,7 @@ int node_data_make_dirs(const char *dir, struct buf *error)
         } else if (errno != EEXIST || !is_dir(path)) {
             err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
             int number = c == '/' && errno == EEXIST ? ENOTDIR : errno; /* as for `dir` itself */
-            ERR_IGNORE(
-                buf_printf(error, "cannot make the directory %s: %s", dir, strerror(number)));
+            text_add(error, "cannot make the directory %s: %s", dir, strerror(number));
         }
         *p = c;
         if (c == '\0' || err != OK) {
@@ -84,11 +84,10 @@ static int check_plain(const char *path, struct buf *error)
         (!S_ISLNK(st.stx_mode) && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(error,
-                          "%s is a link or a mount point, which a snapshot could not replace; put "
-                          "the directory itself there; to use two disks, make 'log' a link",
-                          path));
-    return ERR_INVALID;
+    return TEXT_FAIL(error, ERR_INVALID,
+                     "%s is a link or a mount point, which a snapshot could not replace; put "
+                     "the directory itself there; to use two disks, make 'log' a link",
+                     path);
 }
 
 static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
@@ -149,18 +148,16 @@ static int check_identity(const struct node_data_options *o, const struct node_d
     const struct identity *want = o->identity;
     const struct identity *have = logstore_identity(data->log);
     if (want->name[0] != '\0' && strcmp(have->name, want->name) != 0) {
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s belongs to cluster '%s', the configuration names "
-                              "cluster '%s'; use that cluster's configuration or another directory",
-                              o->dir, have->name, want->name));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(error, ERR_MISMATCH,
+                         "data directory %s belongs to cluster '%s', the configuration names "
+                         "cluster '%s'; use that cluster's configuration or another directory",
+                         o->dir, have->name, want->name);
     }
     if (want->node != 0 && have->node != want->node) {
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s belongs to node %u, this is node %u; give each "
-                              "node a directory of its own (--data-dir)",
-                              o->dir, have->node, want->node));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(error, ERR_MISMATCH,
+                         "data directory %s belongs to node %u, this is node %u; give each "
+                         "node a directory of its own (--data-dir)",
+                         o->dir, have->node, want->node);
     }
     return OK;
 }
@@ -173,18 +170,16 @@ static int check_engine(const struct node_data_options *o, const struct node_dat
     const struct engine_ops *have = engine_by_id(logstore_identity(data->log)->engine);
     const struct engine_ops *want = engine_by_id(o->identity->engine);
     if (have == NULL) {
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s was created with an engine that this version of "
-                              "synod lacks; run the version that wrote it",
-                              o->dir));
-        return ERR_VERSION;
+        return TEXT_FAIL(error, ERR_VERSION,
+                         "data directory %s was created with an engine that this version of "
+                         "synod lacks; run the version that wrote it",
+                         o->dir);
     }
     if (want != NULL && have != want && is_unused(&data->recovery)) {
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s was created with engine %s, the configuration "
-                              "says %s; " UNUSED_REMEDY,
-                              o->dir, engine_name(have), engine_name(want)));
-        return ERR_MISMATCH;
+        return TEXT_FAIL(error, ERR_MISMATCH,
+                         "data directory %s was created with engine %s, the configuration "
+                         "says %s; " UNUSED_REMEDY,
+                         o->dir, engine_name(have), engine_name(want));
     }
     return OK;
 }
@@ -201,13 +196,11 @@ static int check_members(const struct node_data_options *o, const struct node_da
         membership_equal(agreed, o->members)) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(error,
-                          "data directory %s belongs to a cluster of members %s, the configuration "
-                          "lists %s; correct the configuration: the members stay those that the "
-                          "cluster began with",
-                          o->dir, membership_text(agreed, theirs),
-                          membership_text(o->members, ours)));
-    return ERR_MISMATCH;
+    return TEXT_FAIL(error, ERR_MISMATCH,
+                     "data directory %s belongs to a cluster of members %s, the configuration "
+                     "lists %s; correct the configuration: the members stay those that the "
+                     "cluster began with",
+                     o->dir, membership_text(agreed, theirs), membership_text(o->members, ours));
 }
 
 /* See node_data.h for which files may be missing. */
@@ -223,13 +216,14 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
         err = o->open_key(o->ctx, path, !there, &data->key, error);
     }
     if (err == OK && !node_key_none(&known) && !node_key_equal(&known, &data->key)) {
-        ERR_IGNORE(there ? buf_printf(error,
-                                      "%s is not the key that this node had, or %s/log is another "
-                                      "node's",
-                                      path, o->dir)
-                         : buf_printf(error, "%s is missing", path));
-        ERR_IGNORE(buf_printf(
-            error, "; the other members know this node by its key: restore %s from a copy", path));
+        if (there) {
+            text_add(error, "%s is not the key that this node had, or %s/log is another node's",
+                     path, o->dir);
+        } else {
+            text_add(error, "%s is missing", path);
+        }
+        text_add(error, "; the other members know this node by its key: restore %s from a copy",
+                 path);
         err = ERR_CORRUPT;
     }
     free(path);
@@ -265,12 +259,11 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
 out:
     if (err != OK) {
         const char *cause = store_last_error(data->state);
-        ERR_IGNORE(buf_printf(error, "%s, row %" PRIu64 ": %s; %s", data->state_path,
-                              data->rows + 1,
-                              cause[0] != '\0'     ? cause
-                              : err == ERR_VERSION ? newer
-                                                   : "it is damaged, or rows are missing",
-                              store_remedy(err)));
+        text_add(error, "%s, row %" PRIu64 ": %s; %s", data->state_path, data->rows + 1,
+                 cause[0] != '\0'     ? cause
+                 : err == ERR_VERSION ? newer
+                                      : "it is damaged, or rows are missing",
+                 store_remedy(err));
     }
     store_iter_free(it);
     return err;
@@ -278,11 +271,10 @@ out:
 
 static int log_lost(const struct node_data_options *o, struct buf *error)
 {
-    ERR_IGNORE(buf_printf(error,
-                          "data directory %s has no log: it was lost, and with it this node's "
-                          "votes and promises; " REMEDY,
-                          o->dir));
-    return ERR_CORRUPT;
+    return TEXT_FAIL(error, ERR_CORRUPT,
+                     "data directory %s has no log: it was lost, and with it this node's "
+                     "votes and promises; " REMEDY,
+                     o->dir);
 }
 
 static bool has(const struct node_data_options *o, const char *name)
@@ -300,12 +292,11 @@ static int refuse_to_create(const struct node_data_options *o, struct buf *error
     if (has(o, "state")) {
         return log_lost(o, error);
     }
-    ERR_IGNORE(buf_printf(error,
-                          "data directory %s has no data; if its disk is not mounted, mount it; if "
-                          "the cluster is new, start this node with --init; if its data was lost, "
-                          "it must not come back empty: " REMEDY,
-                          o->dir));
-    return ERR_NOT_FOUND;
+    return TEXT_FAIL(error, ERR_NOT_FOUND,
+                     "data directory %s has no data; if its disk is not mounted, mount it; if "
+                     "the cluster is new, start this node with --init; if its data was lost, "
+                     "it must not come back empty: " REMEDY,
+                     o->dir);
 }
 
 /* State first, then the log, with the identity. */
@@ -315,8 +306,7 @@ static int create(const struct node_data_options *o, struct logstore_options log
     bool half_made = has(o, "state");
     int err = o->device == NULL ? node_data_make_dirs(o->dir, error) : OK;
     if (err != OK) {
-        ERR_IGNORE(buf_printf(error, "; give a directory this user can write to (--data-dir)"));
-        return err;
+        return TEXT_FAIL(error, err, "; give a directory this user can write to (--data-dir)");
     }
     err = open_state(o, !half_made, data, error);
     if (err != OK) {
@@ -344,7 +334,7 @@ static int explain_mismatch(const struct node_data_options *o, struct node_data 
     }
     buf_init(&line, error->size_max);
     if (is_unused(&data->recovery)) {
-        ERR_IGNORE(buf_printf(error, "; " UNUSED_REMEDY));
+        text_add(error, "; " UNUSED_REMEDY);
     } else if (has(o, "key") && open_key(o, data, &line) == ERR_CORRUPT) {
         buf_clear(error);
         ERR_IGNORE(buf_append_bytes(error, buf_bytes(&line)));
@@ -377,7 +367,7 @@ static int read_state(const struct node_data_options *o, struct node_data *data,
         err = restore_state(o, data, error);
     }
     if (err == OK && o->state_damaged && data->rows > 0) {
-        ERR_IGNORE(buf_printf(error, "%s is marked as damaged", data->state_path));
+        text_add(error, "%s is marked as damaged", data->state_path);
     } else if (err != ERR_CORRUPT && err != ERR_NOT_FOUND) {
         return err;
     }
@@ -492,8 +482,8 @@ static int check_owner(const struct node_data_options *o, struct node_data *data
     for (size_t i = 0; i < ARRAY_SIZE(databases) && data->rows > 0; i++) {
         const struct node_path dir = node_dir_path(data->state_path, databases[i]);
         if (o->device == NULL && owner_of(dir.text, &data->key) == OWNER_OTHER) {
-            ERR_IGNORE(buf_printf(error, "%s is another node's, as its file 'owner' shows",
-                                  i == 0 ? data->state_path : dir.text));
+            text_add(error, "%s is another node's, as its file 'owner' shows",
+                     i == 0 ? data->state_path : dir.text);
             note_damage(data, error);
             state_free(data->machine);
             data->machine = NULL;
@@ -523,15 +513,14 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
     /* A log from before a snapshot names the database that the snapshot has replaced. */
     if (applied > log->last ||
         (data->state == NULL && !exists(o, data->state_path) && exists(o, data->spare_path))) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s/log and %s do not fit together: the log is older, and may "
-                              "lack votes and promises; " REMEDY,
-                              o->dir, data->state_path));
-        return ERR_CORRUPT;
+        return TEXT_FAIL(error, ERR_CORRUPT,
+                         "%s/log and %s do not fit together: the log is older, and may "
+                         "lack votes and promises; " REMEDY,
+                         o->dir, data->state_path);
     }
     if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {
-        ERR_IGNORE(buf_printf(error, "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64,
-                              data->state_path, applied, log->trimmed.index + 1));
+        text_add(error, "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64,
+                 data->state_path, applied, log->trimmed.index + 1);
         note_damage(data, error);
     }
     if (data->damage == NULL && o->read_only) {
@@ -542,16 +531,14 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
         return store_destroy(o->state_store, data->spare_path, o->device, error);
     }
     if (hopeless) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s; the state cannot be rebuilt, because the log is trimmed and the "
-                              "cluster has no other member; restore %s from a copy that reaches "
-                              "entry %" PRIu64 ", or a backup with 'synod snapshot restore'",
-                              data->damage, data->state_path, log->trimmed.index));
-        return ERR_COMPACTED;
+        return TEXT_FAIL(error, ERR_COMPACTED,
+                         "%s; the state cannot be rebuilt, because the log is trimmed and the "
+                         "cluster has no other member; restore %s from a copy that reaches "
+                         "entry %" PRIu64 ", or a backup with 'synod snapshot restore'",
+                         data->damage, data->state_path, log->trimmed.index);
     }
     if (o->set_aside == NULL) {
-        ERR_IGNORE(buf_printf(error, "%s", data->damage));
-        return ERR_STATE_DAMAGED;
+        return TEXT_FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
     }
     return renew_state(o, data, error);
 }
@@ -582,8 +569,8 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     }
     err = o->read_only ? OK : logstore_bump_incarnation(data.log, &data.incarnation);
     if (err != OK) {
-        ERR_IGNORE(buf_printf(error, "data directory %s: %s: %s; %s", o->dir, err_text(err),
-                              logstore_last_error(data.log), store_remedy(err)));
+        text_add(error, "data directory %s: %s: %s; %s", o->dir, err_text(err),
+                 logstore_last_error(data.log), store_remedy(err));
         goto out;
     }
     *ret_data = data;

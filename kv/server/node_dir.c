@@ -18,6 +18,7 @@
 #include "base/diag.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "net/tls.h"
 
 enum { CARD_INVITED = 1, CARD_MOVED = 2 };
@@ -138,13 +139,12 @@ bool node_card_is_foreign(const struct node_card *card, const char *dir)
 static int failed(struct buf *error, const char *doing, const char *dir, const char *name)
 {
     bool full = errno == ENOSPC || errno == EDQUOT;
-    ERR_IGNORE(buf_printf(error, "cannot %s %s/%s: %s; %s", doing, dir, name, strerror(errno),
-                          full             ? "free space on that file system"
-                          : errno == EBUSY ? "unmount it, and start the node again"
-                          : errno == EACCES
-                              ? "run this as the owner of that directory, or give the "
-                                "directory to the node's user with 'chown -R'"
-                              : "check the permissions and the disk"));
+    text_add(error, "cannot %s %s/%s: %s; %s", doing, dir, name, strerror(errno),
+             full              ? "free space on that file system"
+             : errno == EBUSY  ? "unmount it, and start the node again"
+             : errno == EACCES ? "run this as the owner of that directory, or give the "
+                                 "directory to the node's user with 'chown -R'"
+                               : "check the permissions and the disk");
     return full ? ERR_NO_SPACE : ERR_IO;
 }
 
@@ -225,11 +225,10 @@ int node_dir_lock(const char *dir, int *ret_fd, struct buf *error)
     /* A file system without locks fails otherwise. */
     if (fcntl(fd, F_SETLK, &lock) != 0 && (errno == EAGAIN || errno == EACCES)) {
         (void) close(fd); /* nothing was written */
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s is used by a running process; stop that process "
-                              "(fuser %s shows it); each node needs a data directory of its own",
-                              dir, path.text));
-        return ERR_LOCKED;
+        return TEXT_FAIL(error, ERR_LOCKED,
+                         "data directory %s is used by a running process; stop that process "
+                         "(fuser %s shows it); each node needs a data directory of its own",
+                         dir, path.text);
     }
     *ret_fd = fd;
     return OK;
@@ -248,18 +247,16 @@ int node_dir_stopped(const char *dir, struct buf *error)
         (void) close(fd); /* nothing was written */
     }
     if (runs) {
-        ERR_IGNORE(buf_printf(error,
-                              "the node of %s is running; stop it first, if 'synod status' "
-                              "shows that the cluster can spare it",
-                              dir));
-        return ERR_LOCKED;
+        return TEXT_FAIL(error, ERR_LOCKED,
+                         "the node of %s is running; stop it first, if 'synod status' "
+                         "shows that the cluster can spare it",
+                         dir);
     }
     if (!node_dir_has(dir, "log") && !node_dir_has(dir, "state") && !node_dir_has(dir, "state2")) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s has neither a log nor a state; give the data directory of "
-                              "a node (--data-dir), and see that its disk is mounted",
-                              dir));
-        return ERR_NOT_FOUND;
+        return TEXT_FAIL(error, ERR_NOT_FOUND,
+                         "%s has neither a log nor a state; give the data directory of "
+                         "a node (--data-dir), and see that its disk is mounted",
+                         dir);
     }
     return OK;
 }

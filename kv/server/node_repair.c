@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/replica/join.h"
 #include "kv/server/server_internal.h"
 #include "kv/state/rows.h"
@@ -46,18 +47,16 @@ static int read_heir(struct node_repair *n, struct buf *error)
     };
     struct node_data data;
     if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s is of a member that its cluster has removed, or gone on without; "
-                              "give another survivor as --data-dir",
-                              dir));
-        return ERR_MEMBER_UNKNOWN;
+        return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN,
+                         "%s is of a member that its cluster has removed, or gone on without; "
+                         "give another survivor as --data-dir",
+                         dir);
     }
     int err = node_data_open(&options, &data, error);
     if (err != OK && err != ERR_LOCKED && err != ERR_VERSION) {
         node_data_cut_advice(error);
-        ERR_IGNORE(
-            buf_printf(error, "; --data-dir must be the whole directory of a node that can start%s",
-                       err == ERR_STALE ? "; if there is no other, see 'synod help release'" : ""));
+        text_add(error, "; --data-dir must be the whole directory of a node that can start%s",
+                 err == ERR_STALE ? "; if there is no other, see 'synod help release'" : "");
     }
     if (err != OK) {
         return err;
@@ -111,8 +110,8 @@ static int read_other(struct node_repair *n, uint32_t i, struct buf *error)
     }
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
         node_data_cut_advice(error);
-        ERR_IGNORE(buf_printf(error, "; copy that directory again; if the original has no sound "
-                                     "log either, leave it out"));
+        text_add(error, "; copy that directory again; if the original has no sound "
+                        "log either, leave it out");
     }
     logstore_close(log);
     return err;
@@ -173,10 +172,10 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     if (p->result == OK && wire_hello_decode(g->body, &arena, &hello) == OK &&
         hello.configuration.cluster_id == p->cluster_id) {
         p->result = ERR_LOCKED;
-        ERR_IGNORE(buf_printf(p->error,
-                              "member %u still runs, at %s; if 'synod status' shows that no quorum "
-                              "is left, stop it, and then copy its directory to this machine",
-                              hello.from, p->addresses[g->dialled - 1]));
+        text_add(p->error,
+                 "member %u still runs, at %s; if 'synod status' shows that no quorum "
+                 "is left, stop it, and then copy its directory to this machine",
+                 hello.from, p->addresses[g->dialled - 1]);
     }
     arena_release(&arena);
     return ERR_CLOSED;
@@ -230,8 +229,7 @@ static int probe(const struct node_repair *n, struct buf *error)
     uv_timer_t timer = {.data = &p};
     uv_loop_t loop;
     if (uv_loop_init(&loop) != 0) {
-        ERR_IGNORE(buf_printf(error, "cannot ask the members: too many files are open"));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "cannot ask the members: too many files are open");
     }
     ERR_IGNORE(uv_timer_init(&loop, &timer)); /* these cannot fail */
     ERR_IGNORE(uv_timer_start(&timer, on_timeout, PROBE_MS, 0));
@@ -257,25 +255,25 @@ static void explain(const struct node_repair *n, int err, struct buf *error)
     const struct repair *r = &n->repair;
     const char *dir = n->dirs[r->culprit];
     if (err == ERR_ROOM) {
-        ERR_IGNORE(buf_printf(error,
-                              "the survivors are a quorum of configuration %u, so nothing is lost: "
-                              "start them; 'synod member replace' then replaces the lost members",
-                              r->last.number));
+        text_add(error,
+                 "the survivors are a quorum of configuration %u, so nothing is lost: "
+                 "start them; 'synod member replace' then replaces the lost members",
+                 r->last.number);
     } else if (err == ERR_COMPACTED) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s lacks entries that the others have trimmed; let member %u go on "
-                              "instead: give its directory (%s) as --data-dir, on its machine",
-                              n->dirs[0], survivor_id(&n->survivors[r->culprit]), dir));
+        text_add(error,
+                 "%s lacks entries that the others have trimmed; let member %u go on "
+                 "instead: give its directory (%s) as --data-dir, on its machine",
+                 n->dirs[0], survivor_id(&n->survivors[r->culprit]), dir);
     } else {
-        ERR_IGNORE(buf_printf(
-            error, "%s %s", dir,
-            err == ERR_EMPTY      ? "is of a cluster that has not begun; leave it out"
-            : err == ERR_EXISTS   ? "is of the same member as another directory; give each once"
-            : err == ERR_MISMATCH ? "is of another cluster than the rest, or of another history "
-                                    "of it; leave out those that do not belong"
-            : err == ERR_LIMIT    ? "has used up the numbers of configurations; restore a backup"
-                                  : "has not caught up since it joined or lost its state; give "
-                                    "another survivor as --data-dir, or restore a backup"));
+        text_add(error, "%s %s", dir,
+                 err == ERR_EMPTY    ? "is of a cluster that has not begun; leave it out"
+                 : err == ERR_EXISTS ? "is of the same member as another directory; give each once"
+                 : err == ERR_MISMATCH
+                     ? "is of another cluster than the rest, or of another history "
+                       "of it; leave out those that do not belong"
+                 : err == ERR_LIMIT ? "has used up the numbers of configurations; restore a backup"
+                                    : "has not caught up since it joined or lost its state; give "
+                                      "another survivor as --data-dir, or restore a backup");
     }
 }
 
@@ -322,7 +320,7 @@ static int copy_log(const char *log, const char *kept, struct buf *error)
     }
     uv_fs_req_cleanup(&list);
     if (failure < 0) {
-        ERR_IGNORE(buf_printf(error, "cannot copy %s to %s: %s", log, kept, uv_strerror(failure)));
+        text_add(error, "cannot copy %s to %s: %s", log, kept, uv_strerror(failure));
         return failure == UV_ENOSPC ? ERR_NO_SPACE : ERR_IO;
     }
     return err != OK ? err : node_dir_sync(kept, error);
@@ -336,7 +334,7 @@ int node_repair_apply(const struct node_repair *n, struct buf *error)
     err = err != OK ? err : open_log(n->dirs[0], false, &log, error);
     if (err == OK) {
         err = logstore_write(log, (const struct log_write *const *) r->writes, r->writes_count);
-        ERR_IGNORE(buf_printf(error, "%s", logstore_last_error(log)));
+        text_add(error, "%s", logstore_last_error(log));
     }
     logstore_close(log);
     return err;

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/node_data.h"
 
@@ -33,8 +34,8 @@ static struct node_view *view_of(struct node_data *data, uint32_t peer, uint8_t 
 
 static int read_failed(const struct node_data *data, int err, struct buf *error)
 {
-    ERR_IGNORE(buf_printf(error, "state database %s: read failed: %s: %s; " REMEDY,
-                          data->state_path, err_text(err), store_last_error(data->state)));
+    text_add(error, "state database %s: read failed: %s: %s; " REMEDY, data->state_path,
+             err_text(err), store_last_error(data->state));
     return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
@@ -169,13 +170,12 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
         restore_chunk(spare, job, batch) ? store_write(spare->store, batch, true) : ERR_MALFORMED;
     store_batch_free(batch);
     if (err_is_fatal(err)) {
-        ERR_IGNORE(buf_printf(error,
-                              "snapshot in %s: write failed: %s: %s; nothing is lost; %s and start "
-                              "the node again",
-                              data->spare_path, err_text(err), store_last_error(spare->store),
-                              err == ERR_NO_SPACE
-                                  ? "make room for a peer's state beside this node's own"
-                                  : "mend the disk"));
+        text_add(error,
+                 "snapshot in %s: write failed: %s: %s; nothing is lost; %s and start "
+                 "the node again",
+                 data->spare_path, err_text(err), store_last_error(spare->store),
+                 err == ERR_NO_SPACE ? "make room for a peer's state beside this node's own"
+                                     : "mend the disk");
     }
     return err;
 }
@@ -223,10 +223,10 @@ static int defragment(struct node_data *data, struct snapshot_job *job, struct b
     int err = store_defragment(data->state, &job->place, job->bytes_kept);
     job->last = err == OK;
     if (err_is_fatal(err)) {
-        ERR_IGNORE(buf_printf(error,
-                              "state database %s: cannot defragment: %s: %s; mend the disk and "
-                              "start the node again",
-                              data->state_path, err_text(err), store_last_error(data->state)));
+        text_add(error,
+                 "state database %s: cannot defragment: %s: %s; mend the disk and "
+                 "start the node again",
+                 data->state_path, err_text(err), store_last_error(data->state));
     }
     return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }

@@ -27,6 +27,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
@@ -532,19 +533,17 @@ static int share_files(struct server *s, struct buf *error)
     const struct server_options *o = s->options;
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        ERR_IGNORE(buf_printf(error, "cannot read the limit of open files"));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "cannot read the limit of open files");
     }
     limit.rlim_cur = limit.rlim_max;
     ERR_IGNORE(setrlimit(RLIMIT_NOFILE, &limit)); /* else it stays as it was, and is read below */
     ERR_IGNORE(getrlimit(RLIMIT_NOFILE, &limit)); /* worked just now */
     uint64_t files = limit.rlim_cur;
     if (files < FILES_MIN) {
-        ERR_IGNORE(buf_printf(error,
-                              "the limit of open files is %" PRIu64 ", at least %d are needed; "
-                              "raise it (ulimit -n)",
-                              files, FILES_MIN));
-        return ERR_LIMIT;
+        return TEXT_FAIL(error, ERR_LIMIT,
+                         "the limit of open files is %" PRIu64 ", at least %d are needed; "
+                         "raise it (ulimit -n)",
+                         files, FILES_MIN);
     }
     uint64_t peers = UINT64_C(2) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
                      TRANSPORT_STRANGERS_MAX;
@@ -570,12 +569,11 @@ static int keep_tls(struct server *s, struct buf *error)
     const char *dir = s->options->data_dir;
     bool had = node_dir_has(dir, "tls");
     if (had && !s->options->api.tls) {
-        ERR_IGNORE(buf_printf(error,
-                              "this node has served its clients with TLS, and now has no "
-                              "certificate; give --tls-dir DIR, or a --config FILE with tls.cert; "
-                              "to serve in plain text, delete %s/tls",
-                              dir));
-        return ERR_INVALID;
+        return TEXT_FAIL(error, ERR_INVALID,
+                         "this node has served its clients with TLS, and now has no "
+                         "certificate; give --tls-dir DIR, or a --config FILE with tls.cert; "
+                         "to serve in plain text, delete %s/tls",
+                         dir);
     }
     const struct bytes text = bytes_str("While this file exists, the node starts only with TLS.\n");
     return had || !s->options->api.tls ? OK : node_dir_write(dir, "tls", text, error);
@@ -745,10 +743,8 @@ int server_run(const struct server_options *options, struct buf *error)
     struct server_loop handles = {0};
     struct server s = {.options = options, .loop = &loop, .process = &process, .handles = &handles};
     if (uv_loop_init(&loop) != 0) {
-        ERR_IGNORE(
-            buf_printf(error,
-                       "cannot make an event loop: raise the limit of open files (ulimit -n)"));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO,
+                         "cannot make an event loop: raise the limit of open files (ulimit -n)");
     }
     for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
         signals[i].data = &s;

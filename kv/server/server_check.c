@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/server/server_internal.h"
 
 static int peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
@@ -25,8 +26,7 @@ static int peek_key(void *ctx, const char *path, bool create, struct node_key *r
 
 enum { TRIES_MAX = 10 }; /* beside a running node */
 
-/* A report that does not fit is cut. */
-#define SAY(...) ERR_IGNORE(buf_printf(report, __VA_ARGS__))
+#define SAY(...) text_add(report, __VA_ARGS__)
 
 /* `starts`: only the scrubber has found it. */
 static void explain(struct server *s, int cause, bool starts, struct buf *error, struct buf *report)
@@ -57,11 +57,10 @@ static int open_data(struct server *s, bool runs, struct buf *error)
     options.read_only = true;
     options.unlocked = runs;
     if (node_dir_has(options.dir, "joining/members")) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s was stopped while new data took the place of the old; "
-                              "start the node, which finishes that",
-                              options.dir));
-        return ERR_AGAIN;
+        return TEXT_FAIL(error, ERR_AGAIN,
+                         "%s was stopped while new data took the place of the old; "
+                         "start the node, which finishes that",
+                         options.dir);
     }
     if (node_dir_has(options.dir, "restoring")) {
         return server_half_restored(s, error);
@@ -84,7 +83,7 @@ static int tell(struct server *s, enum look look, struct buf *report, struct buf
     int err = server_describe(s, look != LOOK_CHECK, report);
     if (err != OK) {
         buf_truncate(report, size);
-        ERR_IGNORE(buf_printf(error, "cannot read %s: %s", dir, err_text(err)));
+        text_add(error, "cannot read %s: %s", dir, err_text(err));
     } else if (s->data.recovery.configuration.begun &&
                (s->found.id == 0 || node_card_is_foreign(&s->found, dir))) {
         SAY("Its file 'members' is missing, damaged or another node's. A start with --config "
@@ -143,7 +142,7 @@ int server_inspect(const char *dir, struct buf *report, struct buf *error)
         return err;
     }
     node_data_cut_advice(error);
-    ERR_IGNORE(buf_printf(error, "; the node runs, and may have changed its files while they were "
-                                 "read: try again when it has less to do, or stop it"));
-    return ERR_AGAIN;
+    return TEXT_FAIL(error, ERR_AGAIN,
+                     "; the node runs, and may have changed its files while they were "
+                     "read: try again when it has less to do, or stop it");
 }

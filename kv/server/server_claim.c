@@ -11,6 +11,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/replica/join.h"
 #include "kv/server/server_internal.h"
 
@@ -87,10 +88,10 @@ static int hear_foreign(const struct claim *c, struct buf *why)
     for (uint32_t i = 0; i < c->contacts_count; i++) {
         all = all && c->contacts[i].foreign;
     }
-    ERR_IGNORE(buf_printf(why, "it is a node of another cluster, or has a new key%s",
-                          all ? "; correct the addresses in the token, or get a new command from "
-                                "'synod member replace'"
-                              : ""));
+    text_add(why, "it is a node of another cluster, or has a new key%s",
+             all ? "; correct the addresses in the token, or get a new command from "
+                   "'synod member replace'"
+                 : "");
     return all ? ERR_MISMATCH : ERR_AGAIN;
 }
 
@@ -98,20 +99,18 @@ static int hear_unknown(const struct claim *c, uint64_t waited_ms, struct buf *w
 {
     const struct member_attributes *self = &c->applicant.attributes;
     if (c->ticket == NULL) {
-        ERR_IGNORE(
-            buf_printf(why, "the cluster has removed or replaced this member; " REMEDY_REMOVED));
+        text_add(why, "the cluster has removed or replaced this member; " REMEDY_REMOVED);
     } else if (c->ticket->pins_count > 0) {
-        ERR_IGNORE(
-            buf_printf(why,
-                       "the secret of this command was used before, or its member was "
-                       "removed; to start a node that has joined, give its --data-dir; else "
-                       "'synod member replace %s' or 'synod member add' prints a new command",
-                       self->name[0] != '\0' ? self->name : "NAME"));
+        text_add(why,
+                 "the secret of this command was used before, or its member was "
+                 "removed; to start a node that has joined, give its --data-dir; else "
+                 "'synod member replace %s' or 'synod member add' prints a new command",
+                 self->name[0] != '\0' ? self->name : "NAME");
     } else {
-        ERR_IGNORE(buf_printf(why,
-                              "cluster '%s' expects no new member at %s without a secret; run "
-                              "'etcdctl member add' with this peer address, or 'synod member add'",
-                              c->answer.name, self->peer));
+        text_add(why,
+                 "cluster '%s' expects no new member at %s without a secret; run "
+                 "'etcdctl member add' with this peer address, or 'synod member add'",
+                 c->answer.name, self->peer);
         return waited_ms < LAG_MS || c->pending ? ERR_AGAIN : ERR_MEMBER_UNKNOWN;
     }
     return ERR_MEMBER_UNKNOWN;
@@ -122,14 +121,12 @@ static int hear_in_use(const struct claim *c, uint64_t waited_ms, struct buf *wh
 {
     uint64_t patience_us = ALIVE_ELECTIONS * c->server->options->replica.consensus.election_us;
     if (c->ticket != NULL && c->ticket->pins_count == 0) {
-        ERR_IGNORE(buf_printf(
-            why, "another member has this name or client address, or one of them is not valid; "
-                 "correct --name or --client"));
-        return ERR_EXISTS;
+        return TEXT_FAIL(why, ERR_EXISTS,
+                         "another member has this name or client address, or one of them is not "
+                         "valid; correct --name or --client");
     }
-    ERR_IGNORE(buf_printf(
-        why,
-        "this member runs elsewhere, from another copy of the directory; keep this copy stopped"));
+    text_add(why, "this member runs elsewhere, from another copy of the directory; keep this copy "
+                  "stopped");
     return waited_ms * 1000 < patience_us ? ERR_AGAIN : ERR_EXISTS;
 }
 
@@ -139,8 +136,7 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
     uint64_t now = uv_now(s->loop);
     uint32_t since = c->ticket != NULL ? c->ticket->configuration : s->found.members.number;
     if (c->answer.known < since) {
-        ERR_IGNORE(buf_printf(why, "it has not heard of configuration %u yet", since));
-        return ERR_AGAIN;
+        return TEXT_FAIL(why, ERR_AGAIN, "it has not heard of configuration %u yet", since);
     }
     int err = join_hear(&c->applicant, &c->answer, &c->welcome);
     contact->in_use_ms = err != ERR_EXISTS ? 0 : contact->in_use_ms != 0 ? contact->in_use_ms : now;
@@ -153,17 +149,14 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
         return hear_in_use(c, now - contact->in_use_ms, why);
     case ERR_AGAIN:
         c->pending = true;
-        ERR_IGNORE(buf_printf(why, "it needs a quorum of the other members"));
-        return err;
+        return TEXT_FAIL(why, err, "it needs a quorum of the other members");
     case ERR_VERSION:
-        ERR_IGNORE(buf_printf(why,
-                              "the cluster runs format %u, and this program knows formats up to "
-                              "%u; repeat this command with a newer synod",
-                              c->answer.format, c->applicant.format_max));
-        return err;
+        return TEXT_FAIL(why, err,
+                         "the cluster runs format %u, and this program knows formats up to "
+                         "%u; repeat this command with a newer synod",
+                         c->answer.format, c->applicant.format_max);
     default:
-        ERR_IGNORE(buf_printf(why, "its welcome does not decode"));
-        return ERR_AGAIN;
+        return TEXT_FAIL(why, ERR_AGAIN, "its welcome does not decode");
     }
 }
 
@@ -199,8 +192,8 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
         uv_stop(c->server->loop);
     }
     if (c->result != ERR_AGAIN && c->result != OK) {
-        ERR_IGNORE(buf_printf(c->error, "cannot join at %s: %.*s", contact->address,
-                              (int) why->size, (const char *) why->data));
+        text_add(c->error, "cannot join at %s: %.*s", contact->address, (int) why->size,
+                 (const char *) why->data);
     }
     return ERR_CLOSED;
 }
@@ -218,7 +211,7 @@ static void tell(uv_timer_t *timer)
     struct buf line;
     buf_init(&line, DIAG_TEXT_MAX / 2 + sizeof c->contacts[0].reason);
     for (uint32_t i = 0; i < c->contacts_count; i++) {
-        ERR_IGNORE(buf_printf(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason));
+        text_add(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason);
     }
     DIAG_WARN("waiting to join the cluster: %.*sthese must be the peer addresses of members, "
               "and a majority must run; trying again",

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "base/text.h"
 #include "kv/server/server_internal.h"
 
 enum {
@@ -494,16 +495,14 @@ static int bind_listener(struct server *s, struct server_clients *clients, struc
         rc = uv_listen((uv_stream_t *) &clients->listener, LISTEN_BACKLOG, on_connection);
     }
     if (rc == UV_EADDRINUSE) {
-        ERR_IGNORE(buf_printf(error,
-                              "client address %s is in use: another node or etcd runs there; "
-                              "end it or choose another port",
-                              address_text(host, port).text));
-        return ERR_ADDRESS_IN_USE;
+        return TEXT_FAIL(error, ERR_ADDRESS_IN_USE,
+                         "client address %s is in use: another node or etcd runs there; "
+                         "end it or choose another port",
+                         address_text(host, port).text);
     }
     if (rc != 0) {
-        ERR_IGNORE(buf_printf(error, "client address %s: %s", address_text(host, port).text,
-                              uv_strerror(rc)));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "client address %s: %s", address_text(host, port).text,
+                         uv_strerror(rc));
     }
     return OK;
 }

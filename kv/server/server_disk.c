@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
 
@@ -344,10 +345,9 @@ int server_disk_start(struct server *s, struct buf *error)
     for (size_t i = 0; i < ARRAY_SIZE(workers); i++) {
         int err = worker_new(s->loop, &workers[i].options, workers[i].worker);
         if (err != OK) {
-            ERR_IGNORE(buf_printf(error,
-                                  "cannot start thread %s: raise the limit of threads (ulimit -u)",
-                                  workers[i].options.name));
-            return err;
+            return TEXT_FAIL(error, err,
+                             "cannot start thread %s: raise the limit of threads (ulimit -u)",
+                             workers[i].options.name);
         }
     }
     return OK;

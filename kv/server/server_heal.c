@@ -8,6 +8,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
 
@@ -41,9 +42,9 @@ static int join(struct server *s, struct buf *error)
 {
     const struct ticket *ticket = s->options->join;
     if (is_volatile(s->options)) {
-        ERR_IGNORE(buf_printf(error, "a node that joins needs a disk; remove storage.log and "
-                                     "storage.state from its configuration"));
-        return ERR_INVALID;
+        return TEXT_FAIL(error, ERR_INVALID,
+                         "a node that joins needs a disk; remove storage.log and "
+                         "storage.state from its configuration");
     }
     struct tls_identity *proof =
         ticket->pins_count > 0 ? tls_identity_derive(ticket->secret) : NULL;
@@ -96,17 +97,16 @@ static void advise(const struct server *s, struct buf *error)
     const struct configuration *c = card->id != 0 ? &card->members : o->replica.file;
     const char *name = card->id != 0 ? configuration_member(c, card->id)->name : o->self.name;
     uint32_t named = 0;
-    ERR_IGNORE(
-        buf_printf(error, "; run 'synod member replace %s", name[0] != '\0' ? name : "NAME"));
+    text_add(error, "; run 'synod member replace %s", name[0] != '\0' ? name : "NAME");
     for (uint32_t i = 0; c != NULL && i < c->members.count && named < VOTERS_MAX; i++) {
         const struct member_attributes *m = &c->attributes[i];
         if (!m->invited && strcmp(m->name, name) != 0) {
-            ERR_IGNORE(buf_printf(error, "%s%s%s", named++ == 0 ? " --endpoints " : ",",
-                                  o->api.tls ? "https://" : "", m->client));
+            text_add(error, "%s%s%s", named++ == 0 ? " --endpoints " : ",",
+                     o->api.tls ? "https://" : "", m->client);
         }
     }
-    ERR_IGNORE(buf_printf(error, "' and then, with this --data-dir, the command that it prints, "
-                                 "or " REMEDY_COPY));
+    text_add(error,
+             "' and then, with this --data-dir, the command that it prints, or " REMEDY_COPY);
 }
 
 /* How many voters there were, as far as this node knows; 0 if it had no vote, or knows nothing. */
@@ -139,13 +139,13 @@ static int heal(struct server *s, int cause, struct buf *error)
                   "unless a third has come since, " REMEDY_COPY
                   "; without one, run 'synod repair plan' at the other voter");
     } else if (voters_with_it(s) == 1) {
-        ERR_IGNORE(buf_printf(error, "; the cluster has no other voter: " REMEDY_COPY
-                                     ", or a backup with 'synod snapshot restore'"));
-        return cause;
+        return TEXT_FAIL(error, cause,
+                         "; the cluster has no other voter: " REMEDY_COPY
+                         ", or a backup with 'synod snapshot restore'");
     }
     const char *why = cause == ERR_EMPTY ? "its key is lost" : obstacle(s);
     if (why != NULL) {
-        ERR_IGNORE(buf_printf(error, "; this node does not heal itself, because %s", why));
+        text_add(error, "; this node does not heal itself, because %s", why);
         advise(s, error);
         return cause;
     }
@@ -155,7 +155,7 @@ static int heal(struct server *s, int cause, struct buf *error)
     int err =
         server_claim(s, NULL, s->key, configuration_member(&card->members, card->id), &refusal);
     if (refusal.size > 0) {
-        ERR_IGNORE(buf_printf(error, "; %.*s", (int) refusal.size, (const char *) refusal.data));
+        text_add(error, "; %.*s", (int) refusal.size, (const char *) refusal.data);
     }
     buf_release(&refusal);
     return err;
@@ -204,11 +204,10 @@ static int rebuild(const struct server *s, struct buf *error)
     const char *dir = s->options->data_dir;
     node_data_cut_advice(error);
     if (!server_heal_rebuilds(s->options)) {
-        ERR_IGNORE(buf_printf(error,
-                              "; this node does not rebuild its state by itself, because %s; run "
-                              "'touch %s/rebuild' and start it again, or " REMEDY_COPY,
-                              s->options->heal ? TOO_OFTEN : "node.heal is ask", dir));
-        return ERR_STATE_DAMAGED;
+        return TEXT_FAIL(error, ERR_STATE_DAMAGED,
+                         "; this node does not rebuild its state by itself, because %s; run "
+                         "'touch %s/rebuild' and start it again, or " REMEDY_COPY,
+                         s->options->heal ? TOO_OFTEN : "node.heal is ask", dir);
     }
     DIAG_ERROR("%.*s; this node keeps its id and its log, and rebuilds the state",
                (int) error->size, (const char *) error->data);
@@ -221,23 +220,23 @@ void server_heal_foretell(struct server *s, int cause, struct buf *out)
     const char *first = server_heal_rebuilds(s->options) ? "If node.heal is ask" : "As " TOO_OFTEN;
     const char *why = NULL;
     if (cause == ERR_STATE_DAMAGED) {
-        ERR_IGNORE(buf_printf(out,
-                              "The log is sound. Start the node: it keeps its id, and rebuilds the "
-                              "state.\n%s, first run 'touch %s/rebuild'",
-                              first, s->options->data_dir));
+        text_add(out,
+                 "The log is sound. Start the node: it keeps its id, and rebuilds the "
+                 "state.\n%s, first run 'touch %s/rebuild'",
+                 first, s->options->data_dir);
     } else if (voters_with_it(s) == 1) {
-        ERR_IGNORE(buf_printf(out, "The cluster has no other voter: " REMEDY_COPY
-                                   ", or else a backup with 'synod snapshot restore'"));
+        text_add(out, "The cluster has no other voter: " REMEDY_COPY
+                      ", or else a backup with 'synod snapshot restore'");
     } else if (voters_with_it(s) == 2) {
-        ERR_IGNORE(buf_printf(out, "The node was one of two voters, and the other one alone cannot "
-                                   "replace it: " REMEDY_COPY
-                                   "; without one, run 'synod repair plan' at the other voter"));
+        text_add(out, "The node was one of two voters, and the other one alone cannot "
+                      "replace it: " REMEDY_COPY
+                      "; without one, run 'synod repair plan' at the other voter");
     } else if ((why = obstacle(s)) != NULL) {
-        ERR_IGNORE(buf_printf(out, "The node does not heal itself, because %s", why));
+        text_add(out, "The node does not heal itself, because %s", why);
         advise(s, out);
     } else {
-        ERR_IGNORE(buf_printf(out, "Start the node: it heals, as soon as the others have a "
-                                   "quorum.\nIf node.heal is ask, it ends instead"));
+        text_add(out, "Start the node: it heals, as soon as the others have a "
+                      "quorum.\nIf node.heal is ask, it ends instead");
         advise(s, out);
     }
 }

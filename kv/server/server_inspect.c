@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/server/server_internal.h"
 #include "kv/state/alarm.h"
 #include "kv/state/auth.h"
@@ -14,8 +15,7 @@
 
 enum { ENTRIES_SHOWN = 8, COMMANDS_SHOWN = 3, PROMISES_SHOWN = 4, KEYS_SHOWN = 5 };
 
-/* A report that does not fit is cut. */
-#define SAY(...) ERR_IGNORE(buf_printf(report, __VA_ARGS__))
+#define SAY(...) text_add(report, __VA_ARGS__)
 #define PLURAL(count) (uint64_t)(count), (count) == 1 ? "" : "s"
 
 static const struct {

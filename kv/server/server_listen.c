@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "base/diag.h"
+#include "base/text.h"
 #include "kv/server/server_internal.h"
 
 enum {
@@ -83,12 +84,10 @@ int server_listen_find(struct server *s, const struct member_attributes *self, s
 {
     int err = find_both(s, self);
     if (err == OK && (s->peer_place.port == 0 || s->client_place.port == 0)) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s/members is lost, or does not say where node %u listens; "
-                              "give a --config FILE that lists it, or "
-                              "--listen-peer and --listen-client",
-                              s->options->data_dir, s->data.id));
-        return ERR_INVALID;
+        return TEXT_FAIL(error, ERR_INVALID,
+                         "%s/members is lost, or does not say where node %u listens; give a "
+                         "--config FILE that lists it, or --listen-peer and --listen-client",
+                         s->options->data_dir, s->data.id);
     }
     return err;
 }
@@ -99,11 +98,11 @@ static int try_place(const struct server_place *place, const char *whom, struct 
     if (number == 0) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(
-        error, "cannot listen for %ss on %s: %s; %s, or give --listen-%s; the command still works",
-        whom, address_text(place->host.text, place->port).text, strerror(number),
-        number == EADDRINUSE ? "end what runs there" : "use the machine that has this address",
-        whom));
+    text_add(error,
+             "cannot listen for %ss on %s: %s; %s, or give --listen-%s; the command still works",
+             whom, address_text(place->host.text, place->port).text, strerror(number),
+             number == EADDRINUSE ? "end what runs there" : "use the machine that has this address",
+             whom);
     return number == EADDRINUSE ? ERR_ADDRESS_IN_USE : ERR_INVALID;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/diag.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/repair.h"
@@ -61,10 +62,9 @@ static int make_replica(struct server *s, struct buf *error)
         uv_hrtime() ^ ((uint64_t) s->data.id << 32) ^ (s->data.incarnation << 40);
     err = replica_new(&options, &s->data.recovery, s->data.machine, &s->replica);
     if (err != OK) {
-        ERR_IGNORE(buf_printf(error,
-                              "data directory %s: %s: log and state do not fit together; " REMEDY,
-                              s->options->data_dir, err_text(err)));
-        return err;
+        return TEXT_FAIL(error, err,
+                         "data directory %s: %s: log and state do not fit together; " REMEDY,
+                         s->options->data_dir, err_text(err));
     }
     s->data.machine = NULL; /* the replica's now */
     return OK;
@@ -115,21 +115,18 @@ struct node_data_options server_data_options(struct server *s)
 int server_not_ours(const struct server *s, const char *name, const char *cluster,
                     struct buf *error)
 {
-    ERR_IGNORE(buf_printf(error,
-                          "data directory %s belongs to member %s of cluster '%s', and this "
-                          "command is for another; give each node a directory of "
-                          "its own (--data-dir)",
-                          s->options->data_dir, name, cluster));
-    return ERR_MISMATCH;
+    return TEXT_FAIL(error, ERR_MISMATCH,
+                     "data directory %s belongs to member %s of cluster '%s', and this command is "
+                     "for another; give each node a directory of its own (--data-dir)",
+                     s->options->data_dir, name, cluster);
 }
 
 int server_half_restored(const struct server *s, struct buf *error)
 {
-    ERR_IGNORE(buf_printf(error,
-                          "data directory %s holds a restore that has not finished; run that "
-                          "'synod snapshot restore' again",
-                          s->options->data_dir));
-    return ERR_INVALID;
+    return TEXT_FAIL(error, ERR_INVALID,
+                     "data directory %s holds a restore that has not finished; run that "
+                     "'synod snapshot restore' again",
+                     s->options->data_dir);
 }
 
 int server_card_load(struct server *s, const char *dir, struct buf *error)
@@ -138,9 +135,8 @@ int server_card_load(struct server *s, const char *dir, struct buf *error)
     if (s->found.newer == 0) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(error, "%s/members has " VERSION_LACKED "; %s", dir, s->found.newer,
-                          CARD_VERSION, store_remedy(ERR_VERSION)));
-    return ERR_VERSION;
+    return TEXT_FAIL(error, ERR_VERSION, "%s/members has " VERSION_LACKED "; %s", dir,
+                     s->found.newer, CARD_VERSION, store_remedy(ERR_VERSION));
 }
 
 /* Has DIR/log a newer format? Changes no file. */
@@ -240,10 +236,10 @@ int server_was_removed(const struct server *s, struct buf *error)
     (void) node_dir_read(s->options->data_dir, "removed", (uint8_t *) text, sizeof text - 1);
     text[strcspn(text, "\n")] = '\0';
     bool given_up = strstr(text, GIVEN_UP) == text;
-    ERR_IGNORE(buf_printf(error, "data directory %s%s%s; " REMEDY_REMOVED, s->options->data_dir,
-                          given_up ? ": " : " is that of a member that the cluster has removed",
-                          given_up ? text : ""));
-    return ERR_MEMBER_UNKNOWN;
+    return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN, "data directory %s%s%s; " REMEDY_REMOVED,
+                     s->options->data_dir,
+                     given_up ? ": " : " is that of a member that the cluster has removed",
+                     given_up ? text : "");
 }
 
 static int set_aside(void *ctx, const char *path, struct buf *error)
@@ -284,11 +280,10 @@ static int open_data(struct server *s, struct buf *error)
     }
     if (!s->data.recovery.configuration.begun &&
         (s->options->join != NULL || s->options->identity.node == 0)) {
-        ERR_IGNORE(buf_printf(
-            error,
-            "data directory %s is of a cluster that has not begun; give --config FILE and "
-            "--node N, or --init for a one-node store",
-            options.dir));
+        text_add(error,
+                 "data directory %s is of a cluster that has not begun; give --config FILE and "
+                 "--node N, or --init for a one-node store",
+                 options.dir);
         return ERR_NOT_FOUND; /* it has never taken part, so --join may put it aside */
     }
     return server_lock(s, error);

@@ -17,6 +17,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/server/server_internal.h"
 
 enum { LOOK_MS = 5, PATIENCE_MS = 5000 };
@@ -136,10 +137,8 @@ int server_reload_start(struct server *s, struct buf *error)
     (void) sigaddset(&set, SIGHUP);
     h->fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
     if (h->fd < 0 || uv_poll_init(s->loop, &h->poll, h->fd) != 0) {
-        ERR_IGNORE(buf_printf(error,
-                              "cannot wait for SIGHUP: %s; raise the limit of open files "
-                              "(ulimit -n)",
-                              strerror(errno)));
+        text_add(error, "cannot wait for SIGHUP: %s; raise the limit of open files (ulimit -n)",
+                 strerror(errno));
         (void) close(h->fd); /* if it is one */
         free(h);
         return ERR_IO;

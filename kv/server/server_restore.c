@@ -11,6 +11,7 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/server/server_internal.h"
 #include "kv/server/snapshot_file.h"
 #include "kv/state/rows.h"
@@ -85,8 +86,7 @@ static int write_state(struct node_data *data, const struct snapshot_file *file,
     err = err != OK ? err : write_chunk(&r, true);
     buf_release(&r.chunk);
     if (err != OK && error->size == 0) {
-        ERR_IGNORE(buf_printf(error, "%s has changed since it was checked", file->name));
-        return ERR_CORRUPT;
+        return TEXT_FAIL(error, ERR_CORRUPT, "%s has changed since it was checked", file->name);
     }
     return err;
 }
@@ -105,8 +105,7 @@ static int begin_log(struct node_data *data, const struct snapshot_file *file,
     int err = logstore_configure(data->log, &table);
     err = err != OK ? err : logstore_write(data->log, writes, 1);
     if (err != OK) {
-        ERR_IGNORE(buf_printf(error, "cannot write the log: %s", logstore_last_error(data->log)));
-        return err;
+        return TEXT_FAIL(error, err, "cannot write the log: %s", logstore_last_error(data->log));
     }
     struct snapshot_job job = {.kind = SNAPSHOT_SWITCH};
     node_snapshot_run(data, &job, error);
@@ -154,11 +153,10 @@ static int check_unused(const char *dir, struct buf *error)
     if (count == 0 || node_dir_has(dir, "restoring")) {
         return OK;
     }
-    ERR_IGNORE(buf_printf(error,
-                          "%s is not empty, and a restore overwrites nothing; give another one "
-                          "(--data-dir), or move that directory aside if no node runs from it",
-                          dir));
-    return ERR_EXISTS;
+    return TEXT_FAIL(error, ERR_EXISTS,
+                     "%s is not empty, and a restore overwrites nothing; give another one "
+                     "(--data-dir), or move that directory aside if no node runs from it",
+                     dir);
 }
 
 /* The directory is locked and unused. After a failure the mark stays: else `serve --init` would
@@ -175,12 +173,8 @@ static int restore(const struct server_options *o, const struct snapshot_file *f
         return node_dir_delete(dir, "restoring", error);
     }
     node_data_cut_advice(error); /* it is meant for a node */
-    ERR_IGNORE(
-        buf_printf(error, "; nothing was restored; remove the cause, and repeat the command"));
-    struct buf ignored;
-    buf_init(&ignored, error->size_max);
-    ERR_IGNORE(clear(o, &ignored)); /* the next try does the rest */
-    buf_release(&ignored);
+    text_add(error, "; nothing was restored; remove the cause, and repeat the command");
+    ERR_IGNORE(clear(o, NULL)); /* the next try does the rest */
     return err;
 }
 
@@ -190,9 +184,9 @@ int server_restore(const struct server_options *o, const struct snapshot_file *f
     int lock = -1;
     if (!store_persists(store_by_name(o->log_store)) ||
         !store_persists(store_by_name(o->state_store))) {
-        ERR_IGNORE(buf_printf(error, "a store in memory would not keep what is restored; leave "
-                                     "storage.log and storage.state at their defaults"));
-        return ERR_INVALID;
+        return TEXT_FAIL(error, ERR_INVALID,
+                         "a store in memory would not keep what is restored; leave "
+                         "storage.log and storage.state at their defaults");
     }
     int err = check_unused(o->data_dir, error); /* before the lock makes a file there */
     err = err != OK ? err : node_data_make_dirs(o->data_dir, error);

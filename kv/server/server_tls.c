@@ -17,6 +17,7 @@
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/server/server.h"
 #include "net/metrics.h"
 
@@ -204,7 +205,7 @@ int server_tls_new(const struct tls_files *files, enum tls_role role, struct ser
         tls_texts_release(&texts);
     }
     if (t->context != NULL && pthread_create(&t->thread, NULL, follow, t) != 0) {
-        ERR_IGNORE(buf_printf(error, "cannot start a thread; raise their limit (ulimit -u)"));
+        text_add(error, "cannot start a thread; raise their limit (ulimit -u)");
         err = ERR_IO;
     }
     if (err != OK) {

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kv/api/api.h"
 #include "kv/state/rows.h"
@@ -28,14 +29,12 @@ enum {
 
 static int unreadable(const struct snapshot_file *f, struct buf *error)
 {
-    ERR_IGNORE(buf_printf(error, "cannot read %s: %s", f->name, strerror(errno)));
-    return ERR_IO;
+    return TEXT_FAIL(error, ERR_IO, "cannot read %s: %s", f->name, strerror(errno));
 }
 
 static int damaged(const struct snapshot_file *f, const char *how, struct buf *error)
 {
-    ERR_IGNORE(buf_printf(error, "%s is damaged: %s" OTHER_COPY, f->name, how));
-    return ERR_CORRUPT;
+    return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: %s" OTHER_COPY, f->name, how);
 }
 
 /* ---- Rows ---- */
@@ -140,13 +139,11 @@ static bool number_of(const char *head, const char *label, int base, uint64_t *r
 static int foreign(const struct snapshot_file *f, const char *head, struct buf *error)
 {
     bool bbolt = enc_get_u32((const uint8_t *) head + BBOLT_MAGIC_AT) == BBOLT_MAGIC;
-    ERR_IGNORE(buf_printf(error, "%s is %s", f->name,
-                          bbolt ? "a snapshot of etcd, which Synod cannot read; restore it with "
-                                  "etcdutl, and copy its keys as docs/etcd.md shows"
-                          : f->size == 0
-                              ? "empty" OTHER_COPY
-                              : "no snapshot of Synod; 'synod snapshot save' makes one"));
-    return ERR_MALFORMED;
+    return TEXT_FAIL(error, ERR_MALFORMED, "%s is %s", f->name,
+                     bbolt ? "a snapshot of etcd, which Synod cannot read; restore it with "
+                             "etcdutl, and copy its keys as docs/etcd.md shows"
+                     : f->size == 0 ? "empty" OTHER_COPY
+                                    : "no snapshot of Synod; 'synod snapshot save' makes one");
 }
 
 static int parse_head(struct snapshot_file *f, const char *head, struct buf *error)
@@ -155,20 +152,17 @@ static int parse_head(struct snapshot_file *f, const char *head, struct buf *err
         return foreign(f, head, error);
     }
     if (number_of(head, SNAPSHOT_FILE_MAGIC, 10, &f->format) && f->format > SNAPSHOT_FILE_FORMAT) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s has format %" PRIu64 ", and this synod reads snapshots up to "
-                              "format %d; use the version that saved it, or a newer one",
-                              f->name, f->format, SNAPSHOT_FILE_FORMAT));
-        return ERR_VERSION;
+        return TEXT_FAIL(error, ERR_VERSION,
+                         "%s has format %" PRIu64 ", and this synod reads snapshots up to "
+                         "format %d; use the version that saved it, or a newer one",
+                         f->name, f->format, SNAPSHOT_FILE_FORMAT);
     }
     (void) number_of(head, "\ncluster format: ", 10, &f->cluster_format); /* 0: the first */
     if (f->cluster_format > FORMAT_NEWEST) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s is of a cluster that ran format %" PRIu64
-                              ", and this program knows "
-                              "formats up to %d; use a newer synod",
-                              f->name, f->cluster_format, FORMAT_NEWEST));
-        return ERR_VERSION;
+        return TEXT_FAIL(error, ERR_VERSION,
+                         "%s is of a cluster that ran format %" PRIu64 ", and this program knows "
+                         "formats up to %d; use a newer synod",
+                         f->name, f->cluster_format, FORMAT_NEWEST);
     }
     if (f->format == 0 || !number_of(head, "\ncluster: ", 16, &f->cluster) ||
         !number_of(head, "\nindex: ", 10, &f->index) ||
@@ -182,11 +176,10 @@ static int parse_head(struct snapshot_file *f, const char *head, struct buf *err
     }
     uint64_t size = BLOCK + f->rows_size + padding(f) + SNAPSHOT_FILE_SUM_SIZE;
     if (f->size != size) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s is %s: it has %" PRIu64
-                              " bytes, and its head says %" PRIu64 OTHER_COPY,
-                              f->name, f->size < size ? "cut" : "damaged", f->size, size));
-        return ERR_CORRUPT;
+        return TEXT_FAIL(error, ERR_CORRUPT,
+                         "%s is %s: it has %" PRIu64
+                         " bytes, and its head says %" PRIu64 OTHER_COPY,
+                         f->name, f->size < size ? "cut" : "damaged", f->size, size);
     }
     return OK;
 }
@@ -230,11 +223,10 @@ static int judge(const struct snapshot_file *f, const struct trial *t, struct bu
     const struct state *s = t->state;
     int err = t->err != OK ? t->err : state_restore_done(t->state);
     if (err == ERR_VERSION) {
-        ERR_IGNORE(buf_printf(error,
-                              "%s has rows that this synod does not know; use the version that "
-                              "saved it, or a newer one",
-                              f->name));
-        return err;
+        return TEXT_FAIL(error, err,
+                         "%s has rows that this synod does not know; use the version that "
+                         "saved it, or a newer one",
+                         f->name);
     }
     if (err != OK || state_applied(s) != f->index || state_hash(s) != f->state_hash ||
         (f->rows_size > 0 && (uint64_t) state_revision(s) != f->revision)) {

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/text.h"
 
 enum {
     HEAD_SIZE = TLS_SECRET_SIZE + 2,
@@ -126,11 +127,10 @@ int ticket_parse(const char *token, struct ticket *ret_ticket, struct buf *error
         }
     }
     /* The line must not show the secret. */
-    ERR_IGNORE(buf_printf(error,
-                          "the token of --join is mistyped or cut off; copy the whole command "
-                          "that 'synod member' printed; after 'etcdctl member add', give "
-                          "peer addresses of members: HOST:PORT[,HOST:PORT...]"));
-    return ERR_MALFORMED;
+    return TEXT_FAIL(error, ERR_MALFORMED,
+                     "the token of --join is mistyped or cut off; copy the whole command "
+                     "that 'synod member' printed; after 'etcdctl member add', give "
+                     "peer addresses of members: HOST:PORT[,HOST:PORT...]");
 }
 
 bool ticket_pins(const struct ticket *t, const struct node_key *key)

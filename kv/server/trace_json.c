@@ -12,6 +12,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "consensus/consensus.h"
 #include "consensus/message.h"
 
@@ -40,9 +41,8 @@ int trace_json_new(const char *path, struct trace_json **ret_trace, struct buf *
     struct trace_json *t;
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (fd < 0) {
-        ERR_IGNORE(buf_printf(error, "trace file %s: %s; name a file that can be written", path,
-                              strerror(errno)));
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO, "trace file %s: %s; name a file that can be written", path,
+                         strerror(errno));
     }
     t = xcalloc(1, sizeof *t);
     t->fd = fd;

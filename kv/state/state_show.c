@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/store.h"
 #include "kv/state/alarm.h"
 #include "kv/state/auth_internal.h"
@@ -380,7 +381,7 @@ int state_show_row(struct json *j, struct bytes key, struct bytes row, bool secr
 
 /* ---- words ---- */
 
-#define SAY(...) ERR_IGNORE(buf_printf(out, __VA_ARGS__))
+#define SAY(...) text_add(out, __VA_ARGS__)
 
 /* In quotes, and safe for a terminal. */
 static void say_bytes(struct buf *out, const char *before, struct bytes b)

@@ -4,12 +4,11 @@
 #include "kv/why/why.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "consensus/consensus.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
@@ -21,19 +20,6 @@ enum {
     SECOND_US = 1000 * 1000,
     OLD_S = 12 * 3600,
 };
-
-static const char *print(struct arena *arena, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
-static const char *print(struct arena *arena, const char *format, ...)
-{
-    char text[512];
-    va_list args;
-    va_start(args, format);
-    (void) vsnprintf(text, sizeof text, format, args); /* a longer one is cut */
-    va_end(args);
-    return arena_strdup(arena, text);
-}
 
 static size_t members_count(const Api__ConfigurationResponse *known)
 {
@@ -53,7 +39,7 @@ static const char *alarm_in(const char *error)
 
 static const char *name_of(struct arena *arena, const Api__ConfigurationMember *m)
 {
-    return m->name[0] == '\0' ? print(arena, "%u", m->id) : print(arena, "%.64s", m->name);
+    return m->name[0] == '\0' ? text_in(arena, "%u", m->id) : text_in(arena, "%.64s", m->name);
 }
 
 const Api__ConfigurationMember *why_member(const Api__ConfigurationResponse *known, uint32_t id)
@@ -123,8 +109,8 @@ struct why_quorum why_quorum(const struct why_views *views)
 static const char *leadership(const struct why_quorum *q, struct arena *arena)
 {
     if (q->serves) {
-        return q->leaderless ? print(arena, "%.60s needs no leader", q->witness->known->engine)
-                             : print(arena, "leader %s", name_of(arena, q->leader));
+        return q->leaderless ? text_in(arena, "%.60s needs no leader", q->witness->known->engine)
+                             : text_in(arena, "leader %s", name_of(arena, q->leader));
     }
     if (!has_begun(q->witness)) {
         return "the cluster has not begun: its first start needs all members";
@@ -132,8 +118,8 @@ static const char *leadership(const struct why_quorum *q, struct arena *arena)
     if (q->heard > q->voters / 2) {
         return "no leader: requests wait for an election";
     }
-    return print(arena, "%s: requests wait until %u voters run and reach each other",
-                 q->leaderless ? "too few" : "no leader", q->voters / 2 + 1);
+    return text_in(arena, "%s: requests wait until %u voters run and reach each other",
+                   q->leaderless ? "too few" : "no leader", q->voters / 2 + 1);
 }
 
 const char *why_verdict(const struct why_quorum *q, struct arena *arena)
@@ -141,8 +127,9 @@ const char *why_verdict(const struct why_quorum *q, struct arena *arena)
     const char *alarm =
         q->alarm == NULL
             ? ""
-            : print(arena, "; alarm %.20s refuses writes: see 'synod alarm list'", q->alarm);
-    return print(arena, "quorum: %u of %u, %s%s", q->heard, q->voters, leadership(q, arena), alarm);
+            : text_in(arena, "; alarm %.20s refuses writes: see 'synod alarm list'", q->alarm);
+    return text_in(arena, "quorum: %u of %u, %s%s", q->heard, q->voters, leadership(q, arena),
+                   alarm);
 }
 
 /* ---- One node ---- */
@@ -151,8 +138,8 @@ const char *why_epoch(const Api__StatusResponse *status, struct arena *arena)
 {
     const uint64_t epoch = epoch_local(status->raftterm);
     return strstr(status->synod_engine, "paxos") != NULL
-               ? print(arena, "%" PRIu64 ".%" PRIu32, ballot_round(epoch), ballot_node(epoch))
-               : print(arena, "%" PRIu64, epoch);
+               ? text_in(arena, "%" PRIu64 ".%" PRIu32, ballot_round(epoch), ballot_node(epoch))
+               : text_in(arena, "%" PRIu64, epoch);
 }
 
 void why_health(struct findings *list, const char *who, const struct why_view *view)
@@ -189,7 +176,7 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
 
 static const char *link_error(struct arena *arena, const char *error)
 {
-    return error[0] == '\0' ? "" : print(arena, " (%.300s)", error);
+    return error[0] == '\0' ? "" : text_in(arena, " (%.300s)", error);
 }
 
 void why_disconnected(struct findings *list, const char *who, const Api__ConfigurationMember *m)
@@ -268,9 +255,9 @@ static const char *since(const struct inquiry *in, uint64_t wall_us)
         return "";
     }
     return now_s - then_s < OLD_S
-               ? print(in->list.arena, " since %02d:%02d", t.tm_hour, t.tm_min)
-               : print(in->list.arena, " since %d-%02d-%02d %02d:%02d", t.tm_year + 1900,
-                       t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min);
+               ? text_in(in->list.arena, " since %02d:%02d", t.tm_hour, t.tm_min)
+               : text_in(in->list.arena, " since %d-%02d-%02d %02d:%02d", t.tm_year + 1900,
+                         t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min);
 }
 
 static void explain_quorum(struct inquiry *in)

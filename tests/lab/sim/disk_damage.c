@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_internal.h"
 #include "tests/lab/sim/disk_internal.h"
@@ -34,8 +35,7 @@ enum {
 
 static int bad(struct buf *error, const char *path, const char *what)
 {
-    store_error_line(error, "%s is damaged: %s; " REMEDY, path, what);
-    return ERR_CORRUPT;
+    return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: %s; " REMEDY, path, what);
 }
 
 /* As check_logs in kv/disk/leveldb_check.c, from the newest file to the oldest. */
@@ -43,26 +43,23 @@ static int check_wals(const struct sim_files *f, const char *path, struct buf *e
 {
     bool newer_written = false;
     if (f->wals[0].lost) {
-        store_error_line(error,
+        return TEXT_FAIL(error, ERR_CORRUPT,
                          "%s is damaged: write-ahead file %06" PRIu64 ".log is missing; " REMEDY,
                          path, f->wals[0].number);
-        return ERR_CORRUPT;
     }
     for (uint32_t i = f->wals_count; i > 0; i--) {
         const struct sim_wal *w = &f->wals[i - 1];
         if (w->damaged) {
-            store_error_line(error,
+            return TEXT_FAIL(error, ERR_CORRUPT,
                              "%s/%06" PRIu64 ".log is damaged at offset %" PRIu64
                              ": the checksum of a record differs; " REMEDY,
                              path, w->number, w->damaged_at);
-            return ERR_CORRUPT;
         }
         if (sim_wal_torn(w) && newer_written) {
-            store_error_line(error,
+            return TEXT_FAIL(error, ERR_CORRUPT,
                              "%s/%06" PRIu64 ".log is damaged: it ends in an incomplete record "
                              "though writing went on in a newer file; " REMEDY,
                              path, w->number);
-            return ERR_CORRUPT;
         }
         newer_written = newer_written || w->count > 0;
     }

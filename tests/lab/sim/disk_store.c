@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/store_internal.h"
 #include "tests/lab/sim/disk_internal.h"
 
@@ -93,10 +94,9 @@ static int make_calls(struct sim_disk *d)
 
 static int open_failed(const char *what, const char *path, int rc, struct buf *error)
 {
-    store_error_line(error, "cannot %s %s: IO error: %s; %s", what, path, text_of(rc),
+    return TEXT_FAIL(error, rc, "cannot %s %s: IO error: %s; %s", what, path, text_of(rc),
                      rc == ERR_NO_SPACE ? "free space on that file system, then start again"
                                         : "check the disk and the kernel log");
-    return rc;
 }
 
 /* A new database under its name, whole or not at all (D4). */
@@ -105,11 +105,10 @@ static int db_create(struct sim_disk *d, const char *path, const struct store_op
 {
     struct sim_db *db = sim_disk_db_at(d, path, true);
     if (db->exists) {
-        store_error_line(error,
+        return TEXT_FAIL(error, ERR_EXISTS,
                          "cannot create %s: something is there already; start the node without "
                          "creating it",
                          path);
-        return ERR_EXISTS;
     }
     int rc = make_calls(d);
     if (rc != OK) {
@@ -129,12 +128,12 @@ static int db_find(struct sim_disk *d, const char *path, struct sim_db **ret_db,
 {
     struct sim_db *db = sim_disk_db_at(d, path, false);
     if (db == NULL || !db->exists) {
-        store_error_line(error, "cannot open %s: there is no such directory; check the path", path);
-        return ERR_NOT_FOUND;
+        return TEXT_FAIL(error, ERR_NOT_FOUND,
+                         "cannot open %s: there is no such directory; check the path", path);
     }
     if (db->open) {
-        store_error_line(error, "cannot open %s: it is used by a running process; stop it", path);
-        return ERR_LOCKED;
+        return TEXT_FAIL(error, ERR_LOCKED,
+                         "cannot open %s: it is used by a running process; stop it", path);
     }
     int rc = sim_files_check(&db->files, path, error);
     if (rc != OK) {
@@ -204,8 +203,8 @@ static int sim_store_destroy(const char *path, void *device, struct buf *error)
         return OK;
     }
     if (db->open) {
-        store_error_line(error, "cannot delete %s: it is used by a running process; stop it", path);
-        return ERR_LOCKED;
+        return TEXT_FAIL(error, ERR_LOCKED,
+                         "cannot delete %s: it is used by a running process; stop it", path);
     }
     sim_db_forget(db);
     db->deleted = true;
