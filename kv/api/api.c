@@ -142,14 +142,6 @@ struct api_connection *api_next_dirty(struct api *a)
     return node == NULL ? NULL : container_of(node, struct api_connection, dirty);
 }
 
-static struct api_call *call_new(struct api *a)
-{
-    struct api_call *call = spare_zalloc(sizeof *call);
-    call->api = a;
-    call->id = a->next_id++;
-    return call;
-}
-
 void api_retain(struct api_call *call, struct blob **slot, struct blob *take)
 {
     call->connection->requests += blob_bytes(take).size - blob_bytes(*slot).size;
@@ -388,7 +380,9 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         refuse_path(c, begin);
         return;
     }
-    struct api_call *call = call_new(a);
+    struct api_call *call = spare_zalloc(sizeof *call);
+    call->api = a;
+    call->id = a->next_id++;
     if (map_put(&a->calls, call->id, call) != OK) {
         spare_free(call);
         api_wire_finish(c, begin->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
@@ -533,10 +527,9 @@ static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     (void) g;
     (void) text;
     (void) refused;
-    if (call == NULL) {
-        return;
+    if (call != NULL) {
+        call_free(call, status);
     }
-    call_free(call, status);
 }
 
 static size_t on_pull(void *ctx, struct grpc *g, uint32_t id, uint8_t *to, size_t max)

@@ -4,9 +4,8 @@
  */
 #include "kv/bench/bench_cpu.h"
 
-#include <dirent.h>
+#include <glob.h>
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,46 +49,23 @@ static uint64_t listener_inode(const char *table, uint16_t port)
     return found;
 }
 
-static bool process_has_socket(int32_t pid, uint64_t inode)
-{
-    char path[64];
-    char want[64];
-    struct dirent *entry;
-    bool found = false;
-    (void) snprintf(path, sizeof path, "/proc/%" PRId32 "/fd", pid);
-    (void) snprintf(want, sizeof want, "socket:[%" PRIu64 "]", inode);
-    DIR *dir = opendir(path);
-    while (dir != NULL && !found && (entry = readdir(dir)) != NULL) {
-        char link[64];
-        ssize_t n = readlinkat(dirfd(dir), entry->d_name, link, sizeof link - 1);
-        if (n > 0) {
-            link[n] = '\0';
-            found = strcmp(link, want) == 0;
-        }
-    }
-    if (dir != NULL) {
-        (void) closedir(dir); /* read only */
-    }
-    return found;
-}
-
 void bench_pids_add_listener(struct bench_pids *p, uint16_t port)
 {
     uint64_t inode = listener_inode("/proc/net/tcp", port);
-    struct dirent *entry;
-    if (inode == 0) {
-        inode = listener_inode("/proc/net/tcp6", port);
+    inode = inode != 0 ? inode : listener_inode("/proc/net/tcp6", port);
+    char want[64];
+    glob_t fds;
+    if (inode == 0 || glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &fds) != 0) {
+        return;
     }
-    DIR *dir = inode == 0 ? NULL : opendir("/proc");
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        int32_t pid = (int32_t) strtol(entry->d_name, NULL, 10);
-        if (pid > 0 && process_has_socket(pid, inode)) {
-            bench_pids_add(p, pid);
+    (void) snprintf(want, sizeof want, "socket:[%" PRIu64 "]", inode); /* it fits */
+    for (size_t i = 0; i < fds.gl_pathc; i++) {
+        char link[sizeof want] = "";
+        if (readlink(fds.gl_pathv[i], link, sizeof link - 1) > 0 && strcmp(link, want) == 0) {
+            bench_pids_add(p, (int32_t) strtol(fds.gl_pathv[i] + strlen("/proc/"), NULL, 10));
         }
     }
-    if (dir != NULL) {
-        (void) closedir(dir); /* read only */
-    }
+    globfree(&fds);
 }
 
 /* Process 0 is the caller. */

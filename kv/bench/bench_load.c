@@ -62,7 +62,7 @@ struct load {
     struct arena arena;
     struct list free;
     struct rng rng;
-    struct buf request; /* template; the key is at key_offset */
+    struct blob *request; /* template; the key is at key_offset */
     size_t key_offset;
     const char *path;
     uint32_t under_way;
@@ -111,13 +111,13 @@ static struct blob *make_request(struct load *l, uint64_t key)
         keep_alive.id = lease;
         return pb_blob(&keep_alive.base);
     }
-    struct blob *blob = blob_copy(buf_bytes(&l->request));
+    struct blob *blob = blob_copy(blob_bytes(l->request));
     bench_key(o, key, blob->data + l->key_offset);
     if (o->lease_first != 0) { /* protobuf merges two messages in a row */
         Api__PutRequest put = API__PUT_REQUEST__INIT;
         put.lease = lease;
         blob = blob_resize(blob, blob->size + protobuf_c_message_get_packed_size(&put.base));
-        (void) protobuf_c_message_pack(&put.base, blob->data + l->request.size);
+        (void) protobuf_c_message_pack(&put.base, blob->data + l->request->size);
     }
     return blob;
 }
@@ -382,34 +382,27 @@ static void turn(uv_prepare_t *prepare)
     }
 }
 
-static int make_template(struct load *l)
+static void make_template(struct load *l)
 {
     const struct bench_options *o = l->options;
     uint8_t key[BENCH_KEY_SIZE_MAX];
     uint8_t *value = xmalloc(o->value_size + 1);
-    int err;
     bench_key(o, 0, key);
     for (uint32_t i = 0; i < o->value_size; i++) {
         value[i] = (uint8_t) rng_below(&l->rng, 256);
     }
-    buf_init(&l->request, (size_t) o->value_size + BENCH_KEY_SIZE_MAX + 64);
-    if (o->kind != BENCH_GET) {
-        struct Api__PutRequest put = API__PUT_REQUEST__INIT;
-        put.key = PB_DATA(bytes_of(key, o->key_size));
-        put.value = PB_DATA(bytes_of(value, o->value_size));
-        l->path = o->kind == BENCH_GRANT ? CLIENT_LEASE_GRANT : CLIENT_PUT;
-        err = pb_pack(&put.base, &l->request);
-    } else {
-        struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
-        range.key = PB_DATA(bytes_of(key, o->key_size));
-        range.serializable = o->serializable;
-        l->path = CLIENT_RANGE;
-        err = pb_pack(&range.base, &l->request);
-    }
+    Api__PutRequest put = API__PUT_REQUEST__INIT;
+    Api__RangeRequest range = API__RANGE_REQUEST__INIT;
+    put.key = range.key = PB_DATA(bytes_of(key, o->key_size));
+    put.value = PB_DATA(bytes_of(value, o->value_size));
+    range.serializable = o->serializable;
+    l->request = pb_blob(o->kind == BENCH_GET ? &range.base : &put.base);
+    l->path = o->kind == BENCH_GET     ? CLIENT_RANGE
+              : o->kind == BENCH_GRANT ? CLIENT_LEASE_GRANT
+                                       : CLIENT_PUT;
     free(value);
     /* Field 1 is the key in both: a tag byte, its length, its bytes. */
     l->key_offset = o->key_size < 128 ? 2 : 3;
-    return err;
 }
 
 static int connect_all(struct load *l)
@@ -513,8 +506,7 @@ static int run_load(const struct bench_options *options, struct bench_result *re
     l.streams = xcalloc(options->connections, sizeof *l.streams);
     arena_init(&l.arena, 1024, 65536);
     l.callers = xcalloc(options->clients, sizeof *l.callers);
-    int err = make_template(&l);
-    ASSERT(err == OK); /* the buffer is large enough */
+    make_template(&l);
     l.err = connect_all(&l);
     if (l.err == OK) {
         ERR_IGNORE(uv_timer_init(&l.loop, &l.timer)); /* these two make no system call */
@@ -525,12 +517,12 @@ static int run_load(const struct bench_options *options, struct bench_result *re
         ret_result->elapsed_us = l.last_us > l.measure_us ? l.last_us - l.measure_us : 0;
     }
     for (uint32_t i = 0; i < options->connections && l.connections[i] != NULL; i++) {
-        client_close(l.connections[i], NULL, NULL);
+        client_close(l.connections[i]);
     }
     ERR_IGNORE(uv_run(&l.loop, UV_RUN_DEFAULT)); /* until all is closed */
     ERR_IGNORE(uv_loop_close(&l.loop));          /* nothing is left in it */
     (void) close(l.alarm_fd);                    /* nothing was written */
-    buf_release(&l.request);
+    blob_unref(l.request);
     free(l.connections);
     free(l.callers);
     free(l.streams);

@@ -275,7 +275,7 @@ static void node_hang_up(struct top_node *n, const char *error)
 {
     node_lose(n, error);
     if (n->client != NULL) {
-        client_close(n->client, NULL, NULL);
+        client_close(n->client);
     }
     n->client = NULL;
     n->asked_ms = 0;

@@ -216,16 +216,9 @@ static void client_free(struct client *c)
 
 static void handle_gone(struct client *c)
 {
-    void (*on_closed)(void *ctx) = c->on_closed;
-    void *ctx = c->closed_ctx;
     ASSERT(c->open > 0);
-    c->open--;
-    if (c->open > 0) {
-        return;
-    }
-    client_free(c);
-    if (on_closed != NULL) {
-        on_closed(ctx);
+    if (--c->open == 0) {
+        client_free(c);
     }
 }
 
@@ -324,21 +317,19 @@ int client_new(struct uv_loop_s *loop, const struct client_options *options,
         err = endpoint_init(c, options->endpoints[i], error);
     }
     if (err != OK) {
-        client_close(c, NULL, NULL);
+        client_close(c);
         return err;
     }
     *ret_client = c;
     return OK;
 }
 
-void client_close(struct client *c, void (*on_closed)(void *ctx), void *ctx)
+void client_close(struct client *c)
 {
     size_t cursor = 0;
     void *value = NULL;
     ASSERT(!c->closing);
     c->closing = true;
-    c->on_closed = on_closed;
-    c->closed_ctx = ctx;
     while (map_next(&c->ops, &cursor, NULL, &value)) {
         struct client_op *op = value;
         if (op->state != OP_GIVEN) { /* deliver frees that one */

@@ -147,9 +147,9 @@ struct client_request {
 MUST_USE int client_new(struct uv_loop_s *loop, const struct client_options *options,
                         struct client **ret_client, struct buf *error);
 
-/* Ends all calls (without on_done) and closes; on_closed (NULL legal) comes from the loop when the
- * last handle is gone and the client is freed. Legal in on_done and on_message. */
-void client_close(struct client *c, void (*on_closed)(void *ctx), void *ctx);
+/* Ends all calls (without on_done) and closes. The loop must run on, and then frees the client.
+ * Legal in on_done and on_message. */
+void client_close(struct client *c);
 
 /* Begins a call; on_done comes later, exactly once, from the loop, never from in here. The result
  * names the call for client_cancel. */

@@ -69,7 +69,7 @@ void client_blocking_free(struct client_blocking *b)
     if (b == NULL) {
         return;
     }
-    client_close(b->client, NULL, NULL);
+    client_close(b->client);
     uv_close((uv_handle_t *) &b->timer, NULL);
     if (b->poll.loop != NULL) {
         uv_close((uv_handle_t *) &b->poll, NULL);

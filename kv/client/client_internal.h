@@ -102,8 +102,6 @@ struct client {
     struct client_handles *handles;
     uint32_t open; /* handles and connections that keep this alive */
     bool closing;
-    void (*on_closed)(void *ctx);
-    void *closed_ctx;
 
     struct timer_wheel wheel;
     struct rng rng;

@@ -26,14 +26,6 @@
     "this directory is unused, as its cluster has never begun: if the configuration is right "     \
     "now, delete the directory and start the node with --init"
 
-static char *join(const char *dir, const char *name)
-{
-    size_t size = strlen(dir) + 1 + strlen(name) + 1;
-    char *path = xmalloc(size);
-    (void) snprintf(path, size, "%s/%s", dir, name); /* fits by construction */
-    return path;
-}
-
 static bool exists(const struct node_data_options *o, const char *path)
 {
     struct stat st;
@@ -106,8 +98,8 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
     data->state_store = o->state_store;
     data->state_options = options;
     data->machine_options = *o->machine;
-    data->state_path = join(o->dir, second ? "state2" : "state");
-    data->spare_path = join(o->dir, second ? "state" : "state2");
+    data->state_path = xstrdup(node_dir_path(o->dir, second ? "state2" : "state").text);
+    data->spare_path = xstrdup(node_dir_path(o->dir, second ? "state" : "state2").text);
     options.create = create;
     int err = o->device == NULL ? check_plain(data->state_path, error) : OK;
     if (err == OK && o->device == NULL) {
@@ -126,11 +118,8 @@ static int open_log(const struct node_data_options *o, struct logstore_options o
     options.unlocked = o->unlocked;
     options.device = o->device;
     options.format_max = o->format_max;
-    char *path = join(o->dir, "log");
-    int err = logstore_open(o->log_store, path, &options, &data->log, error);
-
-    free(path);
-    return err;
+    return logstore_open(o->log_store, node_dir_path(o->dir, "log").text, &options, &data->log,
+                         error);
 }
 
 /* A first start with a wrong file leaves a directory that fits no other file. As long as it holds
@@ -209,7 +198,8 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
     data->id = data->recovery.welcome.id != 0 ? data->recovery.welcome.id
                                               : logstore_identity(data->log)->node;
     const struct node_key known = logstore_own_key(&data->recovery, data->id);
-    char *path = join(o->dir, "key");
+    const struct node_path file = node_dir_path(o->dir, "key");
+    const char *path = file.text;
     bool there = exists(o, path);
     int err = OK;
     if (there || (node_key_none(&known) && !o->read_only)) {
@@ -226,7 +216,6 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
                  path);
         err = ERR_CORRUPT;
     }
-    free(path);
     return err;
 }
 
@@ -279,10 +268,7 @@ static int log_lost(const struct node_data_options *o, struct buf *error)
 
 static bool has(const struct node_data_options *o, const char *name)
 {
-    char *path = join(o->dir, name);
-    bool there = exists(o, path);
-    free(path);
-    return there;
+    return exists(o, node_dir_path(o->dir, name).text);
 }
 
 /* D3: an empty directory under an old identity would vote and promise again what it has forgotten.
@@ -309,10 +295,7 @@ static int create(const struct node_data_options *o, struct logstore_options log
         return TEXT_FAIL(error, err, "; give a directory this user can write to (--data-dir)");
     }
     err = open_state(o, !half_made, data, error);
-    if (err != OK) {
-        return err;
-    }
-    err = restore_state(o, data, error);
+    err = err != OK ? err : restore_state(o, data, error);
     if (err != OK) {
         return err;
     }
@@ -564,20 +547,17 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     err = err != OK ? err : check_owner(o, &data, error);
     err = err != OK ? err : mend_state(o, &data, error);
     err = err != OK || o->read_only ? err : node_data_own(&data, data.state_path, error);
-    if (err != OK) {
-        goto out;
-    }
-    err = o->read_only ? OK : logstore_bump_incarnation(data.log, &data.incarnation);
-    if (err != OK) {
+    if (err == OK && !o->read_only &&
+        (err = logstore_bump_incarnation(data.log, &data.incarnation)) != OK) {
         text_add(error, "data directory %s: %s: %s; %s", o->dir, err_text(err),
                  logstore_last_error(data.log), store_remedy(err));
-        goto out;
+    }
+    if (err != OK) {
+        node_data_close(&data);
+        return err;
     }
     *ret_data = data;
-    data = (struct node_data){0};
-out:
-    node_data_close(&data);
-    return err;
+    return OK;
 }
 
 int node_data_join(const struct node_data_options *o, const struct configuration *founders,

@@ -345,11 +345,6 @@ int node_dir_delete(const char *dir, const char *name, struct buf *error)
     return gone ? OK : failed(error, "delete", dir, name);
 }
 
-uint32_t node_dir_damaged(const char *dir)
-{
-    return node_dir_count(dir, "damaged-");
-}
-
 uint32_t node_dir_count(const char *dir, const char *prefix)
 {
     uint32_t count = 0;

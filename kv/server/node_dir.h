@@ -14,7 +14,8 @@
  * Until joining/members exists, the old data counts. From then on the new data counts, and
  * node_dir_settle moves it into place before it serves. So the key in joining/ has never served.
  *
- * All functions block. They fail with ERR_NO_SPACE or ERR_IO, and one line in `error`.
+ * All functions block. Those that give a code fail with ERR_NO_SPACE or ERR_IO, and one line in
+ * `error`.
  */
 #ifndef SYNOD_KV_SERVER_NODE_DIR_H
 #define SYNOD_KV_SERVER_NODE_DIR_H
@@ -48,7 +49,7 @@ struct node_card {
  * texts of the members must not be in the card. */
 void node_card_set(struct node_card *card, const struct configuration *members);
 
-/* Reads DIR/members. If that is missing or damaged, all is zero. */
+/* Reads DIR/members. If that is missing or of no use, all is zero but `newer`. */
 void node_card_load(struct node_card *card, const char *dir);
 
 /* Whether the card names another key than DIR/key. Then one of the two is another node's. */
@@ -92,8 +93,5 @@ MUST_USE int node_dir_set_aside(const char *dir, const char *name, struct buf *e
 
 /* Deletes a file, durably. */
 MUST_USE int node_dir_delete(const char *dir, const char *name, struct buf *error);
-
-/* How many damaged-DATE there are. */
-uint32_t node_dir_damaged(const char *dir);
 
 #endif

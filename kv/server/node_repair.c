@@ -20,18 +20,6 @@ enum { PROBE_MS = 2000 };
 
 /* ---- Reading */
 
-static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
-{
-    struct node_repair *n = ctx;
-    (void) create;
-    int err = tls_identity_open(path, &n->key, error);
-    if (err == OK) {
-        memcpy(ret_key->bytes, tls_identity_key(n->key), NODE_KEY_SIZE);
-    }
-    return err;
-}
-
 static int read_heir(struct node_repair *n, struct buf *error)
 {
     const char *dir = n->dirs[0];
@@ -41,9 +29,9 @@ static int read_heir(struct node_repair *n, struct buf *error)
         .state_store = store_by_name("leveldb"),
         .identity = &(struct identity){0},
         .machine = &(struct state_options){.sessions_max = UINT32_MAX},
-        .open_key = open_key,
+        .open_key = server_peek_key,
         .read_only = true,
-        .ctx = n,
+        .ctx = &n->key,
     };
     struct node_data data;
     if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {

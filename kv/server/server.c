@@ -47,7 +47,6 @@ struct server_loop {
     uv_timer_t timer;
     uv_idle_t idle; /* active while background work waits: the loop does not sleep */
     bool removed;
-    bool idling;
     bool stopping;
     bool closed;
     uint64_t tick_us; /* the time that the replica knows */
@@ -332,19 +331,6 @@ static void follow_status(struct server *s)
     }
 }
 
-static void set_idle(struct server_loop *h, bool on)
-{
-    if (on == h->idling) {
-        return;
-    }
-    h->idling = on;
-    if (on) {
-        ERR_IGNORE(uv_idle_start(&h->idle, on_idle)); /* fails only without a callback */
-    } else {
-        ERR_IGNORE(uv_idle_stop(&h->idle));
-    }
-}
-
 /* Wakes the loop at the next deadline; rounded up, so that it is due when we look. */
 static void set_timer(struct server *s, uint64_t now)
 {
@@ -362,7 +348,26 @@ static void set_timer(struct server *s, uint64_t now)
     ERR_IGNORE(uv_timer_start(&h->timer, on_timer, wait_ms, 0));
 }
 
-static void close_all(struct server *s);
+/* Closes every handle; the loop ends when their callbacks have run. */
+static void close_all(struct server *s)
+{
+    struct server_loop *h = s->handles;
+    if (h->closed) {
+        return;
+    }
+    h->closed = true;
+    s->serving = false;
+    s->doing = NULL;
+    server_disk_stop(s); /* what is queued still becomes durable */
+    server_clients_close(s);
+    if (s->transport != NULL) {
+        transport_close(s->transport, NULL, NULL);
+        s->transport = NULL;
+    }
+    uv_close((uv_handle_t *) &h->prepare, NULL);
+    uv_close((uv_handle_t *) &h->timer, NULL);
+    uv_close((uv_handle_t *) &h->idle, NULL);
+}
 
 /* On this thread: until its cluster has begun a node has nothing else to do, and the log's writer
  * has had nothing to write. */
@@ -422,7 +427,7 @@ static bool may_close(const struct server *s, uint64_t now)
     const struct server_loop *h = s->handles;
     bool calls = !replica_idle(s->replica) || api_calls_open(s->api);
     if (!calls && !replica_needed(s->replica)) {
-        return server_clients_gone(s) || now >= h->goodbye_end_us;
+        return s->clients_count == 0 || now >= h->goodbye_end_us;
     }
     if (now >= h->grace_end_us) {
         DIAG_WARN("timing.grace_ms is over: this node stops although %s",
@@ -473,7 +478,8 @@ static void turn(uv_prepare_t *prepare)
         close_all(s);
         return;
     }
-    set_idle(h, replica_busy(s->replica) || replica_has_output(s->replica));
+    bool busy = replica_busy(s->replica) || replica_has_output(s->replica);
+    ERR_IGNORE(busy ? uv_idle_start(&h->idle, on_idle) : uv_idle_stop(&h->idle)); /* cannot fail */
     set_timer(s, now);
 }
 
@@ -496,32 +502,6 @@ static void on_signal(uv_signal_t *handle, int number)
     }
 }
 
-static void on_transport_closed(void *ctx)
-{
-    struct server *s = ctx;
-    s->transport = NULL;
-}
-
-/* Closes every handle; the loop ends when their callbacks have run. */
-static void close_all(struct server *s)
-{
-    struct server_loop *h = s->handles;
-    if (h->closed) {
-        return;
-    }
-    h->closed = true;
-    s->serving = false;
-    s->doing = NULL;
-    server_disk_stop(s); /* what is queued still becomes durable */
-    server_clients_close(s);
-    if (s->transport != NULL) {
-        transport_close(s->transport, on_transport_closed, s);
-    }
-    uv_close((uv_handle_t *) &h->prepare, NULL);
-    uv_close((uv_handle_t *) &h->timer, NULL);
-    uv_close((uv_handle_t *) &h->idle, NULL);
-}
-
 /*
  * Connections get the open files that nothing else needs: if LevelDB could not open its next file,
  * the write would fail and the node stop (D6), and any client could cause that.
@@ -531,13 +511,11 @@ static void close_all(struct server *s)
 static int share_files(struct server *s, struct buf *error)
 {
     const struct server_options *o = s->options;
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        return TEXT_FAIL(error, ERR_IO, "cannot read the limit of open files");
-    }
+    struct rlimit limit = {0};
+    ERR_IGNORE(getrlimit(RLIMIT_NOFILE, &limit)); /* fails only for a bad argument */
     limit.rlim_cur = limit.rlim_max;
     ERR_IGNORE(setrlimit(RLIMIT_NOFILE, &limit)); /* else it stays as it was, and is read below */
-    ERR_IGNORE(getrlimit(RLIMIT_NOFILE, &limit)); /* worked just now */
+    ERR_IGNORE(getrlimit(RLIMIT_NOFILE, &limit));
     uint64_t files = limit.rlim_cur;
     if (files < FILES_MIN) {
         return TEXT_FAIL(error, ERR_LIMIT,
@@ -583,10 +561,7 @@ static int start(struct server *s, struct buf *error)
 {
     struct api_options api = s->options->api;
     int err = share_files(s, error);
-    if (err != OK) {
-        return err;
-    }
-    err = server_open(s, error);
+    err = err != OK ? err : server_open(s, error);
     err = err != OK ? err : keep_tls(s, error);
     if (err != OK) {
         return err;
@@ -608,10 +583,7 @@ static int start(struct server *s, struct buf *error)
     replica_tick(s->replica, server_now_us());
     api_tick(s->api, server_now_us());
     err = server_peer_start(s, error);
-    if (err != OK) {
-        return err;
-    }
-    return server_clients_start(s, error);
+    return err != OK ? err : server_clients_start(s, error);
 }
 
 static void log_start(struct server *s)
@@ -704,7 +676,6 @@ static int live(struct server *s, int cause, struct buf *error)
                          .handles = h,
                          .timer = &h->timer};
     buf_init(&s->error, ERROR_MAX);
-    arena_init(&s->peer_arena, 1024, 1024);            /* replaced when peers start */
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));

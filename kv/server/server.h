@@ -35,8 +35,7 @@ struct server_reload_options {
 
 /* Everything a node needs to know; all strings and arrays are borrowed until server_run returns. */
 struct server_options {
-    struct identity
-        identity; /* must agree with the data directory; what is zero comes from there */
+    struct identity identity;      /* as in the data directory, which fills in what is zero */
     struct member_attributes self; /* "": not given; the addresses count only for joining */
     const struct ticket *join;     /* NULL legal; counts if the directory holds no sound member */
     bool heal;                     /* node.heal is auto */
@@ -62,7 +61,7 @@ struct server_options {
 
     struct transport_options transport; /* only limits, times and seed */
     struct replica_options replica;     /* the server fills in who the node is, and the trace */
-    struct api_options api;             /* seed, figures and ctx are filled in by the server */
+    struct api_options api;             /* the server fills in seed, ctx and its functions */
 
     const char *settings;   /* all of these as text, which the node shows to whoever asks */
     uint64_t grace_us;      /* a graceful stop waits this long for open calls */

@@ -10,17 +10,15 @@
 #include "base/text.h"
 #include "kv/server/server_internal.h"
 
-static int peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
+int server_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
                     struct buf *error)
 {
-    struct tls_identity *key = NULL;
-    (void) ctx;
+    struct tls_identity **key = ctx;
     (void) create;
-    int err = tls_identity_peek(path, &key, error);
+    int err = tls_identity_peek(path, key, error);
     if (err == OK) {
-        memcpy(ret_key->bytes, tls_identity_key(key), NODE_KEY_SIZE);
+        memcpy(ret_key->bytes, tls_identity_key(*key), NODE_KEY_SIZE);
     }
-    tls_identity_free(key);
     return err;
 }
 
@@ -52,7 +50,8 @@ static int open_data(struct server *s, bool runs, struct buf *error)
 {
     struct node_data_options options = server_data_options(s);
     options.members = NULL;
-    options.open_key = peek_key;
+    options.open_key = server_peek_key;
+    options.ctx = &s->key;
     options.state_damaged = node_dir_has(options.dir, "rebuild");
     options.read_only = true;
     options.unlocked = runs;

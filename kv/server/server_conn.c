@@ -45,8 +45,7 @@ struct server_clients {
     uint64_t strangers_us; /* spent on them in this turn */
     uv_timer_t timer;      /* runs while there are any */
     struct buf plain;      /* what TLS makes of the read buffer */
-    uint8_t
-        read_buffer[READ_BUFFER_SIZE]; /* one for all: bytes are consumed in the read callback */
+    uint8_t read_buffer[READ_BUFFER_SIZE]; /* one for all: on_read consumes its bytes */
 };
 
 struct client {
@@ -570,16 +569,10 @@ void server_clients_close(struct server *s)
     }
 }
 
-bool server_clients_gone(const struct server *s)
-{
-    return s->clients_count == 0;
-}
-
 void server_clients_free(struct server *s)
 {
     if (s->clients != NULL) {
         buf_release(&s->clients->plain);
+        free(s->clients);
     }
-    free(s->clients);
-    s->clients = NULL;
 }

@@ -1,6 +1,5 @@
 /*
- * server_disk.c - the workers of a node: log writer, state writer, reader, one for snapshots, and
- * one that defragments.
+ * server_disk.c - the workers of a node (docs/architecture.md lists the threads).
  *
  * The log writer makes everything that is queued durable with one synced batch: group commit. A
  * failed write or read is final: the node stops with the reason (D6).
@@ -22,8 +21,8 @@ enum {
     LOG_GROUP_BYTES = 8 * 1024 * 1024,
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
-    SNAPSHOT_QUEUE_MAX = NODES_MAX + 2 * VIEWS_MAX +
-                         5, /* snapshot_job.h, and one of each kind behind JOB_SNAPSHOT */
+    /* snapshot_job.h, and one of each kind behind JOB_SNAPSHOT */
+    SNAPSHOT_QUEUE_MAX = NODES_MAX + 2 * VIEWS_MAX + 5,
     DISK_SIZE_INTERVAL_US = 1000 * 1000,
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };
@@ -42,7 +41,7 @@ enum job_kind {
 
 struct disk_job {
     struct job job;
-    uint8_t kind; /* enum job_kind */
+    enum job_kind kind;
     int err;
     uint64_t sync_us;           /* FLUSH, and the first WRITE of a group; else 0 */
     struct log_write *write;    /* WRITE */
@@ -62,7 +61,8 @@ struct disk_job {
 static struct disk_job *job_new(enum job_kind kind)
 {
     struct disk_job *job = xcalloc(1, sizeof *job);
-    job->kind = (uint8_t) kind;
+    job->kind = kind;
+    buf_init(&job->error, SIZE_MAX);
     return job;
 }
 
@@ -355,21 +355,14 @@ int server_disk_start(struct server *s, struct buf *error)
 
 void server_disk_stop(struct server *s)
 {
-    struct worker *passwords = s->password_worker;
-    s->password_worker = NULL; /* first, so that its last job begins no other */
-    worker_close(passwords);
-    worker_close(s->log_worker);
-    worker_close(s->space_worker);
-    worker_close(s->state_worker);
-    worker_close(s->read_worker);
-    worker_close(s->snapshot_worker);
-    worker_close(s->defragment_worker);
-    s->log_worker = NULL;
-    s->space_worker = NULL;
-    s->state_worker = NULL;
-    s->read_worker = NULL;
-    s->snapshot_worker = NULL;
-    s->defragment_worker = NULL;
+    struct worker **all[] = {&s->password_worker,  &s->log_worker,  &s->space_worker,
+                             &s->state_worker,     &s->read_worker, &s->snapshot_worker,
+                             &s->defragment_worker};
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
+        struct worker *w = *all[i];
+        *all[i] = NULL; /* first, so that the last password begins no other */
+        worker_close(w);
+    }
 }
 
 bool server_disk_behind(const struct server *s)
@@ -398,7 +391,6 @@ void server_disk_save_card(struct server *s)
         struct disk_job *job = job_new(JOB_CARD);
         job->card = xmemdup(s->card.bytes, s->card.size);
         job->size = s->card.size;
-        buf_init(&job->error, SIZE_MAX);
         s->card_due = false;
         s->card_pending = true;
         submit(s, s->snapshot_worker, job);
@@ -416,12 +408,11 @@ void server_disk_ask_scrub(struct server *s, uint64_t now_us)
 
 void server_disk_ask_size(struct server *s, uint64_t now_us)
 {
-    if (s->disk_size_pending ||
-        (s->disk_size_asked_us != 0 && now_us < s->disk_size_asked_us + DISK_SIZE_INTERVAL_US)) {
+    if (s->disk_size_pending || now_us < s->disk_size_due_us) {
         return;
     }
     s->disk_size_pending = true;
-    s->disk_size_asked_us = now_us;
+    s->disk_size_due_us = now_us + DISK_SIZE_INTERVAL_US;
     struct disk_job *job = job_new(JOB_SIZE);
     job->disk.flushed = replica_flushed_bytes(s->replica);
     submit(s, s->snapshot_worker, job);
@@ -439,7 +430,6 @@ void server_disk_carry_out(struct server *s, struct replica_output *output)
         job = job_new(JOB_SNAPSHOT);
         job->snapshot =
             container_of(list_pop_front(&output->snapshot_jobs), struct snapshot_job, node);
-        buf_init(&job->error, SIZE_MAX);
         bool slow = job->snapshot->kind == SNAPSHOT_DEFRAGMENT;
         submit(s, slow ? s->defragment_worker : s->snapshot_worker, job);
     }

@@ -69,6 +69,8 @@ static const char *obstacle(struct server *s)
     if (card->id == 0) {
         return "its file 'members' is lost";
     }
+    tls_identity_free(s->key);
+    s->key = NULL;
     if (tls_identity_peek(node_dir_path(o->data_dir, "key").text, &s->key, NULL) != OK ||
         memcmp(tls_identity_key(s->key), configuration_key(&card->members, card->id),
                NODE_KEY_SIZE) != 0) {
@@ -83,7 +85,7 @@ static const char *obstacle(struct server *s)
          node_dir_count(log_path.text, "") == 0)) {
         return "its log seems to be on another disk, which may only need mounting";
     }
-    if (node_dir_damaged(o->data_dir) >= DAMAGED_MAX) {
+    if (!server_heal_rebuilds(o)) {
         return TOO_OFTEN;
     }
     return NULL;
@@ -195,7 +197,7 @@ static int heal_on(struct server *s, int cause, struct buf *error)
 
 bool server_heal_rebuilds(const struct server_options *o)
 {
-    return o->heal && node_dir_damaged(o->data_dir) < DAMAGED_MAX;
+    return o->heal && node_dir_count(o->data_dir, "damaged-") < DAMAGED_MAX;
 }
 
 /* The log is sound, so the node keeps its id (docs/state-transfer.md). */

@@ -164,7 +164,7 @@ struct server {
     uint64_t peer_frames_refused; /* disk too far behind: dropped, peers repeat */
     uint64_t disk_size;           /* of the state database; a worker measures it each second */
     uint64_t log_size;            /* the same of the log */
-    uint64_t disk_size_asked_us;
+    uint64_t disk_size_due_us;
     bool disk_size_pending;
     uint64_t log_moved_us; /* when the log writer ended a job, or got one while it had none */
     struct metric_histogram log_syncs;
@@ -289,7 +289,6 @@ void server_clients_bound(struct server *s);    /* closes the greediest while al
 void server_clients_shutdown(struct server *s); /* no new connections; GOAWAY on the open ones */
 void server_clients_dismiss(struct server *s);  /* closes all, after a last GOAWAY */
 void server_clients_close(struct server *s);    /* closes all at once */
-bool server_clients_gone(const struct server *s);
 void server_clients_free(struct server *s); /* after the loop has run all close callbacks */
 
 /* server_metrics.c. */
@@ -317,6 +316,10 @@ struct space_options server_space_options(const struct server *s); /* what the s
 void server_space_consider(struct server *s, bool trimming); /* begins a round if one is due */
 /* Log writer's thread, before these writes: counts them, and may wait. */
 void server_space_pace(struct server *s, const struct log_write *const *writes, uint32_t count);
+
+/* server_check.c. An open_key of node_data.h that changes no file. ctx: where the identity goes. */
+MUST_USE int server_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
+                             struct buf *error);
 
 /* server_inspect.c. Appends what s->data holds: a few lines, or `all`, for which it reads the
  * stores. Errors: ERR_CORRUPT, ERR_IO. */

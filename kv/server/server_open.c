@@ -143,9 +143,8 @@ int server_card_load(struct server *s, const char *dir, struct buf *error)
 static int look_at_log(const char *dir, struct buf *error)
 {
     const struct logstore_options options = {.read_only = true, .condemned = true};
-    const char *store = node_dir_has(dir, "log/CURRENT") ? "leveldb" : "segments";
     struct logstore *log = NULL;
-    if (logstore_open(store_by_name(store), node_dir_path(dir, "log").text, &options, &log,
+    if (logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options, &log,
                       error) == ERR_VERSION) {
         return ERR_VERSION;
     }

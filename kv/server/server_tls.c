@@ -33,7 +33,7 @@ struct server_tls {
     enum tls_role role;
     pthread_t thread;
 
-    uv_mutex_t mutex; /* of the next seven */
+    uv_mutex_t mutex; /* of the next six */
     uv_cond_t wake;
     struct tls_files moved; /* the thread makes them its `files` */
     struct tls_context *context;

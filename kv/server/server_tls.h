@@ -17,14 +17,13 @@ enum { SERVER_TLS_WARN_S = 14 * 24 * 3600 }; /* before the certificate expires *
 
 struct server_tls;
 
-/* Reads the files, whose paths are borrowed, and follows them from then on. Without files->cert
- * there is no TLS. Errors, with a line in `error`: those of tls_context_open, ERR_IO (no thread).
- */
+/* Reads the files, and follows them from then on; it copies the paths. Without files->cert there is
+ * no TLS. Errors, with a line in `error`: ERR_INVALID (the files), ERR_IO (no thread). */
 MUST_USE int server_tls_new(const struct tls_files *files, enum tls_role role,
                             struct server_tls **ret_tls, struct buf *error);
 void server_tls_free(struct server_tls *t); /* NULL legal */
 
-/* Follows the files at these paths from now on, which are borrowed. Those that were NULL still are.
+/* Follows the files at these paths from now on; it copies them. Those that were NULL still are.
  * The node keeps the old certificate until the new files are of use. */
 void server_tls_move(struct server_tls *t, const struct tls_files *files);
 

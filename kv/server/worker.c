@@ -67,43 +67,31 @@ static void on_async(uv_async_t *async)
     worker_drain(async->data);
 }
 
+static void on_close(uv_handle_t *handle)
+{
+    struct worker *w = handle->data;
+    uv_cond_destroy(&w->wake);
+    uv_mutex_destroy(&w->mutex);
+    free(w);
+}
+
 int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
                struct worker **ret_worker)
 {
     struct worker *w = xcalloc(1, sizeof *w);
     w->options = *options;
+    w->async.data = w;
     list_init(&w->queued);
     list_init(&w->finished);
-    if (uv_mutex_init(&w->mutex) != 0) {
-        goto err_free;
-    }
-    if (uv_cond_init(&w->wake) != 0) {
-        goto err_mutex;
-    }
-    if (uv_async_init(loop, &w->async, on_async) != 0) {
-        goto err_cond;
-    }
-    w->async.data = w;
+    ASSERT(uv_mutex_init(&w->mutex) == 0); /* Linux needs no resource for these two */
+    ASSERT(uv_cond_init(&w->wake) == 0);
+    ASSERT(uv_async_init(loop, &w->async, on_async) == 0); /* the loop has its descriptor */
     if (uv_thread_create(&w->thread, worker_main, w) != 0) {
-        goto err_async;
+        uv_close((uv_handle_t *) &w->async, on_close);
+        return ERR_IO;
     }
     *ret_worker = w;
     return OK;
-
-err_async:
-    /* The handle may only be freed by its close callback; without a thread the rest goes with it.
-     */
-    w->stopping = true;
-    uv_close((uv_handle_t *) &w->async, NULL);
-err_cond:
-    uv_cond_destroy(&w->wake);
-err_mutex:
-    uv_mutex_destroy(&w->mutex);
-err_free:
-    if (!w->stopping) {
-        free(w);
-    }
-    return ERR_IO;
 }
 
 int worker_submit(struct worker *w, struct job *job)
@@ -123,14 +111,6 @@ int worker_submit(struct worker *w, struct job *job)
 uint32_t worker_pending(const struct worker *w)
 {
     return w->pending;
-}
-
-static void on_close(uv_handle_t *handle)
-{
-    struct worker *w = handle->data;
-    uv_cond_destroy(&w->wake);
-    uv_mutex_destroy(&w->mutex);
-    free(w);
 }
 
 void worker_close(struct worker *w)

@@ -32,7 +32,7 @@ struct worker_options {
     void *ctx;
 };
 
-/* Errors: ERR_IO (no thread). */
+/* Errors: ERR_IO (no thread; the loop must run once more). */
 MUST_USE int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
                         struct worker **ret_worker);
 

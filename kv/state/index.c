@@ -17,7 +17,6 @@ STATIC_ASSERT(sizeof(struct index_key) == 40, "the memory of a key is part of th
 struct index *index_new(void)
 {
     struct index *x = xcalloc(1, sizeof *x);
-    slab_init(&x->slab);
     index_tree_init(x);
     return x;
 }
@@ -37,26 +36,12 @@ void index_key_free(struct index *x, struct index_key *k)
     slab_free(&x->slab, k, sizeof *k + k->size);
 }
 
-static const struct index_leaf *first_leaf(const struct index *x)
-{
-    const struct index_node *n = x->root;
-    while (!n->leaf) {
-        n = index_node_inner(n)->children[0];
-    }
-    return index_node_leaf(n);
-}
-
 void index_free(struct index *x)
 {
     if (x == NULL) {
         return;
     }
-    for (const struct index_leaf *leaf = first_leaf(x); leaf != NULL; leaf = leaf->next) {
-        for (uint32_t i = 0; i < leaf->node.count; i++) {
-            index_key_free(x, leaf->keys[i]);
-        }
-    }
-    index_tree_free(x);
+    index_tree_free(x, x->root);
     slab_release(&x->slab);
     free(x);
 }
@@ -83,7 +68,7 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
     if (p != NULL && p->count < p->capacity) {
         return p;
     }
-    uint32_t capacity = p == NULL ? 1 : (p->capacity == 0 ? 1 : p->capacity * 2);
+    uint32_t capacity = p == NULL || p->capacity == 0 ? 1 : p->capacity * 2;
     size_t old = p == NULL ? 0 : sizeof *p + p->capacity * sizeof p->revs[0];
     size_t size = sizeof *p + capacity * sizeof p->revs[0];
     p = xrealloc(p, size);
@@ -110,19 +95,14 @@ static void past_push(struct index *x, struct index_key *k)
 
 static void key_set_lease(struct index *x, struct index_key *k, int64_t lease)
 {
-    if (k->past == NULL && lease == 0) {
-        return;
+    if (k->past != NULL || lease != 0) {
+        (k->past != NULL ? k->past : past_reserve(x, k))->lease = lease;
     }
-    if (k->past == NULL) {
-        past_reserve(x, k);
-    }
-    k->past->lease = lease;
 }
 
 static struct revision key_mod(const struct index_key *k)
 {
-    struct revision r = {k->main, (int64_t) k->sub};
-    return r;
+    return (struct revision){k->main, k->sub};
 }
 
 static int64_t key_lease(const struct index_key *k)
@@ -139,6 +119,13 @@ static void key_old(const struct index_key *k, struct index_old *ret_old)
     ret_old->lease = key_lease(k);
 }
 
+/* Of a key that is live. */
+static struct index_item key_latest(const struct index_key *k)
+{
+    return (struct index_item){index_key_bytes(k), key_mod(k), true,
+                               k->create,          k->version, key_lease(k)};
+}
+
 /* What comes behind all changes of this revision. */
 static struct revision end_of(int64_t at)
 {
@@ -151,12 +138,7 @@ bool index_key_item(const struct index_key *k, struct revision before, struct in
         if (k->version == 0) {
             return false;
         }
-        ret_item->key = index_key_bytes(k);
-        ret_item->mod = key_mod(k);
-        ret_item->latest = true;
-        ret_item->create = k->create;
-        ret_item->version = k->version;
-        ret_item->lease = key_lease(k);
+        *ret_item = key_latest(k);
         return true;
     }
     if (k->past == NULL) {
@@ -244,12 +226,7 @@ void index_put(struct index *x, struct bytes key, struct revision mod, int64_t l
     }
     k->version++;
     key_set_lease(x, k, lease);
-    ret_new->key = index_key_bytes(k);
-    ret_new->mod = mod;
-    ret_new->latest = true;
-    ret_new->create = k->create;
-    ret_new->version = k->version;
-    ret_new->lease = lease;
+    *ret_new = key_latest(k);
 }
 
 bool index_delete(struct index *x, struct bytes key, struct revision mod, struct index_old *ret_old)

@@ -152,19 +152,19 @@ void index_tree_find_many(const struct index *x, const struct bytes *keys, uint3
  * to it. */
 struct index_key *index_tree_insert(struct index *x, struct bytes key, struct index_path *path);
 
-/* Removes the slots [first, first + count) of the path's leaf, whose keys are not live, were freed
- * by the caller and are not looked at. The path is void afterwards. */
+/* Removes `count` slots of the path's leaf, from its slot on. Their keys are not live, and the
+ * caller frees them. The path is void afterwards. */
 void index_tree_remove(struct index *x, struct index_path *path, uint32_t count);
 
 /* The live counts along the path go up (live) or down by one. */
 void index_path_count(struct index *x, const struct index_path *path, bool live, int64_t revision);
 
-/* Frees what a key has beside its newest revision; frees a key that is in no leaf any more. */
+/* The first frees what a key has beside its newest revision, the second the key itself. */
 void index_past_free(struct index *x, struct index_key *k);
 void index_key_free(struct index *x, struct index_key *k);
 
-/* An empty leaf as the whole tree; index_tree_free ends it (the keys were freed before). */
+/* An empty leaf as the whole tree; index_tree_free frees a node, with all nodes and keys below. */
 void index_tree_init(struct index *x);
-void index_tree_free(struct index *x);
+void index_tree_free(struct index *x, struct index_node *n);
 
 #endif

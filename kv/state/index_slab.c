@@ -17,11 +17,6 @@ struct slab_chunk {
 
 STATIC_ASSERT(sizeof(void *) <= SLAB_UNIT, "a free object holds the link to the next one");
 
-void slab_init(struct slab *s)
-{
-    memset(s, 0, sizeof *s);
-}
-
 void slab_release(struct slab *s)
 {
     while (s->chunks != NULL) {
@@ -29,7 +24,7 @@ void slab_release(struct slab *s)
         free(s->chunks);
         s->chunks = next;
     }
-    slab_init(s);
+    *s = (struct slab){0};
 }
 
 /* Begins a new chunk. What is left of the old one becomes a free object of its size. */

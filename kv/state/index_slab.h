@@ -18,6 +18,7 @@ enum {
 
 struct slab_chunk;
 
+/* All zero is an empty one. */
 struct slab {
     void *free[SLAB_SIZE_MAX / SLAB_UNIT + 1]; /* by size in units */
     struct slab_chunk *chunks;
@@ -25,8 +26,6 @@ struct slab {
     size_t left;  /* bytes at `next` */
     size_t bytes; /* allocated from malloc */
 };
-
-void slab_init(struct slab *s);
 
 /* Frees the chunks; objects above SLAB_SIZE_MAX are the caller's. */
 void slab_release(struct slab *s);

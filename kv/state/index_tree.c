@@ -70,15 +70,10 @@ uint32_t index_leaf_lower(const struct index_leaf *leaf, struct bytes key)
         return low;
     }
     uint32_t high = head == UINT32_MAX ? n->count : heads_lower(n->heads, low, n->count, head + 1);
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (compare_after(index_key_bytes(leaf->keys[middle]), key, n->prefix) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    uint32_t i;
+    LOWER_BOUND(i, high - low,
+                compare_after(index_key_bytes(leaf->keys[low + i]), key, n->prefix) < 0);
+    return low + i;
 }
 
 uint32_t index_inner_child(const struct index_inner *inner, struct bytes key)
@@ -97,15 +92,9 @@ uint32_t index_inner_child(const struct index_inner *inner, struct bytes key)
         return low - 1;
     }
     uint32_t high = head == UINT32_MAX ? n->count : heads_lower(n->heads, low, n->count, head + 1);
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (compare_after(sep_bytes(inner->seps[middle]), key, n->prefix) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low - 1;
+    uint32_t i;
+    LOWER_BOUND(i, high - low, compare_after(sep_bytes(inner->seps[low + i]), key, n->prefix) <= 0);
+    return low + i - 1;
 }
 
 bool index_tree_find(const struct index *x, struct bytes key, struct index_path *ret_path)
@@ -543,33 +532,18 @@ void index_tree_init(struct index *x)
     x->root = &leaf_new(x)->node;
 }
 
-void index_tree_free(struct index *x)
+/* The recursion is as deep as the tree. */
+void index_tree_free(struct index *x, struct index_node *n)
 {
-    /* Takes the tree down from the left: an explicit stack, one inner node a level. */
-    struct index_inner *stack[TREE_DEPTH_MAX + 1];
-    uint32_t depth = 0;
-    struct index_node *n = x->root;
-    while (n != NULL) {
-        if (!n->leaf) {
-            ASSERT(depth < TREE_DEPTH_MAX);
-            stack[depth++] = index_node_inner(n);
-        } else {
-            node_free(x, n);
+    for (uint32_t i = 0; i < n->count; i++) {
+        if (n->leaf) {
+            index_key_free(x, index_node_leaf(n)->keys[i]);
+            continue;
         }
-        n = NULL;
-        while (depth > 0 && n == NULL) {
-            struct index_inner *top = stack[depth - 1];
-            if (top->node.count == 0) {
-                node_free(x, &top->node);
-                depth--;
-                continue;
-            }
-            top->node.count--;
-            n = top->children[top->node.count];
-            if (top->seps[top->node.count] != NULL && top->node.count > 0) {
-                sep_free(x, top->seps[top->node.count]);
-            }
+        index_tree_free(x, index_node_inner(n)->children[i]);
+        if (i > 0) {
+            sep_free(x, index_node_inner(n)->seps[i]);
         }
     }
-    x->root = NULL;
+    node_free(x, n);
 }

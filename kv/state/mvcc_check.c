@@ -174,16 +174,9 @@ static int compare_changes(const void *a, const void *b)
 /* The first of the ordered puts whose key is not below `key`. */
 static uint32_t puts_lower(const struct change *puts, uint32_t count, struct bytes key)
 {
-    uint32_t low = 0;
-    while (low < count) {
-        uint32_t middle = low + (count - low) / 2;
-        if (bytes_compare(puts[middle].key, key) < 0) {
-            low = middle + 1;
-        } else {
-            count = middle;
-        }
-    }
-    return low;
+    uint32_t at;
+    LOWER_BOUND(at, count, bytes_compare(puts[at].key, key) < 0);
+    return at;
 }
 
 /* Whether the delete covers a put of another op. other[i]: the first put behind i of another op. */

@@ -101,7 +101,7 @@ static int teardown(void **state)
 {
     (void) state;
     if (client != NULL) {
-        client_close(client, NULL, NULL);
+        client_close(client);
     }
     for (uint32_t i = 0; i < servers_count; i++) {
         if (servers[i] != NULL) {
@@ -595,7 +595,7 @@ static void on_done_close(void *ctx, const struct client_result *result)
 {
     (void) ctx;
     results[0].r = *result;
-    client_close(client, NULL, NULL);
+    client_close(client);
     client = NULL;
 }
 
@@ -654,7 +654,7 @@ static void on_echo(void *ctx, const struct client_result *result)
 static void on_echo_close(void *ctx, const struct client_result *result)
 {
     on_echo(ctx, result);
-    client_close(client, NULL, NULL);
+    client_close(client);
     client = NULL;
 }
 

@@ -516,10 +516,9 @@ TEST(test_index_memory_beside_the_key_is_bounded)
 
 TEST(test_slab_reuses_and_does_not_overlap)
 {
-    struct slab s;
+    struct slab s = {0};
     struct rng r;
     rng_init(&r, 3);
-    slab_init(&s);
     struct {
         uint8_t *p;
         size_t size;

@@ -342,7 +342,7 @@ static void close_all(struct real *r)
         real_calls_close(r->calls);
     }
     if (r->asker != NULL) {
-        client_close(r->asker, NULL, NULL);
+        client_close(r->asker);
     }
     if (r->processes != NULL) {
         processes_close(r->processes, on_closed, r);

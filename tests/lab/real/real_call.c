@@ -264,10 +264,10 @@ void real_calls_close(struct real_calls *calls)
     for (uint32_t i = 0; i < RUN_CALLERS_MAX; i++) {
         struct sender *c = &calls->callers[i];
         if (c->once != NULL) {
-            client_close(c->once, NULL, NULL);
+            client_close(c->once);
         }
         if (c->again != NULL) {
-            client_close(c->again, NULL, NULL);
+            client_close(c->again);
         }
     }
     arena_release(&calls->arena);

@@ -60,7 +60,7 @@ void real_stream_free(struct real_stream *s)
     if (s == NULL) {
         return;
     }
-    client_close(s->client, NULL, NULL);
+    client_close(s->client);
     ERR_IGNORE(uv_run(&s->loop, UV_RUN_DEFAULT)); /* until all is closed */
     int err = uv_loop_close(&s->loop);
     ASSERT(err == 0);
