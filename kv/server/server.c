@@ -334,18 +334,16 @@ static void follow_status(struct server *s)
 /* Wakes the loop at the next deadline; rounded up, so that it is due when we look. */
 static void set_timer(struct server *s, uint64_t now)
 {
-    uint64_t deadline = u64_min(replica_deadline(s->replica), api_deadline(s->api));
     struct server_loop *h = s->handles;
-    uint64_t wait_ms = 0;
+    uint64_t deadline = replica_deadline(s->replica);
+    /* Until the cluster has begun, nothing scrubs, and the log says now and then whom it lacks. */
+    deadline = deadline != UINT64_MAX ? u64_min(deadline, s->scrub.due_us)
+                                      : now + (s->await_ms - uv_now(s->loop)) * 1000;
+    deadline = u64_min(deadline, api_deadline(s->api));
     if (h->stopping) {
         deadline = u64_min(deadline, now < h->goodbye_end_us ? h->goodbye_end_us : h->grace_end_us);
     }
-    if (deadline == UINT64_MAX) { /* the cluster has not begun: the log says so now and then */
-        wait_ms = s->await_ms - uv_now(s->loop);
-    } else if (deadline > now) {
-        wait_ms = (u64_min(deadline, u64_max(s->scrub.due_us, now)) - now + 999) / 1000;
-    }
-    ERR_IGNORE(uv_timer_start(&h->timer, on_timer, wait_ms, 0));
+    ERR_IGNORE(uv_timer_start(&h->timer, on_timer, (u64_max(deadline, now) - now + 999) / 1000, 0));
 }
 
 /* Closes every handle; the loop ends when their callbacks have run. */

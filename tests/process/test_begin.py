@@ -3,11 +3,12 @@
 directory of another cluster, members that list others, and strangers on the peer port.
 """
 
+import http.client
 import os
 import shutil
 import socket
 
-from synod_cluster import LOCAL, OK, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, Cluster, run_cases, synod, wait_for
 
 ENGINES = ("raft", "multipaxos", "paxos")
 FAST = {"timing": {"election_ms": 300}}
@@ -113,6 +114,20 @@ def test_begins_whoever_is_restarted_meanwhile():
         shutil.rmtree(c[2].data_dir)  # nothing has begun: a new disk takes part like the old one
         c.start()
         c.put("k", "v", node=2)
+
+
+def test_a_node_that_waits_for_the_others_sleeps():
+    """A scrub is due, but none runs before the cluster has begun."""
+    with Cluster(nodes=3, sections={"storage": {"scrub_pause_ms": 1}}) as c:
+        def cpu_s():
+            return float(c[1].http("/metrics")[1].split("\nprocess_cpu_seconds_total ")[1].split()[0])
+        c[1].start()
+        says(c[1], "serving clients")
+        before = cpu_s()
+        watch = http.client.HTTPConnection(c[1].endpoint, timeout=PATIENCE)
+        watch.request("POST", "/v3/watch", "", {"Grpc-Timeout": "1S"})
+        assert watch.getresponse().status == 504
+        assert cpu_s() - before < 0.2
 
 
 def test_each_member_says_whom_it_waits_for():
