@@ -177,8 +177,11 @@ int api_admit(struct api_call *call)
     }
     err = access == API_GUEST && call->token == NULL ? OK : err;
     uint64_t login = call->token == NULL ? 0 : enc_get_u64(call->token->data + LOGIN_AT);
+    /* A token says how new a state it needs. A certificate does not, and would stay nobody's. */
+    bool unnamed = call->connection->common_name != NULL && call->caller.user == 0 &&
+                   replica_may_lack_auth(call->api->replica);
     bool behind = access != API_USER_HERE && access != API_GUEST &&
-                  (login > auth_changes(s) || replica_lacks_auth(call->api->replica));
+                  (login > auth_changes(s) || replica_lacks_auth(call->api->replica) || unnamed);
     if (!call->caught_up && (err != OK || behind || access == API_ROOT || access == API_LOGIN)) {
         err = catch_up(call);
         return err != OK ? err : ERR_AGAIN;

@@ -269,6 +269,10 @@ const struct state *replica_state(const struct replica *r);
 /* Whether auth is off in that state, and a peer has told of a later one in which it is on. */
 bool replica_lacks_auth(const struct replica *r);
 
+/* Whether that state may lack auth though no peer has told of it yet: it is the empty one of a
+ * later member, or older than one that this node has had. */
+bool replica_may_lack_auth(const struct replica *r);
+
 /* To be looked at, as by a film of the simulator. Valid for the replica's life. */
 const struct consensus *replica_consensus(const struct replica *r);
 const struct log *replica_log(const struct replica *r);

@@ -186,6 +186,12 @@ bool replica_lacks_auth(const struct replica *r)
     return state_applied(r->state) < r->guarded_at && !auth_enabled(r->state);
 }
 
+bool replica_may_lack_auth(const struct replica *r)
+{
+    uint64_t had = u64_max(r->replay_to, r->roster.newest.number > 0 ? 1 : 0);
+    return state_applied(r->state) < had && !auth_enabled(r->state);
+}
+
 bool replica_state_too_old(const struct replica *r)
 {
     return state_applied(r->state) < r->replay_to || replica_lacks_auth(r);

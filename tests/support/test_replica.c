@@ -625,6 +625,32 @@ struct peer_hello node_hello(uint32_t from)
     return hello;
 }
 
+struct peer_hello node_hello_of_heir(uint32_t founder, struct node_key signed_with)
+{
+    const struct change change = {.kind = CHANGE_JOIN,
+                                  .rules = RULES_FORCE,
+                                  .member = founder,
+                                  .key = node_key_of(4)};
+    const struct signer signer = test_signer(&signed_with);
+    struct peer_hello hello = node_hello(4);
+    struct configuration next;
+    struct change_report report;
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    int err = change_plan(replica_members(node.replica), &change, 0, &next, &report);
+    ASSERT(err == OK);
+    next.first_leader = 2;
+    struct stop_sign sign = {.index = 9,
+                             .signer = 2,
+                             .value = value_new_config(
+                                 bytes_of(bytes, configuration_encode(&next, bytes)))};
+    stop_sign_sign(&sign, &signer);
+    hello.known = 1;
+    bool added = wire_chain_add(&hello, &sign);
+    ASSERT(added);
+    value_unref(sign.value);
+    return hello;
+}
+
 int node_greet(const struct peer_hello *hello, uint32_t dialled)
 {
     const struct node_key key = node_key_of(hello->from);

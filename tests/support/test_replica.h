@@ -147,6 +147,8 @@ void node_forget_sent(void);
 struct node_key node_key_of(uint32_t id);
 struct configuration node_table(bool begun);
 struct peer_hello node_hello(uint32_t from);
+/* Node 4 says that it has taken the place of a founder. */
+struct peer_hello node_hello_of_heir(uint32_t founder, struct node_key signed_with);
 /* Says it, with the peer's key. Returns what replica_greet returned, which left its text in why.
  * Who dials is not reached by this node, unless node.reached. */
 MUST_USE int node_greet(const struct peer_hello *hello, uint32_t dialled);

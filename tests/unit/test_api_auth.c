@@ -182,6 +182,20 @@ TEST(test_api_auth_a_certificate_waits_at_a_node_that_lacks_the_users)
     assert_int_equal(node.engine.proposed_count, proposed); /* it would be nobody's */
 }
 
+/* As at a new member: it knows of a later configuration, and no peer has told of auth yet. */
+TEST(test_api_auth_a_certificate_waits_at_a_node_whose_state_is_still_empty)
+{
+    front_end();
+    front_make(3);
+    front_start();
+    api_connection_certify(&front.connection, bytes_str("alice"));
+    const struct peer_hello hello = node_hello_of_heir(3, node_key_of(2));
+    assert_ok(node_greet(&hello, 0));
+    front.reads_stalled = true;
+    ask(NULL, CLIENT_WATCH, API_WATCH("a"));
+    assert_int_equal(watch_hub_figures(replica_watch_hub(node.replica)).streams, 0); /* not yet */
+}
+
 TEST(test_api_auth_nobody_holds_no_place_of_a_watcher)
 {
     use(NULL);

@@ -8,31 +8,6 @@
 
 TEST_FIXTURE(node_setup, node_teardown)
 
-/* Node 4 says that it has taken the place of a founder. */
-static struct peer_hello hello_of_heir(uint32_t founder, struct node_key signed_with)
-{
-    const struct change change = {.kind = CHANGE_JOIN,
-                                  .rules = RULES_FORCE,
-                                  .member = founder,
-                                  .key = node_key_of(4)};
-    const struct signer signer = test_signer(&signed_with);
-    struct peer_hello hello = node_hello(4);
-    struct configuration next;
-    struct change_report report;
-    uint8_t bytes[CONFIGURATION_SIZE_MAX];
-    assert_ok(change_plan(replica_members(node.replica), &change, 0, &next, &report));
-    next.first_leader = 2;
-    struct stop_sign sign = {.index = 9,
-                             .signer = 2,
-                             .value = value_new_config(
-                                 bytes_of(bytes, configuration_encode(&next, bytes)))};
-    stop_sign_sign(&sign, &signer);
-    hello.known = 1;
-    assert_true(wire_chain_add(&hello, &sign));
-    value_unref(sign.value);
-    return hello;
-}
-
 /* Key 4 claims the place of node 3. Errors: those of join_hear. */
 static int claim(struct node_key signed_with)
 {
@@ -58,10 +33,10 @@ static int claim(struct node_key signed_with)
 TEST(test_replica_unknown_member_needs_the_signature_of_a_voter)
 {
     node_start();
-    struct peer_hello hello = hello_of_heir(3, node_key_of(4));
+    struct peer_hello hello = node_hello_of_heir(3, node_key_of(4));
     assert_int_equal(node_greet(&hello, 0), ERR_MISMATCH);
     assert_int_equal(replica_members(node.replica)->number, 0);
-    hello = hello_of_heir(3, node_key_of(2));
+    hello = node_hello_of_heir(3, node_key_of(2));
     assert_ok(node_greet(&hello, 0));
 }
 
@@ -69,7 +44,7 @@ TEST(test_replica_unknown_member_needs_the_signature_of_a_voter)
 TEST(test_replica_is_removed_only_when_a_quorum_has_gone_on)
 {
     node_start();
-    struct peer_hello hello = hello_of_heir(NODE_SELF, node_key_of(2));
+    struct peer_hello hello = node_hello_of_heir(NODE_SELF, node_key_of(2));
     assert_ok(node_greet(&hello, 0));
     for (uint32_t from = 4; from > 1; from--) {
         assert_false(node_status().removed);
@@ -97,7 +72,7 @@ TEST(test_replica_claim_needs_the_key_of_a_silent_member_and_a_quorum)
 TEST(test_replica_key_that_has_served_gets_no_second_welcome)
 {
     node_start();
-    struct peer_hello hello = hello_of_heir(3, node_key_of(2));
+    struct peer_hello hello = node_hello_of_heir(3, node_key_of(2));
     assert_ok(node_greet(&hello, 0));
     assert_ok(claim(node_key_of(3)));
     assert_ok(node_hear(4, REPLICA_GOSSIP, .hash_index = 9));
