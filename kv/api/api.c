@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/diag.h"
 #include "base/enc.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -17,6 +18,7 @@
 #include "kv/api/api_internal.h"
 #include "kv/state/auth.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
@@ -209,6 +211,10 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
 void api_finish(struct api_call *call, int status, const char *text)
 {
     struct api_connection *c = call->connection;
+    if (status != GRPC_OK) {
+        DIAG_AT(DIAG_LEVEL_DEBUG, "%s fails with %s: %s", call->method->path,
+                grpc_status_name(status), text);
+    }
     api_wire_finish(c, call->grpc_call, status, text);
     call_free(call, status);
     api_answered(c);
@@ -226,7 +232,7 @@ void api_fail(struct api_call *call, int err)
 
 int api_refuse(struct api_call *call, int status, const char *format, ...)
 {
-    char text[1024] = "synod: ";
+    char text[1024] = REFUSAL_OWN;
     size_t used = strlen(text);
     va_list args;
 

@@ -76,6 +76,14 @@ static int password_set(struct api_call *call, const char *name, const char *has
 {
     Api__AuthUserAddRequest add = API__AUTH_USER_ADD_REQUEST__INIT;
     Api__AuthUserChangePasswordRequest change = API__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    struct bytes old;
+    if (call->tag == TAG_USER_PASSWORD &&
+        auth_login(replica_state(call->api->replica), bytes_str(name), &old).user != 0 &&
+        bytes_empty(old)) { /* the state machine would change nothing, and say OK */
+        return api_refuse(call, GRPC_FAILED_PRECONDITION,
+                          "this user was added with --no-password and can get none; nothing was "
+                          "changed; give its roles to a new user, made with 'synod user add NAME'");
+    }
     add.name = change.name = PB_TEXT(name);
     add.hashedpassword = change.hashedpassword = PB_TEXT(hash);
     return execute_instead(call, call->tag == TAG_USER_ADD ? &add.base : &change.base);

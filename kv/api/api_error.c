@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "net/grpc.h"
+#include "proto/refusal.h"
 
 static const struct {
     int err;
@@ -47,14 +48,14 @@ static const struct {
      {GRPC_FAILED_PRECONDITION,
       "etcdserver: re-configuration failed due to not enough started members"}},
     {ERR_ROOM, {GRPC_UNAVAILABLE, "etcdserver: unhealthy cluster"}},
-    {ERR_LEARNER, {GRPC_FAILED_PRECONDITION, "etcdserver: rpc not supported for learner"}},
+    {ERR_LEARNER, {GRPC_FAILED_PRECONDITION, REFUSAL_LEARNER}},
     {ERR_TOO_MANY_MEMBERS,
      {GRPC_FAILED_PRECONDITION,
       "synod: a cluster has at most 7 voters and 16 members; remove one first"}},
     {ERR_COMPACTED, {GRPC_OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"}},
     {ERR_FUTURE_REVISION,
      {GRPC_OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"}},
-    {ERR_NO_LEADER, {GRPC_UNAVAILABLE, "etcdserver: no leader"}},
+    {ERR_NO_LEADER, {GRPC_UNAVAILABLE, REFUSAL_NO_LEADER}},
     {ERR_STOPPED, {GRPC_UNAVAILABLE, "etcdserver: server stopped"}},
     {ERR_FORMAT_OLD,
      {GRPC_FAILED_PRECONDITION,
@@ -80,17 +81,16 @@ static const struct {
     {ERR_TIMEOUT, {GRPC_UNAVAILABLE, "etcdserver: request timed out"}},
     {ERR_SESSION_EXPIRED,
      {GRPC_FAILED_PRECONDITION,
-      "synod: session expired: begin a new one with sequence 1; whether the request was applied "
-      "before is unknown"}},
-    {ERR_USER_EMPTY, {GRPC_INVALID_ARGUMENT, "etcdserver: user name is empty"}},
-    {ERR_AUTH_TOKEN, {GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token"}},
-    {ERR_PERMISSION, {GRPC_PERMISSION_DENIED, "etcdserver: permission denied"}},
-    {ERR_AUTH_FAILED,
-     {GRPC_INVALID_ARGUMENT, "etcdserver: authentication failed, invalid user ID or password"}},
-    {ERR_AUTH_OFF, {GRPC_FAILED_PRECONDITION, "etcdserver: authentication is not enabled"}},
+      REFUSAL_SESSION ": begin a new one with sequence 1; whether the request was applied "
+                      "before is unknown"}},
+    {ERR_USER_EMPTY, {GRPC_INVALID_ARGUMENT, REFUSAL_NO_USER}},
+    {ERR_AUTH_TOKEN, {GRPC_UNAUTHENTICATED, REFUSAL_TOKEN}},
+    {ERR_PERMISSION, {GRPC_PERMISSION_DENIED, REFUSAL_PERMISSION}},
+    {ERR_AUTH_FAILED, {GRPC_INVALID_ARGUMENT, REFUSAL_LOGIN}},
+    {ERR_AUTH_OFF, {GRPC_FAILED_PRECONDITION, REFUSAL_AUTH_OFF}},
     {ERR_AUTH_MANAGEMENT, {GRPC_INVALID_ARGUMENT, "etcdserver: invalid auth management"}},
     {ERR_ROOT_USER, {GRPC_FAILED_PRECONDITION, "etcdserver: root user does not exist"}},
-    {ERR_ROOT_ROLE, {GRPC_FAILED_PRECONDITION, "etcdserver: root user does not have root role"}},
+    {ERR_ROOT_ROLE, {GRPC_FAILED_PRECONDITION, REFUSAL_ROOT_ROLE}},
     {ERR_USER_EXISTS, {GRPC_FAILED_PRECONDITION, "etcdserver: user name already exists"}},
     {ERR_USER_UNKNOWN, {GRPC_FAILED_PRECONDITION, "etcdserver: user name not found"}},
     {ERR_ROLE_EMPTY, {GRPC_INVALID_ARGUMENT, "etcdserver: role name is empty"}},

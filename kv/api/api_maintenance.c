@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
 /* As etcd prints it: what is zero is left out. */
@@ -27,7 +28,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
     char **errors = arena_alloc(&a->arena, (4 + status->alarms_count) * sizeof *errors);
     response->errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
-        errors[response->n_errors++] = "etcdserver: no leader";
+        errors[response->n_errors++] = REFUSAL_NO_LEADER;
     }
     if (status->disk.hangs != NULL) {
         uint64_t us = u64_max(status->disk.log_wait_us, status->disk.state_wait_us);

@@ -124,7 +124,7 @@ int cli_fail(struct cli *cli, int code, const char *format, ...)
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
     if (cli->command != NULL) {
-        diag_fatal("synod %s: %s", cli->command->name, text);
+        diag_fatal("synod %s: %s", cli->command->name, cli_aimed(cli, text));
     } else {
         diag_fatal("synod: %s", text);
     }
@@ -249,23 +249,18 @@ int cli_read_stdin(size_t size_max, struct buf *ret_data)
 
 /* ---- Which command ---- */
 
-/* The command named by the first one or two words; *ret_words says how many it took. */
-static const struct cli_command *find_command(int argc, char **argv, int *ret_words)
+bool cli_in_group(const struct cli_command *c, const char *word)
 {
-    char two[64];
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const struct cli_command *c = cli_command_at(i);
-        if (strcmp(c->name, argv[1]) == 0) {
-            *ret_words = 1;
+    return strncmp(c->name, word, strlen(word)) == 0 && c->name[strlen(word)] == ' ';
+}
+
+const struct cli_command *cli_command_find(const char *first, const char *second)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+        const struct cli_command *c = commands[i];
+        if (strcmp(c->name, first) == 0 ||
+            (cli_in_group(c, first) && strcmp(c->name + strlen(first) + 1, second) == 0)) {
             return c;
-        }
-        if (argc > 2) {
-            /* A longer one is cut, and then no command. */
-            (void) snprintf(two, sizeof two, "%s %s", argv[1], argv[2]);
-            if (strcmp(c->name, two) == 0) {
-                *ret_words = 2;
-                return c;
-            }
         }
     }
     return NULL;
@@ -273,10 +268,8 @@ static const struct cli_command *find_command(int argc, char **argv, int *ret_wo
 
 static bool is_group(const char *word)
 {
-    size_t size = strlen(word);
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const char *name = cli_command_at(i)->name;
-        if (strncmp(name, word, size) == 0 && name[size] == ' ') {
+    for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+        if (cli_in_group(commands[i], word)) {
             return true;
         }
     }
@@ -324,25 +317,17 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
     return cli_fail(cli, CLI_USAGE, "unknown command '%s'; see 'synod help'", word);
 }
 
-/* How many words a common flag at argv[0] takes with its argument; 0: it is none. */
-static int common_flag_words(int argc, char **argv)
+/* How many words a common flag takes with its argument; 0: it is none. */
+static int common_flag_words(const char *text)
 {
-    const char *text = argv[0];
-    for (uint32_t i = 0; i < COMMON_COUNT; i++) {
+    for (uint32_t i = COMMON_HELP + 1; i < COMMON_COUNT; i++) {
         const struct cli_flag *flag = &cli_common_flags[i];
-        size_t size = strlen(flag->name);
-        bool is_long = strncmp(text, "--", 2) == 0 && strncmp(text + 2, flag->name, size) == 0;
-        if (flag->argument == NULL) {
-            continue;
+        size_t size = strcspn(text, "=");
+        if (text[1] == '-' && bytes_equal(bytes_of(text + 2, size - 2), bytes_str(flag->name))) {
+            return text[size] == '=' ? 1 : 2;
         }
-        if ((is_long && text[2 + size] == '=') ||
-            (flag->letter != 0 && text[1] == flag->letter && text[2] != '\0')) {
-            return 1;
-        }
-        if (((is_long && text[2 + size] == '\0') ||
-             (flag->letter != 0 && text[1] == flag->letter && text[2] == '\0')) &&
-            argc > 1) {
-            return 2;
+        if (flag->letter != 0 && text[1] == flag->letter) {
+            return text[2] != '\0' ? 1 : 2;
         }
     }
     return 0;
@@ -355,7 +340,7 @@ static char **command_first(struct cli *cli, int argc, char **argv)
     int flags = 0;
     char **moved;
     while (1 + flags < argc && argv[1 + flags][0] == '-') {
-        int n = common_flag_words(argc - 1 - flags, argv + 1 + flags);
+        int n = common_flag_words(argv[1 + flags]);
         if (n == 0) {
             return argv;
         }
@@ -374,21 +359,11 @@ static char **command_first(struct cli *cli, int argc, char **argv)
 
 /* ---- Running ---- */
 
-/* "a,b,c" into cli->endpoints; blanks around are dropped. */
+/* "a,b,c" or "a b c" into cli->endpoints. */
 static int split_endpoints(struct cli *cli, const char *list)
 {
     char *rest = arena_strdup(&cli->arena, list);
-    while (rest != NULL) {
-        char *one = rest + strspn(rest, " ");
-        char *comma = strchr(one, ',');
-        rest = comma == NULL ? NULL : comma + 1;
-        if (comma != NULL) {
-            *comma = '\0';
-        }
-        one[strcspn(one, " ")] = '\0';
-        if (one[0] == '\0') {
-            continue;
-        }
+    for (const char *one; (one = strtok_r(rest, ", \t\n", &rest)) != NULL;) {
         if (cli->endpoints_count == CLIENT_ENDPOINTS_MAX) {
             return cli_fail(cli, CLI_USAGE, "more than %d endpoints", (int) CLIENT_ENDPOINTS_MAX);
         }
@@ -430,6 +405,11 @@ static int take_common(struct cli *cli, const struct cli_value *common)
                        &cli->error) != OK) {
         return cli_fail_error(cli, CLI_USAGE);
     }
+    for (uint32_t i = COMMON_ENDPOINTS; i <= COMMON_KEY; i++) {
+        cli->aim[i] = common[i].text;
+    }
+    cli->aim[COMMON_USER] = common[COMMON_USER].set ? cli->login.user : NULL;
+    cli->aim[COMMON_PASSWORD] = NULL;
     return split_endpoints(cli, endpoints);
 }
 
@@ -491,7 +471,6 @@ static int run_command(struct cli *cli, int argc, char **argv)
 
 static int dispatch(struct cli *cli, int argc, char **argv)
 {
-    int words = 0;
     if (argc < 2) {
         cli_help_overview(cli);
         return CLI_USAGE;
@@ -508,10 +487,11 @@ static int dispatch(struct cli *cli, int argc, char **argv)
         cli_help_group(cli, argv[1])) {
         return CLI_OK;
     }
-    cli->command = find_command(argc, argv, &words);
+    cli->command = cli_command_find(argv[1], argc > 2 ? argv[2] : "");
     if (cli->command == NULL) {
         return unknown_command(cli, argc, argv);
     }
+    int words = is_group(argv[1]) ? 2 : 1;
     return run_command(cli, argc - words, argv + words);
 }
 

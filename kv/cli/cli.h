@@ -18,7 +18,7 @@ enum cli_exit {
     CLI_UNREACHABLE = 3, /* no endpoint could be reached: nothing was done */
     CLI_TIMED_OUT = 4,   /* no answer in time: of a write the outcome is unknown */
     CLI_LOCAL = 5,       /* configuration, data directory, local files and processes */
-    CLI_PORT_IN_USE = 6, /* serve; unlike CLI_LOCAL, a later try may work */
+    CLI_PORT_IN_USE = 6, /* unlike CLI_LOCAL, a later try may work */
 };
 
 /* What the main knows and nobody below it asks for. Borrowed. */

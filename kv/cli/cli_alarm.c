@@ -33,11 +33,8 @@ static void print(struct cli *cli, const Api__AlarmResponse *list)
         cli_print(cli, "no alarms\n");
         return;
     }
-    struct cli_table t;
-    cli_table_init(&t, 3);
-    cli_table_add(&t, "MEMBER");
-    cli_table_add(&t, "ALARM");
-    cli_table_add(&t, "CAUSE");
+    static const char *const heads[] = {"MEMBER", "ALARM", "CAUSE"};
+    struct cli_table t = cli_table_make(cli, heads, 3, list->n_alarms);
     for (size_t i = 0; i < list->n_alarms; i++) {
         const Api__AlarmMember *a = list->alarms[i];
         const ProtobufCEnumValue *type =
@@ -46,8 +43,7 @@ static void print(struct cli *cli, const Api__AlarmResponse *list)
         cli_table_add(&t, "%s", type == NULL ? "unknown" : type->name);
         cli_table_add(&t, "%.40s", a->synod_causes[0] == '\0' ? "client" : a->synod_causes);
     }
-    cli_table_print(cli, &t);
-    cli_table_release(&t);
+    cli_table_print(&t);
 }
 
 /* Whether an alarm has this cause. */
@@ -84,11 +80,12 @@ static int run_list(struct cli *cli, const struct cli_args *args)
                   "disk: that member has only its reserve left; free space there, or make room\n");
     }
     if (any(list, "quota") || any(list, "disk")) {
-        cli_print(cli, "to make room: 'synod del' what you do not need, then 'synod compact now', "
-                       "which drops all history\nthe alarm then goes by itself\n");
+        cli_advise(cli, "to make room: 'synod del KEY' what you do not need, then 'synod compact "
+                        "now', which drops all history");
+        cli_print(cli, "the alarm then goes by itself\n");
     }
     if (any(list, "client")) {
-        cli_print(cli, "client: the alarm stays until 'synod alarm disarm'\n");
+        cli_advise(cli, "client: the alarm stays until 'synod alarm disarm'");
     }
     return CLI_OK;
 }

@@ -1,6 +1,7 @@
 /*
  * cli_client.c - a command's connection to the servers, and what it says of failures.
  */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +11,9 @@
 #include "net/grpc.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
+#include "proto/refusal.h"
 
+#define SHELL_PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789,-./:@_"
 #define SEE_STATUS "'synod status' shows whether a majority runs"
 #define SEE_ALARMS "; nothing was done; 'synod alarm list' says why, and what to do"
 
@@ -62,16 +65,65 @@ static const char *where(const struct cli *cli, const struct client_result *resu
                : client_endpoint(client_blocking_client(cli->client), (uint32_t) result->endpoint);
 }
 
+/* The flags of cli->aim that this command lacks, for a shell; "" if it talks to no server. */
+static const char *missing_flags(struct cli *cli, const char *line)
+{
+    char first[32] = "";
+    char second[32] = "";
+    const char *flags = "";
+    (void) sscanf(line, "'synod %31s %31s", first, second); /* what is missing stays empty */
+    const struct cli_command *command = cli_command_find(first, second);
+    for (uint32_t i = 0; command != NULL && command->client && i < COMMON_COUNT; i++) {
+        const char *flag = cli_format(cli, " --%s ", cli_common_flags[i].name);
+        const char *value = cli->aim[i];
+        if (value != NULL && strstr(line, flag) == NULL && strstr(line, " --help") == NULL) {
+            bool plain = value[0] != '\0' && value[strspn(value, SHELL_PLAIN)] == '\0';
+            flags = cli_format(cli, plain ? "%s%s%s" : "%s%s\"%s\"", flags, flag, value);
+        }
+    }
+    return flags;
+}
+
+const char *cli_aimed(struct cli *cli, const char *text)
+{
+    const char *done = "";
+    const char *begin;
+    const char *end;
+    while ((begin = strstr(text, "'synod ")) != NULL && (end = strchr(begin + 1, '\'')) != NULL) {
+        const char *flags = missing_flags(cli, cli_format(cli, "%.*s", (int) (end - begin), begin));
+        done = cli_format(cli, "%s%.*s%s'", done, (int) (end - text), text, flags);
+        text = end + 1;
+    }
+    return cli_format(cli, "%s%s", done, text);
+}
+
+void cli_advise(struct cli *cli, const char *text)
+{
+    for (const char *at = cli_aimed(cli, text); *at != '\0'; at++) {
+        cli_print(cli, "%c", iscntrl((unsigned char) *at) ? '?' : *at);
+    }
+    cli_print(cli, "\n");
+}
+
+void cli_aim(struct cli *cli)
+{
+    cli->aim[COMMON_ENDPOINTS] = cli_join(cli, cli->endpoints, cli->endpoints_count, ",");
+    cli->aim[COMMON_CACERT] = cli->tls.ca;
+    cli->aim[COMMON_CERT] = cli->tls.cert;
+    cli->aim[COMMON_KEY] = cli->tls.key;
+}
+
 /* Without a login, the server takes the common name of the certificate. */
 static const char *denied_advice(struct cli *cli)
 {
     bool certified = cli->login.user[0] == '\0' && cli->tls.cert != NULL;
     const char *name = cli->login.user[0] == '\0' ? "NAME" : cli->login.user;
-    return cli_format(cli,
-                      "; the user %s%.200s may not do this; 'synod user get %.200s --detail' shows "
-                      "what it may do, and root gives it more with 'synod role grant-permission'; "
-                      "users, members and maintenance need the role root",
-                      certified ? "of " : "", certified ? cli->tls.cert : name, name);
+    return cli_format(
+        cli,
+        "; the user %s%.200s may not do this; 'synod user get %.200s --detail' shows "
+        "what it may do, and root gives it more (see 'synod help role grant-permission'); "
+        "users, members and maintenance need the role root",
+        certified ? "of " : "", certified ? cli->tls.cert : name, name);
 }
 
 const char *cli_advice(struct cli *cli, const char *text)
@@ -85,7 +137,7 @@ const char *cli_advice(struct cli *cli, const char *text)
         {"has been compacted", "; a compaction has dropped that history"},
         {"lease not found", "; it has ended, or never was; 'synod lease list' shows the leases"},
         {"authentication failed", "; check --user and the password; root sets a new one with "
-                                  "'synod user passwd NAME'"},
+                                  "'synod user passwd NAME --user root'"},
         {"root user does not exist", "; create it with 'synod user add root'"},
         {"user name already exists", "; 'synod user passwd NAME' changes its password"},
         {"user name not found", "; 'synod user list' shows the users"},
@@ -99,7 +151,11 @@ const char *cli_advice(struct cli *cli, const char *text)
     if (cli->login.user[0] == '\0' && client_wants_login(text)) {
         return "; the cluster wants a login: give --user NAME, or set SYNOD_USER";
     }
-    if (strstr(text, "permission denied") != NULL) {
+    if (cli->guests != 0 && client_wants_login(text)) {
+        return "; without TLS, the password goes only to --endpoints and to the members that these "
+               "hear; add this address to --endpoints if it is your node's";
+    }
+    if (strstr(text, REFUSAL_PERMISSION) != NULL) {
         return denied_advice(cli);
     }
     for (size_t i = 0; i < ARRAY_SIZE(advice); i++) {
@@ -114,7 +170,8 @@ const char *cli_advice(struct cli *cli, const char *text)
 static void describe(struct cli *cli, const struct client_result *result,
                      const struct cli_question *question, struct buf *ret_text)
 {
-    size_t own = strncmp(result->text, "synod: ", 7) == 0 ? 7 : 0; /* the line says that already */
+    /* The line begins with the program's name already. */
+    size_t own = refusal_begins(result->text, REFUSAL_OWN) ? strlen(REFUSAL_OWN) : 0;
 
     /* Only texts: what does not fit is left out. */
     switch (result->outcome) {
@@ -223,6 +280,7 @@ struct client_result cli_try(struct cli *cli, struct client_request call,
 {
     struct client_result result;
     call.message = pb_blob(request);
+    call.guest = call.endpoint >= 0 && (cli->guests >> call.endpoint & 1) != 0;
     client_blocking_call(cli->client, &call, 1, &result);
     blob_unref(call.message);
     return result;
@@ -262,9 +320,8 @@ bool cli_is_final(const struct client_result *result)
 /* By the text, because etcd's lock service gives all of them the code Unknown. */
 bool cli_is_denied(const char *text)
 {
-    return strstr(text, "etcdserver: permission denied") != NULL ||
-           strstr(text, "etcdserver: authentication failed") != NULL ||
-           strstr(text, "etcdserver: user name is empty") != NULL;
+    return strstr(text, REFUSAL_PERMISSION) != NULL || strstr(text, REFUSAL_LOGIN) != NULL ||
+           strstr(text, REFUSAL_NO_USER) != NULL;
 }
 
 int cli_fail_result(struct cli *cli, const struct client_result *result)

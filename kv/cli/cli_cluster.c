@@ -172,16 +172,30 @@ static const struct cli_flag up_flags[] = {
 };
 
 /* As in cluster-configs/, where 2379 is node 1's. */
-static const uint32_t usual_ports[] = {2379, 22379, 32379, 42379, 52379, 62379, 12379};
+static const uint16_t usual_ports[] = {2379, 22379, 32379, 42379, 52379, 62379, 12379};
 
-/* Client port of node i, from 0. 0: no such. */
-static uint32_t client_port(const struct cli_value *base, uint32_t i)
+/* Appends the line of node i, from 0. It keeps its addresses, unless the flags ask for new ones. */
+static int add_member(const struct cluster *c, const struct cli_value *v, uint32_t i,
+                      struct buf *text)
 {
-    if (base->set) {
-        bool good = base->number > 0 && base->number < UINT16_MAX - 2 * (int64_t) i;
-        return good ? (uint32_t) base->number + 2 * i : 0;
+    const struct cli_value *base = &v[UP_BASE_PORT];
+    struct config_member m = {.peer.host = "127.0.0.1", .client.host = "127.0.0.1"};
+    if (!base->set && !v[UP_FRESH].set && c->config != NULL &&
+        i < c->config->cluster.members_count) {
+        m = c->config->cluster.members[i];
+    } else if (base->set ? base->number > 0 && base->number < UINT16_MAX - 2 * (int64_t) i
+                         : i < ARRAY_SIZE(usual_ports)) {
+        m.client.port = base->set ? (uint16_t) (base->number + 2 * i) : usual_ports[i];
+        m.peer.port = (uint16_t) (m.client.port + 1);
+    } else {
+        return cli_fail(c->cli, CLI_USAGE, "there is no port for node %u; give --base-port %s",
+                        i + 1, base->set ? "a number from 1 to 65000" : "PORT");
     }
-    return i < ARRAY_SIZE(usual_ports) ? usual_ports[i] : 0;
+    int err =
+        buf_printf(text, "    - {id: %u, name: n%u, peer: \"%s\", client: \"%s\"}\n", i + 1, i + 1,
+                   cli_address(c->cli, "", &m.peer), cli_address(c->cli, "", &m.client));
+    ASSERT(err == OK); /* TEXT_MAX is enough for all members */
+    return CLI_OK;
 }
 
 /* The configuration of N nodes on this machine. */
@@ -218,24 +232,12 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
                    "else can be set.\n"
                    "cluster:\n  name: local-%d\n  engine: %s\n  first_revision: %llu\n  members:\n",
                    (int) nodes, engine, (unsigned long long) first);
-    ASSERT(err == OK); /* TEXT_MAX is enough for all members */
-    for (uint32_t i = 0; i < (uint32_t) nodes; i++) {
-        uint32_t port = client_port(&v[UP_BASE_PORT], i);
-        if (port == 0 && v[UP_BASE_PORT].set) {
-            return cli_fail(cli, CLI_USAGE, "--base-port %lld: there is no port for node %u",
-                            (long long) v[UP_BASE_PORT].number, i + 1);
-        }
-        if (port == 0) {
-            return cli_fail(cli, CLI_USAGE,
-                            "the default ports are enough for %u nodes; use --base-port PORT", i);
-        }
-        err = buf_printf(text,
-                         "    - {id: %u, name: n%u, peer: \"127.0.0.1:%u\", client: "
-                         "\"127.0.0.1:%u\"}\n",
-                         i + 1, i + 1, port + 1, port);
-        ASSERT(err == OK);
+    ASSERT(err == OK);
+    int code = CLI_OK;
+    for (uint32_t i = 0; code == CLI_OK && i < (uint32_t) nodes; i++) {
+        code = add_member(c, v, i, text);
     }
-    return CLI_OK;
+    return code;
 }
 
 /* The flags say only what the section "cluster" holds. What somebody has set in others stays. */
@@ -274,14 +276,14 @@ static bool runs(const struct cluster *c)
 }
 
 /* Makes `text` the configuration of the directory, unless it is already. */
-static int replace_config(struct cluster *c, struct bytes text, const char *origin, bool fresh)
+static int replace_config(struct cluster *c, struct bytes text, const char *origin)
 {
     struct cli *cli = c->cli;
     struct config *wanted = NULL;
     if (config_parse(text, origin, &wanted, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    if (c->config != NULL && !fresh && !same_cluster(c->config, wanted)) {
+    if (!cluster_is_new(c) && !same_cluster(c->config, wanted)) {
         config_free(wanted);
         return cli_fail(cli, CLI_LOCAL,
                         "%s has the data of another cluster, '%s' (%u nodes): start "
@@ -332,7 +334,7 @@ static int configure(struct cluster *c, const struct cli_args *args)
         code = delete_data(c);
     }
     if (code == CLI_OK && !same) {
-        code = replace_config(c, buf_bytes(&text), given == NULL ? "cluster.yaml" : given, fresh);
+        code = replace_config(c, buf_bytes(&text), given == NULL ? "cluster.yaml" : given);
     }
     buf_release(&old);
     buf_release(&text);
@@ -401,8 +403,8 @@ const struct cli_command cli_cluster_up = {
     .description =
         "Starts each node that does not run as a process of its own, waits until all serve, and\n"
         "shows them. Then it watches the nodes it started: it reports one that ends, and Ctrl-C\n"
-        "stops them. Without --config, --nodes and --engine it starts the cluster in DIR.\n"
-        "A cluster with data keeps the engine it ran last; 'synod cluster engine' changes it.\n"
+        "stops them. A cluster that DIR has already keeps its nodes, its data and, without\n"
+        "--base-port, its ports. It also keeps its engine; 'synod cluster engine' changes that.\n"
         "It follows changes of the members. Let a new one join with --data-dir DIR/NAME.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"

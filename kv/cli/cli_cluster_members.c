@@ -160,5 +160,6 @@ int cluster_use_endpoints(struct cluster *c)
         cli->endpoints[i] = cli_address(cli, scheme, &c->config->cluster.members[i].client);
     }
     cli->endpoints_count = count;
+    cli_aim(cli);
     return CLI_OK;
 }

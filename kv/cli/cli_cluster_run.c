@@ -178,7 +178,7 @@ static int check_addresses(struct run *r, struct node *n)
     for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
         for (uint32_t polls = 0; in_use(addresses[i]); polls++) {
             if (polls == FREE_POLLS || wait_signal(r, POLL_MS) != 0) {
-                return cli_fail(cli, CLI_LOCAL,
+                return cli_fail(cli, CLI_PORT_IN_USE,
                                 "%s cannot listen on %s: the address is in use, perhaps by another "
                                 "cluster; choose other ports with --base-port PORT, or stop that "
                                 "cluster with 'synod cluster down --dir ITS_DIRECTORY'",

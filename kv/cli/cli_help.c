@@ -72,11 +72,10 @@ void cli_help_overview(struct cli *cli)
 
 bool cli_help_group(struct cli *cli, const char *word)
 {
-    size_t size = strlen(word);
     bool found = false;
     for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
         const struct cli_command *c = cli_command_at(i);
-        if (strncmp(c->name, word, size) == 0 && c->name[size] == ' ') {
+        if (cli_in_group(c, word)) {
             cli_print(cli, "  %-22s %s\n", c->name, c->summary);
             found = true;
         }
@@ -111,7 +110,6 @@ static const struct cli_flag help_flags[] = {
 
 static int run_help(struct cli *cli, const struct cli_args *args)
 {
-    char name[64] = "";
     if (args->values[0].set && args->values[0].number == 0) {
         cli_man_commands(cli, exit_codes);
         return CLI_OK;
@@ -124,17 +122,15 @@ static int run_help(struct cli *cli, const struct cli_args *args)
         cli_help_overview(cli);
         return CLI_OK;
     }
-    (void) snprintf(name, sizeof name, "%s%s%s", args->words[0], args->words_count > 1 ? " " : "",
-                    args->words_count > 1 ? args->words[1] : ""); /* cut: then unknown */
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        if (strcmp(cli_command_at(i)->name, name) == 0) {
-            cli_help_command(cli, cli_command_at(i));
-            return CLI_OK;
-        }
+    const char *second = args->words_count > 1 ? args->words[1] : "";
+    const struct cli_command *command = cli_command_find(args->words[0], second);
+    if (command != NULL) {
+        cli_help_command(cli, command);
+    } else if (args->words_count > 1 || !cli_help_group(cli, args->words[0])) {
+        return cli_fail(cli, CLI_USAGE, "unknown command '%.60s'; see 'synod help'",
+                        cli_join(cli, (const char *const *) args->words, args->words_count, " "));
     }
-    return cli_help_group(cli, name)
-               ? CLI_OK
-               : cli_fail(cli, CLI_USAGE, "unknown command '%s'; see 'synod help'", name);
+    return CLI_OK;
 }
 
 const struct cli_command cli_help = {

@@ -57,6 +57,21 @@ struct cli_command {
     int (*run)(struct cli *cli, const struct cli_args *args); /* gives an enum cli_exit */
 };
 
+/* The flags every command, and every client's command, has besides its own. */
+extern const struct cli_flag cli_common_flags[];
+enum cli_common {
+    COMMON_HELP,
+    COMMON_ENDPOINTS,
+    COMMON_USER,
+    COMMON_PASSWORD,
+    COMMON_CACERT,
+    COMMON_CERT,
+    COMMON_KEY,
+    COMMON_TIMEOUT,
+    COMMON_WRITE_OUT,
+    COMMON_COUNT
+};
+
 /* One run of the program. */
 struct cli {
     const struct cli_env *env;
@@ -75,6 +90,8 @@ struct cli {
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
     uint32_t endpoints_count;
     bool endpoints_given; /* by the user, not the default */
+    uint32_t guests;      /* a bit for each endpoint that must not get the password: cli_trusts */
+    const char *aim[COMMON_COUNT]; /* the flags that lead to this cluster, or NULL: cli_aimed */
     struct cli_login login;
     struct tls_files tls;
     struct client_blocking *client; /* made by cli_connect */
@@ -103,11 +120,17 @@ extern const struct cli_command cli_auth_enable, cli_auth_disable, cli_auth_stat
 /* All commands; NULL past the end. */
 const struct cli_command *cli_command_at(uint32_t i);
 
+/* The command that `first` names, alone or with `second`; NULL: there is none. */
+const struct cli_command *cli_command_find(const char *first, const char *second);
+
+/* Whether this is the first of the two words of its name. */
+bool cli_in_group(const struct cli_command *c, const char *word);
+
 /* ---- cli.c ---- */
 
 uint64_t cli_now_ms(void); /* monotonic */
 
-/* "synod get: TEXT" on stderr, and gives `code` back. */
+/* "synod get: TEXT" on stderr, through cli_aimed. Gives `code` back. */
 int cli_fail(struct cli *cli, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -152,21 +175,7 @@ bool cli_help_group(struct cli *cli, const char *word);
 void cli_help_command(struct cli *cli, const struct cli_command *command);
 extern const struct cli_command cli_help, cli_version, cli_completion;
 
-/* The flags every command, and every client's command, has besides its own. */
-extern const struct cli_flag cli_common_flags[];
-enum cli_common {
-    COMMON_HELP,
-    COMMON_ENDPOINTS,
-    COMMON_USER,
-    COMMON_PASSWORD,
-    COMMON_CACERT,
-    COMMON_CERT,
-    COMMON_KEY,
-    COMMON_TIMEOUT,
-    COMMON_WRITE_OUT,
-    COMMON_COUNT
-};
-/* How many of them `command` has. */
+/* How many of the common flags `command` has. */
 uint32_t cli_common_count(const struct cli_command *command);
 
 /* ---- cli_pages.c ---- */
@@ -227,6 +236,16 @@ bool cli_is_final(const struct client_result *result);
 
 /* Whether its text refuses the user: for no login, a wrong password or a missing permission. */
 bool cli_is_denied(const char *text);
+
+/* The text, with cli->aim added to each 'synod COMMAND' in it that talks to servers. So a pasted
+ * command reaches this cluster and no other. It lives as long as the command. */
+const char *cli_aimed(struct cli *cli, const char *text);
+
+/* Prints that as a line. A node's words must not steer the terminal: control bytes become '?'. */
+void cli_advise(struct cli *cli, const char *text);
+
+/* Sets cli->aim, for a command that has taken endpoints and certificates from files. */
+void cli_aim(struct cli *cli);
 
 /* What to do about one of etcd's error texts, behind "; ". Else "". */
 const char *cli_advice(struct cli *cli, const char *text);
@@ -314,6 +333,14 @@ int cli_ask_status(struct cli *cli, struct cli_node_status *rows);
 int cli_ask_members(struct cli *cli, struct cli_node_status *rows);
 /* The part of an endpoint behind its scheme, if it has one. */
 const char *cli_without_scheme(const char *endpoint);
+/* Whether the node that knows this hears the member, and has it at this endpoint. */
+bool cli_hears_at(const struct Api__ConfigurationResponse *known, uint64_t member,
+                  const char *endpoint);
+/* Whether the password may go to this endpoint of a member. Without TLS anybody can listen where a
+ * dead member did, or beside a tunnel. So one of the first `given` endpoints must be it, or vouch.
+ */
+bool cli_trusts(const struct cli *cli, const struct cli_node_status *rows, uint32_t given,
+                uint64_t member, const char *endpoint);
 /* Where a member takes clients, with the scheme of the endpoint `like`; in cli->arena. NULL: it
  * has no address, or has not joined. */
 const char *cli_member_endpoint(struct cli *cli, const struct Api__ConfigurationMember *m,
@@ -336,18 +363,19 @@ void cli_print_del(struct cli *cli, const struct Api__DeleteRangeResponse *del);
 /* "12 MB", as etcdctl writes it; lives as long as the command. */
 const char *cli_size(struct cli *cli, int64_t bytes);
 
-/* A table: rows of cells, columns as wide as needed. */
+/* A table: rows of cells, columns as wide as needed. It lives in cli->arena. */
 struct cli_table {
+    struct cli *cli;
     uint32_t columns;
     uint32_t cells_count;
-    char **cells;
+    const char **cells;
 };
-void cli_table_init(struct cli_table *t, uint32_t columns);
-void cli_table_release(struct cli_table *t);
+/* One with these headings, and room for `rows` more. */
+struct cli_table cli_table_make(struct cli *cli, const char *const *heads, uint32_t columns,
+                                size_t rows);
 /* The next cell; rows fill from the left. */
 void cli_table_add(struct cli_table *t, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* The first row is the heading. */
-void cli_table_print(struct cli *cli, const struct cli_table *t);
+void cli_table_print(const struct cli_table *t);
 
 #endif

@@ -29,22 +29,30 @@ static int find_members(struct cli *cli)
                                           .request = &request.base,
                                           .answer = &api__member_list_response__descriptor};
     struct ProtobufCMessage *answer;
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX] = {0};
+    const char *urls[CLIENT_ENDPOINTS_MAX];
+    uint32_t count = 0;
     int code = cli_ask(cli, &question, &answer);
+    if (code == CLI_OK && cli->login.user[0] != '\0') {
+        code = cli_ask_status(cli, rows); /* whom they hear */
+    }
     if (code != CLI_OK) {
         return code;
     }
     const Api__MemberListResponse *list = (const Api__MemberListResponse *) answer;
-    cli->endpoints_count = 0;
     for (size_t i = 0; i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
         const Api__Member *m = list->members[i];
         if (m->islearner) {
             cli_note("member %.60s is left out: a learner takes no such call", m->name);
         } else if (m->n_clienturls > 0) { /* else it has never started */
             const char *url = m->clienturls[0];
-            cli->endpoints[cli->endpoints_count++] =
-                url + (strncmp(url, "http://", 7) == 0 ? 7 : 0);
+            cli->guests |= (uint32_t) !cli_trusts(cli, rows, cli->endpoints_count, m->id, url)
+                           << count;
+            urls[count++] = url + (strncmp(url, "http://", 7) == 0 ? 7 : 0);
         }
     }
+    memcpy(cli->endpoints, urls, count * sizeof *urls);
+    cli->endpoints_count = count;
     client_blocking_free(cli->client);
     cli->client = NULL;
     return CLI_OK;
@@ -75,7 +83,8 @@ static void ask(struct cli *cli, struct node *nodes, uint32_t first, uint32_t en
             requests[count++] = (struct client_request){.path = question->path,
                                                         .message = message,
                                                         .timeout_ms = cli->patience_ms,
-                                                        .endpoint = (int32_t) i};
+                                                        .endpoint = (int32_t) i,
+                                                        .guest = (cli->guests >> i & 1) != 0};
         }
     }
     client_blocking_call(cli->client, requests, count, results);
@@ -97,8 +106,10 @@ static bool print_node(struct cli *cli, struct json *j, uint32_t i, const struct
 {
     bool good = n->is.outcome == CLIENT_OK;
     if (!cli->json) {
-        cli_print(cli, "%.300s: %.900s%s%s", cli->endpoints[i], good ? "" : n->is.error,
-                  good ? "" : cli_advice(cli, n->is.error), good ? "" : "\n");
+        cli_print(cli, "%.300s: ", cli->endpoints[i]);
+        if (!good) {
+            cli_advise(cli, cli_format(cli, "%s%s", n->is.error, cli_advice(cli, n->is.error)));
+        }
         return good;
     }
     json_begin_object(j, NULL);

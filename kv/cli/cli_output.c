@@ -3,7 +3,6 @@
  */
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -48,18 +47,12 @@ const char *cli_size(struct cli *cli, int64_t bytes)
 
 /* ---- Tables ---- */
 
-void cli_table_init(struct cli_table *t, uint32_t columns)
+struct cli_table cli_table_make(struct cli *cli, const char *const *heads, uint32_t columns,
+                                size_t rows)
 {
-    *t = (struct cli_table){.columns = columns};
-}
-
-void cli_table_release(struct cli_table *t)
-{
-    for (uint32_t i = 0; i < t->cells_count; i++) {
-        free(t->cells[i]);
-    }
-    free(t->cells);
-    *t = (struct cli_table){0};
+    const char **cells = arena_alloc(&cli->arena, (rows + 1) * columns * sizeof *cells);
+    memcpy(cells, heads, columns * sizeof *cells);
+    return (struct cli_table){cli, columns, .cells_count = columns, .cells = cells};
 }
 
 void cli_table_add(struct cli_table *t, const char *format, ...)
@@ -70,23 +63,22 @@ void cli_table_add(struct cli_table *t, const char *format, ...)
     va_start(args, format);
     (void) vsnprintf(text, sizeof text, format, args); /* a longer cell is cut */
     va_end(args);
-    t->cells = xrealloc(t->cells, ((size_t) t->cells_count + 1) * sizeof *t->cells);
-    t->cells[t->cells_count++] = xstrdup(text);
+    t->cells[t->cells_count++] = cli_aimed(t->cli, text);
 }
 
-void cli_table_print(struct cli *cli, const struct cli_table *t)
+void cli_table_print(const struct cli_table *t)
 {
     ASSERT(t->cells_count % t->columns == 0);
     for (uint32_t i = 0; i < t->cells_count; i++) {
         uint32_t column = i % t->columns;
         size_t width = 0;
         if (column == t->columns - 1) {
-            cli_print(cli, "%s\n", t->cells[i]);
+            cli_print(t->cli, "%.4000s\n", t->cells[i]);
             continue;
         }
         for (uint32_t k = column; k < t->cells_count; k += t->columns) {
             width = strlen(t->cells[k]) > width ? strlen(t->cells[k]) : width;
         }
-        cli_print(cli, "%-*s  ", (int) width, t->cells[i]);
+        cli_print(t->cli, "%-*s  ", (int) width, t->cells[i]);
     }
 }

@@ -223,7 +223,7 @@ static uint32_t print_findings(const struct review *r, enum severity severity, c
     uint32_t count = 0;
     for (const struct finding *f = r->findings.at; f < r->findings.at + r->findings.count; f++) {
         if (f->severity == severity) {
-            cli_note("%s: %s: %s", word, f->who, f->text);
+            cli_note("%s: %s: %s", word, f->who, cli_aimed(r->cli, f->text));
             count++;
         }
     }

@@ -385,6 +385,7 @@ int review_nodes(struct review *r, const struct tls_files *tls)
             cli_address(cli, tls->cert != NULL ? "https://" : "",
                         &s.config->cluster.members[i].client);
     }
+    cli_aim(cli);
     int code = cli_ask_members(cli, s.rows);
     if (code != CLI_OK) {
         return code;

@@ -60,6 +60,7 @@ static int ask_from(struct cli *cli, uint32_t first, bool again, struct cli_node
             .timeout_ms = cli->timeout_ms,
             .endpoint = (int32_t) asked[i % count],
             .public = true,
+            .guest = (cli->guests >> asked[i % count] & 1) != 0,
         };
     }
     client_blocking_call(cli->client, requests, 2 * count, results);
@@ -119,7 +120,7 @@ int cli_print_quorum(struct cli *cli, const struct cli_node_status *rows)
         return cli_status_exit(cli, rows); /* nobody answers, or etcd does */
     }
     if (!cli->json) {
-        cli_print(cli, "%s\n", why_verdict(&q, &cli->arena));
+        cli_advise(cli, why_verdict(&q, &cli->arena));
     }
     return q.serves ? CLI_OK : CLI_REFUSED;
 }
@@ -144,6 +145,34 @@ const char *cli_member_endpoint(struct cli *cli, const Api__ConfigurationMember 
     return has ? cli_address(cli, scheme, &a) : NULL;
 }
 
+bool cli_hears_at(const Api__ConfigurationResponse *known, uint64_t member, const char *endpoint)
+{
+    const Api__ConfigurationMember *m = why_member(known, (uint32_t) member);
+    const char *at = cli_without_scheme(endpoint);
+    char loopback[sizeof "127.0.0.1:65535"] = "-";
+    if (strncmp(at, "localhost:", strlen("localhost:")) == 0) {
+        (void) snprintf(loopback, sizeof loopback, "127.0.0.1%s",
+                        strchr(at, ':')); /* a port fits */
+    }
+    return m != NULL && why_hears(m) &&
+           (strcmp(m->client, at) == 0 || strcmp(m->client, loopback) == 0);
+}
+
+bool cli_trusts(const struct cli *cli, const struct cli_node_status *rows, uint32_t given,
+                uint64_t member, const char *endpoint)
+{
+    bool trusted = cli->login.user[0] == '\0' || client_speaks_tls(&cli->tls, endpoint);
+    for (uint32_t i = 0; i < given; i++) {
+        const Api__ConfigurationResponse *known = rows[i].known;
+        trusted =
+            trusted ||
+            strcmp(cli_without_scheme(cli->endpoints[i]), cli_without_scheme(endpoint)) == 0 ||
+            (known != NULL && cli_hears_at(known, known->node, cli->endpoints[i]) &&
+             cli_hears_at(known, member, endpoint));
+    }
+    return trusted;
+}
+
 int cli_ask_members(struct cli *cli, struct cli_node_status *rows)
 {
     uint32_t given = cli->endpoints_count;
@@ -161,6 +190,8 @@ int cli_ask_members(struct cli *cli, struct cli_node_status *rows)
                      strcmp(m->client, cli_without_scheme(cli->endpoints[i])) != 0;
         }
         if (wanted && cli->endpoints_count < CLIENT_ENDPOINTS_MAX) {
+            cli->guests |= (uint32_t) !cli_trusts(cli, rows, given, m->id, endpoint)
+                           << cli->endpoints_count;
             cli->endpoints[cli->endpoints_count++] = endpoint;
         }
     }
@@ -297,13 +328,8 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *name,
 
 void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
 {
-    struct cli_table t;
+    struct cli_table t = cli_table_make(cli, status_heads, STATUS_COLUMNS, cli->endpoints_count);
     uint64_t commit_max = 0;
-
-    cli_table_init(&t, STATUS_COLUMNS);
-    for (uint32_t i = 0; i < STATUS_COLUMNS; i++) {
-        cli_table_add(&t, "%s", status_heads[i]);
-    }
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         if (rows[i].outcome == CLIENT_OK) {
             commit_max = u64_max(commit_max, rows[i].status->raftindex);
@@ -318,8 +344,7 @@ void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
             add_dead_row(cli, &t, &rows[i], m);
         }
     }
-    cli_table_print(cli, &t);
-    cli_table_release(&t);
+    cli_table_print(&t);
 }
 
 static void print_status_json(struct cli *cli, const struct cli_node_status *rows)
@@ -437,13 +462,9 @@ static void print_members(struct cli *cli, const Api__ConfigurationResponse *c)
 {
     static const char *const heads[MEMBER_COLUMNS] = {"ID",     "NAME",  "PEER",
                                                       "CLIENT", "STATE", "ROLE"};
-    struct cli_table t;
+    struct cli_table t = cli_table_make(cli, heads, MEMBER_COLUMNS, c->n_members);
     uint32_t voters = 0;
     uint32_t ready = 0;
-    cli_table_init(&t, MEMBER_COLUMNS);
-    for (uint32_t i = 0; i < MEMBER_COLUMNS; i++) {
-        cli_table_add(&t, "%s", heads[i]);
-    }
     for (size_t i = 0; i < c->n_members; i++) {
         bool votes = c->members[i]->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER;
         voters += votes;
@@ -458,8 +479,7 @@ static void print_members(struct cli *cli, const Api__ConfigurationResponse *c)
         }
         cli_table_add(&t, "%s%s", part_of(m, voters), m->id == c->leader ? ", leads" : "");
     }
-    cli_table_print(cli, &t);
-    cli_table_release(&t);
+    cli_table_print(&t);
     cli_print_formats(cli, c);
     cli_print(cli,
               "configuration %u (%.60s), as member %u sees it: %u of %u voters ready, %u needed\n",

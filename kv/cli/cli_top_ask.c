@@ -387,19 +387,11 @@ static void drop_strangers(struct top *t)
 /* Whether `teller` hears the member as which `n` answers, and has it at that address. */
 static bool hears_at(const struct top_node *teller, const struct top_node *n)
 {
-    const Api__ConfigurationMember *m = why_member(teller->view->known, n->view->known->node);
-    const char *at = cli_without_scheme(n->endpoint);
-    char loopback[sizeof n->endpoint];
-    if (strncmp(at, "localhost:", strlen("localhost:")) == 0) {
-        (void) snprintf(loopback, sizeof loopback, "127.0.0.1%s", strchr(at, ':')); /* as long */
-        at = loopback;
-    }
-    return m != NULL && why_hears(m) && strcmp(m->client, at) == 0 &&
+    return cli_hears_at(teller->view->known, n->view->known->node, n->endpoint) &&
            teller->view->status->header->cluster_id == n->view->status->header->cluster_id;
 }
 
-/* Without TLS anybody can listen where a dead member did, or beside a tunnel. So a node of
- * --endpoints must vouch for a member. While none answers, their last word holds. */
+/* The rule of cli_trusts. While no node of --endpoints answers, their last word holds. */
 static void judge_trust(struct top *t)
 {
     FOR_NODES(t, n) {

@@ -174,12 +174,12 @@ static const char *label_of(const struct pen *p, uint32_t id)
 static void draw_words(struct pen *p)
 {
     const Api__WhyResponse *why = p->why;
-    SAY(p, why->serves ? TOP_GOOD : TOP_PROBLEM, "%s", why->verdict);
+    SAY(p, why->serves ? TOP_GOOD : TOP_PROBLEM, "%s", cli_aimed(p->top->cli, why->verdict));
     for (size_t i = 0; i < why->n_findings; i++) {
         const Api__Finding *f = why->findings[i];
         const enum top_style style = f->problem ? TOP_PROBLEM : TOP_WARNING;
-        const char *text =
-            print(p->top, "%s: %s: %s", f->problem ? "problem" : "warning", f->who, f->text);
+        const char *text = print(p->top, "%s: %s: %s", f->problem ? "problem" : "warning", f->who,
+                                 cli_aimed(p->top->cli, f->text));
         if (p->top->view != TOP_CLUSTER && p->picture->columns > 0) {
             add(p, style, text); /* the list needs the room */
             return;

@@ -5,24 +5,15 @@
 #include "kv/why/why.h"
 #include "proto/live.pb-c.h"
 
-/* What a node says goes to a terminal, which must not take it for commands. */
-static void print_plain(struct cli *cli, const char *text)
-{
-    for (; *text != '\0'; text++) {
-        cli_print(cli, "%c", (uint8_t) *text < ' ' || *text == 0x7f ? '?' : *text);
-    }
-}
-
 static void print_words(struct cli *cli, const Api__WhyResponse *why)
 {
-    print_plain(cli, why->verdict);
+    cli_advise(cli, why->verdict);
     for (size_t i = 0; i < why->n_findings; i++) {
-        cli_print(cli, "\n%s: ", why->findings[i]->problem ? "problem" : "warning");
-        print_plain(cli, why->findings[i]->who);
-        cli_print(cli, ": ");
-        print_plain(cli, why->findings[i]->text);
+        const Api__Finding *f = why->findings[i];
+        cli_advise(cli, cli_format(cli, "%s: %s: %s", f->problem ? "problem" : "warning", f->who,
+                                   f->text));
     }
-    cli_print(cli, why->serves && why->n_findings == 0 ? "\nnothing is wrong\n" : "\n");
+    cli_print(cli, "%s", why->serves && why->n_findings == 0 ? "nothing is wrong\n" : "");
 }
 
 static int run_why(struct cli *cli, const struct cli_args *args)

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "kv/client/client_internal.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
 enum { LOGIN_TIMEOUT_MS = 10000, REFUSALS_MAX = 5, TOKEN_MAX = 16 * 1024 };
@@ -20,9 +21,9 @@ enum { LOGIN_TIMEOUT_MS = 10000, REFUSALS_MAX = 5, TOKEN_MAX = 16 * 1024 };
 
 bool client_wants_login(const char *text)
 {
-    return strstr(text, "etcdserver: invalid auth token") != NULL ||
+    return strstr(text, REFUSAL_TOKEN) != NULL ||
            strstr(text, "etcdserver: revision of auth store is old") != NULL ||
-           strstr(text, "etcdserver: user name is empty") != NULL;
+           strstr(text, REFUSAL_NO_USER) != NULL;
 }
 
 void client_login_init(struct client *c)
@@ -42,7 +43,7 @@ static bool take_token(struct client *c, const struct client_result *result)
     struct ProtobufCMessage *answer;
     struct arena arena;
     arena_init(&arena, 1024, TOKEN_MAX);
-    if (strcmp(result->text, "etcdserver: authentication is not enabled") == 0) {
+    if (strcmp(result->text, REFUSAL_AUTH_OFF) == 0) {
         token = NO_TOKEN;
     } else if (result->outcome == CLIENT_OK &&
                pb_unpack(&api__authenticate_response__descriptor, blob_bytes(result->message),

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "kv/client/client_internal.h"
+#include "proto/refusal.h"
 
 static void connect_failed(struct client_op *op, const char *reason);
 
@@ -16,8 +17,8 @@ static void connect_failed(struct client_op *op, const char *reason);
 static bool certainly_not_applied(const struct client_op *op, bool refused)
 {
     const struct client_server *e = &op->client->servers[op->endpoint];
-    return refused || strncmp(op->text, "synod: ", 7) == 0 ||
-           (e->kind == SERVER_SYNOD && strcmp(op->text, "etcdserver: no leader") == 0);
+    return refused || refusal_begins(op->text, REFUSAL_OWN) ||
+           (e->kind == SERVER_SYNOD && strcmp(op->text, REFUSAL_NO_LEADER) == 0);
 }
 
 /* New calls ask another endpoint first. */
@@ -53,18 +54,12 @@ static void attempt_failed(struct client_op *op, bool refused)
     client_op_submit(op);
 }
 
-static bool session_expired(const struct client_op *op)
-{
-    return op->session != NULL && op->result.status == GRPC_FAILED_PRECONDITION &&
-           strncmp(op->text, "synod: session expired", 22) == 0;
-}
-
 /* Whether this was said before anything was done. Else it is from the way back, and the write was
  * done perhaps: the answer is too large, the stream was reset. */
 static bool refused_first(const char *text)
 {
-    return strncmp(text, "etcdserver: ", 12) == 0 ||
-           strncmp(text, "grpc: received message larger", 29) == 0;
+    return refusal_begins(text, REFUSAL_ETCD) || refusal_begins(text, REFUSAL_OWN) ||
+           refusal_begins(text, "grpc: received message larger"); /* as net/grpc.h promises */
 }
 
 /* The server answered with a status that is not OK. */
@@ -74,7 +69,7 @@ static void answered_no(struct client_op *op)
         client_op_token_refused(op);
         return;
     }
-    if (session_expired(op)) {
+    if (op->session != NULL && refusal_begins(op->text, REFUSAL_SESSION)) {
         /* The server forgot the session. When this was the only copy, it was not applied: go on
          * under a new name. */
         if (!op->maybe && !op->late && op->session->sequence > 1 && op->client->options.retry) {
@@ -86,7 +81,7 @@ static void answered_no(struct client_op *op)
         return;
     }
     if (op->client->options.retry && op->request.endpoint < 0 && op->client->servers_count > 1 &&
-        strcmp(op->text, "etcdserver: rpc not supported for learner") == 0) {
+        strcmp(op->text, REFUSAL_LEARNER) == 0) {
         attempt_failed(op, true);
         return;
     }

@@ -12,6 +12,7 @@
 #include "consensus/consensus.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 
 enum {
     ERRORS_MAX = 16, /* of one node, as the next one; anybody may send views */
@@ -156,7 +157,7 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
         } else if (strncmp(error, "catching up", 11) == 0) {
             findings_add(list, FINDING_WARNING, who, "%.300s; wait before you stop another node",
                          error);
-        } else if (strcmp(error, "etcdserver: no leader") != 0) {
+        } else if (strcmp(error, REFUSAL_NO_LEADER) != 0) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }
     }

@@ -221,7 +221,7 @@ def test_a_change_whose_answer_is_lost_has_an_unknown_outcome():
         c.start()
         with intercepted(timeout="2s") as (client, caller):
             relay(client, c[1], b"raft", lose_answer=True)
-        said(caller.result(), TIMED_OUT, "outcome is unknown", "'synod cluster engine' shows")
+        said(caller.result(), TIMED_OUT, "outcome is unknown", "'synod cluster engine --endpoints ")
 
 
 def test_server_without_the_service_is_named():

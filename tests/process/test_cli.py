@@ -13,7 +13,7 @@ import socket
 import threading
 
 from synod_cluster import (Cluster, Skip, run_cases, synod, wait_for, free_ports, SYNOD, OK,
-                           REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
+                           REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE)
 
 COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
             "cluster engine", "cluster renew", "cluster format", "serve", "status", "member list", "member add",
@@ -204,7 +204,7 @@ def test_a_read_without_an_answer_times_out():
 def test_a_time_out_names_the_node_that_runs_and_not_one_that_is_down():
     with Hanging() as endpoint:
         r = synod("get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
-        expect(r, TIMED_OUT, "", f"no answer ({endpoint}); 'synod status'")
+        expect(r, TIMED_OUT, "", f"no answer ({endpoint}); 'synod status --endpoints ")
         assert b"refused" not in r.stderr, r
 
 
@@ -237,6 +237,31 @@ def test_not_a_grpc_server():
 def test_endpoints_from_the_environment():
     expect(run("put", "env", "1"), OK)
     expect(synod("get", "env", env={"SYNOD_ENDPOINTS": server()[1].endpoint}), OK, "env\n1\n")
+
+
+def test_blanks_part_endpoints_as_commas_do():
+    expect(synod("put", "a", "1", "--endpoints", f"127.0.0.1:1 {server()[1].endpoint}"), OK)
+
+
+def test_an_advised_command_has_the_flags_that_lead_to_this_cluster():
+    at = f"{server()[1].endpoint},[::1]:1"
+    refused = "put", "a", "1", "--lease", "1"
+    expect(synod(*refused, "--endpoints", at, "--user", "ada:secret"), REFUSED, "",
+           f"""'synod lease list --endpoints "{at}" --user ada' shows""")
+    expect(synod(*refused, env={"SYNOD_ENDPOINTS": at}), REFUSED, "", "'synod lease list' shows")
+
+
+def test_a_user_without_a_password_gets_none():
+    at = "--endpoints", server()[1].endpoint
+    expect(synod("user", "add", "robot", "--no-password", *at), OK)
+    expect(synod("user", "passwd", "robot:new", *at), REFUSED, "", "added with --no-password")
+
+
+def test_log_level_debug_names_the_calls_that_fail():
+    with Cluster(nodes=1, sections={"node": {"log_level": "debug"}}) as c:
+        c.start()
+        expect(c.cli("put", "", "v"), REFUSED)
+        c[1].says("DEBUG /etcdserverpb.KV/Put fails with InvalidArgument: etcdserver: key is not")
 
 
 def test_time_out_does_not_blame_one_endpoint_for_another():
@@ -429,10 +454,9 @@ def test_cluster_up_keeps_the_data_of_another_cluster():
         expect(l.up("--nodes", "1"), LOCAL, "", "has the data of another cluster")
         with open(os.path.join(l.dir, "cluster.yaml"), "a") as file:
             file.write("limits:\n  request_bytes_max: 64KiB\n")
-        expect(l.up(), OK)  # its flags leave that setting alone
-        expect(synod("put", "b", "x" * 70000, "--endpoints", l.endpoints), REFUSED, "", "too large")
-        expect(l.down(), OK)
-        expect(synod("cluster", "up", "--detach", "--dir", l.dir), OK)  # as it was
+        for flags in [], ["--nodes", "3"]:  # they leave that setting alone, and the ports
+            expect(synod("cluster", "up", "--detach", "--dir", l.dir, *flags), OK)
+            expect(synod("put", "b", "x" * 70000, "--endpoints", l.endpoints), REFUSED, "", "too large")
         expect(synod("get", "a", "--endpoints", l.endpoints), OK, "a\n1\n")
         expect(l.down(), OK)
         assert b"ready, engine paxos" in expect(l.up("--engine", "paxos", "--fresh"), OK).stdout
@@ -542,15 +566,16 @@ def test_cluster_up_in_the_foreground_tells_exits_and_stops_by_ctrl_c():
 
 def test_cluster_up_when_a_port_is_taken():
     with Local() as l, socket.create_server(("127.0.0.1", l.port + 3)):
-        up = expect(l.up(), LOCAL, "")
+        up = expect(l.up(), PORT_IN_USE, "")
         assert f"127.0.0.1:{l.port + 3}".encode() in up.stderr and b"in use" in up.stderr, up
+        expect(l.up("--nodes", "1"), OK)  # the first try has left no data
 
 
 def test_cluster_up_beside_a_cluster_on_the_same_ports():
     with Local() as l, Local() as other:
         expect(l.up(), OK)
         other.port = l.port
-        up = expect(other.up(), LOCAL, "")  # and not: the nodes of l are ready
+        up = expect(other.up(), PORT_IN_USE, "")  # and not: the nodes of l are ready
         for said in (f"127.0.0.1:{l.port}", "in use", "--base-port", "synod cluster down --dir"):
             assert said.encode() in up.stderr, up
         assert other.pid("n1") is None and l.pid("n1")

@@ -73,8 +73,8 @@ def test_quota_stops_puts_until_there_is_room_also_if_a_member_dies():
         c.put("b", "x" * 2000)
         wait_for(lambda: alarms(c) == {1: "quota", 2: "quota", 3: "quota"}, "three alarms")
         refused = c.cli("put", "c", "1")
-        assert refused.returncode == REFUSED and b"'synod alarm list'" in refused.stderr, refused
-        assert "'synod compact now'" in run(c, "alarm", "list")
+        assert refused.returncode == REFUSED and b"'synod alarm list --endpoints " in refused.stderr, refused
+        assert "'synod compact now --endpoints " in run(c, "alarm", "list")
         with urllib.request.urlopen(f"http://{c[1].endpoint}/v3/maintenance/alarm", b"{}") as plain:
             assert json.load(plain)["alarms"][0].keys() == {"memberID", "alarm"}  # as from etcd
         status = c.cli("status")

@@ -257,7 +257,7 @@ def test_next_format_waits_for_all_members_and_then_keeps_the_present_program_ou
         for line in "del a", f"cluster format {NEXT}":
             assert f"member 3 (n3) knows formats up to {NOW}" in run(c, line, REFUSED, node=1)
         install(c, next_(), 3)
-        assert f"run 'synod cluster format {NEXT}'" in run(c, "del a", REFUSED, node=1)
+        assert f"run 'synod cluster format {NEXT} --endpoints " in run(c, "del a", REFUSED, node=1)
         c.stop(3)
         assert "member 3 (n3) does not answer" in run(c, f"cluster format {NEXT}", REFUSED)
         assert c.get("a") == "1"
