@@ -303,9 +303,17 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         }
     }
     static const char *const synonyms[][2] = {
-        {"members", "member list"},  {"lease timetolive", "lease ttl"},
-        {"backup", "snapshot save"}, {"endpoint", "status"},
+        {"members", "member list"},
+        {"lease timetolive", "lease ttl"},
+        {"backup", "snapshot save"},
+        {"endpoint", "status"},
         {"health", "status"},
+        {"set", "put"},
+        {"delete", "del"},
+        {"rm", "del"},
+        {"list", "get --prefix"},
+        {"ls", "get --prefix"},
+        {"move-leader", "member lead"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(synonyms); i++) {
         meant = strcmp(word, synonyms[i][0]) == 0 ? synonyms[i][1] : meant;

@@ -275,25 +275,31 @@ static bool runs(const struct cluster *c)
     return found;
 }
 
-/* Makes `text` the configuration of the directory, unless it is already. */
-static int replace_config(struct cluster *c, struct bytes text, const char *origin)
+/* Makes `text` the configuration of the directory. It changes nothing before all is checked. */
+static int replace_config(struct cluster *c, struct bytes text, const char *origin, bool fresh)
 {
     struct cli *cli = c->cli;
     struct config *wanted = NULL;
+    int code = CLI_OK;
     if (config_parse(text, origin, &wanted, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    if (!cluster_is_new(c) && !same_cluster(c->config, wanted)) {
-        config_free(wanted);
-        return cli_fail(cli, CLI_LOCAL,
+    if (!fresh && !cluster_is_new(c) && !same_cluster(c->config, wanted)) {
+        code = cli_fail(cli, CLI_LOCAL,
                         "%s has the data of another cluster, '%s' (%u nodes): start "
                         "that one with 'synod cluster up --dir %s', or choose another directory "
                         "with --dir",
                         c->dir, c->config->cluster.name, c->config->cluster.members_count, c->dir);
+    } else if (runs(c)) {
+        code = cli_fail(cli, CLI_LOCAL,
+                        "a cluster runs in %s: stop it first, with 'synod cluster down --dir %s'",
+                        c->dir, c->dir);
+    } else if (fresh) {
+        code = delete_data(c);
     }
     config_free(c->config);
     c->config = wanted;
-    return write_config(c, text);
+    return code == CLI_OK ? write_config(c, text) : code;
 }
 
 /* Which configuration: the one given, the one that is there, or a new one. */
@@ -325,16 +331,8 @@ static int configure(struct cluster *c, const struct cli_args *args)
     }
     bool same = bytes_equal(buf_bytes(&old), buf_bytes(&text));
     bool secures = c->tls && access(cluster_path(c, CLI_CERT_DIR, "/ca.crt"), F_OK) != 0;
-    if (code == CLI_OK && (fresh || !same || secures) && runs(c)) {
-        code = cli_fail(c->cli, CLI_LOCAL,
-                        "a cluster runs in %s: stop it first, with 'synod cluster down --dir %s'",
-                        c->dir, c->dir);
-    }
-    if (code == CLI_OK && fresh) {
-        code = delete_data(c);
-    }
-    if (code == CLI_OK && !same) {
-        code = replace_config(c, buf_bytes(&text), given == NULL ? "cluster.yaml" : given);
+    if (code == CLI_OK && (fresh || !same || secures)) {
+        code = replace_config(c, buf_bytes(&text), given == NULL ? "cluster.yaml" : given, fresh);
     }
     buf_release(&old);
     buf_release(&text);

@@ -510,6 +510,7 @@ void client_conn_connect(struct client_conn *c)
         return;
     }
     c->state = CONN_RESOLVING;
+    uv_update_time(c->options.loop); /* it stood still while the caller read files or waited */
     ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0)); /* not closing */
     c->lookup = address_lookup_start(c->options.loop, c->host, c->port, on_resolved, c);
 }

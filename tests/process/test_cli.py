@@ -282,6 +282,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["cluster", "-w", "json", "engine"], "needs a second word"),
             (["engine", "raft"], "did you mean 'cluster engine'?"),
             (["cluster", "renew", "raft"], "synod cluster renew; see"),
+            (["delete", "a"], "did you mean 'del'?"),
             (["xyzzy"], "unknown command 'xyzzy'"),
             (["get", "a", "--prefx"], "did you mean --prefix?"),
             (["get", "a", "--xyzzy=1"], "unknown flag --xyzzy"),
@@ -304,7 +305,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["completion", "csh"], "choose bash, zsh or fish"),
             (["help", "xyzzy"], "unknown command 'xyzzy'"),
             (["cluster", "up", "--nodes", "0"], "from 1 to"),
-            (["cluster", "up", "--nodes", "8"], "enough for 7 nodes"),
+            (["cluster", "up", "--nodes", "8"], "no port for node 8; give --base-port"),
             (["cluster", "up", "--base-port", "65531"], "no port for node 3"),
             (["cluster", "up", "--engine", "zab"], "one of paxos, multipaxos, raft"),
             (["--limit", "1", "get", "a"], "write --limit after the command")):
@@ -428,7 +429,7 @@ def local_cluster(engine):
         expect(synod("get", "a", "--endpoints", l.endpoints), OK, "a\n1\n")
         expect(l.up("--engine", engine), OK)  # starts what is missing, and only that
         assert l.pid("n2") and others == (l.pid("n1"), l.pid("n3"))
-        expect(l.up("--nodes", "1"), LOCAL, "", "stop it first")  # another cluster while this one runs
+        expect(l.up("--nodes", "1"), LOCAL, "", "another cluster")  # stopping this one would not help
         assert expect(l.down(), OK).stderr.count(b"stopped") == 3
         expect(l.down(), OK)  # idempotent
 
@@ -454,6 +455,7 @@ def test_cluster_up_keeps_the_data_of_another_cluster():
         expect(l.up("--nodes", "1"), LOCAL, "", "has the data of another cluster")
         with open(os.path.join(l.dir, "cluster.yaml"), "a") as file:
             file.write("limits:\n  request_bytes_max: 64KiB\n")
+        expect(synod("cluster", "up", "--fresh", "--config", __file__, "--dir", l.dir), LOCAL)  # deletes nothing
         for flags in [], ["--nodes", "3"]:  # they leave that setting alone, and the ports
             expect(synod("cluster", "up", "--detach", "--dir", l.dir, *flags), OK)
             expect(synod("put", "b", "x" * 70000, "--endpoints", l.endpoints), REFUSED, "", "too large")
