@@ -130,7 +130,7 @@ struct client_request {
     bool once;            /* as without `retry` */
     bool needs_leader;    /* `hasleader`: a node without a leader refuses or ends the call */
     bool public;     /* goes without a login if none succeeds in attempt_ms: it needs a quorum */
-    bool guest;      /* goes at once, without a login or a token */
+    bool guest;      /* goes at once, without a token; not even a refusal leads to a login */
     bool half_close; /* of a stream: `message` is the only one to send */
     /* Each answer of a stream, in order, from the loop, before on_done. NULL: not a stream. */
     void (*on_message)(void *ctx, const struct client_result *result);

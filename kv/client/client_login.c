@@ -111,7 +111,8 @@ void client_server_login(struct client_server *e)
 
 void client_op_token_refused(struct client_op *op)
 {
-    if (op->client->login == NULL || op->own || op->late || ++op->refusals == REFUSALS_MAX) {
+    if (op->client->login == NULL || op->own || op->request.guest || op->late ||
+        ++op->refusals == REFUSALS_MAX) {
         client_op_finish(op, CLIENT_REFUSED, op->maybe);
         return;
     }

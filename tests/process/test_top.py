@@ -199,7 +199,7 @@ def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
                 with Terminal(c, "--user", "root:s3cret", "--show", "watches") as t:
                     t.shows("quorum: 2 of 3, leader", "at [12] of 3 nodes")
                     root = "--user", "root:s3cret", "--endpoints", c[1].endpoint
-                    wait_for(lambda: b"2 of 3" in synod("why", "--endpoints", c[1].endpoint).stdout, "n1 to miss n2")
+                    wait_for(lambda: b"silent" in synod("member", "list", *root[2:]).stdout, "n1 to miss n2")
                     for command in "why", "status":
                         synod(command, *root)
                     for command in ["hash"], ["defrag", "--cluster"]:
