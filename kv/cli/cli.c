@@ -325,22 +325,6 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
     return cli_fail(cli, CLI_USAGE, "unknown command '%s'; see 'synod help'", word);
 }
 
-/* How many words a common flag takes with its argument; 0: it is none. */
-static int common_flag_words(const char *text)
-{
-    for (uint32_t i = COMMON_HELP + 1; i < COMMON_COUNT; i++) {
-        const struct cli_flag *flag = &cli_common_flags[i];
-        size_t size = strcspn(text, "=");
-        if (text[1] == '-' && bytes_equal(bytes_of(text + 2, size - 2), bytes_str(flag->name))) {
-            return text[size] == '=' ? 1 : 2;
-        }
-        if (flag->letter != 0 && text[1] == flag->letter) {
-            return text[2] != '\0' ? 1 : 2;
-        }
-    }
-    return 0;
-}
-
 /* Common flags may also stand before the command, as etcdctl's users write them: here they are
  * moved behind it. Returns an argv from the arena, or the same one. */
 static char **command_first(struct cli *cli, int argc, char **argv)
@@ -348,11 +332,10 @@ static char **command_first(struct cli *cli, int argc, char **argv)
     int flags = 0;
     char **moved;
     while (1 + flags < argc && argv[1 + flags][0] == '-') {
-        int n = common_flag_words(argv[1 + flags]);
-        if (n == 0) {
+        if (cli_flag_of(NULL, argv[1 + flags]) == NULL) {
             return argv;
         }
-        flags += n;
+        flags += cli_flag_has_value(argv[1 + flags]) ? 1 : 2;
     }
     if (flags == 0 || 1 + flags >= argc) {
         return argv;
@@ -432,16 +415,23 @@ static int check_words(struct cli *cli, const struct cli_args *args)
                             (int) (mark - f->help), f->help);
         }
     }
-    if (args->words_count < c->words_min) {
+    uint32_t min = 0;
+    uint32_t max = 0;
+    for (const char *at = c->arguments; *at != '\0' && *at != '-'; at += strspn(at, " ")) {
+        min += min == max && *at != '['; /* all behind an optional word are optional */
+        max++;
+        at += strcspn(at, " ");
+    }
+    if (args->words_count < min) {
         return cli_fail(cli, CLI_USAGE,
                         "an argument is missing: synod %s %s; see 'synod %s --help'", c->name,
                         c->arguments, c->name);
     }
-    if (args->words_count > c->words_max) {
+    if (args->words_count > max && strstr(c->arguments, "...") == NULL) {
         return cli_fail(cli, CLI_USAGE,
                         "unexpected argument '%.60s': synod %s%s%s; see 'synod %s --help'",
-                        args->words[c->words_max], c->name, c->arguments[0] != '\0' ? " " : "",
-                        c->arguments, c->name);
+                        args->words[max], c->name, c->arguments[0] != '\0' ? " " : "", c->arguments,
+                        c->name);
     }
     return CLI_OK;
 }
@@ -451,18 +441,15 @@ static int run_command(struct cli *cli, int argc, char **argv)
 {
     const struct cli_command *c = cli->command;
     struct cli_flag flags[CLI_FLAGS_MAX];
-    uint32_t common = cli_common_count(c);
+    uint32_t count = 0;
     struct cli_args args;
     char who[64];
-    ASSERT(c->flags_count + common <= CLI_FLAGS_MAX);
-    for (uint32_t i = 0; i < c->flags_count; i++) {
-        flags[i] = c->flags[i];
-    }
-    for (uint32_t i = 0; i < common; i++) {
-        flags[c->flags_count + i] = cli_common_flags[i];
+    for (; cli_flag_at(c, count) != NULL; count++) {
+        ASSERT(count < CLI_FLAGS_MAX);
+        flags[count] = *cli_flag_at(c, count);
     }
     (void) snprintf(who, sizeof who, "synod %s", c->name); /* names are short */
-    if (cli_parse(who, flags, c->flags_count + common, argc, argv, &args, &cli->error) != OK) {
+    if (cli_parse(who, flags, count, argc, argv, &args, &cli->error) != OK) {
         cli_note("%.*s", (int) cli->error.size, (const char *) cli->error.data);
         return CLI_USAGE;
     }

@@ -13,9 +13,7 @@
 #include "proto/rpc.pb-c.h"
 
 #define AUTH "/etcdserverpb.Auth/"
-#define WORDS(min, max)                                                                            \
-    .group = "Users and roles", .words_min = (min), .words_max = (max), .client = true
-#define FLAGS(table) .flags = (table), .flags_count = ARRAY_SIZE(table)
+#define OF_USERS .group = "Users and roles", .client = true
 
 static char root[] = "root";
 
@@ -95,7 +93,7 @@ static int run_enable(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_auth_enable = {
-    WORDS(0, 0),
+    OF_USERS,
     .name = "auth enable",
     .arguments = "",
     .summary = "make every client log in",
@@ -112,7 +110,7 @@ static int run_disable(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_auth_disable = {
-    WORDS(0, 0),
+    OF_USERS,
     .name = "auth disable",
     .arguments = "",
     .summary = "let every client do everything",
@@ -137,7 +135,7 @@ static int run_status(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_auth_status = {
-    WORDS(0, 0),
+    OF_USERS,
     .name = "auth status",
     .arguments = "",
     .summary = "print whether clients must log in",
@@ -156,9 +154,12 @@ static int run_role_add(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_add = {
-    WORDS(1, 1),         .name = "role add",
-    .arguments = "ROLE", .summary = "create a role without permissions",
-    .description = "",   .examples = "  synod role add app\n",
+    OF_USERS,
+    .name = "role add",
+    .arguments = "ROLE",
+    .summary = "create a role without permissions",
+    .description = "",
+    .examples = "  synod role add app\n",
     .run = run_role_add,
 };
 
@@ -170,7 +171,7 @@ static int run_role_delete(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_delete = {
-    WORDS(1, 1),
+    OF_USERS,
     .name = "role delete",
     .arguments = "ROLE",
     .summary = "delete a role, and take it from its users",
@@ -236,9 +237,12 @@ static int run_role_get(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_get = {
-    WORDS(1, 1),         .name = "role get",
-    .arguments = "ROLE", .summary = "print which keys a role may read and write",
-    .description = "",   .examples = "  synod role get app\n",
+    OF_USERS,
+    .name = "role get",
+    .arguments = "ROLE",
+    .summary = "print which keys a role may read and write",
+    .description = "",
+    .examples = "  synod role get app\n",
     .run = run_role_get,
 };
 
@@ -261,7 +265,7 @@ static int run_list(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_list = {
-    WORDS(0, 0),       .name = "role list",
+    OF_USERS,          .name = "role list",
     .arguments = "",   .summary = "print the names of all roles",
     .description = "", .examples = "  synod role list\n",
     .run = run_list,
@@ -302,8 +306,8 @@ static int run_grant_permission(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_grant_permission = {
-    WORDS(3, 4),
-    FLAGS(range_flags),
+    OF_USERS,
+    CLI_FLAGS(range_flags),
     .name = "role grant-permission",
     .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
     .summary = "let a role read or write a key or a range",
@@ -331,8 +335,8 @@ static int run_revoke_permission(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_revoke_permission = {
-    WORDS(2, 3),
-    FLAGS(range_flags),
+    OF_USERS,
+    CLI_FLAGS(range_flags),
     .name = "role revoke-permission",
     .arguments = "ROLE KEY [RANGE_END]",
     .summary = "take a permission from a role",
@@ -376,8 +380,8 @@ static int run_user_add(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_user_add = {
-    WORDS(1, 1),
-    FLAGS(add_flags),
+    OF_USERS,
+    CLI_FLAGS(add_flags),
     .name = "user add",
     .arguments = "NAME[:PASSWORD]",
     .summary = "create a user without roles",
@@ -397,7 +401,7 @@ static int run_passwd(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_user_passwd = {
-    WORDS(1, 1),
+    OF_USERS,
     .name = "user passwd",
     .arguments = "NAME[:PASSWORD]",
     .summary = "change the password of a user",
@@ -414,7 +418,7 @@ static int run_user_delete(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_user_delete = {
-    WORDS(1, 1),
+    OF_USERS,
     .name = "user delete",
     .arguments = "NAME",
     .summary = "delete a user",
@@ -458,8 +462,8 @@ static int run_user_get(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_user_get = {
-    WORDS(1, 1),
-    FLAGS(get_flags),
+    OF_USERS,
+    CLI_FLAGS(get_flags),
     .name = "user get",
     .arguments = "NAME",
     .summary = "print the roles of a user",
@@ -469,7 +473,7 @@ const struct cli_command cli_user_get = {
 };
 
 const struct cli_command cli_user_list = {
-    WORDS(0, 0),       .name = "user list",
+    OF_USERS,          .name = "user list",
     .arguments = "",   .summary = "print the names of all users",
     .description = "", .examples = "  synod user list\n",
     .run = run_list,
@@ -485,7 +489,7 @@ static int run_grant_role(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_user_grant_role = {
-    WORDS(2, 2),
+    OF_USERS,
     .name = "user grant-role",
     .arguments = "NAME ROLE",
     .summary = "give a user a role",
@@ -504,7 +508,7 @@ static int run_revoke_role(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_user_revoke_role = {
-    WORDS(2, 2),
+    OF_USERS,
     .name = "user revoke-role",
     .arguments = "NAME ROLE",
     .summary = "take a role from a user",

@@ -204,7 +204,6 @@ const struct cli_command cli_cert = {
                 "  synod cert --user alice\n"
                 "  synod cert --node n4 --hosts 10.0.0.4\n"
                 "  synod cert --renew\n",
-    .flags = cert_flags,
-    .flags_count = ARRAY_SIZE(cert_flags),
+    CLI_FLAGS(cert_flags),
     .run = run_cert,
 };

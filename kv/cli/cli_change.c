@@ -137,7 +137,6 @@ const struct cli_command cli_cluster_engine = {
     .examples = "  synod cluster engine multipaxos\n"
                 "  synod cluster engine raft --endpoints 10.0.0.1:2379,10.0.0.2:2379\n"
                 "  synod cluster engine\n",
-    .words_max = 1,
     .client = true,
     .run = run_engine,
 };
@@ -224,7 +223,6 @@ const struct cli_command cli_cluster_format = {
         "and know it. Without a number, the command shows the format and what each member knows.\n",
     .examples = "  synod cluster format\n"
                 "  synod cluster format 4\n",
-    .words_max = 1,
     .client = true,
     .run = run_format,
 };

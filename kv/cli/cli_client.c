@@ -286,7 +286,7 @@ struct client_result cli_try(struct cli *cli, struct client_request call,
     return result;
 }
 
-static void *unpack(const struct client_result *result,
+void *cli_unpack_to(const struct client_result *result,
                     const struct ProtobufCMessageDescriptor *type, struct arena *arena)
 {
     struct ProtobufCMessage *message;
@@ -301,13 +301,13 @@ void *cli_decode(struct cli *cli, const struct client_result *result,
                  const struct ProtobufCMessageDescriptor *type)
 {
     arena_reset(&cli->scratch);
-    return unpack(result, type, &cli->scratch);
+    return cli_unpack_to(result, type, &cli->scratch);
 }
 
 void *cli_unpack(struct cli *cli, const struct client_result *result,
                  const struct ProtobufCMessageDescriptor *type)
 {
-    return unpack(result, type, &cli->arena);
+    return cli_unpack_to(result, type, &cli->arena);
 }
 
 bool cli_is_final(const struct client_result *result)

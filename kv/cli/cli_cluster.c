@@ -407,8 +407,7 @@ const struct cli_command cli_cluster_up = {
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
                 "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",
-    .flags = up_flags,
-    .flags_count = ARRAY_SIZE(up_flags),
+    CLI_FLAGS(up_flags),
     .run = run_up,
 };
 
@@ -418,92 +417,6 @@ static const struct cli_flag dir_flags[] = {
     {"dir", 0, FLAG_TEXT, "DIR", "directory of the cluster (default ./synod-data)", NULL},
     {"kill", 0, FLAG_SWITCH, NULL, "end it at once, as a crash would (SIGKILL)",
      NULL}, /* of stop */
-};
-
-static int open_existing(struct cluster *c, const struct cli_args *args)
-{
-    c->dir = args->values[0].set ? args->values[0].text : CLUSTER_DIR_DEFAULT;
-    int code = load(c);
-    if (code == CLI_OK && c->config == NULL) {
-        code = cli_fail(c->cli, CLI_LOCAL,
-                        "there is no cluster in %s: name its directory with --dir, or make a new "
-                        "cluster with 'synod cluster up'",
-                        c->dir);
-    }
-    return code;
-}
-
-static int run_down(struct cli *cli, const struct cli_args *args)
-{
-    struct cluster c = {.cli = cli};
-    int code = open_existing(&c, args);
-    if (code == CLI_OK) {
-        code = cluster_stop(&c);
-    }
-    config_free(c.config);
-    return code;
-}
-
-const struct cli_command cli_cluster_down = {
-    .group = "Nodes and clusters",
-    .name = "cluster down",
-    .arguments = "",
-    .summary = "stop all nodes of a local cluster",
-    .description = "Asks each node to stop and waits until it has; kills one that still runs after "
-                   "10 s.\nThe data stays: 'synod cluster up' starts the cluster again. It is no "
-                   "error if no node runs.\n",
-    .examples = "  synod cluster down\n  synod cluster down --dir /tmp/five\n",
-    .flags = dir_flags,
-    .flags_count = 1,
-    .run = run_down,
-};
-
-static int run_start(struct cli *cli, const struct cli_args *args)
-{
-    struct cluster c = {.cli = cli};
-    int code = open_existing(&c, args);
-    cli->timeout_ms = STATUS_TIMEOUT_MS;
-    code = code != CLI_OK ? code : cluster_start_one(&c, args->words[0], WAIT_MS);
-    config_free(c.config);
-    return code;
-}
-
-const struct cli_command cli_cluster_start = {
-    .group = "Nodes and clusters",
-    .name = "cluster start",
-    .arguments = "NODE",
-    .summary = "start one node of a local cluster",
-    .description =
-        "NODE is a name or an id. It returns when the node answers, with a quorum or without.\n",
-    .examples = "  synod cluster start n2\n",
-    .flags = dir_flags,
-    .flags_count = 1,
-    .words_min = 1,
-    .words_max = 1,
-    .run = run_start,
-};
-
-static int run_stop(struct cli *cli, const struct cli_args *args)
-{
-    struct cluster c = {.cli = cli};
-    int code = open_existing(&c, args);
-    code = code != CLI_OK ? code : cluster_stop_one(&c, args->words[0], args->values[1].set);
-    config_free(c.config);
-    return code;
-}
-
-const struct cli_command cli_cluster_stop = {
-    .group = "Nodes and clusters",
-    .name = "cluster stop",
-    .arguments = "NODE",
-    .summary = "stop one node of a local cluster",
-    .description = "NODE is a name or an id. A leader first hands over, unless you give --kill.\n",
-    .examples = "  synod cluster stop n2\n  synod cluster stop n1 --kill --dir /tmp/five\n",
-    .flags = dir_flags,
-    .flags_count = ARRAY_SIZE(dir_flags),
-    .words_min = 1,
-    .words_max = 1,
-    .run = run_stop,
 };
 
 static void print_processes(struct cluster *c)
@@ -522,28 +435,84 @@ static void print_processes(struct cluster *c)
     }
 }
 
-static int run_cluster_status(struct cli *cli, const struct cli_args *args)
+static int show_status(struct cluster *c)
 {
-    struct cluster c = {.cli = cli};
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    int code = open_existing(&c, args);
+    int code = cluster_use_endpoints(c);
+    code = code != CLI_OK ? code : cli_ask_status(c->cli, rows);
+    if (code != CLI_OK) {
+        return code;
+    }
+    cli_print_status(c->cli, rows);
+    code = cli_print_quorum(c->cli, rows);
+    cli_print(c->cli, "\n");
+    print_processes(c);
+    return code != CLI_OK ? code : cli_status_exit(c->cli, rows);
+}
+
+/* The four commands for a cluster that exists. */
+static int run_existing(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_value *v = args->values;
+    struct cluster c = {.cli = cli, .dir = v[0].set ? v[0].text : CLUSTER_DIR_DEFAULT};
+    int code = load(&c);
+    if (code != CLI_OK) {
+        return code;
+    }
     cli->timeout_ms = STATUS_TIMEOUT_MS;
-    if (code == CLI_OK) {
-        code = cluster_use_endpoints(&c);
-    }
-    if (code == CLI_OK) {
-        code = cli_ask_status(cli, rows);
-    }
-    if (code == CLI_OK) {
-        cli_print_status(cli, rows);
-        code = cli_print_quorum(cli, rows);
-        cli_print(cli, "\n");
-        print_processes(&c);
-        code = code != CLI_OK ? code : cli_status_exit(cli, rows);
+    if (c.config == NULL) {
+        code = cli_fail(cli, CLI_LOCAL,
+                        "there is no cluster in %s: name its directory with --dir, or make a new "
+                        "cluster with 'synod cluster up'",
+                        c.dir);
+    } else if (cli->command == &cli_cluster_start) {
+        code = cluster_start_one(&c, args->words[0], WAIT_MS);
+    } else if (cli->command == &cli_cluster_stop) {
+        code = cluster_stop_one(&c, args->words[0], v[1].set);
+    } else {
+        code = cli->command == &cli_cluster_down ? cluster_stop(&c) : show_status(&c);
     }
     config_free(c.config);
     return code;
 }
+
+const struct cli_command cli_cluster_down = {
+    .group = "Nodes and clusters",
+    .name = "cluster down",
+    .arguments = "",
+    .summary = "stop all nodes of a local cluster",
+    .description = "Asks each node to stop and waits until it has; kills one that still runs after "
+                   "10 s.\nThe data stays: 'synod cluster up' starts the cluster again. It is no "
+                   "error if no node runs.\n",
+    .examples = "  synod cluster down\n  synod cluster down --dir /tmp/five\n",
+    .flags = dir_flags,
+    .flags_count = 1,
+    .run = run_existing,
+};
+
+const struct cli_command cli_cluster_start = {
+    .group = "Nodes and clusters",
+    .name = "cluster start",
+    .arguments = "NODE",
+    .summary = "start one node of a local cluster",
+    .description =
+        "NODE is a name or an id. It returns when the node answers, with a quorum or without.\n",
+    .examples = "  synod cluster start n2\n",
+    .flags = dir_flags,
+    .flags_count = 1,
+    .run = run_existing,
+};
+
+const struct cli_command cli_cluster_stop = {
+    .group = "Nodes and clusters",
+    .name = "cluster stop",
+    .arguments = "NODE",
+    .summary = "stop one node of a local cluster",
+    .description = "NODE is a name or an id. A leader first hands over, unless you give --kill.\n",
+    .examples = "  synod cluster stop n2\n  synod cluster stop n1 --kill --dir /tmp/five\n",
+    CLI_FLAGS(dir_flags),
+    .run = run_existing,
+};
 
 const struct cli_command cli_cluster_status = {
     .group = "Nodes and clusters",
@@ -556,5 +525,5 @@ const struct cli_command cli_cluster_status = {
     .examples = "  synod cluster status\n",
     .flags = dir_flags,
     .flags_count = 1,
-    .run = run_cluster_status,
+    .run = run_existing,
 };

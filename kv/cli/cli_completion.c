@@ -79,43 +79,18 @@ static void offer(struct cli *cli, const struct line *l, const char *dashes, con
     }
 }
 
-/* Its own flags, then the common ones, which may also stand before a command. NULL past the end. */
-static const struct cli_flag *flag_at(const struct cli_command *c, uint32_t i)
-{
-    uint32_t own = c == NULL ? 0 : c->flags_count;
-    uint32_t common = c == NULL ? COMMON_COUNT : cli_common_count(c);
-    return i < own ? &c->flags[i] : i - own < common ? &cli_common_flags[i - own] : NULL;
-}
-
-/* The flag with an argument that is written so: "--name", "--name=...", "-n". */
-static const struct cli_flag *flag_of(const struct cli_command *c, const char *word)
-{
-    const struct cli_flag *f;
-    for (uint32_t i = 0; (f = flag_at(c, i)) != NULL; i++) {
-        bool same = word[1] == '-' ? bytes_equal(bytes_str(f->name),
-                                                 bytes_of(word + 2, strcspn(word + 2, "=")))
-                                   : word[1] != '\0' && word[1] == f->letter && word[2] == '\0';
-        if (same && f->argument != NULL) {
-            return f;
-        }
-    }
-    return NULL;
-}
-
 static void take_word(struct line *l, const char *word)
 {
     size_t size = strlen(l->name) + strlen(word);
     if (l->flag != NULL) {
         l->flag = NULL;
     } else if (word[0] == '-') {
-        l->flag = strchr(word, '=') == NULL ? flag_of(l->c, word) : NULL;
+        l->flag = cli_flag_has_value(word) ? NULL : cli_flag_of(l->c, word);
     } else if (l->c != NULL || size + 2 > sizeof l->name) {
         l->arguments++;
     } else {
         strcat(l->name, word);
-        for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-            l->c = strcmp(cli_command_at(i)->name, l->name) == 0 ? cli_command_at(i) : l->c;
-        }
+        l->c = cli_command_find(l->name, "");
         l->name[size] = ' ';
         if (l->c == &cli_help) { /* its arguments are a command */
             *l = (struct line){.begun = l->begun};
@@ -181,13 +156,13 @@ static void complete(struct cli *cli, char **words, uint32_t count)
         take_word(&l, words[i]);
     }
     if (l.flag == NULL && strncmp(l.begun, "--", 2) == 0 && strchr(l.begun, '=') != NULL &&
-        (l.flag = flag_of(l.c, l.begun)) != NULL) {
+        (l.flag = cli_flag_of(l.c, l.begun)) != NULL) {
         l.begun = strchr(l.begun, '=') + 1;
     }
     if (l.flag != NULL) {
         offer_values(cli, &l);
     } else if (l.begun[0] == '-') {
-        for (uint32_t i = 0; (f = flag_at(l.c, i)) != NULL; i++) {
+        for (uint32_t i = 0; (f = cli_flag_at(l.c, i)) != NULL; i++) {
             offer(cli, &l, "--", f->name, strlen(f->name), f->help);
         }
     } else if (l.c == NULL) {
@@ -226,7 +201,5 @@ const struct cli_command cli_completion = {
     .examples = "  source <(synod completion bash)\n"
                 "  source <(synod completion zsh)\n"
                 "  synod completion fish | source\n",
-    .words_min = 1,
-    .words_max = CLI_WORDS_ANY,
     .run = run_completion,
 };

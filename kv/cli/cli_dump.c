@@ -137,8 +137,6 @@ const struct cli_command cli_inspect = {
         "file, and the node may\nrun. 'synod check' looks for damage, and 'synod dump' prints "
         "everything.\n",
     .examples = "  synod inspect synod-data/n1\n",
-    .words_min = 1,
-    .words_max = 1,
     .run = run_inspect,
 };
 
@@ -203,7 +201,6 @@ const struct cli_command cli_dump_leveldb = {
     .examples =
         "  synod dump leveldb --data-dir /var/lib/synod | jq 'select(.type == \"version\")'\n"
         "  synod dump leveldb --data-dir /var/lib/synod/state/series --versions\n",
-    .flags = leveldb_flags,
-    .flags_count = ARRAY_SIZE(leveldb_flags),
+    CLI_FLAGS(leveldb_flags),
     .run = run_dump_leveldb,
 };

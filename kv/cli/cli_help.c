@@ -27,9 +27,30 @@ const struct cli_flag cli_common_flags[] = {
                           formats},
 };
 
-uint32_t cli_common_count(const struct cli_command *command)
+const struct cli_flag *cli_flag_at(const struct cli_command *c, uint32_t i)
 {
-    return command->client ? COMMON_COUNT : COMMON_HELP + 1;
+    uint32_t own = c == NULL ? 0 : c->flags_count;
+    uint32_t common = c == NULL || c->client ? COMMON_COUNT : COMMON_HELP + 1;
+    return i < own ? &c->flags[i] : i - own < common ? &cli_common_flags[i - own] : NULL;
+}
+
+const struct cli_flag *cli_flag_of(const struct cli_command *c, const char *word)
+{
+    const struct cli_flag *f;
+    for (uint32_t i = 0; (f = cli_flag_at(c, i)) != NULL; i++) {
+        bool same = word[1] == '-' ? bytes_equal(bytes_str(f->name),
+                                                 bytes_of(word + 2, strcspn(word + 2, "=")))
+                                   : word[1] != '\0' && word[1] == f->letter;
+        if (same && f->argument != NULL) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+bool cli_flag_has_value(const char *word)
+{
+    return word[1] == '-' ? strchr(word, '=') != NULL : strlen(word) > 2;
 }
 
 /* ---- Help ---- */
@@ -85,7 +106,6 @@ bool cli_help_group(struct cli *cli, const char *word)
 
 void cli_help_command(struct cli *cli, const struct cli_command *command)
 {
-    uint32_t common = cli_common_count(command);
     cli_print(cli, "synod %s - %s\n\n", command->name, command->summary);
     cli_print(cli, "Usage: synod %s%s%s [FLAG...]\n", command->name,
               command->arguments[0] == '\0' ? "" : " ", command->arguments);
@@ -94,8 +114,9 @@ void cli_help_command(struct cli *cli, const struct cli_command *command)
         cli_print_bytes(cli, bytes_str(command->description));
     }
     cli_print(cli, "\nFlags:\n");
-    ERR_IGNORE(cli_describe(command->flags, command->flags_count, &cli->out)); /* no limit */
-    ERR_IGNORE(cli_describe(cli_common_flags, common, &cli->out));
+    for (uint32_t i = 0; cli_flag_at(command, i) != NULL; i++) {
+        ERR_IGNORE(cli_describe(cli_flag_at(command, i), 1, &cli->out)); /* no limit */
+    }
     if (command->examples[0] != '\0') {
         cli_print(cli, "\nExamples:\n");
         cli_print_bytes(cli, bytes_str(command->examples));
@@ -136,13 +157,11 @@ static int run_help(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_help = {
     .group = "Other",
     .name = "help",
-    .arguments = "[COMMAND]",
+    .arguments = "[COMMAND [SUBCOMMAND]]",
     .summary = "list the commands, or explain one",
     .description = "",
     .examples = "  synod help\n  synod help cluster up\n  synod help --man synod.1 | man -l -\n",
-    .flags = help_flags,
-    .flags_count = ARRAY_SIZE(help_flags),
-    .words_max = 2,
+    CLI_FLAGS(help_flags),
     .run = run_help,
 };
 

@@ -18,7 +18,6 @@
 #include "kv/cli/cli_options.h"
 #include "kv/client/client.h"
 
-enum { CLI_WORDS_ANY = UINT32_MAX };
 enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
 
 /* The timeout of a call that waits for other clients: a year. */
@@ -45,17 +44,17 @@ struct ProtobufCMessageDescriptor;
 struct cli_command {
     const char *group;       /* heading in the overview */
     const char *name;        /* "get", "cluster up" */
-    const char *arguments;   /* "KEY [RANGE_END]", or "" */
+    const char *arguments;   /* "KEY [RANGE_END]", "[COPY...]" or ""; cli.c counts words by it */
     const char *summary;     /* one line, lower case, no full stop */
     const char *description; /* paragraphs; "" for none */
     const char *examples;    /* lines, indented by two */
     const struct cli_flag *flags;
     uint32_t flags_count;
-    uint32_t words_min;
-    uint32_t words_max;
     bool client; /* takes the common flags, and talks to servers */
     int (*run)(struct cli *cli, const struct cli_args *args); /* gives an enum cli_exit */
 };
+
+#define CLI_FLAGS(table) .flags = (table), .flags_count = ARRAY_SIZE(table)
 
 /* The flags every command, and every client's command, has besides its own. */
 extern const struct cli_flag cli_common_flags[];
@@ -175,8 +174,13 @@ bool cli_help_group(struct cli *cli, const char *word);
 void cli_help_command(struct cli *cli, const struct cli_command *command);
 extern const struct cli_command cli_help, cli_version, cli_completion;
 
-/* How many of the common flags `command` has. */
-uint32_t cli_common_count(const struct cli_command *command);
+/* The command's own flags, then the common ones; NULL past the end. c NULL: all common ones. */
+const struct cli_flag *cli_flag_at(const struct cli_command *c, uint32_t i);
+/* That of them which takes a value and is written so: "--name", "--name=5", "-n", "-n5"; or NULL.
+ */
+const struct cli_flag *cli_flag_of(const struct cli_command *c, const char *word);
+/* Whether such a word holds its value; else the next word is the value. */
+bool cli_flag_has_value(const char *word);
 
 /* ---- cli_pages.c ---- */
 
@@ -230,6 +234,10 @@ void *cli_decode(struct cli *cli, const struct client_result *result,
 /* The same, in cli->arena. */
 void *cli_unpack(struct cli *cli, const struct client_result *result,
                  const struct ProtobufCMessageDescriptor *type);
+
+/* The same, in any arena. */
+void *cli_unpack_to(const struct client_result *result,
+                    const struct ProtobufCMessageDescriptor *type, struct arena *arena);
 
 /* Whether a server refused the call in a way that no retry will change. */
 bool cli_is_final(const struct client_result *result);

@@ -84,10 +84,7 @@ const struct cli_command cli_put = {
                 "  synod put -- --key-with-dashes value\n"
                 "  synod put picture < picture.png\n"
                 "  date | synod put now -\n",
-    .flags = put_flags,
-    .flags_count = ARRAY_SIZE(put_flags),
-    .words_min = 1,
-    .words_max = 2,
+    CLI_FLAGS(put_flags),
     .client = true,
     .run = run_put,
 };
@@ -182,10 +179,7 @@ const struct cli_command cli_get = {
         "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
         "  synod get picture --print-value-only > picture.png   # with a newline at the end\n"
         "  synod get greeting --rev 5 -w json\n",
-    .flags = get_flags,
-    .flags_count = ARRAY_SIZE(get_flags),
-    .words_min = 1,
-    .words_max = 2,
+    CLI_FLAGS(get_flags),
     .client = true,
     .run = run_get,
 };
@@ -228,10 +222,7 @@ const struct cli_command cli_del = {
     .description = "Prints how many keys it deleted; 0 is no error.\n",
     .examples = "  synod del greeting\n"
                 "  synod del --prefix user/ --prev-kv\n",
-    .flags = del_flags,
-    .flags_count = ARRAY_SIZE(del_flags),
-    .words_min = 1,
-    .words_max = 2,
+    CLI_FLAGS(del_flags),
     .client = true,
     .run = run_del,
 };
@@ -307,10 +298,7 @@ const struct cli_command cli_compact = {
                    "The quota has room again at once; the files shrink at 'synod defrag'.\n",
     .examples = "  synod compact now\n"
                 "  synod compact 1000 --physical --timeout 1m\n",
-    .flags = compact_flags,
-    .flags_count = ARRAY_SIZE(compact_flags),
-    .words_min = 1,
-    .words_max = 1,
+    CLI_FLAGS(compact_flags),
     .client = true,
     .run = run_compact,
 };

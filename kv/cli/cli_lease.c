@@ -12,7 +12,7 @@
 #include "proto/rpc.pb-c.h"
 
 #define LEASE "lease %016" PRIx64
-#define OF_A_LEASE .group = "Leases and locks", .words_min = 1, .words_max = 1, .client = true
+#define OF_A_LEASE .group = "Leases and locks", .client = true
 
 int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id)
 {

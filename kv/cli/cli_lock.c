@@ -426,8 +426,6 @@ const struct cli_command cli_lock = {
                 "  synod lock maintenance -w json     # header.revision is the fencing token\n",
     .flags = flags,
     .flags_count = F_TTL + 1,
-    .words_min = 1,
-    .words_max = CLI_WORDS_ANY,
     .client = true,
     .run = run_lock,
 };
@@ -452,10 +450,7 @@ const struct cli_command cli_elect = {
         "1 if it finds its key deleted.\n",
     .examples = "  synod elect scheduler 10.0.0.7:8080\n"
                 "  synod elect scheduler --listen\n",
-    .flags = flags,
-    .flags_count = ARRAY_SIZE(flags),
-    .words_min = 1,
-    .words_max = 2,
+    CLI_FLAGS(flags),
     .client = true,
     .run = run_elect,
 };

@@ -201,8 +201,7 @@ const struct cli_command cli_defrag = {
         "meanwhile. Only what 'synod compact' has dropped is freed. Without --timeout, a node has\n"
         "10 minutes; it goes on after that. If a node fails, the exit code is not 0.\n",
     .examples = "  synod defrag --cluster\n",
-    .flags = defrag_flags,
-    .flags_count = ARRAY_SIZE(defrag_flags),
+    CLI_FLAGS(defrag_flags),
     .client = true,
     .run = run_defrag,
 };
@@ -349,8 +348,7 @@ const struct cli_command cli_hash = {
         "The exit code is 0 if all agree, 1 if two differ, and 4 if some could not be compared.\n",
     .examples = "  synod hash\n"
                 "  synod hash -w json | jq -r .verdict\n",
-    .flags = hash_flags,
-    .flags_count = ARRAY_SIZE(hash_flags),
+    CLI_FLAGS(hash_flags),
     .client = true,
     .run = run_hash,
 };

@@ -258,9 +258,7 @@ static int run_remove(struct cli *cli, const struct cli_args *args)
 }
 
 /* What the commands share that name a member. */
-#define OF_A_MEMBER                                                                                \
-    .group = "Members", .arguments = "ID|NAME", .words_min = 1, .words_max = 1, .flags = flags,    \
-    .client = true
+#define OF_A_MEMBER .group = "Members", .arguments = "ID|NAME", .flags = flags, .client = true
 
 const struct cli_command cli_member_remove = {
     OF_A_MEMBER,

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -103,33 +104,15 @@ static const struct cli_flag *find_flag(const struct cli_flag *flags, uint32_t c
     return NULL;
 }
 
-static int fail(struct buf *error, const char *who, const char *text)
+static int __attribute__((format(printf, 3, 4)))
+fail(struct buf *error, const char *who, const char *format, ...)
 {
-    ERR_IGNORE(buf_printf(error, "%s: %s; see '%s --help'", who, text, who)); /* only a text */
-    return ERR_INVALID;
-}
-
-static int unknown_flag(const char *who, const struct cli_flag *flags, uint32_t count,
-                        const char *word, struct buf *error)
-{
-    const char *names[CLI_FLAGS_MAX];
-    const char *equals = strchr(word, '=');
-    char name[64];
-    char text[256];
-    int size = equals == NULL ? (int) strlen(word) : (int) (equals - word);
-    for (uint32_t i = 0; i < count; i++) {
-        names[i] = flags[i].name;
-    }
-    /* A longer word is cut and then resembles nothing. */
-    (void) snprintf(name, sizeof name, "%.*s", size, word);
-    const char *meant = suggest(name + strspn(name, "-"), names, count);
-    if (meant != NULL) {
-        (void) snprintf(text, sizeof text, "unknown flag %s; did you mean --%s?", name, meant);
-    } else {
-        (void) snprintf(text, sizeof text, "unknown flag %s", name);
-    }
-    ERR_IGNORE(buf_printf(error, "%s: %s%s see '%s --help'", who, text, meant == NULL ? ";" : "",
-                          who)); /* only a text */
+    char text[512];
+    va_list args;
+    va_start(args, format);
+    (void) vsnprintf(text, sizeof text, format, args); /* a longer one is cut */
+    va_end(args);
+    ERR_IGNORE(buf_printf(error, "%s: %s see '%s --help'", who, text, who)); /* only a text */
     return ERR_INVALID;
 }
 
@@ -138,26 +121,30 @@ static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t coun
                     const char *word, struct buf *error)
 {
     const struct cli_flag *flag = find_flag(flags, count, optopt);
-    char text[256];
-    char letter[3] = {'-', (char) optopt, '\0'};
-    if (flag == NULL) {
-        return unknown_flag(who, flags, count, optopt != 0 ? letter : word, error);
+    const char *names[CLI_FLAGS_MAX];
+    char name[64] = {'-', (char) optopt};
+    if (flag != NULL && returned == ':') {
+        return fail(error, who, "--%s needs a value: --%s %s;", flag->name, flag->name,
+                    flag->argument);
     }
-    if (returned == ':') {
-        (void) snprintf(text, sizeof text, "--%s needs a value: --%s %s", flag->name, flag->name,
-                        flag->argument);
-    } else {
-        (void) snprintf(text, sizeof text, "--%s takes no value", flag->name);
+    if (flag != NULL) {
+        return fail(error, who, "--%s takes no value;", flag->name);
     }
-    return fail(error, who, text);
+    if (optopt == 0) { /* a longer word is cut and then resembles nothing */
+        (void) snprintf(name, sizeof name, "%.*s", (int) strcspn(word, "="), word);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        names[i] = flags[i].name;
+    }
+    const char *meant = suggest(name + strspn(name, "-"), names, count);
+    return meant == NULL ? fail(error, who, "unknown flag %s;", name)
+                         : fail(error, who, "unknown flag %s; did you mean --%s?", name, meant);
 }
 
 static int bad_value(const char *who, const struct cli_flag *flag, const char *text,
                      const char *wanted, struct buf *error)
 {
-    char line[256];
-    (void) snprintf(line, sizeof line, "--%s %.60s: %s", flag->name, text, wanted);
-    return fail(error, who, line);
+    return fail(error, who, "--%s %.60s: %s;", flag->name, text, wanted);
 }
 
 static int set_choice(const char *who, const struct cli_flag *flag, const char *text,

@@ -89,7 +89,6 @@ const struct cli_command cli_release = {
         "cluster cannot go on without the node:\nacknowledged writes may be lost with the missing "
         "ones.\n" ONE_BY_ONE,
     .examples = "  synod release --data-dir /var/lib/synod\n",
-    .flags = release_flags,
-    .flags_count = ARRAY_SIZE(release_flags),
+    CLI_FLAGS(release_flags),
     .run = run_release,
 };

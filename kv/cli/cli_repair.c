@@ -174,6 +174,9 @@ static int apply(struct cli *cli, const struct cli_args *args, struct node_repai
 
 static int run_repair(struct cli *cli, const struct cli_args *args)
 {
+    if (args->words_count >= NODES_MAX) {
+        return cli_fail(cli, CLI_USAGE, "give at most %d copies", NODES_MAX - 1);
+    }
     const char *dir = args->values[REPAIR_DATA_DIR].text;
     int err = node_dir_stopped(dir, &cli->error);
     if (err == ERR_LOCKED) {
@@ -214,7 +217,6 @@ const struct cli_command cli_repair_plan = {
                 "  synod repair plan --data-dir /var/lib/synod /tmp/n2\n",
     .flags = repair_flags,
     .flags_count = REPAIR_PLAN,
-    .words_max = NODES_MAX - 1,
     .run = run_repair,
 };
 
@@ -228,8 +230,6 @@ const struct cli_command cli_repair_apply = {
         "the log in\n--data-dir, and changes it by one atomic write. After a crash, run the same "
         "command again. It refuses\nif a log has changed since 'synod repair plan'.\n",
     .examples = "  synod repair apply --plan 5f0e1c9a7b3d2e48 --data-dir /var/lib/synod /tmp/n2\n",
-    .flags = repair_flags,
-    .flags_count = ARRAY_SIZE(repair_flags),
-    .words_max = NODES_MAX - 1,
+    CLI_FLAGS(repair_flags),
     .run = run_repair,
 };

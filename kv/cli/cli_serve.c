@@ -19,8 +19,6 @@
 #include "kv/server/server.h"
 #include "net/address.h"
 
-enum { HELP_MAX = 64 * 1024 };
-
 enum {
     SERVE_CONFIG,
     SERVE_NODE,
@@ -520,17 +518,6 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
                     (const char *) cli->error.data);
 }
 
-static int help_config(struct cli *cli)
-{
-    struct buf text;
-    buf_init(&text, HELP_MAX);
-    int err = config_print_help(&text);
-    ASSERT(err == OK); /* HELP_MAX is enough */
-    cli_print_bytes(cli, buf_bytes(&text));
-    buf_release(&text);
-    return CLI_OK;
-}
-
 /* --join and the flags that go with it. */
 static int read_join(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
@@ -684,7 +671,8 @@ static int run_serve(struct cli *cli, const struct cli_args *given)
     struct cli_args args = *given;
     struct serve s = {0};
     if (args.values[SERVE_HELP_CONFIG].set) {
-        return help_config(cli);
+        ERR_IGNORE(config_print_help(&cli->out)); /* it has no limit */
+        return CLI_OK;
     }
     if (!args.values[SERVE_CHECK].set) { /* already for a file that cannot be read */
         diag_set_sink(diag_stderr_sink, NULL);
@@ -733,7 +721,6 @@ const struct cli_command cli_serve = {
         "  synod serve --config cluster.yaml --node n2 --data-dir /var/lib/synod\n"
         "  synod serve --join 10.0.0.1:2380 --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379\n"
         "  synod serve --config cluster.yaml --check\n",
-    .flags = serve_flags,
-    .flags_count = ARRAY_SIZE(serve_flags),
+    CLI_FLAGS(serve_flags),
     .run = run_serve,
 };

@@ -243,8 +243,6 @@ const struct cli_command cli_snapshot_save = {
         "is complete,\nchecked and on the disk. Only its owner may read it: it has all values and "
         "the hashes of passwords.\n",
     .examples = "  synod snapshot save backup.snap\n",
-    .words_min = 1,
-    .words_max = 1,
     .client = true,
     .run = run_save,
 };
@@ -287,8 +285,6 @@ const struct cli_command cli_snapshot_status = {
                 "  synod snapshot status backup.snap -w json\n",
     .flags = &cli_common_flags[COMMON_WRITE_OUT],
     .flags_count = 1,
-    .words_min = 1,
-    .words_max = 1,
     .run = run_status,
 };
 
@@ -381,9 +377,6 @@ const struct cli_command cli_snapshot_restore = {
         "  synod snapshot restore backup.snap --config cluster.yaml --node 1 --data-dir new/n1\n"
         "  synod snapshot restore backup.snap && synod serve\n"
         "  synod cluster up --restore backup.snap --dir /tmp/drill\n",
-    .flags = restore_flags,
-    .flags_count = ARRAY_SIZE(restore_flags),
-    .words_min = 1,
-    .words_max = 1,
+    CLI_FLAGS(restore_flags),
     .run = run_restore,
 };

@@ -460,8 +460,7 @@ const struct cli_command cli_top = {
     .examples = "  synod top\n"
                 "  synod top --endpoints 10.0.0.2:2379 --user alice --prefix app/\n"
                 "  synod top --once --show watches\n",
-    .flags = top_flags,
-    .flags_count = ARRAY_SIZE(top_flags),
+    CLI_FLAGS(top_flags),
     .client = true,
     .run = run_top,
 };

@@ -28,15 +28,6 @@ enum {
     ARENA_MAX = 8 * ANSWER_MAX,
 };
 
-static void *unpack(const struct client_result *result, const ProtobufCMessageDescriptor *type,
-                    struct arena *arena)
-{
-    ProtobufCMessage *message = NULL;
-    bool good = result->message != NULL &&
-                pb_unpack(type, blob_bytes(result->message), arena, &message) == OK;
-    return good ? message : NULL;
-}
-
 /* `message` NULL: it has no fields. */
 static uint64_t call(struct top_node *n, struct client_request request,
                      const ProtobufCMessage *message)
@@ -103,7 +94,7 @@ static void on_answer(void *ctx, const struct client_result *result)
     struct top *t = a->top;
     struct top_list *l = &t->coming;
     a->call = 0;
-    a->message = unpack(result, a->type, &l->arena);
+    a->message = cli_unpack_to(result, a->type, &l->arena);
     if (t->view == TOP_KEYS && result->status == GRPC_RESOURCE_EXHAUSTED && t->thrift < 2) {
         t->thrift++;
         list_clear(l);
@@ -313,7 +304,7 @@ static void on_look(void *ctx, const struct client_result *result)
     struct top *t = n->top;
     struct arena *arena = &n->arenas[n->turn ^= 1];
     arena_reset(arena);
-    const Api__NodeView *v = unpack(result, &api__node_view__descriptor, arena);
+    const Api__NodeView *v = cli_unpack_to(result, &api__node_view__descriptor, arena);
     n->asked_ms = 0;
     n->outcome = result->outcome;
     t->changed = t->changed || !t->round_open;

@@ -44,30 +44,12 @@ static int fail(struct parser *p, const char *what, struct bytes detail)
 
 /* ---- Words ---- */
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c = (uint8_t) tolower(c);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* `digits` hexadecimal digits at the start of `in`, or -1. */
+/* `digits` hexadecimal digits, four at most, at the start of `in`; or -1. */
 static int32_t hex_number(struct bytes in, size_t digits)
 {
-    int32_t value = 0;
-    if (in.size < digits) {
-        return -1;
-    }
-    for (size_t i = 0; i < digits; i++) {
-        int digit = hex_digit(in.data[i]);
-        if (digit < 0) {
-            return -1;
-        }
-        value = value * 16 + digit;
-    }
-    return value;
+    char text[5] = "";
+    memcpy(text, in.data, in.size < digits ? 0 : digits);
+    return strspn(text, "0123456789abcdefABCDEF") == digits ? (int32_t) strtol(text, NULL, 16) : -1;
 }
 
 /* Writes a code point of the basic plane as UTF-8; returns its length. */
@@ -247,55 +229,41 @@ static bool word_is(const struct word *w, const char *text)
     return !w->quoted && bytes_equal(w->text, bytes_str(text));
 }
 
-static int compare_target(const struct word *w, int *ret_target)
+/* Its place among the names, which end with NULL; or -1. */
+static int word_index(const struct word *w, const char *const *names)
 {
-    /* Two for each CompareTarget, in its order. */
-    static const char *const names[] = {"version", "ver",   "create", "c",    "mod",
-                                        "m",       "value", "val",    "lease"};
-
-    for (int i = 0; i < (int) ARRAY_SIZE(names); i++) {
-        if (word_is(w, names[i])) {
-            *ret_target = i / 2;
-            return OK;
-        }
+    int i = 0;
+    while (names[i] != NULL && !word_is(w, names[i])) {
+        i++;
     }
-    return ERR_INVALID;
-}
-
-static int compare_operator(const struct word *w, int *ret_result)
-{
-    static const char *const names[] = {"=", ">", "<", "!="}; /* as CompareResult */
-
-    for (int i = 0; i < (int) ARRAY_SIZE(names); i++) {
-        if (word_is(w, names[i])) {
-            *ret_result = i;
-            return OK;
-        }
-    }
-    return ERR_INVALID;
+    return names[i] == NULL ? -1 : i;
 }
 
 /* TARGET ( key ) OP value */
 static int parse_compare(struct parser *p, struct bytes line, void **ret_compare)
 {
+    /* Two for each CompareTarget, and one for each CompareResult, in their order. */
+    static const char *const targets[] = {"version", "ver",   "create", "c",     "mod",
+                                          "m",       "value", "val",    "lease", NULL};
+    static const char *const operators[] = {"=", ">", "<", "!=", NULL};
     struct Api__Compare *c = message_new(p, &api__compare__descriptor);
     const struct word *w = p->words;
-    int target;
-    int result;
     if (p->words_count != 6 || !word_is(&w[1], "(") || !word_is(&w[3], ")")) {
         return fail(p, "malformed compare; like mod(\"key\") = \"3\"", line);
     }
-    if (compare_target(&w[0], &target) != OK) {
+    const int target = word_index(&w[0], targets);
+    const int result = word_index(&w[4], operators);
+    if (target < 0) {
         return fail(p, "unknown compare; there are mod, create, version, value and lease", line);
     }
-    if (compare_operator(&w[4], &result) != OK) {
+    if (result < 0) {
         return fail(p, "unknown operator; there are = != < and >", line);
     }
     c->result = (Api__Compare__CompareResult) result;
-    c->target = (Api__Compare__CompareTarget) target;
+    c->target = (Api__Compare__CompareTarget) (target / 2);
     /* The members of the union are in the order of the targets, and all numbers in one place. */
     c->target_union_case =
-        (Api__Compare__TargetUnionCase) (API__COMPARE__TARGET_UNION_VERSION + target);
+        (Api__Compare__TargetUnionCase) (API__COMPARE__TARGET_UNION_VERSION + target / 2);
     c->key = PB_DATA(w[2].text);
     if (c->target == API__COMPARE__COMPARE_TARGET__VALUE) {
         c->value = PB_DATA(w[5].text);

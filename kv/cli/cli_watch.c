@@ -352,10 +352,7 @@ const struct cli_command cli_watch = {
     .examples = "  synod watch greeting\n"
                 "  synod watch --prefix user/ --rev 5 --prev-kv -w json\n"
                 "  synod watch config --exec 'cat > app.conf && systemctl reload app'\n",
-    .flags = watch_flags,
-    .flags_count = ARRAY_SIZE(watch_flags),
-    .words_min = 1,
-    .words_max = 2,
+    CLI_FLAGS(watch_flags),
     .client = true,
     .run = run_watch,
 };

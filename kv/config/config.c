@@ -24,12 +24,10 @@
 
 static const struct config_key KEYS[] = {CONFIG_KEYS(NUMBER_ROW, BOOL_ROW, TEXT_ROW)};
 
-#define NUMBER_OFFSET(section, key, ...) offsetof(struct config, section.key),
-#define BOOL_OFFSET(section, key, ...) offsetof(struct config, section.key),
-#define TEXT_OFFSET(section, key, ...) offsetof(struct config, section.key),
+#define OFFSET(section, key, ...) offsetof(struct config, section.key),
 
 /* Where the value of each row is. */
-static const size_t OFFSETS[] = {CONFIG_KEYS(NUMBER_OFFSET, BOOL_OFFSET, TEXT_OFFSET)};
+static const size_t OFFSETS[] = {CONFIG_KEYS(OFFSET, OFFSET, OFFSET)};
 
 STATIC_ASSERT(ARRAY_SIZE(KEYS) == ARRAY_SIZE(OFFSETS), "every key has its field");
 
@@ -102,20 +100,14 @@ static void defaults_fit(struct config *c)
 
 /* ---- items of the file ---- */
 
-static bool section_known(const char *section)
-{
-    for (uint32_t i = 0; i < KEYS_COUNT; i++) {
-        if (strcmp(KEYS[i].section, section) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int section_unknown(const struct config_source *s, const struct config_item *item)
+/* Errors: ERR_INVALID. */
+static int section_check(const struct config_source *s, const struct config_item *item)
 {
     const char *names[KEYS_COUNT];
     for (uint32_t i = 0; i < KEYS_COUNT; i++) {
+        if (strcmp(KEYS[i].section, item->section) == 0) {
+            return OK;
+        }
         names[i] = KEYS[i].section;
     }
     const char *meant = suggest(item->section, names, KEYS_COUNT);
@@ -150,7 +142,7 @@ static int key_unknown(const struct config_source *s, const struct config_item *
         return config_fail(s, item->line, "unknown key %s.%s; did you mean %s?", item->section,
                            item->key, meant);
     }
-    return config_fail(s, item->line, "unknown key %s.%s; `synod serve --help-config` lists all",
+    return config_fail(s, item->line, "unknown key %s.%s; 'synod serve --help-config' lists all",
                        item->section, item->key);
 }
 
@@ -190,17 +182,6 @@ static int value_set(const struct config_source *s, struct config *c,
 /* ---- members ---- */
 
 /* Errors: ERR_INVALID. */
-static int member_address_set(const struct config_source *s, struct config *c,
-                              const struct config_item *item, struct config_address *address)
-{
-    if (config_address_parse(item->value, &c->arena, address) != OK) {
-        return config_fail(s, item->line, "%s must be host:port, not \"%.80s\"", item->field,
-                           item->value);
-    }
-    return OK;
-}
-
-/* Errors: ERR_INVALID. */
 static int member_field_set(const struct config_source *s, struct config *c,
                             const struct config_item *item, struct config_member *m)
 {
@@ -224,11 +205,13 @@ static int member_field_set(const struct config_source *s, struct config *c,
         m->name = item->value;
         return OK;
     }
-    if (strcmp(item->field, "peer") == 0) {
-        return member_address_set(s, c, item, &m->peer);
-    }
-    if (strcmp(item->field, "client") == 0) {
-        return member_address_set(s, c, item, &m->client);
+    bool peer = strcmp(item->field, "peer") == 0;
+    if (peer || strcmp(item->field, "client") == 0) {
+        if (config_address_parse(item->value, &c->arena, peer ? &m->peer : &m->client) != OK) {
+            return config_fail(s, item->line, "%s must be host:port, not \"%.80s\"", item->field,
+                               item->value);
+        }
+        return OK;
     }
     static const char *const fields[] = {"id", "name", "peer", "client"};
     const char *meant = suggest(item->field, fields, ARRAY_SIZE(fields));
@@ -270,7 +253,7 @@ static int item_set(const struct config_source *s, struct config *c, const struc
                     struct config_member *members)
 {
     if (item->kind == CONFIG_ITEM_SECTION) {
-        return section_known(item->section) ? OK : section_unknown(s, item);
+        return section_check(s, item);
     }
     bool is_members = strcmp(item->section, "cluster") == 0 && strcmp(item->key, "members") == 0;
     if (item->kind == CONFIG_ITEM_VALUE && item->field == NULL) {
@@ -335,22 +318,12 @@ static int parse(struct bytes text, const char *file, bool joined, struct config
     const struct config_item *items;
     uint32_t count;
     int rc = config_yaml_read(&s, text, &c->arena, &items, &count);
-    if (rc != OK) {
-        goto out;
-    }
-    rc = items_set(&s, c, items, count);
-    if (rc != OK) {
-        goto out;
-    }
+    rc = rc != OK ? rc : items_set(&s, c, items, count);
     defaults_fit(c);
-    rc = config_check(&s, c);
-    if (rc != OK) {
-        goto out;
-    }
-    if (c->node.id != 0) {
+    rc = rc != OK ? rc : config_check(&s, c);
+    if (rc == OK && c->node.id != 0) {
         rc = config_set_node(c, (uint32_t) c->node.id, error);
     }
-out:
     if (rc != OK) {
         config_free(c);
         /* An unknown member or placeholder is a fault of this file, too. */

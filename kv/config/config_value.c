@@ -2,11 +2,12 @@
  * config_value.c - values as text: numbers with units, addresses.
  */
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "kv/config/config_internal.h"
 
@@ -28,54 +29,32 @@ static const struct unit NO_UNITS[] = {{"", 1}, {NULL, 0}};
 
 static const struct unit *units_of(enum config_type type)
 {
-    switch (type) {
-    case CONFIG_DURATION:
-        return DURATION_UNITS;
-    case CONFIG_SIZE:
-        return SIZE_UNITS;
-    case CONFIG_COUNT:
-    case CONFIG_BOOL:
-    case CONFIG_TEXT:
-        return NO_UNITS;
-    }
-    UNREACHABLE();
+    return type == CONFIG_DURATION ? DURATION_UNITS : type == CONFIG_SIZE ? SIZE_UNITS : NO_UNITS;
 }
 
 const char *config_type_shape(enum config_type type)
 {
-    switch (type) {
-    case CONFIG_DURATION:
-        return "a duration such as 250ms or 2s";
-    case CONFIG_SIZE:
-        return "a size such as 65536, 64KiB or 1MiB";
-    case CONFIG_COUNT:
-        return "a whole number";
-    case CONFIG_BOOL:
-        return "true or false";
-    case CONFIG_TEXT:
-        return "a text";
-    }
-    UNREACHABLE();
+    static const char *const shapes[] = {
+        [CONFIG_DURATION] = "a duration such as 250ms or 2s",
+        [CONFIG_SIZE] = "a size such as 65536, 64KiB or 1MiB",
+        [CONFIG_COUNT] = "a whole number",
+        [CONFIG_BOOL] = "true or false",
+        [CONFIG_TEXT] = "a text",
+    };
+    return shapes[type];
 }
 
 /* Reads the digits at `text`; *ret_rest is what follows them. Errors: ERR_INVALID (none, or above
  * UINT64_MAX). */
 static int digits_parse(const char *text, const char **ret_rest, uint64_t *ret_number)
 {
-    uint64_t number = 0;
-    const char *p = text;
-    while (*p >= '0' && *p <= '9') {
-        uint64_t digit = (uint64_t) (*p - '0');
-        if (number > (UINT64_MAX - digit) / 10) {
-            return ERR_INVALID;
-        }
-        number = number * 10 + digit;
-        p++;
-    }
-    if (p == text) {
+    char *rest;
+    errno = 0;
+    uint64_t number = strtoull(text, &rest, 10);
+    if (text[0] < '0' || text[0] > '9' || errno != 0) {
         return ERR_INVALID;
     }
-    *ret_rest = p;
+    *ret_rest = rest;
     *ret_number = number;
     return OK;
 }
@@ -96,9 +75,7 @@ int config_value_parse(enum config_type type, const char *text, uint64_t *ret_nu
     if (rc != OK) {
         return rc;
     }
-    while (*rest == ' ') {
-        rest++;
-    }
+    rest += strspn(rest, " ");
     for (const struct unit *u = units_of(type); u->suffix != NULL; u++) {
         if (strcmp(u->suffix, rest) == 0) {
             if (number > UINT64_MAX / u->factor) {

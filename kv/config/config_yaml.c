@@ -123,22 +123,16 @@ static int element_read(struct reading *r, struct config_item item, const yaml_n
     item.kind = CONFIG_ITEM_ELEMENT;
     item.line = line_of(node);
     int rc = item_add(r, item);
-    if (rc != OK) {
-        return rc;
-    }
     for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
-         pair < node->data.mapping.pairs.top; pair++) {
+         rc == OK && pair < node->data.mapping.pairs.top; pair++) {
         const yaml_node_t *name = yaml_document_get_node(r->document, pair->key);
         item.line = line_of(name);
         rc = scalar_read(r, name, "the name of a field", &item.field);
         if (rc == OK) {
             rc = value_read(r, item, yaml_document_get_node(r->document, pair->value));
         }
-        if (rc != OK) {
-            return rc;
-        }
     }
-    return OK;
+    return rc;
 }
 
 /* Reads the value of a key: a scalar or a list. Errors: ERR_INVALID. */
