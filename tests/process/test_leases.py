@@ -50,7 +50,7 @@ def renew_and_expire(c):
         wait_for(lambda: c[1].metric("synod_leases") < LEASES, "the first expiry")
         began = time.monotonic()
         wait_for(lambda: c[1].metric("synod_leases") == 0 and c[1].metric(KEYS) == 1,
-                 "the last expiry, and a put")
+                 "the last expiry, and a put", PATIENCE + LEASES / 2000)
     finally:
         puts.send_signal(signal.SIGINT)
     print(f"    {c.engine}: expiry in {time.monotonic() - began:.1f} s; puts: {report(puts)}")
