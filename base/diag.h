@@ -15,7 +15,7 @@ enum diag_level {
     DIAG_LEVEL_ERROR = 0,
     DIAG_LEVEL_WARN = 1,
     DIAG_LEVEL_INFO = 2,
-    DIAG_LEVEL_DEBUG = 3, /* each call that fails */
+    DIAG_LEVEL_DEBUG = 3, /* calls that fail */
 };
 
 /* The longest text of a line, with its terminator; what is longer is cut. */

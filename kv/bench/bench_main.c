@@ -149,7 +149,7 @@ static uint64_t number(const struct cli_value *v, uint64_t without)
 static int set_lists(struct bench_setup *b, char *endpoints, char *pids)
 {
     int64_t pid;
-    for (char *e = strsep(&endpoints, ","); e != NULL; e = strsep(&endpoints, ",")) {
+    for (char *e = strsep(&endpoints, ", "); e != NULL; e = strsep(&endpoints, ", ")) {
         const char *colon = strrchr(e, ':');
         if (b->options.endpoints_count == CLIENT_ENDPOINTS_MAX) {
             return wrong("--endpoints: the list is too long");

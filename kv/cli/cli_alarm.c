@@ -93,7 +93,6 @@ static int run_list(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_alarm_list = {
     .group = "Nodes and clusters",
     .name = "alarm list",
-    .arguments = "",
     .summary = "show why the cluster refuses writes, and what to do",
     .description =
         "Under NOSPACE the cluster refuses puts and new leases; under CORRUPT, all writes.\n"
@@ -135,7 +134,6 @@ static int run_disarm(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_alarm_disarm = {
     .group = "Nodes and clusters",
     .name = "alarm disarm",
-    .arguments = "",
     .summary = "take back all alarms, and show them",
     .description =
         "This cannot fill a disk: a member that has no room raises its alarm again at once.\n",

@@ -95,7 +95,6 @@ static int run_enable(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_auth_enable = {
     OF_USERS,
     .name = "auth enable",
-    .arguments = "",
     .summary = "make every client log in",
     .description = "Needs the user root, and gives it the role root, which may do everything.\n"
                    "Without TLS, others on the network can read passwords and tokens.\n",
@@ -112,7 +111,6 @@ static int run_disable(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_auth_disable = {
     OF_USERS,
     .name = "auth disable",
-    .arguments = "",
     .summary = "let every client do everything",
     .description = "The cluster keeps its users and roles.\n",
     .examples = "  synod auth disable --user root\n",
@@ -137,7 +135,6 @@ static int run_status(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_auth_status = {
     OF_USERS,
     .name = "auth status",
-    .arguments = "",
     .summary = "print whether clients must log in",
     .description = "AuthRevision rises with each change of users and roles.\n",
     .examples = "  synod auth status\n",
@@ -158,7 +155,6 @@ const struct cli_command cli_role_add = {
     .name = "role add",
     .arguments = "ROLE",
     .summary = "create a role without permissions",
-    .description = "",
     .examples = "  synod role add app\n",
     .run = run_role_add,
 };
@@ -175,7 +171,6 @@ const struct cli_command cli_role_delete = {
     .name = "role delete",
     .arguments = "ROLE",
     .summary = "delete a role, and take it from its users",
-    .description = "",
     .examples = "  synod role delete app\n",
     .run = run_role_delete,
 };
@@ -241,7 +236,6 @@ const struct cli_command cli_role_get = {
     .name = "role get",
     .arguments = "ROLE",
     .summary = "print which keys a role may read and write",
-    .description = "",
     .examples = "  synod role get app\n",
     .run = run_role_get,
 };
@@ -512,7 +506,6 @@ const struct cli_command cli_user_revoke_role = {
     .name = "user revoke-role",
     .arguments = "NAME ROLE",
     .summary = "take a role from a user",
-    .description = "",
     .examples = "  synod user revoke-role ada app\n",
     .run = run_revoke_role,
 };

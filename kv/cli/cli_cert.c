@@ -191,7 +191,6 @@ static int run_cert(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cert = {
     .group = "Nodes and clusters",
     .name = "cert",
-    .arguments = "",
     .summary = "make or renew certificates for TLS with clients",
     .description =
         "Writes node-NAME.crt or user-NAME.crt into DIR, each with its .key. If DIR has no\n"

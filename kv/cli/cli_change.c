@@ -152,7 +152,6 @@ static int run_renew(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_renew = {
     .group = "Nodes and clusters",
     .name = "cluster renew",
-    .arguments = "",
     .summary = "go on under the next configuration, with the same engine",
     .description =
         "Takes the same steps as 'synod cluster engine', and keeps members and engine. Terms and\n"

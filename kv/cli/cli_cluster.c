@@ -396,7 +396,6 @@ static int run_up(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_up = {
     .group = "Nodes and clusters",
     .name = "cluster up",
-    .arguments = "",
     .summary = "start a cluster on this machine, or its missing nodes",
     .description =
         "Starts each node that does not run as a process of its own, waits until all serve, and\n"
@@ -479,7 +478,6 @@ static int run_existing(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_down = {
     .group = "Nodes and clusters",
     .name = "cluster down",
-    .arguments = "",
     .summary = "stop all nodes of a local cluster",
     .description = "Asks each node to stop and waits until it has; kills one that still runs after "
                    "10 s.\nThe data stays: 'synod cluster up' starts the cluster again. It is no "
@@ -517,7 +515,6 @@ const struct cli_command cli_cluster_stop = {
 const struct cli_command cli_cluster_status = {
     .group = "Nodes and clusters",
     .name = "cluster status",
-    .arguments = "",
     .summary = "show the nodes of a local cluster and their processes",
     .description =
         "Prints the table of 'synod status', and for each node its process, or the last line of\n"

@@ -147,7 +147,6 @@ const struct cli_command cli_inspect = {
 const struct cli_command cli_check = {
     .group = "Data directories",
     .name = "check",
-    .arguments = "",
     .summary = "say whether the data of a stopped node is sound",
     .description =
         "Reads all that a start and the scrubber would read, and changes no file. It names the "
@@ -163,7 +162,6 @@ const struct cli_command cli_check = {
 const struct cli_command cli_dump_log = {
     .group = "Data directories",
     .name = "dump log",
-    .arguments = "",
     .summary = "print the log of a stopped node as JSON lines",
     .description = "Prints identity, configurations, hard state, entries with their commands, and "
                    "promises.\n" DUMP_TEXT,
@@ -177,7 +175,6 @@ const struct cli_command cli_dump_log = {
 const struct cli_command cli_dump_state = {
     .group = "Data directories",
     .name = "dump state",
-    .arguments = "",
     .summary = "print the state of a stopped node as JSON lines",
     .description = "Prints the keys with their history, and the leases, sessions, alarms and "
                    "users.\n" DUMP_TEXT,
@@ -191,7 +188,6 @@ const struct cli_command cli_dump_state = {
 const struct cli_command cli_dump_leveldb = {
     .group = "Data directories",
     .name = "dump leveldb",
-    .arguments = "",
     .summary = "print LevelDB's edits, versions and tables, or draw them",
     .description =
         "Prints each VersionEdit of each MANIFEST, the Version that results, the batches "

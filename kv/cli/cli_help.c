@@ -109,7 +109,7 @@ void cli_help_command(struct cli *cli, const struct cli_command *command)
     cli_print(cli, "synod %s - %s\n\n", command->name, command->summary);
     cli_print(cli, "Usage: synod %s%s%s [FLAG...]\n", command->name,
               command->arguments[0] == '\0' ? "" : " ", command->arguments);
-    if (command->description[0] != '\0') {
+    if (command->description != NULL) {
         cli_print(cli, "\n");
         cli_print_bytes(cli, bytes_str(command->description));
     }
@@ -159,7 +159,6 @@ const struct cli_command cli_help = {
     .name = "help",
     .arguments = "[COMMAND [SUBCOMMAND]]",
     .summary = "list the commands, or explain one",
-    .description = "",
     .examples = "  synod help\n  synod help cluster up\n  synod help --man synod.1 | man -l -\n",
     CLI_FLAGS(help_flags),
     .run = run_help,
@@ -178,9 +177,7 @@ static int run_version(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_version = {
     .group = "Other",
     .name = "version",
-    .arguments = "",
     .summary = "print the version of this program",
-    .description = "",
     .examples = "  synod version\n",
     .run = run_version,
 };

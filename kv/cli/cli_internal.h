@@ -44,9 +44,9 @@ struct ProtobufCMessageDescriptor;
 struct cli_command {
     const char *group;       /* heading in the overview */
     const char *name;        /* "get", "cluster up" */
-    const char *arguments;   /* "KEY [RANGE_END]", "[COPY...]" or ""; cli.c counts words by it */
+    char arguments[48];      /* "KEY [RANGE_END]", "[COPY...]" or ""; cli.c counts words by it */
     const char *summary;     /* one line, lower case, no full stop */
-    const char *description; /* paragraphs; "" for none */
+    const char *description; /* paragraphs; NULL: none */
     const char *examples;    /* lines, indented by two */
     const struct cli_flag *flags;
     uint32_t flags_count;

@@ -149,7 +149,6 @@ static int run_list(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lease_list = {
     .group = "Leases and locks",
     .name = "lease list",
-    .arguments = "",
     .summary = "print the ids of all leases",
     .description = "Ids are hexadecimal, but decimal in JSON.\n",
     .examples = "  synod lease list\n",

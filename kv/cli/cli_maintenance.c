@@ -194,7 +194,6 @@ static const struct cli_flag defrag_flags[] = {
 const struct cli_command cli_defrag = {
     .group = "Nodes and clusters",
     .name = "defrag",
-    .arguments = "",
     .summary = "give the space of compacted revisions back to the disk",
     .description =
         "Each of --endpoints rewrites its state database, one after the other, and serves on\n"
@@ -340,7 +339,6 @@ static const struct cli_flag hash_flags[] = {
 const struct cli_command cli_hash = {
     .group = "Nodes and clusters",
     .name = "hash",
-    .arguments = "",
     .summary = "check that all members have the same keys on their disks",
     .description =
         "Each member reads its keys and their history from its disk, up to one revision, and\n"

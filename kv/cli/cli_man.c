@@ -62,7 +62,7 @@ static void put_command(struct cli *cli, const struct cli_command *c)
     put(cli, ".SS synod ", c->name, c->arguments[0] == '\0' ? "" : " ");
     put(cli, "", c->arguments, "\n");
     put(cli, "", c->summary, c->client ? " (takes the flags of clients)\n" : "\n");
-    if (c->description[0] != '\0') {
+    if (c->description != NULL) {
         put(cli, ".PP\n", c->description, "");
     }
     put_flags(cli, c->flags, c->flags_count);

@@ -80,7 +80,6 @@ static int run_release(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_release = {
     .group = "Nodes and clusters",
     .name = "release",
-    .arguments = "",
     .summary = "let a node that lost writes of its log take part again",
     .description =
         "A node gives up its id when other nodes have seen writes that its log lacks: somebody "

@@ -65,7 +65,7 @@ static const struct cli_flag serve_flags[] = {
                        "clients speak TLS; DIR has the files of 'synod cert'", NULL},
     [SERVE_TRACE] = {"trace", 0, FLAG_TEXT, "FILE", "write trace events to FILE", NULL},
     [SERVE_LOG_LEVEL] = {"log-level", 0, FLAG_CHOICE, "LEVEL",
-                         "error, warn, info, or debug: also each call that fails", levels},
+                         "error, warn, info, or debug: also calls that fail", levels},
     [SERVE_LOG_FORMAT] = {"log-format", 0, FLAG_CHOICE, "FORMAT",
                           "text, or json: one object a line", formats},
     [SERVE_INIT] = {"init", 0, FLAG_SWITCH, NULL,
@@ -690,7 +690,6 @@ static int run_serve(struct cli *cli, const struct cli_args *given)
 const struct cli_command cli_serve = {
     .group = "Nodes and clusters",
     .name = "serve",
-    .arguments = "",
     .summary = "run one node: of a cluster, or alone",
     .description =
         "Without a file, this is a one-node store in ./synod-data, at 127.0.0.1:2379. It is made "

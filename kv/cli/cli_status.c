@@ -406,7 +406,6 @@ static int run_status(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_status = {
     .group = "Nodes and clusters",
     .name = "status",
-    .arguments = "",
     .summary = "show the state of every node, and whether the cluster can serve",
     .description =
         "Asks --endpoints, then the other members, and prints a row for each. The last line says\n"
@@ -502,7 +501,6 @@ static int run_member_list(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_list = {
     .group = "Members",
     .name = "member list",
-    .arguments = "",
     .summary = "show the members, which of them answer, and which vote",
     .description =
         "Shows what one node knows, so it works without a quorum, too. A member is 'ready' if it\n"

@@ -438,7 +438,6 @@ static const struct cli_flag top_flags[] = {
 const struct cli_command cli_top = {
     .group = "Nodes and clusters",
     .name = "top",
-    .arguments = "",
     .summary = "watch the cluster, its load, keys, watches and leases in the terminal",
     .description =
         "Shows what the live page shows, and renews it every second. It asks --endpoints and the\n"

@@ -77,7 +77,6 @@ static int run_txn(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_txn = {
     .group = "Keys and values",
     .name = "txn",
-    .arguments = "",
     .summary = "read a transaction from stdin and run it",
     .description =
         "A transaction has three parts, and an empty line ends each: compares; operations if all\n"

@@ -49,7 +49,6 @@ static int run_why(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_why = {
     .group = "Nodes and clusters",
     .name = "why",
-    .arguments = "",
     .summary = "say in words what is wrong with the cluster, and what to do",
     .description =
         "Asks --endpoints, then the other members. It needs one node that answers, and neither a\n"

@@ -414,18 +414,11 @@ static bool placeholder_append(const struct config *c, const struct config_membe
 {
     char id[16];
     (void) snprintf(id, sizeof id, "%u", m->id);
-    const char *value = NULL;
-    if (bytes_equal(name, bytes_str("name"))) {
-        value = m->name;
-    } else if (bytes_equal(name, bytes_str("id"))) {
-        value = id;
-    } else if (bytes_equal(name, bytes_str("cluster"))) {
-        value = c->cluster.name;
-    }
-    if (value == NULL) {
-        return false;
-    }
-    return buf_append_bytes(out, bytes_str(value)) == OK;
+    const char *value = bytes_equal(name, bytes_str("name"))      ? m->name
+                        : bytes_equal(name, bytes_str("id"))      ? id
+                        : bytes_equal(name, bytes_str("cluster")) ? c->cluster.name
+                                                                  : NULL;
+    return value != NULL && buf_append_bytes(out, bytes_str(value)) == OK;
 }
 
 /* Replaces the placeholders of a path; in the arena. Errors: ERR_INVALID. */

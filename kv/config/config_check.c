@@ -73,23 +73,17 @@ static int choice_check(const struct config_source *s, const struct config *c, u
 {
     const struct config_key *k = config_key_at(row);
     uint32_t count = 0;
-    for (uint32_t i = 0; names[i] != NULL; i++) {
-        if (strcmp(names[i], value) == 0) {
+    char list[256] = "";
+    for (; names[count] != NULL; count++) {
+        if (strcmp(names[count], value) == 0) {
             return OK;
         }
-    }
-    struct buf list;
-    buf_init(&list, 256);
-    for (; names[count] != NULL; count++) {
-        ERR_IGNORE(buf_printf(&list, "%s%s", count == 0 ? "" : ", ", names[count])); /* cut */
+        strcat(strcat(list, count == 0 ? "" : ", "), names[count]); /* our own names fit */
     }
     const char *meant = suggest(value, names, count);
-    int rc = config_fail(s, c->lines[row], "%s.%s must be one of %.*s, not \"%.40s\"%s%s%s",
-                         k->section, k->key, (int) list.size, (const char *) list.data, value,
-                         meant == NULL ? "" : "; did you mean ", meant == NULL ? "" : meant,
-                         meant == NULL ? "" : "?");
-    buf_release(&list);
-    return rc;
+    return config_fail(s, c->lines[row], "%s.%s must be one of %s, not \"%.40s\"%s%s%s", k->section,
+                       k->key, list, value, meant == NULL ? "" : "; did you mean ",
+                       meant == NULL ? "" : meant, meant == NULL ? "" : "?");
 }
 
 enum { NAMES_MAX = 16 };

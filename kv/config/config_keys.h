@@ -29,7 +29,7 @@
     T(node, listen_peer, "", "host:port to listen on for peers; empty: the member's own")          \
     T(node, listen_client, "", "host:port to listen on for clients; empty: the member's own")      \
     T(node, heal, "auto", "with damaged data: auto gets it anew from the cluster, ask stops")      \
-    T(node, log_level, "info", "error, warn, info, or debug: also each call that fails")           \
+    T(node, log_level, "info", "error, warn, info, or debug: also calls that fail")                \
     T(node, log_format, "text", "text, or json: one object a line")                                \
     T(node, trace, "", "file for trace events, placeholders as in data_dir; empty: none")
 
