@@ -113,7 +113,8 @@ def test_another_version_and_a_reload():
     with Cluster(nodes=1, sections=QUIET) as c:
         version = synod("version").stdout.split()[1]
         c.program = shutil.copy(SYNOD, c.dir)
-        Path(c.program).write_bytes(Path(SYNOD).read_bytes().replace(version + b"\0", b"9" + version[1:] + b"\0"))
+        ours = rb"(?<!_)" + re.escape(version) + b"\0"  # not LIBPROTOBUF_C_1.0.0
+        Path(c.program).write_bytes(re.sub(ours, b"9" + version[1:] + b"\0", Path(SYNOD).read_bytes()))
         c.start()
         edit(c, "1MiB", "2MiB")
         check(c, OK, "warning: n1: it runs synod 9.", "0 problems, 2 warnings")
