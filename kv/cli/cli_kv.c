@@ -154,8 +154,8 @@ static int run_get(struct cli *cli, const struct cli_args *args)
     range.keys_only = v[GET_KEYS_ONLY].set;
     range.count_only = v[GET_COUNT_ONLY].set;
     range.serializable = v[GET_CONSISTENCY].number == 1;
-    range.sort_order = v[GET_ORDER].set ? v[GET_ORDER].number + 1 : 0;
-    range.sort_target = v[GET_SORT_BY].number;
+    range.sort_order = v[GET_ORDER].set ? (uint32_t) v[GET_ORDER].number + 1 : 0;
+    range.sort_target = (uint32_t) v[GET_SORT_BY].number;
     if (range.keys_only && v[GET_PRINT_VALUE_ONLY].set) {
         return cli_fail(cli, CLI_USAGE, "give only one of --keys-only and --print-value-only");
     }
