@@ -374,7 +374,7 @@ TEST(test_real_taken_port_has_no_verdict)
     execute_script(&b,
                    "case \"$*\" in *--init*) exec $synod \"$@\" ;; esac\n"
                    "echo 'client address 127.0.0.1:1 is in use: another node or etcd runs there'\n"
-                   "exit 1");
+                   "exit 6");
     assert_int_equal(b.err, ERR_IO);
     assert_false(b.record.result.red);
     assert_non_null(strstr(b.error, "in use"));

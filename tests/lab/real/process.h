@@ -52,6 +52,9 @@ MUST_USE int processes_supported(const struct scenario *scenario, struct buf *er
 
 /* So many free ports of 127.0.0.1, below the range the system hands out itself. ERR_LIMIT. */
 MUST_USE int processes_ports(uint32_t count, uint16_t *ret_ports, struct buf *error);
+/* Keeps other runs and the scripts of tests/process off a port, also while its node is down: they
+ * look at its UDP twin. Gives a descriptor, which the caller closes, or -1 if the twin is taken. */
+int processes_port_reserve(uint16_t port);
 
 /* Writes the configuration and the shim pages, which lead each node to its links, and mounts the
  * disks; starts nothing. What the options point to is borrowed until close, the link layer too.

@@ -196,18 +196,30 @@ char *process_said(const char *log, uint64_t offset)
 
 /* ---- Ports */
 
-static bool port_is_free(uint16_t port, int type)
+/* A socket that has this port, or -1. Only one at a time can have that of UDP. */
+static int port_take(uint16_t port, int type)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
-    int on = 1;
+    int on = type == SOCK_STREAM;
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     bool yes = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
                bind(fd, (const struct sockaddr *) &address, sizeof address) == 0;
-    if (fd >= 0) {
+    if (!yes && fd >= 0) {
         (void) close(fd);
     }
-    return yes;
+    return yes ? fd : -1;
+}
+
+static bool port_is_free(uint16_t port, int type)
+{
+    int fd = port_take(port, type);
+    return fd >= 0 && close(fd) == 0;
+}
+
+int processes_port_reserve(uint16_t port)
+{
+    return port_take(port, SOCK_DGRAM);
 }
 
 int processes_ports(uint32_t count, uint16_t *ret_ports, struct buf *error)
@@ -218,7 +230,6 @@ int processes_ports(uint32_t count, uint16_t *ret_ports, struct buf *error)
     uint32_t found = 0;
     for (uint32_t i = 0; i < PORT_COUNT && found < count; i++) {
         uint16_t port = (uint16_t) (PORT_FIRST + (first + i) % PORT_COUNT);
-        /* The scripts of tests/process reserve a port by its UDP twin. */
         if (port_is_free(port, SOCK_STREAM) && port_is_free(port, SOCK_DGRAM)) {
             ret_ports[found++] = port;
         }

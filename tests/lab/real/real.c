@@ -426,6 +426,9 @@ static void release(struct real *r)
     for (uint32_t i = 0; i < TLS_PATHS; i++) {
         free(r->tls_paths[i]);
     }
+    for (uint32_t i = 0; i < r->reserved_count; i++) {
+        (void) close(r->reserved[i]); /* -1 does no harm */
+    }
     arena_release(&r->arena);
     free(r->events);
     free(r->handles);

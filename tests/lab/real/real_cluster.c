@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "base/blob.h"
+#include "kv/cli/cli.h"
 #include "net/tls_issue.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
@@ -74,7 +75,7 @@ static void on_exit_of_node(void *ctx, uint32_t node, int status, const char *sa
     struct real *r = ctx;
     char how[64];
     bool killed = WIFSIGNALED(status);
-    bool taken = strstr(said, " in use: another") != NULL; /* its port: no fault of the node */
+    bool taken = !killed && WEXITSTATUS(status) == CLI_PORT_IN_USE; /* no fault of the node */
     (void) snprintf(how, sizeof how, killed ? "by signal %d" : "with code %d",
                     killed ? WTERMSIG(status) : WEXITSTATUS(status));
     if (r->closing) {
@@ -180,6 +181,9 @@ int real_cluster_new(struct real *r)
     int err = processes_ports(2 * nodes, ports, r->error);
     if (err != OK) {
         return err;
+    }
+    for (; r->reserved_count < 2 * nodes; r->reserved_count++) {
+        r->reserved[r->reserved_count] = processes_port_reserve(ports[r->reserved_count]);
     }
     for (uint32_t i = 0; i < nodes; i++) {
         r->peer_ports[i] = ports[2 * i];

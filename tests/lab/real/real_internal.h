@@ -75,6 +75,8 @@ struct real {
     char folder[PROCESS_PATH_MAX];
     uint16_t peer_ports[SCENARIO_NODES_MAX];
     uint16_t client_ports[SCENARIO_NODES_MAX];
+    int reserved[2 * SCENARIO_NODES_MAX]; /* by processes_port_reserve */
+    uint32_t reserved_count;
     const char *endpoints[SCENARIO_NODES_MAX];
     struct tls_files tls; /* of all clients */
     char *tls_paths[TLS_PATHS];
