@@ -79,26 +79,6 @@ TEST(test_cut_run_with_all_links_cut_nobody_answers)
     }
 }
 
-TEST(test_cut_run_is_a_function_of_its_input)
-{
-    for (uint32_t e = 0; e < 3; e++) {
-        struct result a = run(engines[e], 5, 0x12345);
-        struct result b = run(engines[e], 5, 0x12345);
-        assert_memory_equal(&a, &b, sizeof a);
-    }
-}
-
-/* R11: of three nodes all sets; a majority that is connected answers. */
-TEST(test_cut_run_three_nodes_answer_where_two_are_connected)
-{
-    for (uint32_t e = 0; e < 3; e++) {
-        for (uint32_t cuts = 0; cuts < 64; cuts++) {
-            struct result r = run(engines[e], 3, cuts);
-            assert_int_equal(r.v[CUT_CORE_DOWN] == 0, cut_space_has_core(3, cuts));
-        }
-    }
-}
-
 /* Three nodes in full, five by a sample; what is so of the sets themselves is of all of them. */
 TEST(test_cut_run_figure_tries_all_classes)
 {

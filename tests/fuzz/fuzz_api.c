@@ -3,6 +3,8 @@
  * off at any moment, while the node writes, loses its leader and stops. The input is a program.
  *
  * Every answer must decode, the loop must come to rest, and nothing may be left behind.
+ *
+ * run-tests: 4000 inputs
  */
 #include "tests/fuzz/fuzz.h"
 

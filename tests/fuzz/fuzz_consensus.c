@@ -6,6 +6,8 @@
  * right or absurd, as far as proto/wire_peer lets them through; time, proposals, reads, restarts, a
  * stuck disk, a new configuration. No assertion may fail meanwhile. Then the other members run and
  * send what their engines do, and the group must serve again, the node under test included.
+ *
+ * run-tests: 4000 inputs
  */
 
 #include "tests/fuzz/fuzz.h"

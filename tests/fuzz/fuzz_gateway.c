@@ -4,6 +4,8 @@
  *
  * A byte from 0x80 on is a step; the text between steps is one chunk of a body. The loop must come
  * to rest, and nothing may be left behind.
+ *
+ * run-tests: 8000 inputs
  */
 #include "tests/fuzz/fuzz.h"
 

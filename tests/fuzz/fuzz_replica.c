@@ -4,6 +4,8 @@
  *
  * The input is a program: such messages, client calls, changes of the leader, values chosen, time.
  * The replica may stop with one of the errors that are meant for it, and must not die.
+ *
+ * run-tests: 8000 inputs
  */
 
 #include "tests/fuzz/fuzz.h"

@@ -4,6 +4,8 @@
  * The input is a program of five bytes a step: it writes rows, then changes bytes of the files. A
  * changed sector mostly gets a checksum that fits, or nothing behind that check would be reached.
  * The store is refused as damaged, or can be read and written.
+ *
+ * run-tests: 3000 inputs
  */
 
 #include "tests/fuzz/fuzz.h"

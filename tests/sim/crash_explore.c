@@ -123,7 +123,7 @@ static void check_loss(struct run *r, uint32_t point, const struct file_state *s
     x->tally->crashes++;
     if (map_put(&x->seen, key, x) == OK) {
         x->tally->images++;
-        if (scope->sample <= 1 || key % scope->sample == scope->part) {
+        if (key % scope->sample == scope->part) {
             char text[FILE_LOSS_TEXT_MAX];
             char where[FILE_LOSS_TEXT_MAX + 64];
             bool go_on = (key >> 32) % GO_ON == 0;
@@ -346,8 +346,8 @@ static void explore_faults(struct crash_explorer *x, const struct crash_expected
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         struct file_fault fault = faults[i];
         bool struck = true;
-        for (uint32_t before = 0; before < FAULTS_MAX && struck && !x->tally->red; before++) {
-            fault.before = before;
+        for (fault.before = x->scope->part; fault.before < FAULTS_MAX && struck && !x->tally->red;
+             fault.before += x->scope->sample) {
             struck = explore_run(x, e, fault, outcomes);
         }
     }

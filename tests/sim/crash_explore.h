@@ -23,7 +23,7 @@ struct crash_scope {
     bool whole; /* moments of the whole workload; else of its last operation only, as those before
                    belong to a shorter workload */
     bool apart; /* an image after a failed call is another one, as its outcome is counted apart */
-    uint32_t sample; /* one of so many images is looked at; 0, 1: all */
+    uint32_t sample; /* one of so many calls fails, and one of so many images is looked at */
     uint32_t part;   /* which one: below sample */
 };
 

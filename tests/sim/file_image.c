@@ -335,59 +335,33 @@ struct file_loss *file_state_losses(const struct file_state *s, uint32_t blocks_
 
 /* A name of the image while it is built. */
 struct image_link {
-    bool used;
     uint32_t dir;
     uint32_t node;
     const char *name;
 };
 
-static struct image_link *link_find(struct image_link *links, uint32_t count, uint32_t dir,
-                                    const char *name)
+static void link_drop(struct image_link *links, uint32_t *count, struct image_link old)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (links[i].used && links[i].dir == dir && strcmp(links[i].name, name) == 0) {
-            return &links[i];
+    for (uint32_t i = 0; i < *count; i++) {
+        if (links[i].dir == old.dir && strcmp(links[i].name, old.name) == 0) {
+            links[i] = links[--*count];
+            return;
         }
     }
-    return NULL;
 }
 
-/* Gives `node` a name; what had it loses it. */
-static void link_put(struct image_link *links, uint32_t *count, struct image_link link)
-{
-    struct image_link *old = link_find(links, *count, link.dir, link.name);
-    if (old == NULL) {
-        old = &links[*count];
-        (*count)++;
-    }
-    *old = link;
-}
-
-static void link_drop(struct image_link *links, uint32_t count, uint32_t dir, const char *name)
-{
-    struct image_link *old = link_find(links, count, dir, name);
-    if (old != NULL) {
-        old->used = false;
-    }
-}
-
+/* A node that gets a name takes it from the one that had it. */
 static void links_apply(struct image_link *links, uint32_t *count, const struct file_event *e)
 {
-    struct image_link link = {.used = true, .dir = e->dir, .node = e->node, .name = e->name};
-    switch (e->kind) {
-    case FILE_LINK:
-        link_put(links, count, link);
-        break;
-    case FILE_UNLINK:
-        link_drop(links, *count, e->dir, e->name);
-        break;
-    default:
-        ASSERT(e->kind == FILE_RENAME);
-        link_drop(links, *count, e->dir, e->name);
+    struct image_link link = {.dir = e->dir, .node = e->node, .name = e->name};
+    link_drop(links, count, link);
+    if (e->kind == FILE_RENAME) {
         link.dir = e->to_dir;
         link.name = e->to_name;
-        link_put(links, count, link);
-        break;
+        link_drop(links, count, link);
+    }
+    if (e->kind != FILE_UNLINK) {
+        links[(*count)++] = link;
     }
 }
 
@@ -490,8 +464,8 @@ void file_image_build(const struct file_state *s, const struct file_loss *loss,
     for (uint32_t at = 0; at <= image.count; at++) {
         const char *path = at == 0 ? "" : image.names[at - 1].path;
         uint32_t dir = at == 0 ? ROOT : nodes[at - 1];
-        for (uint32_t i = 0; i < links_count; i++) {
-            if (!links[i].used || links[i].dir != dir || (at > 0 && !image.names[at - 1].is_dir)) {
+        for (uint32_t i = 0; i < links_count && s->nodes[dir].is_dir; i++) {
+            if (links[i].dir != dir) {
                 continue;
             }
             nodes[image.count] = links[i].node;

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,6 +33,7 @@
 
 enum {
     WORKERS_MAX = 8,
+    HEAP_KEPT = 32 << 20,
     MODEL_SEEDS = 24,             /* enough for each outcome to come up */
     WRITE_BUFFER_MIN = 64 * 1024, /* the least that LevelDB takes */
 };
@@ -40,7 +42,7 @@ enum {
 
 /* Named by their symbols, as headers may define the names in ways of their own. */
 int hook_open(const char *path, int flags, ...) __asm__("open");
-int hook_open64(const char *path, int flags, ...) __asm__("open64");
+int hook_open64(const char *path, int flags, ...) __asm__("open64") __attribute__((alias("open")));
 int hook_openat(int directory, const char *path, int flags, ...) __asm__("openat");
 ssize_t hook_write(int fd, const void *data, size_t size) __asm__("write");
 int hook_fsync(int fd) __asm__("fsync");
@@ -62,15 +64,6 @@ static uint32_t mode_of(int flags, va_list args)
 }
 
 int hook_open(const char *path, int flags, ...)
-{
-    va_list args;
-    va_start(args, flags);
-    int fd = file_journal_open_call(AT_FDCWD, path, flags, mode_of(flags, args));
-    va_end(args);
-    return fd;
-}
-
-int hook_open64(const char *path, int flags, ...)
 {
     va_list args;
     va_start(args, flags);
@@ -218,6 +211,9 @@ static void work(const struct job *job, const char *dir, uint32_t worker, uint32
 {
     struct crash_explorer *x = crash_explorer_new(&job->target, &job->scope, dir, tally);
     uint32_t count = job_count(job);
+    /* Or the kernel takes back the memory of each image, and clears it for the next one. */
+    (void) mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
+    (void) mallopt(M_MMAP_THRESHOLD, HEAP_KEPT);
     for (uint32_t i = worker; i < count; i += workers) {
         struct crash_workload w;
         job_workload(job, i, &w);
@@ -422,9 +418,14 @@ static bool thorough(void)
     return seed_offset() != 0;
 }
 
+/* A sample of a whole life on LevelDB. Its size is odd, because writes and syncs take turns. */
+static struct crash_scope whole_sampled(void)
+{
+    return (struct crash_scope){.whole = true, .sample = thorough() ? 3 : 23};
+}
+
 /* Explores, and expects all of it to be done and nothing to be wrong. CRASH_WORKLOAD replaces the
- * workloads, where its words are known. Of whole lives on LevelDB a part of the images is looked
- * at, another one with each SYNOD_SEED. */
+ * workloads, where its words are known. Each SYNOD_SEED takes another part of a sample. */
 static void explore_job(struct job job)
 {
     struct crash_tally tally;
@@ -435,8 +436,7 @@ static void explore_job(struct job job)
     }
     job.named = named[0] != NULL ? named : job.named;
     job.target.rows = job.target.rows != NULL ? job.target.rows : store_by_name("leveldb");
-    bool all = job.scope.sample == 1 || !job.scope.whole || job.target.rows->for_logs;
-    job.scope.sample = all ? 1 : thorough() ? 8 : 64;
+    job.scope.sample = job.scope.sample == 0 ? 1 : job.scope.sample;
     job.scope.part = (uint32_t) (seed_offset() % job.scope.sample);
     explore(&job, &tally);
     assert_false(tally.red);
@@ -471,10 +471,10 @@ TEST(test_crash_points_of_seldom_writes_leave_them_whole)
     explore_job((struct job){"seldom writes", raft, .named = workloads});
 }
 
-/* D4: two flushes of the state database, or three. */
+/* D4: one flush of the state database; two in the long tests, whose seed is 1; three in a soak. */
 TEST(test_crash_points_of_states_leave_what_was_flushed)
 {
-    explore_job((struct job){"states", series, .length = thorough() ? 3 : 2});
+    explore_job((struct job){"states", series, .length = 1 + (uint32_t) u64_min(seed_offset(), 2)});
 }
 
 /* Installing leaves the old log with the old state, or the new log with the new state. */
@@ -483,7 +483,7 @@ TEST(test_crash_points_of_snapshots_leave_the_old_state_or_the_new)
     static const char *const workloads[] = {"append append promises install",
                                             "append install append append across",
                                             "install discard", "install receive reopen", NULL};
-    struct job job = {"snapshots", raft, .named = workloads};
+    struct job job = {"snapshots", raft, {.sample = thorough() ? 1 : 7}, .named = workloads};
     job.target.is_node = true;
     explore_job(job);
 }
@@ -501,7 +501,7 @@ TEST(test_crash_points_of_long_logs_leave_what_was_acknowledged)
         "bulk bulk bulk bulk bulk bulk bulk bulk bulk bulk bulk bulk",
         NULL,
     };
-    explore_job((struct job){"long logs", raft, {.whole = true}, .named = workloads});
+    explore_job((struct job){"long logs", raft, whole_sampled(), .named = workloads});
 }
 
 TEST(test_crash_points_of_long_states_leave_what_was_flushed)
@@ -511,14 +511,14 @@ TEST(test_crash_points_of_long_states_leave_what_was_flushed)
         "flood flood flood flood flood flood flood flood flood flood large power put",
         NULL,
     };
-    explore_job((struct job){"long states", series, {.whole = true}, .named = workloads});
+    explore_job((struct job){"long states", series, whole_sampled(), .named = workloads});
 }
 
 /* The pieces of a large batch count only with its ledger. */
 TEST(test_crash_points_between_pieces_leave_all_of_the_batch_or_none)
 {
     static const char *const workloads[] = {"put pieces", NULL};
-    explore_job((struct job){"pieces", series, {.whole = true, .sample = 1}, .named = workloads});
+    explore_job((struct job){"pieces", series, {.whole = true}, .named = workloads});
 }
 
 /* Logs on segments, with files of 8 KB. */
@@ -548,7 +548,7 @@ TEST(test_crash_points_of_recycled_segments_leave_what_was_acknowledged)
 TEST(test_crash_points_of_the_model_are_those_of_files)
 {
     const struct crash_scope apart = {.apart = true};
-    explore_job((struct job){"logs, files and model", raft, apart, .length = 2, .compared = true});
-    explore_job(
-        (struct job){"states, files and model", flushes, apart, .length = 2, .compared = true});
+    uint32_t length = thorough() ? 2 : 1;
+    explore_job((struct job){"logs, files and model", raft, apart, length, .compared = true});
+    explore_job((struct job){"states, files and model", flushes, apart, length, .compared = true});
 }

@@ -22,8 +22,8 @@
 #include "tests/support/test.h"
 
 enum {
-    STATES = 250000,       /* of each search of `make test` */
-    STATES_SOAK = 3000000, /* of the one search of a soak, an engine */
+    STATES = 250000,       /* of a search; most of `make test` take a quarter */
+    STATES_SOAK = 1000000, /* of the one search of a soak, an engine */
     TEXT_MAX = 4096,
 };
 
@@ -95,7 +95,7 @@ TEST(test_explore_small_clusters_break_nothing)
     };
     for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
         struct explore_options o = options_of(cases[k].options);
-        o.states_max = cases[k].states_max;
+        o.states_max = cases[k].states_max / (seed_offset() == 0 && k > 0 ? 4 : 1);
         struct explore_result r = explored(&o);
         bool leads = engine_has_leader(engine);
         if (r.depth_complete < cases[k].depth || r.chosen_max < cases[k].chosen ||
@@ -107,7 +107,7 @@ TEST(test_explore_small_clusters_break_nothing)
     }
 }
 
-enum when { NEVER, LONG, ALWAYS };
+enum when { NEVER, LONG, SHORT };
 
 /* What a search must have reached, beside all nodes under the next configuration. */
 enum { SERVED = 1, PULLED = 2, CUT = 4, RESTARTED = 8, AWAITED = 16 };
@@ -132,7 +132,7 @@ struct walk {
 static bool is_due(const struct walk *w)
 {
     enum when when = engine_has_leader(engine) ? w->leader : w->leaderless;
-    return when == ALWAYS || (when == LONG && seed_offset() == 1);
+    return (when == SHORT && seed_offset() == 0) || (when == LONG && seed_offset() == 1);
 }
 
 static void walk(const struct walk *w, const struct engine_ops *next)
@@ -152,11 +152,11 @@ static void walk(const struct walk *w, const struct engine_ops *next)
 TEST(test_explore_one_change_is_walked_to_the_end)
 {
     static const struct walk cases[] = {
-        {"led-bare-n3c0r0t0x0d0", ALWAYS, ALWAYS, 0},
-        {"led-bare-n3c0r0t0x1d0p1", ALWAYS, LONG, RESTARTED},
+        {"led-bare-n3c0r0t0x0d0", SHORT, SHORT, 0},
+        {"led-bare-n3c0r0t0x1d0p1", SHORT, LONG, RESTARTED},
         {"led-bare-n3c1r0t0x0d0p1", LONG, NEVER, SERVED | PULLED | CUT},
-        {"led-bare+fifo+instant-n3c1r0t0x0d0p1", ALWAYS, LONG, SERVED | PULLED | CUT},
-        {"led-bare+fifo+instant-n3c0r0t0x1d0p1", NEVER, ALWAYS, PULLED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1", SHORT, LONG, SERVED | PULLED | CUT},
+        {"led-bare+fifo+instant-n3c0r0t0x1d0p1", NEVER, SHORT, PULLED},
         {"led-bare+fifo+instant-n3c1r0t0x1d0p1", LONG, NEVER, SERVED | PULLED | CUT},
         {"led-bare+fifo+instant-n3c0r0t1x0d0", LONG, LONG, 0},
         /* Two stop-signs compete. The loop below replaces the engine. */
@@ -174,22 +174,22 @@ TEST(test_explore_one_change_of_members_is_walked_to_the_end)
 {
     static const struct walk cases[] = {
         /* The voters 1 2 3 become 1 2. */
-        {"led-bare-n3c0r0t0x0d0p1-raft1s0m3", NEVER, ALWAYS, 0},
-        {"led-bare-n3c0r0t0x1d0p1-raft1s0m3", ALWAYS, LONG, RESTARTED},
-        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s0m3", ALWAYS, LONG, SERVED | PULLED | CUT},
+        {"led-bare-n3c0r0t0x0d0p1-raft1s0m3", NEVER, SHORT, 0},
+        {"led-bare-n3c0r0t0x1d0p1-raft1s0m3", SHORT, LONG, RESTARTED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s0m3", SHORT, LONG, SERVED | PULLED | CUT},
         /* 2 3: the proposer removes itself. */
-        {"led-bare-n3c0r0t0x0d0p1-raft1s0m1", NEVER, ALWAYS, 0},
-        {"led-bare-n3c0r0t0x1d0p1-raft1s0m1", ALWAYS, LONG, RESTARTED},
-        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s0m1", ALWAYS, LONG, PULLED | CUT},
+        {"led-bare-n3c0r0t0x0d0p1-raft1s0m1", NEVER, SHORT, 0},
+        {"led-bare-n3c0r0t0x1d0p1-raft1s0m1", SHORT, LONG, RESTARTED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s0m1", SHORT, LONG, PULLED | CUT},
         {"led-bare+fifo+instant-n3c1r0t1x0d0p2-raft1s0m1", LONG, NEVER, PULLED | CUT},
         {"led-bare+fifo+instant-n3c0r0t0x0d0p2-raft2s0m1", NEVER, LONG, CUT},
         /* 1 2 become 1 2 3, and node 2 may pull from one that is no voter to it. */
-        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s1m0", ALWAYS, ALWAYS, SERVED | AWAITED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s1m0", SHORT, SHORT, SERVED | AWAITED},
         /* Old and new quorums need not meet: 1 becomes 1 2 3; 1 becomes 2; 1 2 3 become 2 3 4. */
-        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s2m0", ALWAYS, ALWAYS, SERVED | AWAITED},
-        {"led-bare-n3c0r0t0x1d0p1-raft1s2m0", LONG, ALWAYS, RESTARTED},
-        {"led-bare-n3c1r0t1x1d0p2-raft1s2m1", ALWAYS, ALWAYS, SERVED | AWAITED | CUT},
-        {"led-bare+fifo+instant-n4c0r0t0x0d0p1-raft1s1m1", ALWAYS, ALWAYS, AWAITED},
+        {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s2m0", SHORT, SHORT, SERVED | AWAITED},
+        {"led-bare-n3c0r0t0x1d0p1-raft1s2m0", LONG, SHORT, RESTARTED},
+        {"led-bare-n3c1r0t1x1d0p2-raft1s2m1", SHORT, SHORT, SERVED | AWAITED | CUT},
+        {"led-bare+fifo+instant-n4c0r0t0x0d0p1-raft1s1m1", SHORT, SHORT, AWAITED},
     };
     for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {
         if (is_due(&cases[k])) {

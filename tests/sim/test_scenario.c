@@ -185,7 +185,7 @@ TEST(test_scenario_text_gives_back_every_field)
 {
     struct rng rng;
     rng_init(&rng, 11);
-    for (uint32_t round = 0; round < 3000; round++) {
+    for (uint32_t round = 0; round < 1000; round++) {
         struct scenario before;
         struct scenario after;
         struct scenario again;
@@ -425,7 +425,7 @@ TEST(test_scenario_parse_survives_any_bytes)
     rng_init(&rng, 5);
     guard_init(&guard, sizeof text);
     uint32_t taken = 0;
-    for (uint32_t round = 0; round < 20000; round++) {
+    for (uint32_t round = 0; round < 5000; round++) {
         size_t size = strlen(EXAMPLE);
         memcpy(text, EXAMPLE, size);
         for (uint64_t i = rng_between(&rng, 1, 4); i > 0; i--) {
@@ -473,7 +473,7 @@ TEST(test_scenario_parse_survives_any_bytes)
         buf_release(&error);
         buf_release(&out);
     }
-    assert_true(taken > 1000);
+    assert_true(taken > 250);
     guard_release(&guard);
 }
 

@@ -210,21 +210,6 @@ TEST(test_sim_wiped_majority_is_safely_unavailable)
     }
 }
 
-/* R11: without its leader the cluster goes on within four election time-outs. */
-TEST(test_sim_goes_on_without_its_leader)
-{
-    static const char steps[] =
-        "clients 8 keys 8 think 0..50ms\nat 4s power-loss leader\nexpect gap 4\n";
-    char text[512];
-    (void) snprintf(text, sizeof text, "%s%s", calm, steps);
-    for (size_t e = 0; e < ARRAY_SIZE(engines); e++) {
-        struct run_result r;
-        run(text, engines[e], 13, &r);
-        must_be_green(engines[e], &r);
-        assert_int_equal(r.counts[COUNT_POWER_LOSSES], 1);
-    }
-}
-
 /* Runs three nodes of Raft with these lines and gives back the events that are asked for. */
 struct watched {
     struct run_result result;

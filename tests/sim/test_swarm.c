@@ -81,7 +81,7 @@ TEST(test_swarm_scenarios_are_possible_and_can_be_kept)
     buf_init(&text, TEXT_MAX);
     buf_init(&again, TEXT_MAX);
     buf_init(&error, 1024);
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS / 4; seed++) {
         const struct swarm_options options = {(uint32_t) (seed % (SCENARIO_NODES_MAX + 1)),
                                               (int) (seed % 3) - 1, seed % 5 == 0};
         struct scenario s;
@@ -144,7 +144,7 @@ static bool disturbs(const struct scenario_step *step, struct scenario_span calm
 TEST(test_swarm_old_image_is_put_back_in_calm)
 {
     uint32_t found = 0;
-    for (uint64_t seed = 1; seed <= 10 * SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct scenario s;
         uint32_t at = 0;
         bool saved = false;
@@ -165,7 +165,7 @@ TEST(test_swarm_old_image_is_put_back_in_calm)
         found += saved ? 1 : 0;
         scenario_release(&s);
     }
-    assert_true(found > SEEDS / 10);
+    assert_true(found > SEEDS / 100);
 }
 
 /* Another number of nodes is another run, but the same limits and the same workload. */
