@@ -32,6 +32,7 @@ enum { TESTS_MAX = 64, TEST_NAME_MAX = 160 };
 
 static struct CMUnitTest tests[TESTS_MAX];
 static size_t tests_count;
+static size_t tests_chosen;
 
 static struct {
     CMFixtureFunction setup, teardown, group_setup, group_teardown;
@@ -58,6 +59,7 @@ static int tests_run(const char *variant, const char *wanted)
         now[count].teardown_func = tests_use.teardown;
         count += strstr(names[i], wanted) != NULL ? 1 : 0;
     }
+    tests_chosen += count;
     return count == 0 ? 0
                       : _cmocka_run_group_tests("tests", now, count, tests_use.group_setup,
                                                 tests_use.group_teardown);
@@ -70,10 +72,15 @@ int main(int argc, char **argv)
     int failed = 0;
     (void) signal(SIGPIPE, SIG_IGN); /* as the programs do */
     if (tests_use.variant == NULL) {
-        return tests_run(NULL, wanted);
+        failed = tests_run(NULL, wanted);
     }
-    for (uint32_t i = 0; (variant = tests_use.variant(i)) != NULL; i++) {
+    for (uint32_t i = 0; tests_use.variant != NULL && (variant = tests_use.variant(i)) != NULL;
+         i++) {
         failed += tests_run(variant, wanted);
+    }
+    if (tests_chosen == 0) {
+        (void) fprintf(stderr, "%s: no test has \"%s\" in its name\n", argv[0], wanted);
+        return 1;
     }
     return failed;
 }
