@@ -37,7 +37,7 @@ CFLAGS_release := -O2 -g
 CFLAGS_debug := -O0 -g3
 CFLAGS_asan := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined \
                -fno-omit-frame-pointer
-CFLAGS_fuzz := -O1 -g -fsanitize=fuzzer-no-link,address,undefined \
+CFLAGS_fuzz := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined \
                -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 ifeq ($(CFLAGS_$(BUILD)),)
 $(error BUILD=$(BUILD) is unknown: use release, debug or asan)
@@ -64,10 +64,13 @@ NCURSES_LIBS ?= $(if $(and $(call installed,libncursesw.a),$(call installed,libt
 LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lm
 
 # The flags of one source file. base/ and consensus/ see nothing but the C library; the rooms that
-# know no messages of the client API see no generated headers.
+# know no messages of the client API see no generated headers. Small tests take longer to optimise
+# than to run.
+SMALL_TESTS_release := -O0
 NO_GEN := base/% consensus/% net/% kv/disk/% kv/replica/% kv/server/% kv/config/%
 flags_for = $(COMMON_FLAGS) $(WARNINGS) \
             $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
+            $(if $(filter tests/unit/% tests/paper/% tests/scenario/%,$1),$(SMALL_TESTS_$(BUILD))) \
             $(if $(filter tests/lab/main.c,$1),-DSYNOD_COMMIT='"$(COMMIT)"') \
             $(if $(filter $(NO_GEN),$1),,-I$(GEN)) $(CPPFLAGS) $(CFLAGS)
 
@@ -203,7 +206,7 @@ check: $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
 SUBMAKE = +$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
 
 test:
-	@echo 'make test: up to 10 minutes on two cores, once the packages are there'
+	@echo 'make test: about 6 minutes on two cores, and 2 more for the first build'
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD)
@@ -463,6 +466,8 @@ $(FUZZERS): $(OUT)/%: $(OBJ)/%.o $(if $(filter fuzz,$(BUILD)),,$(OBJ)/tests/fuzz
 
 $(TESTS) $(BROKEN): private MORE_LIBS = $(CMOCKA_LIBS)
 $(FUZZERS): MORE_LIBS = $(if $(filter fuzz,$(BUILD)),-fsanitize=fuzzer)
+# There are 200 of these, and gold links them three times as fast.
+$(TESTS) $(FUZZERS): private LDFLAGS_release += $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 
 $(PROGRAMS) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN):
 	@mkdir -p $(@D)
