@@ -78,6 +78,9 @@ TEST_TIMEOUT=1 expect 1 '2 passed, 1 failed'
 script a.sh '# run-tests: long\nexit 0'
 expect 0 '2 passed, 0 failed'
 expect 0 '1 passed, 0 failed' --only long
+script a.sh ': <<END\n@long\nEND\necho "${#CASES} passed, 0 failed"'
+expect 0 '7 passed, 0 failed' # "short" has 5 letters
+expect 0 '4 passed, 0 failed' --only long
 script a.sh 'exit 1'
 chmod -x "$work/tree/tests/process/a.sh" # a library of the scripts
 expect 0 '2 passed, 0 failed'

@@ -430,21 +430,28 @@ class LocalCluster(Cluster):
 
 # ---- Running cases
 
+def long(case):
+    """Marks a case that `make test` leaves to `make test-long`."""
+    case.length = "long"
+    return case
+
+
 def run_cases(namespace, need=(SYNOD,)):
     """Runs every test_* function of a script; prints and exits as scripts/run-tests wants it. Words
-    on the command line choose cases."""
+    on the command line choose cases, and so do CASES=short and CASES=long."""
     for program in need:
         if not (os.path.exists(program) if "/" in program else shutil.which(program)):
             print(f"skipped: {program} is not there")
             sys.exit(77)
+    length = os.environ.pop("CASES", "")
     cases = [(name, f) for name, f in namespace.items()
-             if name.startswith("test_") and callable(f)]
+             if name.startswith("test_") and callable(f) and length in getattr(f, "length", "short")]
     chosen = sys.argv[1:]
     counts = {"passed": 0, "failed": 0, "skipped": 0}
     for name, case in cases:
         if chosen and not any(word in name for word in chosen):
             continue
-        began = time.monotonic()
+        began, used = time.monotonic(), sum(os.times()[:4])
         try:
             case()
             verdict, why = "passed", ""
@@ -454,7 +461,8 @@ def run_cases(namespace, need=(SYNOD,)):
             traceback.print_exc(file=sys.stdout)
             verdict, why = "failed", ""
         counts[verdict] += 1
-        print(f"{verdict} {name}{why}  {time.monotonic() - began:.2f} s", flush=True)
+        print(f"{verdict} {name}{why}  {time.monotonic() - began:.2f} s, "
+              f"CPU {sum(os.times()[:4]) - used:.1f} s", flush=True)
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
     print(f"{counts['passed']} passed, {counts['failed']} failed{skipped}")
     sys.exit(1 if counts["failed"] or not any(counts.values()) else 0)  # no case ran: a wrong word

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from load import BENCH
-from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, long, run_cases, wait_for
 
 
 def put(c, words, **streams):
@@ -88,18 +88,21 @@ def test_script_names_a_mistake_before_it_measures():
             assert bench.returncode and not tables and named in error and "Traceback" not in error, error
 
 
-def test_script_prints_its_rows():
-    """With LONG=1, all that it has."""
-    long = "LONG" in os.environ
-    words = ("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
-             "--set storage.state_write_buffer_bytes=1MiB" if long else "put get one idle limits")
+def test_script_prints_its_rows(words="put get one idle limits", last=""):
     with tempfile.TemporaryDirectory() as folder:
         bench = script(folder, f"{words} --seconds 0.1 --systems raft@{SYNOD},multipaxos")
         tables = bench.communicate()[0]
         assert bench.returncode == 0, tables
         assert re.search(r"\| puts a second.*\| [\d,.]+/s.*\| [\d,.]+/s, [\d.]+ x", tables), tables
-        assert not long or re.search("multipaxos, probe, snapshot: a node took", tables), tables
+        assert last in tables, tables
         assert json.loads(Path(folder, "bench.json").read_text())["runs"]["get"]["multipaxos"][0]["done"]
+
+
+@long
+def test_script_prints_all_that_it_has():
+    test_script_prints_its_rows("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
+                                "--set storage.state_write_buffer_bytes=1MiB",
+                                "multipaxos, probe, snapshot: a node took")
 
 
 def runs_in(cmdline, folder):

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""synod-sim break, hunt and frames: a broken rule becomes a short run that loses a write.
-
-With LONG=1, also the cases that build mutants and WebAssembly.
-"""
+"""synod-sim break, hunt and frames: a broken rule becomes a short run that loses a write."""
 
 import json
 import os
@@ -10,10 +7,8 @@ import re
 import shutil
 import subprocess
 
-from synod_cluster import ROOT, Skip, run_cases
+from synod_cluster import ROOT, Skip, long, run_cases
 from synod_sim import GREEN, RED, SIM, USAGE, expect, path, sim, work, write
-
-LONG = "LONG" in os.environ
 
 
 def need_wasm():
@@ -34,10 +29,14 @@ def test_frames_prints_json_or_words_and_names_a_wrong_line():
     expect(sim("frames", write("b.play", "run 1s\nkrash 1\n")), USAGE, err=r"b.play:2: .* try crash")
 
 
-def test_a_hunt_finds_nothing_in_the_engines():
+def test_a_hunt_finds_nothing_in_the_engines(runs=300):
     for engine in ("raft", "multipaxos", "paxos"):
-        expect(sim("hunt", "--engine", engine, "--runs", 30000 if LONG else 300), GREEN,
-               "^# None of")
+        expect(sim("hunt", "--engine", engine, "--runs", runs), GREEN, "^# None of")
+
+
+@long
+def test_nor_does_a_long_hunt():
+    test_a_hunt_finds_nothing_in_the_engines(runs=10000)
 
 
 def test_break_lists_the_rules_and_helps_with_a_wrong_name():
@@ -53,7 +52,8 @@ def test_break_without_the_source_says_so():
            USAGE, err="source, which is not here")
 
 
-def long_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
+@long
+def test_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
     need_wasm()
     said = expect(sim("break", "vote-before-sync"), GREEN,
                   r"(?s)BROKEN: R6.*a later get at node \d finds nothing: the write is lost.*"
@@ -69,19 +69,19 @@ def long_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
         assert not re.search("a later get .* the write is lost", told.stdout), (lines[gone], told.stdout)
 
 
-def long_a_read_without_a_quorum_is_stale():
+@long
+def test_a_read_without_a_quorum_is_stale():
     need_wasm()
     expect(sim("break", "multipaxos_read_without_quorum"), GREEN, r"(?s)the read is stale.*gives a client a stale read")
     assert mutant("multipaxos_read_without_quorum", "hunt", "-e", "multipaxos", "--runs", "3000").returncode == RED
 
 
-def long_a_rule_outside_the_engines_becomes_a_film():
+@long
+def test_a_rule_outside_the_engines_becomes_a_film():
     expect(sim("break", "logstore-not-synced", "-o", "film.html"), GREEN,
            r"(?s)The simulator finds it in \w+:\d+.*unbroken program.*Open film.html")
     with open(path("film.html"), encoding="utf-8") as file:
         assert 'id="film"' in file.read()
 
 
-if LONG:
-    globals().update({f"test_{name}": case for name, case in globals().items() if name.startswith("long_")})
 run_cases(globals(), need=(SIM,))

@@ -14,7 +14,7 @@ import time
 from contextlib import ExitStack, contextmanager
 
 from commands import etcdctl, intercept, said
-from synod_cluster import (Cluster, Skip, free_ports, run_cases, synod, wait_for, PATIENCE,
+from synod_cluster import (Cluster, Skip, free_ports, long, run_cases, synod, wait_for, PATIENCE,
                            SYNOD, OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
 
 # Goes on after SIGTERM, and prints the pid of a grandchild that has left its process group.
@@ -125,7 +125,8 @@ def test_watch_prints_events_until_compacted_or_unread():
         assert piped.wait(PATIENCE) == LOCAL
 
 
-def test_slow_watch_of_a_quiet_key_resumes_after_a_compaction():
+@long
+def test_watch_of_a_quiet_key_resumes_after_a_compaction():
     with cluster() as c:
         job, client, server = relayed(c, "watch", "quiet", "--rev", "1", spare=c[1].endpoint)
         forward(client, server, b"quiet\x18\x01")  # the watch: key and start_revision
@@ -253,7 +254,8 @@ def test_lock_stops_its_command_before_the_next_holder_begins():
         assert robbed.printed()[1:] == ["TERM"] and not alive(pids[2])
 
 
-def test_slow_lock_counts_from_the_sending_of_a_keep_alive():
+@long
+def test_lock_counts_from_the_sending_of_a_keep_alive():
     with cluster() as c:
         job, client, server = relayed(c, "lock", "late", "--ttl", "3", "--", *STUBBORN)
         for _ in range(5):  # it reads its key after each keep-alive: this takes the whole TTL
@@ -265,7 +267,8 @@ def test_slow_lock_counts_from_the_sending_of_a_keep_alive():
         assert run(c, "lock", "late", "--", "test", "!", "-e", f"/proc/{pid}").returncode == OK
 
 
-def test_slow_holders_give_up_without_a_cluster():
+@long
+def test_holders_give_up_without_a_cluster():
     with cluster() as c:
         jobs = [Job(c, "lock", "l", "--ttl", "2", "--", *STUBBORN),
                 Job(c, "elect", "e", "v", "--ttl", "2", "--timeout", "1h")]
@@ -342,13 +345,14 @@ def test_commands_outlast_a_killed_node():
     outlast("raft", lambda c: c.kill(1))
 
 
-def test_slow_commands_outlast_a_frozen_node():
+@long
+def test_commands_outlast_a_frozen_node():
     outlast("multipaxos", lambda c: c[1].pause())
 
 
-def test_slow_commands_outlast_a_node_that_is_cut_off():
+@long
+def test_commands_outlast_a_node_that_is_cut_off():
     outlast("paxos", cut_off)
 
 
-run_cases({name: case for name, case in globals().items()
-           if ("_slow_" in name) == ("LONG" in os.environ)})
+run_cases(globals())

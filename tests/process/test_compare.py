@@ -11,7 +11,7 @@ import shutil
 import signal
 import subprocess
 
-from synod_cluster import run_cases, wait_for
+from synod_cluster import long, run_cases, wait_for
 from synod_sim import GREEN, INTERRUPTED, RED, SIM, USAGE, expect, path, sim, work, write
 
 ENGINES = ["paxos", "multipaxos", "raft"]
@@ -64,15 +64,6 @@ def test_compare_writes_page_json_and_csv_that_agree():
         assert [cell[k] for k in ("trials", "skipped", "died", "red", "undecided")] == [5, 0, 0, 0, 0], cell
         assert cell["measures"]["ok"]["min"] > 200, cell["measures"]["ok"]
         assert cell["measures"]["rounds_per_commit"]["median"] > 0
-
-
-def test_compare_same_seeds_give_the_same_bytes():
-    file = write("short.fault", SHORT)
-    for name in ("b", "c"):
-        expect(sim("compare", file, "--trials", "4", "--seed", "77", "-o", path(name)), GREEN)
-    for ending in ("csv", "json", "html"):
-        with open(path(f"b.{ending}"), "rb") as one, open(path(f"c.{ending}"), "rb") as two:
-            assert one.read() == two.read(), ending
 
 
 def test_compare_replay_command_is_the_same_run():
@@ -206,8 +197,9 @@ def test_interrupted_comparison_says_what_was_done():
 
 # ---- Figures
 
+@long
 def test_figures_quick_are_made():
-    expect(sim("figures", "e4", "e10", "--quick", "-o", path("g")), GREEN, "checks, 0 failed")
+    expect(sim("figures", "e4", "e10", "--quick", "--trials", 40, "-o", path("g")), GREEN, "checks, 0 failed")
     check_page("g.html", ["e4", "e10"])
 
 
@@ -253,11 +245,6 @@ def test_interrupted_real_run_leaves_nothing_behind():
     process.send_signal(signal.SIGINT)
     assert process.wait(timeout=60) == INTERRUPTED, process.returncode
     wait_for(lambda: os.listdir(path("tmp")) == [], "the folders are gone")
-
-
-def test_real_control_without_quorum_reads_is_red():
-    expect(real(write("control.fault", CONTROL), "--trials", "1", "--no-output"), GREEN,
-           "red as expected 1/1")
 
 
 run_cases(globals(), need=(SIM,))

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """Clients that take and do not give: what they may cost a node is bounded, and the others go on."""
 
 import os

@@ -1,39 +1,37 @@
 #!/usr/bin/env python3
-"""`synod member` and `etcdctl member` (docs/members.md).
-
-Each story runs under one engine; with LONG=1, as in test_members_long.sh, under every one.
-"""
+"""`synod member` and `etcdctl member` (docs/members.md)."""
 
 import functools
 import json
-import os
 import shutil
 import subprocess
 
 from commands import Newcomer, done, etcdctl, intercept, member, relay, said, wait_members
 from load import BENCH, Load, check
 from raw_grpc import Caller
-from synod_cluster import (LOCAL, OK, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, run_cases,
+from synod_cluster import (LOCAL, OK, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, long, run_cases,
                            synod, wait_for)
 
-LONG = "LONG" in os.environ
 NOWHERE = ["--peer", "127.0.0.1:1", "--client", "127.0.0.1:2"]
 
 
 def story(engine, nodes=3):
-    """Gives the test a cluster that serves."""
-    engines = ("raft", "multipaxos", "paxos") if LONG else [engine]
+    """Gives the test a cluster that serves: of this engine, and in a long case of each other one."""
     sections = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 200},
                 "limits": {"log_keep_bytes": 1 << 20}}
 
-    def run(test):
-        for each in engines:
-            with Cluster(nodes=nodes, engine=each, sections=sections) as c:
-                c.start()
-                c.put("first", "1")
-                wait_members(c, c.ids)
-                test(c)
-    return lambda test: functools.partial(run, test)
+    def run(test, each):
+        with Cluster(nodes=nodes, engine=each, sections=sections) as c:
+            c.start()
+            c.put("first", "1")
+            wait_members(c, c.ids)
+            test(c)
+
+    def register(test):
+        for other in sorted({"raft", "multipaxos", "paxos"} - {engine}):
+            globals()[f"{test.__name__}_under_{other}"] = long(functools.partial(run, test, other))
+        return functools.partial(run, test, engine)
+    return register
 
 
 def join(c, *words):
@@ -56,7 +54,7 @@ def finish(c, load):
 @story("paxos", nodes=1)
 def test_one_node_grows_and_shrinks_and_each_write_counts_once(c):
     load = Load(c, nodes=[1])
-    for voters in (1, 3, 5, 7) if LONG else (1,):
+    for voters in 1, 3, 5, 7:
         standby = join(c)
         wait_members(c, c.ids[:voters], [standby.id])
         assert ("voters even" if voters < 7 else "as many voters") in row(c, standby.id)

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """`synod repair` (docs/repair.md). tests/sim/test_repair.c judges the merge."""
 
 import json

@@ -8,7 +8,7 @@ import subprocess
 from load import BENCH, check
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, Caller, call, frame,
                       headers, message, put_request)
-from synod_cluster import OK, PATIENCE, SYNOD, UNREACHABLE, Cluster, run_cases, wait_for
+from synod_cluster import OK, PATIENCE, SYNOD, UNREACHABLE, Cluster, long, run_cases, wait_for
 
 PUT = message(put_request(b"a", b"1"))
 
@@ -39,19 +39,14 @@ def roll_under_load(engine, nodes):
         assert check(c)[0] == 1 + report["done"], report
 
 
-def test_raft_rolls_under_load():
-    roll_under_load("raft", 3)
-    roll_under_load("raft", 5)
+def test_three_nodes_roll_under_load(nodes=3):
+    for engine in ("raft", "multipaxos", "paxos"):
+        roll_under_load(engine, nodes)
 
 
-def test_multipaxos_rolls_under_load():
-    roll_under_load("multipaxos", 3)
-    roll_under_load("multipaxos", 5)
-
-
-def test_paxos_rolls_under_load():
-    roll_under_load("paxos", 3)
-    roll_under_load("paxos", 5)
+@long
+def test_five_nodes_roll_under_load():
+    test_three_nodes_roll_under_load(nodes=5)
 
 
 def test_bench_needs_every_endpoint_at_its_start():

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """The scrubber finds damage in cold files of running nodes, and none where there is none (docs/disks.md)."""
 
 import glob

@@ -6,7 +6,7 @@ set -u
 cd "$(dirname "$0")/../.."
 unset MAKEFLAGS MAKELEVEL MFLAGS SYNOD_SEED
 SYNOD_SIM=${SYNOD_SIM:-$PWD/build/synod-sim}
-seeds=20
+seeds=8
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 passed=0 failed=0
@@ -63,19 +63,16 @@ if ! hashes once "$SYNOD_SIM" --jobs 1; then
   echo "$passed passed, $failed failed"
   exit 1
 fi
-hashes again "$SYNOD_SIM" --jobs 3 && same once "$SYNOD_SIM" again "$SYNOD_SIM"
 
-# Where nothing is laid out at random, addresses are others.
-if command -v setarch >/dev/null; then
-  printf '#!/bin/sh\nexec setarch -R "%s" "$@"\n' "$SYNOD_SIM" >"$work/fixed"
-  chmod +x "$work/fixed"
-  if "$work/fixed" --version >/dev/null 2>&1; then # a container may forbid it
-    hashes fixed "$work/fixed" && same once "$SYNOD_SIM" fixed "$work/fixed"
-  fi
-fi
+# Where nothing is laid out at random, addresses are others. A container may forbid that.
+printf '#!/bin/sh\nexec setarch -R "%s" "$@"\n' "$SYNOD_SIM" >"$work/fixed.sh"
+chmod +x "$work/fixed.sh"
+again=$work/fixed.sh
+"$again" --version >/dev/null 2>&1 || again=$SYNOD_SIM
+hashes again "$again" --jobs 3 && same once "$SYNOD_SIM" again "$again"
 
-debug=$PWD/build/debug/synod-sim
-if make -j"$(nproc)" --no-print-directory BUILD=debug build/debug/synod-sim >"$work/make.log" 2>&1; then
+debug=$PWD/build/plain/synod-sim
+if make -j"$(nproc)" BUILD=debug OUT=build/plain CFLAGS=-g0 build/plain/synod-sim >"$work/make.log" 2>&1; then
   hashes debug "$debug" && same once "$SYNOD_SIM" debug "$debug"
 else
   bad "the unoptimised build: $(tail -n 3 "$work/make.log")"

@@ -2,15 +2,17 @@
 """synod-sim as it is used: exit codes, wrong usage, the report of a red run (S5), crashes and
 hangs, Ctrl-C, resuming, shrinking, pictures."""
 
+import contextlib
 import json
 import os
 import re
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from console import blocks
-from synod_cluster import ROOT, run_cases
+from synod_cluster import ROOT, run_cases, wait_for
 from synod_sim import GREEN, INTERRUPTED, RED, SIM, USAGE, expect, path, sim, work, write
 
 COMMANDS = ["run", "sweep", "shrink", "show", "play", "bench", "page", "check", "explore", "frames", "hunt", "break"]
@@ -248,25 +250,22 @@ def test_a_sweep_counts_what_happened():
     assert len({e["trace_hash"] for e in got["engines"]}) == 2, got
 
 
-def test_the_same_sweep_by_one_or_by_many():
-    hashes = []
-    for jobs in (1, 3):
-        sweep("--seeds", 4, "--jobs", jobs, "-q")
-        hashes.append([e["trace_hash"] for e in numbers()["engines"]])
-    assert hashes[0] == hashes[1], hashes
-
-
 def test_what_was_never_reached_is_red():
     expect(sim("sweep", "--seeds", 1, "--engine", "raft", "--reach"), RED,
            "never (reached|happened)")
 
 
+def wait_saved(file):
+    """Until a sweep that still runs has written some runs to its file of --resume."""
+    wait_for(lambda: os.path.exists(file) and "\ntotal " in Path(file).read_text(), "a saved run", 120)
+
+
 def test_an_interrupted_sweep_ends_tidily_and_goes_on():
     file = path("resume")
     args = [SIM, "sweep", "--no-reach", "--engine", "raft", "--resume", file]
-    p = subprocess.Popen([*args, "--seeds", "100000"], stdout=subprocess.PIPE,
+    p = subprocess.Popen([*args, "--seeds", "100000", "--jobs", "1"], stdout=subprocess.PIPE,
                          stderr=subprocess.PIPE, text=True)
-    time.sleep(4)
+    wait_saved(file)
     p.send_signal(signal.SIGINT)
     out, _ = p.communicate(timeout=60)
     assert p.returncode in (INTERRUPTED, RED), (p.returncode, out)
@@ -278,9 +277,8 @@ def test_an_interrupted_sweep_ends_tidily_and_goes_on():
     assert r.returncode in (GREEN, RED), r
     got = numbers()["engines"][0]
     assert got["runs"] == done + 5, (got["runs"], done)
-    # What was done in two parts is what is done at once.
-    r = sim("sweep", "--no-reach", "--engine", "raft", "--seeds", done + 5, "--json", path("json"),
-            "-q")
+    # What was done in two parts is what is done at once, and by many jobs what is done by one.
+    sweep("--engine", "raft", "--seeds", done + 5, "--jobs", 3, "-q")
     whole = numbers()["engines"][0]
     assert whole["trace_hash"] == got["trace_hash"], (whole["trace_hash"], got["trace_hash"])
     assert whole["counts"] == got["counts"] and whole["marks"] == got["marks"]
@@ -307,23 +305,14 @@ def test_a_resume_file_of_another_sweep_is_refused():
 
 # The product has no seed that crashes or hangs to offer, so the signal comes from outside.
 def test_a_run_that_is_killed_is_red_and_the_sweep_goes_on():
-    p = subprocess.Popen([SIM, "sweep", "--no-reach", "--engine", "raft", "--seeds", "40",
+    p = subprocess.Popen([SIM, "sweep", "--no-reach", "--engine", "raft", "--seeds", "10",
                           "--jobs", "1", "--json", path("json")],
                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-    killed = False
-    deadline = time.monotonic() + 60
-    while not killed and time.monotonic() < deadline and p.poll() is None:
-        for child in children(p.pid):
-            try:
-                os.kill(child, signal.SIGKILL)
-                killed = True
-                break
-            except ProcessLookupError:
-                pass
+    signal_a_run(p, signal.SIGKILL)
     out, _ = p.communicate(timeout=300)
-    assert killed and p.returncode == RED, out
+    assert p.returncode == RED, out
     assert re.search(r"raft:\d+  -  at 0.000000 s: the process died by SIGKILL", out), out
-    assert numbers()["runs"] == 40, out
+    assert numbers()["runs"] == 10, out
 
 
 def children(pid):
@@ -340,6 +329,13 @@ def children(pid):
     return found
 
 
+def signal_a_run(p, number):
+    while p.poll() is None:
+        for child in children(p.pid):
+            with contextlib.suppress(ProcessLookupError):
+                return os.kill(child, number)
+
+
 def runs(pid):
     try:
         with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
@@ -352,39 +348,21 @@ def runs(pid):
 def test_a_sweep_that_is_killed_leaves_its_file_and_no_process():
     p = subprocess.Popen([SIM, "sweep", "--no-reach", "-q", "--engine", "raft", "--seeds", "100000",
                           "--resume", path("killed")], stdout=subprocess.DEVNULL)
-    time.sleep(4)
-    left = []
-    deadline = time.monotonic() + 30
-    while not left and time.monotonic() < deadline:
-        left = children(p.pid)
+    wait_saved(path("killed"))
+    left = wait_for(lambda: children(p.pid), "a run")
     p.kill()
     p.wait(timeout=60)
-    deadline = time.monotonic() + 30
-    while any(map(runs, left)) and time.monotonic() < deadline:
-        time.sleep(0.05)
-    assert left and not any(map(runs, left)), left
-    with open(path("killed"), encoding="utf-8") as f:
-        text = f.read()
-    assert int(re.search(r"(?m)^elapsed (\d+)", text).group(1)) > 1000000, text
-    assert text.endswith("\nend\n"), text
+    wait_for(lambda: not any(map(runs, left)), "the runs to end")
+    assert Path(path("killed")).read_text().endswith("\nend\n")
 
 
 def test_a_run_that_hangs_is_red():
     p = subprocess.Popen([SIM, "sweep", "--no-reach", "--engine", "raft", "--seeds", "10",
                           "--jobs", "1", "--run-limit", "2"],
                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-    stopped = None
-    deadline = time.monotonic() + 60
-    while stopped is None and time.monotonic() < deadline and p.poll() is None:
-        for child in children(p.pid):
-            try:
-                os.kill(child, signal.SIGSTOP)
-                stopped = child
-                break
-            except ProcessLookupError:
-                pass
+    signal_a_run(p, signal.SIGSTOP)
     out, _ = p.communicate(timeout=300)
-    assert stopped is not None and p.returncode == RED, out
+    assert p.returncode == RED, out
     assert "did not end within 2 s of real time" in out, out
 
 

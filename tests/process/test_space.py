@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """The quota, disks that fill up, automatic compaction and the first revision (docs/space.md)."""
 
 import contextlib
