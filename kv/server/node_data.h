@@ -146,7 +146,7 @@ void node_data_close(struct node_data *data);
  * data->state, so no other thread may use that meanwhile. */
 void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct buf *error);
 
-/* Appends a row to a chunk, whose buffer has room for it. Any thread. */
+/* Appends a row to a chunk, whose buffer has no limit. Any thread. */
 void node_snapshot_put_row(struct buf *chunk, struct bytes key, struct bytes value);
 
 /* The node stops: deletes a snapshot that is not complete. If it has filled the disk, the next

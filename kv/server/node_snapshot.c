@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/node_data.h"
+#include "kv/state/put.h"
 
 /* Rows that come in order make tables that do not overlap, so a small buffer costs nothing. Each
  * table is synced at once, and the syncs of a log on the same disk wait behind it. */
@@ -54,16 +55,10 @@ static void view_close(struct node_view *view)
     *view = (struct node_view){0};
 }
 
-static void put_field(struct buf *chunk, struct bytes field)
-{
-    ERR_IGNORE(buf_put_varint(chunk, field.size)); /* the buffer has no limit of its own */
-    ERR_IGNORE(buf_append(chunk, field.data, field.size));
-}
-
 void node_snapshot_put_row(struct buf *chunk, struct bytes key, struct bytes value)
 {
-    put_field(chunk, key);
-    put_field(chunk, value);
+    put_sized(chunk, key);
+    put_sized(chunk, value);
 }
 
 static size_t field_size(struct bytes field)

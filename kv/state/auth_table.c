@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "kv/state/auth_internal.h"
+#include "kv/state/put.h"
 #include "proto/auth.pb-c.h"
 
 static int fact_compare(const struct fact *a, const struct fact *b)
@@ -133,27 +133,14 @@ static void permit_settle(struct fact *f, const struct fact *before)
     }
 }
 
-static void put_number(struct buf *row, uint64_t number)
-{
-    int err = buf_put_varint(row, number);
-    ASSERT(err == OK); /* no limit but memory */
-}
-
-static void put_text(struct buf *row, struct bytes text)
-{
-    put_number(row, text.size);
-    int err = buf_append_bytes(row, text);
-    ASSERT(err == OK);
-}
-
 void auth_settle(struct auth *t)
 {
     map_release(&t->users);
     buf_clear(&t->row);
-    put_number(&t->row, t->changes);
-    put_number(&t->row, t->enables);
-    put_number(&t->row, t->since);
-    put_text(&t->row, bytes_of(t->key, t->enabled ? AUTH_KEY_SIZE : 0));
+    put_varint(&t->row, t->changes);
+    put_varint(&t->row, t->enables);
+    put_varint(&t->row, t->since);
+    put_sized(&t->row, bytes_of(t->key, t->enabled ? AUTH_KEY_SIZE : 0));
     for (uint32_t i = 0; i < t->count; i++) {
         struct fact *f = t->facts[i];
         if (f->kind == FACT_USER) {
@@ -161,13 +148,13 @@ void auth_settle(struct auth *t)
         } else if (f->kind == FACT_PERMIT) {
             permit_settle(f, fact_at(t, i - 1, f));
         }
-        put_number(&t->row, f->kind);
-        put_text(&t->row, f->name);
-        put_text(&t->row, f->key);
-        put_text(&t->row, f->end);
-        put_text(&t->row, f->hash);
-        put_number(&t->row, f->number);
-        put_number(&t->row, f->since);
+        put_varint(&t->row, f->kind);
+        put_sized(&t->row, f->name);
+        put_sized(&t->row, f->key);
+        put_sized(&t->row, f->end);
+        put_sized(&t->row, f->hash);
+        put_varint(&t->row, f->number);
+        put_varint(&t->row, f->since);
     }
 }
 

@@ -39,8 +39,7 @@ void session_table_free(struct session_table *t)
     for (uint32_t i = 0; i < t->nodes_count; i++) {
         free(t->nodes[i]);
     }
-    for (struct list_node *n = list_pop_front(&t->clients); n != NULL;
-         n = list_pop_front(&t->clients)) {
+    LIST_FOR_EACH_SAFE(&t->clients, n, after) {
         client_free(list_entry(n, struct client_session, node));
     }
     map_release(&t->by_id);

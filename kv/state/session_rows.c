@@ -5,37 +5,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "kv/state/put.h"
 #include "kv/state/session_internal.h"
 #include "kv/state/state_internal.h"
 
 enum { SESSION_NODE = 1, SESSION_CLIENT = 2, KEPT = 3, ROW_BYTES = 128 /* about */ };
-
-/* Appends that cannot fail: the buffer's limit is that of memory. */
-static void put(struct buf *b, const void *data, size_t size)
-{
-    int err = buf_append(b, data, size);
-    ASSERT(err == OK);
-}
-
-static void put_u8(struct buf *b, uint8_t v)
-{
-    put(b, &v, 1);
-}
 
 static void put_u64(struct buf *b, uint64_t v)
 {
     uint8_t p[8];
     enc_put_u64(p, v);
     put(b, p, sizeof p);
-}
-
-static void put_varint(struct buf *b, uint64_t v)
-{
-    uint8_t p[ENC_VARINT_MAX];
-    put(b, p, enc_put_varint(p, v));
 }
 
 /* The next sequence after `from` that is applied (or not), at most up to highest + 1. */
@@ -91,8 +73,7 @@ static void client_encode(const struct client_session *c, struct buf *b)
         put_varint(b, a->user);
         put_u8(b, a->tag);
         put_u8(b, a->kept ? KEPT : 0);
-        put_varint(b, a->detail.size);
-        put(b, a->detail.data, a->detail.size);
+        put_sized(b, a->detail);
     }
 }
 

@@ -19,6 +19,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "kv/state/put.h"
 #include "kv/state/state_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -34,25 +35,6 @@ struct walk {
     struct result *to;
     struct reader *in;
 };
-
-static void put_u8(struct buf *out, uint8_t v)
-{
-    int err = buf_put_u8(out, v);
-    ASSERT(err == OK); /* no limit but memory */
-}
-
-static void put_varint(struct buf *out, int64_t v)
-{
-    int err = buf_put_varint(out, (uint64_t) v);
-    ASSERT(err == OK);
-}
-
-static void put_sized(struct buf *out, struct bytes bytes)
-{
-    put_varint(out, (int64_t) bytes.size);
-    int err = buf_append_bytes(out, bytes);
-    ASSERT(err == OK);
-}
 
 static struct bytes get_sized(struct reader *r)
 {
@@ -72,15 +54,15 @@ static void put_span(struct walk *w, const ProtobufCMessage *response)
     put_u8(w->out,
            (uint8_t) ((range ? FLAG_RANGE : FLAG_RECORD) | (span->keys_only ? FLAG_KEYS_ONLY : 0) |
                       (span->count_only ? FLAG_COUNT_ONLY : 0)));
-    put_varint(w->out, revision.main);
-    put_varint(w->out, revision.sub);
+    put_varint(w->out, (uint64_t) revision.main);
+    put_varint(w->out, (uint64_t) revision.sub);
     if (range) {
         int64_t numbers[SHAPE_NUMBERS];
         memcpy(numbers, &span->shape, sizeof numbers);
         put_sized(w->out, span->range.key);
         put_sized(w->out, span->range.end);
         for (uint32_t i = 0; i < SHAPE_NUMBERS; i++) {
-            put_varint(w->out, numbers[i]);
+            put_varint(w->out, (uint64_t) numbers[i]);
         }
     }
 }
@@ -142,8 +124,8 @@ void answer_encode(const struct result *res, struct buf *out)
 {
     struct walk w = {.from = res, .out = out};
     size_t size = protobuf_c_message_get_packed_size(res->pub.response);
-    put_varint(out, res->pub.released);
-    put_varint(out, (int64_t) size);
+    put_varint(out, (uint64_t) res->pub.released);
+    put_varint(out, size);
     int err = buf_reserve(out, size);
     ASSERT(err == OK);
     buf_advance(out, protobuf_c_message_pack(res->pub.response, out->data + out->size));
