@@ -203,10 +203,11 @@ size_t node_dir_read(const char *dir, const char *name, uint8_t *ret_bytes, size
 int node_dir_write(const char *dir, const char *name, struct bytes content, struct buf *error)
 {
     const struct node_path temporary = node_dir_path(dir, "file.tmp");
-    int fd = open(temporary.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    (void) unlink(temporary.text); /* others may hold one open that a crash has left */
+    int fd = open(temporary.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                  strcmp(name, "key") == 0 ? 0600 : 0644);
     errno = fd < 0 ? errno : ENOSPC; /* for a short write */
-    bool written = fd >= 0 && (strcmp(name, "key") != 0 || fchmod(fd, 0600) == 0) &&
-                   write(fd, content.data, content.size) == (ssize_t) content.size;
+    bool written = fd >= 0 && write(fd, content.data, content.size) == (ssize_t) content.size;
     if (!sync_and_close(fd) || !written ||
         rename(temporary.text, node_dir_path(dir, name).text) != 0 || !sync_dir(dir)) {
         return failed(error, "write", dir, name);
