@@ -237,6 +237,9 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
         .seed = number(&v[SEED], 1),
     };
     struct bench_options *o = &b->options;
+    if (snprintf(NULL, 0, "%" PRIu64, o->key_space - 1) > (int) o->key_size) {
+        return wrong("keys of this --key-size cannot tell so many apart; lower --key-space");
+    }
     if (kind == BENCH_WATCH) {
         o->streams = (uint32_t) u64_min(number(&v[STREAMS], 100), o->key_space * o->watchers);
     }

@@ -177,6 +177,12 @@ static int run_cert(struct cli *cli, const struct cli_args *args)
         return renew(&is);
     }
     if (!v[CERT_CONFIG].set) {
+        if (access(cli_cert_files(cli, is.dir, "", "ca").cert, F_OK) != 0) {
+            cli_print(cli,
+                      "%.3000s gets a new authority, which no running cluster trusts; "
+                      "to use that of a cluster, name its folder with --dir\n",
+                      is.dir);
+        }
         return v[CERT_NODE].set ? issue_named(&is, CLI_CERT_NODE, v[CERT_NODE].text, NULL)
                                 : issue_named(&is, CLI_CERT_USER, v[CERT_USER].text, NULL);
     }

@@ -45,6 +45,11 @@ def test_calls_that_time_out_count_in_the_percentiles():
     assert r["p50_us"] >= 100000, r
 
 
+def test_short_keys_for_many_are_refused():
+    r = subprocess.run([BENCH, "put", "--key-size", "4"], capture_output=True, timeout=PATIENCE)
+    assert r.returncode == 2 and b"lower --key-space" in r.stderr, r
+
+
 def test_a_dead_endpoint_exits_with_3():
     for kind in "put", "watch":
         r = subprocess.run([BENCH, kind, "--endpoints", "127.0.0.1:1"], capture_output=True, timeout=PATIENCE)

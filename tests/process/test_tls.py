@@ -325,6 +325,7 @@ def test_cert_keeps_authority_and_keys_and_signs_nothing_foreign():
         assert changed == {"node-n1.crt", "user-root.crt"}
         (c.certs / "ca.key").unlink()
         said(synod("cert", "--dir", c.certs, "--user", "bob"), LOCAL, "cannot read")
+        said(synod("cert", "--dir", c.certs / "typo", "--user", "bob"), OK, "gets a new authority")
         assert (c.certs / "ca.crt").read_bytes() == before["ca.crt"]
 
 
