@@ -36,7 +36,7 @@ from pathlib import Path
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SYNOD = os.environ.get("SYNOD") or os.path.join(ROOT, "build", "synod")
-for variable in "SYNOD_USER", "SYNOD_PASSWORD":  # those of whoever runs the tests
+for variable in "SYNOD_USER", "SYNOD_PASSWORD", "NOTIFY_SOCKET":  # those of whoever runs the tests
     os.environ.pop(variable, None)
 # Exit codes of the program (kv/cli/cli.h).
 OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE = range(7)
