@@ -492,7 +492,7 @@ static int word_end(struct json_to_pb *r)
     }
     const bool truth = strcmp(r->token, "true") == 0 || strcmp(r->token, "false") == 0;
     if (!truth && !number_parse(r->token, &number)) {
-        return fail(r, "invalid literal \"%s\"", r->token);
+        return fail(r, "invalid literal: a text needs quotes"); /* it may be a password */
     }
     int err = value_check(r, false);
     if (err != OK || f == NULL) {
