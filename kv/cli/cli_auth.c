@@ -259,9 +259,11 @@ static int run_list(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_role_list = {
-    OF_USERS,          .name = "role list",
-    .arguments = "",   .summary = "print the names of all roles",
-    .description = "", .examples = "  synod role list\n",
+    OF_USERS,
+    .name = "role list",
+    .arguments = "",
+    .summary = "print the names of all roles",
+    .examples = "  synod role list\n",
     .run = run_list,
 };
 
@@ -467,9 +469,11 @@ const struct cli_command cli_user_get = {
 };
 
 const struct cli_command cli_user_list = {
-    OF_USERS,          .name = "user list",
-    .arguments = "",   .summary = "print the names of all users",
-    .description = "", .examples = "  synod user list\n",
+    OF_USERS,
+    .name = "user list",
+    .arguments = "",
+    .summary = "print the names of all users",
+    .examples = "  synod user list\n",
     .run = run_list,
 };
 

@@ -14,6 +14,7 @@
 #include "proto/refusal.h"
 
 #define SHELL_PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789,-./:@_"
+#define SHELL_IN_QUOTES "$`\"\\" /* what a shell heeds even between double quotes */
 #define SEE_STATUS "'synod status' shows whether a majority runs"
 #define SEE_ALARMS "; nothing was done; 'synod alarm list' says why, and what to do"
 
@@ -77,8 +78,14 @@ static const char *missing_flags(struct cli *cli, const char *line)
         const char *flag = cli_format(cli, " --%s ", cli_common_flags[i].name);
         const char *value = cli->aim[i];
         if (value != NULL && strstr(line, flag) == NULL && strstr(line, " --help") == NULL) {
-            bool plain = value[0] != '\0' && value[strspn(value, SHELL_PLAIN)] == '\0';
-            flags = cli_format(cli, plain ? "%s%s%s" : "%s%s\"%s\"", flags, flag, value);
+            const char *quote = value[0] != '\0' && !value[strspn(value, SHELL_PLAIN)] ? "" : "\"";
+            flags = cli_format(cli, "%s%s%s", flags, flag, quote);
+            for (size_t n = 0; *value != '\0'; value += n) {
+                n = 1 + strcspn(value + 1, SHELL_IN_QUOTES);
+                const char *escape = strchr(SHELL_IN_QUOTES, *value) != NULL ? "\\" : "";
+                flags = cli_format(cli, "%s%s%.*s", flags, escape, (int) n, value);
+            }
+            flags = cli_format(cli, "%s%s", flags, quote);
         }
     }
     return flags;

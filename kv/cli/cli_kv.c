@@ -59,6 +59,10 @@ static int run_put(struct cli *cli, const struct cli_args *args)
         if (err != OK) {
             return cli_fail(cli, CLI_LOCAL, "cannot read the value from stdin: %s", err_text(err));
         }
+        if (value.size == 0 && args->words_count < 2) { /* as after "put KEY $UNSET" */
+            buf_release(&value);
+            return cli_fail(cli, CLI_USAGE, "no VALUE, and stdin is empty; give '' to store that");
+        }
     }
     put.key = PB_DATA(bytes_str(args->words[0]));
     put.value = PB_DATA(from_stdin ? buf_bytes(&value) : bytes_str(args->words[1]));
@@ -79,7 +83,7 @@ const struct cli_command cli_put = {
     .description =
         "Without VALUE, or with '-', reads the value from stdin, byte for byte. OK means that the\n"
         "value is on the disks of a majority. If the connection breaks, synod retries at another\n"
-        "endpoint, and the cluster applies the request once.\n",
+        "endpoint, and the cluster applies the request once. Only '-' takes an empty stdin.\n",
     .examples = "  synod put greeting hello\n"
                 "  synod put -- --key-with-dashes value\n"
                 "  synod put picture < picture.png\n"

@@ -244,7 +244,7 @@ static struct verdict judge(const struct cli *cli, const struct node *nodes)
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         const Api__HashKVResponse *a = nodes[i].answer;
         uint32_t peers = 0;
-        v.denied |= cli_is_denied(nodes[i].is.error);
+        v.denied |= cli_is_denied(nodes[i].is.error) && (cli->guests >> i & 1) == 0;
         v.moving |= strstr(nodes[i].is.error, "has been compacted") != NULL;
         for (uint32_t k = 0; a != NULL && k < cli->endpoints_count; k++) {
             const Api__HashKVResponse *b = nodes[k].answer;

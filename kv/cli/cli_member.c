@@ -66,7 +66,8 @@ static int look(struct cli *cli, const struct cli_args *args, struct order *o)
     ERR_IGNORE(buf_printf(&cli->error, "there is no member '%.64s'; choose one of", word));
     for (size_t i = 0; i < o->before->n_members; i++) {
         const Api__ConfigurationMember *m = o->before->members[i];
-        ERR_IGNORE(buf_printf(&cli->error, "%s %u (%s)", i == 0 ? "" : ",", m->id, m->name));
+        ERR_IGNORE(buf_printf(&cli->error, "%s %u (%s)", i == 0 ? "" : ",", m->id,
+                              m->name[0] != '\0' ? m->name : "unnamed until 'synod serve --join'"));
     }
     return cli_fail_error(cli, CLI_REFUSED);
 }

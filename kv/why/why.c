@@ -183,8 +183,8 @@ static const char *link_error(struct arena *arena, const char *error)
 void why_disconnected(struct findings *list, const char *who, const Api__ConfigurationMember *m)
 {
     findings_add(list, FINDING_PROBLEM, who,
-                 "no connection to %s at %.300s, although that node runs%s; open its peer port, or "
-                 "read the reason in the log",
+                 "no connection to %s at %.300s, although that node runs%s; read the reason in the "
+                 "log, and see that its peer port is open",
                  name_of(list->arena, m), m->peer, link_error(list->arena, m->link_error));
 }
 
@@ -295,13 +295,14 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
     const struct rumour r = rumour_of(in->views, m->id);
     const char *who = name_of(list->arena, m);
     if (m->invited) {
-        findings_add(list, FINDING_WARNING, who,
-                     "invited, but no node has joined yet; run the command that 'synod member add' "
-                     "has printed");
+        findings_add(
+            list, FINDING_WARNING, who,
+            "invited, but no node has joined yet; run the command that 'synod member add' "
+            "has printed, or, after etcdctl's, 'synod serve --join' with its peer address");
     } else if (r.heard) {
         findings_add(list, FINDING_WARNING, who,
                      "no answer from %.300s, but its peers hear it; check the way from here to "
-                     "that address",
+                     "that address, and whether both ends use TLS",
                      m->client);
     } else {
         findings_add(list, FINDING_PROBLEM, who, "unreachable%s%s%s%s; %s",

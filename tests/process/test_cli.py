@@ -71,7 +71,8 @@ def test_values_from_stdin_are_binary_safe():
     expect(run("put", "binary2", "-", stdin=value), OK, "OK\n")
     answer = json.loads(run("get", "binary2", "-w", "json").stdout)
     assert base64.b64decode(answer["kvs"][0]["value"]) == value
-    expect(run("put", "empty", stdin=b""), OK, "OK\n")
+    expect(run("put", "empty", stdin=b""), USAGE, "", "stdin is empty")
+    expect(run("put", "empty", "-", stdin=b""), OK, "OK\n")
     expect(run("get", "empty"), OK, "empty\n\n")
 
 
@@ -246,8 +247,8 @@ def test_blanks_part_endpoints_as_commas_do():
 def test_an_advised_command_has_the_flags_that_lead_to_this_cluster():
     at = f"{server()[1].endpoint},[::1]:1"
     refused = "put", "a", "1", "--lease", "1"
-    expect(synod(*refused, "--endpoints", at, "--user", "ada:secret"), REFUSED, "",
-           f"""'synod lease list --endpoints "{at}" --user ada' shows""")
+    expect(synod(*refused, "--endpoints", at, "--user", "a$da:secret"), REFUSED, "",
+           f"""'synod lease list --endpoints "{at}" --user "a\\$da"' shows""")
     expect(synod(*refused, env={"SYNOD_ENDPOINTS": at}), REFUSED, "", "'synod lease list' shows")
 
 

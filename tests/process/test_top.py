@@ -17,7 +17,7 @@ import urllib.request
 from pathlib import Path
 
 from shim import SHIM, start_with_shims
-from synod_cluster import (OK, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, LocalCluster, Skip,
+from synod_cluster import (OK, REFUSED, SYNOD, TIMED_OUT, UNREACHABLE, USAGE, Cluster, LocalCluster, Skip,
                            free_ports, run_cases, synod, wait_for)
 
 HOSTILE = b"\x1b]2;owned\x07\x1b[2J\\\xc2\x9b"
@@ -202,8 +202,10 @@ def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
                     wait_for(lambda: b"silent" in synod("member", "list", *root[2:]).stdout, "n1 to miss n2")
                     for command in "why", "status":
                         synod(command, *root)
-                    for command in ["hash"], ["defrag", "--cluster"]:
-                        assert b"add this address to --endpoints" in synod(*command, *root).stdout
+                    for command in ["defrag", "--cluster"], ["hash"]:
+                        r = synod(*command, *root)
+                        assert b"add this address to --endpoints" in r.stdout
+                    assert r.returncode == TIMED_OUT  # not 1, which says that two members differ
                     t.shows(r"^a +\d+  1$", keys="2")
                     c.kill(1)
                     t.shows("quorum: 1 of 3", "Watchers|Not now", keys="3")
