@@ -261,7 +261,6 @@ static int run_list(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_role_list = {
     OF_USERS,
     .name = "role list",
-    .arguments = "",
     .summary = "print the names of all roles",
     .examples = "  synod role list\n",
     .run = run_list,
@@ -471,7 +470,6 @@ const struct cli_command cli_user_get = {
 const struct cli_command cli_user_list = {
     OF_USERS,
     .name = "user list",
-    .arguments = "",
     .summary = "print the names of all users",
     .examples = "  synod user list\n",
     .run = run_list,

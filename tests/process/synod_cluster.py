@@ -52,6 +52,13 @@ class Timeout(AssertionError):
     """A condition did not become true in time."""
 
 
+def need_localhost():
+    try:
+        socket.gethostbyname("localhost")
+    except OSError:
+        raise Skip("/etc/hosts lacks localhost") from None
+
+
 def wait_for(condition, what, timeout=PATIENCE, step=0.05):
     """Calls condition() until it gives something true, which is returned; what: for the error."""
     end = time.monotonic() + timeout

@@ -14,7 +14,7 @@ import subprocess
 from pathlib import Path
 
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, REFUSED, ROOT, SYNOD, USAGE, Cluster,
-                           Skip, run_cases, synod, wait_for)
+                           Skip, need_localhost, run_cases, synod, wait_for)
 
 SHIPPED = Path(ROOT, "cluster-configs")
 
@@ -281,6 +281,7 @@ def test_make_install_brings_a_unit_and_manual_pages():
 
 def test_the_commands_of_compose_make_a_cluster():
     """Ports of this machine stand in for the hosts."""
+    need_localhost()
     with Cluster(nodes=3) as c:
         compose = (SHIPPED / "compose.yaml").read_text()
         text = (SHIPPED / re.search(r"{file: (\S+)}", compose)[1]).read_text()

@@ -17,8 +17,8 @@ import urllib.request
 from pathlib import Path
 
 from shim import SHIM, start_with_shims
-from synod_cluster import (OK, REFUSED, SYNOD, TIMED_OUT, UNREACHABLE, USAGE, Cluster, LocalCluster, Skip,
-                           free_ports, run_cases, synod, wait_for)
+from synod_cluster import (OK, REFUSED, SYNOD, TIMED_OUT, UNREACHABLE, USAGE, Cluster, LocalCluster,
+                           Skip, free_ports, need_localhost, run_cases, synod, wait_for)
 
 HOSTILE = b"\x1b]2;owned\x07\x1b[2J\\\xc2\x9b"
 SHOWN = r"\x1b]2;owned\x07\x1b[2J\x5c\xc2\x9b"
@@ -171,6 +171,7 @@ def test_with_tls_and_users_only_the_lists_need_a_login():
 
 
 def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
+    need_localhost()
     heard = []
 
     class Impostor(socketserver.BaseRequestHandler):

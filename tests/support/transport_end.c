@@ -345,6 +345,7 @@ int transport_setup(void **state)
 {
     (void) state;
     nodes_count = 0;
+    (void) alarm(300); /* ends a test whose condition never holds */
     return uv_loop_init(&loop) != 0 || uv_timer_init(&loop, &heartbeat) != 0 ||
            uv_timer_start(&heartbeat, on_heartbeat, POLL_MS, POLL_MS) != 0;
 }

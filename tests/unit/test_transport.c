@@ -5,9 +5,11 @@
 
 #include "net/transport.h"
 
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/mem.h"
@@ -100,6 +102,13 @@ TEST(test_transport_more_parts_than_one_writev_takes)
 
 TEST(test_transport_ipv6_and_names)
 {
+    const struct sockaddr_in6 own = {.sin6_family = AF_INET6, .sin6_addr = in6addr_loopback};
+    int fd = socket(AF_INET6, SOCK_STREAM, 0);
+    bool has_ipv6 = bind(fd, (const struct sockaddr *) &own, sizeof own) == 0;
+    (void) close(fd);
+    if (!has_ipv6 || gethostbyname("localhost") == NULL) {
+        skip(); /* as in many containers, and in a root without /etc/hosts */
+    }
     struct end *a = end_new(1);
     struct end *b = end_new(2);
     a->options.listen_host = "::1";

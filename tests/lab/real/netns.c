@@ -75,12 +75,11 @@ int netns_available(struct buf *error)
     if (geteuid() != 0) {
         missing = "root";
     } else {
-        static const char *const version[] = {"nsenter", "--version", NULL};
-        int rc = ip("netns list");
-        missing = rc == ERR_NOT_FOUND         ? "ip (package iproute2)"
-                  : rc != OK                  ? "network namespaces"
-                  : keeper_run(version) != OK ? "nsenter (package util-linux)"
-                                              : NULL;
+        static const char *const trial[] = {"unshare", "--net", "--mount", "ip", "link",
+                                            "add",     "type",  "veth",    NULL};
+        missing = ip("netns list") == ERR_NOT_FOUND ? "ip (package iproute2)"
+                  : keeper_run(trial) != OK ? "the right to make them, which most containers lack"
+                                            : NULL;
     }
     if (missing != NULL) {
         ERR_IGNORE(buf_printf(error, "links by network namespaces need %s", missing));
