@@ -206,7 +206,7 @@ check: $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
 SUBMAKE = +$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
 
 test:
-	@echo 'make test: about 6 minutes on two cores, and 2 more for the first build'
+	@echo 'make test: about 6 minutes on two cores, and 3 more for the first build'
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD)
@@ -367,7 +367,7 @@ help:
 	@echo 'make screenshots        pictures of the pages, or of SCENES="live compare", in build/screenshots'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make fuzz               each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
-	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 20'
+	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 25'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
 	@echo 'make soak               randomised tests with new seeds, then real processes: SECONDS=600 each'
 	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each: build/compare.html'

@@ -1,5 +1,7 @@
 /*
  * test_cut_space.c - sets of cuts up to symmetry, against numbers that are known.
+ *
+ * run-tests: long, but also in asan-test
  */
 #include <stdlib.h>
 

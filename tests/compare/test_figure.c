@@ -1,5 +1,7 @@
 /*
  * test_figure.c - the claims of all figures are about something that is run.
+ *
+ * run-tests: long, but also in asan-test
  */
 #include "tests/lab/compare/figure.h"
 

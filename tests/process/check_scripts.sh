@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# run-tests: long
 # The check scripts find what they are for, and do not find what is right: each case is a tree of
 # one file, and the rule it should break ("" for none).
 set -u

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """synod-sim compare and figures as they are used: the page, JSON and CSV; controls that must be red (S5);
 wrong usage; and the same on real processes."""
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long
 """A put and a get cost as many instructions as tests/bench/instructions.json says, within 5 %.
 
     tests/process/test_instructions.py            compares

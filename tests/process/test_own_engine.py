@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """The template of an engine, and what `make contract` says of it (docs/own-engine.md).
 
 `make check` builds the copies of tests/engines/broken, each with one broken rule.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# run-tests: long, but also in asan-test
 """synod-sim as it is used: exit codes, wrong usage, the report of a red run (S5), crashes and
 hangs, Ctrl-C, resuming, shrinking, pictures."""
 
