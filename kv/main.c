@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
@@ -138,6 +139,7 @@ int main(int argc, char **argv)
     is_node = argc > 1 && strcmp(argv[1], "serve") == 0;
     if (is_node) {
         block_sighup();
+        (void) prctl(PR_SET_NAME, "synod"); /* else ps calls a node of `cluster up` "exe" */
     }
     *(void **) &next_fsync = dlsym(RTLD_NEXT, "fsync");
     *(void **) &next_fdatasync = dlsym(RTLD_NEXT, "fdatasync");

@@ -424,6 +424,8 @@ def local_cluster(engine):
         assert f"3 nodes are ready, engine {engine}" in up and l.endpoints in up, up
         expect(synod("put", "a", "1", "--endpoints", l.endpoints), OK)
         others = l.pid("n1"), l.pid("n3")
+        with open(f"/proc/{others[0]}/comm") as name:  # as ps and pgrep know it
+            assert name.read() == "synod\n"
         os.kill(l.pid("n2"), signal.SIGKILL)
         wait_for(lambda: l.pid("n2") is None, "status to notice")
         assert b"n2 does not run" in expect(l.status(), REFUSED).stdout
