@@ -128,6 +128,7 @@ TEST(test_json_to_pb_what_is_no_json_is_refused)
     char deep[200] = "{'a':";
     memset(deep + 5, '[', sizeof deep - 6);
     expect(RANGE, deep, "exceeded max depth");
+    expect(RANGE, "{'key':s3cret}", "invalid literal: a text needs quotes"); /* and shows none */
 }
 
 /* The sizes at which a length prefix grows, and the limit. */
