@@ -75,7 +75,9 @@ def test_a_member_behind_the_logs_is_told_and_gets_the_same_size():
         assert "WARN  catching up by a snapshot" in c[3].log()
         c.wait_equal()
         for row in status(c, 1, "quorum: 3 of 3.*")[1].values():
-            assert row["LAG"] == "0" and re.match(r"\d\.\d MB", row["DB SIZE"]), row
+            assert row["LAG"] == "0" and row["DB SIZE"].endswith(" MB"), row
+        wait_for(lambda: all(re.match(r"\d\.\d MB", row["DB SIZE"]) for row in status(c, 1, "quorum.*")[1].values()),
+                 "sizes below 10 MB: during a flush, LevelDB has rows both in a log and in a table")
 
 
 run_cases(globals())
