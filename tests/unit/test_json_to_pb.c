@@ -128,7 +128,17 @@ TEST(test_json_to_pb_what_is_no_json_is_refused)
     char deep[200] = "{'a':";
     memset(deep + 5, '[', sizeof deep - 6);
     expect(RANGE, deep, "exceeded max depth");
-    expect(RANGE, "{'key':s3cret}", "invalid literal: a text needs quotes"); /* and shows none */
+}
+
+/* The word may be a password. */
+TEST(test_json_to_pb_an_error_does_not_repeat_a_bare_word)
+{
+    struct buf out;
+    buf_init(&out, SIZE_MAX);
+    assert_int_not_equal(json_in_pieces(RANGE, bytes_str("{\"key\":s3cret}"), 1, &out), OK);
+    assert_int_equal(buf_append(&out, "", 1), OK);
+    assert_string_equal((const char *) out.data, "invalid literal: a text needs quotes");
+    buf_release(&out);
 }
 
 /* The sizes at which a length prefix grows, and the limit. */
