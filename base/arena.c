@@ -14,6 +14,19 @@
 #include "base/mem.h"
 #include "base/spare.h"
 
+/* AddressSanitizer sees only whole chunks, unless the arena says which bytes are handed out. */
+#if defined(__has_feature) && !defined(__SANITIZE_ADDRESS__)
+#if __has_feature(address_sanitizer)
+#define __SANITIZE_ADDRESS__ 1
+#endif
+#endif
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_POISON_MEMORY_REGION(at, size) ((void) 0)
+#define ASAN_UNPOISON_MEMORY_REGION(at, size) ((void) 0)
+#endif
+
 struct arena_chunk {
     struct arena_chunk *next;
     size_t size; /* bytes in `data` */
@@ -26,6 +39,7 @@ static struct arena_chunk *arena_chunk_new(size_t size)
     ASSERT(size <= SIZE_MAX - sizeof(struct arena_chunk));
     struct arena_chunk *c = spare_alloc(sizeof(struct arena_chunk) + size);
     *c = (struct arena_chunk){.size = size};
+    ASAN_POISON_MEMORY_REGION(c->data, size);
     return c;
 }
 
@@ -69,27 +83,29 @@ static size_t arena_rounded(size_t size)
     return size == 0 ? ARENA_ALIGN : (size + ARENA_ALIGN - 1) & ~(ARENA_ALIGN - 1);
 }
 
-static void *arena_take(struct arena *a, size_t rounded)
+static void *arena_take(struct arena *a, size_t size)
 {
+    size_t rounded = arena_rounded(size);
     struct arena_chunk *c = arena_chunk_for(a, rounded);
     void *p = c->data + c->used;
     c->used += rounded;
     a->used += rounded;
     ASSERT(c->used <= c->size);
+    ASAN_UNPOISON_MEMORY_REGION(p, size);
     return p;
 }
 
 void *arena_alloc(struct arena *a, size_t size)
 {
     ASSERT(size <= SIZE_MAX - ARENA_ALIGN);
-    return arena_take(a, arena_rounded(size));
+    return arena_take(a, size);
 }
 
 void *arena_try_alloc(struct arena *a, size_t size)
 {
     size_t left = a->used >= a->size_max ? 0 : a->size_max - a->used;
     size_t rounded = arena_rounded(size); /* 0: too large for that */
-    return rounded == 0 || rounded > left ? NULL : arena_take(a, rounded);
+    return rounded == 0 || rounded > left ? NULL : arena_take(a, size);
 }
 
 struct bytes arena_copy(struct arena *a, struct bytes src)
@@ -140,6 +156,7 @@ void arena_reset(struct arena *a)
     if (a->first != NULL) {
         arena_free_chunks(a->first->next);
         a->first->next = NULL;
+        ASAN_POISON_MEMORY_REGION(a->first->data, a->first->used);
         a->first->used = 0;
     }
     a->current = a->first;

@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "tests/support/test.h"
 
+int __asan_address_is_poisoned(const volatile void *at) __attribute__((weak));
+
 TEST(test_arena_allocations_are_aligned_and_do_not_overlap)
 {
     struct arena a;
@@ -26,6 +28,21 @@ TEST(test_arena_allocations_are_aligned_and_do_not_overlap)
             assert_int_equal(p[i][j], (uint8_t) i);
         }
     }
+    arena_release(&a);
+}
+
+TEST(test_arena_the_sanitizer_sees_an_overrun_and_a_use_after_reset)
+{
+    if (__asan_address_is_poisoned == NULL) {
+        skip(); /* a build without AddressSanitizer */
+    }
+    struct arena a;
+    arena_init(&a, 100, SIZE_MAX);
+    uint8_t *p = arena_alloc(&a, 5);
+    assert_false(__asan_address_is_poisoned(p + 4));
+    assert_true(__asan_address_is_poisoned(p + 5));
+    arena_reset(&a);
+    assert_true(__asan_address_is_poisoned(p));
     arena_release(&a);
 }
 
