@@ -61,6 +61,10 @@ static int scalar_read(struct reading *r, const yaml_node_t *node, const char *w
     if (strlen(text) != node->data.scalar.length) {
         return config_fail(r->source, line_of(node), "%s holds a zero byte", what);
     }
+    if (node->data.scalar.length > CONFIG_TEXT_MAX) { /* each alias makes another copy */
+        return config_fail(r->source, line_of(node), "%s is longer than %d bytes", what,
+                           CONFIG_TEXT_MAX);
+    }
     *ret_text = arena_strdup(r->arena, text);
     return OK;
 }

@@ -541,6 +541,10 @@ TEST(test_config_alias_bomb_is_refused)
     assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
     assert_non_null(strstr((const char *) f->error.data, "more than 4096 values"));
     buf_clear(&text);
+    assert_int_equal(buf_printf(&text, "node:\n  a: &x %04097d\n  b: *x\n%c", 0, 0), OK);
+    assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
+    assert_non_null(strstr((const char *) f->error.data, ":2: a is longer than 4096 bytes"));
+    buf_clear(&text);
     for (int i = 0; i < 20000; i++) {
         assert_int_equal(buf_append(&text, "[", 1), OK);
     }
