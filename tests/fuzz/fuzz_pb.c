@@ -9,29 +9,42 @@
 #include "base/blob.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "proto/configuration.pb-c.h"
 #include "proto/election.pb-c.h"
 #include "proto/health.pb-c.h"
+#include "proto/live.pb-c.h"
+#include "proto/lock.pb-c.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 
 enum { ARENA_MAX = 1 << 22 };
 
-static const ProtobufCServiceDescriptor *const services[2][4] = {
-    {&api__kv__descriptor, &api__maintenance__descriptor, &api__cluster__descriptor,
-     &api__health__descriptor},
-    {&api__auth__descriptor, &api__lease__descriptor, &api__watch__descriptor,
-     &api__election__descriptor},
+static const ProtobufCServiceDescriptor *const services[] = {
+    &api__kv__descriptor,   &api__maintenance__descriptor,   &api__cluster__descriptor,
+    &api__auth__descriptor, &api__health__descriptor,        &api__lease__descriptor,
+    &api__lock__descriptor, &api__election__descriptor,      &api__watch__descriptor,
+    &api__live__descriptor, &api__configuration__descriptor,
 };
+
+/* Counts through the request and the response of each method, and then begins again. */
+static const ProtobufCMessageDescriptor *type_of(uint8_t choice)
+{
+    unsigned method = choice / 2;
+    size_t i = 0;
+    for (; method >= services[i]->n_methods; i = (i + 1) % ARRAY_SIZE(services)) {
+        method -= services[i]->n_methods;
+    }
+    const ProtobufCMethodDescriptor *m = &services[i]->methods[method];
+    return choice % 2 == 0 ? m->input : m->output;
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
         return 0;
     }
-    const ProtobufCServiceDescriptor *service = services[data[0] / 128][data[0] % 4];
-    const ProtobufCMethodDescriptor *method = &service->methods[data[0] / 4 % service->n_methods];
-    const ProtobufCMessageDescriptor *type = data[0] / 64 % 2 == 0 ? method->input : method->output;
+    const ProtobufCMessageDescriptor *type = type_of(data[0]);
     struct arena arena;
     struct buf text;
     struct json j = {.out = &text};
