@@ -30,7 +30,7 @@ struct config_item {
 enum {
     CONFIG_ITEMS_MAX = 4096,
     CONFIG_TEXT_MAX = 4096, /* bytes of a name or a value: enough for any path */
-    CONFIG_WORD_MAX = 255, /* characters of a key, name, host */
+    CONFIG_WORD_MAX = 255,  /* characters of a key, name, host */
 };
 
 /* Replaces the error's text by "file:line: message" (line 0: without) and returns ERR_INVALID. */
