@@ -255,8 +255,8 @@ def test_drawings_of_files_that_are_torn_replaced_or_damaged():
         drawn = [draw(db, "--versions"), draw(db, *first)]
         assert "filter   there is none" in drawn[1] and "put of" in drawn[1]
         [manifest], [log], [table] = (list(db.glob(name)) for name in ("MANIFEST-*", "*.log", "*.ldb"))
-        for path in manifest, log:
-            path.write_bytes(path.read_bytes() + path.read_bytes()[:20])  # the beginning of a record
+        for path in manifest, log:  # 13 bytes of a record of 100, which fits into its block
+            path.write_bytes(path.read_bytes() + b"\1\2\3\4" + bytes([100, 0, 1]) + b"x" * 13)
         assert [draw(db, "--versions"), draw(db, *first)] == drawn
 
         # A pipe in place of the write-ahead file holds the lookup up, until its table is gone.
