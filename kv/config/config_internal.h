@@ -29,6 +29,7 @@ struct config_item {
 
 enum {
     CONFIG_ITEMS_MAX = 4096,
+    CONFIG_TOKENS_MAX = 8 * CONFIG_ITEMS_MAX,
     CONFIG_TEXT_MAX = 4096, /* bytes of a name or a value: enough for any path */
     CONFIG_WORD_MAX = 255,  /* characters of a key, name, host */
 };

@@ -234,17 +234,44 @@ static int end_check(const struct config_source *s, yaml_parser_t *parser)
     return root == NULL ? OK : config_fail(s, line, "a second document in the file");
 }
 
+static void parser_open(yaml_parser_t *parser, struct bytes text)
+{
+    int initialized = yaml_parser_initialize(parser);
+    ASSERT(initialized);
+    yaml_parser_set_input_string(parser, text.size > 0 ? text.data : (const uint8_t *) "",
+                                 text.size);
+}
+
+/* The time of libyaml grows with the square of the depth, of the anchors and of the directives.
+ * Errors: ERR_INVALID (too many tokens). The load reports a wrong syntax. */
+static int tokens_check(const struct config_source *s, struct bytes text)
+{
+    yaml_parser_t parser;
+    yaml_token_t token;
+    parser_open(&parser, text);
+    uint32_t count = 0;
+    while (count <= CONFIG_TOKENS_MAX && yaml_parser_scan(&parser, &token) &&
+           token.type != YAML_NO_TOKEN) {
+        yaml_token_delete(&token);
+        count++;
+    }
+    yaml_parser_delete(&parser);
+    return count <= CONFIG_TOKENS_MAX
+               ? OK
+               : config_fail(s, 0, "the file has more than %d YAML tokens", CONFIG_TOKENS_MAX);
+}
+
 int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,
                      const struct config_item **ret_items, uint32_t *ret_count)
 {
+    int rc = tokens_check(s, text);
+    if (rc != OK) {
+        return rc;
+    }
     yaml_parser_t parser;
     yaml_document_t document;
-    int initialized = yaml_parser_initialize(&parser);
-    ASSERT(initialized);
-    yaml_parser_set_input_string(&parser, text.size > 0 ? text.data : (const uint8_t *) "",
-                                 text.size);
+    parser_open(&parser, text);
     struct reading r = {.source = s, .document = &document, .arena = a};
-    int rc;
     if (!yaml_parser_load(&parser, &document)) {
         rc = syntax_fail(s, &parser);
         goto out;

@@ -545,11 +545,12 @@ TEST(test_config_alias_bomb_is_refused)
     assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
     assert_non_null(strstr((const char *) f->error.data, ":2: a is longer than 4096 bytes"));
     buf_clear(&text);
-    for (int i = 0; i < 20000; i++) {
+    for (int i = 0; i < 40000; i++) {
         assert_int_equal(buf_append(&text, "[", 1), OK);
     }
     assert_int_equal(buf_append(&text, "", 1), OK);
     assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
+    assert_non_null(strstr((const char *) f->error.data, "more than 32768 YAML tokens"));
     buf_release(&text);
 }
 
