@@ -242,23 +242,25 @@ static void parser_open(yaml_parser_t *parser, struct bytes text)
                                  text.size);
 }
 
-/* The time of libyaml grows with the square of the depth, of the anchors and of the directives.
- * Errors: ERR_INVALID (too many tokens). The load reports a wrong syntax. */
+/* The time of libyaml grows with the square of the tokens, and it copies the prefix of a %TAG into
+ * every node that names it. Errors: ERR_INVALID. The load reports a wrong syntax. */
 static int tokens_check(const struct config_source *s, struct bytes text)
 {
     yaml_parser_t parser;
     yaml_token_t token;
     parser_open(&parser, text);
-    uint32_t count = 0;
-    while (count <= CONFIG_TOKENS_MAX && yaml_parser_scan(&parser, &token) &&
-           token.type != YAML_NO_TOKEN) {
+    int rc = OK;
+    for (int n = 1; rc == OK && yaml_parser_scan(&parser, &token) && token.type != YAML_NO_TOKEN;
+         n++) {
+        if (token.type == YAML_TAG_DIRECTIVE_TOKEN) {
+            rc = config_fail(s, (uint32_t) token.start_mark.line + 1, "%%TAG is not allowed");
+        } else if (n > CONFIG_TOKENS_MAX) {
+            rc = config_fail(s, 0, "the file has more than %d YAML tokens", CONFIG_TOKENS_MAX);
+        }
         yaml_token_delete(&token);
-        count++;
     }
     yaml_parser_delete(&parser);
-    return count <= CONFIG_TOKENS_MAX
-               ? OK
-               : config_fail(s, 0, "the file has more than %d YAML tokens", CONFIG_TOKENS_MAX);
+    return rc;
 }
 
 int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,

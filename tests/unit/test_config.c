@@ -551,6 +551,7 @@ TEST(test_config_alias_bomb_is_refused)
     assert_int_equal(buf_append(&text, "", 1), OK);
     assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
     assert_non_null(strstr((const char *) f->error.data, "more than 32768 YAML tokens"));
+    assert_int_equal(parse(f, "%TAG !e! long\n---\n" MEMBERS), ERR_INVALID);
     buf_release(&text);
 }
 
