@@ -2,6 +2,7 @@
 """Disks that hang (D10), and syncs that fail (D6): docs/disks.md."""
 
 import os
+import re
 
 from load import BENCH, Load, check
 from shim import SHIM, Shim, start_with_shims
@@ -17,7 +18,8 @@ def hang(c, shim, disk, through):
     c.put("work", "1", node=through)
     wait_for(lambda: node.metric("synod_disk_hangs"), "the metric")
     assert f"the disk of the {disk} in {node.data_dir} hangs" in node.log()
-    assert f"! the disk of the {disk} hangs" in c.cli("status", node=node.id).stdout.decode()
+    row = c.cli("status", node=node.id).stdout.decode()  # perhaps in the middle of the handover
+    assert re.search(f"! (etcdserver: no leader; )?the disk of the {disk} hangs", row), row
     for path in "/health", "/readyz":
         status, body = node.http(path)
         assert status == 503 and "the disk of this node hangs" in body, (path, body)
