@@ -253,9 +253,12 @@ static int tokens_check(const struct config_source *s, struct bytes text)
     for (int n = 1; rc == OK && yaml_parser_scan(&parser, &token) && token.type != YAML_NO_TOKEN;
          n++) {
         if (token.type == YAML_TAG_DIRECTIVE_TOKEN) {
-            rc = config_fail(s, (uint32_t) token.start_mark.line + 1, "%%TAG is not allowed");
+            rc = config_fail(s, (uint32_t) token.start_mark.line + 1,
+                             "%%TAG is not allowed; remove this line");
         } else if (n > CONFIG_TOKENS_MAX) {
-            rc = config_fail(s, 0, "the file has more than %d YAML tokens", CONFIG_TOKENS_MAX);
+            rc = config_fail(
+                s, 0, "the file has more than %d YAML tokens; see cluster-configs/ for examples",
+                CONFIG_TOKENS_MAX);
         }
         yaml_token_delete(&token);
     }
