@@ -38,7 +38,8 @@ class Secure(Cluster):
     def __init__(self, tls=None, **sections):
         files = {"cert": '"live/node-{name}.crt"', "key": '"live/node-{name}.key"',
                  "ca": "live/ca.crt"}
-        super().__init__(nodes=1, sections={"tls": files | (tls or {}), **sections})
+        calm = {"slow_request_ms": 0, "disk_stuck_ms": "60s"}  # a busy disk is no cause for a WARN
+        super().__init__(nodes=1, sections={"tls": files | (tls or {}), "timing": calm, **sections})
         self.node, self.certs, self.live = self[1], Path(self.dir, "certs"), Path(self.dir, "live")
         self.url = "https://" + self.node.endpoint
         self.cert("--config", self.config_path)
