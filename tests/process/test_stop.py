@@ -9,7 +9,7 @@ from synod_cluster import OK, PATIENCE, SYNOD, Cluster, run_cases, wait_for
 
 
 class Writer(threading.Thread):
-    """Puts one key after the other at one node, until it is refused."""
+    """Puts one key after the other at one node, until the node has ended."""
 
     def __init__(self, cluster, node):
         super().__init__(daemon=True)
@@ -22,9 +22,9 @@ class Writer(threading.Thread):
         return f"{self.node}/{number}"
 
     def run(self):
-        while self.cluster.cli("put", self.key(self.acknowledged), "1", node=self.node,
-                               flags=["--timeout", "1s"]).returncode == OK:
-            self.acknowledged += 1
+        while self.cluster[self.node].running():
+            self.acknowledged += self.cluster.cli("put", self.key(self.acknowledged), "1", node=self.node,
+                                                  flags=["--timeout", "1s"]).returncode == OK
 
 
 def stop_under_load(engine):
