@@ -107,7 +107,8 @@ void real_send(struct world *w, uint32_t stream, const Api__WatchRequest *reques
                                   .on_done = on_done,
                                   .ctx = s,
                               });
-    } else if (client_send(s->client, s->call, message) == ERR_AGAIN) {
+    } else if (s->waiting_count > 0 || client_send(s->client, s->call, message) == ERR_AGAIN) {
+        /* The library takes requests a turn before on_message. No cancel may pass its create. */
         ASSERT(s->waiting_count < WAITING_MAX);
         s->waiting[s->waiting_count++] = blob_ref(message);
     }
