@@ -115,8 +115,9 @@ def test_disks_that_others_fill_to_the_last_byte_recover():
     with Cluster(engine="raft", sections=SMALL) as c, contextlib.ExitStack() as stack:
         disks = [stack.enter_context(Disk(c, i, "288m")) for i in c.ids]
         c.start()
-        subprocess.run([BENCH, "put", "--endpoints", ",".join(c.endpoints), "--sequential", "--warmup", "0",
-                        "--clients", "32", "--total", "900", "--key-space", "900", "--value-size", "100000"],
+        leader = c[c.wait_leader()]  # a follower may need a snapshot, which fails its open writes
+        subprocess.run([BENCH, "put", "--endpoints", leader.endpoint, "--sequential", "--warmup", "0",
+                        "--clients", "16", "--total", "900", "--key-space", "900", "--value-size", "100000"],
                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
         keys = {f"mine{n}" for n in range(20)}
         for key in keys:
