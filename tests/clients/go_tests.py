@@ -11,6 +11,7 @@ import shutil
 import socketserver
 import subprocess
 import sys
+import tempfile
 import threading
 import traceback
 from collections import Counter
@@ -147,7 +148,8 @@ def run_tests(program, on_every_engine=()):
             for engine in ENGINES
             if test.startswith(on_every_engine) or engine == ENGINES[i % len(ENGINES)]
             if any(word in test for word in sys.argv[1:] or [""])]
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as memory, ThreadPoolExecutor(AT_ONCE) as pool:
+        tempfile.tempdir = os.environ["TMPDIR"] = memory  # or a busy disk makes an election too long
         counts = sum(pool.map(lambda run: run_test(program, *run), runs), Counter())
     print(f"{counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped")
     sys.exit(1 if counts["FAIL"] or not counts["PASS"] else 0)
