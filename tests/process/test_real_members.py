@@ -2,7 +2,6 @@
 # run-tests: long
 """The fault scripts that change members, on real processes and in each engine."""
 
-
 from synod_cluster import ROOT, Skip, run_cases
 from synod_sim import GREEN, SIM, expect, sim
 

@@ -36,8 +36,7 @@ class Secure(Cluster):
     """One node with TLS. `live` is a link to the directory of its files, as in Kubernetes."""
 
     def __init__(self, tls=None, **sections):
-        files = {"cert": '"live/node-{name}.crt"', "key": '"live/node-{name}.key"',
-                 "ca": "live/ca.crt"}
+        files = {"cert": '"live/node-{name}.crt"', "key": '"live/node-{name}.key"', "ca": "live/ca.crt"}
         calm = {"slow_request_ms": 0, "disk_stuck_ms": "60s"}  # a busy disk is no cause for a WARN
         super().__init__(nodes=1, sections={"tls": files | (tls or {}), "timing": calm, **sections})
         self.node, self.certs, self.live = self[1], Path(self.dir, "certs"), Path(self.dir, "live")
