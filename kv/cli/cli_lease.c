@@ -156,7 +156,7 @@ const struct cli_command cli_lease_list = {
     .run = run_list,
 };
 
-static const struct cli_flag once_flag = {"once", 0, FLAG_SWITCH, NULL, "renew once and end", NULL};
+static const struct cli_flag keep_alive_flag = {"once", 0, FLAG_SWITCH, NULL, "renew once and end", NULL};
 
 /* Each renewal is a call of its own, so the client finds a node that serves. */
 static int keep_alive(struct cli *cli, const struct Api__LeaseKeepAliveRequest *renew, bool once)
@@ -219,7 +219,7 @@ const struct cli_command cli_lease_keep_alive = {
         "Renews after each third of the TTL, at any endpoint that serves. Exits with 1 when the\n"
         "lease has ended.\n",
     .examples = "  synod lease keep-alive 1f6c0a94d2e7b305\n",
-    .flags = &once_flag,
+    .flags = &keep_alive_flag,
     .flags_count = 1,
     .run = run_keep_alive,
 };
