@@ -182,7 +182,7 @@ ALL_SRC := $(sort $(ALL_SRC))
 
 .PHONY: all bench benches deps check test test-unit test-clients test-pages asan-test fuzz soak \
         mutants contract compare figures playground wasm cluster cluster-down install clean help FORCE \
-        library install-library deb rpm package-parts test-long browser screenshots
+        library install-library deb rpm package-parts test-long browser screenshots lint
 .DELETE_ON_ERROR:
 .SECONDARY:
 .DEFAULT_GOAL := all
@@ -240,6 +240,14 @@ test-long: browser
 asan-test:
 	@$(SUBMAKE) BUILD=asan check
 	@scripts/run-tests --build asan --only c,sim,process,fuzz
+
+# The compilers of conda-forge bring an old C library of their own, and look for no other headers.
+SYSTEM_HEADERS = --sysroot=/ -idirafter /usr/include/$(shell $(CC) -print-multiarch)
+lint:
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) -s $(GEN_H)
+	@scripts/with-tools scripts/lint $(if $(FIX),--fix) \
+	  --cflags="-std=c11 -D_GNU_SOURCE -I. -I$(GEN) $(SYSTEM_HEADERS) $$($(PKG_CONFIG) --cflags $(PACKAGES))"
 
 fuzz:
 	@scripts/fuzz $(or $(SECONDS),20) $(TARGETS)
@@ -366,6 +374,7 @@ help:
 	@echo 'make test-long          both of these, and what else takes too long for make test'
 	@echo 'make screenshots        pictures of the pages, or of SCENES="live compare", in build/screenshots'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
+	@echo 'make lint [FIX=1]       the linters, on the files added since 1.0.0; FIX=1 also reformats them'
 	@echo 'make fuzz               each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 25'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'

@@ -1,0 +1,12 @@
+# The linters and the newer compilers, from conda-forge. Their versions are pinned so that a commit gets
+# the same verdict on every machine. scripts/with-tools installs them.
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  - clang=22
+  - clang-tools=22
+  - gcc=16
+  - mypy=2.3
+  - ruff=0.16
+  - shellcheck=0.11
