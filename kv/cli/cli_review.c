@@ -187,6 +187,9 @@ static void review_settings(struct review *r)
             findings_add(&r->findings, rules[i].severity, c->file, "%s", rules[i].text);
         }
     }
+    for (const struct config_warning *w = c->warnings; w != NULL; w = w->next) {
+        findings_add(&r->findings, FINDING_WARNING, w->place, "%s", w->text);
+    }
 }
 
 /* The file system that has the data directory, or will get it. */

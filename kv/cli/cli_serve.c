@@ -412,6 +412,10 @@ static void tell_change(void *ctx, enum config_fate fate, const char *what)
         [CONFIG_FLAG] = "does not count, because a flag of this node overrides it",
     };
     struct serve *s = ctx;
+    if (fate == CONFIG_WARNING) {
+        DIAG_WARN("reload: %s", what);
+        return;
+    }
     s->changes++;
     if (fate == CONFIG_TAKEN) {
         DIAG_INFO("reload: changed %s", what);
@@ -490,6 +494,9 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
     }
     if (code != CLI_OK) {
         return code;
+    }
+    for (const struct config_warning *w = s->config->warnings; w != NULL; w = w->next) {
+        DIAG_WARN("%s: %s", w->place, w->text);
     }
     s->cli = cli;
     s->args = args;

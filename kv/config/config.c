@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/suggest.h"
+#include "base/text.h"
 #include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
 
@@ -152,7 +153,7 @@ static int value_set(const struct config_source *s, struct config *c,
 {
     uint32_t row = config_key_find(item->section, item->key);
     if (row == UINT32_MAX) {
-        return key_unknown(s, item);
+        return config_take_retired(c, item) ? OK : key_unknown(s, item);
     }
     const struct config_key *k = &KEYS[row];
     c->lines[row] = item->line;
@@ -618,6 +619,10 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
     }
     if (rc == OK && members_differ(c, next)) {
         listener->hear(listener->ctx, CONFIG_RESTART, "cluster.members");
+    }
+    for (const struct config_warning *w = next->warnings; rc == OK && w != NULL; w = w->next) {
+        listener->hear(listener->ctx, CONFIG_WARNING,
+                       text_in(&next->arena, "%s: %s", w->place, w->text));
     }
     config_free(next);
     return rc;

@@ -57,6 +57,14 @@ struct config_member {
     uint32_t line; /* where it begins in the file */
 };
 
+/* Something that the file may say, but that is probably a mistake or out of date. */
+struct config_warning {
+    struct config_warning *next;
+    uint32_t line;
+    const char *place; /* "file:line" */
+    const char *text;  /* one line, with advice */
+};
+
 #define CONFIG_NUMBER_FIELD(section, key, type, min, max, number, help) uint64_t key;
 #define CONFIG_BOOL_FIELD(section, key, number, help) bool key;
 #define CONFIG_TEXT_FIELD(section, key, text, help) const char *key;
@@ -101,6 +109,7 @@ struct config {
     bool joined;      /* of config_load_joined */
     const char *file; /* name in error messages */
     uint32_t *lines;  /* of each key in the file, as in config_key_at; 0: the default holds */
+    struct config_warning *warnings; /* a list; config_set_node may add to it */
     struct arena arena;
 };
 
@@ -130,6 +139,7 @@ enum config_fate {
     CONFIG_RESTART,  /* it counts from the next start on */
     CONFIG_FOUNDING, /* it counts only for a new cluster */
     CONFIG_FLAG,     /* the command line overrides it */
+    CONFIG_WARNING,  /* no difference, but a config_warning about the new text */
 };
 
 struct config_listener {

@@ -30,6 +30,7 @@ struct config_item {
 enum {
     CONFIG_ITEMS_MAX = 4096,
     CONFIG_TOKENS_MAX = 8 * CONFIG_ITEMS_MAX,
+    CONFIG_TAGS_MAX = 16,   /* %TAG directives */
     CONFIG_TEXT_MAX = 4096, /* bytes of a name or a value: enough for any path */
     CONFIG_WORD_MAX = 255,  /* characters of a key, name, host */
 };
@@ -37,6 +38,17 @@ enum {
 /* Replaces the error's text by "file:line: message" (line 0: without) and returns ERR_INVALID. */
 MUST_USE int config_fail(const struct config_source *s, uint32_t line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Replaces control characters by '?': a message may quote the file, and must stay one line. */
+void config_make_one_line(char *text);
+
+/* Adds to c->warnings, unless this warning is there already or the list is full. */
+void config_warn(struct config *c, uint32_t line, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* If the item is a setting that only 0.1.0 had, applies what is left of it, warns, and returns
+ * true. */
+bool config_take_retired(struct config *c, const struct config_item *item);
 
 /* Makes the list of all that a YAML text says, each place at most once; in the arena.
  * Errors: ERR_INVALID. */

@@ -12,6 +12,15 @@
 #include "base/assert.h"
 #include "kv/config/config_internal.h"
 
+void config_make_one_line(char *text)
+{
+    for (char *c = text; *c != '\0'; c++) {
+        if ((uint8_t) *c < ' ') {
+            *c = '?';
+        }
+    }
+}
+
 int config_fail(const struct config_source *s, uint32_t line, const char *format, ...)
 {
     char text[1024];
@@ -22,11 +31,7 @@ int config_fail(const struct config_source *s, uint32_t line, const char *format
     if (s->error == NULL) {
         return ERR_INVALID;
     }
-    for (char *c = text; *c != '\0'; c++) { /* it may quote the file, and must stay one line */
-        if ((uint8_t) *c < ' ') {
-            *c = '?';
-        }
-    }
+    config_make_one_line(text);
     buf_clear(s->error);
     /* A message that does not fit into the caller's buffer is lost; the code is not. */
     if (line == 0) {
@@ -250,11 +255,14 @@ static int tokens_check(const struct config_source *s, struct bytes text)
     yaml_token_t token;
     parser_open(&parser, text);
     int rc = OK;
+    int tags = 0;
     for (int n = 1; rc == OK && yaml_parser_scan(&parser, &token) && token.type != YAML_NO_TOKEN;
          n++) {
-        if (token.type == YAML_TAG_DIRECTIVE_TOKEN) {
+        if (token.type == YAML_TAG_DIRECTIVE_TOKEN &&
+            (++tags > CONFIG_TAGS_MAX ||
+             strlen((const char *) token.data.tag_directive.prefix) > CONFIG_WORD_MAX)) {
             rc = config_fail(s, (uint32_t) token.start_mark.line + 1,
-                             "%%TAG is not allowed; remove this line");
+                             "this %%TAG is too long, or there are too many; remove this line");
         } else if (n > CONFIG_TOKENS_MAX) {
             rc = config_fail(
                 s, 0, "the file has more than %d YAML tokens; see cluster-configs/ for examples",

@@ -551,7 +551,10 @@ TEST(test_config_alias_bomb_is_refused)
     assert_int_equal(buf_append(&text, "", 1), OK);
     assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
     assert_non_null(strstr((const char *) f->error.data, "more than 32768 YAML tokens"));
-    assert_int_equal(parse(f, "%TAG !e! long\n---\n" MEMBERS), ERR_INVALID);
+    buf_clear(&text);
+    assert_int_equal(buf_printf(&text, "%%TAG !e! %0256d\n---\n" MEMBERS "%c", 0, 0), OK);
+    assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
+    assert_non_null(strstr((const char *) f->error.data, ":1: this %TAG is too long"));
     buf_release(&text);
 }
 
@@ -566,6 +569,32 @@ TEST(test_config_text_cut_anywhere_is_survived)
         int rc = parse(f, text);
         assert_true(rc == OK || strstr((const char *) f->error.data, "test.yaml:") != NULL);
     }
+}
+
+/* ---- warnings ---- */
+
+/* The file has exactly one warning, in this line and with these words. */
+#define assert_warns(f, file, at, words)                                                           \
+    do {                                                                                           \
+        assert_parses((f), (file));                                                                \
+        assert_non_null((f)->config->warnings);                                                    \
+        assert_null((f)->config->warnings->next);                                                  \
+        assert_int_equal((f)->config->warnings->line, (at));                                       \
+        assert_non_null(strstr((f)->config->warnings->text, (words)));                             \
+    } while (0)
+
+TEST(test_config_files_of_the_first_release_load)
+{
+    struct fixture *f = *state;
+    assert_warns(f, MEMBERS "  id: 0xffffffffffffffff\n", 5, "cluster.id has no effect");
+    assert_warns(f, MEMBERS "limits:\n  peer_connections_max: 256\n", 6, "has no effect");
+    assert_warns(f, MEMBERS "limits:\n  output_bytes_max: 64MiB\n", 6, "clients_bytes_max");
+    assert_int_equal(f->config->limits.clients_bytes_max, 256 << 20);
+    assert_parses(f, MEMBERS "limits: {response_bytes_max: 1GiB, output_bytes_max: 1GiB}\n");
+    assert_int_equal(f->config->limits.clients_bytes_max, 1025 << 20);
+    assert_parses(f, MEMBERS "limits: {clients_bytes_max: 8MiB, output_bytes_max: 1GiB}\n");
+    assert_int_equal(f->config->limits.clients_bytes_max, 8 << 20);
+    assert_parses(f, "%TAG !e! tag:example.com,2000:\n---\n" MEMBERS);
 }
 
 /* ---- the node ---- */
