@@ -348,10 +348,23 @@ uint64_t store_dir_size(const struct store_dir *d)
     return size;
 }
 
-uint64_t store_dir_free(const struct store_dir *d)
+uint64_t store_dir_size_at(const char *path)
 {
-    struct statvfs st;
-    return fstatvfs(d->fd, &st) == 0 ? (uint64_t) st.f_bavail * st.f_frsize : 0;
+    const struct store_dir d = {.fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (d.fd < 0) {
+        return 0;
+    }
+    uint64_t size = store_dir_size(&d);
+    close(d.fd);
+    return size;
+}
+
+uint64_t store_dir_free(const char *path)
+{
+    const uint64_t most = UINT64_C(1) << 50;
+    struct statvfs fs;
+    bool known = statvfs(path, &fs) == 0 && fs.f_blocks > 0; /* ramfs, for one, has no size */
+    return known ? u64_min((uint64_t) fs.f_bavail * fs.f_frsize, most) : most;
 }
 
 static int dir_remove(const char *path, struct buf *error)

@@ -63,8 +63,12 @@ int store_dir_visit(const struct store_dir *d, int (*fn)(int fd, const char *nam
 /* The bytes of all files, by their sizes; 0 when it cannot be read. Any thread. */
 uint64_t store_dir_size(const struct store_dir *d);
 
-/* The bytes that this process may still write to its file system; 0 when unknown. Any thread. */
-uint64_t store_dir_free(const struct store_dir *d);
+/* Returns store_dir_size of the directory at `path`, without taking its lock. */
+uint64_t store_dir_size_at(const char *path);
+
+/* Returns the bytes that this process may still write to the file system of `path`. That is at most
+ * 2^50, which also stands for a file system without a size, or one that does not answer. */
+uint64_t store_dir_free(const char *path);
 
 /* Deletes `path` and `path.tmp` with their files, if they are there. Not durable. It serves as
  * store_ops.destroy, and ignores `device`.

@@ -235,7 +235,7 @@ static void batch_fill(struct store_leveldb *s, const struct store_batch *batch)
 static void await_compaction(struct store_leveldb *s, size_t size)
 {
     if (pthread_mutex_trylock(&s->compacting) != 0) {
-        if (store_dir_free(s->dir) >= s->write_buffer + size + SLICE_SIZE) {
+        if (store_dir_free(store_dir_path(s->dir)) >= s->write_buffer + size + SLICE_SIZE) {
             return;
         }
         pthread_mutex_lock(&s->compacting);
@@ -422,7 +422,7 @@ static bool slice_fits(struct store_leveldb *s, uint64_t bytes_kept)
     uint64_t files = store_dir_size(s->dir);
     uint64_t buffer = files - u64_min(files, tables_total(s));
     uint64_t copies = u64_min(u64_min(bytes_kept, files), s->write_buffer + SLICE_ROOM);
-    return store_dir_free(s->dir) >= buffer + copies + ROOM_MIN;
+    return store_dir_free(store_dir_path(s->dir)) >= buffer + copies + ROOM_MIN;
 }
 
 /* LevelDB rewrites a table of the last level only if something above falls into it. Yet it may be

@@ -48,6 +48,7 @@ struct space_options {
     uint64_t log_bytes;    /* the most that the log takes on disk; 0: the disk needs no reserve */
     uint64_t buffer_bytes; /* the write buffer of the state store */
     uint64_t copy_bytes;   /* the most that it copies at once to tidy up */
+    uint32_t neighbours;   /* other nodes that write the same data to the same disk */
 };
 
 /* The node compacts what one of the two limits does not keep. */

@@ -22,12 +22,18 @@ static bool disk_watched(const struct replica *r)
     return r->options.space.log_bytes != 0 && r->space.measured;
 }
 
+/* Whatever this node writes, each neighbour writes to the same disk. */
+static uint64_t with_neighbours(const struct replica *r, uint64_t bytes)
+{
+    return bytes * (1 + r->options.space.neighbours);
+}
+
 /* As last measured, less the rows that have come since. */
 static uint64_t disk_free(const struct replica *r)
 {
     const struct space *s = &r->space;
     uint64_t since = s->flushed_bytes - s->disk.flushed + state_unwritten(r->state);
-    return s->disk.free - u64_min(s->disk.free, since);
+    return s->disk.free - u64_min(s->disk.free, with_neighbours(r, since));
 }
 
 /* What the state may still write after the alarm: the puts that all members have let in, the
@@ -44,7 +50,7 @@ static uint64_t state_reserve(const struct replica *r)
 static uint64_t disk_reserve(const struct replica *r)
 {
     uint64_t log_bytes = r->options.space.log_bytes;
-    return state_reserve(r) + log_bytes - u64_min(log_bytes, r->space.disk.log);
+    return with_neighbours(r, state_reserve(r) + log_bytes - u64_min(log_bytes, r->space.disk.log));
 }
 
 struct space_status replica_space_status(const struct replica *r)
@@ -54,7 +60,7 @@ struct space_status replica_space_status(const struct replica *r)
         status.quota_percent = state_size_of_puts(r->state) * 100 / status.quota;
     }
     if (disk_watched(r)) {
-        uint64_t used = r->space.disk.log + r->space.disk.state;
+        uint64_t used = with_neighbours(r, r->space.disk.log + r->space.disk.state);
         status.disk_free = disk_free(r);
         status.disk_reserve = disk_reserve(r);
         status.disk_percent =
@@ -81,7 +87,7 @@ static uint8_t causes_logged(const struct replica *r)
 static uint64_t disk_margin(const struct replica *r)
 {
     bool copies = r->defragment.running || state_compact_revision(r->state) > r->space.defragmented;
-    return copies ? disk_reserve(r) : state_reserve(r) / 4;
+    return copies ? disk_reserve(r) : with_neighbours(r, state_reserve(r) / 4);
 }
 
 /* What it has to say. A cause goes only when there is clearly room again. While the node cannot

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,6 +18,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/disk/store_dir.h"
 #include "net/tls.h"
 
 enum { CARD_INVITED = 1, CARD_MOVED = 2 };
@@ -178,10 +178,7 @@ bool node_dir_has(const char *dir, const char *name)
 
 uint64_t node_dir_free(const char *dir)
 {
-    const uint64_t most = UINT64_C(1) << 50;
-    struct statvfs fs;
-    bool known = statvfs(dir, &fs) == 0 && fs.f_blocks > 0; /* ramfs, for one, has no size */
-    return known ? u64_min((uint64_t) fs.f_bavail * fs.f_frsize, most) : most;
+    return store_dir_free(dir);
 }
 
 int node_dir_sync(const char *dir, struct buf *error)

@@ -532,7 +532,8 @@ void server_take_options(struct server *s)
 {
     server_tls_move(s->process->tls, &s->options->tls);
     if (s->serving) { /* else the start reads them */
-        replica_reload(s->replica, &s->options->replica);
+        const struct replica_options replica = server_plan_options(s);
+        replica_reload(s->replica, &replica);
         api_reload(s->api, &s->options->api);
         server_scrub_plan(s);
         ERR_IGNORE(share_files(s, &s->error)); /* it has worked at the start */
@@ -601,6 +602,7 @@ static void log_start(struct server *s)
                   "on with %s, as its data says; 'synod cluster engine' changes the engine",
                   engine_name(engine_by_id(o->identity.engine)), engine);
     }
+    server_plan_log(s);
     uint64_t first = o->replica.first_revision;
     if (status.begun && first != 0 && first != status.first_revision) {
         DIAG_WARN("first revision %" PRIu64

@@ -17,6 +17,7 @@
 #include "kv/disk/logstore.h"
 #include "kv/disk/store.h"
 #include "kv/replica/replica.h"
+#include "kv/replica/space_plan.h"
 #include "kv/server/ticket.h"
 #include "net/tls_channel.h"
 #include "net/transport.h"
@@ -48,8 +49,9 @@ struct server_options {
     size_t state_write_buffer;
     size_t state_cache;
     uint32_t state_filter_bits;
-    bool reserve;        /* storage.reserve */
-    uint64_t scrub_rate; /* bytes a second; 0: no scrubbing */
+    bool reserve;            /* storage.reserve */
+    uint32_t space_defaults; /* as space_request.defaults: the limits that a small disk lowers */
+    uint64_t scrub_rate;     /* bytes a second; 0: no scrubbing */
     uint64_t scrub_pause_us;
 
     const char *listen_peer; /* HOST:PORT; "": the member's own address */

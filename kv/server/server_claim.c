@@ -289,6 +289,7 @@ static int fill(struct claim *c)
     DIAG_INFO("joined cluster '%s' as node %u (%s)", card->identity.name, card->id,
               configuration_member(&members, card->id)->name);
 
+    server_plan_make(s, &members);
     struct node_data_options o = server_data_options(s);
     o.dir = dir;
     o.identity = &card->identity;

@@ -80,6 +80,8 @@ struct server_process {
 
 /* Rounds in which the log's space is given back. The atomic ones are shared with the log writer. */
 struct server_space {
+    struct space_request request; /* what `plan` was made from */
+    struct space_plan plan;       /* the limits that count in place of those in the options */
     struct job job;
     int err;                   /* of the job */
     bool ever;                 /* there was a round in this life */
@@ -307,6 +309,14 @@ void server_scrub_run(struct server *s);
 void server_scrub_done(struct server *s);
 void server_scrub_mend(struct server *s); /* ends this life, if there is damage */
 void server_scrub_figures(const struct server *s, struct api_figures *figures);
+
+/* server_plan.c. Fits the limits to the disks, before the stores are opened. `members` may be NULL
+ * if they are unknown. */
+void server_plan_make(struct server *s, const struct configuration *members);
+/* Returns the replica's options as they are now, with the planned limits in place. */
+struct replica_options server_plan_options(struct server *s);
+/* Logs the planned limits if they differ from the configured ones. */
+void server_plan_log(const struct server *s);
 
 /* server_space.c. Run and done are those of its worker. */
 void server_space_run(void *ctx, struct list *jobs);

@@ -37,13 +37,12 @@ struct signer server_signer(struct tls_identity *key)
 
 static int make_replica(struct server *s, struct buf *error)
 {
-    struct replica_options options = s->options->replica;
+    struct replica_options options = server_plan_options(s);
     int err;
     options.name = logstore_identity(s->data.log)->name;
     options.engine = engine_by_id(logstore_identity(s->data.log)->engine);
     options.key = s->data.key;
     options.state = s->machine;
-    options.space = server_space_options(s);
     if (options.file == NULL && s->found.id != 0) {
         options.file = &s->found.members;
     }
@@ -100,7 +99,7 @@ struct node_data_options server_data_options(struct server *s)
         .log_store = store_by_name(o->log_store),
         .state_store = store_by_name(o->state_store),
         .log_write_buffer = server_space_write_buffer(s),
-        .state_write_buffer = o->state_write_buffer,
+        .state_write_buffer = s->space.plan.limits[SPACE_STATE_BUFFER],
         .state_cache = o->state_cache,
         .state_filter_bits = o->state_filter_bits,
         .identity = &s->identity,
@@ -260,6 +259,7 @@ static void warn_of_root(const char *dir)
 
 static int open_data(struct server *s, struct buf *error)
 {
+    server_plan_make(s, s->found.id != 0 ? &s->found.members : s->options->replica.file);
     struct node_data_options options = server_data_options(s);
     if (node_dir_has(options.dir, "removed")) {
         return server_was_removed(s, error);

@@ -116,6 +116,7 @@ static int fill(const struct server_options *o, const struct snapshot_file *file
                 uint64_t first_revision, struct buf *error)
 {
     struct server s = {.options = o, .identity = o->identity, .machine = o->replica.state};
+    server_plan_make(&s, o->replica.file);
     struct node_data_options options = server_data_options(&s);
     options.create = true;
     int err = node_data_open(&options, &s.data, error);

@@ -15,7 +15,6 @@
 #include "kv/server/server_internal.h"
 
 enum {
-    MARGIN_MIN = 64 << 20, /* LevelDB copies some 20 MB at once, however short the log is */
     ROUND_PARTS = 8,
     ROOM_PARTS = 5,
     BUFFER_PARTS = 4, /* not full before the next round empties it */
@@ -28,7 +27,7 @@ enum {
 
 static uint64_t margin(const struct server *s)
 {
-    return u64_max(s->options->replica.trim_keep_bytes, MARGIN_MIN);
+    return s->space.plan.log_margin;
 }
 
 static uint64_t round_size(const struct server *s)
@@ -67,11 +66,13 @@ struct space_options server_space_options(const struct server *s)
 {
     const struct server_options *o = s->options;
     bool reserve = o->reserve && store_persists(store_by_name(o->state_store));
+    const uint64_t *limits = s->space.plan.limits;
     return (struct space_options){
         .quota_bytes = o->replica.space.quota_bytes,
-        .log_bytes = reserve ? o->replica.trim_keep_bytes + margin(s) : 0,
-        .buffer_bytes = 2 * (uint64_t) o->state_write_buffer, /* of two databases */
-        .copy_bytes = COPY_BUFFERS * (uint64_t) o->state_write_buffer + COPY_MORE,
+        .log_bytes = reserve ? limits[SPACE_LOG_KEEP] + margin(s) : 0,
+        .buffer_bytes = 2 * limits[SPACE_STATE_BUFFER], /* of two databases */
+        .copy_bytes = COPY_BUFFERS * limits[SPACE_STATE_BUFFER] + COPY_MORE,
+        .neighbours = s->space.plan.neighbours,
     };
 }
 

@@ -178,6 +178,19 @@ TEST(test_replica_space_disk_counts_rows_since_it_was_measured)
     assert_int_equal(causes(), 0);
 }
 
+TEST(test_replica_space_disk_keeps_a_reserve_for_each_neighbour)
+{
+    node.options.space = (struct space_options){.log_bytes = LOG_BYTES, .neighbours = 2};
+    start();
+    measure(3 * (LOG_BYTES + 3 * CALL_BYTES + 1900), 0, 0);
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_ok(offer_put("a", 0));
+        choose_all();
+        pass_ms(100);
+    }
+    assert_int_equal(offer_put("a", 0), ERR_NO_SPACE_QUOTA);
+}
+
 TEST(test_replica_space_garbage_is_removed_when_the_disk_needs_it)
 {
     node.options.space = (struct space_options){.log_bytes = LOG_BYTES, .copy_bytes = 100000000};
