@@ -41,10 +41,22 @@ uint64_t reach_interval(const struct reach *r, const struct engine *e, uint64_t 
     return looking(r, e) ? u64_max(usual_us / 5, 1) : usual_us;
 }
 
+/* Has every peer spoken to this engine? engine_heard cannot tell, because it also counts what the
+ * previous engine heard. After a change of the configuration, the appointed leader may still be
+ * writing the stop-sign, and it must get its whole election timeout (C4). */
+static bool all_have_spoken(const struct reach *r, const struct engine *e)
+{
+    for (uint32_t i = 0; i < e->options.members.count; i++) {
+        if ((int) i != e->self_rank && r->seen[i] == 0) { /* a heartbeat names its own sender */
+            return false;
+        }
+    }
+    return true;
+}
+
 uint64_t reach_election_at(struct reach *r, struct engine *e, uint64_t usual_us)
 {
-    uint64_t all = membership_set(&e->options.members);
-    if (!looking(r, e) || engine_heard(e, e->options.election_us) != all || !reach_quorum(r, e)) {
+    if (!looking(r, e) || !all_have_spoken(r, e) || !reach_quorum(r, e)) {
         return usual_us;
     }
     r->met = true;

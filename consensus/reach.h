@@ -25,8 +25,9 @@ bool reach_heard(const struct engine *e, uint32_t rank);
 bool reach_quorum(const struct reach *r, const struct engine *e);
 
 /*
- * The first election. A node that has just started, and hears all members, would hear a leader if
- * there were one. So it need not wait out its time-out. Only for a node that knows of no leader.
+ * The first election. An engine that has just started, and has heard from all members since, would
+ * hear a leader if there were one. So it need not wait out its time-out. Only for a node that knows
+ * of no leader.
  */
 
 /* Microseconds until this node speaks again: less than `usual_us` while it looks for the others. */
