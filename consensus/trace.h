@@ -28,7 +28,7 @@
     X(READ_READY, "read_ready") /* ctx, index */                                                   \
     X(STEP_DOWN, "step_down")   /* epoch; note = why */                                            \
     X(APPLY, "apply")           /* index, hash = state hash */                                     \
-    X(SEND, "send")             /* message, from, to, epoch, index, last = of its entries or 0 */  \
+    X(SEND, "send")             /* message, from, to, epoch, index, last = entry, chunk or 0 */    \
     X(RECEIVE, "receive")       /* the same; ctx = incarnation of the sender */                    \
     X(DROP, "drop")             /* message, from, to; note = why */                                \
     X(WRITE, "write")           /* ctx = write id, index, last */                                  \

@@ -34,13 +34,15 @@ static void trace_message(const struct replica *r, uint8_t kind, const struct me
 {
     if (r->options.consensus.trace.emit != NULL) {
         uint32_t count = m->entries_count;
+        uint64_t chunk = m->type == MSG_REPLICA_CHUNK_ASK ? m->last : 0;
+        uint64_t last = count > 0 ? m->entries[count - 1].index : chunk;
         replica_trace(r, (struct trace_event){.kind = kind,
                                               .message = m->type,
                                               .from = m->from,
                                               .to = m->to,
                                               .epoch = m->epoch,
                                               .index = m->pos.index,
-                                              .last = count > 0 ? m->entries[count - 1].index : 0,
+                                              .last = last,
                                               .ctx = life,
                                               .note = note});
     }

@@ -392,3 +392,45 @@ TEST(test_run_end_waits_for_what_is_due_about_members)
         end(&f);
     }
 }
+
+/* R11. Node 3 never enters configuration 1, but it is busy in one way or another. The run has 14 s
+ * of patience, and only a node that gets further than before can prolong that. */
+TEST(test_run_end_waits_for_progress_only_and_not_forever)
+{
+    enum { LENGTH_S = 10, PATIENCE_S = 14, SECOND_US = 1000000, BACKLOG = 1000 };
+    static const struct {
+        uint8_t kind;    /* node 3 applies an entry, or asks for a chunk, once a second */
+        uint64_t period; /* after this many, it starts again */
+        uint64_t growth; /* entries that node 1 applies in a second */
+        uint64_t red_s;  /* after the faults */
+    } cases[] = {
+        {TRACE_APPLY, 20, 0, 19 + PATIENCE_S / 2},
+        {TRACE_SEND, 20, 0, 19 + PATIENCE_S / 2},
+        {TRACE_SEND, 3, 0, PATIENCE_S},
+        {TRACE_APPLY, BACKLOG, 1, PATIENCE_S},
+        {TRACE_SEND, BACKLOG, 0, 20 * PATIENCE_S},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fake_world f = {0};
+        begin(&f, SCENARIO_OP_GET, "");
+        run_take_event(f.run, &(struct trace_event){.node = 1,
+                                                    .kind = TRACE_BEGIN,
+                                                    .configuration = 1,
+                                                    .engine = ENGINE_RAFT});
+        for (uint64_t s = 0; !run_over(f.run); s++) {
+            f.now_us = (LENGTH_S + s) * SECOND_US;
+            run_turn(f.run);
+            run_take_event(f.run, &(struct trace_event){.node = 1,
+                                                        .kind = TRACE_APPLY,
+                                                        .index = BACKLOG + s * cases[i].growth});
+            run_take_event(f.run, &(struct trace_event){.node = 3,
+                                                        .kind = cases[i].kind,
+                                                        .message = MSG_REPLICA_CHUNK_ASK,
+                                                        .index = s % cases[i].period,
+                                                        .last = s % cases[i].period});
+        }
+        assert_string_equal(f.result.property, "R11");
+        assert_in_range(f.result.at_us / SECOND_US - LENGTH_S, cases[i].red_s, cases[i].red_s + 1);
+        end(&f);
+    }
+}

@@ -16,6 +16,7 @@
 enum {
     SEEN_MAX = 1 << 22,  /* values at revisions that clients are told about, in one run */
     RESTART_US = 100000, /* when the faults are over: until a node that stopped is up again */
+    STRETCH_MAX = 20,    /* progress makes a phase at most this many times as long */
 };
 
 const char *run_count_text(uint32_t count)
@@ -55,7 +56,15 @@ void run_wake(struct run *r, uint64_t at_us)
 void run_phase(struct run *r, enum run_phase phase, uint64_t patience_us)
 {
     r->phase = (uint8_t) phase;
-    r->deadline_us = run_now(r) + patience_us;
+    r->phase_us = run_now(r);
+    r->patience_us = patience_us;
+    r->deadline_us = r->phase_us + patience_us;
+}
+
+void run_progress(struct run *r)
+{
+    uint64_t latest_us = r->phase_us + STRETCH_MAX * r->patience_us;
+    r->deadline_us = u64_max(r->deadline_us, u64_min(run_now(r) + r->patience_us / 2, latest_us));
 }
 
 const char *run_phase_name(const struct run *r)
@@ -198,6 +207,7 @@ void run_take_event(struct run *r, const struct trace_event *event)
     } else if (event->kind == TRACE_RESTORED) {
         run_count(r, COUNT_SNAPSHOTS);
     }
+    run_end_event(r, event);
     trigger_event(&r->trigger, event);
     if (r->trigger.pending_count != pending) {
         run_wake(r, trigger_due(&r->trigger));

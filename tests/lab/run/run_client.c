@@ -365,6 +365,9 @@ static bool legal(const struct run *r, const struct run_client *c, int err)
 static void over_well(struct run *r, struct run_client *c)
 {
     c->answered++;
+    if (c->op.final) {
+        run_progress(r);
+    }
     if (run_op_writes(&c->op) && c->session != 0 && c->op.sequence == 0) {
         if (c->op.kind == SCENARIO_OP_PUT) {
             c->past = c->op;

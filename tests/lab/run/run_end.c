@@ -8,6 +8,12 @@
  * history of the clients is linearizable (K1, K2, K3, D1), every operator has its answer, and the
  * nodes that healed run the newest configuration. run_member.c says what is due about the members.
  * Last, every watcher catches up (K5) and every lease ends (K6).
+ *
+ * How long it takes to catch up depends on the backlog and on the limits of the nodes. So a phase
+ * that waits for a node, the last reads or a watcher goes on until half of its time has passed
+ * without progress, but not forever (run_progress). Activity alone is not progress: a node must get
+ * further than it has been before. So leaders that commit no-ops in turn, and a transfer that
+ * starts again and again, still run into the deadline.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -105,6 +111,9 @@ static void heal(struct run *r)
         return;
     }
     run_count_world(r, r->result->length_counts);
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        r->nodes[i].lag_min = UINT64_MAX;
+    }
     if (r->scenario->mode == SCENARIO_LIVENESS) {
         run_phase(r, PHASE_GRACE, run_elections(r, r->world->grace));
         run_clients_think(r);
@@ -116,6 +125,27 @@ static void heal(struct run *r)
         run_note(r, 0, scenario_step_note(STEP_HEAL));
         run_count(r, COUNT_HEALS);
         run_heal(r, true);
+    }
+}
+
+void run_end_event(struct run *r, const struct trace_event *event)
+{
+    bool applies = event->kind == TRACE_APPLY || event->kind == TRACE_RESTORED;
+    if (applies) {
+        r->applied = u64_max(r->applied, event->index);
+    }
+    if (r->phase != PHASE_SETTLE && (r->phase != PHASE_GRACE || !r->scenario->core[event->node])) {
+        return;
+    }
+    struct run_node *n = &r->nodes[event->node];
+    if (applies && r->applied - event->index < n->lag_min) {
+        n->lag_min = r->applied - event->index;
+        n->chunk_max = 0;
+        run_progress(r);
+    } else if (event->kind == TRACE_SEND && event->message == MSG_REPLICA_CHUNK_ASK &&
+               event->last > n->chunk_max) {
+        n->chunk_max = event->last;
+        run_progress(r);
     }
 }
 

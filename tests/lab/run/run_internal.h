@@ -61,6 +61,9 @@ struct run_node {
     uint32_t configuration; /* as its trace shows */
     bool known;             /* status is of now */
     struct run_status status;
+    /* How far it has caught up since the faults ended, or since it got its id. */
+    uint64_t lag_min;   /* the fewest entries by which it has lagged behind `applied` of the run */
+    uint64_t chunk_max; /* the highest chunk of a snapshot that it has asked for since then */
 };
 
 /* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 ..,
@@ -228,6 +231,9 @@ struct run {
     struct trigger trigger;
     uint8_t phase;        /* enum run_phase */
     uint64_t deadline_us; /* of the phase */
+    uint64_t phase_us;    /* when the phase began */
+    uint64_t patience_us; /* how long the phase lasts if nothing makes progress */
+    uint64_t applied;     /* the highest index that any node has applied */
     uint64_t ask_us;      /* PHASE_SETTLE: when nodes are asked how they are */
     uint64_t due_us;      /* when the world is to call run_turn */
     bool begun;
@@ -277,6 +283,8 @@ struct run {
 uint64_t run_now(const struct run *r);
 void run_wake(struct run *r, uint64_t at_us); /* run_turn comes then, at the latest */
 void run_phase(struct run *r, enum run_phase phase, uint64_t patience_us);
+/* What the phase waits for has come closer, so its deadline may move. See run_end.c. */
+void run_progress(struct run *r);
 void run_count_world(struct run *r, uint64_t counts[RUN_COUNTS]); /* all counts so far */
 static inline void run_count(struct run *r, enum run_counter count)
 {
@@ -292,6 +300,7 @@ void run_start_node(struct run *r, uint32_t node); /* unless it is up or out */
 /* run_end.c */
 uint64_t run_elections(const struct run *r, uint64_t count); /* the longest time-outs, in us */
 void run_end_turn(struct run *r, uint64_t now);
+void run_end_event(struct run *r, const struct trace_event *event); /* notes who catches up */
 
 /* run_change.c */
 /* An operator begins the step, which names this node. False: all of them are busy. */

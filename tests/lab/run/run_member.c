@@ -33,6 +33,8 @@ void run_node_is(struct run *r, uint32_t node, uint32_t id)
 {
     if (r->nodes[node].id != id) {
         run_count(r, COUNT_JOINS);
+        r->nodes[node].lag_min = UINT64_MAX;
+        r->nodes[node].chunk_max = 0;
         r->nodes[node].reasons &= REASON_DISK_FAILS; /* the others were of its old data */
     }
     r->nodes[node].id = id;

@@ -89,6 +89,9 @@ static void take_events(struct run *r, struct run_watcher *w, const Api__WatchRe
         }
         take_previous(r, w, event);
         w->next++;
+        if (r->phase == PHASE_DRAIN) {
+            run_progress(r);
+        }
         run_count(r, COUNT_WATCHED);
     }
 }
