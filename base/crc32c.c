@@ -12,6 +12,8 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
 #endif
 
 /* The entry of byte `i` in the table whose entries of 1, 2, 4, ... 128 are given. */
@@ -79,6 +81,36 @@ uint32_t crc32c_portable(uint32_t crc, const void *data, size_t size)
 
 #if defined(__x86_64__)
 
+/* The compiler's run-time reads the CPU's features once, before main; this is a load and a test,
+ * with nothing of ours to race for. */
+#define CRC_CPU_SUPPORTED() __builtin_cpu_supports("sse4.2")
+#define CRC_CPU_TARGET __attribute__((target("sse4.2")))
+#define crc_cpu_u64 _mm_crc32_u64
+#define crc_cpu_u8 _mm_crc32_u8
+
+#elif defined(__aarch64__)
+
+#define CRC_CPU_SUPPORTED() ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+#define CRC_CPU_TARGET
+
+/* These are written in assembly because compilers disagree on how one function enables the
+ * intrinsics. They are volatile so that the compiler keeps them after the test of the CPU. */
+static inline uint64_t crc_cpu_u64(uint64_t crc, uint64_t data)
+{
+    __asm__ volatile(".arch_extension crc\n\tcrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(data));
+    return crc;
+}
+
+static inline uint32_t crc_cpu_u8(uint32_t crc, uint8_t data)
+{
+    __asm__ volatile(".arch_extension crc\n\tcrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"(data));
+    return crc;
+}
+
+#endif
+
+#ifdef CRC_CPU_SUPPORTED
+
 enum { LANE = 4096 };
 
 /* What LANE zero bytes make of a CRC: it is multiplied by x^(8 * LANE). */
@@ -95,8 +127,7 @@ static uint64_t behind_lane(uint64_t crc)
 
 /* The instruction takes three cycles, and one can begin in each. So long input goes in three lanes.
  */
-__attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, const void *data,
-                                                               size_t size)
+CRC_CPU_TARGET static uint32_t crc32c_by_cpu(uint32_t crc, const void *data, size_t size)
 {
     const uint8_t *p = data;
     uint64_t c = ~crc;
@@ -104,20 +135,20 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, con
         uint64_t second = 0;
         uint64_t third = 0;
         for (size_t i = 0; i < LANE; i += 8) {
-            c = _mm_crc32_u64(c, enc_get_u64(p + i));
-            second = _mm_crc32_u64(second, enc_get_u64(p + LANE + i));
-            third = _mm_crc32_u64(third, enc_get_u64(p + 2 * LANE + i));
+            c = crc_cpu_u64(c, enc_get_u64(p + i));
+            second = crc_cpu_u64(second, enc_get_u64(p + LANE + i));
+            third = crc_cpu_u64(third, enc_get_u64(p + 2 * LANE + i));
         }
         c = behind_lane(behind_lane(c) ^ second) ^ third;
     }
     while (size >= 8) {
-        c = _mm_crc32_u64(c, enc_get_u64(p));
+        c = crc_cpu_u64(c, enc_get_u64(p));
         p += 8;
         size -= 8;
     }
     uint32_t rest = (uint32_t) c;
     while (size > 0) {
-        rest = _mm_crc32_u8(rest, *p);
+        rest = crc_cpu_u8(rest, *p);
         p++;
         size--;
     }
@@ -126,10 +157,8 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, con
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t size)
 {
-    /* The compiler's run-time reads the CPU's features once, before main; this is a load and a
-     * test, with nothing of ours to race for. */
-    if (__builtin_cpu_supports("sse4.2")) {
-        return crc32c_sse42(crc, data, size);
+    if (CRC_CPU_SUPPORTED()) {
+        return crc32c_by_cpu(crc, data, size);
     }
     return crc32c_portable(crc, data, size);
 }
