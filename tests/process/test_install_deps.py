@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""scripts/install-deps on systems whose package manager, pkg-config and id are stand-ins."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from synod_cluster import ROOT, run_cases
+
+TOOLS = "cc make cmp awk bash patch timeout xargs flock env grep sed paste sort head readlink"
+INSTALL = {
+    "apt-get": ("apt-get install --no-install-recommends", "libuv1-dev"),
+    "dnf": ("dnf install", "libuv-devel"),
+    "apk": ("apk add", "libuv-dev"),
+    "pacman": ("pacman -Syu --needed", "libuv"),
+}
+
+
+def install_deps(manager, *, user=0, present=None, offered="1.51.0"):
+    """Runs the script where libuv has the version `present`, and the package manager brings `offered`."""
+    with tempfile.TemporaryDirectory() as folder:
+        libuv = Path(folder, "libuv")
+        if present:
+            libuv.write_text(present + "\n")
+        install = f"echo {offered} >{libuv}" if offered else "false"
+        scripts = {
+            "id": f"echo {user}",
+            "python3": "echo 3.13",
+            "protoc-c": "",
+            "pkg-config": f'[ "$2" != libuv ] || exec sed "" {libuv}; echo 99',
+            "cc": f'exec env PATH="{os.environ["PATH"]}" cc "$@"',
+            manager: f'case "$*" in *libuv*) echo "ran {manager} $*"; {install}; esac',
+        }
+        for name, text in scripts.items():
+            Path(folder, name).write_text(f"#!/bin/sh\n{text}\n")
+            Path(folder, name).chmod(0o755)
+        for name in set(TOOLS.split()) - set(scripts):
+            Path(folder, name).symlink_to(shutil.which(name))
+        done = subprocess.run(
+            [f"{ROOT}/scripts/install-deps"], env={"PATH": folder}, capture_output=True, text=True, check=False
+        )
+    return done.returncode, done.stdout + done.stderr
+
+
+def test_each_manager_installs_its_own_name_of_a_missing_library():
+    for manager, (_, package) in INSTALL.items():
+        code, output = install_deps(manager)
+        ran = [line.split() for line in output.splitlines() if line.startswith("ran ")]
+        assert code == 0 and [(words[1], words[-1]) for words in ran] == [(manager, package)], output
+
+
+def test_the_command_is_printed_where_it_cannot_run_or_fails():
+    for manager, (command, package) in INSTALL.items():
+        for code, output in (install_deps(manager, user=1000), install_deps(manager, offered=None)):
+            assert code == 1 and output.endswith(f"; as root, run: {command} {package}\n"), output
+
+
+def test_an_unknown_system_is_told_what_it_lacks():
+    code, output = install_deps("zypper")
+    assert code == 1 and output.endswith("install by hand, with headers: libuv\n"), output
+    assert install_deps("zypper", present="1.100.0")[0] == 0
+
+
+def test_an_old_version_is_refused_before_and_after_installing():
+    for code, output in (install_deps("dnf", present="1.9.1"), install_deps("dnf", offered="1.9.1")):
+        assert code == 1 and "libuv is 1.9.1, and Synod needs 1.43 or later" in output, output
+
+
+run_cases(globals(), need=("cc",))
