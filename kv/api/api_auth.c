@@ -21,6 +21,7 @@
 enum {
     PASSWORD_SIZE_MAX = 72, /* bcrypt ignores what follows */
     HASH_SIZE = 60,
+    SALT_DIGITS = 22,
     COST = 10, /* as etcd; each step doubles the time */
     COST_MAX = 14,
     WAITING_MAX = 512,
@@ -164,14 +165,30 @@ static int hash_later(struct api_call *call)
     return OK;
 }
 
+/* Writes bcrypt's prefix and a random salt to `setting`, because musl has no crypt_gensalt.
+ * Returns `setting`, or NULL if the system has no random bytes. */
+static const char *new_setting(char setting[HASH_SIZE + 1])
+{
+    static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    uint8_t salt[SALT_DIGITS];
+    if (RAND_bytes(salt, sizeof salt) != 1) {
+        return NULL;
+    }
+    salt[SALT_DIGITS - 1] &= 0x30; /* A salt has 128 bits, so its last digit holds only two. */
+    char *to = setting + snprintf(setting, HASH_SIZE + 1, "$2b$%02d$", COST);
+    for (size_t i = 0; i < SALT_DIGITS; i++) {
+        *to++ = digits[salt[i] % 64];
+    }
+    *to = '\0';
+    return setting;
+}
+
 void api_password_hash(struct api *a)
 {
     struct api_password *p = a->password;
-    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
-    const char *setting =
-        p->known[0] != '\0' ? p->known : crypt_gensalt_rn("$2b$", COST, NULL, 0, salt, sizeof salt);
-    const char *hash =
-        setting == NULL ? NULL : crypt_rn(p->text, setting, &p->room, sizeof p->room);
+    char fresh[HASH_SIZE + 1];
+    const char *setting = p->known[0] != '\0' ? p->known : new_setting(fresh);
+    const char *hash = setting == NULL ? NULL : crypt_r(p->text, setting, &p->room);
     if (hash != NULL && strlen(hash) == HASH_SIZE) {
         memcpy(p->hash, hash, HASH_SIZE);
     }

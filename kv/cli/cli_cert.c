@@ -139,8 +139,9 @@ static int renew(const struct issuer *is)
 {
     glob_t found = {0};
     int code = CLI_OK;
-    (void) glob(path_of(is->cli, is->dir, "{" CLI_CERT_NODE "," CLI_CERT_USER "}", "*", ".crt"),
-                GLOB_BRACE, NULL, &found); /* it finds none then */
+    /* A search that fails finds no certificate. */
+    (void) glob(path_of(is->cli, is->dir, CLI_CERT_NODE, "*", ".crt"), 0, NULL, &found);
+    (void) glob(path_of(is->cli, is->dir, CLI_CERT_USER, "*", ".crt"), GLOB_APPEND, NULL, &found);
     if (found.gl_pathc == 0) {
         code = cli_fail(is->cli, CLI_LOCAL,
                         "%s has no certificate to renew; name their directory with --dir", is->dir);

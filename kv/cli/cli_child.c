@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/libc.h"
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 
@@ -199,7 +200,7 @@ static int guard_main(struct cli_guard *g, const struct cli_child *child)
     if (command < 0) {
         return cannot_run(child);
     }
-    closefrom(STDERR_FILENO + 1); /* the owner's connections */
+    libc_close_range(STDERR_FILENO + 1, INT_MAX); /* the owner's connections */
     bool unasked = supervise(g, command, &all);
     if (!has_ended(command) && kill(command, SIGKILL) != 0) {
         cli_note("synod: cannot stop '%s': %s; stop it yourself", child->argv[0], strerror(errno));

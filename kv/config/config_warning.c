@@ -28,9 +28,9 @@ void config_warn(struct config *c, uint32_t line, const char *format, ...)
     }
     if (count < WARNINGS_MAX) {
         *end = arena_alloc(&c->arena, sizeof **end);
-        **end = (struct config_warning){.line = line,
-                                        .place = text_in(&c->arena, "%s:%u", c->file, line),
-                                        .text = arena_strdup(&c->arena, text)};
+        **end = (struct config_warning) {.line = line,
+                                         .place = text_in(&c->arena, "%s:%u", c->file, line),
+                                         .text = arena_strdup(&c->arena, text)};
     }
 }
 

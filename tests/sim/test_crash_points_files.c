@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/libc.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "tests/sim/crash_explore.h"
@@ -212,8 +212,8 @@ static void work(const struct job *job, const char *dir, uint32_t worker, uint32
     struct crash_explorer *x = crash_explorer_new(&job->target, &job->scope, dir, tally);
     uint32_t count = job_count(job);
     /* Or the kernel takes back the memory of each image, and clears it for the next one. */
-    (void) mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
-    (void) mallopt(M_MMAP_THRESHOLD, HEAP_KEPT);
+    LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, HEAP_KEPT);
+    LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD, HEAP_KEPT);
     for (uint32_t i = worker; i < count; i += workers) {
         struct crash_workload w;
         job_workload(job, i, &w);

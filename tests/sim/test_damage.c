@@ -373,7 +373,7 @@ static bool try_damage(const struct life *l, struct rng *rng, struct damage *d)
     struct file_image_name n = sound->names[rng_below(rng, sound->count)];
     struct file_image image = {0};
     size_t at = 0;
-    *d = (struct damage){rng_below(rng, KINDS), n.path, n.path, n.is_dir};
+    *d = (struct damage){(enum kind) rng_below(rng, KINDS), n.path, n.path, n.is_dir};
     uint64_t moment =
         d->kind == OLDER || rng_chance(rng, 1, 4) ? rng_below(rng, MOMENTS) : MOMENTS - 1;
     const struct file_image *donor = &l->images[d->kind == OF_PEER       ? PEER

@@ -8,11 +8,11 @@
  */
 #include "tests/lab/explore/explore.h"
 
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/libc.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "consensus/engine.h"
@@ -304,9 +304,9 @@ TEST(test_explore_twice_is_the_same)
     o.product = true;
     o.reads = 1;
     struct explore_result a = explored(&o);
-    (void) mallopt(M_PERTURB, 85); /* glibc's; elsewhere the runs are just equal */
+    LIBC_TUNE_MALLOC(M_PERTURB, 85); /* glibc's; elsewhere the runs are just equal */
     struct explore_result b = explored(&o);
-    (void) mallopt(M_PERTURB, 0);
+    LIBC_TUNE_MALLOC(M_PERTURB, 0);
     assert_int_equal(a.states, b.states);
     assert_int_equal(a.transitions, b.transitions);
     assert_int_equal(a.local_states, b.local_states);

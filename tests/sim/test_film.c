@@ -19,7 +19,7 @@ enum { TAPE_MAX = 40 << 20 };
 /* Not strchr and strtoull: under ASan each call of them would measure all the rest of the tape. */
 static const char *next_line(const char *line)
 {
-    return (const char *) rawmemchr(line, '\n') + 1;
+    return (const char *) memchr(line, '\n', TAPE_MAX) + 1;
 }
 
 static uint64_t time_of(const char *line)
@@ -46,7 +46,7 @@ static json_t *rows_at(const struct tape *tape, uint64_t time_us)
     const char *begin = tape->text;
     const char *end = begin;
     for (; end < tape->text + tape->size && time_of(end) <= time_us; end = next_line(end)) {
-        begin = ((const char *) rawmemchr(end, ','))[3] == '1' ? end : begin;
+        begin = ((const char *) memchr(end, ',', TAPE_MAX))[3] == '1' ? end : begin;
     }
     json_t *rows = json_object();
     for (const char *at = begin; at < end; at = next_line(at)) {

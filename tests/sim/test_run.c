@@ -310,9 +310,9 @@ TEST(test_run_revision_without_a_write_is_red_if_answers_are_expected)
     end(&f);
 }
 
-#define TOLD(how, number, engine, index)                                                           \
+#define TOLD(how, n, name, at)                                                                     \
     {                                                                                              \
-        .err = (how), .configuration = {(number), ENGINE_##engine, (index), 0 }                    \
+        .err = (how), .configuration = {.number = (n), .engine = ENGINE_##name, .index = (at) }    \
     }
 #define READ TOLD(OK, 0, RAFT, 0)
 #define WON TOLD(OK, 1, PAXOS, 7)

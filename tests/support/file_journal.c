@@ -28,8 +28,9 @@ enum {
     PATH_SIZE = 1024,
     SCAN_FDS_MAX = 16,
     ROOT = 0,
-    NOWHERE = UINT32_MAX,
 };
+
+#define NOWHERE UINT32_MAX
 
 /* A file or directory, whether or not it has a name. */
 struct live_node {

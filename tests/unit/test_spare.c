@@ -27,6 +27,7 @@ TEST(test_spare_kept_block_is_large_enough_and_zeroed)
     spare_free(NULL);
 }
 
+#ifdef __GLIBC__ /* The malloc of musl has no statistics. */
 TEST(test_spare_keeps_blocks_up_to_its_limit)
 {
     enum { SIZE = 1000, COUNT = 10 * SPARE_KEPT_BYTES / SIZE };
@@ -48,3 +49,4 @@ TEST(test_spare_keeps_blocks_up_to_its_limit)
         assert_true(round == 0 || most - before < 19 * SPARE_KEPT_BYTES / 2);
     }
 }
+#endif

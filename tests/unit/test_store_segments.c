@@ -161,8 +161,9 @@ TEST(test_segments_missing_cut_swapped_or_foreign_file_is_corrupt)
         assert_int_equal(test_store_rows(t), ERR_CORRUPT);
         assert_int_equal(rename(aside.text, file.text), 0);
         for (int expected = ERR_CORRUPT, round = 0; round < 2; round++, expected = ROWS) {
-            assert_int_equal(renameat2(AT_FDCWD, file.text, AT_FDCWD, next.text, RENAME_EXCHANGE),
-                             0);
+            assert_int_equal(rename(file.text, aside.text), 0);
+            assert_int_equal(rename(next.text, file.text), 0);
+            assert_int_equal(rename(aside.text, next.text), 0);
             assert_int_equal(test_store_rows(t), expected);
             test_store_close(t);
         }

@@ -114,7 +114,7 @@ static struct lin_effect *add_effect(struct lin_problem *p, uint32_t slot, enum 
         p->effects = xrealloc(p->effects, p->effects_capacity * sizeof p->effects[0]);
     }
     struct lin_effect *e = &p->effects[p->effects_count++];
-    *e = (struct lin_effect){.slot = slot, .need = need, .makes = LIN_NONE};
+    *e = (struct lin_effect){.slot = slot, .need = (uint8_t) need, .makes = LIN_NONE};
     if (need == NEED_SAME || need == NEED_DIFFERENT) {
         e->need_value = insert_value(p, slot, needed);
     }
@@ -123,7 +123,7 @@ static struct lin_effect *add_effect(struct lin_problem *p, uint32_t slot, enum 
 
 static void act(struct lin_effect *e, enum lin_act act, struct history_value text)
 {
-    e->act = act;
+    e->act = (uint8_t) act;
     e->text = text;
 }
 

@@ -149,8 +149,12 @@ void trial_end(struct trial *t, bool late, struct run_result *ret_result)
     if (late) {
         (void) snprintf(how, sizeof how, "did not end within %u s of real time", t->limit_s);
     } else if (WIFSIGNALED(status)) {
+#ifdef __GLIBC__
         const char *name = sigabbrev_np(WTERMSIG(status));
         (void) snprintf(how, sizeof how, "the process died by SIG%s", name == NULL ? "?" : name);
+#else
+        (void) snprintf(how, sizeof how, "the process died by signal %d", WTERMSIG(status));
+#endif
     } else {
         (void) snprintf(how, sizeof how, "the process ended itself with status %d",
                         WEXITSTATUS(status));

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/libc.h"
 #include "base/mem.h"
 
 struct keeper {
@@ -30,10 +31,8 @@ static void keep(int fd, void (*clean)(void *ctx), void *ctx)
     (void) signal(SIGTERM, SIG_IGN);
     (void) signal(SIGINT, SIG_IGN);
     (void) signal(SIGHUP, SIG_IGN);
-    (void) close_range((unsigned int) fd + 1, UINT32_MAX, 0);
-    if (fd > 0) {
-        (void) close_range(0, (unsigned int) fd - 1, 0);
-    }
+    libc_close_range(fd + 1, INT_MAX);
+    libc_close_range(0, fd - 1);
     do {
         n = read(fd, &byte, 1);
     } while (n < 0 && errno == EINTR);

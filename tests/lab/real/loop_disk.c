@@ -14,6 +14,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -219,8 +220,9 @@ int loop_disk_power_loss(struct loop_disk *d, struct buf *error)
     if (fd < 0) {
         return disk_fail(error, "open", d->path);
     }
-    int rc =
-        ioctl(fd, EXT4_SHUTDOWN, &how) == 0 ? OK : disk_fail(error, "take the power of", d->path);
+    int rc = syscall(SYS_ioctl, fd, EXT4_SHUTDOWN, &how) == 0
+                 ? OK
+                 : disk_fail(error, "take the power of", d->path);
     (void) close(fd);
     if (rc == OK && unmount(d) != OK) {
         rc = disk_fail(error, "unmount", d->path);

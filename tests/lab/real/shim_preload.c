@@ -31,6 +31,13 @@
 
 #include "tests/lab/real/shim.h"
 
+/* In musl these names are macros for the functions without "64". */
+#undef creat64
+#undef open64
+#undef openat64
+#undef pwrite64
+#undef pwritev64
+
 enum { FILES_MAX = 1 << 16, PATH_BYTES = 4096 };
 
 /* A wait is cut into these, so that the harness can end it early. */
@@ -230,7 +237,7 @@ int fdatasync(int fd)
     return answer == 1 ? (int) syscall(SYS_fdatasync, fd) : answer;
 }
 
-int sync_file_range(int fd, off64_t offset, off64_t size, unsigned int flags)
+int sync_file_range(int fd, off_t offset, off_t size, unsigned int flags)
 {
     int answer = before_sync(fd);
     return answer == 1 ? (int) syscall(SYS_sync_file_range, fd, offset, size, flags) : answer;
@@ -285,7 +292,7 @@ ssize_t write(int fd, const void *data, size_t size)
     return n < 0 ? n : written(syscall(SYS_write, fd, data, (size_t) n));
 }
 
-ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)
+ssize_t pwrite64(int fd, const void *data, size_t size, off_t offset)
 {
     if (!is_watched(fd)) {
         return syscall(SYS_pwrite64, fd, data, size, offset);
@@ -301,7 +308,7 @@ ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
 
 /* A vector to a file, at `offset` or (-1) where the file is. What is cut short is its first part
  * that is not empty, which is half of it or less: a write may always be shorter than asked. */
-static ssize_t write_vector(int fd, const struct iovec *parts, int count, off64_t offset)
+static ssize_t write_vector(int fd, const struct iovec *parts, int count, off_t offset)
 {
     size_t size = 0;
     ssize_t n = 0;
@@ -332,7 +339,7 @@ ssize_t writev(int fd, const struct iovec *parts, int count)
     return write_vector(fd, parts, count, -1);
 }
 
-ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t offset)
+ssize_t pwritev64(int fd, const struct iovec *parts, int count, off_t offset)
 {
     return write_vector(fd, parts, count, offset);
 }
@@ -358,9 +365,10 @@ int fcntl64(int fd, int command, ...) __attribute__((alias("fcntl")));
 
 /* ---- Connections */
 
-int connect(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
+/* This is connect under another name, because C libraries differ in the type of its address. */
+int shim_connect(int fd, const struct sockaddr_in *to, socklen_t size) __asm__("connect");
+int shim_connect(int fd, const struct sockaddr_in *to, socklen_t size)
 {
-    const struct sockaddr_in *to = address.__sockaddr_in__;
     bool ipv4 = size >= sizeof *to && to->sin_family == AF_INET;
     for (uint32_t i = 0; page != NULL && ipv4 && i < SHIM_ROUTES_MAX; i++) {
         if (page->routes[i].port == ntohs(to->sin_port)) {

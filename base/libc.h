@@ -1,0 +1,45 @@
+/*
+ * libc.h - replacements for the extensions of glibc that musl lacks. Not for code without I/O.
+ */
+#ifndef SYNOD_BASE_LIBC_H
+#define SYNOD_BASE_LIBC_H
+
+#include <errno.h>
+#include <limits.h>
+#include <malloc.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* Repeats a system call for as long as a signal interrupts it, and yields its result. */
+#ifndef TEMP_FAILURE_RETRY
+#define TEMP_FAILURE_RETRY(call)                                                                   \
+    __extension__({                                                                                \
+        long retry_result;                                                                         \
+        do {                                                                                       \
+            retry_result = (long) (call);                                                          \
+        } while (retry_result == -1 && errno == EINTR);                                            \
+        retry_result;                                                                              \
+    })
+#endif
+
+/* Gives advice to glibc's malloc, as mallopt does. Other allocators take none. */
+#ifdef __GLIBC__
+#define LIBC_TUNE_MALLOC(parameter, value) ((void) mallopt((parameter), (value)))
+#else
+#define LIBC_TUNE_MALLOC(parameter, value) ((void) (value))
+#endif
+
+/* Closes all descriptors from `first` to `last`, which may be INT_MAX. */
+static inline void libc_close_range(int first, int last)
+{
+    if (first > last || syscall(SYS_close_range, first, last, 0) == 0) {
+        return;
+    }
+    /* Linux before 5.9 lacks that system call, and some container runtimes forbid it. */
+    long limit = sysconf(_SC_OPEN_MAX);
+    for (long fd = first; fd <= last && fd < limit; fd++) {
+        (void) close((int) fd);
+    }
+}
+
+#endif
