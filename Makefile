@@ -7,6 +7,9 @@
 #
 # Sources are found by wildcard: a new .c file, .proto file, test or fuzz target needs no edit here.
 
+# The settings of this checkout. `make dev` writes WERROR=-Werror there.
+-include local.mk
+
 BUILD ?= release
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib$(if $(filter /usr,$(PREFIX)),$(addprefix /,$(shell $(CC) -print-multiarch 2>/dev/null)))
@@ -22,18 +25,28 @@ BASE_PORT ?=
 ALL ?=
 SECONDS ?=
 TARGETS ?=
-WERROR ?= -Werror
-PROTOC_C ?= protoc-c
+WERROR ?=
+PROTOC_C ?= $(if $(shell command -v protoc-c),protoc-c,protoc)
 PKG_CONFIG ?= pkg-config
 OBJCOPY ?= objcopy
-WASM_CC ?= clang-14
+WASM_CC ?= clang
 
 OUT := build/$(BUILD)
 OBJ := $(OUT)/obj
 GEN := $(OUT)/gen
 BIN := $(if $(filter release,$(BUILD)),build,$(OUT))
 
-CFLAGS_release := -O2 -g
+# What the compiler defines tells which one it is, for which CPU, and what the packager has asked for.
+PREDEFINED := $(shell $(CC) -O2 $(CPPFLAGS) $(CFLAGS) -dM -E -x c /dev/null 2>/dev/null)
+defines = $(filter $1,$(PREDEFINED))
+
+# CFLAGS and LDFLAGS come later on the command line, so a packager's flags win over these.
+HARDENING ?= $(strip -fstack-protector-strong -fstack-clash-protection \
+  $(if $(call defines,__x86_64__),-fcf-protection) \
+  $(if $(call defines,__aarch64__),-mbranch-protection=standard) \
+  $(if $(call defines,__OPTIMIZE__),$(if $(call defines,_FORTIFY_SOURCE),,-D_FORTIFY_SOURCE=2)))
+
+CFLAGS_release := -O2 -g -fPIE $(HARDENING)
 CFLAGS_debug := -O0 -g3
 CFLAGS_asan := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined \
                -fno-omit-frame-pointer
@@ -42,35 +55,41 @@ CFLAGS_fuzz := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined \
 ifeq ($(CFLAGS_$(BUILD)),)
 $(error BUILD=$(BUILD) is unknown: use release, debug or asan)
 endif
-LDFLAGS_release := -Wl,-z,relro,-z,now
+# musl gives each thread the stack size that the program names, or else only 128 KiB.
+LDFLAGS_release := -pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,stack-size=8388608
 LDFLAGS_asan := -fsanitize=address,undefined
 LDFLAGS_fuzz := -fsanitize=address,undefined
 
-WARNINGS := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes $(WERROR)
+# Enums serve as plain constants here. Newer versions of clang warn of arithmetic on them, as for C++.
+WARNINGS := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wformat-security $(WERROR) \
+            $(if $(call defines,__clang__),-Wno-enum-float-conversion -Wno-enum-enum-conversion)
 COMMON_FLAGS := -std=c11 -D_GNU_SOURCE -I. -pthread $(CFLAGS_$(BUILD))
 
 # pkg-config runs at most once, and only when something is compiled: `make deps` works without it.
-PACKAGES := libuv libprotobuf-c libnghttp2 openssl libcrypt yaml-0.1 jansson zlib
+PACKAGES := libuv libprotobuf-c libnghttp2 openssl yaml-0.1 jansson zlib
 PKG_CFLAGS = $(eval PKG_CFLAGS := $$(shell $(PKG_CONFIG) --cflags $(PACKAGES)))$(PKG_CFLAGS)
 PKG_LIBS = $(eval PKG_LIBS := $$(shell $(PKG_CONFIG) --libs $(PACKAGES)))$(PKG_LIBS)
 CMOCKA_LIBS = $(eval CMOCKA_LIBS := $$(shell $(PKG_CONFIG) --libs cmocka))$(CMOCKA_LIBS)
 # LevelDB's archive lets kv/disk/store_leveldb.c choose checksums and reads. Its shared library works, too.
-installed = $(filter /%,$(shell $(CC) -print-file-name=$1))
-LEVELDB_LIBS ?= $(if $(and $(call installed,libleveldb.a),$(call installed,libsnappy.so.1)), \
-                  -l:libleveldb.a -l:libsnappy.so.1 -l:libstdc++.so.6,-lleveldb)
+# $(call if_links,SYMBOL,LIBRARIES): these libraries, if a program that needs the symbol links with them.
+if_links = $(shell echo 'int main(void) { return 0; }' | \
+             $(CC) $(LDFLAGS) -pie -fPIE -pthread -u $1 -o /dev/null -x c - -x none $2 -lm 2>/dev/null && echo $2)
+LEVELDB_LIBS ?= $(eval LEVELDB_LIBS := $$(or \
+  $$(call if_links,leveldb_open,-l:libleveldb.a -l:libsnappy.so.1 -l:libstdc++.so.6),-lleveldb))$(LEVELDB_LIBS)
 # The symbols of ncurses have other versions on rpm systems; with its archives one program runs on both.
-NCURSES_LIBS ?= $(if $(and $(call installed,libncursesw.a),$(call installed,libtinfo.a)), \
-                  -l:libncursesw.a -l:libtinfo.a,$(shell $(PKG_CONFIG) --libs ncursesw))
-LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lm
+NCURSES_LIBS ?= $(eval NCURSES_LIBS := $$(or \
+  $$(call if_links,initscr,-l:libncursesw.a -l:libtinfo.a),$$(shell $(PKG_CONFIG) --libs ncursesw)))$(NCURSES_LIBS)
+LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
 
 # The flags of one source file. base/ and consensus/ see nothing but the C library; the rooms that
 # know no messages of the client API see no generated headers. Small tests take longer to optimise
-# than to run.
-SMALL_TESTS_release := -O0
+# than to run. A test that defines open() cannot use the fortified one.
+SMALL_TESTS_release := -O0 -U_FORTIFY_SOURCE
 NO_GEN := base/% consensus/% net/% kv/disk/% kv/replica/% kv/server/% kv/config/%
 flags_for = $(COMMON_FLAGS) $(WARNINGS) \
             $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
             $(if $(filter tests/unit/% tests/paper/% tests/scenario/%,$1),$(SMALL_TESTS_$(BUILD))) \
+            $(if $(filter tests/sim/test_crash_points_files.c,$1),-U_FORTIFY_SOURCE) \
             $(if $(filter tests/lab/main.c,$1),-DSYNOD_COMMIT='"$(COMMIT)"') \
             $(if $(filter $(NO_GEN),$1),,-I$(GEN)) $(CPPFLAGS) $(CFLAGS)
 
@@ -135,7 +154,7 @@ BROKEN := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contr
 
 # The playground's engines: one WebAssembly module, and one for each rule that a lesson may break.
 WASM := build/wasm
-WASM_PACKAGES := clang-14 lld-14 wasi-libc libclang-rt-14-dev-wasm32
+WASM_PACKAGES := clang lld wasi-libc libclang-rt-dev-wasm32
 WASM_FLAGS := --target=wasm32-wasi -std=c11 -D_GNU_SOURCE -I. -Oz
 WASM_LINK := --target=wasm32-wasi -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
 WASM_SRC := $(filter-out base/diag_stderr.c,$(SRC_base)) $(SRC_consensus) $(OWN_SRC) \
@@ -182,7 +201,8 @@ ALL_SRC := $(sort $(ALL_SRC))
 
 .PHONY: all bench benches deps check test test-unit test-clients test-pages asan-test fuzz soak \
         mutants contract compare figures playground wasm cluster cluster-down install clean help FORCE \
-        library install-library deb rpm package-parts test-long browser screenshots lint
+        library install-library deb rpm package-parts test-long browser screenshots lint \
+        dev objects portability
 .DELETE_ON_ERROR:
 .SECONDARY:
 .DEFAULT_GOAL := all
@@ -193,8 +213,14 @@ library: $(LIB)/$(LIB_NAME).so.$(VERSION) $(LIB)/$(LIB_NAME).a $(LIB_HEADERS)
 
 benches: $(COSTS)
 
+objects: $(ALL_SRC:%.c=$(OBJ)/%.o)
+
 deps:
 	@scripts/install-deps
+
+# Makes this checkout a contributor's, in which warnings are errors, as they are in CI.
+dev: deps
+	@grep -qs '^WERROR' local.mk || echo 'WERROR ?= -Werror' >> local.mk
 
 check: all $(TEST_LIBRARIES) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN) $(HEADER_CHECKS)
 
@@ -248,6 +274,10 @@ lint:
 	@$(SUBMAKE) -s $(GEN_H)
 	@scripts/with-tools scripts/lint $(if $(FIX),--fix) \
 	  --cflags="-std=c11 -D_GNU_SOURCE -I. -I$(GEN) $(SYSTEM_HEADERS) $$($(PKG_CONFIG) --cflags $(PACKAGES))"
+
+portability:
+	@scripts/install-deps musl-tools gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
+	@scripts/portability
 
 fuzz:
 	@scripts/fuzz $(or $(SECONDS),20) $(TARGETS)
@@ -365,7 +395,8 @@ clean:
 
 help:
 	@echo 'make                    build the programs: $(notdir $(PROGRAMS))'
-	@echo 'make deps               install the Debian packages that are missing'
+	@echo 'make deps               install the packages that are missing'
+	@echo 'make dev                the same, and from now on warnings are errors in this checkout'
 	@echo 'make check              build everything, tests too, and each header alone'
 	@echo 'make test               deps, build, and all tests'
 	@echo 'make test-unit          the C tests of unit, contract, paper, scenario'
@@ -375,6 +406,7 @@ help:
 	@echo 'make screenshots        pictures of the pages, or of SCENES="live compare", in build/screenshots'
 	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
 	@echo 'make lint [FIX=1]       the linters, on the files added since 1.0.0; FIX=1 also reformats them'
+	@echo 'make portability        compiles everything with newer compilers, for musl and for arm64'
 	@echo 'make fuzz               each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 25'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
@@ -399,7 +431,7 @@ help:
 
 # Asked once for each build folder, so that nobody has to read it from the compiler's errors.
 $(OUT)/packages: scripts/install-deps
-	@CC='$(CC) $(CPPFLAGS) $(CFLAGS)' PKG_CONFIG='$(PKG_CONFIG)' PROTOC_C='$(PROTOC_C)' bash $< --check
+	@CC='$(CC) $(CPPFLAGS) $(CFLAGS)' PKG_CONFIG='$(PKG_CONFIG)' PROTOC_C='$(filter-out protoc,$(PROTOC_C))' sh $< --check
 	@mkdir -p $(@D)
 	@touch $@
 $(OUT)/flags $(GEN_C) $(GEN_H) compile_commands.json: | $(OUT)/packages
@@ -491,7 +523,7 @@ $(OUT)/broken/%.c: tests/engines/broken/%.sed tests/engines/template.c
 $(SHIM): $(SHIM_SRC) $(OUT)/flags
 	@mkdir -p $(@D) $(OBJ)/$(dir $(SHIM_SRC))
 	@echo '  LINK  $@'
-	@$(CC) -std=c11 -D_GNU_SOURCE -I. -O2 -g -fPIC -shared -pthread $(WARNINGS) \
+	@$(CC) -std=c11 -D_GNU_SOURCE -I. -O2 -g -U_FORTIFY_SOURCE -fPIC -shared -pthread $(WARNINGS) \
 	  -MMD -MP -MF $(SHIM_SRC:%.c=$(OBJ)/%.d) -MT $@ -o $@ $<
 
 # The tests of real processes start the program, with that library.
@@ -522,13 +554,14 @@ $(LIB)/$(LIB_NAME).a: $(LIB)/consensus.o
 
 $(LIB)/$(LIB_NAME).so.$(VERSION): $(LIB)/consensus.o
 	@echo '  LINK  $@'
-	@$(CC) $(CFLAGS) $(LDFLAGS) -shared -Wl,-soname,$(SONAME),-z,defs,-Bsymbolic-functions -o $@ $<
+	@$(CC) -Wl,-z,relro,-z,now $(CFLAGS) $(LDFLAGS) -shared \
+	  -Wl,-soname,$(SONAME),-z,defs,-Bsymbolic-functions -o $@ $<
 
 $(WASM)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(WASM_CC) $(WASM_FLAGS)' | cmp -s - $@ || { \
 	  echo 'int main(void) { return 0; }' | $(WASM_CC) $(WASM_FLAGS) -include stdio.h -x c -o $@.wasm - || { \
-	    echo '$(WASM_CC) cannot build WebAssembly. Name another clang by WASM_CC=, or run: apt-get install $(WASM_PACKAGES)' >&2; \
+	    echo '$(WASM_CC) cannot build WebAssembly. Name another clang by WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
 	    exit 1; }; \
 	  echo '$(WASM_CC) $(WASM_FLAGS)' > $@; }
 
