@@ -283,6 +283,24 @@ static void map_limits(const struct config *c, struct server_options *o)
     o->transport.frame_size_max = (uint32_t) c->limits.frame_bytes_max;
 }
 
+/* Returns server_options.space_defaults: the limits that the file leaves to the node. */
+static uint32_t space_defaults(const struct config *c)
+{
+    static const char *const keys[SPACE_LIMITS] = {
+        [SPACE_LOG_KEEP] = "log_keep_bytes",
+        [SPACE_CALLS] = "call_bytes_max",
+        [SPACE_UNWRITTEN] = "state_unwritten_bytes_max",
+        [SPACE_STATE_BUFFER] = "state_write_buffer_bytes",
+    };
+    uint32_t defaults = 0;
+    for (uint32_t row = 0; config_key_at(row) != NULL; row++) {
+        for (uint32_t i = 0; i < SPACE_LIMITS && c->lines[row] == 0; i++) {
+            defaults |= strcmp(config_key_at(row)->key, keys[i]) == 0 ? 1U << i : 0;
+        }
+    }
+    return defaults;
+}
+
 /* The CONFIG_RELOADED_KEYS that are numbers. No thread but the loop may read these options. */
 static void map_reloaded(const struct config *c, struct server_options *o)
 {
@@ -295,6 +313,7 @@ static void map_reloaded(const struct config *c, struct server_options *o)
     o->handshakes_max = (uint32_t) c->limits.handshakes_max;
     o->scrub_pause_us = c->storage.scrub_pause_ms * 1000;
     o->scrub_rate = c->storage.scrub_bytes_per_second;
+    o->space_defaults = space_defaults(c);
     r->apply_lag_max = c->limits.apply_lag_max;
     r->call_bytes_max = c->limits.call_bytes_max;
     r->compaction.interval_us = c->timing.compaction_ms * 1000;
@@ -598,6 +617,7 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
     code = code != CLI_OK ? code : map_cluster(cli, &s);
     if (code == CLI_OK) {
         map_limits(s.config, &s.options);
+        map_reloaded(s.config, &s.options);
         map_places(s.config, &args, &s.options);
         err = server_restore(&s.options, file, first_revision, &cli->error);
         if (err == OK && c == NULL) {

@@ -613,6 +613,7 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
         *c = before;
     }
     for (uint32_t i = 0; rc == OK && i < KEYS_COUNT; i++) {
+        c->lines[i] = reloads(i) ? next->lines[i] : c->lines[i]; /* whether it is a default */
         if (differences[i].what[0] != '\0') {
             listener->hear(listener->ctx, differences[i].fate, differences[i].what);
         }
