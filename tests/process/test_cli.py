@@ -371,7 +371,7 @@ def test_serve_check_validates_only():
         expect(synod("serve", "--config", "/no/such/file", "--check"), LOCAL, "", "/no/such/file")
         assert b"\n  election_ms" in expect(synod("serve", "--help-config"), OK).stdout
         with open(c.config_path, "a", encoding="utf-8") as f:
-            f.write("timing:\n  electoin_ms: 100\n")
+            f.write("consensus:\n  electoin_ms: 100\n")
         expect(synod("serve", "--config", c.config_path, "--check"), LOCAL, "", "electoin_ms")
         with open(c.config_path, "w", encoding="utf-8") as f:
             f.write("cluster:\n\tname: x\n")
