@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/diag.h"
+#include "base/libc.h"
 #include "base/secret.h"
 #include "base/spare.h"
 #include "kv/cli/cli.h"
@@ -36,9 +36,9 @@ static uint64_t make_seed(void)
 static void keep_memory(void)
 {
     enum { LARGEST_KEPT = 32 * 1024 * 1024, KEPT = 256 * 1024 * 1024, STEP = 1024 * 1024 };
-    (void) mallopt(M_MMAP_THRESHOLD, LARGEST_KEPT); /* advice: nothing depends on it */
-    (void) mallopt(M_TRIM_THRESHOLD, KEPT);
-    (void) mallopt(M_TOP_PAD, STEP);
+    LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD, LARGEST_KEPT);
+    LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, KEPT);
+    LIBC_TUNE_MALLOC(M_TOP_PAD, STEP);
 }
 
 /* Else a socket or a file would take the number of a closed one, and get our output. */
