@@ -1,0 +1,10 @@
+# The cluster of nodes-5.yaml with Multi-Paxos, under a name of its own.
+cluster:
+  name: multipaxos-5
+  engine: multipaxos
+  members:
+    - {id: 1, name: n1, peer: "127.0.0.1:2380", client: "127.0.0.1:2379"}
+    - {id: 2, name: n2, peer: "127.0.0.1:22380", client: "127.0.0.1:22379"}
+    - {id: 3, name: n3, peer: "127.0.0.1:32380", client: "127.0.0.1:32379"}
+    - {id: 4, name: n4, peer: "127.0.0.1:42380", client: "127.0.0.1:42379"}
+    - {id: 5, name: n5, peer: "127.0.0.1:52380", client: "127.0.0.1:52379"}
