@@ -5,7 +5,6 @@
  * The stream holds one chunk of rows. It asks the replica for the next when the client has read it.
  * It ends when its caller is root no longer.
  */
-#include <inttypes.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/api/api_internal.h"
+#include "kv/api/snapshot_head.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -59,17 +59,11 @@ static void on_scanned(struct api_call *call, const struct replica_reply *reply)
         api_fail(call, err);
         return;
     }
-    int size =
-        snprintf(head, sizeof head,
-                 SNAPSHOT_FILE_MAGIC
-                 "%d. This is no etcd database: etcdutl cannot "
-                 "read it.\ncluster: %016" PRIx64 "\nmember: %" PRIu32 "\nindex: %" PRIu64
-                 "\nrevision: %" PRId64 "\ncompact revision: %" PRId64 "\nstate hash: %016" PRIx64
-                 "\nsessions max: %" PRIu32 "\nbytes of rows: %" PRIu64 "\ncluster format: %u\n\n",
-                 SNAPSHOT_FILE_FORMAT, call->api->cluster_id, call->api->self, view->scan.applied,
-                 view->scan.revision, view->scan.compact_revision, view->scan.state_hash,
-                 view->sessions_max, view->bytes,
-                 configuration_format(replica_members(call->api->replica)));
+    int size = snprintf(head, sizeof head, SNAPSHOT_FILE_HEAD, SNAPSHOT_FILE_FORMAT,
+                        call->api->cluster_id, call->api->self, view->scan.applied,
+                        view->scan.revision, view->scan.compact_revision, view->scan.state_hash,
+                        view->sessions_max, view->bytes,
+                        configuration_format(replica_members(call->api->replica)));
     ASSERT(size < BLOCK_SIZE);
     d->rows_left = view->bytes;
     d->file_left = BLOCK_SIZE + (view->bytes + BLOCK_SIZE - 1) / BLOCK_SIZE * BLOCK_SIZE;

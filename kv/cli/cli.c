@@ -67,6 +67,7 @@ static const struct cli_command *const commands[] = {
     &cli_snapshot_save,
     &cli_snapshot_status,
     &cli_snapshot_restore,
+    &cli_migrate,
     &cli_inspect,
     &cli_check,
     &cli_dump_log,
@@ -81,6 +82,7 @@ static const struct cli_command *const commands[] = {
     &cli_member_promote,
     &cli_member_update,
     &cli_member_lead,
+    &cli_members,
     &cli_user_add,
     &cli_user_passwd,
     &cli_user_delete,
@@ -303,7 +305,6 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         }
     }
     static const char *const synonyms[][2] = {
-        {"members", "member list"},
         {"lease timetolive", "lease ttl"},
         {"backup", "snapshot save"},
         {"endpoint", "status"},

@@ -9,11 +9,13 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/server/migrate.h"
 #include "kv/server/node_data.h"
 #include "kv/server/node_dir.h"
 #include "kv/server/snapshot_file.h"
@@ -25,6 +27,8 @@ enum {
     TEXT_MAX = 2 * 1024 * 1024, /* more than a configuration may have */
     LOG_TAIL = 4096,
     NFTW_FILES = 16,
+    PID_MAX = 20, /* digits */
+    COMMAND_LINE_MAX = 16384,
 };
 
 /* ---- The directory ---- */
@@ -34,10 +38,11 @@ const char *cluster_path(const struct cluster *c, const char *name, const char *
     return cli_format(c->cli, "%s/%s%s", c->dir, name, suffix);
 }
 
-int64_t cluster_pid(const struct cluster *c, const char *name)
+/* Returns the process that has locked the file, in the terms of cluster_pid. */
+static int64_t locker_of(const char *path)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = open(cluster_path(c, name, "/lock"), O_RDONLY | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return 0;
     }
@@ -47,6 +52,61 @@ int64_t cluster_pid(const struct cluster *c, const char *name)
         return 0;
     }
     return lock.l_pid > 0 ? lock.l_pid : -1;
+}
+
+/* Returns the process in DIR/NAME.pid, which `cluster up` of 0.1.0 wrote, or 0. The number may be
+ * another program's by now, so the command line must be that of this node. */
+static int64_t pid_in_file(const struct cluster *c, const char *name)
+{
+    char text[COMMAND_LINE_MAX] = "";
+    int64_t pid = 0;
+    (void) node_dir_read(c->dir, cli_format(c->cli, "%s.pid", name), (uint8_t *) text, PID_MAX);
+    text[strcspn(text, "\n")] = '\0';
+    char *dir = cli_parse_number(text, &pid) == OK && pid > 1 ? realpath(c->dir, NULL) : NULL;
+    if (dir == NULL) {
+        return 0;
+    }
+    const char *data_dir = cli_format(c->cli, "%s/%s", dir, name);
+    free(dir);
+    size_t size = node_dir_read(cli_format(c->cli, "/proc/%lld", (long long) pid), "cmdline",
+                                (uint8_t *) text, sizeof text - 1);
+    text[size] = '\0';
+    bool serves = false;
+    bool has_dir = false;
+    for (const char *word = text; word < text + size; word += strlen(word) + 1) {
+        serves = serves || strcmp(word, "serve") == 0;
+        has_dir = has_dir || strcmp(word, data_dir) == 0;
+    }
+    return serves && has_dir ? pid : 0;
+}
+
+/* A node of 0.1.0 has no file `lock`. LevelDB locks its log, unless it keeps that in memory or has
+ * not opened it yet. */
+int64_t cluster_pid(const struct cluster *c, const char *name)
+{
+    int64_t pid = locker_of(cluster_path(c, name, "/lock"));
+    pid = pid != 0 ? pid : pid_in_file(c, name);
+    return pid != 0 ? pid : locker_of(cluster_path(c, name, "/log/LOCK"));
+}
+
+/* Refuses the data of 0.1.0 before anything in DIR changes, so that 0.1.0 can still start it. */
+static int check_release(const struct cluster *c)
+{
+    const char *names[NODES_MAX];
+    const char *dirs = "";
+    uint32_t count = cluster_directories(c, names);
+    for (uint32_t i = 0; i < count; i++) {
+        const char *dir = cluster_path(c, names[i], "");
+        dirs = migrate_is_needed(dir) ? cli_format(c->cli, "%s %s", dirs, dir) : dirs;
+    }
+    if (dirs[0] == '\0') {
+        return CLI_OK;
+    }
+    return cli_fail(c->cli, CLI_LOCAL,
+                    "%s has a cluster of synod 0.1.0; stop it with 'synod cluster down --dir %s', "
+                    "run 'synod migrate%s -o FILE', and then 'synod cluster up --restore FILE "
+                    "--keep-history --dir NEW-DIR'",
+                    c->dir, c->dir, dirs);
 }
 
 bool cluster_is_new(const struct cluster *c)
@@ -145,6 +205,7 @@ enum {
     UP_DETACH,
     UP_FRESH,
     UP_RESTORE,
+    UP_KEEP_HISTORY,
     UP_WAIT,
 };
 
@@ -167,6 +228,8 @@ static const struct cli_flag up_flags[] = {
                   NULL},
     [UP_RESTORE] = {"restore", 0, FLAG_TEXT, "FILE", "a new cluster begins with this snapshot",
                     NULL},
+    [UP_KEEP_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
+                         "with --restore: go on at the snapshot's revision", NULL},
     [UP_WAIT] = {"wait", 0, FLAG_DURATION, "TIME",
                  "give up if the cluster is not ready after this (default 30s)", NULL},
 };
@@ -351,7 +414,9 @@ static int configure_restored(struct cluster *c, const struct cli_args *args)
                         "another directory with --dir",
                         c->dir);
     }
-    int code = cli_snapshot_open(c->cli, v[UP_RESTORE].text, &v[UP_FIRST_REVISION], &file, &first);
+    int code = cli_snapshot_open(c->cli, v[UP_RESTORE].text,
+                                 v[UP_KEEP_HISTORY].set ? NULL : &v[UP_FIRST_REVISION], &file,
+                                 &first);
     if (code != CLI_OK) {
         return code;
     }
@@ -368,6 +433,10 @@ static int run_up(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
     struct cluster c = {.cli = cli, .dir = v[UP_DIR].set ? v[UP_DIR].text : CLUSTER_DIR_DEFAULT};
+    if (v[UP_KEEP_HISTORY].set && (!v[UP_RESTORE].set || v[UP_FIRST_REVISION].set)) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--keep-history needs --restore FILE, and excludes --first-revision");
+    }
     if (node_dir_has(c.dir, "log") && node_dir_has(c.dir, "key")) {
         return cli_fail(cli, CLI_LOCAL,
                         "%s is the data directory of one node; start that with 'synod serve "
@@ -382,6 +451,7 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     c.tls = v[UP_TLS].set;
     cli->timeout_ms = STATUS_TIMEOUT_MS;
     int code = load(&c);
+    code = code != CLI_OK || v[UP_FRESH].set ? code : check_release(&c);
     if (code == CLI_OK) {
         code = v[UP_RESTORE].set ? configure_restored(&c, args) : configure(&c, args);
     }
@@ -465,7 +535,8 @@ static int run_existing(struct cli *cli, const struct cli_args *args)
                         "cluster with 'synod cluster up'",
                         c.dir);
     } else if (cli->command == &cli_cluster_start) {
-        code = cluster_start_one(&c, args->words[0], WAIT_MS);
+        code = check_release(&c);
+        code = code != CLI_OK ? code : cluster_start_one(&c, args->words[0], WAIT_MS);
     } else if (cli->command == &cli_cluster_stop) {
         code = cluster_stop_one(&c, args->words[0], v[1].set);
     } else {

@@ -7,7 +7,7 @@
  *     DIR/NAME.log        what it logs
  *     DIR/certs/          the files of `synod cert`, if its clients speak TLS
  *
- * A node runs while the key in its data directory is locked, whoever started it.
+ * A node runs while the file `lock` in its data directory is locked, whoever started it.
  */
 #ifndef SYNOD_KV_CLI_CLI_CLUSTER_H
 #define SYNOD_KV_CLI_CLI_CLUSTER_H

@@ -134,7 +134,7 @@ static void offer_values(struct cli *cli, const struct line *l)
 static void offer_arguments(struct cli *cli, const struct line *l)
 {
     const char *word = l->c->arguments + strspn(l->c->arguments, "[");
-    if (l->arguments == 0 && strcmp(word, "DIR") == 0) {
+    if ((l->arguments == 0 && strcmp(word, "DIR") == 0) || strstr(word, "DIR...") != NULL) {
         cli_print(cli, ":dir\n");
     }
     while (l->arguments == 0 && word[0] >= 'a' && word[0] <= 'z') {

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "base/arena.h"
 #include "base/buf.h"
@@ -99,7 +100,7 @@ struct cli {
 extern const struct cli_command cli_serve, cli_release, cli_status, cli_defrag, cli_hash, cli_cert;
 extern const struct cli_command cli_member_list, cli_member_add, cli_member_remove, cli_member_lead;
 extern const struct cli_command cli_member_replace, cli_member_promote, cli_member_update;
-extern const struct cli_command cli_repair_plan, cli_repair_apply;
+extern const struct cli_command cli_repair_plan, cli_repair_apply, cli_members, cli_migrate;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
 extern const struct cli_command cli_cluster_start, cli_cluster_stop, cli_why, cli_top;
 extern const struct cli_command cli_cluster_engine, cli_cluster_renew, cli_cluster_format;
@@ -279,6 +280,11 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
                       const struct snapshot_file *file, uint64_t first_revision);
 
 /* ---- cli_snapshot.c ---- */
+
+/* Lets `fill` write a snapshot into an empty file, checks it, and only then gives it the name
+ * `path` and prints what it holds. Both functions return an exit code. */
+int cli_snapshot_write(struct cli *cli, const char *path,
+                       int (*fill)(struct cli *cli, FILE *stream, void *ctx), void *ctx);
 
 /* Opens and checks a snapshot file, and chooses the first revision of a cluster that is restored
  * from it: that of the flag, or by the clock. flag NULL: 0. The caller closes the file if the exit

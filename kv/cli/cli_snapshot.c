@@ -168,8 +168,9 @@ static bool download(struct save *s)
     return true;
 }
 
-static int fetch(struct save *s)
+static int fetch(struct cli *cli, FILE *stream, void *path)
 {
+    struct save *s = &(struct save){.cli = cli, .path = path, .stream = stream};
     for (uint32_t tries = 1;; tries++) {
         bool found = download(s);
         if (s->number != 0 || fflush(s->stream) != 0) {
@@ -199,7 +200,7 @@ static int publish(struct save *s)
         return cannot_write(s, errno);
     }
     (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so the check reads from the disk */
-    if (snapshot_file_check(s->stream, "what the server has sent", &file, &cli->error) != OK) {
+    if (snapshot_file_check(s->stream, "the new snapshot", &file, &cli->error) != OK) {
         return cli_fail(cli, CLI_LOCAL, "nothing was saved: %.*s", (int) cli->error.size,
                         (const char *) cli->error.data);
     }
@@ -216,12 +217,12 @@ static int publish(struct save *s)
     return CLI_OK;
 }
 
-static int run_save(struct cli *cli, const struct cli_args *args)
+int cli_snapshot_write(struct cli *cli, const char *path,
+                       int (*fill)(struct cli *cli, FILE *stream, void *ctx), void *ctx)
 {
-    struct save s = {.cli = cli, .path = args->words[0]};
-    int code = cli_connect(cli);
-    code = code != CLI_OK ? code : open_part(&s);
-    code = code != CLI_OK ? code : fetch(&s);
+    struct save s = {.cli = cli, .path = path};
+    int code = open_part(&s);
+    code = code != CLI_OK ? code : fill(cli, s.stream, ctx);
     code = code != CLI_OK ? code : publish(&s);
     if (s.named) {
         (void) unlink(s.part); /* the first failure is reported */
@@ -230,6 +231,12 @@ static int run_save(struct cli *cli, const struct cli_args *args)
         (void) fclose(s.stream); /* it is synced, or of no use */
     }
     return code;
+}
+
+static int run_save(struct cli *cli, const struct cli_args *args)
+{
+    int code = cli_connect(cli);
+    return code != CLI_OK ? code : cli_snapshot_write(cli, args->words[0], fetch, args->words[0]);
 }
 
 const struct cli_command cli_snapshot_save = {

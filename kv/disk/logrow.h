@@ -18,6 +18,8 @@ enum {
     LOGROW_VERSION = 4,     /* of the whole layout; in the identity row */
     LOGROW_VERSION_AT = 12, /* in every version */
 
+    LOGROW_VERSION_0_1_0 = 1, /* the layout of release 0.1.0, which only `synod migrate` reads */
+
     LOGROW_CRC_SIZE = 4,
     LOGROW_KEY_SIZE_MAX = 1 + 8,
     LOGROW_ENTRY_HEAD_SIZE = LOGROW_CRC_SIZE + 8 + 1 + 4 + 4 + 4,

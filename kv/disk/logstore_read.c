@@ -137,6 +137,14 @@ static int load_identity(struct logstore *s, struct buf *row, struct buf *error)
         return rc;
     }
     rc = logrow_get_identity(buf_bytes(row), &s->identity);
+    if (rc == ERR_VERSION && enc_get_u32(row->data + LOGROW_VERSION_AT) == LOGROW_VERSION_0_1_0) {
+        const char *slash = strrchr(s->path, '/'); /* the log is in the data directory */
+        return TEXT_FAIL(error, rc,
+                         "%s was written by synod 0.1.0; stop all nodes of its cluster, run 'synod "
+                         "migrate %.*s OTHER-DIR... -o FILE' with the data directory of each, and "
+                         "then 'synod snapshot restore FILE --keep-history'",
+                         s->path, slash == NULL ? 0 : (int) (slash - s->path), s->path);
+    }
     if (rc == ERR_VERSION) {
         return TEXT_FAIL(error, rc, "%s: the log has " VERSION_LACKED "; %s", s->path,
                          enc_get_u32(row->data + LOGROW_VERSION_AT), LOGROW_VERSION,

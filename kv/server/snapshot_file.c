@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "kv/api/api.h"
+#include "kv/api/snapshot_head.h"
 #include "kv/state/rows.h"
 #include "kv/state/state.h"
 
@@ -45,6 +46,21 @@ struct pass {
     EVP_MD_CTX *digest;
     uint64_t left; /* bytes of the part that it is in */
 };
+
+static struct pass pass_begin(const struct snapshot_file *f, uint64_t size)
+{
+    struct pass p = {f->stream, EVP_MD_CTX_new(), size};
+    int done = p.digest == NULL ? 0 : EVP_DigestInit_ex(p.digest, EVP_sha256(), NULL);
+    ASSERT(done == 1); /* only memory can lack */
+    return p;
+}
+
+static void pass_end(struct pass *p, uint8_t ret_sum[SNAPSHOT_FILE_SUM_SIZE])
+{
+    int done = EVP_DigestFinal_ex(p->digest, ret_sum, NULL);
+    ASSERT(done == 1);
+    EVP_MD_CTX_free(p->digest);
+}
 
 static bool take(struct pass *p, uint8_t *to, uint64_t size)
 {
@@ -108,16 +124,12 @@ int snapshot_file_rows(const struct snapshot_file *f, snapshot_row_fn *fn, void 
 {
     uint8_t block[BLOCK];
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
-    struct pass p = {f->stream, EVP_MD_CTX_new(), BLOCK + f->rows_size};
-    int done = p.digest == NULL ? 0 : EVP_DigestInit_ex(p.digest, EVP_sha256(), NULL);
-    ASSERT(done == 1); /* only memory can lack */
+    struct pass p = pass_begin(f, BLOCK + f->rows_size);
     bool sound = fseeko(f->stream, 0, SEEK_SET) == 0 && take(&p, block, BLOCK);
     int err = sound ? take_rows(&p, fn, ctx, &sound) : OK;
     p.left = padding(f);
     sound = sound && err == OK && take(&p, block, p.left);
-    done = EVP_DigestFinal_ex(p.digest, sum, NULL);
-    ASSERT(done == 1);
-    EVP_MD_CTX_free(p.digest);
+    pass_end(&p, sum);
     if (err != OK || (sound && memcmp(sum, f->sum, sizeof sum) == 0)) {
         return err;
     }
@@ -253,4 +265,28 @@ int snapshot_file_check(FILE *stream, const char *name, struct snapshot_file *re
     }
     state_free(t.state);
     return err;
+}
+
+bool snapshot_file_seal(const struct snapshot_file *f, uint32_t member, int64_t compact_revision)
+{
+    static const uint8_t zeros[BLOCK];
+    char head[BLOCK] = "";
+    uint8_t block[BLOCK];
+    uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
+    int size = snprintf(head, sizeof head, SNAPSHOT_FILE_HEAD, SNAPSHOT_FILE_FORMAT, f->cluster,
+                        member, f->index, (int64_t) f->revision, compact_revision, f->state_hash,
+                        (uint32_t) f->sessions_max, f->rows_size,
+                        (unsigned) u64_max(f->cluster_format, FORMAT_FIRST));
+    ASSERT(size < BLOCK);
+    bool good = fseeko(f->stream, 0, SEEK_SET) == 0 && fwrite(head, BLOCK, 1, f->stream) == 1 &&
+                fseeko(f->stream, (off_t) f->rows_size, SEEK_CUR) == 0 &&
+                fwrite(zeros, 1, padding(f), f->stream) == padding(f) &&
+                fseeko(f->stream, 0, SEEK_SET) == 0;
+    struct pass p = pass_begin(f, BLOCK + f->rows_size + padding(f));
+    while (good && p.left > 0) {
+        good = take(&p, block, BLOCK);
+    }
+    pass_end(&p, sum);
+    return good && fseeko(f->stream, 0, SEEK_CUR) == 0 &&
+           fwrite(sum, sizeof sum, 1, f->stream) == 1 && fflush(f->stream) == 0;
 }

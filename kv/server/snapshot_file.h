@@ -1,12 +1,13 @@
 /*
- * snapshot_file.h - reads the file that Maintenance.Snapshot sends (kv/api/api_snapshot.c).
- * docs/storage-format.md has its format.
+ * snapshot_file.h - reads the file that Maintenance.Snapshot sends (kv/api/api_snapshot.c), and
+ * completes one that is made offline. docs/storage-format.md has its format.
  *
  * Blocking. Thread: the caller's.
  */
 #ifndef SYNOD_KV_SERVER_SNAPSHOT_FILE_H
 #define SYNOD_KV_SERVER_SNAPSHOT_FILE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -50,5 +51,10 @@ typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
  */
 MUST_USE int snapshot_file_rows(const struct snapshot_file *file, snapshot_row_fn *fn, void *ctx,
                                 struct buf *error);
+
+/* Completes a stream that has file->rows_size bytes of rows after the room for its head: writes the
+ * head, the padding and the checksum, and flushes. If it returns false, errno says why. */
+MUST_USE bool snapshot_file_seal(const struct snapshot_file *file, uint32_t member,
+                                 int64_t compact_revision);
 
 #endif

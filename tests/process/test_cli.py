@@ -278,7 +278,7 @@ def test_wrong_usage_is_one_line_and_2():
     for args, said in (
             (["gett", "a"], "did you mean 'get'?"),
             (["cluster", "upp"], "did you mean 'cluster up'?"),
-            (["members"], "did you mean 'member list'"),
+            (["backup"], "did you mean 'snapshot save'"),
             (["cluster"], "needs a second word"),
             (["cluster", "-w", "json", "engine"], "needs a second word"),
             (["engine", "raft"], "did you mean 'cluster engine'?"),

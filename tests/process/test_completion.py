@@ -13,11 +13,12 @@ from synod_cluster import SYNOD, Skip, run_cases, synod, wait_for
 
 TYPED = {
     "defr\t--clu\t": "defrag --cluster",
-    "--endpoints h:1 -w j\tmem\tprom\t": "--endpoints h:1 -w json member promote",
+    "--endpoints h:1 -w j\tmem\t prom\t": "--endpoints h:1 -w json member promote",
     "cluster up --eng\tm\t--config som\t": "cluster up --engine multipaxos --config some.yaml",
     "get --order=d\t": "get --order=descend",
     "cluster engine r\t": "cluster engine raft",
     "inspect s\t": "inspect state/",
+    "migrate a s\t": "migrate a state/",
     "serve --data-dir s\t": "serve --data-dir state/",
     "help lease k\t": "help lease keep-alive",
     "put som\t": "put som",
