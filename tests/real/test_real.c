@@ -1,6 +1,10 @@
 /*
  * test_real.c - scenarios on real processes: the three engines live through kill -9 and pauses,
  * and what must be red is red, by the right property. K1, R11, D6.
+ *
+ * No verdict here depends on the speed of the machine. A test is a list of stages, each of which
+ * breaks something and then waits for what must follow; the length of the scenario only ends a
+ * hang. How soon things follow is checked in virtual time, by tests/fault and test_time_bounds.c.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,16 +14,31 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "tests/lab/real/real.h"
 #include "tests/lab/run/record.h"
+#include "tests/lab/run/run.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 
-#define OPTIONS "option election 800ms\noption heartbeat 100ms\n"
-#define CLIENTS "clients 6 keys 4 think 0..20ms timeout 2s retry 50%\n"
+#define CLIENTS "clients 6 keys 4 think 0..20ms timeout 1s retry 50%\n"
 
-enum { ERROR_MAX = 1024 };
+enum { ERROR_MAX = 1024, REPEAT_US = 3000000 };
+
+struct bench;
+
+/* A stage is over when all that it asks for holds. */
+struct stage {
+    const char *fault; /* as in a fault script; may be NULL */
+    bool repeats;      /* the cluster may refuse this change for now, so it is asked for again */
+    uint32_t writes;   /* this many more writes are answered */
+    uint64_t least_us; /* the stage has lasted this long */
+    bool (*until)(const struct bench *b);
+};
+
+#define STAGES(...)                                                                                \
+    (const struct stage[]){__VA_ARGS__}, ARRAY_SIZE(((const struct stage[]) {__VA_ARGS__}))
 
 struct bench {
     char dir[TEMPDIR_PATH_MAX]; /* TMPDIR meanwhile */
@@ -28,7 +47,59 @@ struct bench {
     struct record record;
     char error[ERROR_MAX];
     int err;
+
+    const struct stage *stages; /* the current one, and those after it */
+    size_t stages_left;
+    bool begun;            /* the fault of the current stage has happened */
+    uint64_t begun_us;     /* when it happened first */
+    uint64_t fault_us;     /* when it happened last */
+    uint64_t begun_writes; /* writes that were answered before it */
+    uint64_t now_us;
 };
+
+static uint64_t count_of(const struct bench *b, enum run_counter counter)
+{
+    return b->record.result.counts[counter];
+}
+
+/* Returns false if the fault is one of the leader, and nobody leads now. */
+static bool inject(struct bench *b, struct run *run, const char *fault)
+{
+    char text[256];
+    struct scenario one;
+    (void) snprintf(text, sizeof text, "scenario 2\nnodes %u\nat 0 %s\n", b->scenario.nodes, fault);
+    int err = scenario_parse(bytes_str(text), &one, NULL);
+    ASSERT(err == OK);
+    bool possible = one.steps[0].a != SCENARIO_NODE_LEADER || run_leader(run) != 0;
+    if (possible) {
+        run_step(run, &one.steps[0]);
+        b->fault_us = b->now_us;
+    }
+    scenario_release(&one);
+    return possible;
+}
+
+static bool steer(void *ctx, struct run *run, uint64_t now_us)
+{
+    struct bench *b = ctx;
+    b->now_us = now_us;
+    for (; b->stages_left > 0; b->stages++, b->stages_left--, b->begun = false) {
+        const struct stage *s = b->stages;
+        if (!b->begun) {
+            b->begun = s->fault == NULL || inject(b, run, s->fault);
+            b->begun_us = now_us;
+            b->begun_writes = count_of(b, COUNT_WRITES_OK);
+        }
+        if (!b->begun || count_of(b, COUNT_WRITES_OK) < b->begun_writes + s->writes ||
+            now_us < b->begun_us + s->least_us || (s->until != NULL && !s->until(b))) {
+            if (s->repeats && now_us > b->fault_us + REPEAT_US) {
+                (void) inject(b, run, s->fault); /* it names no leader */
+            }
+            return false;
+        }
+    }
+    return true;
+}
 
 static void bench_init(struct bench *b, const char *engine, const char *text)
 {
@@ -41,7 +112,7 @@ static void bench_init(struct bench *b, const char *engine, const char *text)
     }
     tempdir_make(b->dir);
     assert_int_equal(setenv("TMPDIR", b->dir, 1), 0);
-    (void) snprintf(whole, sizeof whole, "scenario 2\nengine %s\n" OPTIONS "%s%s%s", engine,
+    (void) snprintf(whole, sizeof whole, "scenario 2\nengine %s\nlength 300s\n%s%s%s", engine,
                     strstr(text, "nodes") == NULL ? "nodes 3\n" : "",
                     strstr(text, "clients") == NULL ? CLIENTS : "", text);
     buf_init(&error, ERROR_MAX);
@@ -54,11 +125,16 @@ static void bench_init(struct bench *b, const char *engine, const char *text)
     record_init(&b->record, &b->scenario, true);
 }
 
-static void execute(struct bench *b)
+static void execute(struct bench *b, const struct stage *stages, size_t count)
 {
     struct buf error;
     buf_init(&error, ERROR_MAX - 1);
-    const struct run_hooks hooks = {.trace = record_sink(&b->record), .history = b->record.history};
+    const struct run_hooks hooks = {.trace = record_sink(&b->record),
+                                    .history = b->record.history,
+                                    .steer = steer,
+                                    .steer_ctx = b};
+    b->stages = stages;
+    b->stages_left = count;
     b->err = real_execute(&b->scenario, &b->options, &hooks, &b->record.result, &error);
     if (error.size > 0) {
         memcpy(b->error, error.data, error.size);
@@ -91,24 +167,39 @@ static uint32_t events(const struct bench *b, uint8_t kind, const char *note)
     return count;
 }
 
-static uint32_t answered(const struct bench *b, uint64_t from_us)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < history_count(b->record.history); i++) {
-        const struct history_op *op = history_get(b->record.history, i);
-        count += op->result == HIST_OK && op->call_ns >= from_us * 1000 ? 1 : 0;
-    }
-    return count;
-}
-
 static void assert_green(const struct bench *b)
 {
     assert_int_equal(b->err, OK);
     assert_false(b->record.result.red);
-    assert_int_equal(b->record.result.counts[COUNT_UNDECIDED], 0);
+    assert_int_equal(b->stages_left, 0);
+    assert_int_equal(count_of(b, COUNT_UNDECIDED), 0);
     for (size_t i = 1; i < b->record.events_count; i++) {
         assert_true(b->record.events[i - 1].time_us <= b->record.events[i].time_us);
     }
+}
+
+static void assert_red(const struct bench *b, const char *property)
+{
+    assert_int_equal(b->err, OK);
+    assert_true(b->record.result.red);
+    assert_string_equal(b->record.result.property, property);
+}
+
+static bool node_stopped(const struct bench *b)
+{
+    return events(b, TRACE_STOP, NULL) > 0;
+}
+
+/* For a stage that only a red verdict ends. */
+static bool never(const struct bench *b)
+{
+    (void) b;
+    return false;
+}
+
+static bool cpu_was_sampled(const struct bench *b)
+{
+    return b->record.result.cpu_leader_us > 0;
 }
 
 /* kill -9 of a minority with the leader, and writes go on (R11); kill -9 of all; a leader that
@@ -117,27 +208,25 @@ static void assert_green(const struct bench *b)
 static void keeps_every_write(const char *engine, uint32_t nodes)
 {
     struct bench b;
-    char text[512];
-    bool leaders = strcmp(engine, "paxos") != 0;
+    char text[128];
     (void) snprintf(text, sizeof text,
-                    "nodes %u\nlength 9s\nclients 24 keys 6 think 0..10ms timeout 4s retry 50%%\n"
-                    "at 1s crash leader for 1500ms\n%s"
-                    "at 4s crash all for 100ms\n%s pause leader for 2s\nexpect gap 4\n",
-                    nodes, nodes == 5 ? "at 1s crash 5 for 1500ms\n" : "",
-                    leaders ? "when leader changes from 4s after 500ms" : "at 6s");
+                    "nodes %u\nclients 24 keys 12 think 0..10ms timeout 1s retry 50%%\n", nodes);
     bench_init(&b, engine, text);
-    execute(&b);
+    /* Each stage waits for more writes than the clients can have in flight when it begins. */
+    execute(&b, STAGES({.writes = 200, .until = cpu_was_sampled}, {.fault = "crash leader"},
+                       {.fault = nodes == 5 ? "crash 5" : NULL, .writes = 200},
+                       {.fault = "restart", .writes = 200}, {.fault = "crash all"},
+                       {.fault = "restart", .writes = 200},
+                       {.fault = "pause leader for 300s", .writes = 50}));
     assert_green(&b);
     assert_true(events(&b, TRACE_FAULT, scenario_step_note(STEP_CRASH)) > nodes);
     assert_true(events(&b, TRACE_FAULT, scenario_step_note(STEP_RESTART)) > nodes);
     assert_int_equal(events(&b, TRACE_FAULT, scenario_step_note(STEP_PAUSE)), 1);
-    assert_true(events(&b, TRACE_START, NULL) > nodes);
-    if (leaders) {
+    assert_true(events(&b, TRACE_START, NULL) >= nodes);
+    if (engine_has_leader(b.scenario.engine)) {
         assert_true(events(&b, TRACE_BECAME_LEADER, NULL) >= 3);
-        assert_true(b.record.result.cpu_leader_us > 0);
     }
-    assert_true(b.record.result.counts[COUNT_WRITES_OK] > 500);
-    assert_true(answered(&b, 8500000) > 5);
+    /* 850 writes of 24 clients need at least 35 batches, however the machine groups them. */
     assert_true(b.record.messages > 100);
     assert_true(b.record.rounds > 10);
     assert_true(b.record.result.length_counts[COUNT_BYTES] > 10000);
@@ -159,35 +248,83 @@ KEEPS_EVERY_WRITE(multipaxos, 5)
 KEEPS_EVERY_WRITE(paxos, 3)
 KEEPS_EVERY_WRITE(paxos, 5)
 
-/* The script itself checks that no call fails and no pause lasts an election time-out. That is a
- * long one here, because a busy machine stops processes, too. */
+static bool all_began_once(const struct bench *b)
+{
+    return events(b, TRACE_BEGIN, NULL) == b->scenario.nodes;
+}
+
+static bool all_began_twice(const struct bench *b)
+{
+    return events(b, TRACE_BEGIN, NULL) == 2 * b->scenario.nodes;
+}
+
+/* No call fails, though none is repeated, and nobody stands for election (C4). The timeouts are so
+ * long that only a hang reaches them; tests/fault/switch-engine.fault checks the pause. */
 TEST(test_real_switch_engine_fails_no_call)
 {
     struct bench b;
-    bench_init(&b, "paxos", "");
-    scenario_release(&b.scenario);
-    assert_int_equal(scenario_load("tests/fault/switch-engine.fault", &b.scenario, NULL), OK);
-    b.scenario.engine = engine_by_name("paxos");
-    b.scenario.options[OPTION_ELECTION] = 2000000;
-    execute(&b);
+    bench_init(&b, "paxos",
+               "option election 50s\noption disk-stuck 200s\noption backoff-max 100ms\n"
+               "clients 12 keys 64 think 0..2ms value 256 timeout 200s retry 0%\nmix put 1\n"
+               "network delay 1ms\nexpect answers from 1ms\n");
+    execute(&b, STAGES({.writes = 300}, {.fault = "change 1 to next", .until = all_began_once},
+                       {.writes = 300}, {.fault = "change 2 to next", .until = all_began_twice},
+                       {.writes = 300}));
     assert_green(&b);
     assert_int_equal(b.record.result.length_counts[COUNT_CHANGES], 2);
     assert_int_equal(b.record.result.engine, ENGINE_RAFT);
-    assert_int_equal(events(&b, TRACE_BECAME_CANDIDATE, NULL), 0); /* C4 */
-    assert_true(b.record.result.counts[COUNT_WRITES_OK] > 100);
+    assert_int_equal(events(&b, TRACE_BECAME_CANDIDATE, NULL), 0);
     bench_release(&b);
 }
 
-/* When the node began configuration 2, which a join has made; 0: never. */
-static uint64_t joined_us(const struct bench *b, uint32_t node)
+/* When the node began this configuration; 0: never. */
+static uint64_t began_us(const struct bench *b, uint32_t node, uint32_t configuration)
 {
     for (size_t i = 0; i < b->record.events_count; i++) {
         const struct trace_event *e = &b->record.events[i];
-        if (e->node == node && e->kind == TRACE_BEGIN && e->configuration == 2) {
+        if (e->node == node && e->kind == TRACE_BEGIN && e->configuration == configuration) {
             return e->time_us;
         }
     }
     return 0;
+}
+
+/* When a fault of this kind happened first; UINT64_MAX: never. */
+static uint64_t fault_us(const struct bench *b, enum scenario_step_kind kind)
+{
+    for (size_t i = 0; i < b->record.events_count; i++) {
+        const struct trace_event *e = &b->record.events[i];
+        if (e->kind == TRACE_FAULT && strcmp(e->note, scenario_step_note(kind)) == 0) {
+            return e->time_us;
+        }
+    }
+    return UINT64_MAX;
+}
+
+static bool newcomer_started(const struct bench *b)
+{
+    return fault_us(b, STEP_RESTART) != UINT64_MAX;
+}
+
+static bool two_changes_refused(const struct bench *b)
+{
+    return count_of(b, COUNT_REFUSED) >= 2;
+}
+
+/* Configuration 1 is the invitation, and 2 the join. */
+static bool founder_saw_the_join(const struct bench *b)
+{
+    return began_us(b, 1, 2) != 0;
+}
+
+static bool newcomer_caught_up(const struct bench *b)
+{
+    return began_us(b, 5, 2) != 0;
+}
+
+static bool node_removed(const struct bench *b)
+{
+    return count_of(b, COUNT_REMOVED) > 0;
 }
 
 /* Machine 5 gets id 4, and stands in no file. It joins when it is heard, catches up when it hears,
@@ -195,18 +332,21 @@ static uint64_t joined_us(const struct bench *b, uint32_t node)
 TEST(test_real_new_member_obeys_its_links)
 {
     struct bench b;
-    bench_init(&b, "multipaxos",
-               "nodes 5 spare 2\nlength 10s\nat 0 isolate 5 for 4s\nat 0 add 5 as standby via 1\n"
-               "at 1s promote 1\nat 1s remove 4 via 1\nat 2s join 5->1\n"
-               "when configuration is 1 from 4s after 1s remove 1\nexpect voters 3\n");
-    execute(&b);
+    bench_init(&b, "multipaxos", "nodes 5 spare 2\nexpect voters 3\n");
+    execute(&b,
+            STAGES({.fault = "isolate 5"},
+                   {.fault = "add 5 as standby via 1", .repeats = true, .until = newcomer_started},
+                   {.fault = "promote 1"},
+                   {.fault = "remove 4 via 1", .least_us = 1000000, .until = two_changes_refused},
+                   {.fault = "join 5->1", .until = founder_saw_the_join}, {.least_us = 1000000},
+                   {.fault = "rejoin 5", .until = newcomer_caught_up},
+                   {.fault = "remove 1", .repeats = true, .until = node_removed}));
     assert_green(&b);
-    assert_true(joined_us(&b, 1) >= 2000000);
-    assert_true(joined_us(&b, 5) >= 4000000);
+    assert_true(began_us(&b, 1, 2) >= fault_us(&b, STEP_JOIN));
+    assert_true(began_us(&b, 5, 2) >= fault_us(&b, STEP_REJOIN));
     assert_true(events(&b, TRACE_START, NULL) > events(&b, TRACE_BEGIN, NULL)); /* observers, too */
-    assert_true(b.record.result.counts[COUNT_REFUSED] >= 2);
-    assert_int_equal(b.record.result.counts[COUNT_JOINS], 1);
-    assert_int_equal(b.record.result.counts[COUNT_REMOVED], 1);
+    assert_int_equal(count_of(&b, COUNT_JOINS), 1);
+    assert_int_equal(count_of(&b, COUNT_REMOVED), 1);
     assert_true(b.record.result.settle_us > 0);
     bench_release(&b);
 }
@@ -215,11 +355,11 @@ TEST(test_real_new_member_obeys_its_links)
 TEST(test_real_isolated_leader_serves_nothing_old)
 {
     struct bench b;
-    bench_init(&b, "raft", "length 4s\nat 1s isolate leader for 2s\n");
-    execute(&b);
+    bench_init(&b, "raft", "");
+    execute(&b, STAGES({.writes = 50}, {.fault = "isolate leader", .writes = 50},
+                       {.fault = "heal", .writes = 50}));
     assert_green(&b);
     assert_int_equal(events(&b, TRACE_FAULT, scenario_step_note(STEP_ISOLATE)), 1);
-    assert_int_equal(events(&b, TRACE_FAULT, scenario_step_note(STEP_REJOIN)), 1);
     assert_true(events(&b, TRACE_BECAME_LEADER, NULL) >= 2);
     bench_release(&b);
 }
@@ -229,12 +369,9 @@ TEST(test_real_local_reads_of_an_isolated_leader_are_red)
 {
     struct bench b;
     bench_init(&b, "raft",
-               "clients 6 keys 2 think 0..20ms timeout 500ms reads local\nmix put 2 get 4\n"
-               "length 4s\nat 1s isolate leader for 2500ms\n");
-    execute(&b);
-    assert_int_equal(b.err, OK);
-    assert_true(b.record.result.red);
-    assert_string_equal(b.record.result.property, "K1");
+               "clients 6 keys 2 think 0..20ms timeout 500ms reads local\nmix put 2 get 4\n");
+    execute(&b, STAGES({.writes = 20}, {.fault = "isolate leader", .writes = 50}));
+    assert_red(&b, "K1");
     bench_release(&b);
 }
 
@@ -247,17 +384,27 @@ static uint64_t children_cpu_us(void)
            (uint64_t) (u.ru_utime.tv_usec + u.ru_stime.tv_usec);
 }
 
+/* Has no call been answered for more than two election timeouts? */
+static bool writes_paused(const struct bench *b)
+{
+    uint64_t last_ns = 0;
+    for (uint32_t i = 0; i < history_count(b->record.history); i++) {
+        const struct history_op *op = history_get(b->record.history, i);
+        last_ns = op->result == HIST_OK ? u64_max(last_ns, op->return_ns) : last_ns;
+    }
+    return b->now_us > last_ns / 1000 + 3 * b->scenario.options[OPTION_ELECTION];
+}
+
 /* R11: three nodes of which two are down answer nothing, and the scenario expected otherwise. What
  * it cost until then is counted once. */
 TEST(test_real_longer_gap_than_expected_is_red)
 {
     struct bench b;
-    bench_init(&b, "multipaxos", "length 5s\nat 3s crash 1 2\nexpect gap 2\n");
+    bench_init(&b, "multipaxos", "expect gap 2\n");
     uint64_t before_us = children_cpu_us();
-    execute(&b);
-    assert_int_equal(b.err, OK);
-    assert_true(b.record.result.red);
-    assert_string_equal(b.record.result.property, "R11");
+    execute(&b, STAGES({.writes = 300, .until = cpu_was_sampled}, {.fault = "crash 1"},
+                       {.fault = "crash 2", .until = writes_paused}));
+    assert_red(&b, "R11");
     assert_true(b.record.result.cpu_us > 0);
     assert_true(b.record.result.cpu_us <= children_cpu_us() - before_us);
     bench_release(&b);
@@ -267,10 +414,11 @@ TEST(test_real_longer_gap_than_expected_is_red)
 TEST(test_real_failed_disk_stops_its_node)
 {
     struct bench b;
-    bench_init(&b, "raft",
-               "length 4s\nat 1s disk 2 eio\nwhen stops 2 after 500ms restart 2\n"
-               "at 2500ms disk 3 hang for 300ms\nat 2s disk 1 delay 5ms\n");
-    execute(&b);
+    bench_init(&b, "raft", "");
+    execute(&b, STAGES({.writes = 20}, {.fault = "disk 2 eio", .until = node_stopped},
+                       {.fault = "restart 2", .writes = 20},
+                       {.fault = "disk 1 delay 5ms", .writes = 20},
+                       {.fault = "disk 3 hang for 300s", .writes = 20}));
     assert_green(&b);
     assert_int_equal(events(&b, TRACE_STOP, NULL), 1);
     assert_true(events(&b, TRACE_START, NULL) >= 1);
@@ -278,7 +426,8 @@ TEST(test_real_failed_disk_stops_its_node)
 }
 
 /* A shell script in the place of the program, which it knows as $synod. */
-static void execute_script(struct bench *b, const char *script)
+static void execute_script(struct bench *b, const char *script, const struct stage *stages,
+                           size_t count)
 {
     char path[TEMPDIR_PATH_MAX + 16];
     char text[8192];
@@ -288,48 +437,50 @@ static void execute_script(struct bench *b, const char *script)
     file_write(path, text);
     assert_int_equal(chmod(path, 0755), 0);
     b->options.synod = path;
-    execute(b);
+    execute(b, stages, count);
     b->options.synod = synod;
     assert_int_equal(unlink(path), 0);
 }
 
 /* Node 2's disk fails; where its process was, a shell does this when it has stopped. */
-static void failed_disk_and(const char *afterwards, const char *property)
+static void failed_disk_and(const char *afterwards, uint64_t stop_limit_us, const char *property)
 {
     struct bench b;
     char script[256];
-    bench_init(&b, "raft", "length 3s\nat 1s disk 2 eio\n");
+    bench_init(&b, "raft", "");
+    b.options.stop_limit_us = stop_limit_us;
     (void) snprintf(script, sizeof script,
-                    "case \"$*\" in *'--node 2'*) timeout 60 $synod \"$@\"; %s ;; esac\n"
+                    "case \"$*\" in *'--node 2'*) timeout 300 $synod \"$@\"; %s ;; esac\n"
                     "exec $synod \"$@\"",
                     afterwards);
-    execute_script(&b, script);
-    assert_int_equal(b.err, OK);
-    assert_true(b.record.result.red);
-    assert_string_equal(b.record.result.property, property);
+    execute_script(&b, script, STAGES({.fault = "disk 2 eio", .until = never}));
+    assert_red(&b, property);
     bench_release(&b);
 }
 
 /* D6: a node that outlives its disk is red. */
 TEST(test_real_node_that_outlives_its_disk_is_red)
 {
-    failed_disk_and("exec sleep 30", "D6");
+    failed_disk_and("exec sleep 300", 2000000, "D6");
 }
 
 /* Whatever the disk did: a crash has no excuse. */
 TEST(test_real_crash_over_a_failed_disk_is_red)
 {
-    failed_disk_and("kill -SEGV $$", "");
+    failed_disk_and("kill -SEGV $$", 0, "");
 }
 
-/* D9: an old image, a wiped disk: such a node is never believed again; the others go on. */
+/* D9: an old image, a wiped disk: such a node is never believed again; the others go on. Each of
+ * them forms a majority with node 3 for a while, so both know of writes that the image lacks. */
 TEST(test_real_old_image_is_found_out)
 {
     struct bench b;
-    bench_init(&b, "raft",
-               "length 4s\nat 800ms disk 3 save\nat 1800ms crash 3\nat 1900ms disk 3 restore\n"
-               "at 2s restart 3\n");
-    execute(&b);
+    bench_init(&b, "raft", "");
+    execute(&b,
+            STAGES({.writes = 20}, {.fault = "disk 3 save"}, {.fault = "isolate 1", .writes = 20},
+                   {.fault = "heal"}, {.fault = "isolate 2", .writes = 20}, {.fault = "heal"},
+                   {.fault = "crash 3"}, {.fault = "disk 3 restore"},
+                   {.fault = "restart 3", .until = node_stopped}, {.writes = 20}));
     assert_green(&b);
     assert_int_equal(events(&b, TRACE_FAULT, scenario_step_note(STEP_DISK_RESTORE)), 1);
     assert_int_equal(events(&b, TRACE_STOP, NULL), 1);
@@ -359,9 +510,9 @@ static bool stop_at_once(void *ctx, uint64_t now_us, const char *what)
 TEST(test_real_stopped_run_has_no_verdict)
 {
     struct bench b;
-    bench_init(&b, "paxos", "length 20s\n");
+    bench_init(&b, "paxos", "");
     b.options.progress = stop_at_once;
-    execute(&b);
+    execute(&b, STAGES({.until = never}));
     assert_int_equal(b.err, ERR_CANCELED);
     bench_release(&b);
 }
@@ -370,11 +521,12 @@ TEST(test_real_stopped_run_has_no_verdict)
 TEST(test_real_taken_port_has_no_verdict)
 {
     struct bench b;
-    bench_init(&b, "raft", "length 3s\nat 1s crash 3 for 300ms\n");
+    bench_init(&b, "raft", "");
     execute_script(&b,
                    "case \"$*\" in *--init*) exec $synod \"$@\" ;; esac\n"
                    "echo 'client address 127.0.0.1:1 is in use: another node or etcd runs there'\n"
-                   "exit 6");
+                   "exit 6",
+                   STAGES({.fault = "crash 3"}, {.fault = "restart 3", .until = never}));
     assert_int_equal(b.err, ERR_IO);
     assert_false(b.record.result.red);
     assert_non_null(strstr(b.error, "in use"));

@@ -1,7 +1,7 @@
 /*
- * test_time_bounds.c - claims about time that a fault script cannot express, in virtual time: a
- * change of the configuration needs no election (C4), and the end of a run waits for a node that
- * is still catching up (R11).
+ * test_time_bounds.c - claims about time, checked in virtual time: a change of the configuration
+ * needs no election (C4), writes resume soon after a fault (R11), and the end of a run waits for a
+ * node that is still catching up.
  */
 #include <stdio.h>
 
@@ -69,6 +69,27 @@ TEST(test_time_bounds_removed_leader_is_replaced_within_a_timeout)
                   "expect available within 1 election-timeouts\n",
                   &outcome);
         assert_int_equal(outcome.result.counts[COUNT_REMOVED], 1);
+    }
+}
+
+/* The faults that tests/real/test_real.c puts real processes through, one after another. */
+TEST(test_time_bounds_writes_resume_within_four_timeouts)
+{
+    static const char *const engines[] = {"paxos", "multipaxos", "raft"};
+    for (size_t i = 0; i < ARRAY_SIZE(engines); i++) {
+        for (uint32_t nodes = 3; nodes <= 5; nodes += 2) {
+            char lines[512];
+            struct outcome outcome;
+            (void) snprintf(lines, sizeof lines,
+                            "nodes %u\nlength 13s\nclients 6 think 20ms timeout 500ms retry 50%%\n"
+                            "at 1s crash leader for 3s\n%sat 5s crash all for 100ms\n"
+                            "at 9s pause leader for 3s\n"
+                            "expect available within 4 election-timeouts\n",
+                            nodes, nodes == 5 ? "at 1s crash 5 for 3s\n" : "");
+            run_green(engines[i], lines, &outcome);
+            assert_true(outcome.result.counts[COUNT_CRASHES] > nodes);
+            assert_int_equal(outcome.result.counts[COUNT_PAUSES], 1);
+        }
     }
 }
 

@@ -26,7 +26,7 @@
 #define EXT4_SHUTDOWN_NO_LOG_FLUSH 2
 
 /* Another process may look at the mount for a moment. */
-#define UNMOUNT_TRIES 200
+#define UNMOUNT_TRIES 6000
 #define UNMOUNT_WAIT_NS 10000000
 
 enum { LOOP_TRIES = 16 };

@@ -23,9 +23,8 @@ enum {
     TICK_US = 2000, /* between two looks at traces */
     SAMPLE_US = 100 * 1000,
     PROGRESS_US = 1000 * 1000,
-    UP_US = 60 * 1000 * 1000,
-    FAILED_US = 5 * 1000 * 1000, /* a node whose disk failed is gone after this */
-    ATTEMPTS_MAX = 3,            /* ports that are free may be taken a moment later */
+    HANG_US = 60 * 1000 * 1000, /* not even an overloaded machine needs this long for anything */
+    ATTEMPTS_MAX = 3,           /* ports that are free may be taken a moment later */
     REMOVE_TRIES = 100,
     REMOVE_AGAIN_NS = 100 * 1000 * 1000,
 };
@@ -88,8 +87,8 @@ static void on_tick(uv_timer_t *timer);
 static void plan(struct real *r)
 {
     uint64_t now = uv_hrtime() / 1000;
-    uint64_t at_us =
-        r->run_us == UINT64_MAX ? r->tick_us : u64_min(r->tick_us, r->run_us + r->start_us);
+    bool due = r->run_us != UINT64_MAX && goes_on(r);
+    uint64_t at_us = due ? u64_min(r->tick_us, r->run_us + r->start_us) : r->tick_us;
     uint64_t wait_us = at_us > now ? at_us - now : 0;
     uv_update_time(r->loop);
     ERR_IGNORE(
@@ -212,9 +211,11 @@ static void sample(struct real *r, uint64_t now)
     r->sample_leader = leader;
 }
 
-/* D6: a node whose disk failed stops. */
-static void watch_disks(struct real *r, uint64_t now)
+/* D6: a node whose disk failed stops. Returns whether one that runs has yet to do so. */
+static bool watch_disks(struct real *r, uint64_t now)
 {
+    uint64_t limit_us = r->options->stop_limit_us != 0 ? r->options->stop_limit_us : HANG_US;
+    bool waits = false;
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         struct real_node *n = &r->nodes[i];
         const struct shim_page *page = processes_shim(r->processes, i);
@@ -223,13 +224,15 @@ static void watch_disks(struct real *r, uint64_t now)
         if (!real_disk_failed(r, i)) {
             continue;
         }
+        waits = waits || runs;
         if (n->failed_us == 0 || !runs) {
             n->failed_us = u64_max(now, 1);
-        } else if (now > n->failed_us + FAILED_US) {
-            run_fail(r->run, "D6", "node %u goes on %d s after a call to its disk failed", i,
-                     FAILED_US / 1000000);
+        } else if (now > n->failed_us + limit_us) {
+            run_fail(r->run, "D6", "node %u goes on %u s after a call to its disk failed", i,
+                     (unsigned) (limit_us / 1000000));
         }
     }
+    return waits;
 }
 
 static void tell(struct real *r)
@@ -364,14 +367,15 @@ static void on_tick(uv_timer_t *timer)
         real_faults_end(r);
         real_member_turn(r);
         real_streams_turn(r);
-        watch_disks(r, now);
         sample(r, now);
         if (now >= r->run_us) {
             r->run_us = UINT64_MAX;
             run_turn(r->run);
         }
     }
-    if (goes_on(r)) {
+    /* A green verdict waits for a node that has yet to stop, also one outside of the core. */
+    bool waits = r->run != NULL && watch_disks(r, real_now_us(r));
+    if (goes_on(r) || (waits && r->err == OK && !r->result->red)) {
         plan(r);
     } else {
         close_all(r);
@@ -445,11 +449,11 @@ static struct real *real_new(const struct scenario *scenario)
                               .grace = 10,
                               .strict = 10,
                               .strict_timeout_min_us = 5000000,
-                              .slack_us = 10000000,
+                              .slack_us = HANG_US,
                               .ask_us = 50000};
     r->scenario = scenario;
     r->run_us = UINT64_MAX;
-    r->up_us = uv_hrtime() / 1000 + UP_US;
+    r->up_us = uv_hrtime() / 1000 + HANG_US;
     arena_init(&r->arena, 4096, 1 << 20);
     rng_init(&r->rng, scenario->seed ^ UINT64_C(0x6661756c74));
     for (uint32_t i = 1; i <= scenario->nodes; i++) {

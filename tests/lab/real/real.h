@@ -28,6 +28,8 @@ struct real_options {
     const char *shim;  /* the library; path */
     bool netns;        /* links by network namespaces instead of the proxy */
     bool tls;          /* clients speak TLS; auth is on, and their certificate makes them root */
+    /* A node whose disk has failed must be gone after this time (D6). 0: a minute. */
+    uint64_t stop_limit_us;
     /* about once a second: what is going on; false stops the run. NULL: none */
     bool (*progress)(void *ctx, uint64_t now_us, const char *what);
     void *ctx;

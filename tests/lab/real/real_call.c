@@ -222,6 +222,8 @@ static int connect_caller(struct sender *c, struct uv_loop_s *loop, struct buf *
     o.first = c->id % o.endpoints_count;
     o.backoff_min_ms = BACKOFF_MIN_MS;
     o.backoff_max_ms = BACKOFF_MAX_MS;
+    /* A script that gives its calls much time does not lose one to a slow connect. */
+    o.connect_ms = u64_max(o.connect_ms, options->scenario->timeout_us / 1000 / 3);
     o.answer_max = ANSWER_MAX;
     o.seed = rng_u64(&c->calls->rng) ^ uv_hrtime(); /* names of sessions: new ones in each run */
     o.retry = false;

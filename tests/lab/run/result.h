@@ -114,7 +114,9 @@ static inline uint64_t run_shown_us(const struct run_result *result)
     return result->seen_us != 0 ? result->seen_us : result->at_us;
 }
 
-/* Optional outputs of a run. */
+struct run;
+
+/* Optional outputs of a run, and who else steers it. */
 struct run_hooks {
     struct trace_sink trace; /* a copy of every event, with virtual time; faults too */
     /* messages as they travel, for diagrams: arrive_us 0: lost. NULL: none */
@@ -122,6 +124,11 @@ struct run_hooks {
     void *message_ctx;
     struct history *history; /* filled with what clients saw; NULL: kept inside */
     uint64_t stop_us;        /* ends the run there, unjudged; 0: not */
+    /* Called in each turn until the faults end. It may break things by run_step, and ends the
+     * faults before the scenario's length by returning true. So a test of real processes can wait
+     * for what it needs, however slow the machine is. May be NULL. */
+    bool (*steer)(void *ctx, struct run *run, uint64_t now_us);
+    void *steer_ctx;
 };
 
 /* Is this what the scenario expects? A control (`expect red`) must be red, and by the property it

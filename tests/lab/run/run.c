@@ -112,7 +112,11 @@ void run_turn(struct run *r)
     uint64_t now = run_now(r);
     r->due_us = UINT64_MAX;
     if (r->phase == PHASE_FAULTS) {
-        take_steps(r, u64_min(now, r->scenario->length_us));
+        take_steps(r, u64_min(now, r->length_us));
+        if (r->hooks->steer != NULL && r->hooks->steer(r->hooks->steer_ctx, r, now)) {
+            r->length_us = u64_min(r->length_us, now);
+            r->deadline_us = r->length_us;
+        }
     }
     restart_nodes(r, now);
     run_operators_turn(r, now);
@@ -320,6 +324,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->result = ret_result;
     r->due_us = UINT64_MAX;
     r->deadline_us = UINT64_MAX;
+    r->length_us = scenario->length_us;
     r->configurations = xcalloc(1, sizeof *r->configurations);
     r->configurations[0].engine = engine_number(scenario->engine);
     r->configurations[0].listed = true;
@@ -349,7 +354,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
 void run_begin(struct run *r)
 {
     r->phase = PHASE_FAULTS;
-    r->deadline_us = r->scenario->length_us;
+    r->deadline_us = r->length_us;
     run_clients_begin(r);
     run_wake(r, next_due(r));
 }

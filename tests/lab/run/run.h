@@ -157,7 +157,7 @@ struct world {
     uint32_t grace;                 /* liveness: until every call must be answered */
     uint32_t strict;                /* how long that is watched */
     uint64_t strict_timeout_min_us; /* of a call then */
-    uint64_t slack_us;              /* to agree: a busy machine starts processes slowly */
+    uint64_t slack_us;              /* added to waits that only a hang may use up */
     uint64_t ask_us;                /* between two looks at how nodes are */
 };
 
@@ -169,6 +169,8 @@ void run_turn(struct run *r);
 bool run_over(const struct run *r); /* finished, or red */
 const char *run_phase_name(const struct run *r);
 void run_free(struct run *r); /* NULL is legal */
+/* Carries out a step now. One about the leader does nothing while run_leader is 0. */
+void run_step(struct run *r, const struct scenario_step *step);
 
 /* Reports of the world. */
 

@@ -230,7 +230,7 @@ static void answered_write(struct run *r)
 {
     uint64_t now = run_now(r);
     uint64_t before_us = r->write_us != 0 ? r->write_us : scenario_start_us(r->scenario);
-    if (now > before_us && now <= r->scenario->length_us) {
+    if (now > before_us && now <= r->length_us) {
         r->result->gap_us = u64_max(r->result->gap_us, now - before_us);
     }
     r->write_us = now;

@@ -93,10 +93,10 @@ static void check_gap(struct run *r)
 {
     const struct scenario *s = r->scenario;
     uint64_t limit = s->gap_elections * s->options[OPTION_ELECTION];
-    if (r->write_us != 0 && r->write_us < s->length_us) {
-        r->result->gap_us = u64_max(r->result->gap_us, s->length_us - r->write_us);
+    if (r->write_us != 0 && r->write_us < r->length_us) {
+        r->result->gap_us = u64_max(r->result->gap_us, r->length_us - r->write_us);
     }
-    uint64_t gap = r->write_us == 0 ? s->length_us : r->result->gap_us;
+    uint64_t gap = r->write_us == 0 ? r->length_us : r->result->gap_us;
     if (s->gap_elections != 0 && gap > limit) {
         run_fail(r, "R11",
                  "no write was answered for %" PRIu64 " us, %u election time-outs are allowed", gap,
@@ -214,7 +214,7 @@ static void settle(struct run *r, uint64_t now)
     }
     const char *owed = run_members_owed(r);
     if (idle && owed == NULL && agree(r)) {
-        r->result->settle_us = u64_max(now - r->scenario->length_us, 1); /* 0: it never did */
+        r->result->settle_us = u64_max(now - r->length_us, 1); /* 0: it never did */
         run_phase(r, PHASE_READ_BACK, patience(r));
         run_clients_final(r);
     } else if (now >= r->deadline_us && must_serve(r)) {
@@ -262,7 +262,7 @@ static void watch(struct run *r)
 static void end_watch(struct run *r, uint64_t now)
 {
     uint64_t leaders = r->leaders - r->strict_leaders;
-    r->result->settle_us = now - r->scenario->length_us;
+    r->result->settle_us = now - r->length_us;
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         const struct run_client *c = &r->clients[i];
         if (c->answered == c->strict_base) {

@@ -232,6 +232,7 @@ struct run {
     struct trigger trigger;
     uint8_t phase;        /* enum run_phase */
     uint64_t deadline_us; /* of the phase */
+    uint64_t length_us;   /* when the faults end: as in the scenario, or earlier by hooks.steer */
     uint64_t phase_us;    /* when the phase began */
     uint64_t patience_us; /* how long the phase lasts if nothing makes progress */
     uint64_t applied;     /* the highest index that any node has applied */
@@ -293,7 +294,6 @@ static inline void run_count(struct run *r, enum run_counter count)
 }
 
 /* run_step.c */
-void run_step(struct run *r, const struct scenario_step *step);
 /* Ends what is wrong with the nodes and links of the core, or with all, and starts the nodes. */
 void run_heal(struct run *r, bool all);
 void run_start_node(struct run *r, uint32_t node); /* unless it is up or out */

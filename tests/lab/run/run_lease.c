@@ -95,7 +95,7 @@ uint64_t run_leases_bound_us(const struct run *r)
 {
     /* Nodes raise a TTL to 1.5 election time-outs, and a clock may run at half speed. */
     uint64_t ttl_us = u64_max(TTL_MAX * SECOND_US, run_elections(r, 2));
-    return 2 * ttl_us + run_elections(r, r->world->strict);
+    return 2 * ttl_us + run_elections(r, r->world->strict) + r->world->slack_us;
 }
 
 /* At the end no lease is left, and then no key that had one. */
