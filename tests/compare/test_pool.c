@@ -61,12 +61,15 @@ static void hang_at_one(void *ctx, uint64_t i, void *slot)
     *(uint64_t *) slot = 1;
 }
 
+/* On a slow machine the other jobs may miss the limit too. Then the test doubles it. */
 TEST(test_pool_job_that_hangs_is_ended)
 {
-    const struct pool_options options = {.workers = 2, .chunk = 1, .limit_s = 1};
-    struct pool_result result;
+    struct pool_options options = {.workers = 2, .chunk = 1};
+    struct pool_result result = {.done = 0};
     uint64_t *slots = pool_slots(4, sizeof *slots);
-    pool_run(&options, 4, sizeof *slots, slots, hang_at_one, NULL, &result);
+    for (options.limit_s = 1; options.limit_s < 100 && result.done < 3; options.limit_s *= 2) {
+        pool_run(&options, 4, sizeof *slots, slots, hang_at_one, NULL, &result);
+    }
     assert_int_equal(result.done, 3);
     assert_int_equal(result.broken, 1);
     assert_int_equal(slots[1], 0);

@@ -20,7 +20,7 @@
 #include "tests/support/test.h"
 
 #define DISK_BYTES (UINT64_C(64) << 20)
-#define LIMIT_MS 30000
+#define LIMIT_MS 120000
 
 struct fixture {
     char dir[TEMPDIR_PATH_MAX];

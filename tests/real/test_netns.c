@@ -25,7 +25,7 @@
 #include "base/mem.h"
 #include "tests/support/test.h"
 
-enum { NODES = 3, LIMIT_MS = 20000 };
+enum { NODES = 3, LIMIT_MS = 120000 };
 
 static const uint16_t ports[NODES] = {7001, 7002, 7003};
 

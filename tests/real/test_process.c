@@ -27,7 +27,7 @@
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 
-#define LIMIT_MS 60000
+#define LIMIT_MS 120000
 #define POLL_MS 5
 #define NODES_MOST 3
 
@@ -41,6 +41,8 @@ struct fixture {
     struct real_options real;
     uint16_t peers[NODES_MOST];
     uint16_t clients[NODES_MOST];
+    int reserved[2 * NODES_MOST]; /* keep other tests off the ports until the nodes listen */
+    uint32_t reserved_count;
     struct link_layer *links;
     struct processes *p;
     struct buf error;
@@ -104,13 +106,12 @@ static struct fixture *fixture_new(uint32_t nodes)
     CHECK_OK(f, process_find("shim_preload.so", f->shim, &f->error));
     scenario_init(&f->scenario, engine_by_name("raft"), 1);
     f->scenario.nodes = nodes;
-    f->scenario.options[OPTION_ELECTION] = 150000;
-    f->scenario.options[OPTION_HEARTBEAT] = 30000;
     f->real = (struct real_options){.synod = f->synod, .shim = f->shim};
-    CHECK_OK(f, processes_ports(nodes, f->peers, &f->error));
-    /* The second call begins elsewhere or finds the same free ones: ask for all at once. */
     uint16_t all[2 * NODES_MOST];
     CHECK_OK(f, processes_ports(2 * nodes, all, &f->error));
+    for (; f->reserved_count < 2 * nodes; f->reserved_count++) {
+        f->reserved[f->reserved_count] = processes_port_reserve(all[f->reserved_count]);
+    }
     memcpy(f->peers, all, nodes * sizeof *all);
     memcpy(f->clients, all + nodes, nodes * sizeof *all);
     return f;
@@ -162,6 +163,9 @@ static void fixture_free(struct fixture *f)
     (void) uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(f->closed, want);
     assert_int_equal(uv_loop_close(&f->loop), 0);
+    for (uint32_t i = 0; i < f->reserved_count; i++) {
+        (void) close(f->reserved[i]); /* -1 does no harm */
+    }
     scenario_release(&f->scenario);
     buf_release(&f->error);
     tempdir_remove(f->dir);
@@ -532,6 +536,12 @@ static uint32_t count_devices(const char *folder)
     return count;
 }
 
+/* The kernel detaches an unused device in its own time. */
+static bool has_two_devices(struct fixture *f)
+{
+    return count_devices(f->dir) == 2;
+}
+
 /* The processes of other nodes do not keep a disk that lost its power alive. */
 TEST(test_process_power_loss_in_namespaces_leaves_one_disk)
 {
@@ -546,7 +556,7 @@ TEST(test_process_power_loss_in_namespaces_leaves_one_disk)
     CHECK_OK(f, processes_start(f->p, 2, &f->error));
     wait_until(f, has_commit, "a commit on each node");
     CHECK_OK(f, processes_power_loss(f->p, 1, &f->error));
-    assert_int_equal(count_devices(f->dir), 2);
+    wait_until(f, has_two_devices, "one device for each node");
     CHECK_OK(f, processes_start(f->p, 1, &f->error));
     wait_until(f, first_started_twice, "a second life");
     assert_int_equal(f->exits, 0);

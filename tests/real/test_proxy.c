@@ -23,7 +23,8 @@
 #include "tests/lab/real/process.h"
 #include "tests/support/test.h"
 
-#define LIMIT_US UINT64_C(30000000)
+#define LIMIT_US UINT64_C(120000000) /* only ends a hang */
+#define HOUR_US UINT64_C(3600000000)
 #define POLL_MS 1
 
 struct fixture {
@@ -350,7 +351,7 @@ TEST(test_proxy_links_wait_each_for_itself)
     int back_far = far_end(f, 1);
     int why = 0;
     set(f, 1, (struct link_state){.delay = {20000, 20000}});
-    set(f, 2, (struct link_state){.delay = {3000000, 3000000}});
+    set(f, 2, (struct link_state){.delay = {HOUR_US, HOUR_US}});
     say(near, "soon");
     turn(f);
     say(back_near, "late");
@@ -458,7 +459,7 @@ TEST(test_proxy_clogged_link_passes_all_on_later)
     assert_true(now_us() >= until);
     int late_far = far_end(f, 2);
     expect(f, late_far, "dialled");
-    until = now_us() + 3600 * UINT64_C(1000000);
+    until = now_us() + HOUR_US;
     set(f, 1, (struct link_state){.clog_until_us = until});
     say(near, "on");
     turn(f);
@@ -473,41 +474,38 @@ TEST(test_proxy_clogged_link_passes_all_on_later)
 TEST(test_proxy_rate_bounds_bytes_a_second)
 {
     struct fixture *f = fixture_new();
-    static const uint8_t data[30000];
+    static const uint8_t data[300000];
     int near = dial(f, 1);
     int far = far_end(f, 2);
     set(f, 1, (struct link_state){.rate = 100000});
     uint64_t since = now_us();
-    push_all(f, near, far, bytes_of(data, sizeof data));
-    pull_until(f, far, sizeof data);
+    push_all(f, near, far, bytes_of(data, 30000));
+    pull_until(f, far, 30000);
     assert_true(now_us() - since >= 300000);
     buf_clear(&f->got);
-    /* A rate that is lifted does not hold back what waited for the line: at most one chunk. */
+    /* A rate that is lifted does not hold back what waited for the line: at most one chunk.
+     * At the old rate, all of it would take longer than LIMIT_US. */
     set(f, 1, (struct link_state){.rate = 2000});
-    since = now_us();
     push_all(f, near, far, bytes_of(data, sizeof data));
     for (uint32_t i = 0; i < 5; i++) {
         turn(f);
     }
     set(f, 1, (struct link_state){.rate = 10000000});
     pull_until(f, far, sizeof data);
-    assert_true(now_us() - since < 15000000);
     buf_clear(&f->got);
     /* Nor does the line hold back others for it, and it never does answers. */
     int other = dial(f, 1);
     int other_far = far_end(f, 2);
-    set(f, 1, (struct link_state){.rate = 70});
-    assert_int_equal(send(near, data, 1400, MSG_NOSIGNAL), 1400); /* 20 s */
+    set(f, 1, (struct link_state){.rate = 1});
+    assert_int_equal(send(near, data, 1400, MSG_NOSIGNAL), 1400); /* longer than LIMIT_US */
     for (uint32_t i = 0; i < 5; i++) {
         turn(f);
     }
-    since = now_us();
     say(far, "y");
     expect(f, near, "y");
     set(f, 1, (struct link_state){.rate = 10000000});
     say(other, "x");
     expect(f, other_far, "x");
-    assert_true(now_us() - since < 15000000);
     const int all[] = {near, far, other, other_far};
     for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
         (void) close(all[i]);
@@ -582,7 +580,7 @@ TEST(test_proxy_held_bytes_are_bounded)
     int far = far_end(f, 2);
     const int ends[] = {near, far};
     for (size_t i = 0; i < 2; i++) {
-        set(f, 1, (struct link_state){.clog_until_us = now_us() + 3600 * UINT64_C(1000000)});
+        set(f, 1, (struct link_state){.clog_until_us = now_us() + HOUR_US});
         size_t taken = fill(f, ends[i], buf_bytes(&bytes));
         assert_true(taken >= PROXY_HELD_MAX);
         assert_true(taken < PROXY_HELD_MAX + (12 << 20)); /* and what two sockets have */

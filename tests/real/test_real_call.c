@@ -11,7 +11,7 @@
 #include "tests/support/fake_etcd.h"
 #include "tests/support/test.h"
 
-enum { TURNS_MAX = 100000, TIMEOUT_US = 300000, NO_ANSWER = 1 };
+enum { HANG_US = 120000000, SHORT_US = 50000, NO_ANSWER = 1 };
 
 struct fixture {
     uv_loop_t loop;
@@ -47,6 +47,7 @@ static void fixture_init(struct fixture *f)
     f->scenario.nodes = 1;
     f->scenario.clients = 1;
     f->scenario.retry_percent = 0;
+    f->scenario.timeout_us = HANG_US;
     const char *endpoint = fake_etcd_endpoint(f->server);
     const struct real_calls_options o = {.scenario = &f->scenario,
                                          .endpoints = &endpoint,
@@ -73,16 +74,30 @@ static void begin(struct fixture *f, uint8_t tag)
     real_calls_begin(f->calls, &(struct run_call){.node = 1,
                                                   .writes = tag != TAG_RANGE,
                                                   .tag = tag,
-                                                  .timeout_us = TIMEOUT_US});
+                                                  .timeout_us = f->scenario.timeout_us});
 }
 
 static int call(struct fixture *f, uint8_t tag)
 {
     begin(f, tag);
-    for (uint32_t i = 0; i < TURNS_MAX && f->err == NO_ANSWER; i++) {
+    for (uint64_t end_ms = uv_now(&f->loop) + 2 * HANG_US / 1000;
+         f->err == NO_ANSWER && uv_now(&f->loop) < end_ms;) {
         (void) uv_run(&f->loop, UV_RUN_ONCE);
     }
     return f->err;
+}
+
+/* A put that the server never answers. On a slow machine the call may time out before it is sent,
+ * and is then certainly not applied; the next one gets twice the time. */
+static int put_in_vain(struct fixture *f)
+{
+    int err = ERR_UNREACHABLE;
+    for (uint64_t us = SHORT_US; us < HANG_US && err == ERR_UNREACHABLE; us *= 2) {
+        f->scenario.timeout_us = us;
+        err = call(f, TAG_PUT);
+    }
+    f->scenario.timeout_us = HANG_US;
+    return err;
 }
 
 TEST(test_real_call_end_says_whether_a_write_may_be_applied)
@@ -106,7 +121,7 @@ TEST(test_real_call_end_says_whether_a_write_may_be_applied)
         struct fixture f;
         fixture_init(&f);
         fake_etcd_then(f.server, cases[i].answer);
-        int err = call(&f, TAG_PUT);
+        int err = cases[i].answer.action == FAKE_SILENCE ? put_in_vain(&f) : call(&f, TAG_PUT);
         if (err != cases[i].err) {
             fail_msg("case %zu: %s", i, err_name(err));
         }

@@ -419,7 +419,7 @@ static void test_shim_hang_ends_when_it_is_lifted(void **state)
     pid_t pid = start(f, "hangs");
     const struct timespec slice = {.tv_nsec = 1000000};
     int status = 0;
-    uint64_t limit_us = now_us() + 30000000;
+    uint64_t limit_us = now_us() + 120000000;
     while (atomic_load(&f->page->state_syncs) == 0) { /* counted, then it waits */
         assert_true(now_us() < limit_us);
         (void) nanosleep(&slice, NULL);

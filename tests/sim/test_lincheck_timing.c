@@ -1,6 +1,6 @@
 /*
- * test_lincheck_timing.c - how long the checker takes: histories of real size are judged in far
- * less time than they took. The limits are ten times what a slow machine needs. K1.
+ * test_lincheck_timing.c - how long the checker takes: histories of real size are judged in few
+ * steps of its search. Steps are the same on every machine; the time is only printed. K1.
  */
 #include <string.h>
 #include <time.h>
@@ -35,7 +35,7 @@ static void make_stale(struct history *h)
     fail_msg("the sample has no two gets of a key");
 }
 
-static void judge(const char *name, struct lincheck_sample sample, bool stale, double limit_s)
+static void judge(const char *name, struct lincheck_sample sample, bool stale, uint64_t steps_max)
 {
     struct lincheck_report report;
     sample.seed = 1;
@@ -51,7 +51,7 @@ static void judge(const char *name, struct lincheck_sample sample, bool stale, d
                   sample.operations, sample.clients, sample.keys, sample.unknown_percent, name,
                   stale ? "wrong:" : "right:", took_s, (unsigned long long) report.steps);
     assert_int_equal(verdict, stale ? LINCHECK_WRONG : LINCHECK_OK);
-    assert_true(took_s < limit_s);
+    assert_in_range(report.steps, 1, steps_max);
     history_free(h);
 }
 
@@ -60,24 +60,24 @@ TEST(test_lincheck_timing_of_large_histories)
     static const struct {
         const char *name;
         struct lincheck_sample sample;
-        double limit_s;
+        uint64_t steps_max; /* about twice what the search needs */
     } rows[] = {
-        {"put get", {0, 10000, 10, 10, 0, 0, {1, 1}}, 1},
-        {"put get", {0, 10000, 10, 10, 0, 10, {1, 1}}, 1},
-        {"put get", {0, 10000, 10, 1, 0, 5, {1, 1}}, 3},
-        {"put get, 5 values", {0, 10000, 10, 10, 5, 5, {1, 1}}, 5},
-        {"put get cas del append", {0, 10000, 10, 10, 0, 10, {3, 3, 1, 1, 1}}, 5},
-        {"append get", {0, 5000, 10, 5, 0, 5, {0, 1, 0, 0, 1}}, 10},
-        {"all, one part", {0, 2000, 8, 6, 0, 10, {5, 5, 1, 1, 1, 1}}, 20},
-        {"put get", {0, 100000, 50, 100, 0, 5, {1, 1}}, 10},
-        {"put get cas del append", {0, 100000, 50, 100, 0, 5, {3, 3, 1, 1, 1}}, 10},
+        {"put get", {0, 10000, 10, 10, 0, 0, {1, 1}}, 8000},
+        {"put get", {0, 10000, 10, 10, 0, 10, {1, 1}}, 8000},
+        {"put get", {0, 10000, 10, 1, 0, 5, {1, 1}}, 12000},
+        {"put get, 5 values", {0, 10000, 10, 10, 5, 5, {1, 1}}, 10000},
+        {"put get cas del append", {0, 10000, 10, 10, 0, 10, {3, 3, 1, 1, 1}}, 17000},
+        {"append get", {0, 5000, 10, 5, 0, 5, {0, 1, 0, 0, 1}}, 6000},
+        {"all, one part", {0, 2000, 8, 6, 0, 10, {5, 5, 1, 1, 1, 1}}, 28000},
+        {"put get", {0, 100000, 50, 100, 0, 5, {1, 1}}, 75000},
+        {"put get cas del append", {0, 100000, 50, 100, 0, 5, {3, 3, 1, 1, 1}}, 135000},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-        judge(rows[i].name, rows[i].sample, false, rows[i].limit_s);
+        judge(rows[i].name, rows[i].sample, false, rows[i].steps_max);
         /* A value that is written again and again may be read late and right. */
         if (rows[i].sample.values == 0) {
-            judge(rows[i].name, rows[i].sample, true, 3 * rows[i].limit_s);
+            judge(rows[i].name, rows[i].sample, true, 10 * rows[i].steps_max);
         }
     }
 }

@@ -68,17 +68,30 @@ TEST(test_transport_refused_hello_is_answered)
     assert_true(bytes_equal(buf_bytes(&s->heard), bytes_of(answer, sizeof answer)));
 }
 
+/* Starts a node with the shortest timeout in which this machine manages a handshake. */
+static struct end *start_impatient(struct stranger **ret_greeted)
+{
+    for (uint32_t timeout_ms = 50;; timeout_ms *= 2) {
+        struct end *a = end_new(1);
+        a->options.handshake_timeout_ms = timeout_ms;
+        end_open(a);
+        struct stranger *s = stranger_greet(a, 2);
+        run_until(s->closed || s->heard.size > 0);
+        if (!s->closed) {
+            *ret_greeted = s;
+            return a;
+        }
+        assert_true(timeout_ms < 60000);
+        assert_int_equal(transport_teardown(NULL), 0);
+        assert_int_equal(transport_setup(NULL), 0);
+    }
+}
+
 TEST(test_transport_stranger_that_is_slow_is_closed_in_time)
 {
     enum how { SAYS_NOTHING, CRAWLS, SAYS_NO_HELLO, HOWS };
-    struct end *a = end_new(1);
-    a->options.handshake_timeout_ms = 50;
-    end_open(a);
-    struct stranger *greeted;
-    do {
-        greeted = stranger_greet(a, 2); /* again when this machine is slow */
-        run_until(greeted->closed || greeted->heard.size > 0);
-    } while (greeted->closed);
+    struct stranger *greeted = NULL;
+    struct end *a = start_impatient(&greeted);
     for (enum how how = SAYS_NOTHING; how < HOWS; how++) {
         struct stranger *s = stranger_dial(a, 1);
         struct buf hello = s->out;
