@@ -294,7 +294,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["get", "a", "--limit", "-1"], "a number from 0 on"),
             (["get", "a", "--limit", "9999999999999999999"], "a number from 0 on"),
             (["get", "a", "--order", "up"], "one of ascend, descend"),
-            (["get", "a", "--prefix=yes"], "--prefix takes no value"),
+            (["get", "a", "--prefix=k"], "--prefix takes no value"),
             (["get", "a", "b", "--prefix"], "give only one of"),
             (["get", "a", "--timeout", "soon"], "a duration is needed"),
             (["get", "a", "--endpoints", "localhost"], "host:port is needed"),
