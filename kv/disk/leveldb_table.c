@@ -15,6 +15,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/disk/direct_io.h"
 #include "kv/disk/store_internal.h"
 
 enum { TRAILER_SIZE = 1 + 4, ROW_HEAD_MAX = 3 * ENC_VARINT_MAX, PROBES_MAX = 30 };
@@ -34,7 +35,7 @@ static bool read_all(int fd, uint8_t *data, size_t size)
     for (size_t done = 0; done < size;) {
         errno = 0;
         ssize_t got =
-            pread(fd, data + done, u64_min(aligned(size - done), PIECE_SIZE), (off_t) done);
+            direct_io_read(fd, data + done, u64_min(aligned(size - done), PIECE_SIZE), done);
         if (got <= 0) {
             return false;
         }
@@ -54,7 +55,6 @@ static uint8_t *load(const char *file, uint64_t size_max, uint64_t *ret_file_siz
         size_t size = u64_min((uint64_t) st.st_size, size_max);
         *ret_file_size = (uint64_t) st.st_size;
         data = aligned_alloc(DIRECT_SIZE, aligned(size + 1));
-        (void) fcntl(fd, F_SETFL, O_DIRECT); /* else the page cache is used */
         if (data != NULL && !read_all(fd, data, size)) {
             free(data);
             data = NULL;

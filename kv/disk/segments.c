@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/version.h"
+#include "kv/disk/direct_io.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/segments_internal.h"
 #include "kv/disk/store_dir.h"
@@ -59,11 +60,7 @@ int segment_open(const struct segments *g, uint64_t file, int flags)
 {
     char name[SEGMENT_NAME_SIZE];
     segment_name(file, name);
-    int fd = openat(store_dir_fd(g->dir), name, flags | O_CLOEXEC, 0600);
-    if (fd >= 0) {
-        (void) fcntl(fd, F_SETFL, O_DIRECT); /* else the page cache is used */
-    }
-    return fd;
+    return openat(store_dir_fd(g->dir), name, flags | O_CLOEXEC, 0600);
 }
 
 static int failed(const struct segments *g, const char *doing, const char *name)
@@ -103,6 +100,9 @@ static int use_file(struct segments *g, uint64_t file, int flags)
         close_file(g);
         g->fd = segment_open(g, file, O_WRONLY | flags);
         g->fd_file = file;
+        if (g->fd >= 0) {
+            direct_io_enable(g->fd);
+        }
     }
     return g->fd >= 0 ? OK : segment_failed(g, "open", file);
 }
@@ -110,7 +110,8 @@ static int use_file(struct segments *g, uint64_t file, int flags)
 static bool write_all(int fd, struct bytes data, uint64_t offset)
 {
     for (size_t done = 0; done < data.size;) {
-        ssize_t size = pwrite(fd, data.data + done, data.size - done, (off_t) (offset + done));
+        ssize_t size =
+            direct_io_write(fd, bytes_of(data.data + done, data.size - done), offset + done);
         if (size < 0 && errno != EINTR) {
             return false;
         }

@@ -68,7 +68,7 @@ uint8_t *segments_transfer_new(void);
 
 void segment_name(uint64_t file, char ret_name[SEGMENT_NAME_SIZE]);
 
-/* As openat, and direct where that is possible. */
+/* As openat. */
 int segment_open(const struct segments *g, uint64_t file, int flags);
 
 /* Notes that a call has failed with errno. Returns ERR_NO_SPACE or ERR_IO. */

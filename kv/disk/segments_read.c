@@ -14,6 +14,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/disk/direct_io.h"
 #include "kv/disk/segments_internal.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -61,8 +62,8 @@ static int window_move(const struct segments *g, struct segments_window *w, uint
     w->data = w->data == NULL ? segments_transfer_new() : w->data;
     int fd = segment_open(g, file, O_RDONLY);
     ssize_t size = fd < 0 ? -1
-                          : pread(fd, w->data, (to - from) * SECTOR_SIZE,
-                                  (off_t) (from % g->file_sectors * SECTOR_SIZE));
+                          : direct_io_read(fd, w->data, (to - from) * SECTOR_SIZE,
+                                           from % g->file_sectors * SECTOR_SIZE);
     int rc = size < 0 && errno != ENOENT ? segment_failed(g, "read", file) : OK;
     if (fd >= 0) {
         close(fd);
