@@ -215,11 +215,16 @@ static int choose_protocol(SSL *ssl, const uint8_t **ret_name, uint8_t *ret_size
     return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
+/* Almost any function of OpenSSL would load the file, even one that computes a hash. So this one
+ * runs before main. */
+__attribute__((constructor)) void tls_ignore_openssl_cnf(void)
+{
+    int ready = OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
+    ASSERT(ready == 1);
+}
+
 static SSL_CTX *settings_new(void)
 {
-    /* The same on every machine, whatever its openssl.cnf says. */
-    int ready = OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
-    ASSERT(ready == 1);
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
     ASSERT(ctx != NULL);
     /* The ciphers are those that HTTP/2 allows (RFC 9113, 9.2.2). With the groups of plain

@@ -197,9 +197,7 @@ static int any_certificate(X509_STORE_CTX *store, void *ctx)
 
 static SSL_CTX *context_new(EVP_PKEY *key)
 {
-    /* The same on every machine, whatever its openssl.cnf says. */
-    int ready = OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
-    ASSERT(ready == 1);
+    tls_ignore_openssl_cnf(); /* the call also links that constructor into the program */
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
     ASSERT(ctx != NULL);
     X509 *certificate = certificate_new(key);

@@ -44,6 +44,9 @@ int tls_no_password(char *to, int size, int writing, void *ctx);
 
 /* ---- tls_context.c. What gives a pointer gives NULL after a failure, and a line in `error`. */
 
+/* Keeps OpenSSL from reading openssl.cnf, so that a program behaves alike on every machine. */
+void tls_ignore_openssl_cnf(void);
+
 /* `text` gets the file; the caller releases it. Errors: as tls_texts_read. NULL: an empty one. */
 int tls_file_read(const char *path, struct buf *text, struct buf *error) MUST_USE;
 
