@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "net/listener.h"
 
 enum {
     REASON_SIZE = 1024,
@@ -335,9 +336,11 @@ void porter_connection(struct porter *p)
 {
     /* A connection that is not taken keeps libuv from accepting more: the loop is not held up. */
     p->more = p->taken == TICK_CONNECTIONS;
-    if (!p->more) {
+    for (bool waiting = !p->more; waiting;) {
         p->taken++;
         visitor_accept(p);
+        waiting =
+            p->taken < TICK_CONNECTIONS && !p->shared->closing && listener_has_more(p->listener);
     }
     if (!p->shared->closing && uv_is_active((const uv_handle_t *) &p->timer) == 0) {
         /* Cannot fail: the handle is initialised and not closing, the callback is not NULL. */

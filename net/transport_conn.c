@@ -19,6 +19,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "net/listener.h"
 #include "net/frame.h"
 
 /* Parts below this are copied into the frame. */
@@ -487,7 +488,7 @@ int conn_dial(struct conn *c, const struct sockaddr *address)
 int conn_accept(struct conn *c, struct uv_tcp_s *listener)
 {
     c->accepted = true;
-    int rv = uv_accept((uv_stream_t *) listener, (uv_stream_t *) &c->tcp);
+    int rv = listener_accept(listener, &c->tcp);
     return rv < 0 ? rv : uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read);
 }
 

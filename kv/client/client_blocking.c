@@ -135,7 +135,8 @@ void client_blocking_wait(struct client_blocking *b, uint64_t ms, int fd)
     }
     uv_update_time(&b->loop);
     ERR_IGNORE(uv_timer_start(&b->timer, on_timer, ms, 0));
-    ERR_IGNORE(uv_run(&b->loop, UV_RUN_DEFAULT));
+    /* From version 1.45 on, libuv would stop for a timer that is due before it does any I/O. */
+    ERR_IGNORE(uv_run(&b->loop, ms == 0 ? UV_RUN_NOWAIT : UV_RUN_DEFAULT));
     ERR_IGNORE(uv_timer_stop(&b->timer));
     if (fd >= 0) {
         ERR_IGNORE(uv_poll_stop(&b->poll));

@@ -17,6 +17,7 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "kv/server/server_internal.h"
+#include "net/listener.h"
 
 enum {
     READ_BUFFER_SIZE = 64 * 1024,
@@ -38,7 +39,7 @@ struct server_clients {
     uv_tcp_t listener;
     bool listening;
     uint32_t taken;        /* connections in this turn */
-    bool more;             /* libuv holds one back until the next turn */
+    bool more;             /* a connection waits for the next turn */
     struct list strangers; /* the oldest first */
     uint32_t strangers_count;
     uint64_t flood;        /* the address that crowds them, and whose handshakes fail; 0: none */
@@ -440,15 +441,11 @@ static bool client_floods(struct client *c, uint64_t address)
     return true;
 }
 
-static void on_connection(uv_stream_t *listener, int status)
+/* Accepts the next connection, or sets `more` if that must wait for a later turn. */
+static void client_accept(struct server_clients *clients)
 {
-    struct server_clients *clients = listener->data;
     struct server *s = clients->server;
     struct client *c;
-    if (status < 0) {
-        DIAG_WARN("cannot accept a client: %s", uv_strerror(status));
-        return;
-    }
     clients->more = clients->taken == TURN_CONNECTIONS ||
                     (clients->strangers_count >= s->options->handshakes_max &&
                      !stranger_expire(clients, STRANGER_SAFE_MS,
@@ -461,7 +458,7 @@ static void on_connection(uv_stream_t *listener, int status)
     c->clients = clients;
     c->tcp.data = c;
     ERR_IGNORE(uv_tcp_init(s->loop, &c->tcp)); /* makes no system call */
-    bool accepted = uv_accept(listener, (uv_stream_t *) &c->tcp) == 0;
+    bool accepted = listener_accept(&clients->listener, &c->tcp) == 0;
     uint64_t address = client_locate(c);
     if (!accepted || client_floods(c, address) ||
         (s->clients_count >= s->clients_max && !make_room(s)) ||
@@ -480,6 +477,18 @@ static void on_connection(uv_stream_t *listener, int status)
     if (c->tls != NULL) {
         stranger_join(c);
     }
+}
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct server_clients *clients = listener->data;
+    if (status < 0) {
+        DIAG_WARN("cannot accept a client: %s", uv_strerror(status));
+        return;
+    }
+    do {
+        client_accept(clients);
+    } while (!clients->more && listener_has_more(&clients->listener));
 }
 
 static int bind_listener(struct server *s, struct server_clients *clients, struct buf *error)

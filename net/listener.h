@@ -1,0 +1,22 @@
+/*
+ * listener.h - accepts several connections in one turn of the loop, with any version of libuv.
+ *
+ * Up to version 1.44, libuv calls a listener's callback until the kernel's queue is empty. Later
+ * versions call it once in a turn, so a burst of connections would wait for as many turns. A
+ * callback therefore repeats listener_accept while listener_has_more, up to its own limit.
+ */
+#ifndef SYNOD_NET_LISTENER_H
+#define SYNOD_NET_LISTENER_H
+
+#include <stdbool.h>
+
+struct uv_tcp_s;
+
+/* Works like uv_accept, but takes a connection from the kernel's queue if libuv holds none.
+ * Returns 0 or an error code of libuv. */
+int listener_accept(struct uv_tcp_s *listener, struct uv_tcp_s *connection);
+
+/* Whether a connection is waiting in the kernel's queue. */
+bool listener_has_more(const struct uv_tcp_s *listener);
+
+#endif
