@@ -491,7 +491,7 @@ static void on_signal(uv_signal_t *handle, int number)
         return;
     }
     if (!s->serving) {
-        uv_stop(s->loop); /* it waits for its name, or for an id */
+        uv_stop(s->loop); /* it waits for its address, or for an id */
     } else if (second) {
         DIAG_INFO("second signal: stopping at once");
         close_all(s);

@@ -236,7 +236,8 @@ struct signer server_signer(struct tls_identity *key);
 
 /* Functions that wait before the node serves run the loop. A signal ends them with ERR_CLOSED. */
 
-/* server_listen.c. Sets both places, from the options or else from `self`; waits for names. */
+/* server_listen.c. Sets both places, from the options or else from `self`; waits until the
+ * machine has them. */
 MUST_USE int server_listen_find(struct server *s, const struct member_attributes *self,
                                 struct buf *error);
 /* Whether the node could listen now, as far as its addresses are known. */

@@ -15,7 +15,7 @@ enum {
     NAME_WARN_EVERY = 120, /* attempts */
 };
 
-/* The wait for a name to listen on. */
+/* The wait for an address to listen on. The host is a name or a numeric address. */
 struct own_name {
     struct server *server;
     const char *key; /* of the configuration */
@@ -50,22 +50,72 @@ static void ask_own_name(uv_timer_t *timer)
     }
 }
 
-/* Runs the loop until the host has an address of this machine: a container may start before its
- * name points to it. The port stays 0 if there is no address. */
+/* Whether a numeric address is missing that the machine may still get. A link-local address is
+ * invalid while the interface that it names does not exist. */
+static bool is_missing(const char *host, uint16_t port)
+{
+    int number = address_try(host, port);
+    return number == EADDRNOTAVAIL ||
+           (strchr(host, '%') != NULL && (number == EINVAL || number == ENODEV));
+}
+
+/* Names the machine's addresses too, so that a typing mistake stands out. */
+static void warn_of_missing(const struct own_name *n)
+{
+    uv_interface_address_t *interfaces = NULL;
+    int count = 0;
+    struct buf list;
+    buf_init(&list, DIAG_TEXT_MAX / 4);
+    if (uv_interface_addresses(&interfaces, &count) == 0) {
+        for (int i = 0; i < count; i++) {
+            char host[INET6_ADDRSTRLEN] = "?";
+            ERR_IGNORE(uv_ip_name((struct sockaddr *) &interfaces[i].address, host, sizeof host));
+            text_add(&list, "%s%s", i == 0 ? " (it has " : ", ", host);
+        }
+        uv_free_interface_addresses(interfaces, count);
+    }
+    text_add(&list, "%s; waiting for it", count > 0 ? ")" : "");
+    DIAG_WARN("cannot listen on %s yet: this machine does not have that address%.*s; if this "
+              "lasts, correct the address or set node.%s",
+              address_text(n->host, n->port).text, (int) list.size, (const char *) list.data,
+              n->key);
+    buf_release(&list);
+}
+
+static void try_own_address(uv_timer_t *timer)
+{
+    struct own_name *n = timer->data;
+    if (!is_missing(n->host, n->port)) {
+        uv_stop(timer->loop);
+    } else if (n->failures++ % NAME_WARN_EVERY == 0) {
+        warn_of_missing(n);
+    }
+}
+
+/* Runs the loop until the host is an address of this machine: at boot a service may start before
+ * the network, and a container before its name points to it. The port stays 0 if there is no
+ * address. */
 static void find(struct server *s, const char *key, const char *address, struct server_place *place)
 {
-    struct sockaddr_storage numeric;
-    if (s->process->signalled || address_split(address, &place->host, &place->port) != OK ||
-        address_parse(place->host.text, place->port, &numeric) == OK) {
+    struct sockaddr_storage parsed;
+    if (s->process->signalled || address_split(address, &place->host, &place->port) != OK) {
+        return;
+    }
+    bool numeric = address_parse(place->host.text, place->port, &parsed) == OK;
+    /* A person waits for 'synod cluster up', and should hear of a wrong address at once. */
+    bool supervised = s->options->api.process != NULL;
+    if (numeric && (supervised || !is_missing(place->host.text, place->port))) {
         return;
     }
     const struct address_text host = place->host;
     struct own_name n = {
         .server = s, .key = key, .host = host.text, .port = place->port, .found = &place->host};
-    s->doing = "waiting until its host name has an address of this machine";
+    s->doing = numeric ? "waiting until this machine has the address to listen on"
+                       : "waiting until its host name has an address of this machine";
     s->timer->data = &n;
-    ERR_IGNORE(uv_timer_start(s->timer, ask_own_name, 0, NAME_RETRY_MS)); /* not closing */
-    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                          /* until uv_stop */
+    uv_timer_cb attempt = numeric ? try_own_address : ask_own_name;
+    ERR_IGNORE(uv_timer_start(s->timer, attempt, 0, NAME_RETRY_MS)); /* not closing */
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                     /* until uv_stop */
     ERR_IGNORE(uv_timer_stop(s->timer));
     s->timer->data = NULL;
     address_lookup_cancel(n.lookup);
