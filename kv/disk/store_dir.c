@@ -24,10 +24,13 @@
 
 struct store_dir {
     char *path;      /* the final name, without a slash at the end */
-    char *temporary; /* the name while it is being created; NULL after the commit and when opened */
+    char *temporary; /* the name while it is being created, unless that happens in place */
     int fd;          /* the directory; carries the lock */
     int lock;        /* LOCK_EX, LOCK_SH, or LOCK_UN for none */
 };
+
+/* Marks a directory in which a store is being created in place. */
+#define INCOMPLETE "INCOMPLETE"
 
 static const char hint_tmp[] = "; its creation was interrupted (there is a .tmp beside it)";
 
@@ -118,7 +121,8 @@ int store_dir_visit(const struct store_dir *d, int (*fn)(int fd, const char *nam
             number = errno;
             break;
         }
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+            strcmp(entry->d_name, "lost+found") == 0) {
             continue;
         }
         number = fn(fd, entry->d_name, ctx);
@@ -138,10 +142,24 @@ static int visit_find_content(int fd, const char *name, void *ctx)
     return 0;
 }
 
+/* Finds out whether it holds more than litter or an unfinished store. Returns 0 or an errno. */
+static int find_content(const struct store_dir *d, bool *ret_content)
+{
+    *ret_content = false;
+    return faccessat(d->fd, INCOMPLETE, F_OK, 0) == 0
+               ? 0
+               : store_dir_visit(d, visit_find_content, ret_content);
+}
+
 static int visit_unlink(int fd, const char *name, void *ctx)
 {
     (void) ctx;
     return unlinkat(fd, name, 0) == 0 ? 0 : errno; /* A directory is not ours: EISDIR, stop. */
+}
+
+static int visit_unlink_unless_mark(int fd, const char *name, void *ctx)
+{
+    return strcmp(name, INCOMPLETE) == 0 ? 0 : visit_unlink(fd, name, ctx);
 }
 
 static int visit_sync(int fd, const char *name, void *ctx)
@@ -188,7 +206,7 @@ static int dir_open(const char *path, const char *marker, int lock, struct store
     if (rc != OK) {
         goto out;
     }
-    int number = store_dir_visit(d, visit_find_content, &content);
+    int number = find_content(d, &content);
     if (number != 0) {
         rc = dir_fail(error, "list", d->path, number);
     } else if (!content) {
@@ -223,25 +241,44 @@ int store_dir_share(const char *path, const char *marker, bool unlocked, struct 
     return dir_open(path, marker, unlocked ? LOCK_UN : LOCK_SH, ret_dir, error);
 }
 
-/* Whether the final name is free: nothing there, or an empty directory. */
-static int dir_check_free(const struct store_dir *d, struct buf *error)
+bool store_dir_is_vacant(const char *path)
+{
+    const struct store_dir d = {.fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (d.fd < 0) {
+        return false;
+    }
+    bool content = false;
+    int number = find_content(&d, &content);
+    close(d.fd);
+    return number == 0 && !content;
+}
+
+/* Begins a store in the directory that is already at its final name. */
+static int create_in_place(struct store_dir *d, struct buf *error)
 {
     struct stat st;
-    if (lstat(d->path, &st) != 0) {
-        return errno == ENOENT ? OK : dir_fail(error, "look at", d->path, errno);
+    if (stat(d->path, &st) != 0) {
+        return TEXT_FAIL(error, ERR_IO,
+                         "cannot follow the link %s: %s; mount its disk, or make the directory "
+                         "that it points to",
+                         d->path, strerror(errno));
     }
-    bool content = !S_ISDIR(st.st_mode);
-    const struct store_dir there = {.fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-    if (there.fd >= 0) {
-        ERR_IGNORE(store_dir_visit(&there, visit_find_content, &content)); /* rename will tell. */
-        close(there.fd);
+    int rc = store_dir_is_vacant(d->path) ? dir_lock(d, d->path, error) : OK;
+    if (rc != OK) {
+        return rc;
     }
-    if (content) {
+    if (d->fd < 0 || !store_dir_is_vacant(d->path)) { /* only the answer under the lock is final */
         return TEXT_FAIL(error, ERR_EXISTS,
                          "cannot create %s: it exists already; start the node without --init",
                          d->path);
     }
-    return OK;
+    int mark = openat(d->fd, INCOMPLETE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (mark < 0 || close(mark) != 0 || fsync(d->fd) != 0) {
+        return dir_fail(error, "write to", d->path, errno);
+    }
+    (void) fchmod(d->fd, 0700); /* fails if another user owns it, who then decides who may read */
+    int number = store_dir_visit(d, visit_unlink_unless_mark, NULL);
+    return number == 0 ? OK : dir_fail(error, "empty", d->path, number);
 }
 
 /* The directory that was locked still has the temporary name, so that emptying it harms nobody: its
@@ -254,32 +291,32 @@ static bool dir_still_temporary(const struct store_dir *d)
            named.st_ino == locked.st_ino && named.st_dev == locked.st_dev;
 }
 
+/* Begins a store in `path.tmp`. */
+static int create_beside(struct store_dir *d, struct buf *error)
+{
+    d->temporary = path_join(d->path, ".tmp");
+    if (mkdir(d->temporary, 0700) != 0 && errno != EEXIST) {
+        return dir_fail(error, "create directory", d->temporary, errno);
+    }
+    int rc = dir_lock(d, d->temporary, error);
+    if (rc != OK) {
+        return rc;
+    }
+    if (!dir_still_temporary(d)) {
+        return TEXT_FAIL(error, ERR_LOCKED, "cannot create %s: another process has just created it",
+                         d->path);
+    }
+    int number = store_dir_visit(d, visit_unlink, NULL);
+    return number == 0 ? OK : dir_fail(error, "empty", d->temporary, number);
+}
+
 int store_dir_create(const char *path, struct store_dir **ret_dir, struct buf *error)
 {
     struct store_dir *d = dir_new(path);
-    d->temporary = path_join(d->path, ".tmp");
-    int rc = dir_check_free(d, error);
-    if (rc != OK) {
-        goto out;
-    }
-    if (mkdir(d->temporary, 0700) != 0 && errno != EEXIST) {
-        rc = dir_fail(error, "create directory", d->temporary, errno);
-        goto out;
-    }
-    rc = dir_lock(d, d->temporary, error);
-    if (rc != OK) {
-        goto out;
-    }
-    if (!dir_still_temporary(d)) {
-        text_add(error, "cannot create %s: another process has just created it", d->path);
-        rc = ERR_LOCKED;
-        goto out;
-    }
-    int number = store_dir_visit(d, visit_unlink, NULL);
-    if (number != 0) {
-        rc = dir_fail(error, "empty", d->temporary, number);
-    }
-out:
+    struct stat st;
+    int rc = lstat(d->path, &st) == 0 ? create_in_place(d, error)
+             : errno == ENOENT        ? create_beside(d, error)
+                                      : dir_fail(error, "look at", d->path, errno);
     if (rc != OK) {
         store_dir_close(d);
         return rc;
@@ -306,13 +343,16 @@ static int sync_parent(const char *path)
 
 int store_dir_commit(struct store_dir *d, struct buf *error)
 {
-    ASSERT(d->temporary != NULL);
     int number = store_dir_visit(d, visit_sync, NULL);
     if (number == 0 && fsync(d->fd) != 0) {
         number = errno;
     }
     if (number != 0) {
-        return dir_fail(error, "sync", d->temporary, number);
+        return dir_fail(error, "sync", store_dir_path(d), number);
+    }
+    if (d->temporary == NULL) {
+        return unlinkat(d->fd, INCOMPLETE, 0) == 0 ? store_dir_sync(d, error)
+                                                   : dir_fail(error, "write to", d->path, errno);
     }
     if (rename(d->temporary, d->path) != 0) {
         if (errno == ENOTEMPTY || errno == EEXIST || errno == ENOTDIR) {
@@ -377,7 +417,9 @@ static int dir_remove(const char *path, struct buf *error)
     int rc = dir_lock(d, path, error);
     if (rc == OK) {
         int number = store_dir_visit(d, visit_unlink, NULL);
-        if (number == 0 && rmdir(path) != 0) {
+        /* The three errors are those of a link, a mount point, and lost+found. */
+        if (number == 0 && rmdir(path) != 0 && errno != ENOTDIR && errno != EBUSY &&
+            errno != ENOTEMPTY) {
             number = errno;
         }
         rc = number == 0 ? OK : dir_fail(error, "delete the unused database", path, number);

@@ -5,6 +5,10 @@
  * store's directory is complete or is not there, whatever moment the machine stops; the next
  * creation empties what a crash has left in `path.tmp`.
  *
+ * An empty directory that is already at `path` may be a mount point or a link, which a rename
+ * cannot replace. The store is then created in place, beside a file INCOMPLETE whose deletion
+ * commits it. A directory with that file counts as empty. lost+found is ignored everywhere.
+ *
  * The lock is flock(2) on the directory itself. It is taken before anything in there is looked at,
  * also excludes a second user in the same process, and is not lost when some other descriptor of a
  * file is closed, as the fcntl lock of LevelDB's LOCK file would be.
@@ -32,9 +36,12 @@ MUST_USE int store_dir_open(const char *path, const char *marker, struct store_d
 MUST_USE int store_dir_share(const char *path, const char *marker, bool unlocked,
                              struct store_dir **ret_dir, struct buf *error);
 
+/* Whether `path` is a directory without a store or any other content. */
+bool store_dir_is_vacant(const char *path);
+
 /*
- * Makes and locks an empty `path.tmp`. The caller fills it, then calls store_dir_commit; without
- * that nothing is created.
+ * Makes and locks an empty `path.tmp`, or takes a vacant `path`. The caller fills it, then calls
+ * store_dir_commit; without that nothing is created.
  * Errors: ERR_EXISTS (path holds something), ERR_LOCKED, ERR_NO_SPACE, ERR_IO.
  */
 MUST_USE int store_dir_create(const char *path, struct store_dir **ret_dir, struct buf *error);
@@ -48,8 +55,7 @@ MUST_USE int store_dir_commit(struct store_dir *d, struct buf *error);
 /* Makes durable what the names in it are now. Errors: ERR_NO_SPACE, ERR_IO. */
 MUST_USE int store_dir_sync(struct store_dir *d, struct buf *error);
 
-/* Where the files are now: `path.tmp` before the commit, `path` after. Valid until the next call.
- */
+/* Where the files are now; the commit may change that. Valid until the next call. */
 const char *store_dir_path(const struct store_dir *d);
 
 /* The directory, for openat and its kind. Valid until close. Any thread. */
@@ -70,8 +76,8 @@ uint64_t store_dir_size_at(const char *path);
  * 2^50, which also stands for a file system without a size, or one that does not answer. */
 uint64_t store_dir_free(const char *path);
 
-/* Deletes `path` and `path.tmp` with their files, if they are there. Not durable. It serves as
- * store_ops.destroy, and ignores `device`.
+/* Deletes `path` and `path.tmp` with their files, if they are there. A link or a mount point
+ * stays, and is emptied. Not durable. It serves as store_ops.destroy, and ignores `device`.
  * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO. */
 MUST_USE int store_dir_destroy(const char *path, void *device, struct buf *error);
 

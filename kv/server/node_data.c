@@ -4,7 +4,6 @@
 #include "kv/server/node_data.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +18,9 @@
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_dir.h"
 #include "kv/server/node_dir.h"
+#include "kv/server/node_move.h"
 #include "kv/state/rows.h"
 
 #define UNUSED_REMEDY                                                                              \
@@ -71,14 +72,13 @@ int node_data_make_dirs(const char *dir, struct buf *error)
 /* A snapshot makes a new directory beside the state, and deletes the old one. */
 static int check_plain(const char *path, struct buf *error)
 {
-    struct statx st;
-    if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) != 0 ||
-        (!S_ISLNK(st.stx_mode) && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0)) {
+    if (!node_move_is_elsewhere(path)) {
         return OK;
     }
     return TEXT_FAIL(error, ERR_INVALID,
                      "%s is a link or a mount point, which a snapshot could not replace; put "
-                     "the directory itself there; to use two disks, make 'log' a link",
+                     "the directory itself there; to use two disks, put the whole data directory "
+                     "on the disk for the state, and make 'log' a link or a mount point",
                      path);
 }
 
@@ -271,11 +271,25 @@ static bool has(const struct node_data_options *o, const char *name)
     return exists(o, node_dir_path(o->dir, name).text);
 }
 
+/* An empty directory is no store: an operator may have prepared it, or its disk is not mounted. */
+static bool has_store(const struct node_data_options *o, const char *name)
+{
+    return has(o, name) &&
+           (o->device != NULL || !store_dir_is_vacant(node_dir_path(o->dir, name).text));
+}
+
+/* Whether there are files that a node makes only after its log. */
+static bool had_log(const struct node_data_options *o)
+{
+    return has(o, "key") || has(o, "state2") ||
+           (has(o, "log") && (has(o, "written") || has(o, "members")));
+}
+
 /* D3: an empty directory under an old identity would vote and promise again what it has forgotten.
  */
 static int refuse_to_create(const struct node_data_options *o, struct buf *error)
 {
-    if (has(o, "state")) {
+    if (has_store(o, "state")) {
         return log_lost(o, error);
     }
     return TEXT_FAIL(error, ERR_NOT_FOUND,
@@ -289,7 +303,7 @@ static int refuse_to_create(const struct node_data_options *o, struct buf *error
 static int create(const struct node_data_options *o, struct logstore_options log,
                   struct node_data *data, struct buf *error)
 {
-    bool half_made = has(o, "state");
+    bool half_made = has_store(o, "state");
     int err = o->device == NULL ? node_data_make_dirs(o->dir, error) : OK;
     if (err != OK) {
         return TEXT_FAIL(error, err, "; give a directory this user can write to (--data-dir)");
@@ -530,9 +544,9 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
 {
     struct node_data data = {0};
     int err;
-    if (has(o, "log")) {
+    if (has_store(o, "log")) {
         err = open_existing(o, &data, error);
-    } else if (has(o, "key") || has(o, "state2")) {
+    } else if (had_log(o)) {
         err = log_lost(o, error);
     } else if (o->create) {
         err = create(o, (struct logstore_options){.create = o->identity}, &data, error);

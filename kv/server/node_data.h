@@ -9,7 +9,7 @@
  * They are made in this order, each complete or not there after a crash. So a key, or a state
  * with rows, without a log means that the log was lost, and with it what the node promised. A log
  * without a key is either new or has lost it: as long as it holds no configuration nobody knows the
- * old key, and a new one does.
+ * old key, and a new one does. An empty directory, such as a mount point, counts as a missing one.
  *
  * Two small files show what is out of place, and may be missing: `written` is the log's witness
  * (logstore_witness), and `owner` in each database of the state has the node's public key.
@@ -51,8 +51,9 @@ struct node_data_options {
     int (*open_key)(void *ctx, const char *path, bool create, struct node_key *ret_key,
                     struct buf *error);
 
-    /* Moves the closed database at this path out of the way, durably and as one atom. Then an empty
-     * state takes its place, which the replica fills. NULL: a damaged state is an error. */
+    /* Moves the closed database at this path out of the way, durably. Then an empty state takes
+     * its place, which the replica fills. NULL: a damaged state is an error. Unless the move is
+     * atomic, state_damaged must be set until it has finished. */
     int (*set_aside)(void *ctx, const char *path, struct buf *error);
     bool state_damaged; /* whatever it looks like now */
 

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/store_dir.h"
+#include "kv/server/node_move.h"
 #include "net/tls.h"
 
 enum { CARD_INVITED = 1, CARD_MOVED = 2 };
@@ -264,10 +265,73 @@ int node_dir_stopped(const char *dir, struct buf *error)
 /* Moves FROM/NAME to TO/NAME durably, if it is there. */
 static int move(const char *from, const char *to, const char *name, struct buf *error)
 {
-    if (rename(node_dir_path(from, name).text, node_dir_path(to, name).text) != 0) {
-        return errno == ENOENT ? OK : failed(error, "move", from, name);
+    const struct node_path source = node_dir_path(from, name);
+    struct stat st;
+    if (lstat(source.text, &st) != 0 && errno == ENOENT) {
+        return OK;
     }
-    return sync_dir(to) && sync_dir(from) ? OK : failed(error, "move", from, name);
+    bool moved = node_move(source.text, node_dir_path(to, name).text);
+    return moved && sync_dir(to) && sync_dir(from) ? OK : failed(error, "move", from, name);
+}
+
+static bool is_writable_dir(const char *path)
+{
+    return access(node_dir_path(path, ".").text, R_OK | W_OK | X_OK) == 0;
+}
+
+int node_dir_check_join(const char *dir, struct buf *error)
+{
+    const struct node_path log = node_dir_path(dir, "log");
+    const struct node_path state = node_dir_path(dir, "state");
+    struct stat st;
+    if (lstat(state.text, &st) == 0 && S_ISDIR(st.st_mode) && node_move_is_elsewhere(state.text)) {
+        return TEXT_FAIL(error, ERR_INVALID,
+                         "%s is a mount point, which a snapshot could not replace; mount that disk "
+                         "at %s instead; the command still works",
+                         state.text, dir);
+    }
+    if (lstat(log.text, &st) != 0 || !node_move_is_elsewhere(log.text)) {
+        return OK;
+    }
+    bool used = node_dir_has(dir, "key");
+    if (!is_writable_dir(log.text)) {
+        /* The link to a disk that has failed is set aside with the rest of the old data. */
+        return used && S_ISLNK(st.st_mode)
+                   ? OK
+                   : TEXT_FAIL(error, ERR_IO,
+                               "cannot write to %s: %s; mount its disk and give the directory to "
+                               "the node's user, or remove it; the command still works",
+                               log.text, strerror(errno));
+    }
+    if (used || store_dir_is_vacant(log.text) || node_dir_has(log.text, "SEGMENTS") ||
+        node_dir_has(log.text, "CURRENT")) {
+        return OK;
+    }
+    return TEXT_FAIL(error, ERR_EXISTS,
+                     "%s holds files that are not a log; give the log an empty directory of its "
+                     "own; the command still works",
+                     log.text);
+}
+
+/* A directory that was prepared for the log stays where it is, and only its files are exchanged.
+ * Once the old ones are out, joining/log becomes joining/log.new. */
+static int exchange_log_files(const char *dir, const char *joining, const char *old,
+                              struct buf *error)
+{
+    const struct node_path log = node_dir_path(dir, "log");
+    const struct node_path fresh = node_dir_path(joining, "log.new");
+    bool good = true;
+    if (node_dir_has(joining, "log") && is_writable_dir(log.text) &&
+        (node_move_is_elsewhere(log.text) || store_dir_is_vacant(log.text))) {
+        (void) chmod(log.text, 0700); /* as store_dir_create does; the owner may be another user */
+        good = node_move_contents(log.text, node_dir_path(old, "log").text) &&
+               node_move(node_dir_path(joining, "log").text, fresh.text);
+    }
+    if (good && node_dir_has(joining, "log.new")) {
+        good = sync_dir(joining) && node_move_contents(fresh.text, log.text) &&
+               rmdir(fresh.text) == 0 && sync_dir(joining);
+    }
+    return good ? OK : failed(error, "exchange the files of", dir, "log");
 }
 
 /* Whatever is still in joining/ shows that its namesake in DIR is old. */
@@ -279,6 +343,7 @@ static int exchange(const char *dir, const char *joining, const char *old, struc
     }
     int err = move(dir, old, "removed", error);
     err = err != OK ? err : move(dir, old, "state2", error);
+    err = err != OK ? err : exchange_log_files(dir, joining, old, error);
     for (size_t i = 0; i < ARRAY_SIZE(names) && err == OK; i++) {
         if (node_dir_has(joining, names[i])) {
             err = move(dir, old, names[i], error);
@@ -303,7 +368,7 @@ static int keep(const char *dir, const char *old, struct buf *error)
                         gmtime_r(&st.st_mtime, &tm)); /* it fits */
         st.st_mtime++;
     } while (node_dir_has(dir, name));
-    if (rename(old, node_dir_path(dir, name).text) != 0 || !sync_dir(dir)) {
+    if (!node_move(old, node_dir_path(dir, name).text) || !sync_dir(dir)) {
         return failed(error, "make", dir, name);
     }
     DIAG_WARN(

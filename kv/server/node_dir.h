@@ -84,6 +84,10 @@ MUST_USE int node_dir_lock(const char *dir, int *ret_fd, struct buf *error);
  * lock. More errors: ERR_NOT_FOUND, ERR_LOCKED. */
 MUST_USE int node_dir_stopped(const char *dir, struct buf *error);
 
+/* Checks that no link or mount point in the directory will stop node_dir_settle. More errors:
+ * ERR_EXISTS (DIR/log holds other files than a log), ERR_INVALID (DIR/state is a mount point). */
+MUST_USE int node_dir_check_join(const char *dir, struct buf *error);
+
 /* If joining/ is complete, moves the old data aside and the new data into place. It goes on where a
  * crash has stopped it. */
 MUST_USE int node_dir_settle(const char *dir, struct buf *error);

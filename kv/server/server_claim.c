@@ -327,6 +327,7 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
     }
     /* A secret works once, so all that can fail here comes before it is spent. */
     int err = server_listen_try(s, self, error);
+    err = err != OK ? err : node_dir_check_join(s->options->data_dir, error);
     err = err != OK ? err : node_data_make_dirs(c.dir.text, error);
     err = err != OK ? err : server_lock(s, error);
     err = err != OK ? err : open_new_key(&c);

@@ -4,12 +4,13 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_dir.h"
+#include "kv/server/node_move.h"
 #include "kv/server/server_internal.h"
 
 /* A disk that fails so often needs a person. No program deletes the evidence. */
@@ -55,14 +56,27 @@ static int join(struct server *s, struct buf *error)
 
 /* ---- Healing */
 
+/* Whether the directory holds this node's log, as far as its damage lets anybody tell. Healing
+ * would take away the files of a disk that was mounted there by mistake. */
+static bool is_own_log(const char *path, const struct identity *own)
+{
+    const struct logstore_options options = {.read_only = true, .condemned = true};
+    struct logstore *log = NULL;
+    if (logstore_open(store_by_name("segments"), path, &options, &log, NULL) != OK) {
+        return node_dir_has(path, "SEGMENTS") || node_dir_has(path, "CURRENT");
+    }
+    const struct identity *found = logstore_identity(log);
+    bool is_own = found->node == own->node && strcmp(found->name, own->name) == 0;
+    logstore_close(log);
+    return is_own;
+}
+
 /* Why the node does not heal; NULL: it does, and s->key is its old key. */
 static const char *obstacle(struct server *s)
 {
     const struct server_options *o = s->options;
     const struct node_card *card = &s->found;
     const struct node_path log_path = node_dir_path(o->data_dir, "log");
-    struct stat dir;
-    struct stat log;
     if (!o->heal) {
         return "node.heal is ask";
     }
@@ -80,10 +94,12 @@ static const char *obstacle(struct server *s)
         return "it keeps its data in memory";
     }
     /* A mount point without its disk is an empty directory. */
-    if (stat(o->data_dir, &dir) == 0 && lstat(log_path.text, &log) == 0 &&
-        (S_ISLNK(log.st_mode) || log.st_dev != dir.st_dev ||
-         node_dir_count(log_path.text, "") == 0)) {
+    if (node_dir_has(o->data_dir, "log") &&
+        (!node_dir_has(log_path.text, ".") || store_dir_is_vacant(log_path.text))) {
         return "its log seems to be on another disk, which may only need mounting";
+    }
+    if (node_move_is_elsewhere(log_path.text) && !is_own_log(log_path.text, &card->identity)) {
+        return "the disk of its log seems to be the wrong one";
     }
     if (!server_heal_rebuilds(o)) {
         return TOO_OFTEN;

@@ -12,6 +12,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/disk/store_dir.h"
 #include "kv/server/server_internal.h"
 #include "kv/server/snapshot_file.h"
 #include "kv/state/rows.h"
@@ -151,6 +152,7 @@ static int check_unused(const char *dir, struct buf *error)
     for (size_t i = 0; i < ARRAY_SIZE(harmless) && count > 0; i++) {
         count -= node_dir_has(dir, harmless[i]) ? 1 : 0;
     }
+    count -= store_dir_is_vacant(node_dir_path(dir, "log").text) ? 1 : 0;
     if (count == 0 || node_dir_has(dir, "restoring")) {
         return OK;
     }
