@@ -65,8 +65,8 @@ bool node_move_contents(const char *from, const char *to)
         if (strcmp(entry.name, "lost+found") == 0) {
             continue;
         }
-        made = made ||
-               ((mkdir(to, 0700) == 0 || errno == EEXIST) && sync_path(node_dir_path(to, "..").text));
+        made = made || ((mkdir(to, 0700) == 0 || errno == EEXIST) &&
+                        sync_path(node_dir_path(to, "..").text));
         good = made &&
                node_move(node_dir_path(from, entry.name).text, node_dir_path(to, entry.name).text);
     }

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 
@@ -16,7 +17,9 @@ TEST(test_direct_io_unaligned_transfers_use_the_page_cache)
     uint8_t found[8];
     tempdir_make(dir);
     int parent = open(dir, O_RDONLY | O_DIRECTORY);
+    ASSERT(parent >= 0);
     int fd = openat(parent, "file", O_RDWR | O_CREAT, 0600);
+    ASSERT(fd >= 0);
     direct_io_enable(fd);
     assert_int_equal(direct_io_write(fd, bytes_str("hello"), 3), 5);
     assert_int_equal(direct_io_read(fd, found, sizeof found, 4), 4);

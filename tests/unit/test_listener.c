@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#include "base/assert.h"
 #include "tests/support/test.h"
 
 enum { CLIENTS = 3 };
@@ -36,6 +37,7 @@ TEST(test_listener_takes_the_connection_that_libuv_holds_and_then_those_of_the_k
 
     for (int i = 0; i < CLIENTS; i++) {
         int client = socket(AF_INET, SOCK_STREAM, 0);
+        ASSERT(client >= 0);
         assert_int_equal(connect(client, (struct sockaddr *) &address, sizeof address), 0);
         assert_int_equal(poll(&queue, 1, -1), 1);
         assert_true(listener_has_more(&listener));

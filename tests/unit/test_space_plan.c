@@ -13,7 +13,7 @@ enum { ALL_DEFAULTS = (1 << SPACE_LIMITS) - 1, RANDOM_REQUESTS = 20000 };
 /* The request of a node with the default settings, on a disk of its own. */
 static struct space_request by_default(uint32_t members, uint64_t capacity)
 {
-    return (struct space_request){
+    return (struct space_request) {
         .limits = {256 * MIB, 64 * MIB, 64 * MIB, 4 * MIB},
         .defaults = ALL_DEFAULTS,
         .request_bytes = 3 * MIB / 2,
