@@ -9,6 +9,8 @@
 
 enum {
     NOTABLE_PARTS = 16, /* of disk_stuck_us; the usual time-outs cover shorter writes */
+    /* Raising disk_stuck_us lengthens no other timeout, so a write this long is always notable. */
+    NOTABLE_US = 125000,
     /* On equal disks one job may take so many times as long as another: it waits for the one before
      * it, or is several syncs. Two writes in a row take as long. */
     SPREAD = 4,
@@ -72,7 +74,7 @@ uint64_t engine_write_lag(const struct engine *e)
 {
     const uint64_t *took_us = e->out->took_us;
     uint64_t lag_us = u64_max(write_age(e), u64_min(took_us[0], took_us[1]));
-    return lag_us > e->options.disk_stuck_us / NOTABLE_PARTS ? lag_us : 0;
+    return lag_us > u64_min(e->options.disk_stuck_us / NOTABLE_PARTS, NOTABLE_US) ? lag_us : 0;
 }
 
 bool engine_awaits_disks(const struct engine *e, uint64_t since_us)
