@@ -69,6 +69,60 @@ TEST(test_api_large_answer_lets_others_pass_and_keeps_its_revision)
     assert_all(large);
 }
 
+/* Returns in how many turns the node answers this call. */
+static int turns_of(const char *path, const void *request)
+{
+    const struct front_call *call = front_unary(path, request);
+    int turns = 0;
+    for (; call->status == FRONT_OPEN && turns < 10000; turns++) {
+        front_turn();
+    }
+    assert_int_equal(call->status, GRPC_OK);
+    return turns;
+}
+
+/* Each read looks at half of the keys or more, at one unit a key, and a turn has two or three steps.
+ * The answers are small, so sending them adds no turns. */
+TEST(test_api_large_every_kind_of_read_is_made_in_steps)
+{
+    enum { STEP = 8, TURNS_MIN = KEYS / 2 / (3 * STEP) };
+    char key[16];
+    node.options.state.step = STEP;
+    front_start();
+    for (int i = 0; i < KEYS; i++) {
+        (void) snprintf(key, sizeof key, "k%03d", i);
+        front_unary(CLIENT_LEASE_GRANT, API_GRANT(i + 1, 600));
+        front_unary(CLIENT_PUT, API_PUT(key, key, .lease = 1));
+        front_settle();
+    }
+    front_unary(CLIENT_PUT, API_PUT("z", ""));
+    front_settle();
+    const struct {
+        const char *path;
+        const void *request;
+    } reads[] = {
+        {CLIENT_RANGE, EVERY()},
+        {CLIENT_RANGE, EVERY(.keys_only = true)},
+        {CLIENT_RANGE, EVERY(.revision = KEYS / 2, .count_only = true)},
+        {CLIENT_RANGE, EVERY(.revision = KEYS / 2, .limit = 10)},
+        {CLIENT_RANGE, EVERY(.min_mod_revision = KEYS, .limit = 10)},
+        {CLIENT_RANGE, EVERY(.sort_target = API__RANGE_REQUEST__SORT_TARGET__MOD)},
+        {CLIENT_RANGE, EVERY(.sort_target = API__RANGE_REQUEST__SORT_TARGET__VALUE, .limit = 10)},
+        {CLIENT_TXN, API_TXN(API_THEN(API_OP(EVERY())))},
+        {CLIENT_TXN, API_TXN(API_THEN(API_OP(API_PUT("z", "")), API_OP(EVERY())))},
+        {"/etcdserverpb.KV/RangeStream", EVERY()},
+        {CLIENT_LEASE_TTL, API_TTL(1, .keys = true)},
+        {CLIENT_LEASE_LIST, API_NEW(LeaseLeasesRequest, lease_leases_request)},
+    };
+    assert_in_range(turns_of(CLIENT_RANGE, API_RANGE("k001")), 1, TURNS_MIN / 2);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++) {
+        int turns = turns_of(reads[i].path, reads[i].request);
+        if (turns < TURNS_MIN) {
+            fail_msg("read %zu took only %d turns", i, turns);
+        }
+    }
+}
+
 TEST(test_api_large_answer_that_is_not_read_counts_and_is_waited_for)
 {
     start();
