@@ -72,6 +72,8 @@ def ask(node, path, request):
 class System(Cluster):
     """A new cluster. `name` is etcd, ENGINE or ENGINE@PROGRAM."""
 
+    timing = {}  # a benchmark measures the default settings
+
     def __init__(self, name, etcd, nodes, sections):
         engine, _, program = name.partition("@")
         super().__init__(nodes, engine, sections)

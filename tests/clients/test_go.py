@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from go_tests import build, change_engine  # first: it finds the next two
 from commands import Newcomer, wait_members
-from synod_cluster import OK, PATIENCE, Cluster, run_cases
+from synod_cluster import OK, PATIENCE, STEADY, Cluster, run_cases
 
 LOAD = build("go-load", ".", "build")
 # From paxos on, each engine follows each other one once.
@@ -39,7 +39,7 @@ def go_load(cluster):
 
 def roll_under_load(engine):
     for nodes in (3, 5):
-        with Cluster(nodes=nodes, engine=engine) as c:
+        with Cluster(nodes=nodes, engine=engine, sections=STEADY) as c:
             c.start()
             with go_load(c) as more_writes:
                 c.roll(more_writes)
@@ -59,7 +59,7 @@ def test_paxos_rolls_under_load():
 
 def test_engine_changes_under_load():
     for nodes in (3, 5):
-        with Cluster(nodes=nodes, engine="paxos") as c:
+        with Cluster(nodes=nodes, engine="paxos", sections=STEADY) as c:
             c.start()
             with go_load(c) as more_writes:
                 more_writes()
@@ -70,7 +70,7 @@ def test_engine_changes_under_load():
 
 
 def test_engine_changes_all_through_a_rolling_restart():
-    with Cluster(nodes=3, engine="paxos") as c:
+    with Cluster(nodes=3, engine="paxos", sections=STEADY) as c:
         c.start()
         with go_load(c) as more_writes, ThreadPoolExecutor() as pool:
             rolling = pool.submit(c.roll, more_writes)
@@ -82,7 +82,7 @@ def test_engine_changes_all_through_a_rolling_restart():
 
 def test_members_change_under_load():
     for engine in ("raft", "multipaxos", "paxos"):
-        with Cluster(engine=engine) as c:
+        with Cluster(engine=engine, sections=STEADY) as c:
             c.start()
             with go_load(c) as go:
                 at, new = c[1].endpoint, Newcomer(c)

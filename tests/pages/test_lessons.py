@@ -164,10 +164,11 @@ def test_play_shows_the_picture_and_a_paused_step_still_ends():
         page.click("#play")
         assert page.js("return document.querySelector('.ring').getBoundingClientRect().bottom <= "
                        "stage.dock.getBoundingClientRect().top;")
+        page.js("stage.speed = 0.001;")  # so that the step cannot end before it is paused
         page.click(".lesson button", "Show the answer")
         page.wait("stage.stopsAtEnd && stage.playing")
         page.click("#play")
-        end = page.js("stage.speed = 200; return stage.track.end;")
+        end = page.js("stage.speed = 200; stage.restMs = 0; return stage.track.end;")
         page.click("#play")
         page.wait(f"!stage.playing && stage.track.time === {end}")
 

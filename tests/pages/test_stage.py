@@ -300,9 +300,10 @@ def test_a_run_that_the_page_holds_plays_from_its_start():
     for page in views(held):
         page.find(".film-caption", "A vote is durable")
         end = page.wait("stage.track?.end")
+        page.js("stage.speed = 0.001;")  # so that the run cannot end before it is seen to play
         page.click("button", "Watch it from the start")
         page.wait(f"stage.playing && stage.track.time < {end}")
-        page.js("stage.speed = 200;")
+        page.js("stage.speed = 200; stage.restMs = 0;")
         page.wait(f"!stage.playing && stage.track.time === {end}")
 
 

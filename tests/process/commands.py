@@ -9,7 +9,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from synod_cluster import OK, PATIENCE, SYNOD, Node, free_ports, synod, wait_for
+from synod_cluster import CALL_TIMEOUT, OK, PATIENCE, SYNOD, Node, free_ports, synod, wait_for
 
 
 def said(result, code, *words):
@@ -20,10 +20,30 @@ def said(result, code, *words):
     return line
 
 
+def fails_with(command, code, *words):
+    """For a command that must fail, and that has a short --timeout. A slow machine may use that up
+    before the answer under test comes, so command() is repeated until it ends with this code and
+    says all the words. It must never succeed. Gives the last result."""
+    results = []
+
+    def fails_so():
+        results.append(result := command())
+        assert result.returncode != OK, result
+        text = (result.stdout + result.stderr).decode()
+        return result.returncode == code and all(word in text for word in words)
+    try:
+        wait_for(fails_so, f"exit code {code} with {words}")
+    except AssertionError:
+        print("the last result:", *results[-1:])
+        raise
+    return results[-1]
+
+
 def etcdctl(cluster, *args, stdin="", code=0, node=None):
     """Output of a command at all endpoints, or at one node's; `code` is what it must exit with."""
     endpoints = cluster.endpoints if node is None else [cluster[node].endpoint]
-    r = subprocess.run(["etcdctl", "--endpoints", ",".join(endpoints), *args], input=stdin.encode(),
+    flags = ["--endpoints", ",".join(endpoints), "--dial-timeout", CALL_TIMEOUT, "--command-timeout", CALL_TIMEOUT]
+    r = subprocess.run(["etcdctl", *flags, *args], input=stdin.encode(),
                        capture_output=True, timeout=60, env=dict(os.environ, ETCDCTL_API="3"))
     assert r.returncode == code, (args, r.returncode, r.stdout[:500], r.stderr[:500])
     return r.stdout.decode() if code == 0 else r.stderr.decode()

@@ -16,6 +16,10 @@ blind sleep: wait_for polls a condition until a deadline. When a test fails, the
 log is printed. SYNOD names the program (default: build/synod of this checkout); SYNOD_KEEP=1 keeps
 the directories.
 
+No verdict may depend on the machine's speed. So commands and nodes get timeouts that only a hang
+reaches, unless a test sets its own. A test that relies on one leader uses STEADY, and one that
+races with a timer uses slow_machine.py.
+
 Not here: what is tested.
 """
 
@@ -42,6 +46,14 @@ for variable in "SYNOD_USER", "SYNOD_PASSWORD", "NOTIFY_SOCKET":  # those of who
 OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE = range(7)
 # The sanitizers and a busy machine make everything slower; deadlines are generous, never waited out.
 PATIENCE = 60.0 if os.environ.get("BUILD") == "asan" else 30.0
+# For one call. It ends before PATIENCE does, so that the program says what it was waiting for.
+CALL_TIMEOUT = f"{PATIENCE - 5:.0f}s"
+# Every cluster has these settings of `timing`, unless its test sets them.
+GENEROUS_TIMING = {"request_timeout_ms": CALL_TIMEOUT, "disk_stuck_ms": CALL_TIMEOUT,
+                   "grace_ms": f"{PATIENCE - 10:.0f}s"}
+# With these sections no delay of the machine causes an election. The first leader still comes soon,
+# and so does the next after a graceful stop; but the cluster takes long to replace a dead one.
+STEADY = {"timing": {"election_ms": "10s", "heartbeat_ms": 100, "candidate_ms": 500}}
 
 
 class Skip(Exception):
@@ -96,7 +108,9 @@ def free_ports(count):
 
 
 def synod(*args, stdin=None, timeout=PATIENCE, env=None):
-    """Runs the program; text or bytes as stdin; gives a CompletedProcess with bytes."""
+    """Runs the program; text or bytes as stdin; gives a CompletedProcess with bytes. A command with
+    --endpoints and without --timeout gets CALL_TIMEOUT, unless it reports on silent nodes, for
+    which it waits its timeout out."""
     if isinstance(stdin, str):
         stdin = stdin.encode()
     environment = dict(os.environ)
@@ -104,6 +118,9 @@ def synod(*args, stdin=None, timeout=PATIENCE, env=None):
         environment.pop("SYNOD_" + name, None)
     environment.update(env or {})
     arguments = [a if isinstance(a, (str, bytes)) else str(a) for a in args]
+    if ("--endpoints" in arguments and arguments[0] not in ("status", "why", "top")
+            and not any(str(a).startswith("--timeout") for a in arguments)):
+        arguments.insert(arguments.index("--endpoints"), f"--timeout={CALL_TIMEOUT}")
     return subprocess.run([SYNOD, *arguments], input=stdin if stdin is not None else b"",
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=timeout,
                           env=environment)
@@ -120,6 +137,7 @@ class Node:
         self.peer_port = peer_port
         self.client_port = client_port
         self.process = None
+        self.paused = False
         self.log_path = os.path.join(cluster.dir, f"{self.name}.log")
         self.data_dir = os.path.join(cluster.dir, self.name)
         self.trace_path = os.path.join(cluster.dir, f"{self.name}.trace")
@@ -150,6 +168,7 @@ class Node:
     def spawn(self, command, env=None):
         """Starts this command line as the node's process."""
         assert not self.running(), f"{self.name} runs already"
+        self.paused = False
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log, cwd=self.cluster.dir,
@@ -208,9 +227,11 @@ class Node:
 
     def pause(self):
         self.signal(signal.SIGSTOP)
+        self.paused = True
 
     def resume(self):
         self.signal(signal.SIGCONT)
+        self.paused = False
 
     def log(self):
         try:
@@ -232,6 +253,7 @@ class Cluster:
     """N nodes of one configuration in a directory of their own, laid out as by `synod cluster`."""
 
     program = SYNOD
+    timing = GENEROUS_TIMING
 
     def __init__(self, nodes=3, engine="raft", sections=None, trace=False, name="test"):
         """sections: further YAML, {"timing": {"election_ms": 300}, ...}."""
@@ -251,7 +273,8 @@ class Cluster:
         for n in self.nodes.values():
             lines.append(f'    - {{id: {n.id}, name: {n.name}, peer: "{n.host}:{n.peer_port}", '
                          f'client: "{n.host}:{n.client_port}"}}')
-        for section, keys in self.sections.items():
+        timing = self.timing | self.sections.get("timing", {})
+        for section, keys in (self.sections | ({"timing": timing} if timing else {})).items():
             lines.append(f"{section}:")
             lines += [f"  {key}: {value}" for key, value in keys.items()]
         with open(self.config_path, "w", encoding="utf-8") as f:
@@ -383,7 +406,8 @@ class Cluster:
 
     def status(self):
         """{id: status or None}: Maintenance.Status of each node that answers."""
-        result = self.cli("status", flags=["-w", "json", "--timeout", "2s"])
+        silent = any(n.paused and n.running() for n in self.nodes.values())
+        result = self.cli("status", flags=["-w", "json", "--timeout", "2s" if silent else "10s"])
         rows = {row["Endpoint"]: row.get("Status") for row in json.loads(result.stdout or b"[]")}
         return {n.id: rows.get(n.endpoint) for n in self.nodes.values()}
 

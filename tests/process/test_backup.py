@@ -77,7 +77,8 @@ def goes_on(engine):
         assert "compacted" in do(c, f"get a --rev {first - 1}", REFUSED)
         assert "compacted" in do(c, "watch a --rev 6", REFUSED)
         assert "600s" in do(c, f"lease ttl {lease}")
-        assert "3 of 3" in do(c, "hash")  # so the leap is on the disks, and no record has its revision
+        # Then the leap is on the disks, and no record has its revision.
+        wait_for(lambda: b"3 of 3" in c.cli("hash").stdout, "equal hashes")
         c.restart()
         assert [everything(c, i) for i in c.ids] == [(first, keys)] * 3
         assert not any("damaged" in n.log() for n in c.nodes.values())

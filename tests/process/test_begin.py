@@ -7,8 +7,12 @@ import http.client
 import os
 import shutil
 import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-from synod_cluster import LOCAL, OK, PATIENCE, Cluster, run_cases, synod, wait_for
+from commands import fails_with
+from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, Cluster, run_cases, synod, wait_for
 
 ENGINES = ("raft", "multipaxos", "paxos")
 FAST = {"timing": {"election_ms": 300}}
@@ -70,8 +74,9 @@ def test_members_that_list_others_do_not_begin_until_corrected():
             c[i].start()
         says(c[1], "node 2", "1 2 3 4 5")
         says(c[2], "node 1", "1 2 3 4 5", "lists 1 2 3")
-        for i in c.ids:
-            assert c.cli("put", "k", "v", node=i, flags=["--timeout", "1s"]).returncode != OK
+        with ThreadPoolExecutor(len(c.ids)) as pool:
+            puts = pool.map(lambda i: c.cli("put", "k", "v", node=i, flags=["--timeout", "1s"]), c.ids)
+            assert all(put.returncode != OK for put in puts)
         for n in c.nodes.values():
             said = [line for line in n.log().splitlines() if "1 2 3 4 5" in line]
             assert len(said) <= 2 * len(c.ids), f"{n.name} repeats itself: {said}"
@@ -108,8 +113,7 @@ def test_begins_whoever_is_restarted_meanwhile():
         c[1].start()
         c[2].start()
         says(c[1], "node 3")  # whom it waits for
-        answer = c.cli("put", "k", "v", node=1, flags=["--timeout", "1s"])
-        assert answer.returncode != OK and b"nothing was done" in answer.stderr, answer
+        fails_with(lambda: c.cli("put", "k", "v", node=1, flags=["--timeout", "1s"]), REFUSED, "nothing was done")
         c.kill(2)
         shutil.rmtree(c[2].data_dir)  # nothing has begun: a new disk takes part like the old one
         c.start()
@@ -119,15 +123,16 @@ def test_begins_whoever_is_restarted_meanwhile():
 def test_a_node_that_waits_for_the_others_sleeps():
     """A scrub is due, but none runs before the cluster has begun."""
     with Cluster(nodes=3, sections={"storage": {"scrub_pause_ms": 1}}) as c:
-        def cpu_s():
-            return float(c[1].http("/metrics")[1].split("\nprocess_cpu_seconds_total ")[1].split()[0])
+        def asleep():
+            """The kernel calls a loop that spins runnable, however little CPU time it gets."""
+            time.sleep(0.002)
+            return Path(f"/proc/{c[1].pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "S"
         c[1].start()
         says(c[1], "serving clients")
-        before = cpu_s()
         watch = http.client.HTTPConnection(c[1].endpoint, timeout=PATIENCE)
         watch.request("POST", "/v3/watch", "", {"Grpc-Timeout": "1S"})
         assert watch.getresponse().status == 504
-        assert cpu_s() - before < 0.2
+        wait_for(lambda: all(asleep() for _ in range(10)), "the loop to be asleep ten times in a row")
 
 
 def test_each_member_says_whom_it_waits_for():

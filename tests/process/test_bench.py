@@ -12,25 +12,28 @@ import tempfile
 import time
 from pathlib import Path
 
+from commands import intercept, relay
 from load import BENCH
 from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, long, run_cases, wait_for
 
 
-def put(c, words, **streams):
-    return subprocess.Popen([BENCH, "put", "--endpoints", c[1].endpoint, "--warmup", "0", *words.split()],
+FIRST_KEY = b"0" * 15  # of --sequential
+
+
+def put(endpoint, words, **streams):
+    return subprocess.Popen([BENCH, "put", "--endpoints", endpoint, "--warmup", "0", *words.split()],
                             stdout=subprocess.PIPE, text=True, **streams)
 
 
 def stalled_until_the_end(words):
-    """The report of 2,000 puts in two seconds by four clients. The server stops early, until all are due."""
+    """The report of 2,000 puts in two seconds by four clients. The first is held up on its way, and
+    all behind it, until all are due."""
     with Cluster(nodes=1) as c:
         c.start()
-        bench = put(c, f"--rate 1000 --duration 2s --clients 4 -w json {words}")
-        wait_for(lambda: c[1].metric("etcd_mvcc_put_total"), "the first put", step=0.001)
-        c[1].pause()
-        time.sleep(2.2)
-        c[1].resume()
-        return json.loads(bench.communicate(timeout=PATIENCE)[0])
+        flags = f"--rate 1000 --duration 2s --clients 4 --connections 1 --sequential -w json {words}"
+        with intercept(lambda at: put(at, flags)) as (client, bench):
+            relay(client, c[1], FIRST_KEY, before=lambda: time.sleep(2.2))
+        return json.loads(bench.result().communicate(timeout=PATIENCE)[0])
 
 
 def test_open_loop_charges_a_stall_to_every_call_that_was_due():
@@ -60,7 +63,7 @@ def test_terminal_gets_the_progress_and_the_histogram_has_every_call():
     screen, terminal = pty.openpty()
     with Cluster(nodes=1) as c:
         c.start()
-        bench = put(c, f"--clients 2 --duration {PATIENCE:.0f}s", stderr=terminal)
+        bench = put(c[1].endpoint, f"--clients 2 --duration {PATIENCE:.0f}s", stderr=terminal)
         os.close(terminal)
         shown = b""
         while not re.search(rb"\r.*\] +\d+ %, \d+ s: [1-9]\d* a second", shown):

@@ -8,10 +8,10 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from commands import intercept, relay, said
+from commands import fails_with, intercept, relay, said
 from load import BENCH, Load, check
 from raw_grpc import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Caller, frame
-from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster,
+from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster,
                            run_cases, synod, wait_for)
 
 FAST = {"timing": {"election_ms": 300}}
@@ -62,7 +62,7 @@ def meanwhile(step):
 
 
 def test_changes_under_load_fail_no_write_and_raise_no_alarm():
-    with Cluster(engine="paxos", sections={"timing": {"election_ms": 3000}}) as c:
+    with Cluster(engine="paxos", sections=STEADY) as c:
         c.start()
         load = Load(c)
         load.wait(100)
@@ -207,11 +207,15 @@ def test_lost_answer_is_given_again_by_another_node():
 def test_without_a_quorum_the_advice_works():
     with Cluster(engine="paxos") as c:
         c.start()
-        with intercepted(timeout="1s") as (client, caller):
-            relay(client, c[1], b"raft", lambda: c.kill(2, 3))
-        said(caller.result(), REFUSED, "nothing was changed", "a majority")
-        said(command(c.endpoints, "renew", timeout="200ms"), REFUSED, "nothing was changed",
-             "a majority")
+
+        def change_as_the_others_die():
+            c.start()
+            with intercepted(timeout="1s") as (client, caller):
+                relay(client, c[1], b"raft", lambda: c.kill(2, 3))
+            return caller.result()
+
+        for attempt in change_as_the_others_die, lambda: command(c.endpoints, "renew", timeout="200ms"):
+            said(fails_with(attempt, REFUSED, "nothing was changed", "a majority"), REFUSED)
         c.start()
         said(command(c.endpoints, "engine", "raft"), OK, "configuration 1 runs raft")
 
@@ -219,9 +223,13 @@ def test_without_a_quorum_the_advice_works():
 def test_a_change_whose_answer_is_lost_has_an_unknown_outcome():
     with Cluster(engine="paxos") as c:
         c.start()
-        with intercepted(timeout="2s") as (client, caller):
-            relay(client, c[1], b"raft", lose_answer=True)
-        said(caller.result(), TIMED_OUT, "outcome is unknown", "'synod cluster engine --endpoints ")
+
+        def change():
+            with intercepted(timeout="1s") as (client, caller):
+                relay(client, c[1], b"raft", lose_answer=True)
+            return caller.result()
+
+        said(fails_with(change, TIMED_OUT, "outcome is unknown"), TIMED_OUT, "'synod cluster engine --endpoints ")
 
 
 def test_server_without_the_service_is_named():

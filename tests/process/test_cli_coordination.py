@@ -14,6 +14,7 @@ import time
 from contextlib import ExitStack, contextmanager
 
 from commands import etcdctl, intercept, said
+from slow_machine import TooSlowError, scaled, within
 from synod_cluster import (Cluster, Skip, free_ports, long, run_cases, synod, wait_for, PATIENCE,
                            SYNOD, OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
 
@@ -153,20 +154,28 @@ def test_watch_exec_gets_each_event():
         assert r.returncode == LOCAL and "--rev 5" in last, last
 
 
-def test_lease_commands():
+@scaled
+def test_lease_commands(scale):
+    ttl = 2 * scale
     with cluster() as c:
-        kept, left = (said(run(c, "lease", "grant", ttl), OK).split()[1] for ttl in (2, 3))
-        keeper = Job(c, "lease", "keep-alive", kept, "-w", "json")
-        said(run(c, "put", "k/kept", "v", "--lease", kept), OK)
-        assert c.cli("txn", stdin=f"\nput k/left v --lease={left}\n").returncode == OK
+        with within(ttl):
+            kept, left = (said(run(c, "lease", "grant", s), OK).split()[1] for s in (ttl, ttl + 1))
+            keeper = Job(c, "lease", "keep-alive", kept, "-w", "json")
+            said(run(c, "put", "k/kept", "v", "--lease", kept), OK)
+            assert c.cli("txn", stdin=f"\nput k/left v --lease={left}\n").returncode == OK
         wait_queue(c, "k/left", 0)
-        assert json.loads(keeper.lines(2)[1])["TTL"] == 2
-        assert run(c, "lease", "list").stdout.decode() == f"found 1 leases\n{kept}\n"
+        listed, shown = run(c, "lease", "list"), run(c, "lease", "ttl", kept, "--keys")
+        if b"already expired" in shown.stdout:  # a keeper that is broken loses a lease of any TTL
+            raise TooSlowError("the keeper has lost its lease")
+        assert json.loads(keeper.lines(2)[1])["TTL"] == ttl
+        assert listed.stdout.decode() == f"found 1 leases\n{kept}\n"
+        said(shown, OK, f"TTL({ttl}s)", "attached keys([k/kept])")
         said(run(c, "lease", "ttl", left), OK, f"lease {left} already expired")
-        said(run(c, "lease", "ttl", kept, "--keys"), OK, "TTL(2s)", "attached keys([k/kept])")
-        said(run(c, "lease", "revoke", kept), OK, "revoked")
+        run(c, "lease", "revoke", kept)
         keeper.ends(REFUSED, "expired or was revoked")
-        said(run(c, "lease", "revoke", kept), REFUSED, "lease not found")
+        lasting = said(run(c, "lease", "grant", 600), OK).split()[1]
+        said(run(c, "lease", "revoke", lasting), OK, "revoked")
+        said(run(c, "lease", "revoke", lasting), REFUSED, "lease not found")
 
 
 def test_lock_runs_one_command_at_a_time_and_passes_its_status():
@@ -239,32 +248,49 @@ def test_lock_leaves_the_terminal_to_its_command():
             assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9
 
 
-def test_lock_stops_its_command_before_the_next_holder_begins():
+def take_over(c, name, pid):
+    """The next holder of the lock must find this process gone. It is killed a tenth of the TTL before
+    the lease can expire. A slow machine may miss that margin; a wrong deadline misses it with any TTL."""
+    result = run(c, "lock", name, "--", "test", "!", "-e", f"/proc/{pid}")
+    if result.returncode == 1 and not result.stderr:
+        raise TooSlowError("the command still ran when the next holder began")
+    assert result.returncode == OK, result
+
+
+@scaled
+def test_lock_stops_its_command_before_the_next_holder_begins(scale):
+    ttl = 3 * scale
     with cluster() as c:
-        killed, frozen, robbed = jobs = [Job(c, "lock", name, "--ttl", "3", "--", *STUBBORN)
-                                         for name in "abc"]
-        pids = [job.lines(1)[0] for job in jobs]
-        killed.ends(-signal.SIGKILL, by=signal.SIGKILL)
-        assert killed.printed() == pids[:1] and not alive(pids[0])
-        frozen.process.send_signal(signal.SIGSTOP)
-        run(c, "del", "--prefix", "c/")
-        assert run(c, "lock", "b", "--", "test", "!", "-e", f"/proc/{pids[1]}").returncode == OK
+        with within(0.8 * ttl):  # a holder gives up after so long without a renewal
+            killed, frozen, robbed = jobs = [Job(c, "lock", name, "--ttl", str(ttl), "--", *STUBBORN)
+                                             for name in "abc"]
+            pids = [job.lines(1)[0] for job in jobs]
+            killed.ends(-signal.SIGKILL, by=signal.SIGKILL)
+            assert killed.printed() == pids[:1] and not alive(pids[0])
+            frozen.process.send_signal(signal.SIGSTOP)
+            run(c, "del", "--prefix", "c/")
+            robbed.ends(REFUSED, "deleted its key")
+        if robbed.printed()[1:] != ["TERM"]:  # the shell has a tenth of the TTL to say so
+            raise TooSlowError(f"no SIGTERM came before the SIGKILL: {robbed.printed()}")
+        assert not alive(pids[2])
+        take_over(c, "b", pids[1])
         frozen.ends(TIMED_OUT, "could not renew", by=signal.SIGCONT)
-        robbed.ends(REFUSED, "deleted its key")
-        assert robbed.printed()[1:] == ["TERM"] and not alive(pids[2])
 
 
 @long
-def test_lock_counts_from_the_sending_of_a_keep_alive():
+@scaled
+def test_lock_counts_from_the_sending_of_a_keep_alive(scale):
+    ttl = 3 * scale
     with cluster() as c:
-        job, client, server = relayed(c, "lock", "late", "--ttl", "3", "--", *STUBBORN)
-        for _ in range(5):  # it reads its key after each keep-alive: this takes the whole TTL
-            forward(client, server, b"late/")
-        pid, = job.lines(1)
-        forward(client, server, b"")  # the next keep-alive
-        time.sleep(1.2)  # the fault: a slow answer, and then none
-        client.sendall(server.recv(65536))
-        assert run(c, "lock", "late", "--", "test", "!", "-e", f"/proc/{pid}").returncode == OK
+        with within(0.8 * ttl):  # a holder gives up after so long without a renewal
+            job, client, server = relayed(c, "lock", "late", "--ttl", str(ttl), "--", *STUBBORN)
+            for _ in range(5):  # it reads its key after each keep-alive
+                forward(client, server, b"late/")
+            pid, = job.lines(1)
+            forward(client, server, b"")  # the next keep-alive
+            time.sleep(0.4 * ttl)  # the fault: a slow answer, and then none
+            client.sendall(server.recv(65536))
+        take_over(c, "late", pid)
 
 
 @long
@@ -313,10 +339,10 @@ def outlast(engine, fault):
     with cluster(3, engine) as c:
         busy, quiet = Job(c, "watch", "k", "--prefix"), Job(c, "watch", "k2")
         wait_watchers(c[1], 2)
-        leader, listener = Job(c, "elect", "e", "first"), Job(c, "elect", "e", "--listen")
+        leader, listener = Job(c, "elect", "e", "first", "--ttl", "1h"), Job(c, "elect", "e", "--listen")
         leader.lines(2), listener.lines(2)
-        heir = Job(c, "elect", "e", "second")
-        holder = Job(c, "lock", "l", "--", *STUBBORN)
+        heir = Job(c, "elect", "e", "second", "--ttl", "1h")
+        holder = Job(c, "lock", "l", "--ttl", "1h", "--", *STUBBORN)
         wait_queue(c, "e/", 2)
         c.put("k1", "1")
         busy.lines(3), holder.lines(1)

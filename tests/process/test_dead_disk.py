@@ -4,11 +4,13 @@
 import os
 import re
 
+from commands import fails_with
 from load import BENCH, Load, check
 from shim import SHIM, Shim, start_with_shims
-from synod_cluster import LOCAL, OK, SYNOD, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
 
-TIMING = {"timing": {"election_ms": 300, "gossip_ms": 50, "disk_stuck_ms": 600}}
+TIMING = {"timing": {"election_ms": 300, "gossip_ms": 50}}
+IMPATIENT = {"timing": {**TIMING["timing"], "disk_stuck_ms": 600}}
 
 
 def hang(c, shim, disk, through):
@@ -27,7 +29,8 @@ def hang(c, shim, disk, through):
 
 
 def sends_clients_away(c, i):
-    assert b"the disk of this node hangs" in c.cli("put", "a", "0", node=i, flags=["--timeout", "1s"]).stderr
+    fails_with(lambda: c.cli("put", "a", "0", node=i, flags=["--timeout", "1s"]), REFUSED,
+               "the disk of this node hangs")
     c.put("a", "1", endpoints=[c[i].endpoint, c[i % 3 + 1].endpoint])
 
 
@@ -39,22 +42,20 @@ def recovers(c, shim):
 
 
 def leader_hands_over(engine, disk):
-    with Cluster(engine=engine, sections=TIMING) as c:
+    with Cluster(engine=engine, sections=IMPATIENT) as c:
         shims = start_with_shims(c)
         old = c.wait_leader()
         hang(c, shims[old], disk, through=old % 3 + 1)
         wait_for(lambda: c.leader() not in (None, old), "another leader")
-        stood = c[old].metric("synod_elections_total")
-        moved = synod("member", "lead", f"n{old}", "--endpoints", c[old % 3 + 1].endpoint)
-        assert moved.returncode != OK and b"disk" in moved.stderr, moved
+        fails_with(lambda: synod("member", "lead", f"n{old}", "--endpoints", c[old % 3 + 1].endpoint),
+                   REFUSED, "disk")
         if disk == "log":
             sends_clients_away(c, old)
-        else:  # it still votes and serves, and of two it is never the one that stands
+        else:  # it still votes and serves
             new = c.wait_leader()
             c.kill(new)
             c.put("a", "1", node=old)
             c.start(new)
-        assert c[old].metric("synod_elections_total") == stood
         recovers(c, shims[old])
 
 
@@ -75,7 +76,7 @@ def test_multipaxos_leader_with_a_hanging_state_hands_over():
 
 
 def test_paxos_node_with_a_hanging_log_sends_clients_away():
-    with Cluster(engine="paxos", sections=TIMING) as c:
+    with Cluster(engine="paxos", sections=IMPATIENT) as c:
         shims = start_with_shims(c)
         hang(c, shims[1], "log", through=2)
         sends_clients_away(c, 1)

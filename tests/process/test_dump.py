@@ -17,11 +17,11 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from commands import said  # noqa: E402
+from commands import fails_with, said  # noqa: E402
 from console import NETWORK, blocks, console  # noqa: E402
 from load import BENCH, Load  # noqa: E402
-from synod_cluster import (LOCAL, OK, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, run_cases, synod,  # noqa: E402
-                           wait_for)
+from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip,  # noqa: E402
+                           run_cases, synod, wait_for)
 
 SMALL = {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536, "reserve": "false"}
 LOOKS = (["check"], ["dump", "log"], ["dump", "state"], ["dump", "leveldb", "--keys"])
@@ -285,7 +285,7 @@ def test_drawings_of_files_that_are_torn_replaced_or_damaged():
 
 def test_inspect_tells_the_word_and_the_open_slots_of_each_engine():
     """The last node of three takes a put that cannot be chosen."""
-    patient = {"storage": {"reserve": "false"}, "timing": {"election_ms": 4000}}
+    patient = {"storage": {"reserve": "false"}, **STEADY}
     for engine, word, last in (
             ("raft", r"Its term is (\d+)\. In that term it has voted for node {id},", r'accepted term \1 put "b" "2"'),
             ("multipaxos", r"promised ballot (\d+\.{id}) ", r'accepted ballot \1 put "b" "2"'),
@@ -298,8 +298,8 @@ def test_inspect_tells_the_word_and_the_open_slots_of_each_engine():
             node = c[1] if engine == "paxos" else c[c.wait_leader()]
             wait_for(lambda: '"a" is "1"' in inspect(node, "a node that runs", f"runs {engine}"), "the flush")
             c.kill(*(i for i in c.ids if c[i] is not node))
-            result = synod("put", "b", "2", "--endpoints", node.endpoint, "--timeout", "1s")
-            assert result.returncode == TIMED_OUT, result
+            fails_with(lambda: synod("put", "b", "2", "--endpoints", node.endpoint, "--timeout", "1s"),
+                       TIMED_OUT, "outcome is unknown")
             wanted = f"{word}.*{last} The state".replace("{id}", str(node.id))
             wait_for(lambda: re.search(wanted, inspect(node)), "the write")
             c.kill()

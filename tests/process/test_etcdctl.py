@@ -4,11 +4,11 @@
 import json
 
 from commands import etcdctl
-from synod_cluster import Cluster, run_cases, SYNOD
+from synod_cluster import Cluster, run_cases, STEADY, SYNOD
 
 
 def session(engine, nodes):
-    with Cluster(nodes=nodes, engine=engine) as c:
+    with Cluster(nodes=nodes, engine=engine, sections=STEADY) as c:
         c.start()
         keys(c)
         ranges(c)

@@ -2,15 +2,17 @@
 # run-tests: long, but also in asan-test
 """Clients that take and do not give: what they may cost a node is bounded, and the others go on."""
 
+import contextlib
 import os
+import re
 import socket
-import statistics
 import threading
 import time
+from pathlib import Path
 
-from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, OPEN_WINDOWS, PING, RST_STREAM,
+from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, OPEN_WINDOWS, RST_STREAM,
                       Caller, call, frame, headers, message, put_request, range_request)
-from synod_cluster import PATIENCE, Cluster, run_cases
+from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
 
 MIB = 1024 * 1024
 BUDGET = 96 * MIB
@@ -18,33 +20,6 @@ LIMITS = {"clients_bytes_max": BUDGET, "response_bytes_max": 64 * MIB}
 # Beside the budget: one answer in the making, and what malloc keeps; the sanitizer keeps much more.
 SLACK = (512 if os.environ.get("BUILD") == "asan" else 48) * MIB
 RANGE = "/etcdserverpb.KV/Range"
-
-
-class Bystander(threading.Thread):
-    """Puts at fixed moments; a put counts from the moment it was due, so that nothing is hidden by
-    waiting for the one before."""
-
-    def __init__(self, node, seconds, interval=0.05):
-        super().__init__(daemon=True)
-        self.caller = Caller(node.client_port)
-        self.count = int(seconds / interval)
-        self.interval = interval
-        self.latencies = []
-        self.start()
-
-    def run(self):
-        began = time.monotonic()
-        for i in range(self.count):
-            due = began + i * self.interval
-            time.sleep(max(0, due - time.monotonic()))
-            self.caller.call(put_request(b"bystander", b"%d" % i))
-            self.latencies.append(time.monotonic() - due)
-        self.caller.socket.close()
-
-    def median(self):
-        self.join(PATIENCE)
-        assert len(self.latencies) == self.count, "the bystander was not served to the end"
-        return statistics.median(self.latencies)
 
 
 def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
@@ -55,9 +30,8 @@ def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
         with Caller(c[1].client_port) as reader:  # the answer was in memory once
             reader.socket.sendall(OPEN_WINDOWS)
             reader.call(range_request(b"big/", b"big0"), RANGE)
-        calm = Bystander(c[1], 3).median()
         before = c[1].memory()[0]
-        bystander = Bystander(c[1], 8)
+        bystander = Caller(c[1].client_port)
         greedy = []
         for _ in range(40):
             s = socket.create_connection(("127.0.0.1", c[1].client_port), timeout=PATIENCE)
@@ -69,12 +43,13 @@ def test_clients_that_read_nothing_cost_bounded_memory_and_nobody_waits():
                     s.sendall(call(2 * i + 1, message(range_request(b"big/", b"big0")), RANGE))
                 except OSError:
                     pass  # closed in its face
-        median = bystander.median()
+        with bystander:  # the others never read, so a put that waited for them would not end
+            for i in range(100):
+                assert bystander.call(put_request(b"bystander", b"%d" % i))
+                time.sleep(0.05)  # meanwhile the node makes their answers
         most = c[1].memory()[1] - before
-        print(f"    median {calm * 1000:.1f} ms alone, {median * 1000:.1f} ms beside; "
-              f"{most / MIB:.0f} MiB more")
+        print(f"    {most / MIB:.0f} MiB more")
         assert most < BUDGET + SLACK
-        assert median < 10 * calm
         for s in greedy:
             s.close()
 
@@ -145,42 +120,40 @@ def test_idle_connections_make_room_and_busy_ones_stay():
             s.close()
 
 
-def calls_beside(node, data, last):
-    """How many calls of another client are answered before the node has read all of `data`, which
-    makes it say `last` at its end."""
-    ended = threading.Event()
+def discard(s):
+    with contextlib.suppress(OSError):
+        while s.recv(MIB):
+            pass
 
-    def flood():
-        with socket.create_connection(("127.0.0.1", node.client_port), timeout=PATIENCE) as s:
-            threading.Thread(target=s.sendall, args=[data], daemon=True).start()
-            end = b""
-            while last not in end:
-                more = s.recv(1024 * 1024)
-                assert more, "closed by the server"
-                end = end[-len(last):] + more
-        ended.set()
 
-    count = 0
-    with Caller(node.client_port) as bystander:
-        flooding = threading.Thread(target=flood, daemon=True)
-        flooding.start()
-        while flooding.is_alive():
-            bystander.ping()
-            count += 1
-    assert ended.is_set()
-    return count
+def overtakes(node, flood):
+    """Whether the node answers three requests of another client before it gets to the put at the end
+    of `flood`. It finds both waiting when it resumes, so only the order of its work decides."""
+    ask = b"GET /metrics HTTP/1.1\r\nHost:\r\n"
+    address = ("127.0.0.1", node.client_port)
+    with socket.create_connection(address, PATIENCE) as first, socket.create_connection(address, PATIENCE) as other:
+        wait_for(lambda: node.metric("synod_connections") == 3, "both to be accepted")
+        node.pause()
+        wait_for(lambda: ") T " in Path(f"/proc/{node.pid}/stat").read_text(), "the node to stop")
+        queued = first.send(flood)
+        other.sendall((ask + b"\r\n") * 2 + ask + b"Connection: close\r\n\r\n")
+        node.resume()
+        first.sendall(flood[queued:])
+        puts = re.findall(rb'^grpc_server_started_total{.*"Put".* (\d+)$', other.makefile("rb").read(), re.M)
+        threading.Thread(target=discard, args=[first], daemon=True).start()
+        wait_for(lambda: node.metric("etcd_mvcc_put_total"), "the put at the end")
+    return puts == [b"0"] * 3
 
 
 def test_clients_that_send_fast_take_turns_with_others():
-    with Cluster(nodes=1) as c:
-        c.start()
-        ahead = b"HEAD /metrics HTTP/1.1\r\nHost:\r\n"
-        beside = calls_beside(c[1], (ahead + b"\r\n") * 6000 + ahead + b"Connection: close\r\n\r\n",
-                              b"Connection: close")
-        assert beside > 50, f"{beside} calls beside 6000 requests that were sent ahead"
-        beside = calls_beside(c[1], HELLO + frame(0x77, 0, 0) * (32 * MIB // 9) +
-                              frame(PING, 0, 0, b"was read"), b"was read")
-        assert beside > 50, f"{beside} calls beside 32 MiB of frames without a meaning"
+    put = b'POST /v3/kv/put HTTP/1.1\r\nHost:\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}'
+    for what, flood in (
+            ("1000 requests that were sent ahead", b"HEAD /metrics HTTP/1.1\r\nHost:\r\n\r\n" * 1000 + put),
+            ("1 MiB of frames without a meaning",
+             HELLO + frame(0x77, 0, 0) * (MIB // 9) + call(1, message(put_request(b"a", b"1"))))):
+        with Cluster(nodes=1) as c:
+            c.start()
+            assert overtakes(c[1], flood), f"another client has waited for {what}"
 
 
 def test_connections_that_come_together_are_all_served():

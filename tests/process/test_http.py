@@ -6,7 +6,7 @@ import json
 import socket
 import urllib.request
 
-from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
+from synod_cluster import PATIENCE, STEADY, Cluster, run_cases, wait_for
 
 TRUE = {"health": "true", "reason": ""}
 
@@ -23,7 +23,7 @@ def get(node, path, method="GET"):
 
 
 def test_probes_get_etcds_answers():
-    with Cluster(nodes=3) as c:
+    with Cluster(nodes=3, sections=STEADY) as c:
         c.start()
         for n in c.nodes.values():
             status, body = get(n, "/health")

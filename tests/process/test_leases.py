@@ -13,7 +13,8 @@ import subprocess
 import time
 
 from load import BENCH
-from synod_cluster import PATIENCE, SYNOD, Cluster, run_cases, wait_for
+from slow_machine import TooSlowError, scaled
+from synod_cluster import CALL_TIMEOUT, PATIENCE, SYNOD, Cluster, run_cases, wait_for
 
 LEASES = int(os.environ.get("LEASES", 1000))
 TTL = int(os.environ.get("TTL", 4))
@@ -22,11 +23,11 @@ KEYS = "etcd_debugging_mvcc_keys_total"
 
 def bench(c, words):
     return subprocess.Popen([BENCH, *words.split(), "--endpoints", ",".join(c.endpoints),
-                             "--warmup", "0", "-w", "json"], stdout=subprocess.PIPE)
+                             "--warmup", "0", "--timeout", CALL_TIMEOUT, "-w", "json"], stdout=subprocess.PIPE)
 
 
-def report(process):
-    out = process.communicate()[0]
+def report(process, out=None):
+    out = out or process.communicate()[0]
     assert process.returncode == 0, out
     r = json.loads(out)
     cpu = r["server_cpu_us_per_op"] * r["ops_per_second"] / 1e4
@@ -34,13 +35,16 @@ def report(process):
             + ", ".join(f"{name} {r[name + '_us'] / 1000:.1f}" for name in ("p50", "p99", "max")))
 
 
-def renew_and_expire(c):
-    renewals = bench(c, f"lease --key-space {LEASES} --ttl {TTL} --rate {3 * LEASES // TTL} "
-                        f"--duration {TTL + 1}s --clients 2000")
-    print(f"    {c.engine}: keep-alives: {report(renewals)}")
+def renew_and_expire(c, ttl):
+    renewals = bench(c, f"lease --key-space {LEASES} --ttl {ttl} --rate {3 * LEASES // ttl} "
+                        f"--duration {ttl + 1}s --clients 2000")
+    out = renewals.communicate()[0]
+    if b"a lease has expired" in out:  # renewals that do not work lose leases of any TTL
+        raise TooSlowError(out.decode())
+    print(f"    {c.engine}: keep-alives: {report(renewals, out)}")
     for i in c.ids:
         c[i].pause()
-    time.sleep(TTL)  # all timers run out
+    time.sleep(ttl)  # all timers run out
     for i in c.ids:
         c[i].resume()
     c.wait_ready()
@@ -59,11 +63,12 @@ def renew_and_expire(c):
     c.wait_equal()
 
 
-def test_leases_are_renewed_and_expire_at_once():
+@scaled
+def test_leases_are_renewed_and_expire_at_once(scale):
     for engine in os.environ.get("ENGINES", "paxos").split():
         with Cluster(nodes=3, engine=engine) as c:
             c.start()
-            renew_and_expire(c)
+            renew_and_expire(c, TTL * scale)
 
 
 run_cases(globals(), need=(SYNOD, BENCH))

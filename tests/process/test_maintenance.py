@@ -47,7 +47,13 @@ def test_defragment_gives_the_disk_its_space_back():
 
 
 def verdict(c, code):
-    result = c.cli("hash", "-w", "json", node=1)
+    def ask():
+        """The command gives each member a second to say who it is, and leaves out one that is late."""
+        result = c.cli("hash", "-w", "json", node=1)
+        members = json.loads(result.stdout or "{}").get("members")
+        late = not members or any("error" in m and "refused" not in m["error"] for m in members)
+        return None if late else result
+    result = wait_for(ask, "every member that runs to answer")
     assert result.returncode == code, result
     return json.loads(result.stdout)
 

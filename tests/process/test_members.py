@@ -6,18 +6,18 @@ import json
 import shutil
 import subprocess
 
-from commands import Newcomer, done, etcdctl, intercept, member, relay, said, wait_members
+from commands import Newcomer, done, etcdctl, fails_with, intercept, member, relay, said, wait_members
 from load import BENCH, Load, check
 from raw_grpc import Caller
-from synod_cluster import (LOCAL, OK, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, long, run_cases,
-                           synod, wait_for)
+from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, long,
+                           run_cases, synod, wait_for)
 
 NOWHERE = ["--peer", "127.0.0.1:1", "--client", "127.0.0.1:2"]
 
 
-def story(engine, nodes=3):
+def story(engine, nodes=3, steady=False):
     """Gives the test a cluster that serves: of this engine, and in a long case of each other one."""
-    sections = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 200},
+    sections = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 200, **(STEADY["timing"] if steady else {})},
                 "limits": {"log_keep_bytes": 1 << 20}}
 
     def run(test, each):
@@ -51,7 +51,7 @@ def finish(c, load):
     assert check(c, load)[0] == 2 + load.acknowledged
 
 
-@story("paxos", nodes=1)
+@story("paxos", nodes=1, steady=True)
 def test_one_node_grows_and_shrinks_and_each_write_counts_once(c):
     load = Load(c, nodes=[1])
     for voters in 1, 3, 5, 7:
@@ -72,21 +72,21 @@ def test_one_node_grows_and_shrinks_and_each_write_counts_once(c):
     finish(c, load)
 
 
-@story("raft")
+@story("raft", steady=True)
 def test_local_cluster_starts_without_its_removed_members(c):
     for i in (1, 3):
         done(c, "remove", i, "--force")
         assert c[i].wait() == OK
     c.stop()
     try:
-        for words in (["up", "--detach"], ["status"]):
-            result = synod("cluster", *words, "--dir", c.dir)
-            assert result.returncode == OK, result
+        result = synod("cluster", "up", "--detach", "--dir", c.dir)
+        assert result.returncode == OK, result
+        wait_for(lambda: synod("cluster", "status", "--dir", c.dir).returncode == OK, "a good status")
     finally:
         synod("cluster", "down", "--dir", c.dir)
 
 
-@story("multipaxos")
+@story("multipaxos", steady=True)
 def test_leader_removes_itself_and_a_standby_steps_in(c):
     if c.engine == "paxos":
         said(member(c, "lead", 1), REFUSED, "no leader", "synod cluster engine")
@@ -119,9 +119,10 @@ def test_leader_removes_itself_and_a_standby_steps_in(c):
 def test_lost_disk_is_replaced_by_a_snapshot_and_a_lost_secret_by_another(c):
     c.kill(3)
     shutil.rmtree(c[3].data_dir)
-    said(member(c, "remove", 2), REFUSED, "stand still", "2 of 3 voters", "1 of 2")
-    said(member(c, "lead", 3), REFUSED, "no leader" if c.engine == "paxos" else "does not answer")
-    assert "silent" in row(c, 3)
+    said(fails_with(lambda: member(c, "remove", 2), REFUSED, "stand still", "2 of 3 voters", "1 of 2"), REFUSED)
+    reason = "no leader" if c.engine == "paxos" else "does not answer"
+    said(fails_with(lambda: member(c, "lead", 3), REFUSED, reason), REFUSED)
+    wait_for(lambda: "silent" in row(c, 3), "the list to miss node 3")
     fill = [BENCH, "put", "--endpoints", c[1].endpoint, "--total", "200", "--value-size", "4000"]
     wait_for(lambda: subprocess.check_output(fill) and
              all(c[i].metric("synod_log_first_index") > 1 for i in (1, 2)), "trimmed logs")
@@ -159,7 +160,8 @@ def test_observers_make_no_quorum_and_the_list_needs_none(c):
     c.kill(2, 3)
     wait_for(lambda: all(c[i].http("/health")[0] == 503 for i in (1, 4)), "no health")
     wait_for(lambda: b"1 of 3 voters ready, 2 needed" in member(c, "list").stdout, "the count")
-    said(member(c, "remove", 3, "--force", timeout="200ms"), REFUSED, "nothing was changed")
+    said(fails_with(lambda: member(c, "remove", 3, "--force", timeout="200ms"), REFUSED, "nothing was changed"),
+         REFUSED)
 
 
 @story("raft", nodes=1)
@@ -218,11 +220,13 @@ def test_a_rival_change_stops_a_command_and_a_join_does_not(c):
     result = add(before=lambda: (new.start(), wait_members(c, [1], [2])))
     assert b"member 3 (late) is added in configuration 3" in result.stdout, result
     done(c, "remove", "late")
-    said(add("1s", lose_answer=True), TIMED_OUT, "outcome is unknown", "synod member replace NAME")
+    said(fails_with(lambda: add("1s", lose_answer=True), TIMED_OUT, "outcome is unknown"), TIMED_OUT,
+         "synod member replace NAME")
+    wait_for(lambda: b" late " in member(c, "list").stdout, "the change whose answer was lost")
     assert done(c, "replace", "late")["command"].endswith(" ".join(["late", *NOWHERE]))
 
 
-@story("raft")
+@story("raft", steady=True)
 def test_etcdctl_gets_the_rules_and_words_of_etcd(c):
     def run(*words):
         return etcdctl(c, "member", *words, node=1)

@@ -7,7 +7,7 @@ import time
 import urllib.request
 
 from raw_grpc import Caller, put_request
-from synod_cluster import OK, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import OK, STEADY, SYNOD, Cluster, run_cases, wait_for
 
 CALL = "grpc_method grpc_service grpc_type"
 # All that contrib/mixin of etcd 3.7 uses, with the type and the labels that etcd gives it.
@@ -60,7 +60,7 @@ class Scrape:
 
 
 def test_names_types_and_labels_are_etcds():
-    with Cluster(nodes=3, engine="paxos") as c:
+    with Cluster(nodes=3, engine="paxos", sections=STEADY) as c:
         c.start()
         m = Scrape(c[1])
         for name, (kind, labels) in MIXIN.items():
@@ -149,12 +149,14 @@ def test_figures_follow_peers():
         wait_for(lambda: Scrape(c[2])("etcd_network_peer_received_bytes_total", From=1) > 100000,
                  "the value to arrive")
         wait_for(lambda: Scrape(c[1])("synod_peer_applied_index", peer=2), "the peer to say so")
-        wait_for(lambda: Scrape(c[1])(trips + "_bucket", To=2, le=0.0064), "a short round trip")
+        wait_for(lambda: Scrape(c[1])(trips + "_bucket", To=2, le=0.8192), "a round trip without a pause")
 
+        m = Scrape(c[1])
+        long_trips = m(trips + "_count", To=2) - m(trips + "_bucket", To=2, le=0.8192)
         c[2].pause()
         wait_for(lambda: Scrape(c[1])("synod_peer_silent_seconds", peer=2), "a second of silence")
         c[2].resume()
-        wait_for(lambda: (m := Scrape(c[1]))(trips + "_count", To=2) >
+        wait_for(lambda: (m := Scrape(c[1]))(trips + "_count", To=2) - long_trips >
                  m(trips + "_bucket", To=2, le=0.8192), "a long round trip")
 
         c.kill(3)
@@ -165,10 +167,14 @@ def test_figures_follow_peers():
         assert m("etcd_network_disconnected_peers_total", Remote=3) >= 1
 
         c.kill(2)
-        for words in (("get", "k"), ("put", "k", "v")):
+
+        def counts_as_failed(*words):
             assert c.cli(*words, node=1, flags=["--timeout", "200ms"]).returncode != OK
             wait_for(lambda: Scrape(c[1])("synod_calls") == 0, "the call to end")
-            assert bool(Scrape(c[1])("etcd_server_proposals_failed_total")) == (words[0] == "put")
+            return Scrape(c[1])("etcd_server_proposals_failed_total")
+
+        assert not counts_as_failed("get", "k")
+        wait_for(lambda: counts_as_failed("put", "k", "v"), "a put that arrives before its timeout")
         assert Scrape(c[1])("etcd_server_proposals_pending") == 0
 
 

@@ -5,13 +5,14 @@ etcd's Go client sends a write again that was answered DeadlineExceeded or Cance
 time is not over, and then it is applied twice; so these are never answers.
 """
 
+import re
 import shutil
 import subprocess
 
-from synod_cluster import REFUSED, TIMED_OUT, Cluster, Skip, run_cases, wait_for
+from slow_machine import scaled, within
+from synod_cluster import OK, REFUSED, TIMED_OUT, Cluster, Skip, run_cases, wait_for
 
 UNAVAILABLE = "14"
-TIMING = {"timing": {"election_ms": 1000, "request_timeout_ms": 2000}}
 
 
 def begin_put(node, key, timeout):
@@ -34,23 +35,29 @@ def status_of(process):
     return fields.get("grpc-status"), fields.get("grpc-message")
 
 
-def time_out(engine):
+@scaled
+def time_out(engine, scale):
     if not shutil.which("curl"):
         raise Skip("needs curl")
-    with Cluster(nodes=3, engine=engine, sections=TIMING) as c:
+    timing = {"election_ms": 1000 * scale, "request_timeout_ms": 2000 * scale}
+    with Cluster(nodes=3, engine=engine, sections={"timing": timing}) as c:
         c.start()
         c.put("before", "1")
-        node = 1 if engine == "paxos" else c.wait_leader()
-        for i in c.ids:
-            if i != node:
-                c[i].pause()
-        # The client's deadline is a little before the server's own, and after it.
-        calls = [begin_put(c[node], b"a", "1900m"), begin_put(c[node], b"b", "9S")]
-        result = c.cli("put", "c", "v", node=node, flags=["--timeout", "500ms"])
-        for call in calls:
-            answer = status_of(call)
-            assert answer == (UNAVAILABLE, "etcdserver: request timed out"), answer
-        assert result.returncode == TIMED_OUT and b"outcome is unknown" in result.stderr, result
+        # The node must have the calls before it misses the others, which takes an election timeout.
+        # That leaves half a second beyond the two for which the calls wait.
+        with within(2.5 * scale):
+            node = 1 if engine == "paxos" else c.wait_leader()
+            for i in c.ids:
+                if i != node:
+                    c[i].pause()
+            # The client's deadline is a little before the server's own, and after it.
+            calls = [begin_put(c[node], b"a", f"{1900 * scale}m"), begin_put(c[node], b"b", f"{9 * scale}S")]
+            with within(0.5 * scale):
+                result = c.cli("put", "c", "v", node=node, flags=["--timeout", f"{500 * scale}ms"])
+                assert result.returncode == TIMED_OUT and b"outcome is unknown" in result.stderr, result
+            for call in calls:
+                answer = status_of(call)
+                assert answer == (UNAVAILABLE, "etcdserver: request timed out"), answer
 
 
 def test_raft_time_out_is_unavailable():
@@ -73,13 +80,20 @@ def test_what_was_never_handed_on_is_not_unknown():
 
         def put():
             return c.cli("put", "a", "1", node=1, flags=["--timeout", "200ms"])
+        def answered_put():
+            """A command that has got no answer cannot know."""
+            result = put()
+            assert result.returncode != OK, result
+            return None if re.search(b"no (answer|connection)", result.stderr) else result
+
         wait_for(lambda: b"no leader" in put().stderr, "the node to know that nobody leads")
         for _ in range(10):
-            result = put()
+            result = wait_for(answered_put, "an answer within the timeout")
             assert result.returncode == REFUSED, result
             assert b"nothing was done" in result.stderr and b"unknown" not in result.stderr, result
         wait_for(lambda: "no quorum: 1 of 3 nodes here" in c[1].log(), "the log to say why")
-        assert "lost the connection to node 2" in c[1].log() and "leads, term" in c[1].log()
+        c[1].says("lost the connection to node 2")
+        assert "leads, term" in c[1].log()
 
 
 def test_done_but_the_answer_is_too_large():

@@ -8,7 +8,7 @@ import subprocess
 from load import BENCH, check
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, Caller, call, frame,
                       headers, message, put_request)
-from synod_cluster import OK, PATIENCE, SYNOD, UNREACHABLE, Cluster, long, run_cases, wait_for
+from synod_cluster import CALL_TIMEOUT, OK, PATIENCE, STEADY, SYNOD, UNREACHABLE, Cluster, long, run_cases, wait_for
 
 PUT = message(put_request(b"a", b"1"))
 
@@ -18,7 +18,8 @@ def roll_under_load(engine, nodes):
         c.start()
         bench = subprocess.Popen(
             [BENCH, "put", "--endpoints", ",".join(c.endpoints), "--connections", "15", "--clients",
-             "60", "--key-space", "100", "--warmup", "0", "--duration", "600s", "-w", "json"],
+             "60", "--key-space", "100", "--warmup", "0", "--duration", "600s", "-w", "json",
+             "--timeout", CALL_TIMEOUT],
             stdout=subprocess.PIPE)
 
         def revision():
@@ -59,7 +60,7 @@ def test_bench_needs_every_endpoint_at_its_start():
 
 def test_leader_without_clients_stays_until_another_leads():
     for engine in ("raft", "multipaxos"):
-        with Cluster(nodes=3, engine=engine) as c:
+        with Cluster(nodes=3, engine=engine, sections=STEADY) as c:
             c.start()
             old = c[c.wait_leader()]
             assert old.stop() == OK

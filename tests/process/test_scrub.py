@@ -158,10 +158,12 @@ def test_rounds_read_the_disk_and_keep_to_their_rate():
             rounds(c[1], 1)
             with open(f"/proc/{c[1].pid}/io", encoding="ascii") as f:
                 from_disk = int(re.search(r"\nread_bytes: (\d+)", f.read())[1])
-            return time.monotonic(), c[1].metric("synod_scrub_bytes_total"), from_disk
+            return c[1].metric("synod_scrub_bytes_total"), from_disk
+        began = time.monotonic()
         before = look()
         rounds(c[1], 3)
-        seconds, checked, from_disk = (b - a for a, b in zip(before, look()))
+        checked, from_disk = (b - a for a, b in zip(before, look()))
+        seconds = time.monotonic() - began
         assert 600 * 256 < checked < 1.5 * rate * seconds, (checked, seconds)
         assert from_disk == 0 or from_disk > 0.8 * checked, (from_disk, checked)  # 0: no disk, as on tmpfs
 

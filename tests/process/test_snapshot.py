@@ -11,6 +11,7 @@ import os
 import random
 import select
 import shutil
+import signal
 import socket
 import statistics
 import subprocess
@@ -19,8 +20,8 @@ import time
 
 from load import BENCH, Load, check
 from small_disk import Disk
-from synod_cluster import (LOCAL, OK, PATIENCE, SYNOD, Cluster, Node, Skip, free_ports, run_cases,
-                           synod, wait_for)
+from synod_cluster import (CALL_TIMEOUT, LOCAL, OK, PATIENCE, SYNOD, Cluster, Node, Skip, free_ports,
+                           run_cases, synod, wait_for)
 
 MB = 1000 * 1000
 SIZE = int(os.environ.get("SNAPSHOT_MB", 3)) * MB
@@ -41,7 +42,8 @@ def cluster(engine, rate=100 * MB):
 
 
 def bench(c, *flags):
-    command = [BENCH, "put", "--endpoints", ",".join(c.endpoints[:2]), "-w", "json", *flags]
+    command = [BENCH, "put", "--endpoints", ",".join(c.endpoints[:2]), "-w", "json", "--timeout", CALL_TIMEOUT,
+               *flags]
     return json.loads(subprocess.run(map(str, command), stdout=subprocess.PIPE, check=True).stdout)
 
 
@@ -191,12 +193,15 @@ def test_transfer_shows_and_either_end_stops_in_the_middle():
 
 
 def test_another_peer_sends_when_the_sender_dies():
-    with cluster("multipaxos", rate=2 * MB) as c:
+    with cluster("multipaxos", rate=65536) as c:  # the first sender would need most of a minute
         c.start()
         leave_behind(c, SIZE)
         c[AWAY].start()
         sender = wait_received(c, 1)
         c.kill(sender)
+        c.sections["limits"]["snapshot_bytes_per_second"] = 100 * MB
+        c.write_config()
+        c[AWAY].signal(signal.SIGHUP)
         c.wait_ready(AWAY)
         assert f"gave up the snapshot of node {sender}" in c[AWAY].log()
         check(c)

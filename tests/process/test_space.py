@@ -39,7 +39,8 @@ def takes_puts(c):
 def flood(c, value_size):
     """Puts new keys through all nodes, as fast as they go, until there is an alarm. Gives some keys
     that were acknowledged meanwhile."""
-    keys = []
+    keys = ["mine0"]
+    c.put(keys[0], "1")
 
     def full():
         if c.cli("put", f"mine{len(keys)}", "1").returncode == OK:
@@ -53,7 +54,7 @@ def flood(c, value_size):
             wait_for(full, "an alarm", timeout=300, step=0.2)
         finally:
             bench.kill()
-    assert c.running() == c.ids and keys
+    assert c.running() == c.ids
     return keys
 
 

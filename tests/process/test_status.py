@@ -35,7 +35,7 @@ def test_one_endpoint_shows_all_and_the_leader():
         assert "quorum: 3 of 3" not in at_once and f"leader n{leader}" not in at_once, at_once
         code, rows = status(c, a, f"quorum: 2 of 3, leader n[{a}{b}]")
         assert code == OK and rows[f"n{leader}"]["DB SIZE"] == "connection refused", rows
-        assert f"cannot reach node {leader} (n{leader}, 127.0.0.1:{c[leader].peer_port}): connection refused" in c[a].log()
+        c[a].says(f"cannot reach node {leader} (n{leader}, 127.0.0.1:{c[leader].peer_port}): connection refused")
         c.kill(b)
         assert status(c, a, "quorum: 1 of 3, no leader: requests wait until 2 voters .*")[0] == REFUSED
         assert c.cli("status", "-w", "json", node=a).returncode == REFUSED
@@ -70,7 +70,8 @@ def test_a_member_behind_the_logs_is_told_and_gets_the_same_size():
         for i in range(6):
             c.put(f"large{i}", "x" * 1_000_000, node=1)
         wait_for(lambda: status(c, 1, "quorum: 2 of 3.*")[1]["n3"]["LAG"] == ">log", "the column")
-        assert "WARN  node 3 (n3) is further behind than the log here reaches" in c[1].log() + c[2].log()
+        wait_for(lambda: "WARN  node 3 (n3) is further behind than the log here reaches" in c[1].log() + c[2].log(),
+                 "the warning")
         c.start(3)
         assert "WARN  catching up by a snapshot" in c[3].log()
         c.wait_equal()

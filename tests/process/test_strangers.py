@@ -47,7 +47,7 @@ ACCEPTING = context(ssl.PROTOCOL_TLS_SERVER)
 
 def dial(port):
     """From an address that no node has."""
-    return socket.create_connection(("127.0.0.1", port), timeout=5,
+    return socket.create_connection(("127.0.0.1", port), timeout=PATIENCE,
                                     source_address=("127.0.0.9", 0))
 
 
@@ -157,11 +157,11 @@ def test_words_in_the_name_of_a_member_do_nothing():
             end.set()
             posing.join()
         say(c[1].peer_port, hello + forged(), True)
-        lines = c[1].log().count("\n")
+        lines = c[1].log().count("127.0.0.9")
         began = time.monotonic()
         for i in range(40):  # each has another reason to be refused
             say(c[1].peer_port, hello.replace(b"test", b"%04d" % i) + forged(), True)
-        lines = c[1].log().count("\n") - lines
+        lines = c[1].log().count("127.0.0.9") - lines
         assert lines <= 2 + time.monotonic() - began, f"{lines} lines in the log"
         assert c.running() == c.ids
         c.restart()  # a log that was found too old would not be opened again

@@ -3,6 +3,7 @@
 
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, OPEN_WINDOWS, RST_STREAM, Caller, frame,
                       headers, message, put_request)
+from slow_machine import scaled, within
 from synod_cluster import Cluster, run_cases, synod, wait_for
 
 MB = 1000 * 1000
@@ -66,15 +67,17 @@ def test_streams_broken_off_inside_a_message_leave_nothing():
         assert c.get("cut") is None
 
 
-def test_hasleader_outlasts_changes_of_the_engine_but_not_the_quorum():
-    with Cluster(nodes=3) as c:
+@scaled
+def test_hasleader_outlasts_changes_of_the_engine_but_not_the_quorum(scale):
+    with Cluster(nodes=3, sections={"timing": {"election_ms": 500 * scale}}) as c:
         c.start()
-        w = watch(c[1], HAS_LEADER)
-        for engine in ("multipaxos", "paxos"):
-            assert synod("cluster", "engine", engine, "--endpoints", c[1].endpoint).returncode == 0
-            c.put("a", engine)
-            assert engine.encode() in answer(w)
-        watch(c[1], HAS_LEADER)  # Basic Paxos has no leader: a quorum counts
+        with within(0.5 * scale):  # after an election timeout without a leader, such a call is refused
+            w = watch(c[1], HAS_LEADER)
+            for engine in ("multipaxos", "paxos"):
+                assert synod("cluster", "engine", engine, "--endpoints", c[1].endpoint).returncode == 0
+                c.put("a", engine)
+                assert engine.encode() in answer(w)
+            watch(c[1], HAS_LEADER)  # Basic Paxos has no leader: a quorum counts
         c.kill(2, 3)
         assert answer(w) is None
 

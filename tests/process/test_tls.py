@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 from console import blocks, console
+from slow_machine import scaled, within
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, Cluster, run_cases,
                            synod, wait_for)
 
@@ -37,7 +38,7 @@ class Secure(Cluster):
 
     def __init__(self, tls=None, **sections):
         files = {"cert": '"live/node-{name}.crt"', "key": '"live/node-{name}.key"', "ca": "live/ca.crt"}
-        calm = {"slow_request_ms": 0, "disk_stuck_ms": "60s"}  # a busy disk is no cause for a WARN
+        calm = {"slow_request_ms": 0}  # a busy disk is no cause for a WARN
         super().__init__(nodes=1, sections={"tls": files | (tls or {}), "timing": calm, **sections})
         self.node, self.certs, self.live = self[1], Path(self.dir, "certs"), Path(self.dir, "live")
         self.url = "https://" + self.node.endpoint
@@ -237,17 +238,21 @@ def test_sighup_moves_to_other_files_and_never_turns_a_check_off():
         assert c.ask("get", "a", "--timeout", "1s", flags=c.flags()[:2]).returncode != OK
 
 
-def test_handshakes_are_limited_in_number_and_time():
+@scaled
+def test_handshakes_are_limited_in_number_and_time(scale):
     for sections, why in [({"limits": {"handshakes_max": 4},
                             "timing": {"handshake_timeout_ms": "10m"}}, "had to give way"),
-                          ({"timing": {"handshake_timeout_ms": 1000}}, "took longer than")]:
+                          ({"timing": {"handshake_timeout_ms": 1000 * scale}}, "took longer than")]:
         with Secure(**sections) as c, contextlib.ExitStack() as stack:
             c.up()
-            friend = stack.enter_context(c.connect())
-            strangers = [stack.enter_context(c.dial(f"127.0.1.{i + 1}")) for i in range(4)]
-            for s in strangers:
-                s.sendall(b"\x16\x03\x01")
-            said(c.ask("put", "a", "1", "--timeout", "20s"), OK, "OK")
+            with within(scale):  # the timeout is for the handshakes of friends, too
+                friend = stack.enter_context(c.connect())
+                friend.sendall(b"HEAD /health HTTP/1.1\r\nHost:\r\n\r\n")
+                assert b" 200 " in friend.recv(1000)
+                strangers = [stack.enter_context(c.dial(f"127.0.1.{i + 1}")) for i in range(4)]
+                for s in strangers:
+                    s.sendall(b"\x16\x03\x01")
+                said(c.ask("put", "a", "1", "--timeout", "20s"), OK, "OK")
             assert strangers[0].recv(1) == b""
             c.node.says(why)
             friend.sendall(b"GET /health HTTP/1.0\r\n\r\n")
@@ -339,7 +344,8 @@ def test_local_cluster_prints_commands_that_work():
             assert said(run("bash", "-ec", script), OK, "OK").count("greeting\nhello") == 2
             said(synod("cluster", "down", *where), OK, "stopped")
             said(synod("cluster", "up", "--detach", *where), OK, "https://")
-            said(synod("cluster", "status", *where), OK, "leader")
+            wait_for(lambda: (r := synod("cluster", "status", *where)).returncode == OK and b"leader" in r.stdout,
+                     "a good status")
         finally:
             synod("cluster", "down", *where)
 

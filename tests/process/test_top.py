@@ -141,7 +141,7 @@ def test_it_browses_keys_watches_and_leases_and_no_key_commands_the_terminal():
         finally:
             watch.kill()
             watch.wait()
-        assert SHOWN in done(c.cli("top", "--show", "keys"))
+        wait_for(lambda: SHOWN in c.cli("top", "--show", "keys").stdout.decode(), "the key, without a terminal")
 
 
 def test_with_tls_and_users_only_the_lists_need_a_login():
@@ -204,8 +204,8 @@ def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
                     for command in "why", "status":
                         synod(command, *root)
                     for command in ["defrag", "--cluster"], ["hash"]:
-                        r = synod(*command, *root)
-                        assert b"add this address to --endpoints" in r.stdout
+                        r = wait_for(lambda: b"add this address to --endpoints" in (r := synod(*command, *root)).stdout
+                                     and r, "the advice")
                     assert r.returncode == TIMED_OUT  # not 1, which says that two members differ
                     t.shows(r"^a +\d+  1$", keys="2")
                     c.kill(1)
@@ -259,7 +259,7 @@ def test_a_node_without_proc_stat_says_unknown():
         line = c[1].command_line
         c[1].command_line = lambda *args: hide + line(*args)
         c.start()
-        wait_for(lambda: re.search(r"\nn1 +\d+% .*\n\nMACHINE.*\nn1 +unknown", done(c.cli("top"))), "unknown")
+        wait_for(lambda: re.search(r"\nn1 +\d+% .*\n\nMACHINE.*\nn1 +unknown", c.cli("top").stdout.decode()), "unknown")
 
 
 run_cases(globals())

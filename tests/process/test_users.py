@@ -17,9 +17,10 @@ from base64 import b64decode
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from commands import Newcomer, etcdctl, intercept, relay, said
+from commands import Newcomer, etcdctl, fails_with, intercept, relay, said
 from console import blocks, console
 from load import BENCH
+from slow_machine import scaled, within
 from synod_cluster import (OK, PATIENCE, REFUSED, ROOT, SYNOD, USAGE, Cluster, Skip,
                            run_cases, synod, wait_for)
 from test_gateway import answer, b64, post, request, send
@@ -86,7 +87,7 @@ def started(c, *words):
     """A command of ada that runs for long."""
     command = [SYNOD, *words, "--user", "ada:ada-pw", "--endpoints", ",".join(c.endpoints)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as p:
-        watchdog = threading.Timer(PATIENCE, p.kill)
+        watchdog = threading.Timer(4 * PATIENCE, p.kill)
         watchdog.start()
         try:
             yield p
@@ -301,14 +302,16 @@ def test_a_write_whose_answer_is_lost_is_applied_once():
         assert ask(c[1], root, "kv/range", **MINE)["kvs"][0]["version"] == "2"
 
 
-def test_long_commands_log_in_again_and_end_when_they_may_not():
-    with guarded(Cluster(sections=FAST)) as (c, root, _):
-        ask(c[1], root, "lease/grant", ID=MY_LEASE, TTL=6)
+@scaled
+def test_long_commands_log_in_again_and_end_when_they_may_not(scale):
+    ttl = 6 * scale  # the leader gives up after 0.8 of it without a renewal
+    with guarded(Cluster(sections=FAST)) as (c, root, _), within(0.8 * ttl):
+        ask(c[1], root, "lease/grant", ID=MY_LEASE, TTL=ttl)
         ask(c[1], root, "kv/put", **MINE, lease=MY_LEASE)
         with (started(c, "lease", "keep-alive", str(MY_LEASE)) as keeper,
               started(c, "watch", "app/w", "--rev", "1") as watcher,
               started(c, "elect", "app/e", "--listen") as listener,
-              started(c, "elect", "app/e", "ada", "--ttl", "6") as leader):
+              started(c, "elect", "app/e", "ada", "--ttl", str(ttl)) as leader):
             assert leader.stdout.readline() == listener.stdout.readline() != ""
             assert b"ada-pw" not in Path(f"/proc/{leader.pid}/cmdline").read_bytes()
             for value in "1", "2":
@@ -337,18 +340,18 @@ def test_commands_say_what_to_do_and_status_needs_no_quorum():
                 ("user delete root", "root", "synod auth disable")):
             said(run(c, line, user), REFUSED, *words)
         for line in "hash", "defrag":
-            assert (denied := run(c, line, "ada")).returncode == REFUSED and b"role root" in denied.stdout, denied
-        do(c, "hash", "cluster engine multipaxos", "compact now", "alarm list")
+            fails_with(lambda: run(c, line, "ada"), REFUSED, "role root")
+        wait_for(lambda: run(c, "hash").returncode == OK, "all members to answer in time")
+        do(c, "cluster engine multipaxos", "compact now", "alarm list")
         assert json.loads(run(c, "user list -w json").stdout)["users"] == ["ada", "root"]
         bench = [BENCH, "put", "--total", "50", "--connections", "2", "--endpoints", c[1].endpoint, "--user"]
         assert subprocess.run([*bench, "root:root-pw"], capture_output=True).returncode == OK
         assert subprocess.run([*bench, "root:x"], capture_output=True).returncode == USAGE
         c.kill(2, 3)
         for user in "", "ada":
-            assert (shown := run(c, "member list --timeout 2s", user)).returncode == OK, shown
-            shown = run(c, "status --timeout 2s", user)
-            assert shown.returncode == REFUSED and b"quorum: 1 of 3" in shown.stdout, shown
-        said(run(c, "put app/a 1 --timeout 500ms", "ada"), REFUSED, "nothing was done")
+            wait_for(lambda: run(c, "member list --timeout 2s", user).returncode == OK, "the list")
+            fails_with(lambda: run(c, "status --timeout 2s", user), REFUSED, "quorum: 1 of 3")
+        said(fails_with(lambda: run(c, "put app/a 1 --timeout 500ms", "ada"), REFUSED, "nothing was done"), REFUSED)
 
 
 def test_a_local_cluster_starts_again_without_a_login():
@@ -358,8 +361,9 @@ def test_a_local_cluster_starts_again_without_a_login():
             assert synod("cluster", "up", "--config", c.config_path, "--detach", *local).returncode == OK
             for line in "user add root:pw", "auth enable":
                 assert synod(*line.split(), "--endpoints", c[1].endpoint).returncode == OK
-            for line in "down", "up --detach", "status":
+            for line in "down", "up --detach":
                 assert (done := synod("cluster", *line.split(), *local)).returncode == OK, done
+            wait_for(lambda: synod("cluster", "status", *local).returncode == OK, "a good status")
         finally:
             synod("cluster", "down", *local)
 

@@ -7,8 +7,9 @@ is and goes on; where there is no majority nobody is answered, and nobody stops.
 import os
 import shutil
 
+from commands import fails_with
 from load import BENCH, Load, check
-from synod_cluster import LOCAL, OK, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import LOCAL, REFUSED, STEADY, SYNOD, TIMED_OUT, Cluster, run_cases, wait_for
 
 ODD = 3
 TIMING = {"timing": {"election_ms": 300}, "node": {"heal": "ask"}}
@@ -29,8 +30,8 @@ def state_of_another_cluster(c):
                         ignore=shutil.ignore_patterns("owner"))  # which would tell at once
 
 
-def cluster(engine):
-    c = Cluster(nodes=3, engine=engine, sections=TIMING)
+def cluster(engine, sections=TIMING):
+    c = Cluster(nodes=3, engine=engine, sections=sections)
     c.start()
     for i in range(20):
         c.put(f"k{i}", "right")
@@ -47,8 +48,8 @@ def must_stop(c):
 
 
 def majority_goes_on(engine):
-    with cluster(engine) as c:
-        c.kill(ODD)
+    with cluster(engine, TIMING | STEADY) as c:
+        c.stop(ODD)
         state_of_another_cluster(c)
         load = Load(c, nodes=(1, 2))
         load.wait(200)
@@ -64,9 +65,9 @@ def majority_goes_on(engine):
 
 
 def refused(c, node, *command, flags=()):
-    """Whether the node says that its state is contested, and that it did nothing."""
-    result = c.cli(*command, node=node, flags=["--timeout", "300ms", *flags])
-    return result.returncode != OK and b"no majority has decided" in result.stderr
+    """Waits until the node says that its state is contested, and that it did nothing."""
+    fails_with(lambda: c.cli(*command, node=node, flags=["--timeout", "300ms", *flags]),
+               REFUSED if command[0] == "put" else TIMED_OUT, "no majority has decided")
 
 
 def one_against_one(engine):
@@ -75,10 +76,10 @@ def one_against_one(engine):
         state_of_another_cluster(c)
         c.start(1, ODD, ready=False)
         for i in (1, ODD):
-            wait_for(lambda node=i: refused(c, node, "get", "k1"), f"node {i} to refuse clients")
+            refused(c, i, "get", "k1")
         for i in (1, ODD):
-            assert refused(c, i, "get", "k1", flags=["--consistency", "s"])
-            assert refused(c, i, "put", "k1", "new")
+            refused(c, i, "get", "k1", flags=["--consistency", "s"])
+            refused(c, i, "put", "k1", "new")
             assert "waiting for node 2" in c[i].log()
         assert c.running() == [1, ODD]
         c.start(2, ready=False)

@@ -129,15 +129,17 @@ class Measured:
         wait_for(idle, "an idle node", step=0)
         return max(t[0] for t in turns), sum(t[1] for t in turns)
 
+    def ask(self, path, request):
+        """The bytes of the answer, in gRPC or in JSON."""
+        if path.startswith("/v3/"):
+            with urllib.request.urlopen(f"http://{self.node.endpoint}{path}", request) as answer:
+                return len(answer.read())
+        return self.calls(path, [request])[0]
+
     def measure(self, path, request):
         """The bytes of the answer, the longest turn and all turns, until the answer is freed."""
         self.rest()
-        if path.startswith("/v3/"):
-            with urllib.request.urlopen(f"http://{self.node.endpoint}{path}", request) as answer:
-                size = len(answer.read())
-        else:
-            size = self.calls(path, [request])[0]
-        return size, *self.rest()
+        return self.ask(path, request), *self.rest()
 
 
 def every(**more):

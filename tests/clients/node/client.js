@@ -41,7 +41,7 @@ async function watches() {
 }
 
 async function leases() {
-  const lease = client.lease(6);
+  const lease = client.lease(15);
   await lease.put('l').value('');
   await once(lease, 'keepaliveSucceeded');
   const ID = await lease.grant();

@@ -16,16 +16,18 @@ import (
 // survive gives these orders under a load of writes. Watchers that begin at each node see each
 // revision once (K5), sessions live on, and a lease that nobody renews expires (K6).
 func survive(t *testing.T, orders ...string) {
-	const ttl = 8
+	const ttl = 8 // of the orphan; the sessions have one that outlasts the slowest recovery
 	f := start(t)
 	first := f.put("load", "")
 	var clients []*v3.Client
 	var watches []v3.WatchChan
+	var sessions []v3.LeaseID
 	for i, endpoint := range f.endpoints {
 		client := f.node(i)
 		clients = append(clients, client)
 		watches = append(watches, client.Watch(f.ctx, "", v3.WithPrefix(), v3.WithRev(first)))
-		session := must(concurrency.NewSession(client, concurrency.WithTTL(ttl)))
+		session := must(concurrency.NewSession(client, concurrency.WithTTL(600)))
+		sessions = append(sessions, session.Lease())
 		f.put("kept/"+endpoint, "", v3.WithLease(session.Lease()))
 	}
 	granted := time.Now()
@@ -49,6 +51,9 @@ func survive(t *testing.T, orders ...string) {
 	f.untilKeys("orphan", 0)
 	f.GreaterOrEqual(time.Since(granted), ttl*time.Second)
 	f.Len(f.get("kept/"), len(clients))
+	for i, client := range clients {
+		must(client.KeepAliveOnce(f.ctx, sessions[i]))
+	}
 	last := f.put("load", "")
 	for _, watch := range watches {
 		for next := first; next <= last; {

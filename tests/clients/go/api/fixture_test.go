@@ -109,6 +109,18 @@ func (f *fixture) get(prefix string) []*mvccpb.KeyValue {
 
 func (f *fixture) grant(ttl int64) v3.LeaseID { return must(f.c.Grant(f.ctx, ttl)).ID }
 
+// withShortLease runs steps that need a lease of this TTL to be alive, which a slow machine may not
+// manage. If they fail, and the lease may have expired by then, they run again with a longer TTL.
+func (f *fixture) withShortLease(ttl int64, steps func(ttl int64) error) {
+	for ; ; ttl *= 3 {
+		began := time.Now()
+		if err := steps(ttl); err == nil || f.ctx.Err() != nil || time.Since(began).Seconds() < float64(ttl) {
+			f.NoError(err)
+			return
+		}
+	}
+}
+
 func (f *fixture) until(condition func() bool) {
 	for !condition() {
 		f.NoError(f.ctx.Err())

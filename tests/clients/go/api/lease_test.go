@@ -68,6 +68,7 @@ func TestLeaseKeepAlivesAreAnsweredInOrder(t *testing.T) {
 
 func TestLeaseOwnsTheKeysThatWereLastPutWithIt(t *testing.T) {
 	f := start(t)
+	granted := time.Now()
 	lease := f.grant(60)
 	for _, key := range []string{"c", "a", "freed", "moved", "deleted", "b"} {
 		f.put(key, "", v3.WithLease(lease))
@@ -81,7 +82,8 @@ func TestLeaseOwnsTheKeysThatWereLastPutWithIt(t *testing.T) {
 	answer := must(f.c.TimeToLive(f.ctx, lease, v3.WithAttachedKeys()))
 	f.ElementsMatch([][]byte{a, b, c}, answer.Keys)
 	f.EqualValues(60, answer.GrantedTTL)
-	f.InDelta(55, answer.TTL, 5)
+	f.LessOrEqual(answer.TTL, answer.GrantedTTL)
+	f.GreaterOrEqual(float64(answer.TTL), 59-time.Since(granted).Seconds())
 
 	s := f.watch(&create{RangeEnd: zero})
 	revision := must(f.c.Revoke(f.ctx, lease)).Header.Revision
@@ -92,15 +94,24 @@ func TestLeaseOwnsTheKeysThatWereLastPutWithIt(t *testing.T) {
 
 func TestLeaseExpiresItsTtlAfterTheLastRenewal(t *testing.T) {
 	f := start(t)
-	lease := f.grant(3)
-	f.put("b", "", v3.WithLease(lease))
-	revision := f.put("a", "", v3.WithLease(lease))
-	s := f.watch(&create{RangeEnd: zero})
-	f.until(func() bool { return must(f.c.TimeToLive(f.ctx, lease)).TTL < 2 })
-	renewed := time.Now()
-	must(f.node(1).KeepAliveOnce(f.ctx, lease))
+	var lease v3.LeaseID
+	var revision int64
+	var earliest time.Time
+	f.withShortLease(3, func(ttl int64) error {
+		lease = f.grant(ttl)
+		for _, key := range []string{"b", "a"} {
+			answer, err := f.c.Put(f.ctx, key, "", v3.WithLease(lease))
+			if err != nil {
+				return err
+			}
+			revision = answer.Header.Revision
+		}
+		f.until(func() bool { return must(f.c.TimeToLive(f.ctx, lease)).TTL < ttl-1 })
+		earliest = time.Now().Add(time.Duration(ttl) * time.Second)
+		return errorOf(f.node(1).KeepAliveOnce(f.ctx, lease))
+	})
+	s := f.watch(&create{RangeEnd: zero, StartRevision: revision + 1})
 	f.Equal(revision+1, s.expect("-a -b")[1].Kv.ModRevision)
-	f.GreaterOrEqual(time.Since(renewed), 3*time.Second)
-	f.Less(time.Since(renewed), 6*time.Second)
+	f.False(time.Now().Before(earliest))
 	f.EqualValues(-1, must(f.c.TimeToLive(f.ctx, lease)).TTL)
 }

@@ -18,12 +18,21 @@ import (
 
 func TestMutexPassesOnWhenASessionEnds(t *testing.T) {
 	f := start(t)
-	mortal := must(concurrency.NewSession(f.c, concurrency.WithTTL(2)))
 	heir := f.session(1)
-	first, second := concurrency.NewMutex(mortal, "l"), concurrency.NewMutex(heir, "l")
-	f.NoError(first.Lock(f.ctx))
-	f.ErrorIs(second.TryLock(f.ctx), concurrency.ErrLocked)
-	mortal.Orphan()
+	var first *concurrency.Mutex
+	second := concurrency.NewMutex(heir, "l")
+	f.withShortLease(2, func(ttl int64) error {
+		mortal := must(concurrency.NewSession(f.c, concurrency.WithTTL(int(ttl))))
+		defer mortal.Orphan()
+		first = concurrency.NewMutex(mortal, "l")
+		if err := first.Lock(f.ctx); err != nil {
+			return err
+		}
+		if err := second.TryLock(f.ctx); err != concurrency.ErrLocked {
+			return fmt.Errorf("TryLock of a held mutex: %v; Unlock: %v", err, second.Unlock(f.ctx))
+		}
+		return nil
+	})
 	f.NoError(second.Lock(f.ctx))
 	f.False(must(f.c.Txn(f.ctx).If(first.IsOwner()).Commit()).Succeeded)
 	f.True(must(f.c.Txn(f.ctx).If(second.IsOwner()).Commit()).Succeeded)
@@ -33,8 +42,11 @@ func TestMutexPassesOnWhenASessionEnds(t *testing.T) {
 
 func TestSessionNoticesItsRevocation(t *testing.T) {
 	f := start(t)
-	session := must(concurrency.NewSession(f.node(1), concurrency.WithTTL(3)))
-	must(f.c.Revoke(f.ctx, session.Lease()))
+	var session *concurrency.Session
+	f.withShortLease(3, func(ttl int64) error {
+		session = must(concurrency.NewSession(f.node(1), concurrency.WithTTL(int(ttl))))
+		return errorOf(f.c.Revoke(f.ctx, session.Lease()))
+	})
 	<-session.Done()
 	f.NoError(f.ctx.Err())
 }
