@@ -81,7 +81,7 @@ static int turns_of(const char *path, const void *request)
     return turns;
 }
 
-/* Each read looks at half of the keys or more, at one unit a key, and a turn has two or three steps.
+/* Each read looks at half of the keys or more, at one unit a key, and a turn has up to three steps.
  * The answers are small, so sending them adds no turns. */
 TEST(test_api_large_every_kind_of_read_is_made_in_steps)
 {
