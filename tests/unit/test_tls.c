@@ -522,12 +522,18 @@ TEST(test_tls_strangers_hold_little_whatever_they_announce)
     end_release(&b);
 }
 
+static bool counts_memory;
+
+/* OpenSSL takes its first memory in tls_ignore_openssl_cnf, a constructor without a priority. */
+__attribute__((constructor(101))) static void count_memory(void)
+{
+    counts_memory = CRYPTO_set_mem_functions(count_malloc, count_realloc, count_free) == 1;
+}
+
 static int group_setup(void **state)
 {
     (void) state;
-    /* Before OpenSSL takes any memory. */
-    if (CRYPTO_set_mem_functions(count_malloc, count_realloc, count_free) != 1 ||
-        mkdtemp(folder) == NULL) {
+    if (!counts_memory || mkdtemp(folder) == NULL) {
         return -1;
     }
     ids[0] = identity_new("0");
