@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -264,7 +265,8 @@ int listen_raw(uint16_t *ret_port)
 
 struct stranger *stranger_accept(int listener)
 {
-    turn(); /* the node dials */
+    struct pollfd queue = {.fd = listener, .events = POLLIN};
+    run_until(poll(&queue, 1, 0) == 1); /* the node dials */
     return stranger_of(accept(listener, NULL, NULL));
 }
 
