@@ -4,6 +4,7 @@
 
 #include "kv/config/config.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,8 +15,10 @@
 #include "base/mem.h"
 #include "base/suggest.h"
 #include "base/text.h"
+#include "base/unicode.h"
 #include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
+#include "kv/config/home_path.h"
 
 #define NUMBER_ROW(section, key, type, min, max, number, help)                                     \
     {#section, #key, type, min, max, number, NULL, help},
@@ -124,6 +127,9 @@ static int section_check(const struct config_source *s, const struct config_item
 
 static int key_unknown(const struct config_source *s, const struct config_item *item)
 {
+    if (section_check(s, item) != OK) { /* a dotted key has no item for its section */
+        return ERR_INVALID;
+    }
     const char *names[KEYS_COUNT + 1];
     uint32_t count = 0;
     for (uint32_t i = 0; i < KEYS_COUNT; i++) {
@@ -147,6 +153,28 @@ static int key_unknown(const struct config_source *s, const struct config_item *
                        item->section, item->key);
 }
 
+/* Whether the item leaves its value open. NULL and "" are values of a text, but not of a number. */
+static bool is_unset(const struct config_item *item, enum config_type type)
+{
+    return item->value == NULL ||
+           (type != CONFIG_TEXT && (item->value[0] == '\0' || strcmp(item->value, "Null") == 0 ||
+                                    strcmp(item->value, "NULL") == 0));
+}
+
+/* The value of a text key. One that chooses among our own names may be written in any case. */
+static const char *text_of(struct config *c, const struct config_item *item)
+{
+    static const char *const choices[] = {"engine",       "heal", "log_level", "log_format",
+                                          "client_certs", "log",  "state"};
+    char *text = arena_strdup(&c->arena, item->value);
+    for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
+        for (char *at = text; strcmp(choices[i], item->key) == 0 && *at != '\0'; at++) {
+            *at = (char) tolower((unsigned char) *at);
+        }
+    }
+    return text;
+}
+
 /* Sets a key of the table. Errors: ERR_INVALID. */
 static int value_set(const struct config_source *s, struct config *c,
                      const struct config_item *item)
@@ -156,16 +184,24 @@ static int value_set(const struct config_source *s, struct config *c,
         return config_take_retired(c, item) ? OK : key_unknown(s, item);
     }
     const struct config_key *k = &KEYS[row];
+    if (is_unset(item, k->type)) { /* a template may have lacked the value */
+        config_warn(c, item->line,
+                    "%s.%s has no value, so its default applies; give one, or delete the line",
+                    k->section, k->key);
+        return OK;
+    }
     c->lines[row] = item->line;
+    config_warn_if_odd(c, item, row);
     if (k->type == CONFIG_TEXT) {
-        *(const char **) field_of(c, row) = item->value;
+        *(const char **) field_of(c, row) = text_of(c, item);
         return OK;
     }
     uint64_t number;
-    int rc = config_value_parse(k->type, item->value, &number);
-    if (rc != OK) {
-        return config_fail(s, item->line, "%s.%s must be %s, not \"%.40s\"", k->section, k->key,
-                           config_type_shape(k->type), item->value);
+    const char *cause;
+    if (config_value_parse(k->type, item->value, &number, &cause) != OK) {
+        return config_fail(s, item->line, "%s.%s must be %s, not \"%.40s\"%s%s", k->section, k->key,
+                           config_type_shape(k->type), item->value, cause[0] == '\0' ? "" : "; ",
+                           cause);
     }
     if (number < k->min || number > k->max) {
         char min[32];
@@ -187,8 +223,16 @@ static int member_field_set(const struct config_source *s, struct config *c,
                             const struct config_item *item, struct config_member *m)
 {
     uint64_t id;
+    const char *cause;
+    if (item->value == NULL && strcmp(item->field, "name") == 0) {
+        config_warn(c, item->line, "the name of this member has no value, so its default applies");
+        return OK;
+    }
+    if (item->value == NULL) {
+        return config_fail(s, item->line, "%s has no value", item->field);
+    }
     if (strcmp(item->field, "id") == 0) {
-        if (config_value_parse(CONFIG_COUNT, item->value, &id) != OK || id == 0 ||
+        if (config_value_parse(CONFIG_COUNT, item->value, &id, &cause) != OK || id == 0 ||
             id > NODE_ID_MAX) {
             return config_fail(s, item->line, "the id of a member must be from 1 to %d",
                                NODE_ID_MAX);
@@ -256,13 +300,17 @@ static int item_set(const struct config_source *s, struct config *c, const struc
     if (item->kind == CONFIG_ITEM_SECTION) {
         return section_check(s, item);
     }
+    if (item->tag != NULL) {
+        config_warn(c, item->line, "the tag %.40s is ignored, and the value is read as it stands",
+                    item->tag);
+    }
     bool is_members = strcmp(item->section, "cluster") == 0 && strcmp(item->key, "members") == 0;
     if (item->kind == CONFIG_ITEM_VALUE && item->field == NULL) {
-        if (is_members) {
+        if (is_members && item->value != NULL) {
             return config_fail(s, item->line,
                                "cluster.members must be a list, one \"- id: ...\" for each member");
         }
-        return value_set(s, c, item);
+        return is_members ? OK : value_set(s, c, item);
     }
     if (!is_members) {
         return config_key_find(item->section, item->key) == UINT32_MAX
@@ -305,8 +353,8 @@ static int items_set(const struct config_source *s, struct config *c,
     return OK;
 }
 
-static int parse(struct bytes text, const char *file, bool joined, struct config **ret_config,
-                 struct buf *error)
+static int parse_utf8(struct bytes text, const char *file, bool joined, struct config **ret_config,
+                      struct buf *error)
 {
     struct config_source s = {.file = file, .error = error};
     struct config *c = xcalloc(1, sizeof *c);
@@ -332,6 +380,38 @@ static int parse(struct bytes text, const char *file, bool joined, struct config
     }
     *ret_config = c;
     return OK;
+}
+
+/* To YAML, a no-break space is a letter, and a path may hold one. So such spaces count as plain
+ * ones only in a file that cannot be read otherwise. */
+static int parse(struct bytes raw, const char *file, bool joined, struct config **ret_config,
+                 struct buf *error)
+{
+    const struct config_source s = {.file = file, .error = error};
+    struct buf storage;
+    struct buf plain;
+    struct bytes text = {NULL, 0};
+    buf_init(&storage, SIZE_MAX / 2);
+    buf_init(&plain, SIZE_MAX / 2);
+    int rc =
+        unicode_decode(raw, &storage, &text) == OK
+            ? parse_utf8(text, file, joined, ret_config, error)
+            : config_fail(&s, config_line_at(buf_bytes(&storage), storage.size), UNICODE_MALFORMED);
+    size_t odd = unicode_find_odd_space(text);
+    if (rc != OK && odd < text.size) {
+        ERR_IGNORE(unicode_append_plain(&plain, text)); /* it has no limit */
+        if (error != NULL) {
+            buf_clear(error);
+        }
+        rc = parse_utf8(buf_bytes(&plain), file, joined, ret_config, error);
+        if (rc == OK) {
+            config_warn(*ret_config, config_line_at(text, odd),
+                        "the file has no-break spaces, which are read as plain ones; replace them");
+        }
+    }
+    buf_release(&storage);
+    buf_release(&plain);
+    return rc;
 }
 
 int config_parse(struct bytes text, const char *file, struct config **ret_config, struct buf *error)
@@ -453,6 +533,22 @@ static int path_expand(struct config *c, const struct config_member *m, const ch
     return rc == OK ? OK : ERR_INVALID;
 }
 
+/* Replaces a ~ at the start of the path of this row; in the arena. Errors: ERR_INVALID. */
+static int home_expand(const struct config_source *s, struct config *c, uint32_t row,
+                       const char **path)
+{
+    char room[PATH_SIZE_MAX];
+    const char *remark;
+    if (home_path_expand(path, room, sizeof room, &remark) != OK) {
+        return config_fail(s, c->lines[row], "%s.%s: %s", KEYS[row].section, KEYS[row].key, remark);
+    }
+    if (remark[0] != '\0') {
+        config_warn(c, c->lines[row], "%s.%s: %s", KEYS[row].section, KEYS[row].key, remark);
+    }
+    *path = *path == room ? arena_strdup(&c->arena, room) : *path;
+    return OK;
+}
+
 static int self_set(struct config *c, const struct config_member *m, struct buf *error)
 {
     const struct config_source s = {.file = c->file, .error = error};
@@ -476,6 +572,10 @@ static int self_set(struct config *c, const struct config_member *m, struct buf 
                 "%s.%s may hold {cluster}, {name} and {id} and at most %d characters, "
                 "not \"%.80s\"",
                 paths[i].section, paths[i].key, PATH_SIZE_MAX - 1, paths[i].path);
+        }
+        if (home_expand(&s, c, config_key_find(paths[i].section, paths[i].key), &paths[i].path) !=
+            OK) {
+            return ERR_INVALID;
         }
     }
     struct config_address peer = m->peer;
@@ -621,6 +721,7 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
     if (rc == OK && members_differ(c, next)) {
         listener->hear(listener->ctx, CONFIG_RESTART, "cluster.members");
     }
+    ERR_IGNORE(self_set(next, c->self, NULL)); /* only for its warnings about paths */
     for (const struct config_warning *w = next->warnings; rc == OK && w != NULL; w = w->next) {
         listener->hear(listener->ctx, CONFIG_WARNING,
                        text_in(&next->arena, "%s: %s", w->place, w->text));
@@ -633,7 +734,10 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
 
 static const char help_head[] =
     "# Every setting with its default and [its range]. A file needs only cluster.members.\n"
-    "# Durations: 250, 250ms, 2s, 1m or 1h. Sizes: 65536, 64KiB, 1MiB, 2GiB, or KB, MB, GB.\n"
+    "# Durations: 250 (milliseconds), 250ms, 1.5s, 5m, 1h30m, 7d or 2w.\n"
+    "# Sizes: 65536 (bytes), 64KiB, 1.5GiB or 8Gi; KB, MB, GB and TB are powers of 1000.\n"
+    "# Counts: 4096, 1_000_000 or 1e6. Switches: true, yes or on; false, no or off.\n"
+    "# A path may begin with ~/. A key may be written with its section: limits.quota_bytes.\n"
     "# A running node takes those with (reloads) at SIGHUP; the others need a restart.\n";
 
 static const char help_members[] =

@@ -25,8 +25,8 @@
 /* How the text of a value is read and written. */
 enum config_type {
     CONFIG_COUNT,    /* 4096 */
-    CONFIG_DURATION, /* in ms: 250, 250ms, 2s, 1m, 1h */
-    CONFIG_SIZE,     /* in bytes: 4096, 64KiB, 1MiB, 2GiB, and decimal KB, MB, GB */
+    CONFIG_DURATION, /* in ms: 250, 2s, 1h30m */
+    CONFIG_SIZE,     /* in bytes: 4096, 64KiB, 1.5GB */
     CONFIG_BOOL,     /* true or false */
     CONFIG_TEXT,
 };
@@ -100,8 +100,8 @@ struct config {
     const struct config_member *self;
     struct config_address listen_peer;
     struct config_address listen_client;
-    const char *data_dir;   /* placeholders replaced */
-    const char *trace_path; /* placeholders replaced; NULL: no trace */
+    const char *data_dir;   /* placeholders and ~ replaced */
+    const char *trace_path; /* as data_dir; NULL: no trace */
     const char *tls_cert;   /* the same; NULL: none */
     const char *tls_key;
     const char *tls_ca;
@@ -162,7 +162,8 @@ void config_free(struct config *c); /* NULL is legal */
 
 /*
  * Makes this the configuration of member `id`: sets node.id and what follows from it.
- * Errors: ERR_NOT_FOUND (no such member), ERR_INVALID (an unknown placeholder); `c` is unchanged.
+ * Errors: ERR_NOT_FOUND (no such member), ERR_INVALID (an unknown placeholder, or no home for a ~);
+ * `c` is unchanged.
  */
 MUST_USE int config_set_node(struct config *c, uint32_t id, struct buf *error);
 

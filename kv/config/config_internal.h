@@ -1,6 +1,7 @@
 /*
  * config_internal.h - what the parts of the configuration share: the file as a flat list of items
- * (config_yaml.c), reading values (config_value.c), rules between values (config_check.c).
+ * (config_yaml.c), reading values (config_value.c), rules between values (config_check.c), and
+ * warnings (config_warning.c).
  */
 #ifndef SYNOD_KV_CONFIG_CONFIG_INTERNAL_H
 #define SYNOD_KV_CONFIG_CONFIG_INTERNAL_H
@@ -24,7 +25,8 @@ struct config_item {
     const char *key;
     uint32_t element;  /* in the list of the key, from 0 */
     const char *field; /* NULL: not in a list */
-    const char *value;
+    const char *value; /* NULL: YAML's null */
+    const char *tag;   /* NULL, unless the value has a tag that asks for something we cannot do */
 };
 
 enum {
@@ -39,6 +41,9 @@ enum {
 MUST_USE int config_fail(const struct config_source *s, uint32_t line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* The number of the line in which the byte at this offset stands, from 1. */
+uint32_t config_line_at(struct bytes text, size_t offset);
+
 /* Replaces control characters by '?': a message may quote the file, and must stay one line. */
 void config_make_one_line(char *text);
 
@@ -50,13 +55,17 @@ void config_warn(struct config *c, uint32_t line, const char *format, ...)
  * true. */
 bool config_take_retired(struct config *c, const struct config_item *item);
 
-/* Makes the list of all that a YAML text says, each place at most once; in the arena.
- * Errors: ERR_INVALID. */
+/* Warns if the item, which has set the key of this row, has a value that was probably not meant. */
+void config_warn_if_odd(struct config *c, const struct config_item *item, uint32_t row);
+
+/* Makes the list of all that a YAML text in UTF-8 says, each place at most once; in the
+ * arena. Errors: ERR_INVALID. */
 MUST_USE int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,
                               const struct config_item **ret_items, uint32_t *ret_count);
 
-/* Reads a number of this type. Errors: ERR_INVALID (not such a number, or above UINT64_MAX). */
-MUST_USE int config_value_parse(enum config_type type, const char *text, uint64_t *ret_number);
+/* Reads a number of this type, and sets `cause` as base/parse.h does. Errors: ERR_INVALID. */
+MUST_USE int config_value_parse(enum config_type type, const char *text, uint64_t *ret_number,
+                                const char **cause);
 
 /* Writes a number as a person would: "64MiB", "500ms". Returns `out`. */
 const char *config_value_format(enum config_type type, uint64_t number, char out[32]);

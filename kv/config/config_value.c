@@ -2,13 +2,12 @@
  * config_value.c - values as text: numbers with units, addresses.
  */
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parse.h"
 #include "kv/config/config_internal.h"
 
 struct unit {
@@ -16,16 +15,15 @@ struct unit {
     uint64_t factor;
 };
 
-/* The largest first, as they are tried in writing; the empty suffix is the plain number. */
-static const struct unit DURATION_UNITS[] = {
-    {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}, {"", 1}, {NULL, 0},
-};
+/* The units in which numbers are written, the largest first. */
+static const struct unit DURATION_UNITS[] = {{"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
 static const struct unit SIZE_UNITS[] = {
-    {"GiB", CONFIG_GIB}, {"MiB", CONFIG_MIB}, {"KiB", CONFIG_KIB}, {"", 1},
-    {"GB", 1000000000},  {"MB", 1000000},     {"KB", 1000},        {"B", 1},
-    {NULL, 0},
+    {"GiB", CONFIG_GIB},
+    {"MiB", CONFIG_MIB},
+    {"KiB", CONFIG_KIB},
+    {"", 1},
 };
-static const struct unit NO_UNITS[] = {{"", 1}, {NULL, 0}};
+static const struct unit NO_UNITS[] = {{"", 1}};
 
 static const struct unit *units_of(enum config_type type)
 {
@@ -44,48 +42,25 @@ const char *config_type_shape(enum config_type type)
     return shapes[type];
 }
 
-/* Reads the digits at `text`; *ret_rest is what follows them. Errors: ERR_INVALID (none, or above
- * UINT64_MAX). */
-static int digits_parse(const char *text, const char **ret_rest, uint64_t *ret_number)
+int config_value_parse(enum config_type type, const char *text, uint64_t *ret_number,
+                       const char **cause)
 {
-    char *rest;
-    errno = 0;
-    uint64_t number = strtoull(text, &rest, 10);
-    if (text[0] < '0' || text[0] > '9' || errno != 0) {
+    const struct duration_format milliseconds = {1000, 1000, PARSE_EXACT};
+    bool yes;
+    if (type == CONFIG_DURATION) { /* a count may hold more milliseconds than a duration can */
+        return parse_count(bytes_str(text), ret_number, cause) == OK
+                   ? OK
+                   : parse_duration(bytes_str(text), milliseconds, ret_number, cause);
+    }
+    if (type != CONFIG_BOOL) {
+        return (type == CONFIG_SIZE ? parse_size : parse_count)(bytes_str(text), ret_number, cause);
+    }
+    *cause = "";
+    if (parse_bool(bytes_str(text), &yes) != OK) {
         return ERR_INVALID;
     }
-    *ret_rest = rest;
-    *ret_number = number;
+    *ret_number = yes;
     return OK;
-}
-
-int config_value_parse(enum config_type type, const char *text, uint64_t *ret_number)
-{
-    if (type == CONFIG_BOOL) {
-        bool yes = strcmp(text, "true") == 0;
-        if (!yes && strcmp(text, "false") != 0) {
-            return ERR_INVALID;
-        }
-        *ret_number = yes;
-        return OK;
-    }
-    const char *rest;
-    uint64_t number;
-    int rc = digits_parse(text, &rest, &number);
-    if (rc != OK) {
-        return rc;
-    }
-    rest += strspn(rest, " ");
-    for (const struct unit *u = units_of(type); u->suffix != NULL; u++) {
-        if (strcmp(u->suffix, rest) == 0) {
-            if (number > UINT64_MAX / u->factor) {
-                return ERR_INVALID;
-            }
-            *ret_number = number * u->factor;
-            return OK;
-        }
-    }
-    return ERR_INVALID;
 }
 
 const char *config_value_format(enum config_type type, uint64_t number, char out[32])
@@ -105,35 +80,16 @@ const char *config_value_format(enum config_type type, uint64_t number, char out
 
 int config_address_parse(const char *text, struct arena *a, struct config_address *ret_address)
 {
-    const char *colon = strrchr(text, ':');
-    if (colon == NULL) {
-        return ERR_INVALID;
-    }
-    struct bytes host = bytes_of(text, (size_t) (colon - text));
-    if (host.size >= 2 && host.data[0] == '[' && host.data[host.size - 1] == ']') {
-        host = bytes_of(host.data + 1, host.size - 2);
-    } else if (host.size > 0 && memchr(host.data, ':', host.size) != NULL) {
-        return ERR_INVALID; /* an IPv6 address needs its brackets: which colon is the port's? */
-    }
-    if (host.size == 0 || host.size > CONFIG_WORD_MAX) {
-        return ERR_INVALID;
-    }
-    for (size_t i = 0; i < host.size; i++) {
-        if (host.data[i] <= ' ' || host.data[i] == '/' || host.data[i] == '[' ||
-            host.data[i] == ']') {
-            return ERR_INVALID;
-        }
-    }
-    const char *rest;
-    uint64_t port;
-    int rc = digits_parse(colon + 1, &rest, &port);
-    if (rc != OK || *rest != '\0' || port == 0 || port > UINT16_MAX) {
+    struct bytes host;
+    uint16_t port;
+    const char *cause;
+    if (parse_address(bytes_str(text), &host, &port, &cause) != OK || host.size > CONFIG_WORD_MAX) {
         return ERR_INVALID;
     }
     char *copy = arena_alloc(a, host.size + 1);
     memcpy(copy, host.data, host.size);
     copy[host.size] = '\0';
     ret_address->host = copy;
-    ret_address->port = (uint16_t) port;
+    ret_address->port = port;
     return OK;
 }

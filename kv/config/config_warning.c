@@ -1,12 +1,15 @@
 /*
  * config_warning.c - what a configuration file may say, but only with a warning.
  */
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/text.h"
+#include "base/unicode.h"
 #include "kv/config/config_internal.h"
 
 enum { WARNINGS_MAX = 128, WARNING_SIZE = 512 };
@@ -32,6 +35,71 @@ void config_warn(struct config *c, uint32_t line, const char *format, ...)
                                          .place = text_in(&c->arena, "%s:%u", c->file, line),
                                          .text = arena_strdup(&c->arena, text)};
     }
+}
+
+/* ---- Odd values ---- */
+
+/* A number without a unit counts milliseconds or bytes. One below this limit was more likely meant
+ * as seconds or hours, or as mebibytes or gibibytes. */
+static uint64_t least_plausible(const struct config_key *k)
+{
+    enum { BELOW_DEFAULT = 50, ONE_DAY_S = 86400 };
+    if (strcmp(k->key, "history_keep_ms") == 0) { /* its default is 0; etcd counts hours */
+        return ONE_DAY_S + 1;
+    }
+    return k->type == CONFIG_DURATION || k->type == CONFIG_SIZE
+               ? u64_min(k->number / BELOW_DEFAULT + 1, CONFIG_MIB)
+               : 0;
+}
+
+static void warn_if_unit_is_missing(struct config *c, const struct config_item *item,
+                                    const struct config_key *k)
+{
+    uint64_t number = 0;
+    const char *cause;
+    if (parse_count(bytes_str(item->value), &number, &cause) != OK || number == 0 ||
+        number >= least_plausible(k)) {
+        return;
+    }
+    bool size = k->type == CONFIG_SIZE;
+    const char *larger = size ? "MiB" : strcmp(k->key, "history_keep_ms") == 0 ? "h" : "s";
+    config_warn(c, item->line,
+                "%s.%s is %" PRIu64 " %s, which is very little; add the unit that you mean, as in "
+                "%" PRIu64 "%s or %" PRIu64 "%s",
+                k->section, k->key, number, size ? "bytes" : "milliseconds", number, larger, number,
+                size ? "B" : "ms");
+}
+
+/* Returns what is odd about a path, or NULL. */
+static const char *path_oddity(const char *path)
+{
+    struct bytes text = bytes_str(path);
+    if (unicode_is_curly_quote(text)) {
+        return "a curly quote is part of the name; write \" instead";
+    }
+    if (unicode_trim(text).size != text.size || unicode_find_odd_space(text) < text.size) {
+        return "a space or line end that is hard to see is part of the name; remove it";
+    }
+    if (strchr(path, '$') != NULL) {
+        return "variables are not replaced, so the $ is part of the name; write the path itself";
+    }
+    if (path[0] == '~' && path[1] != '/' && path[1] != '\0') {
+        return "only ~/ means the home directory, so this ~ is part of the name; write the full "
+               "path";
+    }
+    return NULL;
+}
+
+void config_warn_if_odd(struct config *c, const struct config_item *item, uint32_t row)
+{
+    const struct config_key *k = config_key_at(row);
+    /* Of all texts, only paths pass config_check with such characters. */
+    const char *oddity = k->type == CONFIG_TEXT ? path_oddity(item->value) : NULL;
+    if (oddity != NULL) {
+        config_warn(c, item->line, "%s.%s is \"%.80s\": %s", k->section, k->key, item->value,
+                    oddity);
+    }
+    warn_if_unit_is_missing(c, item, k);
 }
 
 /* ---- Settings of 0.1.0 ---- */
@@ -63,8 +131,9 @@ bool config_take_retired(struct config *c, const struct config_item *item)
     /* 0.1.0 allowed answers as large as this limit, so there must still be room for one. */
     uint32_t row = config_key_find("limits", "clients_bytes_max");
     uint64_t size = 0;
+    const char *cause;
     if (strcmp(item->key, "output_bytes_max") == 0 && c->lines[row] == 0 &&
-        config_value_parse(CONFIG_SIZE, item->value, &size) == OK) {
+        parse_size(bytes_str(item->value), &size, &cause) == OK) {
         size = u64_min(size, config_key_at(row)->max - CONFIG_MIB) + CONFIG_MIB;
         c->limits.clients_bytes_max = u64_max(c->limits.clients_bytes_max, size);
     }

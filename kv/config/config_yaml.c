@@ -2,14 +2,19 @@
  * config_yaml.c - a YAML text as a flat list of scalars with their lines.
  *
  * The shape is fixed, so there is no recursion: a mapping of sections, each a mapping of keys, each
- * a scalar or a list of mappings of scalars. Anything else is an error with its line.
+ * a scalar or a list of mappings of scalars. Anything else is an error with its line. Aliases,
+ * merge keys and dotted keys (limits.quota_bytes) are resolved here.
  */
 
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 #include <yaml.h>
 
 #include "base/assert.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/unicode.h"
 #include "kv/config/config_internal.h"
 
 void config_make_one_line(char *text)
@@ -42,12 +47,40 @@ int config_fail(const struct config_source *s, uint32_t line, const char *format
     return ERR_INVALID;
 }
 
+uint32_t config_line_at(struct bytes text, size_t offset)
+{
+    uint32_t line = 1;
+    for (struct bytes rest = text; rest.size > 0; line++) {
+        size_t begin = text.size - rest.size;
+        if (offset <= begin + unicode_next_line(&rest).size) {
+            break;
+        }
+    }
+    return line;
+}
+
+enum { VISITS_MAX = 2 * CONFIG_ITEMS_MAX };
+
+/* "key: value" in a mapping. */
+struct pair {
+    const char *name;
+    uint32_t line;
+    const yaml_node_t *value;
+};
+
 struct reading {
     const struct config_source *source;
     yaml_document_t *document;
     struct arena *arena;
     struct config_item *items;
     uint32_t count;
+    /* Aliases can name a mapping many times, even within itself. So each visit of a mapping or a
+     * pair is counted, and there are at most VISITS_MAX. Both arrays have room for that many. */
+    uint32_t visits;
+    struct pair *pairs; /* of all mappings that were read */
+    uint32_t pairs_count;
+    const yaml_node_t **merges; /* a stack of the mappings that are still to be merged */
+    uint32_t merges_count;
 };
 
 static uint32_t line_of(const yaml_node_t *node)
@@ -110,16 +143,108 @@ static int item_add(struct reading *r, struct config_item item)
     return OK;
 }
 
+/* ---- Mappings ---- */
+
+/* Errors: ERR_INVALID. */
+static int visit(struct reading *r, const yaml_node_t *node)
+{
+    return ++r->visits <= VISITS_MAX
+               ? OK
+               : config_fail(r->source, line_of(node),
+                             "the file has more than %d values, or a mapping merges itself",
+                             CONFIG_ITEMS_MAX);
+}
+
+/* Pushes the value of a merge key: a mapping, or a list of them, of which the first comes off the
+ * stack first. Errors: ERR_INVALID. */
+static int merge_push(struct reading *r, const yaml_node_t *value)
+{
+    bool list = value->type == YAML_SEQUENCE_NODE;
+    ptrdiff_t count = list ? value->data.sequence.items.top - value->data.sequence.items.start : 1;
+    while (count-- > 0) {
+        const yaml_node_t *node =
+            list ? yaml_document_get_node(r->document, value->data.sequence.items.start[count])
+                 : value;
+        if (node->type != YAML_MAPPING_NODE) {
+            return config_fail(r->source, line_of(value),
+                               "<< must merge a mapping, as in \"<<: *name\", or a list of them");
+        }
+        if (visit(r, node) != OK) {
+            return ERR_INVALID;
+        }
+        r->merges[r->merges_count++] = node;
+    }
+    return OK;
+}
+
+/* Adds the pairs of one mapping, unless one from `first` on has the name already. A name that the
+ * mapping itself has twice is kept, for item_add to refuse. Errors: ERR_INVALID. */
+static int pairs_add(struct reading *r, const yaml_node_t *mapping, uint32_t first)
+{
+    uint32_t end = r->pairs_count;
+    for (const yaml_node_pair_t *p = mapping->data.mapping.pairs.start;
+         p < mapping->data.mapping.pairs.top; p++) {
+        const yaml_node_t *key = yaml_document_get_node(r->document, p->key);
+        struct pair pair = {"", line_of(key), yaml_document_get_node(r->document, p->value)};
+        if (visit(r, key) != OK || scalar_read(r, key, "the name of a key", &pair.name) != OK) {
+            return ERR_INVALID;
+        }
+        bool merge = strcmp(pair.name, "<<") == 0;
+        if (merge && merge_push(r, pair.value) != OK) {
+            return ERR_INVALID;
+        }
+        uint32_t i = first;
+        while (i < end && strncmp(r->pairs[i].name, pair.name, CONFIG_WORD_MAX) != 0) {
+            i++;
+        }
+        if (!merge && i == end) {
+            r->pairs[r->pairs_count++] = pair;
+        }
+    }
+    return OK;
+}
+
+/* Calls `read` for each pair of the mapping, and for those that it merges and does not override.
+ * Errors: ERR_INVALID. */
+static int mapping_read(struct reading *r, const yaml_node_t *mapping, struct config_item item,
+                        int (*read)(struct reading *, struct config_item, const struct pair *))
+{
+    uint32_t first = r->pairs_count;
+    int rc = merge_push(r, mapping);
+    while (rc == OK && r->merges_count > 0) {
+        rc = pairs_add(r, r->merges[--r->merges_count], first);
+    }
+    for (uint32_t i = first, end = r->pairs_count; rc == OK && i < end; i++) {
+        item.line = r->pairs[i].line;
+        rc = read(r, item, &r->pairs[i]);
+    }
+    return rc;
+}
+
+/* ---- The shape of the file ---- */
+
 /* Adds the item for a value. Errors: ERR_INVALID. */
 static int value_read(struct reading *r, struct config_item item, const yaml_node_t *value)
 {
-    const char *name = item.field == NULL ? item.key : item.field;
-    if (is_null(value)) {
-        return config_fail(r->source, item.line, "%s has no value", name);
+    static const char *const harmless[] = {YAML_STR_TAG, YAML_INT_TAG, YAML_FLOAT_TAG,
+                                           YAML_BOOL_TAG, YAML_NULL_TAG};
+    const char *tag = (const char *) value->tag;
+    for (size_t i = 0; tag != NULL && i < ARRAY_SIZE(harmless); i++) {
+        tag = strcmp(tag, harmless[i]) == 0 ? NULL : tag;
     }
     item.kind = CONFIG_ITEM_VALUE;
-    int rc = scalar_read(r, value, name, &item.value);
+    item.tag = tag == NULL ? NULL : text_in(r->arena, "%.*s", CONFIG_WORD_MAX, tag);
+    int rc = is_null(value)
+                 ? OK
+                 : scalar_read(r, value, item.field == NULL ? item.key : item.field, &item.value);
     return rc == OK ? item_add(r, item) : rc;
+}
+
+/* Errors: ERR_INVALID. */
+static int field_read(struct reading *r, struct config_item item, const struct pair *pair)
+{
+    item.field = pair->name;
+    return value_read(r, item, pair->value);
 }
 
 /* Reads one element of a list: a mapping of fields. Errors: ERR_INVALID. */
@@ -132,21 +257,14 @@ static int element_read(struct reading *r, struct config_item item, const yaml_n
     item.kind = CONFIG_ITEM_ELEMENT;
     item.line = line_of(node);
     int rc = item_add(r, item);
-    for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
-         rc == OK && pair < node->data.mapping.pairs.top; pair++) {
-        const yaml_node_t *name = yaml_document_get_node(r->document, pair->key);
-        item.line = line_of(name);
-        rc = scalar_read(r, name, "the name of a field", &item.field);
-        if (rc == OK) {
-            rc = value_read(r, item, yaml_document_get_node(r->document, pair->value));
-        }
-    }
-    return rc;
+    return rc == OK ? mapping_read(r, node, item, field_read) : rc;
 }
 
-/* Reads the value of a key: a scalar or a list. Errors: ERR_INVALID. */
-static int key_read(struct reading *r, struct config_item item, const yaml_node_t *value)
+/* Reads a key and its value: a scalar or a list. Errors: ERR_INVALID. */
+static int key_read(struct reading *r, struct config_item item, const struct pair *pair)
 {
+    const yaml_node_t *value = pair->value;
+    item.key = pair->name;
     if (value->type == YAML_MAPPING_NODE) {
         return config_fail(r->source, line_of(value), "%s.%s must be a value, not a section",
                            item.section, item.key);
@@ -165,78 +283,73 @@ static int key_read(struct reading *r, struct config_item item, const yaml_node_
     return OK;
 }
 
-/* Errors: ERR_INVALID. */
-static int section_read(struct reading *r, const char *section, const yaml_node_t *node)
+/* Reads a section, or a key with its section before it. Errors: ERR_INVALID. */
+static int section_read(struct reading *r, struct config_item item, const struct pair *pair)
 {
-    if (is_null(node)) {
-        return OK; /* everything in it is commented out */
+    const char *dot = strchr(pair->name, '.');
+    if (strncmp(pair->name, "x-", 2) == 0) {
+        return OK; /* a place for anchors, as in Compose files */
     }
-    if (node->type != YAML_MAPPING_NODE) {
-        return config_fail(r->source, line_of(node),
-                           "%s must be a section with \"key: value\" lines", section);
+    if (dot != NULL && dot > pair->name) {
+        item.section = text_in(r->arena, "%.*s", (int) (dot - pair->name), pair->name);
+        return key_read(r, item, &(struct pair) {dot + 1, pair->line, pair->value});
     }
-    for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
-         pair < node->data.mapping.pairs.top; pair++) {
-        const yaml_node_t *name = yaml_document_get_node(r->document, pair->key);
-        struct config_item item = {.section = section, .line = line_of(name)};
-        int rc = scalar_read(r, name, "the name of a key", &item.key);
-        if (rc == OK) {
-            rc = key_read(r, item, yaml_document_get_node(r->document, pair->value));
-        }
-        if (rc != OK) {
-            return rc;
-        }
+    item.kind = CONFIG_ITEM_SECTION;
+    item.section = pair->name;
+    int rc = item_add(r, item);
+    if (rc != OK || is_null(pair->value)) {
+        return rc; /* everything in it may be commented out */
     }
-    return OK;
+    if (pair->value->type != YAML_MAPPING_NODE) {
+        return config_fail(r->source, line_of(pair->value),
+                           "%s must be a section with \"key: value\" lines", item.section);
+    }
+    return mapping_read(r, pair->value, item, key_read);
 }
 
-/* Errors: ERR_INVALID. */
-static int root_read(struct reading *r)
+/* Reads the root of a document that is not empty. Errors: ERR_INVALID. */
+static int root_read(struct reading *r, const yaml_node_t *root)
 {
-    const yaml_node_t *root = yaml_document_get_root_node(r->document);
-    if (root == NULL) {
-        return config_fail(r->source, 0, "the file is empty; see cluster-configs/ for examples");
+    if (r->items != NULL) {
+        return config_fail(r->source, line_of(root), "a second document in the file");
     }
     if (root->type != YAML_MAPPING_NODE) {
         return config_fail(r->source, line_of(root), "expected sections such as \"cluster:\"");
     }
-    for (const yaml_node_pair_t *pair = root->data.mapping.pairs.start;
-         pair < root->data.mapping.pairs.top; pair++) {
-        const yaml_node_t *name = yaml_document_get_node(r->document, pair->key);
-        struct config_item item = {.kind = CONFIG_ITEM_SECTION, .line = line_of(name)};
-        int rc = scalar_read(r, name, "the name of a section", &item.section);
-        if (rc == OK) {
-            rc = item_add(r, item);
-        }
-        if (rc == OK) {
-            rc = section_read(r, item.section, yaml_document_get_node(r->document, pair->value));
-        }
-        if (rc != OK) {
-            return rc;
-        }
-    }
-    return OK;
+    r->items = arena_alloc(r->arena, CONFIG_ITEMS_MAX * sizeof *r->items);
+    r->pairs = xcalloc(VISITS_MAX, sizeof *r->pairs);
+    r->merges = xcalloc(VISITS_MAX, sizeof(const yaml_node_t *));
+    int rc = mapping_read(r, root, (struct config_item) {0}, section_read);
+    free(r->pairs);
+    free((void *) r->merges);
+    return rc;
 }
 
-static int syntax_fail(const struct config_source *s, const yaml_parser_t *parser)
+/* ---- The text ---- */
+
+static int syntax_fail(const struct config_source *s, const yaml_parser_t *parser,
+                       struct bytes text)
 {
     const char *problem = parser->problem == NULL ? "not YAML" : parser->problem;
-    bool tab = strstr(problem, "cannot start any token") != NULL; /* as a rule */
-    return config_fail(s, (uint32_t) parser->problem_mark.line + 1, "%s%s", problem,
-                       tab ? "; if it is a tab: indent with spaces" : "");
-}
-
-/* After the document there must be nothing. Errors: ERR_INVALID. */
-static int end_check(const struct config_source *s, yaml_parser_t *parser)
-{
-    yaml_document_t extra;
-    if (!yaml_parser_load(parser, &extra)) {
-        return syntax_fail(s, parser);
+    if (parser->error == YAML_READER_ERROR) { /* it has an offset, but no mark */
+        return config_fail(s, config_line_at(text, parser->problem_offset),
+                           "%s; save the file as plain text in UTF-8", problem);
     }
-    const yaml_node_t *root = yaml_document_get_root_node(&extra);
-    uint32_t line = root == NULL ? 0 : line_of(root);
-    yaml_document_delete(&extra);
-    return root == NULL ? OK : config_fail(s, line, "a second document in the file");
+    uint32_t line = (uint32_t) parser->problem_mark.line + 1;
+    uint32_t begin = (uint32_t) parser->context_mark.line + 1;
+    if (strstr(problem, "cannot start any token") != NULL) {
+        char found = (char) parser->buffer.pointer[0]; /* the scanner has stopped before it */
+        return found == '\t' ? config_fail(s, line, "found a tab; indent with spaces")
+                             : config_fail(s, line,
+                                           "nothing in YAML begins with %c; remove it, or "
+                                           "put the value in quotes",
+                                           found);
+    }
+    if (parser->context != NULL && begin < line) { /* an open quote or bracket shows only later */
+        return config_fail(s, line, "%s %s that begins in line %u", problem, parser->context,
+                           begin);
+    }
+    return config_fail(s, line, "%s", problem);
 }
 
 static void parser_open(yaml_parser_t *parser, struct bytes text)
@@ -285,18 +398,21 @@ int config_yaml_read(const struct config_source *s, struct bytes text, struct ar
     yaml_document_t document;
     parser_open(&parser, text);
     struct reading r = {.source = s, .document = &document, .arena = a};
-    if (!yaml_parser_load(&parser, &document)) {
-        rc = syntax_fail(s, &parser);
-        goto out;
+    /* Templates leave empty documents before and after the real one. */
+    for (bool more = true; rc == OK && more;) {
+        if (!yaml_parser_load(&parser, &document)) {
+            rc = syntax_fail(s, &parser, text);
+            break;
+        }
+        const yaml_node_t *root = yaml_document_get_root_node(&document);
+        more = root != NULL;
+        rc = more && !is_null(root) ? root_read(&r, root) : OK;
+        yaml_document_delete(&document);
     }
-    r.items = arena_alloc(a, CONFIG_ITEMS_MAX * sizeof *r.items);
-    rc = root_read(&r);
-    yaml_document_delete(&document);
-    if (rc == OK) {
-        rc = end_check(s, &parser);
-    }
-out:
     yaml_parser_delete(&parser);
+    if (rc == OK && r.items == NULL) {
+        return config_fail(s, 0, "the file is empty; see cluster-configs/ for examples");
+    }
     if (rc == OK) {
         *ret_items = r.items;
         *ret_count = r.count;

@@ -2,12 +2,15 @@
  * fuzz_config.c - any text as a configuration file. A byte 1 and the byte behind it stand for a
  * line with a key of the table, so that every key is a few mutations away.
  *
- * The file is refused with one line that names it, or has members in order.
+ * The file is refused with one line that names it, or has members in order. The text also goes to
+ * each parser of values, since the file cannot hold every byte.
  */
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
 #include "base/enc.h"
+#include "base/parse.h"
+#include "base/unicode.h"
 #include "kv/config/config.h"
 
 static void expect_line(const struct buf *error)
@@ -32,8 +35,36 @@ static void reload(struct config *c, struct buf *error)
     }
 }
 
+/* A count is also a size and a duration, and the ways to round a duration agree. */
+static void parse_values(struct bytes text)
+{
+    uint64_t count;
+    uint64_t size;
+    uint64_t exact;
+    uint64_t down;
+    uint64_t nearest;
+    struct bytes host;
+    uint16_t port;
+    const char *cause;
+    bool is_size = parse_size(text, &size, &cause) == OK;
+    bool is_exact =
+        parse_duration(text, (struct duration_format) {1, 1, PARSE_EXACT}, &exact, &cause) == OK;
+    if (parse_count(text, &count, &cause) == OK) {
+        ASSERT(is_size && size == count && is_exact && exact == count);
+    }
+    if (parse_duration(text, (struct duration_format) {1, 1, PARSE_NEAREST}, &nearest, &cause) ==
+        OK) {
+        int err = parse_duration(text, (struct duration_format) {1, 1, PARSE_DOWN}, &down, &cause);
+        ASSERT(err == OK && down <= nearest && (!is_exact || (down == exact && nearest == exact)));
+    }
+    if (parse_address(text, &host, &port, &cause) == OK) {
+        ASSERT(port != 0 && host.size > 0 && bytes_equal(unicode_trim(host), host));
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    parse_values(bytes_of(data, size));
     struct fuzz_input in = {data, size};
     struct buf text;
     struct buf error;

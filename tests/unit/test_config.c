@@ -151,10 +151,14 @@ TEST(test_config_numbers_with_units)
         {CONFIG_COUNT, "18446744073709551615", UINT64_MAX},
         {CONFIG_BOOL, "true", 1},
         {CONFIG_BOOL, "false", 0},
+        {CONFIG_BOOL, "yes", 1},
+        {CONFIG_DURATION, "1.5s", 1500},
+        {CONFIG_SIZE, "5kib", 5120},
     };
+    const char *cause;
     for (size_t i = 0; i < ARRAY_SIZE(good); i++) {
         uint64_t number = 77;
-        assert_int_equal(config_value_parse(good[i].type, good[i].text, &number), OK);
+        assert_int_equal(config_value_parse(good[i].type, good[i].text, &number, &cause), OK);
         assert_true(number == good[i].number);
     }
     const struct {
@@ -164,23 +168,18 @@ TEST(test_config_numbers_with_units)
         {CONFIG_DURATION, ""},
         {CONFIG_DURATION, "ms"},
         {CONFIG_DURATION, "5us"},
-        {CONFIG_DURATION, "1.5s"},
         {CONFIG_DURATION, "-1"},
         {CONFIG_DURATION, "5KiB"},
-        {CONFIG_DURATION, "2s "},
         {CONFIG_SIZE, "5ms"},
-        {CONFIG_SIZE, "5kib"},
         {CONFIG_SIZE, "17179869184GiB"}, /* 2^64 */
         {CONFIG_COUNT, "18446744073709551616"},
         {CONFIG_COUNT, "5s"},
-        {CONFIG_COUNT, "0x10"},
-        {CONFIG_COUNT, " 5"},
-        {CONFIG_BOOL, "yes"},
-        {CONFIG_BOOL, "1"},
+        {CONFIG_BOOL, "2"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
         uint64_t number = 77;
-        assert_int_equal(config_value_parse(bad[i].type, bad[i].text, &number), ERR_INVALID);
+        assert_int_equal(config_value_parse(bad[i].type, bad[i].text, &number, &cause),
+                         ERR_INVALID);
         assert_int_equal(number, 77);
     }
 }
@@ -199,9 +198,10 @@ TEST(test_config_numbers_are_written_as_they_are_read)
         const uint64_t numbers[] = {k->min, k->max, k->number};
         for (size_t n = 0; k->type != CONFIG_TEXT && n < ARRAY_SIZE(numbers); n++) {
             uint64_t number;
+            const char *cause;
             assert_int_equal(config_value_parse(k->type,
                                                 config_value_format(k->type, numbers[n], out),
-                                                &number),
+                                                &number, &cause),
                              OK);
             assert_true(number == numbers[n]);
         }
@@ -507,7 +507,7 @@ TEST(test_config_wrong_structure_has_its_line)
     assert_refused(f, "synod\n", "test.yaml:1: expected sections such as \"cluster:\"");
     assert_refused(f, MEMBERS "timing: 5\n",
                    "test.yaml:5: timing must be a section with \"key: value\" lines");
-    assert_refused(f, MEMBERS "timing:\n  election_ms:\n", "test.yaml:6: election_ms has no value");
+    assert_refused(f, "cluster:\n  members:\n    - id:\n", "test.yaml:3: id has no value");
     assert_refused(f, MEMBERS "timing:\n  election_ms: {a: 1}\n",
                    "test.yaml:6: timing.election_ms must be a value, not a section");
     assert_refused(f, MEMBERS "timing:\n  election_ms:\n    - a: 1\n",
@@ -595,6 +595,88 @@ TEST(test_config_files_of_the_first_release_load)
     assert_parses(f, MEMBERS "limits: {clients_bytes_max: 8MiB, output_bytes_max: 1GiB}\n");
     assert_int_equal(f->config->limits.clients_bytes_max, 8 << 20);
     assert_parses(f, "%TAG !e! tag:example.com,2000:\n---\n" MEMBERS);
+}
+
+TEST(test_config_odd_values_keep_their_meaning_and_warn)
+{
+    struct fixture *f = *state;
+    assert_warns(f, MEMBERS "limits:\n  history_keep_ms: 24\n", 6, "24h or 24ms");
+    assert_int_equal(f->config->limits.history_keep_ms, 24);
+    assert_warns(f, MEMBERS "limits:\n  quota_bytes: 8\n", 6, "is 8 bytes");
+    assert_int_equal(f->config->limits.quota_bytes, 8);
+    assert_warns(f, MEMBERS "timing:\n  grace_ms: 30\n", 6, "30s");
+    assert_warns(f, MEMBERS "node:\n  data_dir: $HOME/x\n", 6, "variables");
+    assert_warns(f, MEMBERS "node:\n  data_dir: ~ada/x\n", 6, "only ~/");
+    assert_warns(f, MEMBERS "node:\n  data_dir: \u201cx\u201d\n", 6, "curly");
+    assert_warns(f, MEMBERS "node:\n  data_dir: x\u00a0y\n", 6, "hard to see");
+    assert_string_equal(f->config->node.data_dir, "x\u00a0y");
+    assert_warns(f, MEMBERS "node:\n  data_dir: !env DIR\n", 6, "!env is ignored");
+    assert_warns(f, MEMBERS "timing:\n  election_ms:\n", 6, "default applies");
+    assert_warns(f, MEMBERS "timing:\n  election_ms: \"\"\n", 6, "default applies");
+    assert_warns(f, MEMBERS "timing:\n  election_ms: NULL\n", 6, "default applies");
+    assert_int_equal(f->config->timing.election_ms, 500);
+    assert_parses(f, MEMBERS "  name: NULL\n"
+                             "limits: {history_keep_ms: 24ms, quota_bytes: 1048576}\n"
+                             "timing: {grace_ms: 0, election_ms: 100}\n");
+    assert_null(f->config->warnings);
+    assert_string_equal(f->config->cluster.name, "NULL");
+}
+
+/* ---- YAML as it is written ---- */
+
+#define FLOW_MEMBERS "[{id: 1, peer: 'a:1', client: 'a:2'}]"
+
+TEST(test_config_forms_of_yaml_give_the_same_values)
+{
+    static const char *const files[] = {
+        "\xef\xbb\xbf---\r\n---\r\ncluster:\r\n  members: " FLOW_MEMBERS "\r\n  engine: Paxos\r\n"
+        "limits:\r\n  quota_bytes: '1.5GiB'\r\nstorage: {reserve: Off}\r\n...\r\n---\r\n",
+        "{\"cluster\":{\"engine\":\"paxos\",\"members\":[{\"id\":1,\"peer\":\"a:1\",\n"
+        "\t\"client\":\"a:2\"}]},\"limits\":{\"quota_bytes\":1.610612736e+09},\"tls\":null,\n"
+        "\t\"storage\":{\"reserve\":false}}",
+        "cluster.members: " FLOW_MEMBERS "\ncluster: {engine: !!str paxos}\n"
+        "limits.quota_bytes: !!int 1_610_612_736\nstorage.reserve: !!bool no\n",
+        "x-a: &a {engine: raft, members: " FLOW_MEMBERS "}\nx-b: &b {<<: *a, engine: paxos}\n"
+        "x-c: &c {storage: {reserve: n}, limits: {quota_bytes: 1GiB}}\n"
+        "limits: {quota_bytes: 1536Mi}\n<<: *c\ncluster:\n  <<: [*b, *a]\n",
+        "cluster:\n\u00a0\u00a0engine:\u00a0paxos\n\u00a0\u00a0members: " FLOW_MEMBERS "\n"
+        "limits.quota_bytes: 1.5\u00a0GiB\nstorage.reserve: 0\n",
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+        assert_parses(f, files[i]);
+        assert_string_equal(f->config->cluster.engine, "paxos");
+        assert_int_equal(f->config->cluster.members[0].client.port, 2);
+        assert_int_equal(f->config->limits.quota_bytes, 1536 << 20);
+        assert_false(f->config->storage.reserve);
+        assert_int_equal(f->config->warnings != NULL, i == ARRAY_SIZE(files) - 1);
+    }
+}
+
+TEST(test_config_errors_in_such_forms_have_their_line)
+{
+    struct fixture *f = *state;
+    assert_refused(
+        f, MEMBERS "# caf\xe9 au lait\n",
+        "test.yaml:5: invalid trailing UTF-8 octet; save the file as plain text in UTF-8");
+    assert_refused(f, MEMBERS "timing: {grace_ms: 1s}\ntiming.grace_ms: 2s\n",
+                   "test.yaml:6: grace_ms is set twice, first in line 5");
+    assert_refused(f, MEMBERS "timing:\n\tgrace_ms: 1s\n",
+                   "test.yaml:6: found a tab; indent with spaces");
+    assert_refused(
+        f, "```yaml\n" MEMBERS,
+        "test.yaml:1: nothing in YAML begins with `; remove it, or put the value in quotes");
+    assert_refused(f, MEMBERS "timming.grace_ms: 2s\n",
+                   "test.yaml:5: unknown section timming; did you mean timing?");
+    assert_refused(f, MEMBERS "timing: &t\n  <<: *t\n",
+                   "test.yaml:5: the file has more than 4096 values, or a mapping merges itself");
+    assert_refused(f, MEMBERS "timing:\n  <<: 5\n",
+                   "test.yaml:6: << must merge a mapping, as in \"<<: *name\", or a list of them");
+    assert_int_equal(parse(f, MEMBERS "  name: \"open\n\n\n"), ERR_INVALID);
+    assert_non_null(strstr((const char *) f->error.data, "begins in line 5"));
+    assert_int_equal(parse(f, MEMBERS "limits:\r\n  quota_bytes: 1,5GiB\r\n"), ERR_INVALID);
+    assert_non_null(strstr((const char *) f->error.data, ":6: limits.quota_bytes must be a size"));
+    assert_non_null(strstr((const char *) f->error.data, "decimal comma"));
 }
 
 /* ---- the node ---- */

@@ -1,0 +1,24 @@
+/*
+ * home_path.h - "~" at the start of a path, in the configuration and in flags, where no shell has
+ * replaced it.
+ */
+#ifndef SYNOD_KV_CONFIG_HOME_PATH_H
+#define SYNOD_KV_CONFIG_HOME_PATH_H
+
+#include <stddef.h>
+
+#include "base/err.h"
+
+/*
+ * Replaces the "~" of a *path that is "~" or begins with "~/" by the home directory: $HOME, or else
+ * that of the user database. The new path is written to `room`, and *path then points there.
+ *
+ * 1.0.0 took the "~" for the name of a folder, and may have put data there. So the path stays as it
+ * is if the working directory has a folder "~", unless the path exists only in the home directory.
+ *
+ * Always sets *remark: to "", or to a static clause for a warning, or for the error.
+ * Errors: ERR_INVALID (there is no home directory, or the path does not fit into `room`).
+ */
+MUST_USE int home_path_expand(const char **path, char *room, size_t room_size, const char **remark);
+
+#endif
