@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
 
 struct address_lookup {
     uv_async_t done;
@@ -41,21 +42,15 @@ struct address_text address_text(const char *host, uint16_t port)
 
 int address_split(const char *text, struct address_text *ret_host, uint16_t *ret_port)
 {
-    size_t bracket = text[0] == '[' ? 1 : 0;
-    const char *host = text + bracket;
-    size_t length = strcspn(host, bracket == 1 ? "[]/@, " : "[]/@, :");
-    if (length == 0 || strlen(text) >= ADDRESS_TEXT_SIZE ||
-        strncmp(host + length, bracket == 1 ? "]:" : ":", bracket + 1) != 0) {
+    struct bytes host;
+    const char *cause;
+    /* A join token has addresses between '@' and ','. */
+    if (strlen(text) >= ADDRESS_TEXT_SIZE || strpbrk(text, "@,") != NULL ||
+        parse_address(bytes_str(text), &host, ret_port, &cause) != OK) {
         return ERR_INVALID;
     }
-    const char *digits = host + length + bracket + 1;
-    uint64_t port = strtoull(digits, NULL, 10);
-    if (digits[strspn(digits, "0123456789")] != '\0' || port == 0 || port > UINT16_MAX) {
-        return ERR_INVALID;
-    }
-    memcpy(ret_host->text, host, length);
-    ret_host->text[length] = '\0';
-    *ret_port = (uint16_t) port;
+    memcpy(ret_host->text, host.data, host.size);
+    ret_host->text[host.size] = '\0';
     return OK;
 }
 

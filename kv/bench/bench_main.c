@@ -16,6 +16,7 @@
 #include "kv/bench/bench_show.h"
 #include "kv/cli/cli_login.h"
 #include "kv/cli/cli_options.h"
+#include "kv/client/endpoints.h"
 #include "kv/client/client.h"
 
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
@@ -88,18 +89,19 @@ static const struct cli_flag flags[] = {
                      "connections, spread over the endpoints (8)", NULL},
     [CLIENTS] = {"clients", 0, FLAG_NUMBER, "N",
                  "calls under way at most, spread over the connections (256)", NULL},
-    [VALUE_SIZE] = {"value-size", 0, FLAG_NUMBER, "BYTES", "size of each value (256)", NULL},
-    [KEY_SIZE] = {"key-size", 0, FLAG_NUMBER, "BYTES", "size of each key (16)", NULL},
+    [VALUE_SIZE] = {"value-size", 0, FLAG_SIZE, "BYTES", "size of each value (256)", NULL},
+    [KEY_SIZE] = {"key-size", 0, FLAG_SIZE, "BYTES", "size of each key (16)", NULL},
     [KEY_SPACE] = {"key-space", 0, FLAG_NUMBER, "N",
                    "number of different keys (100000; watch: 100)", NULL},
     [WATCHERS] = {"watchers", 0, FLAG_NUMBER, "N", "watch: watchers of each key (1000)", NULL},
     [STREAMS] = {"streams", 0, FLAG_NUMBER, "N",
                  "watch: streams over which those of each key are spread (100)", NULL},
-    [TTL] = {"ttl", 0, FLAG_NUMBER, "SECONDS", "lease: time to live of each (60)", NULL},
+    [TTL] = {"ttl", 0, FLAG_SECONDS, "SECONDS", "lease: time to live of each (60)", NULL},
     [SEQUENTIAL] = {"sequential", 0, FLAG_SWITCH, NULL, "keys in order instead of at random", NULL},
     [TOTAL] = {"total", 0, FLAG_NUMBER, "N", "stop after N calls and measure all of them", NULL},
     [DURATION] = {"duration", 0, FLAG_DURATION, "TIME", "measure for this long (10s)", NULL},
-    [WARMUP] = {"warmup", 0, FLAG_TEXT, "TIME", "first run this long without measuring (1s)", NULL},
+    [WARMUP] = {"warmup", 0, FLAG_DELAY, "TIME", "first run this long without measuring (1s)",
+                NULL},
     [RATE] = {"rate", 0, FLAG_NUMBER, "N", "calls a second; 0: as fast as answers come (0)", NULL},
     [CONSISTENCY] = {"consistency", 0, FLAG_CHOICE, "l|s",
                      "gets are linearizable (l, default) or serializable (s)", consistencies},
@@ -130,6 +132,13 @@ static int wrong(const char *text)
     return EXIT_USAGE;
 }
 
+static int wrong_for(const struct buf *error)
+{
+    char text[ERROR_MAX];
+    (void) snprintf(text, sizeof text, "%.*s", (int) error->size, (const char *) error->data);
+    return wrong(text);
+}
+
 static void show_help(void)
 {
     struct buf out;
@@ -146,15 +155,14 @@ static uint64_t number(const struct cli_value *v, uint64_t without)
 }
 
 /* Cuts the lists and takes their parts. Gives an exit code, 0: go on. */
-static int set_lists(struct bench_setup *b, char *endpoints, char *pids)
+static int set_lists(struct bench_setup *b, char *endpoints, char *pids, struct buf *error)
 {
     int64_t pid;
-    for (char *e = strsep(&endpoints, ", "); e != NULL; e = strsep(&endpoints, ", ")) {
-        const char *colon = strrchr(e, ':');
-        if (b->options.endpoints_count == CLIENT_ENDPOINTS_MAX) {
-            return wrong("--endpoints: the list is too long");
-        }
-        b->endpoints[b->options.endpoints_count++] = e;
+    if (endpoints_split(endpoints, b->endpoints, &b->options.endpoints_count, error) != OK) {
+        return wrong_for(error);
+    }
+    for (uint32_t i = 0; i < b->options.endpoints_count; i++) {
+        const char *colon = strrchr(b->endpoints[i], ':');
         if (pids == NULL && colon != NULL) {
             bench_pids_add_listener(&b->pids, (uint16_t) strtoul(colon + 1, NULL, 10));
         }
@@ -194,13 +202,11 @@ static int check_ranges(const struct cli_value *values)
 }
 
 /* Gives an exit code, 0: go on. */
-static int set_options(struct bench_setup *b, const struct cli_args *args)
+static int set_options(struct bench_setup *b, const struct cli_args *args, struct buf *error)
 {
     static char usual[] = "127.0.0.1:2379";
     const struct cli_value *v = args->values;
     const char *word = args->words_count == 1 ? args->words[0] : "";
-    const char *warmup = v[WARMUP].text;
-    int64_t warmup_ms = v[TOTAL].set || warmup != NULL ? 0 : 1000;
     uint8_t kind = 0;
     while (kind < ARRAY_SIZE(kinds) && strcmp(word, kinds[kind]) != 0) {
         kind++;
@@ -208,14 +214,10 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
     if (kind == ARRAY_SIZE(kinds)) {
         return wrong("say put, get, watch or lease");
     }
-    if (warmup != NULL && strcmp(warmup, "0") != 0 &&
-        cli_parse_duration(warmup, &warmup_ms) != OK) {
-        return wrong("--warmup: give a duration, like 5s, or 0");
-    }
     if (check_ranges(v) != 0) {
         return EXIT_USAGE;
     }
-    b->options = (struct bench_options){
+    b->options = (struct bench_options) {
         .kind = kind,
         .endpoints = b->endpoints,
         .tls.ca = cli_text(&v[CACERT], getenv("SYNOD_CACERT")),
@@ -231,7 +233,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
         .serializable = v[CONSISTENCY].number == 1,
         .total = number(&v[TOTAL], 0),
         .duration_us = number(&v[DURATION], 10000) * 1000,
-        .warmup_us = (uint64_t) warmup_ms * 1000,
+        .warmup_us = number(&v[WARMUP], v[TOTAL].set ? 0 : 1000) * 1000,
         .rate = number(&v[RATE], 0),
         .timeout_ms = number(&v[TIMEOUT], 10000),
         .seed = number(&v[SEED], 1),
@@ -249,7 +251,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args)
     char *exported = getenv("SYNOD_ENDPOINTS");
     char *without = exported != NULL && exported[0] != '\0' ? exported : usual;
     return set_lists(b, v[ENDPOINTS].set ? (char *) (uintptr_t) v[ENDPOINTS].text : without,
-                     (char *) (uintptr_t) v[SERVER_PIDS].text);
+                     (char *) (uintptr_t) v[SERVER_PIDS].text, error);
 }
 
 static void on_measure(void *ctx)
@@ -355,8 +357,16 @@ int main(int argc, char **argv)
         show_help();
         return 0;
     }
-    if (set_options(&setup, &args) != 0) {
+    if (set_options(&setup, &args, &error) != 0) {
         return EXIT_USAGE;
+    }
+    const char **paths[] = {&setup.options.tls.ca, &setup.options.tls.cert, &setup.options.tls.key};
+    for (int i = 0; i < 3; i++) { /* those from the environment; cli_parse has done the flags */
+        if (!args.values[CACERT + i].set &&
+            cli_expand_path("synod-bench", &args, paths[i], &error) != OK) {
+            (void) fprintf(stderr, "%.*s\n", (int) error.size, (const char *) error.data);
+            return EXIT_USAGE;
+        }
     }
     setup.options.on_measure = on_measure;
     setup.options.on_progress = on_progress;

@@ -266,7 +266,7 @@ static int run_compact(struct cli *cli, const struct cli_args *args)
                                         .timeout_ms = cli->timeout_ms,
                                         .endpoint = CLIENT_ANY};
     bool now = strcmp(args->words[0], "now") == 0;
-    if (!now && cli_parse_number(args->words[0], &compact.revision) != OK) {
+    if (!now && cli_parse_value("", FLAG_NUMBER, args->words[0], &compact.revision, NULL) != OK) {
         return cli_fail(cli, CLI_USAGE, "'%.60s' is not a revision: give a number, or 'now'",
                         args->words[0]);
     }

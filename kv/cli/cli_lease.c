@@ -30,12 +30,10 @@ static int run_grant(struct cli *cli, const struct cli_args *args)
 {
     struct Api__LeaseGrantRequest grant = API__LEASE_GRANT_REQUEST__INIT;
     struct ProtobufCMessage *answer = NULL;
-    int64_t ms;
-    if (cli_parse_duration(args->words[0], &ms) != OK) {
-        return cli_fail(cli, CLI_USAGE, "'%.60s' is not a TTL: give a time like 60, 60s or 5m",
-                        args->words[0]);
+    if (cli_parse_value("TTL:", FLAG_SECONDS, args->words[0], &grant.ttl, &cli->error) != OK) {
+        return cli_fail(cli, CLI_USAGE, "not a %.*s", (int) cli->error.size,
+                        (const char *) cli->error.data);
     }
-    grant.ttl = (ms + 999) / 1000;
     int code = cli_call(cli, CLIENT_LEASE_GRANT, true, &grant.base,
                         &api__lease_grant_response__descriptor, &answer);
     if (answer != NULL) {
@@ -156,7 +154,9 @@ const struct cli_command cli_lease_list = {
     .run = run_list,
 };
 
-static const struct cli_flag keep_alive_flag = {"once", 0, FLAG_SWITCH, NULL, "renew once and end", NULL};
+static const struct cli_flag keep_alive_flag = {
+    "once", 0, FLAG_SWITCH, NULL, "renew once and end", NULL,
+};
 
 /* Each renewal is a call of its own, so the client finds a node that serves. */
 static int keep_alive(struct cli *cli, const struct Api__LeaseKeepAliveRequest *renew, bool once)

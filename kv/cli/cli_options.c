@@ -3,66 +3,92 @@
  */
 #include "kv/cli/cli_options.h"
 
-#include <ctype.h>
-#include <errno.h>
 #include <getopt.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/suggest.h"
+#include "base/text.h"
+#include "kv/config/home_path.h"
 
 enum {
     HELP_COLUMN = 19,
     LONG_BASE = 256, /* getopt's value of row i is LONG_BASE + i, beyond every letter */
 };
 
+#define DURATION_MAX_MS UINT64_C(1000000000000)
+
 /* ---- Values ---- */
 
 int cli_parse_number(const char *text, int64_t *ret_number)
 {
-    char *end = NULL;
-    long long number;
-
-    if (!isdigit((unsigned char) text[0])) {
+    uint64_t number;
+    if (parse_digits(bytes_str(text), &number) != OK || number > INT64_MAX) {
         return ERR_INVALID;
     }
-    errno = 0;
-    number = strtoll(text, &end, 10);
-    if (errno != 0 || *end != '\0') {
-        return ERR_INVALID;
-    }
-    *ret_number = number;
+    *ret_number = (int64_t) number;
     return OK;
 }
 
-int cli_parse_duration(const char *text, int64_t *ret_ms)
+/* Sets `cause` as the parsers of base/parse.h do. */
+static bool read_number(enum cli_flag_kind kind, struct bytes text, uint64_t *number,
+                        const char **cause)
 {
-    static const struct {
-        const char *unit;
-        double ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"", 1000}};
-    char *end = NULL;
+    const struct duration_format milliseconds = {1000000, 1000, PARSE_DOWN};
+    if (kind == FLAG_SIZE) {
+        return parse_size(text, number, cause) == OK;
+    }
+    if (kind == FLAG_NUMBER) {
+        return parse_count(text, number, cause) == OK;
+    }
+    if (kind == FLAG_SECONDS && parse_count(text, number, cause) == OK) {
+        return *number > 0; /* more seconds than a duration can hold are for the server to judge */
+    }
+    if (parse_duration(text, milliseconds, number, cause) != OK || *number > DURATION_MAX_MS) {
+        return false;
+    }
+    *number = kind == FLAG_SECONDS ? (*number + 999) / 1000 : *number;
+    return *number > 0 || kind == FLAG_DELAY;
+}
 
-    if (!isdigit((unsigned char) text[0])) {
-        return ERR_INVALID;
+int cli_parse_value(const char *what, enum cli_flag_kind kind, const char *text,
+                    int64_t *ret_number, struct buf *error)
+{
+    uint64_t number = 0;
+    const char *cause;
+    if (!read_number(kind, bytes_str(text), &number, &cause) || number > INT64_MAX) {
+        const char *wanted = kind == FLAG_NUMBER ? "a number from 0 on is needed"
+                             : kind == FLAG_SIZE ? "a size is needed, like 256 or 4KiB"
+                                                 : "a duration is needed, like 5s, 250ms or 2m";
+        return TEXT_FAIL(error, ERR_INVALID, "%s %.60s: %s%s%s", what, text, wanted,
+                         cause[0] == '\0' ? "" : "; ", cause);
     }
-    double value = strtod(text, &end);
-    for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
-        if (strcmp(end, units[i].unit) == 0) {
-            double ms = value * units[i].ms;
-            if (!(ms >= 1 && ms <= 1e12)) {
-                return ERR_INVALID;
-            }
-            *ret_ms = (int64_t) ms;
-            return OK;
-        }
+    if (cause[0] != '\0') {
+        (void) fprintf(stderr, "%s %.60s: warning: this is read as seconds with decimals; %s\n",
+                       what, text, cause);
     }
-    return ERR_INVALID;
+    *ret_number = (int64_t) number;
+    return OK;
+}
+
+int cli_expand_path(const char *who, struct cli_args *args, const char **path, struct buf *error)
+{
+    char *room = args->paths + args->paths_size;
+    const char *remark = "";
+    if (*path != NULL &&
+        home_path_expand(path, room, CLI_PATHS_SIZE - args->paths_size, &remark) != OK) {
+        return TEXT_FAIL(error, ERR_INVALID, "%s: %.200s: %s", who, *path, remark);
+    }
+    if (remark[0] != '\0') {
+        (void) fprintf(stderr, "%s: warning: %.200s: %s\n", who, *path, remark);
+    }
+    args->paths_size += *path == room ? strlen(room) + 1 : 0;
+    return OK;
 }
 
 /* ---- Parsing ---- */
@@ -79,9 +105,9 @@ static void make_tables(const struct cli_flag *flags, uint32_t count, struct get
     memset(t, 0, sizeof *t);
     t->letters[n++] = ':'; /* a missing argument is told apart */
     for (uint32_t i = 0; i < count; i++) {
-        t->options[i] = (struct option){
+        t->options[i] = (struct option) {
             .name = flags[i].name,
-            .has_arg = flags[i].kind == FLAG_SWITCH ? no_argument : required_argument,
+            .has_arg = flags[i].kind == FLAG_SWITCH ? optional_argument : required_argument,
             .val = LONG_BASE + (int) i,
         };
         if (flags[i].letter != 0) {
@@ -127,9 +153,6 @@ static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t coun
         return fail(error, who, "--%s needs a value: --%s %s;", flag->name, flag->name,
                     flag->argument);
     }
-    if (flag != NULL) {
-        return fail(error, who, "--%s takes no value;", flag->name);
-    }
     if (optopt == 0) { /* a longer word is cut and then resembles nothing */
         (void) snprintf(name, sizeof name, "%.*s", (int) strcspn(word, "="), word);
     }
@@ -155,6 +178,7 @@ static int set_choice(const char *who, const struct cli_flag *flag, const char *
     for (uint32_t i = 0; flag->choices[i] != NULL; i++) {
         if (strcasecmp(flag->choices[i], text) == 0) {
             value->number = i;
+            value->text = flag->choices[i];
             return OK;
         }
         int n = snprintf(wanted + size, sizeof wanted - size, "%s %s", i == 0 ? "" : ",",
@@ -167,24 +191,31 @@ static int set_choice(const char *who, const struct cli_flag *flag, const char *
 static int set_value(const char *who, const struct cli_flag *flag, const char *text,
                      struct cli_value *value, struct buf *error)
 {
+    char what[128];
     value->set = true;
-    value->text = text;
+    value->text = flag->kind == FLAG_SWITCH ? NULL : text;
     switch (flag->kind) {
-    case FLAG_NUMBER:
-        if (cli_parse_number(text, &value->number) != OK) {
-            return bad_value(who, flag, text, "a number from 0 on is needed", error);
-        }
-        return OK;
-    case FLAG_DURATION:
-        if (cli_parse_duration(text, &value->number) != OK) {
-            return bad_value(who, flag, text, "a duration is needed, like 5s, 250ms or 2m", error);
-        }
+    case FLAG_SWITCH:
+        return text == NULL || parse_bool(bytes_str(text), &value->set) == OK
+                   ? OK
+                   : fail(error, who, "--%s takes no value but true or false;", flag->name);
+    case FLAG_TEXT:
         return OK;
     case FLAG_CHOICE:
         return set_choice(who, flag, text, value, error);
     default:
-        return OK;
+        (void) snprintf(what, sizeof what, "%s: --%s", who, flag->name); /* names are short */
+        return cli_parse_value(what, flag->kind, text, &value->number, error) == OK
+                   ? OK
+                   : TEXT_FAIL(error, ERR_INVALID, "; see '%s --help'", who);
     }
+}
+
+static bool takes_path(const struct cli_flag *flag)
+{
+    return flag->kind == FLAG_TEXT &&
+           (strcmp(flag->argument, "FILE") == 0 || strcmp(flag->argument, "DIR") == 0 ||
+            strcmp(flag->argument, "PATH") == 0);
 }
 
 int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_count, int argc,
@@ -218,7 +249,13 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     args.words = argv + optind;
     args.words_count = (uint32_t) (argc - optind);
     *ret_args = args;
-    return OK;
+    int err = OK;
+    for (uint32_t i = 0; i < flags_count && err == OK; i++) {
+        if (takes_path(&flags[i])) {
+            err = cli_expand_path(who, ret_args, &ret_args->values[i].text, error);
+        }
+    }
+    return err;
 }
 
 const char *cli_text(const struct cli_value *flag, const char *variable)

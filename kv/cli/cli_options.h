@@ -15,14 +15,17 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-enum { CLI_FLAGS_MAX = 32 };
+enum { CLI_FLAGS_MAX = 32, CLI_PATHS_SIZE = 16384 };
 
 enum cli_flag_kind {
-    FLAG_SWITCH,   /* --prefix */
-    FLAG_TEXT,     /* --config FILE */
+    FLAG_SWITCH,   /* --prefix, or --prefix=true as in etcdctl */
+    FLAG_TEXT,     /* --config FILE; with the argument FILE, DIR or PATH it may begin with ~/ */
     FLAG_NUMBER,   /* --rev N: an int64 that is not negative */
     FLAG_DURATION, /* --timeout 5s: milliseconds in `number`, above 0 */
     FLAG_CHOICE,   /* --order ascend: index into choices in `number` */
+    FLAG_SIZE,     /* --value-size 4KiB: bytes in `number` */
+    FLAG_SECONDS,  /* --ttl 5m: seconds in `number`, rounded up */
+    FLAG_DELAY,    /* --warmup 0: as FLAG_DURATION, but it may be 0 */
 };
 
 struct cli_flag {
@@ -51,7 +54,7 @@ struct cli_flag {
 
 struct cli_value {
     bool set;
-    const char *text; /* borrowed from argv */
+    const char *text; /* borrowed from argv, the table of flags, or cli_args.paths */
     int64_t number;
 };
 
@@ -59,15 +62,22 @@ struct cli_args {
     struct cli_value values[CLI_FLAGS_MAX]; /* by row of the table */
     char **words;                           /* what is no flag, in order; borrowed from argv */
     uint32_t words_count;
+    size_t paths_size;
+    char paths[CLI_PATHS_SIZE]; /* the paths in which ~ was replaced */
 };
 
 /*
  * Parses argv[1..argc-1]; argv is reordered. `who` begins the error line: "synod get". After "--"
- * everything is a word; so is a lone "-".
+ * everything is a word; so is a lone "-". Warnings about odd values go to stderr.
  * Errors: ERR_INVALID (`error` has one line).
  */
 MUST_USE int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_count,
                        int argc, char **argv, struct cli_args *ret_args, struct buf *error);
+
+/* Replaces a ~ at the start of *path (which may be NULL) as kv/config/home_path.h describes. The
+ * new path lives in `args`. cli_parse does this for flags. Errors: ERR_INVALID (as cli_parse). */
+MUST_USE int cli_expand_path(const char *who, struct cli_args *args, const char **path,
+                             struct buf *error);
 
 /* The text of a flag, else that of a variable of the environment (NULL legal). NULL for "". */
 const char *cli_text(const struct cli_value *flag, const char *variable);
@@ -75,10 +85,13 @@ const char *cli_text(const struct cli_value *flag, const char *variable);
 /* Appends a line of help for each flag. Errors: ERR_LIMIT. */
 MUST_USE int cli_describe(const struct cli_flag *flags, uint32_t count, struct buf *out);
 
-/* "5s", "250ms", "2m", "1h", "5" (seconds) to milliseconds. Errors: ERR_INVALID. */
-MUST_USE int cli_parse_duration(const char *text, int64_t *ret_ms);
+/* Reads the value of a flag or argument of this kind, which is one with a number other than
+ * FLAG_CHOICE. `what` names it in the warning or error: "synod get: --limit".
+ * Errors: ERR_INVALID (`error` gets one line). */
+MUST_USE int cli_parse_value(const char *what, enum cli_flag_kind kind, const char *text,
+                             int64_t *ret_number, struct buf *error);
 
-/* A decimal int64 that is not negative, nothing else. Errors: ERR_INVALID. */
+/* Reads an id: decimal digits that fit into an int64, and nothing else. Errors: ERR_INVALID. */
 MUST_USE int cli_parse_number(const char *text, int64_t *ret_number);
 
 #endif

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "net/address.h"
 #include "net/tls_channel.h"
@@ -59,38 +60,19 @@ static void try_address(struct client_conn *c, const char *reason);
 
 /* ---- Names ---- */
 
-static int bad_endpoint(struct buf *error, const char *endpoint, const char *why)
-{
-    return TEXT_FAIL(error, ERR_INVALID, "endpoint '%s': %s", endpoint, why);
-}
-
 /* "host:port" or "[v6]:port" into host and port. */
 static int split_name(struct client_conn *c, struct buf *error)
 {
-    const char *colon = strrchr(c->name, ':');
-    const char *first = c->name;
-    char *rest = NULL;
-    unsigned long port;
-    if (colon == NULL || colon == c->name) {
-        return bad_endpoint(error, c->name, "host:port is needed, like 127.0.0.1:2379");
+    struct bytes host;
+    const char *cause;
+    if (parse_address(bytes_str(c->name), &host, &c->port, &cause) != OK) {
+        bool url = strchr(c->name, '/') != NULL;
+        return TEXT_FAIL(error, ERR_INVALID, "endpoint '%s': %s", c->name,
+                         url ? "the scheme is http:// or https://, and no path follows the port"
+                             : cause);
     }
-    const char *end = colon;
-    if (first[0] == '[') {
-        if (end[-1] != ']') {
-            return bad_endpoint(error, c->name, "an IPv6 address is written [address]:port");
-        }
-        first++;
-        end--;
-    } else if (memchr(first, ':', (size_t) (end - first)) != NULL) {
-        return bad_endpoint(error, c->name, "an IPv6 address is written [address]:port");
-    }
-    port = strtoul(colon + 1, &rest, 10);
-    if (colon[1] < '0' || colon[1] > '9' || *rest != '\0' || port == 0 || port > UINT16_MAX) {
-        return bad_endpoint(error, c->name, "the port is a number from 1 to 65535");
-    }
-    c->host = xcalloc(1, (size_t) (end - first) + 1);
-    memcpy(c->host, first, (size_t) (end - first));
-    c->port = (uint16_t) port;
+    c->host = xcalloc(1, host.size + 1);
+    memcpy(c->host, host.data, host.size);
     return OK;
 }
 

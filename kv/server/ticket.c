@@ -3,6 +3,7 @@
  */
 #include "kv/server/ticket.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/text.h"
+#include "base/unicode.h"
 
 enum {
     HEAD_SIZE = TLS_SECRET_SIZE + 2,
@@ -104,9 +106,29 @@ int ticket_command(const struct ticket *t, const char *name, const char *peer, c
     return err != OK ? err : print_flag(out, "client", client);
 }
 
+/* Undoes what mail, terminals and editors do to a token: drops all spaces, line ends and BOMs, and
+ * puts the part before the '@' into lower case. Returns false if it does not fit. */
+static bool token_clean(struct bytes given, char *token, size_t room)
+{
+    size_t size = 0;
+    bool code = memchr(given.data, '@', given.size) != NULL;
+    while (given.size > 0 && size < room - 1) {
+        size_t space = unicode_space(given);
+        code = code && given.data[0] != '@';
+        if (space == 0) {
+            token[size++] = (char) (code ? tolower(given.data[0]) : given.data[0]);
+        }
+        given = bytes_after(given, space == 0 ? 1 : space);
+    }
+    token[size] = '\0';
+    return given.size == 0;
+}
+
 int ticket_parse(const char *token, struct ticket *ret_ticket, struct buf *error)
 {
     struct ticket t = {0};
+    char clean[TOKEN_SIZE + MEMBERS_MAX * ADDRESS_TEXT_SIZE];
+    token = token_clean(bytes_str(token), clean, sizeof clean) ? clean : "";
     const char *at = strchr(token, '@');
     t.tls = at != NULL && strncmp(token, tls_prefix, strlen(tls_prefix)) == 0;
     token += t.tls ? strlen(tls_prefix) : 0;

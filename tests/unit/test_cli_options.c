@@ -84,7 +84,8 @@ TEST(test_cli_options_wrong_flags_are_explained)
         {"x -pq", "synod x: unknown flag -q; see 'synod x --help'"},
         {"x --limit", "synod x: --limit needs a value: --limit N; see 'synod x --help'"},
         {"x -l", "synod x: --limit needs a value: --limit N; see 'synod x --help'"},
-        {"x --prefix=1", "synod x: --prefix takes no value; see 'synod x --help'"},
+        {"x --prefix=k",
+         "synod x: --prefix takes no value but true or false; see 'synod x --help'"},
         {"x --limit 1x", "synod x: --limit 1x: a number from 0 on is needed; see 'synod x --help'"},
         {"x --limit=-3", "synod x: --limit -3: a number from 0 on is needed; see 'synod x --help'"},
         {"x --order up", "synod x: --order up: one of ascend, descend; see 'synod x --help'"},
@@ -102,25 +103,41 @@ TEST(test_cli_options_wrong_flags_are_explained)
     }
 }
 
-TEST(test_cli_options_durations)
+TEST(test_cli_options_values_have_the_unit_of_their_kind)
 {
-    int64_t ms = 0;
-    assert_int_equal(cli_parse_duration("5s", &ms), OK);
-    assert_int_equal(ms, 5000);
-    assert_int_equal(cli_parse_duration("1.5s", &ms), OK);
-    assert_int_equal(ms, 1500);
-    assert_int_equal(cli_parse_duration("3", &ms), OK);
-    assert_int_equal(ms, 3000);
-    assert_int_equal(cli_parse_duration("2m", &ms), OK);
-    assert_int_equal(ms, 120000);
-    assert_int_equal(cli_parse_duration("1h", &ms), OK);
-    assert_int_equal(ms, 3600000);
-    assert_int_equal(cli_parse_duration("", &ms), ERR_INVALID);
-    assert_int_equal(cli_parse_duration("-1s", &ms), ERR_INVALID);
-    assert_int_equal(cli_parse_duration("1d", &ms), ERR_INVALID);
-    assert_int_equal(cli_parse_duration("1e300s", &ms), ERR_INVALID);
-    assert_int_equal(cli_parse_duration("0.1ms", &ms), ERR_INVALID);
-    assert_int_equal(ms, 3600000); /* untouched by failures */
+    static const struct {
+        enum cli_flag_kind kind;
+        const char *text;
+        int64_t number; /* -1: it is refused */
+    } cases[] = {
+        {FLAG_DURATION, "5s", 5000},    {FLAG_DURATION, "1.5s", 1500},
+        {FLAG_DURATION, "3", 3000},     {FLAG_DURATION, "2m", 120000},
+        {FLAG_DURATION, "1h", 3600000}, {FLAG_DURATION, "1d", 86400000},
+        {FLAG_DURATION, "", -1},        {FLAG_DURATION, "-1s", -1},
+        {FLAG_DURATION, "1e300s", -1},  {FLAG_DURATION, "0.1ms", -1},
+        {FLAG_DELAY, "0s", 0},          {FLAG_SECONDS, "60", 60},
+        {FLAG_SECONDS, "1m0.5s", 61},   {FLAG_SECONDS, "0", -1},
+        {FLAG_SIZE, "4KiB", 4096},      {FLAG_NUMBER, "1e6", 1000000},
+        {FLAG_NUMBER, "1e19", -1},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        int64_t number = -1;
+        assert_int_equal(cli_parse_value("x", cases[i].kind, cases[i].text, &number, NULL),
+                         cases[i].number < 0 ? ERR_INVALID : OK);
+        assert_int_equal(number, cases[i].number);
+    }
+}
+
+TEST(test_cli_options_switch_takes_a_boolean_and_a_choice_any_case)
+{
+    char on[] = "x --prefix=True word --order DESCEND";
+    char off[] = "x --prefix=false";
+    struct parsed p;
+    parse(&p, on);
+    assert_true(p.err == OK && p.args.values[PREFIX].set && p.args.words_count == 1);
+    assert_string_equal(p.args.values[ORDER].text, "descend");
+    parse(&p, off);
+    assert_true(p.err == OK && !p.args.values[PREFIX].set);
 }
 
 TEST(test_cli_options_numbers)

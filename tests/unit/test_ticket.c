@@ -77,3 +77,21 @@ TEST(test_ticket_addresses_alone_have_no_secret)
         assert_int_equal(parse(bad[i], &t), ERR_MALFORMED);
     }
 }
+
+TEST(test_ticket_token_from_a_mail_or_a_file_is_the_same)
+{
+    char token[256];
+    char saved[300];
+    struct node_key key;
+    struct ticket clean;
+    struct ticket t;
+    make_token(3, token, &key);
+    (void) snprintf(saved, sizeof saved, "\xef\xbb\xbf%.20s\r\n  %s\u00a0\r", token, token + 20);
+    for (char *p = saved; *p != '@'; p++) {
+        *p = (char) (*p >= 'a' && *p <= 'z' ? *p - 'a' + 'A' : *p);
+    }
+    assert_int_equal(parse(token, &clean), OK);
+    assert_int_equal(parse(saved, &t), OK);
+    assert_memory_equal(t.secret, clean.secret, sizeof t.secret);
+    assert_string_equal(t.peers[2].text, "a:1");
+}

@@ -3,7 +3,6 @@
  */
 #include "tests/lab/cmd/cmd.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -12,8 +11,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
+#include "base/unicode.h"
 
 enum { ERROR_MAX = 8192, HELP_COLUMN = 23, COLUMNS = 79 };
+
+#define TIME_MAX_US UINT64_C(1000000000000000)
 
 const char *const cmd_modes[] = {"safety", "liveness", NULL};
 
@@ -41,6 +44,24 @@ int cmd_try_file(const char *path, struct buf *error)
     return path == NULL || (f != NULL && fclose(f) == 0) ? OK : cmd_unwritten(error, path);
 }
 
+/* Turns the text into UTF-8 without a BOM. One that is not valid UTF-16 stays as it is. */
+static int decode(struct buf *text)
+{
+    struct buf storage;
+    struct bytes decoded;
+    int err = OK;
+    buf_init(&storage, SIZE_MAX / 2);
+    bool valid = unicode_decode(buf_bytes(text), &storage, &decoded) == OK;
+    if (valid && storage.size == 0) {
+        buf_consume(text, text->size - decoded.size);
+    } else if (valid) {
+        buf_clear(text);
+        err = buf_append_bytes(text, decoded);
+    }
+    buf_release(&storage);
+    return err;
+}
+
 int cmd_read(const char *path, struct buf *text, struct buf *error)
 {
     char part[4096];
@@ -50,6 +71,7 @@ int cmd_read(const char *path, struct buf *text, struct buf *error)
         size = fread(part, 1, sizeof part, f);
         err = ferror(f) != 0 ? ERR_IO : buf_append(text, part, size);
     }
+    err = err != OK ? err : decode(text);
     if (err == OK && (err = buf_reserve(text, 1)) == OK) {
         text->data[text->size] = '\0';
     } else {
@@ -99,24 +121,6 @@ int cmd_check_window(const struct cmd_args *args, struct buf *error)
                      cmd_given(args, "from") ? cmd_text(args, "from") : "0");
 }
 
-/* "1.5s", "20ms", "300us", "2m", "7" (seconds) to microseconds. */
-static bool parse_time(const char *text, int64_t *ret_us)
-{
-    static const struct {
-        const char *unit;
-        double us;
-    } units[] = {{"us", 1}, {"ms", 1e3}, {"s", 1e6}, {"m", 6e7}, {"h", 3.6e9}, {"", 1e6}};
-    char *end = NULL;
-    double value = isdigit((unsigned char) text[0]) ? strtod(text, &end) : -1;
-    for (size_t i = 0; value >= 0 && i < ARRAY_SIZE(units); i++) {
-        if (strcmp(end, units[i].unit) == 0 && value * units[i].us <= 1e15) {
-            *ret_us = (int64_t) (value * units[i].us + 0.5);
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The numbers and times, which the parser of all programs leaves to us: it knows no limits. */
 static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf *error)
 {
@@ -124,17 +128,27 @@ static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf
     if (!v->set || (f->kind != FLAG_NUMBER && !is_time)) {
         return OK;
     }
-    if (is_time && !parse_time(v->text, &v->number)) {
-        return cmd_wrong(error, "--%s: bad time \"%.80s\"; write it like 1.5s, 20ms or 300us",
-                         f->name, v->text);
+    const struct duration_format microseconds = {1000000, 1, PARSE_NEAREST};
+    uint64_t number = 0;
+    const char *cause;
+    int err = is_time ? parse_duration(bytes_str(v->text), microseconds, &number, &cause)
+                      : parse_count(bytes_str(v->text), &number, &cause);
+    const char *between = cause[0] == '\0' ? "" : "; ";
+    if (is_time && (err != OK || number > TIME_MAX_US)) {
+        return cmd_wrong(error, "--%s: bad time \"%.80s\"; write it like 1.5s, 20ms or 300us%s%s",
+                         f->name, v->text, between, cause);
     }
-    if ((!is_time && cli_parse_number(v->text, &v->number) != OK) ||
-        (uint64_t) v->number < f->least || (uint64_t) v->number > f->most) {
+    if (err != OK || number > INT64_MAX || number < f->least || number > f->most) {
         double unit = is_time ? 1e6 : 1;
-        return cmd_wrong(error, "--%s %.80s: it must be a %s from %.19g to %.19g", f->name, v->text,
-                         is_time ? "time in seconds" : "number", (double) f->least / unit,
-                         (double) f->most / unit);
+        return cmd_wrong(error, "--%s %.80s: %s%sit must be a %s from %.19g to %.19g", f->name,
+                         v->text, cause, between, is_time ? "time in seconds" : "number",
+                         (double) f->least / unit, (double) f->most / unit);
     }
+    if (cause[0] != '\0') {
+        (void) fprintf(stderr, "synod-sim: warning: --%s %.80s is read as %g s; %s\n", f->name,
+                       v->text, (double) number / 1e6, cause);
+    }
+    v->number = (int64_t) number;
     return OK;
 }
 
@@ -159,6 +173,12 @@ static int parse(const struct cmd *c, int argc, char **argv, struct cmd_args *ar
     int err = cli_parse(who, flags, args->flags_count, argc, argv, &args->cli, error);
     if (err != OK || cmd_given(args, "help")) {
         return err;
+    }
+    for (uint32_t i = 0; i < args->cli.words_count; i++) { /* a word with a ~ can only be a path */
+        err = cli_expand_path(who, &args->cli, (const char **) (void *) &args->cli.words[i], error);
+        if (err != OK) {
+            return err;
+        }
     }
     ERR_IGNORE(buf_printf(error, "%s: ", who)); /* whatever is wrong from here on follows it */
     for (uint32_t i = 0; i < args->flags_count && err == OK; i++) {

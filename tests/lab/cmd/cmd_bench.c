@@ -24,7 +24,7 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("nodes", 'n', 1, SCENARIO_NODES_MAX, "1 to 7 (5)"),
     {"length", 0, FLAG_DURATION, "T", .help = "of virtual time for each row (60s)",
      .least = 1000000, .most = SCENARIO_HOUR_US},
-    {"output", 'o', FLAG_TEXT, "NAME", .help = "also write NAME.html and NAME.json"},
+    {"output", 'o', FLAG_TEXT, "PATH", .help = "also write PATH.html and PATH.json"},
     {0},
 };
 

@@ -36,8 +36,8 @@ static const struct cmd_flag both_flags[] = {
      .help = "real processes. compare: instead of the simulator, with a proxy between them and a "
              "library below that break things; figures: also the parts that need them"},
     CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "processes at a time (one for each core)"),
-    {"output", 'o', FLAG_TEXT, "NAME",
-     .help = "NAME.html, NAME.json and, of compare, NAME.csv (synod-compare, synod-figures)"},
+    {"output", 'o', FLAG_TEXT, "PATH",
+     .help = "PATH.html, PATH.json and, of compare, PATH.csv (synod-compare, synod-figures)"},
     {"no-output", .help = "none of these files"},
     {"quiet", 'q', .help = "no progress; tables only of what is red"},
     {0},
@@ -190,7 +190,7 @@ static int run_scripts(struct compare_options *o, const struct cmd_args *args, s
     const char *name = output_name(args, "synod-compare");
     int result = cmd_files_named(name, &files.result, error);
     if (result == OK && name != NULL) {
-        (void) snprintf(files.csv, sizeof files.csv, "%s.csv", name); /* NAME.html has fit */
+        (void) snprintf(files.csv, sizeof files.csv, "%s.csv", name); /* PATH.html has fit */
         result = cmd_try_file(files.csv, error);
     }
     if (result != OK) {

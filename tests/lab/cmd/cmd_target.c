@@ -1,7 +1,6 @@
 /*
  * cmd_target.c - which run is meant, and by which build: see cmd.h.
  */
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <link.h>
@@ -11,6 +10,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
+#include "base/unicode.h"
 #include "base/version.h"
 #include "tests/lab/cmd/cmd.h"
 
@@ -129,10 +130,8 @@ static int parse_seed(const char *text, const struct engine_ops **engine, uint64
 {
     const char *colon = strchr(text, ':');
     const char *digits = colon == NULL ? text : colon + 1;
-    char *end = NULL;
-    errno = 0;
-    uint64_t seed = strtoull(digits, &end, 10);
-    if (!isdigit((unsigned char) digits[0]) || errno != 0 || *end != '\0') {
+    uint64_t seed = 0;
+    if (parse_digits(unicode_trim(bytes_str(digits)), &seed) != OK) {
         return cmd_wrong(error,
                          "bad seed \"%.80s\"; a decimal number from 0 to %" PRIu64
                          ", or ENGINE:NUMBER as in raft:42; a file goes behind --scenario",

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/diag.h"
+#include "base/unicode.h"
 #include "tests/lab/play/play_internal.h"
 
 struct guard {
@@ -41,9 +42,7 @@ bool play_next_line(struct bytes *script, struct bytes *ret_line)
     if (bytes_empty(*script)) {
         return false;
     }
-    const uint8_t *end = memchr(script->data, '\n', script->size);
-    *ret_line = bytes_of(script->data, end == NULL ? script->size : (size_t) (end - script->data));
-    *script = bytes_after(*script, ret_line->size + (end == NULL ? 0 : 1));
+    *ret_line = unicode_next_line(script);
     return true;
 }
 
