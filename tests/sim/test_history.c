@@ -352,3 +352,39 @@ TEST(test_history_mutated_lines_never_break_the_reader)
     assert_true(read > FUZZ_TRIES / 20);
     assert_true(read < FUZZ_TRIES);
 }
+
+/* So many lines that line ends and pairs of surrogates lie across the parts that are read. */
+TEST(test_history_as_people_save_it_has_the_same_operations_and_lines)
+{
+    enum { LINES = 3000 };
+    static const char *const ends[] = {"\r", "\r\n", "\n"};
+    for (size_t form = 0; form < 2 * ARRAY_SIZE(ends); form++) {
+        struct buf text;
+        struct history *h = history_new();
+        char error[ERROR_MAX];
+        bool wide = form % 2 == 1;
+        buf_init(&text, SIZE_MAX / 2);
+        assert_int_equal(buf_printf(&text, wide ? "\xff\xfe" : "\xef\xbb\xbf"), OK);
+        for (int i = 0; i < LINES; i++) {
+            char line[256]; /* ~ stands for a no-break space, and * for U+1F600 */
+            (void)
+                snprintf(line, sizeof line,
+                         "{\"client\":~%d,\"op\":\"put\",\"key\":\"\\\"~****\",\"value\":\"\",%s%s",
+                         i, TAIL, ends[form / 2]);
+            for (const char *c = line; *c != '\0'; c++) {
+                struct bytes one = bytes_of((char[]) {*c, 0}, wide ? 2 : 1);
+                one = *c != '~' ? one : bytes_of(wide ? "\xa0" : "\u00a0", 2);
+                one = *c != '*' ? one : bytes_of(wide ? "\x3d\xd8\0\xde" : "\U0001f600", 4);
+                assert_int_equal(buf_append_bytes(&text, one), OK);
+            }
+        }
+        assert_int_equal(read_text(text.data, text.size, h, error), OK);
+        assert_int_equal(history_count(h), LINES);
+        const struct history_op *last = history_get(h, LINES - 1);
+        assert_int_equal(last->line, LINES);
+        assert_true(bytes_equal(history_key_text(h, last->key),
+                                bytes_str("\"\u00a0\U0001f600\U0001f600\U0001f600\U0001f600")));
+        history_free(h);
+        buf_release(&text);
+    }
+}

@@ -40,7 +40,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes", "line 2: the line ends where a whole number is expected"},
         {"scenario 2\nnodes 9", "line 2: nodes: 9 is outside of 1 to 7"},
         {"scenario 2\nseed 18446744073709551616",
-         "line 2: `18446744073709551616`: a whole number is expected"},
+         "line 2: `18446744073709551616`: a whole number is expected; the number is too large"},
         {"scenario 2\nseed 3 4", "line 2: `4`: not expected here; the line is complete without it"},
         {"scenario 2\nnodes 3\nnodes 3", "line 3: `nodes`: it is said a second time"},
         {"scenario 2\noption wire on\noption wire on", "line 3: `wire`: it is said a second time"},
@@ -49,10 +49,10 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "expected"},
         {"scenario 2\nlength 0.5us",
          "line 2: `0.5us`: a duration such as 250us, 50ms, 1.5s, 0 or 2 election-timeouts "
-         "is expected"},
+         "is expected; it is not a whole number of microseconds"},
         {"scenario 2\nlength 99999999999999999999s",
          "line 2: `99999999999999999999s`: a duration such as 250us, 50ms, 1.5s, 0 or 2 "
-         "election-timeouts is expected"},
+         "election-timeouts is expected; the number is too large"},
         {"scenario 2\nlength 1000001 elections",
          "line 2: length: 500000.5s is outside of 1ms to 86400s"},
         {"scenario 2\nlength 1.0000001 elections",
@@ -66,8 +66,9 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nmode safety hub 1",
          "line 2: `hub`: not expected here; the line is complete without it"},
         {"scenario 2\noption wire maybe", "line 2: `maybe`: `on` or `off` is expected"},
-        {"scenario 2\noption log-memory 1KB",
-         "line 2: `1KB`: a size such as 65536, 64KiB or 1MiB is expected"},
+        {"scenario 2\noption log-memory 1,5MiB",
+         "line 2: `1,5MiB`: a size such as 65536, 64KiB or 1MiB is expected; a comma may be a "
+         "decimal comma or separate thousands, so write 1.5 or 1500"},
         {"scenario 2\nnetwork loss 101%", "line 2: network loss: 101% is outside of 0 to 100%"},
         {"scenario 2\nnetwork delay 3ms..",
          "line 2: `3ms..`: a duration such as 250us, 50ms, 1.5s, 0 or 2 "
@@ -78,9 +79,9 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nclients 3 speed 4",
          "line 2: `speed`: not expected here; one of keys, think, rate, value, timeout, "
          "retry, reads, streams, holders, users"},
-        {"scenario 2\nclients 3 value 1kb",
-         "line 2: `1kb`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
-         "is expected"},
+        {"scenario 2\nclients 3 value 1kg",
+         "line 2: `1kg`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
+         "is expected; the units are B, KiB, MiB, GiB, TiB, KB, MB, GB and TB"},
         {"scenario 2\nclients 3 reads dirty", "line 2: `dirty`: `local` is expected"},
         {"scenario 2\nmix put 3 get", "line 2: the line ends where a whole number is expected"},
         {"scenario 2\nmix pet 3",
@@ -403,5 +404,25 @@ TEST(test_scenario_undo_knows_what_ends_a_step)
         }
         scenario_release(&s);
         buf_release(&text);
+    }
+}
+
+TEST(test_scenario_as_people_save_it_is_the_same_scenario)
+{
+    static const char *const texts[] = {
+        "\xef\xbb\xbf# about\r\nscenario 2\r\nlength 1m30s\r\noption log-memory 1.5Mi\r\n"
+        "option wire True\r\nnetwork loss 0.5%\r\n",
+        "# about\rscenario\u00a02\rlength 90\u00a0s # comment\roption log-memory 1536 KiB\r"
+        "option wire yes\rnetwork loss 0.50 %\r",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        struct scenario s;
+        assert_parses(bytes_str(texts[i]), &s);
+        assert_string_equal(s.about, "about");
+        assert_int_equal(s.length_us, 90000000);
+        assert_int_equal(s.options[OPTION_LOG_MEMORY], 1536 << 10);
+        assert_int_equal(s.options[OPTION_WIRE], 1);
+        assert_int_equal(s.loss_permyriad, 50);
+        scenario_release(&s);
     }
 }

@@ -12,8 +12,10 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/text.h"
+#include "base/unicode.h"
 
-enum { OPS_MAX = INT32_MAX - 1 };
+enum { OPS_MAX = INT32_MAX - 1, READ_SIZE = 16384 };
 
 struct reading {
     struct history *h;
@@ -171,7 +173,22 @@ static int read_op(const struct reading *r)
 
 /* ---- Lines of a file ---- */
 
-static int read_line(struct reading *r, const char *text, size_t size)
+/* Replaces the no-break spaces and BOMs outside of strings, which JSON does not allow there. */
+static void clean_spaces(char *text, size_t size)
+{
+    bool quoted = false;
+    for (size_t i = 0; i < size; i++) {
+        if (text[i] == '"') {
+            quoted = !quoted;
+        } else if (quoted) {
+            i += text[i] == '\\' ? 1 : 0;
+        } else {
+            memset(text + i, ' ', unicode_space(bytes_of(text + i, size - i)));
+        }
+    }
+}
+
+static int read_line(struct reading *r, char *text, size_t size)
 {
     json_error_t why;
     if (size > HISTORY_LINE_MAX) {
@@ -179,7 +196,8 @@ static int read_line(struct reading *r, const char *text, size_t size)
                               HISTORY_LINE_MAX)); /* only a text */
         return ERR_LIMIT;
     }
-    if (strspn(text, " \t\r") == size) {
+    clean_spaces(text, size);
+    if (bytes_empty(unicode_trim(bytes_of(text, size)))) {
         return OK;
     }
     if (history_count(r->h) == OPS_MAX) {
@@ -198,20 +216,45 @@ static int read_line(struct reading *r, const char *text, size_t size)
     return err;
 }
 
+/* Reads and drops the complete lines of `text`, and at the end of the file all of them. */
+static int read_lines(struct reading *r, struct buf *text, bool end)
+{
+    int err = OK;
+    while (err == OK && text->size > 0) {
+        struct bytes rest = buf_bytes(text);
+        size_t size = unicode_next_line(&rest).size;
+        /* The line, or the CR LF after it, may go on in the next part of the file. */
+        if (!end && rest.size < strlen("\r\r\n") && size <= HISTORY_LINE_MAX) {
+            break;
+        }
+        r->line++;
+        err = read_line(r, (char *) text->data, size);
+        buf_consume(text, text->size - rest.size);
+    }
+    return err;
+}
+
 int history_read(FILE *file, struct history *h, struct buf *error)
 {
     struct reading r = {.h = h, .error = error};
-    char *text = NULL;
-    size_t capacity = 0;
-    ssize_t size;
+    uint8_t part[READ_SIZE];
+    struct buf text; /* in UTF-8; read_lines keeps it near HISTORY_LINE_MAX at most */
+    buf_init(&text, SIZE_MAX / 2);
+    size_t size = fread(part, 1, sizeof part, file);
+    enum unicode_encoding encoding = unicode_detect(bytes_of(part, size));
     int err = OK;
-    while (err == OK && (size = getline(&text, &capacity, file)) > 0) {
-        size -= text[size - 1] == '\n' ? 1 : 0;
-        text[size] = '\0';
-        r.line++;
-        err = read_line(&r, text, (size_t) size);
+    for (bool end = false; err == OK && !end;) {
+        struct bytes raw = bytes_of(part, size);
+        end = size < sizeof part;
+        if (unicode_convert(encoding, &raw, &text) != OK || (end && raw.size > 0)) {
+            err = TEXT_FAIL(error, ERR_MALFORMED, UNICODE_MALFORMED);
+        } else {
+            err = read_lines(&r, &text, end && !ferror(file));
+            memmove(part, raw.data, raw.size);
+            size = raw.size + (end ? 0 : fread(part + raw.size, 1, sizeof part - raw.size, file));
+        }
     }
-    free(text);
+    buf_release(&text);
     if (err == OK && ferror(file)) {
         ERR_IGNORE(buf_printf(error, "reading failed after line %u: %s", r.line, strerror(errno)));
         return ERR_IO;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "tests/lab/scenario/scenario_step.h"
 
 static int check_mode(const struct scenario *s, struct buf *error)
@@ -43,8 +44,7 @@ static bool is_known_property(const char *name)
     uint64_t number = 0;
     for (uint32_t i = 0; i < ARRAY_SIZE(families); i++) {
         if (name[0] == families[i].family) {
-            return word_digits(&digits, &number) && digits.size == 0 && number >= 1 &&
-                   number <= families[i].last;
+            return parse_digits(digits, &number) == OK && number >= 1 && number <= families[i].last;
         }
     }
     return false;

@@ -3,6 +3,7 @@
  */
 #include "tests/lab/scenario/scenario_field.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +12,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
+#include "base/unicode.h"
 
 #define AT(type, member) sizeof((type *) 0)->member, offsetof(type, member)
 #define IN(member) AT(struct scenario, member)
@@ -78,7 +81,7 @@ const struct field step_fields[] = {
     {.line = NULL},
 };
 
-/* A number is digits, maybe with a point in them, and a suffix; or it has a name. */
+/* A number is printed as digits, maybe with a point in them, and a suffix; or it has a name. */
 static const struct notation {
     const char *expected;
     struct {
@@ -260,7 +263,8 @@ int reader_split(struct reader *r, struct bytes line)
     r->expected[0] = '\0';
     for (size_t i = 0; i < line.size && line.data[i] != '#';) {
         size_t end = i;
-        while (end < line.size && memchr(" \t\r#", line.data[end], 4) == NULL) {
+        while (end < line.size && line.data[end] != '#' &&
+               unicode_space(bytes_after(line, end)) == 0) {
             end++;
         }
         if (end > i && r->count == READER_WORDS_MAX) {
@@ -269,7 +273,7 @@ int reader_split(struct reader *r, struct bytes line)
         if (end > i) {
             r->words[r->count++] = bytes_of(line.data + i, end - i);
         }
-        i = end > i ? end : i + 1;
+        i = end + unicode_space(bytes_after(line, end));
     }
     return OK;
 }
@@ -332,66 +336,42 @@ void list_add(char *list, size_t size, struct bytes text)
 
 /* ---- Values ---- */
 
-bool word_digits(struct bytes *word, uint64_t *ret_number)
-{
-    uint64_t number = 0;
-    size_t i = 0;
-    while (i < word->size && word->data[i] >= '0' && word->data[i] <= '9') {
-        uint64_t digit = (uint64_t) (word->data[i] - '0');
-        if (number > (UINT64_MAX - digit) / 10) {
-            return false;
-        }
-        number = number * 10 + digit;
-        i++;
-    }
-    *word = bytes_of(word->data + i, word->size - i);
-    *ret_number = number;
-    return i > 0;
-}
-
-/* Digits, maybe with a point in them, times unit; then the suffix. False: it is something else, or
- * not a whole number of them. */
-static bool decimal_of(struct bytes word, uint64_t unit, const char *suffix, uint64_t *ret_number)
-{
-    uint64_t whole = 0;
-    uint64_t part = 0;
-    uint64_t place = unit;
-    if (!word_digits(&word, &whole) || whole > UINT64_MAX / unit) {
-        return false;
-    }
-    if (word.size > 0 && word.data[0] == '.') {
-        size_t before = word.size - 1;
-        word = bytes_of(word.data + 1, before);
-        if (!word_digits(&word, &part)) {
-            return false;
-        }
-        for (size_t i = word.size; i < before; i++) {
-            if (place % 10 != 0) {
-                return false;
-            }
-            place /= 10;
-        }
-        part *= place; /* below unit: as many digits as places */
-    }
-    if (part > UINT64_MAX - whole * unit || !word_is(word, suffix)) {
-        return false;
-    }
-    *ret_number = whole * unit + part;
-    return true;
-}
-
-static bool number_of(struct bytes word, uint8_t unit, uint64_t *ret_number)
+/* A share or a drift: a number and its suffix. */
+static bool suffixed_of(struct bytes word, uint8_t unit, uint64_t *ret_number, const char **cause)
 {
     const struct notation *n = &NOTATIONS[unit];
     bool minus = unit == UNIT_PPM && word.size > 1 && word.data[0] == '-';
-    word = minus ? bytes_of(word.data + 1, word.size - 1) : word;
-    for (uint32_t i = 0; n->suffixes[i].unit != 0; i++) {
-        if (decimal_of(word, n->suffixes[i].unit, n->suffixes[i].text, ret_number) ||
-            (word_is(word, "0") && decimal_of(word, 1, "", ret_number))) {
-            bool fits = unit != UNIT_PPM || *ret_number <= INT64_MAX;
-            *ret_number = minus ? -*ret_number : *ret_number;
-            return fits;
-        }
+    word = bytes_after(word, minus ? 1 : 0);
+    size_t size = word.size - u64_min(word.size, strlen(n->suffixes[0].text));
+    bool has_suffix = word_is(bytes_after(word, size), n->suffixes[0].text);
+    uint64_t number = 0;
+    if (!word_is(word, "0") &&
+        (!has_suffix ||
+         parse_fixed(bytes_of(word.data, size), n->suffixes[0].unit, &number, cause) != OK)) {
+        return false;
+    }
+    *ret_number = minus ? -number : number;
+    return unit != UNIT_PPM || number <= INT64_MAX;
+}
+
+/* On failure it may set `cause`, as the parsers of base/parse.h do. */
+static bool number_of(struct bytes word, uint8_t unit, uint64_t *ret_number, const char **cause)
+{
+    const struct notation *n = &NOTATIONS[unit];
+    const struct duration_format microseconds = {0, 1, PARSE_EXACT};
+    bool on = false;
+    if (unit == UNIT_TIME) {
+        return parse_duration(word, microseconds, ret_number, cause) == OK;
+    }
+    if (unit == UNIT_COUNT || unit == UNIT_BYTES) {
+        return (unit == UNIT_COUNT ? parse_count : parse_size)(word, ret_number, cause) == OK;
+    }
+    if (unit == UNIT_FLAG && parse_bool(word, &on) == OK) {
+        *ret_number = on;
+        return true;
+    }
+    if (n->suffixes[0].unit != 0) {
+        return suffixed_of(word, unit, ret_number, cause);
     }
     for (uint32_t i = 0; i < ARRAY_SIZE(n->names); i++) {
         if (n->names[i] != NULL && word_is(word, n->names[i])) {
@@ -403,7 +383,8 @@ static bool number_of(struct bytes word, uint8_t unit, uint64_t *ret_number)
 }
 
 /* `A..B`, `A+-B` or `A`. */
-static bool span_of(struct bytes word, uint8_t unit, struct scenario_span *ret_span)
+static bool span_of(struct bytes word, uint8_t unit, struct scenario_span *ret_span,
+                    const char **cause)
 {
     for (size_t i = 1; i + 2 < word.size; i++) {
         struct bytes separator = bytes_of(word.data + i, 2);
@@ -411,15 +392,15 @@ static bool span_of(struct bytes word, uint8_t unit, struct scenario_span *ret_s
         if (around || word_is(separator, "..")) {
             uint64_t a = 0;
             uint64_t b = 0;
-            bool good = number_of(bytes_of(word.data, i), unit, &a) &&
-                        number_of(bytes_of(word.data + i + 2, word.size - i - 2), unit, &b) &&
+            bool good = number_of(bytes_of(word.data, i), unit, &a, cause) &&
+                        number_of(bytes_after(word, i + 2), unit, &b, cause) &&
                         (!around || (b <= a && a <= UINT64_MAX - b));
             *ret_span =
                 around ? (struct scenario_span){a - b, a + b} : (struct scenario_span){a, b};
             return good;
         }
     }
-    bool good = number_of(word, unit, &ret_span->min);
+    bool good = number_of(word, unit, &ret_span->min, cause);
     ret_span->max = ret_span->min;
     return good;
 }
@@ -427,11 +408,9 @@ static bool span_of(struct bytes word, uint8_t unit, struct scenario_span *ret_s
 bool reader_peek_elections(const struct reader *r)
 {
     static const char *const names[] = {"election-timeouts", "election-timeout", "elections"};
-    uint64_t number;
     for (uint32_t i = 0; i < ARRAY_SIZE(names) && r->at + 1 < r->count; i++) {
-        struct bytes first = r->words[r->at];
         if (word_is(r->words[r->at + 1], names[i])) {
-            return word_digits(&first, &number);
+            return isdigit(r->words[r->at].data[0]) != 0;
         }
     }
     return false;
@@ -442,10 +421,11 @@ static int read_elections(struct reader *r, uint64_t *ret_us)
 {
     struct bytes word = r->words[r->at];
     uint64_t millionths = 0;
+    const char *cause;
     if (r->election_us == 0) {
         return reader_bad(r, r->words[r->at + 1], "the election time-out itself is a time");
     }
-    if (!decimal_of(word, MILLION, "", &millionths) ||
+    if (parse_fixed(word, MILLION, &millionths, &cause) != OK ||
         millionths / MILLION > UINT64_MAX / 2 / r->election_us) {
         return reader_bad(r, word, "a number of election time-outs such as 2 or 1.5 is expected");
     }
@@ -455,10 +435,36 @@ static int read_elections(struct reader *r, uint64_t *ret_us)
     return OK;
 }
 
+/* Takes a number or a span. Its unit may be a word of its own, as in `50 ms`. */
+static int read_value(struct reader *r, uint8_t unit, bool span, struct scenario_span *value)
+{
+    struct bytes word = {NULL, 0};
+    const char *cause = "";
+    int err = reader_next(r, NOTATIONS[unit].expected, &word);
+    if (err != OK) {
+        return err;
+    }
+    if (reader_more(r) && isdigit(word.data[word.size - 1]) && !isdigit(r->words[r->at].data[0])) {
+        struct bytes next = r->words[r->at];
+        struct bytes both = bytes_of(word.data, (size_t) (next.data - word.data) + next.size);
+        if (span ? span_of(both, unit, value, &cause)
+                 : number_of(both, unit, &value->min, &cause)) {
+            word = both;
+            r->at++;
+        }
+        cause = "";
+    }
+    if (!(span ? span_of(word, unit, value, &cause) : number_of(word, unit, &value->min, &cause))) {
+        return reader_bad(r, word, "%s%s is expected%s%s", NOTATIONS[unit].expected,
+                          span ? ", or two as in A..B or A+-B," : "", cause[0] == '\0' ? "" : "; ",
+                          cause);
+    }
+    return OK;
+}
+
 int reader_field(struct reader *r, const struct field *f, void *base)
 {
     struct scenario_span value = {0, 0};
-    struct bytes word = {NULL, 0};
     uint8_t *at = (uint8_t *) base + f->offset;
     bool span = f->size == sizeof value;
     int err;
@@ -466,12 +472,7 @@ int reader_field(struct reader *r, const struct field *f, void *base)
         err = read_elections(r, &value.min);
         value.max = value.min;
     } else {
-        err = reader_next(r, NOTATIONS[f->unit].expected, &word);
-        if (err == OK &&
-            !(span ? span_of(word, f->unit, &value) : number_of(word, f->unit, &value.min))) {
-            err = reader_bad(r, word, "%s%s is expected", NOTATIONS[f->unit].expected,
-                             span ? ", or two as in A..B or A+-B," : "");
-        }
+        err = read_value(r, f->unit, span, &value);
         value.max = span ? value.max : value.min;
     }
     if (err == OK) {

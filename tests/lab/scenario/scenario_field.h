@@ -15,7 +15,7 @@ enum {
     FIELDS_MAX = 96, /* of a table */
 };
 
-/* How a number is written. Zero may always be `0`. */
+/* How a number is printed; base/parse.h reads more forms. Zero may always be `0`. */
 enum unit {
     UNIT_COUNT,
     UNIT_TIME, /* `250us`, `50ms`, `1.5s`, and where a line is read `2 election-timeouts` */
@@ -88,7 +88,6 @@ MUST_USE int reader_bad(struct reader *r, struct bytes word, const char *format,
     __attribute__((format(printf, 3, 4)));
 
 bool word_is(struct bytes word, const char *text);
-bool word_digits(struct bytes *word, uint64_t *ret_number); /* consumes the digits it begins with */
 
 /* Takes the value of a field. */
 MUST_USE int reader_field(struct reader *r, const struct field *f, void *base);

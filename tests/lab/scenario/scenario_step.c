@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
 
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -112,8 +113,8 @@ static bool node_of(struct bytes word, uint32_t *ret_node)
                     : word_is(word, "all")  ? SCENARIO_NODE_ALL
                     : word_is(word, "it")   ? SCENARIO_NODE_IT
                                             : 0;
-    bool good = node != 0 || (word_digits(&word, &node) && word.size == 0 && node >= 1 &&
-                              node <= SCENARIO_NODES_MAX);
+    bool good =
+        node != 0 || (parse_digits(word, &node) == OK && node >= 1 && node <= SCENARIO_NODES_MAX);
     *ret_node = (uint32_t) node;
     return good;
 }
@@ -227,9 +228,9 @@ static int read_operand(struct reader *r, struct bytes operand, struct draft *d,
         (void) reader_skip(r, "for"); /* a time there can only be how long it lasts */
     }
     if (word_is(operand, "FACTOR") && reader_more(r)) {
-        struct bytes word = r->words[r->at];
         uint64_t factor;
-        if (!word_digits(&word, &factor) || word.size > 0 || reader_peek_elections(r)) {
+        const char *cause;
+        if (parse_count(r->words[r->at], &factor, &cause) != OK || reader_peek_elections(r)) {
             *kind = STEP_DISK_DELAY;
             operand = bytes_str("TIME");
         }

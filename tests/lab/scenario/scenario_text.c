@@ -6,6 +6,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
+#include "base/unicode.h"
 #include "tests/lab/scenario/scenario_step.h"
 
 enum {
@@ -88,7 +90,7 @@ static int parse_red(struct parser *p)
     struct bytes word = p->r.words[p->r.at++];
     struct bytes digits = bytes_of(word.data + 1, word.size - 1);
     if (word.size >= SCENARIO_PROPERTY_MAX || word.data[0] < 'A' || word.data[0] > 'Z' ||
-        !word_digits(&digits, &number) || digits.size > 0) {
+        parse_digits(digits, &number) != OK) {
         return reader_bad(&p->r, word, "a property such as K1 is expected, or nothing for any");
     }
     memcpy(p->s->expect_property, word.data, word.size);
@@ -220,24 +222,13 @@ static int parse_line(struct parser *p, struct bytes line)
     return err;
 }
 
-/* Takes the next line off the text. */
-static struct bytes next_line(struct bytes *text)
-{
-    const uint8_t *end = memchr(text->data, '\n', text->size);
-    size_t size = end == NULL ? text->size : (size_t) (end - text->data);
-    size_t used = end == NULL ? size : size + 1;
-    struct bytes line = bytes_of(text->data, size);
-    *text = bytes_of(text->data + used, text->size - used);
-    return line;
-}
-
 /* What other lines depend on, wherever it stands: how long an election time-out is, what the
  * network is like, and that `mix` names all there is. Errors show when it is their line's turn. */
 static void scan(struct parser *p, struct bytes text)
 {
     struct reader *r = &p->r;
     while (text.size > 0) {
-        if (reader_split(r, next_line(&text)) != OK || !reader_more(r)) {
+        if (reader_split(r, unicode_next_line(&text)) != OK || !reader_more(r)) {
             continue;
         }
         struct fields_seen seen = {0};
@@ -257,11 +248,8 @@ static void take_about(char about[SCENARIO_ABOUT_MAX], struct bytes text)
 {
     size_t used = 0;
     while (text.size > 0) {
-        struct bytes line = next_line(&text);
+        struct bytes line = unicode_trim(unicode_next_line(&text));
         size_t i = 0;
-        while (i < line.size && memchr(" \t\r", line.data[i], 3) != NULL) {
-            i++;
-        }
         if (i < line.size && line.data[i++] != '#') {
             return;
         }
@@ -290,18 +278,25 @@ int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf 
     struct parser p = {.s = ret_scenario};
     uint32_t number = 0;
     size_t before = error == NULL ? 0 : error->size;
-    int err = OK;
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX / 2);
     scenario_init(ret_scenario, NULL, 1);
+    int err = unicode_decode(text, &storage, &text);
+    if (err != OK) {
+        buf_release(&storage);
+        return scenario_error(error, UNICODE_MALFORMED);
+    }
     scan(&p, text);
     take_about(ret_scenario->about, text);
     p.r.error = error;
     while (text.size > 0 && err == OK) {
         ERR_IGNORE(scenario_error(error, "line %u: ", ++number)); /* if there is one */
-        err = parse_line(&p, next_line(&text));
+        err = parse_line(&p, unicode_next_line(&text));
         if (err == OK && error != NULL) {
             buf_truncate(error, before);
         }
     }
+    buf_release(&storage);
     return err != OK || p.lines_seen != 0
                ? err
                : scenario_error(error, "nothing is there; a scenario begins with `scenario 2`");
