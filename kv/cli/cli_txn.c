@@ -59,6 +59,11 @@ static int run_txn(struct cli *cli, const struct cli_args *args)
                         err_text(err));
     }
     if (cli_txn_parse(buf_bytes(&text), &cli->arena, &txn, &cli->error) == OK) {
+        if (cli->error.size > 0) {
+            cli_note("synod txn: warning: %.*s", (int) cli->error.size,
+                     (const char *) cli->error.data);
+            buf_clear(&cli->error);
+        }
         bool write =
             !only_reads(txn.success, txn.n_success) || !only_reads(txn.failure, txn.n_failure);
 
@@ -85,8 +90,8 @@ const struct cli_command cli_txn = {
         "\n"
         "  compares    mod, create, version, lease or value of a key: = != < >\n"
         "              mod(\"key\") > \"0\"      create(\"key\") = \"0\": the key does not exist\n"
-        "  operations  put KEY VALUE [--prev-kv] [--lease=ID]\n"
-        "              get KEY [RANGE_END] [--prefix] [--from-key] [--limit=N] [--rev=N]\n"
+        "  operations  put KEY VALUE [--prev-kv] [--lease ID]\n"
+        "              get KEY [RANGE_END] [--prefix] [--from-key] [--limit N] [--rev N]\n"
         "                  [--keys-only] [--count-only]\n"
         "              del KEY [RANGE_END] [--prefix] [--from-key] [--prev-kv]\n"
         "  words       bare, 'as it is', or \"with \\n \\t \\\\ \\\" \\x00 \\u00e9\"\n",

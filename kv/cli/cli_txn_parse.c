@@ -4,11 +4,13 @@
 #include "kv/cli/cli_txn_parse.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parse.h"
+#include "base/text.h"
+#include "base/unicode.h"
 #include "kv/cli/cli_range.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -29,6 +31,9 @@ struct parser {
     uint32_t line;     /* number of the current one, from 1 */
     struct word words[WORDS_MAX];
     uint32_t words_count;
+    bool cr_ends_lines; /* the text has no LF between its lines; otherwise a CR is a blank */
+    const char *oddity; /* the last curly quote or no-break space outside of quotes, in words */
+    uint32_t oddity_line;
 };
 
 static int fail(struct parser *p, const char *what, struct bytes detail)
@@ -38,6 +43,9 @@ static int fail(struct parser *p, const char *what, struct bytes detail)
     if (detail.size > 0) {
         int size = detail.size > 60 ? 60 : (int) detail.size;
         ERR_IGNORE(buf_printf(p->error, ": %.*s", size, (const char *) detail.data));
+    }
+    if (p->oddity != NULL && p->oddity_line == p->line) {
+        text_add(p->error, "; %s", p->oddity);
     }
     return ERR_INVALID;
 }
@@ -50,24 +58,6 @@ static int32_t hex_number(struct bytes in, size_t digits)
     char text[5] = "";
     memcpy(text, in.data, in.size < digits ? 0 : digits);
     return strspn(text, "0123456789abcdefABCDEF") == digits ? (int32_t) strtol(text, NULL, 16) : -1;
-}
-
-/* Writes a code point of the basic plane as UTF-8; returns its length. */
-static size_t put_utf8(uint8_t *to, uint32_t c)
-{
-    if (c < 0x80) {
-        to[0] = (uint8_t) c;
-        return 1;
-    }
-    if (c < 0x800) {
-        to[0] = (uint8_t) (0xc0 | c >> 6);
-        to[1] = (uint8_t) (0x80 | (c & 0x3f));
-        return 2;
-    }
-    to[0] = (uint8_t) (0xe0 | c >> 12);
-    to[1] = (uint8_t) (0x80 | (c >> 6 & 0x3f));
-    to[2] = (uint8_t) (0x80 | (c & 0x3f));
-    return 3;
 }
 
 /* The escape whose backslash is gone: writes it, returns how much of `in` it took, 0 for none we
@@ -93,10 +83,25 @@ static size_t unescape(struct bytes in, uint8_t *to, size_t *ret_size)
         if (value < 0 || (value >= 0xd800 && value < 0xe000)) {
             return 0;
         }
-        *ret_size = put_utf8(to, (uint32_t) value);
+        *ret_size = unicode_put(to, (uint32_t) value);
         return 5;
     }
     return 0;
+}
+
+/* Notes a character that a word processor or a web page has put for a quote or a space. */
+static void note_oddity(struct parser *p, struct bytes word)
+{
+    /* Within a word, U+2019 is an apostrophe. The last three bytes hold a closing quote. */
+    bool curly = unicode_is_curly_quote(word) ||
+                 (word.size > 3 && unicode_is_curly_quote(bytes_after(word, word.size - 3)));
+    if (curly || unicode_find_odd_space(word) < word.size) {
+        p->oddity = curly ? "a curly quote does not quote; write \" instead, or put the word "
+                            "between \" and \" if the curly quote belongs to it"
+                          : "a no-break space does not separate words; write a plain space, or put "
+                            "the word between \" and \" if the space belongs to it";
+        p->oddity_line = p->line;
+    }
 }
 
 /* The word in quotes at the start of `in`; *ret_used counts the quotes. */
@@ -122,6 +127,7 @@ static int quoted_word(struct parser *p, struct bytes in, struct bytes *ret_word
         }
     }
     if (i == in.size) {
+        note_oddity(p, in);
         return fail(p, "a quote is not closed", in);
     }
     *ret_word = bytes_of(out, size);
@@ -170,6 +176,7 @@ static int split_words(struct parser *p, struct bytes line, bool compare)
         } else {
             used = bare_length(line, compare);
             word.text = bytes_of(line.data, used);
+            note_oddity(p, word.text);
         }
         p->words[p->words_count++] = word;
         line = bytes_of(line.data + used, line.size - used);
@@ -180,13 +187,14 @@ static int split_words(struct parser *p, struct bytes line, bool compare)
 /* The next line into words; false at the end of the part: an empty line or the end of input. */
 static int next_line(struct parser *p, bool compare, struct bytes *ret_line, bool *ret_more)
 {
-    const uint8_t *end = p->rest.size == 0 ? NULL : memchr(p->rest.data, '\n', p->rest.size);
-    size_t size = end == NULL ? p->rest.size : (size_t) (end - p->rest.data);
-    size_t skip = end == NULL ? size : size + 1;
-    *ret_line = bytes_of(p->rest.data, size);
-    if (skip > 0) {
-        p->rest = bytes_of(p->rest.data + skip, p->rest.size - skip);
-        p->line++;
+    p->line += p->rest.size > 0 ? 1 : 0;
+    if (p->cr_ends_lines) {
+        *ret_line = unicode_next_line(&p->rest);
+    } else {
+        const uint8_t *end = p->rest.size == 0 ? NULL : memchr(p->rest.data, '\n', p->rest.size);
+        size_t size = end == NULL ? p->rest.size : (size_t) (end - p->rest.data);
+        *ret_line = bytes_of(p->rest.data, size);
+        p->rest = bytes_after(p->rest, ret_line->size + (end == NULL ? 0 : 1));
     }
     int err = split_words(p, *ret_line, compare);
     *ret_more = err == OK && p->words_count > 0;
@@ -202,23 +210,25 @@ static void *message_new(struct parser *p, const ProtobufCMessageDescriptor *typ
 
 /* ---- Numbers ---- */
 
+/* A count that may be negative, or with base 16 the id of a lease. */
 static int parse_i64(struct bytes text, int base, int64_t *ret_number)
 {
-    char digits[32];
-    char *end = NULL;
-    long long number;
-
-    if (text.size == 0 || text.size >= sizeof digits) {
+    char hex[40] = "0x";
+    uint64_t number;
+    const char *cause;
+    size_t minus = text.size > 0 && text.data[0] == '-' ? 1 : 0;
+    text = bytes_after(text, text.size > 0 && text.data[0] == '+' ? 1 : minus);
+    if (base == 16 && !(text.size > 1 && tolower(text.data[1]) == 'x')) {
+        if (text.size == 0 || text.size > sizeof hex - 2) {
+            return ERR_INVALID;
+        }
+        memcpy(hex + 2, text.data, text.size);
+        text = bytes_of(hex, 2 + text.size);
+    }
+    if (parse_count(text, &number, &cause) != OK || number > (uint64_t) INT64_MAX + minus) {
         return ERR_INVALID;
     }
-    memcpy(digits, text.data, text.size);
-    digits[text.size] = '\0';
-    errno = 0;
-    number = strtoll(digits, &end, base);
-    if (errno != 0 || end != digits + text.size || isspace((unsigned char) digits[0])) {
-        return ERR_INVALID;
-    }
-    *ret_number = number;
+    *ret_number = (int64_t) (minus == 1 ? -number : number);
     return OK;
 }
 
@@ -250,6 +260,9 @@ static int parse_compare(struct parser *p, struct bytes line, void **ret_compare
     const struct word *w = p->words;
     if (p->words_count != 6 || !word_is(&w[1], "(") || !word_is(&w[3], ")")) {
         return fail(p, "malformed compare; like mod(\"key\") = \"3\"", line);
+    }
+    if (p->oddity_line == p->line) { /* it would compare something else, and run the wrong branch */
+        return fail(p, "this compare is unclear", line);
     }
     const int target = word_index(&w[0], targets);
     const int result = word_index(&w[4], operators);
@@ -288,21 +301,34 @@ struct op_words {
     int64_t lease;
 };
 
-/* --limit=N, --rev=N and --lease=ID. */
-static int number_flag(struct parser *p, const struct word *w, const char *name, int base,
-                       int64_t *ret_number)
+/* Whether the word is this flag, alone or with "=VALUE". */
+static bool is_flag(const struct word *w, const char *name)
 {
-    size_t size = strlen(name);
-    if (parse_i64(bytes_of(w->text.data + size, w->text.size - size), base, ret_number) != OK ||
-        *ret_number < 0) {
-        return fail(p, "a number is needed", w->text);
+    return bytes_has_prefix(w->text, bytes_str(name)) &&
+           (w->text.size == strlen(name) || w->text.data[strlen(name)] == '=');
+}
+
+/* --limit, --rev and --lease. The number follows a '=', or is the next word: then *at moves on. */
+static int number_flag(struct parser *p, uint32_t *at, int base, int64_t *ret_number)
+{
+    struct bytes flag = p->words[*at].text;
+    struct bytes value = {NULL, 0};
+    const uint8_t *equals = memchr(flag.data, '=', flag.size);
+    if (equals != NULL) {
+        value = bytes_after(flag, (size_t) (equals - flag.data) + 1);
+    } else if (*at + 1 < p->words_count) {
+        value = p->words[++*at].text;
+    }
+    if (parse_i64(value, base, ret_number) != OK || *ret_number < 0) {
+        return fail(p, "a number is needed", flag);
     }
     return OK;
 }
 
-static int take_flag(struct parser *p, const struct word *w, Api__RequestOp__RequestCase kind,
+static int take_flag(struct parser *p, uint32_t *at, Api__RequestOp__RequestCase kind,
                      struct op_words *o)
 {
+    const struct word *w = &p->words[*at];
     bool get = kind == API__REQUEST_OP__REQUEST_REQUEST_RANGE;
     bool range = kind != API__REQUEST_OP__REQUEST_REQUEST_PUT;
     if (range && word_is(w, "--prefix")) {
@@ -315,12 +341,12 @@ static int take_flag(struct parser *p, const struct word *w, Api__RequestOp__Req
         o->keys_only = true;
     } else if (get && word_is(w, "--count-only")) {
         o->count_only = true;
-    } else if (get && bytes_has_prefix(w->text, bytes_str("--limit="))) {
-        return number_flag(p, w, "--limit=", 10, &o->limit);
-    } else if (get && bytes_has_prefix(w->text, bytes_str("--rev="))) {
-        return number_flag(p, w, "--rev=", 10, &o->revision);
-    } else if (!range && bytes_has_prefix(w->text, bytes_str("--lease="))) {
-        return number_flag(p, w, "--lease=", 16, &o->lease);
+    } else if (get && is_flag(w, "--limit")) {
+        return number_flag(p, at, 10, &o->limit);
+    } else if (get && is_flag(w, "--rev")) {
+        return number_flag(p, at, 10, &o->revision);
+    } else if (!range && is_flag(w, "--lease")) {
+        return number_flag(p, at, 16, &o->lease);
     } else {
         return fail(p, "unknown flag; quote it if it is a key or a value", w->text);
     }
@@ -337,7 +363,7 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
         if (flags && word_is(w, "--")) {
             flags = false;
         } else if (flags && !w->quoted && bytes_has_prefix(w->text, bytes_str("--"))) {
-            int err = take_flag(p, w, kind, &o);
+            int err = take_flag(p, &i, kind, &o);
             if (err != OK) {
                 return err;
             }
@@ -444,13 +470,27 @@ static int parse_part(struct parser *p,
     }
 }
 
+/* Sets the text that the parser reads. */
+static int decode(struct parser *p, struct bytes raw)
+{
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX / 2);
+    int err = unicode_decode(raw, &storage, &p->rest);
+    if (err == OK && storage.size > 0) {
+        p->rest = arena_copy(p->arena, p->rest);
+    }
+    buf_release(&storage);
+    p->cr_ends_lines = p->rest.size > 0 && memchr(p->rest.data, '\n', p->rest.size - 1) == NULL;
+    return err == OK ? OK : TEXT_FAIL(p->error, ERR_INVALID, UNICODE_MALFORMED);
+}
+
 int cli_txn_parse(struct bytes text, struct arena *a, struct Api__TxnRequest *ret_txn,
                   struct buf *error)
 {
-    struct parser p = {.arena = a, .error = error, .rest = text};
+    struct parser p = {.arena = a, .error = error};
     void *parts[3];
     size_t counts[3];
-    int err = OK;
+    int err = decode(&p, text);
     for (int i = 0; i < 3 && err == OK; i++) {
         err = parse_part(&p, i == 0 ? parse_compare : parse_op, &parts[i], &counts[i]);
     }
@@ -464,6 +504,9 @@ int cli_txn_parse(struct bytes text, struct arena *a, struct Api__TxnRequest *re
     }
     if (err != OK) {
         return err;
+    }
+    if (p.oddity != NULL) {
+        text_add(error, "line %u: %s", p.oddity_line, p.oddity);
     }
     api__txn_request__init(ret_txn);
     ret_txn->compare = parts[0];

@@ -11,7 +11,8 @@
  *
  * Words are bare, 'literal' or "with \n \t \\ \" \x00 \u00e9". Flags of operations: --prev-kv (put,
  * del), --lease=ID (put), --prefix, --from-key (get, del), --limit=N, --rev=N, --keys-only,
- * --count-only (get).
+ * --count-only (get). A space may stand for the '='. The text may have a BOM, be in UTF-16, and end
+ * its lines with CR LF or CR.
  */
 #ifndef SYNOD_KV_CLI_CLI_TXN_PARSE_H
 #define SYNOD_KV_CLI_CLI_TXN_PARSE_H
@@ -24,8 +25,10 @@
 struct Api__TxnRequest;
 
 /*
- * Everything in *ret_txn lives in `a` and in `text`. Errors: ERR_INVALID (`error`
- * gets one line that names line and remedy).
+ * Everything in *ret_txn lives in `a` and in `text`. A curly quote or a no-break space outside of
+ * quotes is an error in a compare. In an operation it is part of the key or value, and `error` then
+ * gets one line of warning although the call succeeds.
+ * Errors: ERR_INVALID (`error` gets one line that names line and remedy).
  */
 MUST_USE int cli_txn_parse(struct bytes text, struct arena *a, struct Api__TxnRequest *ret_txn,
                            struct buf *error);
