@@ -346,13 +346,18 @@ const struct cli_command cli_role_revoke_permission = {
 static int new_password(struct cli *cli, char *word, char **ret_password)
 {
     char *colon = strchr(word, ':');
+    int err = OK;
+    if (colon != NULL && colon[1] == '\0') {
+        return cli_fail(cli, CLI_USAGE, "the password is empty");
+    }
     if (colon != NULL) {
         *colon = '\0';
         *ret_password = colon + 1;
-        return colon[1] != '\0' ? CLI_OK : cli_fail(cli, CLI_USAGE, "the password is empty");
+    } else {
+        *ret_password = arena_alloc(&cli->arena, CLI_LOGIN_SIZE);
+        err = cli_login_new_password(word, *ret_password, &cli->error);
     }
-    *ret_password = arena_alloc(&cli->arena, CLI_LOGIN_SIZE);
-    int err = cli_login_new_password(word, *ret_password, &cli->error);
+    err = err != OK ? err : cli_login_check_new(*ret_password, &cli->error);
     return err == OK ? CLI_OK : cli_fail_error(cli, CLI_USAGE);
 }
 

@@ -11,31 +11,85 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/unicode.h"
+
+#define SAVE_AS_UTF8 "save it as UTF-8 without a BOM; nothing was done"
+
 static int fail(struct buf *error, const char *text)
 {
     ERR_IGNORE(buf_printf(error, "%s", text)); /* only a text */
     return ERR_INVALID;
 }
 
+/* The first line of an input, as its bytes came. */
+struct line {
+    uint8_t raw[2 * CLI_LOGIN_SIZE + 4];
+    size_t size; /* without the line end */
+    enum unicode_encoding encoding;
+};
+
+/* If the line ends with this character, takes it off and returns true. */
+static bool drop_last(struct line *line, uint8_t character)
+{
+    const uint8_t big[] = {0, character, 0};
+    size_t width = line->encoding == UNICODE_UTF8 ? 1 : 2;
+    const uint8_t *unit = line->encoding == UNICODE_UTF16_BE ? big : big + 1;
+    bool found = line->size >= width && line->size % width == 0 &&
+                 memcmp(line->raw + line->size - width, unit, width) == 0;
+    line->size -= found ? width : 0;
+    return found;
+}
+
 /* Byte by byte, because the rest of stdin may be a value. The byte `interrupt` (-1: none) gives
  * ERR_CLOSED. */
-static int read_line(int fd, char ret_line[CLI_LOGIN_SIZE], int interrupt, struct buf *error)
+static int read_raw(int fd, struct line *line, int interrupt)
 {
-    size_t size = 0;
     unsigned char byte;
-    while (TEMP_FAILURE_RETRY(read(fd, &byte, 1)) == 1 && byte != '\n') {
+    *line = (struct line) {.encoding = UNICODE_UTF8};
+    while (line->size < sizeof line->raw && TEMP_FAILURE_RETRY(read(fd, &byte, 1)) == 1) {
         if (byte == interrupt) {
             return ERR_CLOSED;
         }
-        if (byte == '\0' || size == CLI_LOGIN_SIZE - 1) {
-            return fail(error,
-                        "the password is too long or has a zero byte; give one line of text");
+        line->raw[line->size++] = byte;
+        line->encoding = unicode_detect(bytes_of(line->raw, line->size));
+        if (drop_last(line, '\n')) {
+            break;
         }
-        ret_line[size++] = (char) byte;
     }
-    size -= size > 0 && ret_line[size - 1] == '\r';
-    ret_line[size] = '\0';
-    return size > 0 ? OK : fail(error, "the password is empty; give one line of text");
+    (void) drop_last(line, '\r'); /* if it is there */
+    return OK;
+}
+
+/* Reads a password. A line in UTF-16 is converted if it has zero bytes, which no stored password
+ * has. Otherwise it stays as it is, BOM included, and the client tries both forms. */
+static int read_line(int fd, bool is_new, char ret_line[CLI_LOGIN_SIZE], int interrupt,
+                     struct buf *error)
+{
+    struct line line;
+    struct buf storage;
+    if (read_raw(fd, &line, interrupt) != OK) {
+        return ERR_CLOSED;
+    }
+    if (is_new && line.encoding != UNICODE_UTF8) {
+        return fail(error, "the password is in UTF-16, or has a zero byte; " SAVE_AS_UTF8);
+    }
+    struct bytes text = bytes_of(line.raw, line.size);
+    buf_init(&storage, 2 * sizeof line.raw);
+    if (memchr(text.data, 0, text.size) != NULL) {
+        ERR_IGNORE(unicode_decode(text, &storage, &text)); /* or the zero byte is still there */
+    }
+    int err = OK;
+    if (line.size == sizeof line.raw || text.size >= CLI_LOGIN_SIZE ||
+        memchr(text.data, 0, text.size) != NULL) {
+        err = fail(error, "the password is too long or has a zero byte; give one line of text");
+    } else if (text.size == 0) {
+        err = fail(error, "the password is empty; give one line of text");
+    } else {
+        memcpy(ret_line, text.data, text.size);
+        ret_line[text.size] = '\0';
+    }
+    buf_release(&storage);
+    return err;
 }
 
 /* Without echo. Ctrl-C only ends the line, so that the terminal has its echo back when we die. */
@@ -53,7 +107,7 @@ static int ask(const char *what, const char *user, char ret_line[CLI_LOGIN_SIZE]
     quiet.c_cc[VEOL] = before.c_cc[VINTR];
     (void) tcsetattr(fd, TCSAFLUSH, &quiet); /* a terminal that fails here fails the read, too */
     (void) dprintf(fd, "%s of %s: ", what, user);
-    int err = read_line(fd, ret_line, before.c_cc[VINTR], error);
+    int err = read_line(fd, false, ret_line, before.c_cc[VINTR], error);
     (void) tcsetattr(fd, TCSAFLUSH, &before);
     (void) dprintf(fd, "\n");
     (void) close(fd);
@@ -91,8 +145,9 @@ int cli_login_read(struct cli_login_texts flags, struct cli_login_texts environm
         return ask("Password", ret_login->user, ret_login->password, error);
     }
     if (password == flags.password && strcmp(password, "-") == 0) {
-        return isatty(STDIN_FILENO) ? ask("Password", ret_login->user, ret_login->password, error)
-                                    : read_line(STDIN_FILENO, ret_login->password, -1, error);
+        return isatty(STDIN_FILENO)
+                   ? ask("Password", ret_login->user, ret_login->password, error)
+                   : read_line(STDIN_FILENO, false, ret_login->password, -1, error);
     }
     strcpy(ret_login->password, password);
     if (password == flags.password || (colon != NULL && user == flags.user)) {
@@ -105,7 +160,7 @@ int cli_login_new_password(const char *user, char ret_password[CLI_LOGIN_SIZE], 
 {
     char again[CLI_LOGIN_SIZE];
     if (!isatty(STDIN_FILENO)) {
-        return read_line(STDIN_FILENO, ret_password, -1, error);
+        return read_line(STDIN_FILENO, true, ret_password, -1, error);
     }
     int err = ask("New password", user, ret_password, error);
     if (err == OK) {
@@ -115,4 +170,18 @@ int cli_login_new_password(const char *user, char ret_password[CLI_LOGIN_SIZE], 
         return fail(error, "the two passwords differ; nothing was done");
     }
     return err;
+}
+
+int cli_login_check_new(const char *password, struct buf *error)
+{
+    struct bytes text = bytes_str(password);
+    if (unicode_detect(text) != UNICODE_UTF8 || unicode_skip_bom(text).size != text.size) {
+        return fail(error, "the password begins with an invisible byte order mark (BOM), so nobody "
+                           "could type it; " SAVE_AS_UTF8);
+    }
+    if (unicode_trim(text).size != text.size) {
+        (void) fprintf(stderr, "synod: warning: the password begins or ends with a space or an "
+                               "invisible character, which is part of it\n");
+    }
+    return OK;
 }

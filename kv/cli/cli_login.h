@@ -32,10 +32,17 @@ MUST_USE int cli_login_read(struct cli_login_texts flags, struct cli_login_texts
                             struct cli_login *ret_login, struct buf *error);
 
 /*
- * Reads a new password for `user`: twice if stdin is a terminal, else one line of stdin.
+ * Reads a new password for `user`: twice if stdin is a terminal, else one line of stdin. It
+ * refuses UTF-16; the caller passes the result to cli_login_check_new.
  * Errors: ERR_INVALID (`error` has one line).
  */
 MUST_USE int cli_login_new_password(const char *user, char ret_password[CLI_LOGIN_SIZE],
                                     struct buf *error);
+
+/*
+ * Refuses a new password that nobody could type, because it begins with a BOM. Warns on stderr of a
+ * space at either end. Errors: ERR_INVALID (`error` has one line).
+ */
+MUST_USE int cli_login_check_new(const char *password, struct buf *error);
 
 #endif

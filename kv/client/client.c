@@ -208,6 +208,7 @@ static void client_free(struct client *c)
         free(list_entry(list_pop_front(&c->sessions), struct client_session, node));
     }
     blob_unref(c->login);
+    blob_unref(c->clean_login);
     free(c->token);
     tls_context_free(c->tls);
     free(c->handles);

@@ -28,7 +28,8 @@
  * Login. With a `user`, calls wait until the client has logged in, and carry its token. If a server
  * refuses the token, the client logs in again and repeats the call, also without `retry`: the
  * refused copy was not applied. A write that may be applied keeps its session and sequence. A wrong
- * password ends the calls that wait; a cluster whose auth is off accepts any.
+ * password ends the calls that wait; a cluster whose auth is off accepts any. A password with a
+ * BOM, or with spaces at an end, is tried as it is, and then without them.
  *
  * Loop thread only. The process ignores SIGPIPE.
  */

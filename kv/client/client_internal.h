@@ -86,6 +86,7 @@ struct client_server {
     uint8_t kind;        /* enum client_server_kind, of this connection */
     bool probing;
     bool logging_in;
+    bool tries_clean;               /* the login in flight is client.clean_login */
     bool silent;                    /* a call has timed out there, and no message has come since */
     uint32_t failures;              /* to connect, in a row */
     char reason[CLIENT_REASON_MAX]; /* why the last connection ended */
@@ -116,6 +117,8 @@ struct client {
     struct list sessions; /* free ones */
 
     struct blob *login; /* the request; NULL: there is no user */
+    /* The request with the password in UTF-8, without BOM and trimmed; NULL: that is `login`. */
+    struct blob *clean_login;
     uint64_t logins;    /* that have succeeded */
     char *token;        /* of the last one */
 };

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/unicode.h"
 #include "kv/client/client_internal.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
@@ -29,11 +30,24 @@ bool client_wants_login(const char *text)
 void client_login_init(struct client *c)
 {
     struct Api__AuthenticateRequest request = API__AUTHENTICATE_REQUEST__INIT;
-    if (c->options.user != NULL) {
-        request.name = PB_TEXT(c->options.user);
-        request.password = PB_TEXT(c->options.password);
-        c->login = pb_blob(&request.base);
+    if (c->options.user == NULL) {
+        return;
     }
+    request.name = PB_TEXT(c->options.user);
+    request.password = PB_TEXT(c->options.password);
+    c->login = pb_blob(&request.base);
+    struct buf storage;
+    struct bytes given = bytes_str(c->options.password);
+    struct bytes clean = given;
+    buf_init(&storage, SIZE_MAX / 2);
+    ERR_IGNORE(unicode_decode(given, &storage, &clean)); /* a password may be any bytes */
+    clean = unicode_trim(clean);
+    if (clean.size > 0 && !bytes_equal(clean, given)) {
+        request.password = memcpy(xcalloc(1, clean.size + 1), clean.data, clean.size);
+        c->clean_login = pb_blob(&request.base);
+        free(request.password);
+    }
+    buf_release(&storage);
 }
 
 /* False: the result has none. */
@@ -69,6 +83,13 @@ static void on_login(void *ctx, const struct client_result *result)
     if (take_token(c, result)) {
         return;
     }
+    if (c->clean_login != NULL && strstr(result->text, REFUSAL_LOGIN) != NULL) {
+        e->tries_clean = !e->tries_clean;
+        if (e->tries_clean) {
+            client_server_login(e);
+            return;
+        }
+    }
     list_init(&failed);
     LIST_FOR_EACH_SAFE(&e->waiting, node, after) {
         if (client_op_needs_login(list_entry(node, struct client_op, node))) {
@@ -96,9 +117,10 @@ void client_server_login(struct client_server *e)
     if (e->logging_in) {
         return;
     }
-    struct client_op *op = client_op_new(e->client, &(struct client_request){
+    struct blob *login = e->tries_clean ? e->client->clean_login : e->client->login;
+    struct client_op *op = client_op_new(e->client, &(struct client_request) {
                                                         .path = "/etcdserverpb.Auth/Authenticate",
-                                                        .message = e->client->login,
+                                                        .message = login,
                                                         .timeout_ms = LOGIN_TIMEOUT_MS,
                                                         .endpoint = (int32_t) e->index,
                                                         .once = true,

@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""Settings, paths, passwords and endpoints as people type and save them (docs/values.md)."""
+
+import codecs
+import os
+import signal
+from pathlib import Path
+
+from commands import curl
+from synod_cluster import OK, REFUSED, USAGE, Cluster, run_cases, synod
+
+BOM = codecs.BOM_UTF8
+
+
+def test_odd_values_draw_a_warning_at_check_start_and_reload():
+    with Cluster(nodes=1, sections={"limits": {"history_keep_ms": 24}}) as c:
+        warning = "cluster.yaml:7: limits.history_keep_ms is 24 milliseconds"
+        checked = synod("serve", "--config", c.config_path, "--check")
+        assert checked.returncode == OK and warning in checked.stderr.decode(), checked
+        c.start()
+        c[1].says(warning)
+        c.sections = {"limits": {"history_keep_ms": "1h30m", "quota_bytes": 8}}
+        c.write_config()
+        c[1].signal(signal.SIGHUP)
+        c[1].says("changed limits.history_keep_ms from 24ms to 90m")
+        c[1].says(f"reload: {c.config_path}:8: limits.quota_bytes is 8 bytes")
+        assert c[1].log().count("24 milliseconds") == 1
+
+
+def test_tilde_is_the_home_directory_unless_a_folder_has_that_name():
+    with Cluster(nodes=1, sections={"node": {"data_dir": "~/data"}}) as c:
+        home, folder = Path(c.dir, "home"), Path(c.dir, "~")
+        home.mkdir()
+
+        def serve(*flags):
+            command = [c.program, "serve", "--config", c.config_path, "--trace=~/trace", *flags]
+            c[1].spawn(command, {"HOME": str(home)})
+            c.wait_ready()
+
+        serve("--init")
+        c.put("k", "v")
+        c.kill()
+        assert (home / "data").is_dir() and (home / "trace").exists() and not folder.exists()
+
+        folder.mkdir()  # a folder that appears later does not hide the data
+        serve()
+        c.kill()
+        assert not os.listdir(folder) and "folder named ~" not in c[1].log()
+
+        (home / "data").rename(folder / "data")  # where 1.0.0 has put it
+        (home / "trace").unlink()
+        serve()
+        assert c.get("k") == "v"
+        assert (folder / "trace").exists() and not os.listdir(home)
+        assert "node.data_dir: the working directory has a folder named ~" in c[1].log()
+        assert "warning: ~/trace: the working directory has a folder named ~" in c[1].log()
+
+
+def test_a_bom_is_refused_in_a_new_password_but_not_in_a_login():
+    with Cluster(nodes=1) as c:
+        c.start()
+
+        def run(*words, **more):
+            return synod(*words, "--endpoints", c[1].endpoint, **more)
+
+        for saved in BOM + b"s3cret\r\n", "s3cret\r\n".encode("utf-16"), "s3cret".encode("utf-16-be"):
+            refused = run("user", "add", "root", stdin=saved)
+            assert refused.returncode == USAGE and b"UTF-8 without a BOM" in refused.stderr, refused
+        assert run("user", "add", "root:\ufeffs3cret").returncode == USAGE
+        assert run("user", "add", "root", stdin="s3cret\r\n").returncode == OK
+        curl(c[1], "auth/user/add", name="old", password="\ufeffs3cret")  # as 1.0.0 has set it
+        assert run("user", "grant-role", "old", "root").returncode == OK
+        assert run("auth", "enable").returncode == OK
+
+        def put(user, stdin):
+            return run("put", "k", "--user", user, "--password", "-", stdin=stdin).returncode
+
+        assert put("old", BOM + b"s3cret\nv") == OK
+        assert put("root", BOM + b"s3cret \r\nv") == OK
+        assert put("root", BOM + b"wrong\nv") == REFUSED
+        assert put("root", "s3cret\r\n".encode("utf-16") + b"the rest") == OK
+        got = run("get", "k", env={"SYNOD_USER": "root", "SYNOD_PASSWORD": "s3cret\r"})
+        assert got.stdout == b"k\nthe rest\n", got
+
+
+def test_curly_quotes_in_a_transaction_are_refused_or_draw_a_warning():
+    with Cluster(nodes=1) as c:
+        c.start()
+        refused = c.cli("txn", stdin='value("k") = \u201cv\u201d\n\nput r yes\n\nput r no\n')
+        assert refused.returncode == USAGE and b"curly" in refused.stderr, refused
+        assert c.get("r") is None
+        warned = c.cli("txn", stdin="\nput r \u201cyes\u201d\n")
+        assert warned.returncode == OK and b"warning: line 2: a curly" in warned.stderr, warned
+
+
+if __name__ == "__main__":
+    run_cases(globals())
