@@ -2,6 +2,7 @@
  * tls_context.c - from PEM files to what one end of a client's connection shows and trusts.
  */
 #include "base/text.h"
+#include "base/unicode.h"
 #include "net/tls_internal.h"
 
 #include <errno.h>
@@ -85,10 +86,23 @@ void tls_texts_release(struct tls_texts *t)
     buf_release(&t->ca);
 }
 
+/* OpenSSL silently skips a block whose first line has a BOM or is indented, and reads neither
+ * UTF-16 nor lines that end in CR. So it gets the lines in UTF-8, without spaces around them. */
 static BIO *reader_new(const struct buf *text)
 {
-    BIO *bio = BIO_new_mem_buf(text->size == 0 ? "" : (const char *) text->data, (int) text->size);
+    struct buf storage;
+    struct bytes rest = buf_bytes(text);
+    BIO *bio = BIO_new(BIO_s_mem());
     ASSERT(bio != NULL);
+    buf_init(&storage, SIZE_MAX / 2);
+    ERR_IGNORE(unicode_decode(rest, &storage, &rest)); /* then no PEM is found in it */
+    while (rest.size > 0) {
+        struct bytes line = unicode_trim(unicode_next_line(&rest));
+        int size = (int) line.size;
+        bool written = BIO_write(bio, line.data, size) == size && BIO_write(bio, "\n", 1) == 1;
+        ASSERT(written); /* only memory can lack */
+    }
+    buf_release(&storage);
     return bio;
 }
 

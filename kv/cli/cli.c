@@ -17,6 +17,7 @@
 #include "base/suggest.h"
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/client/endpoints.h"
 #include "kv/config/config.h"
 #include "net/address.h"
 
@@ -351,22 +352,6 @@ static char **command_first(struct cli *cli, int argc, char **argv)
 
 /* ---- Running ---- */
 
-/* "a,b,c" or "a b c" into cli->endpoints. */
-static int split_endpoints(struct cli *cli, const char *list)
-{
-    char *rest = arena_strdup(&cli->arena, list);
-    for (const char *one; (one = strtok_r(rest, ", \t\n", &rest)) != NULL;) {
-        if (cli->endpoints_count == CLIENT_ENDPOINTS_MAX) {
-            return cli_fail(cli, CLI_USAGE, "more than %d endpoints", (int) CLIENT_ENDPOINTS_MAX);
-        }
-        cli->endpoints[cli->endpoints_count++] = one;
-    }
-    if (cli->endpoints_count == 0) {
-        return cli_fail(cli, CLI_USAGE, "no endpoint given; use --endpoints HOST:PORT,...");
-    }
-    return CLI_OK;
-}
-
 static int take_common(struct cli *cli, const struct cli_value *common)
 {
     const char *endpoints = ENDPOINTS_DEFAULT;
@@ -402,7 +387,9 @@ static int take_common(struct cli *cli, const struct cli_value *common)
     }
     cli->aim[COMMON_USER] = common[COMMON_USER].set ? cli->login.user : NULL;
     cli->aim[COMMON_PASSWORD] = NULL;
-    return split_endpoints(cli, endpoints);
+    int err = endpoints_split(arena_strdup(&cli->arena, endpoints), cli->endpoints,
+                              &cli->endpoints_count, &cli->error);
+    return err == OK ? CLI_OK : cli_fail_error(cli, CLI_USAGE);
 }
 
 static int check_words(struct cli *cli, const struct cli_args *args)
@@ -437,6 +424,26 @@ static int check_words(struct cli *cli, const struct cli_args *args)
     return CLI_OK;
 }
 
+/* Replaces a ~ in the paths that no flag has given: arguments, and variables of the environment. */
+static int expand_paths(struct cli *cli, const char *who, struct cli_args *args)
+{
+    const struct cli_command *c = cli->command;
+    const char **files[] = {&cli->tls.ca, &cli->tls.cert, &cli->tls.key};
+    bool paths = strstr(c->arguments, "FILE") != NULL || strstr(c->arguments, "DIR") != NULL;
+    int err = OK;
+    for (uint32_t i = 0; paths && i < args->words_count && err == OK; i++) {
+        err = cli_expand_path(who, args, (const char **) (void *) &args->words[i], &cli->error);
+    }
+    for (uint32_t i = 0; i < ARRAY_SIZE(files) && err == OK; i++) {
+        bool flag = c->client && args->values[c->flags_count + COMMON_CACERT + i].set;
+        err = flag ? OK : cli_expand_path(who, args, files[i], &cli->error);
+    }
+    if (err != OK) {
+        cli_note("%.*s", (int) cli->error.size, (const char *) cli->error.data);
+    }
+    return err == OK ? CLI_OK : CLI_USAGE;
+}
+
 /* Own flags and common ones in one table, own first. */
 static int run_command(struct cli *cli, int argc, char **argv)
 {
@@ -462,6 +469,7 @@ static int run_command(struct cli *cli, int argc, char **argv)
     if (code == CLI_OK) {
         code = take_common(cli, &args.values[c->flags_count]);
     }
+    code = code != CLI_OK ? code : expand_paths(cli, who, &args);
     return code == CLI_OK ? c->run(cli, &args) : code;
 }
 

@@ -15,6 +15,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
+#include "base/unicode.h"
 #include "kv/server/migrate.h"
 #include "kv/server/node_data.h"
 #include "kv/server/node_dir.h"
@@ -306,13 +308,20 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
 /* The flags say only what the section "cluster" holds. What somebody has set in others stays. */
 static void keep_settings(struct bytes old, struct buf *text)
 {
+    struct buf storage;
     bool keep = false;
-    for (size_t i = 0; i < old.size; i++) {
-        if ((i == 0 || old.data[i - 1] == '\n') && islower(old.data[i])) {
-            keep = old.size - i < 7 || memcmp(old.data + i, "cluster", 7) != 0;
+    buf_init(&storage, SIZE_MAX / 2);
+    ERR_IGNORE(unicode_decode(old, &storage, &old)); /* else no node could read it either */
+    while (old.size > 0) {
+        struct bytes line = unicode_next_line(&old);
+        if (line.size > 0 && islower(line.data[0])) {
+            keep = !bytes_has_prefix(line, bytes_str("cluster"));
         }
-        ERR_IGNORE(buf_append_bytes(text, bytes_of(old.data + i, keep ? 1 : 0))); /* TEXT_MAX */
+        if (keep) {
+            text_add(text, "%.*s\n", (int) line.size, (const char *) line.data);
+        }
     }
+    buf_release(&storage);
 }
 
 /* Whether nodes of `b` can open the data of `a`. Addresses and engine may change. */
@@ -346,6 +355,9 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
     int code = CLI_OK;
     if (config_parse(text, origin, &wanted, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
+    }
+    for (const struct config_warning *w = wanted->warnings; w != NULL; w = w->next) {
+        cli_note("warning: %s: %s", w->place, w->text);
     }
     if (!fresh && !cluster_is_new(c) && !same_cluster(c->config, wanted)) {
         code = cli_fail(cli, CLI_LOCAL,

@@ -4,10 +4,11 @@
 import codecs
 import os
 import signal
+import textwrap
 from pathlib import Path
 
 from commands import curl
-from synod_cluster import OK, REFUSED, USAGE, Cluster, run_cases, synod
+from synod_cluster import OK, REFUSED, USAGE, Cluster, LocalCluster, run_cases, synod
 
 BOM = codecs.BOM_UTF8
 
@@ -91,6 +92,26 @@ def test_curly_quotes_in_a_transaction_are_refused_or_draw_a_warning():
         assert c.get("r") is None
         warned = c.cli("txn", stdin="\nput r \u201cyes\u201d\n")
         assert warned.returncode == OK and b"warning: line 2: a curly" in warned.stderr, warned
+
+
+def test_saved_certificates_endpoints_and_paths_work_with_a_local_cluster():
+    with LocalCluster(nodes=1, sections={"limits": {"history_keep_ms": 24}}) as c:
+        home = {"HOME": c.dir}
+        saved = Path(c.dir, "saved.yaml")
+        saved.write_text(Path(c.config_path).read_text(), encoding="utf-16")
+        up = synod("cluster", "up", "--tls", "--detach", "--config=~/saved.yaml", "--dir=~", env=home)
+        assert up.returncode == OK and b"history_keep_ms is 24 milliseconds" in up.stderr, up
+        for name, encoding, end in ("ca.crt", "utf-16", "\r\n"), ("user-root.crt", "utf-8-sig", "\r"):
+            text = Path(c.dir, "certs", name).read_text()
+            Path(c.dir, name).write_text(textwrap.indent(text, "  "), encoding=encoding, newline=end)
+        env = home | {
+            "SYNOD_ENDPOINTS": f"HTTPS://{c[1].endpoint}; {c[1].endpoint}\r",
+            "SYNOD_CACERT": "~/ca.crt",
+            "SYNOD_CERT": "~/user-root.crt",
+            "SYNOD_KEY": "~/certs/user-root.key",
+        }
+        done = synod("snapshot", "save", "~/backup", env=env)
+        assert done.returncode == OK and Path(c.dir, "backup").exists(), done
 
 
 if __name__ == "__main__":
