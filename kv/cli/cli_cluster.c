@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/unicode.h"
+#include "kv/disk/store_dir.h"
 #include "kv/server/migrate.h"
 #include "kv/server/node_data.h"
 #include "kv/server/node_dir.h"
@@ -116,7 +117,10 @@ bool cluster_is_new(const struct cluster *c)
     const char *names[NODES_MAX];
     uint32_t count = cluster_directories(c, names);
     for (uint32_t i = 0; i < count; i++) {
-        if (access(cluster_path(c, names[i], "/log"), F_OK) == 0) {
+        const char *log = cluster_path(c, names[i], "/log");
+        bool prepared =
+            store_dir_is_vacant(log) && !node_dir_has(cluster_path(c, names[i], ""), "key");
+        if (access(log, F_OK) == 0 && !prepared) {
             return false;
         }
     }
