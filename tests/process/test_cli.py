@@ -12,6 +12,7 @@ import shutil
 import socket
 import threading
 
+from commands import fails_with
 from synod_cluster import (Cluster, Skip, run_cases, synod, wait_for, free_ports, SYNOD, OK,
                            REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE)
 
@@ -160,6 +161,11 @@ def test_nobody_is_there():
     expect(synod("get", "a", "--endpoints", "no-such-host.invalid:1"), UNREACHABLE, "")
 
 
+def times_out(text, *args):
+    """The command has a short --timeout, which ends it with this text in its one line."""
+    return expect(fails_with(lambda: synod(*args), TIMED_OUT, text), TIMED_OUT, "", text)
+
+
 class Hanging:
     """Accepts connections and never answers."""
 
@@ -191,21 +197,19 @@ def test_common_flags_may_stand_before_the_command():
 
 def test_a_write_without_an_answer_is_unknown():
     with Hanging() as endpoint:
-        r = synod("put", "a", "b", "--endpoints", endpoint, "--timeout", "300ms")
-        expect(r, TIMED_OUT, "", "the outcome is unknown")
+        times_out("the outcome is unknown", "put", "a", "b", "--endpoints", endpoint, "--timeout", "300ms")
 
 
 def test_a_read_without_an_answer_times_out():
     with Hanging() as endpoint:
-        r = synod("get", "a", "--endpoints", endpoint, "--timeout", "300ms")
-        expect(r, TIMED_OUT, "", "timed out after 0.3 s")
+        r = times_out("timed out after 0.3 s", "get", "a", "--endpoints", endpoint, "--timeout", "300ms")
         assert b"unknown" not in r.stderr
 
 
 def test_a_time_out_names_the_node_that_runs_and_not_one_that_is_down():
     with Hanging() as endpoint:
-        r = synod("get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
-        expect(r, TIMED_OUT, "", f"no answer ({endpoint}); 'synod status --endpoints ")
+        r = times_out(f"no answer ({endpoint}); 'synod status --endpoints ",
+                      "get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
         assert b"refused" not in r.stderr, r
 
 
@@ -213,7 +217,7 @@ def test_a_read_goes_on_to_the_next_endpoint():
     expect(run("put", "next", "1"), OK)
     closed = f"127.0.0.1:{free_ports(1)[0]}"
     with Hanging() as hanging:
-        r = run("get", "next", endpoints=[closed, hanging, server()[1].endpoint])
+        r = run("get", "next", "--timeout", "10s", endpoints=[closed, hanging, server()[1].endpoint])
         expect(r, OK, "next\n1\n")
 
 
@@ -231,8 +235,7 @@ def test_not_a_grpc_server():
             except OSError:
                 pass
     with Http() as endpoint:
-        r = synod("get", "a", "--endpoints", endpoint, "--timeout", "300ms")
-        expect(r, TIMED_OUT, "", "gRPC")
+        times_out("gRPC", "get", "a", "--endpoints", endpoint, "--timeout", "300ms")
 
 
 def test_endpoints_from_the_environment():
@@ -269,9 +272,9 @@ def test_time_out_does_not_blame_one_endpoint_for_another():
     with socket.socket() as closed, socket.create_server(("127.0.0.1", 0)) as silent:
         closed.bind(("127.0.0.1", 0))
         first, last = (f"127.0.0.1:{s.getsockname()[1]}" for s in (closed, silent))
-        result = synod("get", "a", "--endpoints", f"{first},{last}", "--timeout", "240ms")  # one try each
+        result = times_out(last, "get", "a", "--endpoints", f"{first},{last}", "--timeout", "240ms")  # one try each
     said = result.stderr.decode()
-    assert last in said and f"refused ({last})" not in said, said
+    assert f"refused ({last})" not in said, said
 
 
 def test_wrong_usage_is_one_line_and_2():
