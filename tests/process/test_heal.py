@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 
+from slow_machine import scaled, within
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, SYNOD, USAGE, Cluster, Node, Skip,
                            free_ports, run_cases, synod, wait_for)
 
@@ -142,17 +143,19 @@ def test_kill_at_every_rename_of_a_healing():
         back(c, c[3], 4)
 
 
-def test_a_damaged_copy_does_not_displace_the_original():
-    with Cluster(sections={"timing": {**FAST["timing"], "election_ms": 100, "heartbeat_ms": 20,
-                                      "resend_ms": 50, "gossip_ms": 500}}) as c:
+@scaled
+def test_a_damaged_copy_does_not_displace_the_original(scale):
+    with Cluster(sections={"timing": {**FAST["timing"], "election_ms": 100 * scale, "heartbeat_ms": 20,
+                                      "resend_ms": 50, "gossip_ms": 500 * scale}}) as c:
         begin(c)
         copy = os.path.join(c.dir, "copy")
         shutil.copytree(c[3].data_dir, copy, ignore=shutil.ignore_patterns("log", "state"))
         peer, client = (f"127.0.0.1:{port}" for port in free_ports(2))
         refused([*usual(c[2])[:4], "--data-dir", copy], "belongs to member n3")
-        refused([*usual(c[3])[:4], "--data-dir", copy, "--listen-peer", peer, "--listen-client", client],
-                "has no log", "runs elsewhere")
-        assert "is removed" not in c[1].log()
+        with within(0.6 * scale):  # an original that is silent for so long counts as dead
+            refused([*usual(c[3])[:4], "--data-dir", copy, "--listen-peer", peer, "--listen-client", client],
+                    "has no log", "runs elsewhere")
+            assert "is removed" not in c[1].log()
 
 
 def test_a_log_that_may_only_need_mounting_does_not_heal():
