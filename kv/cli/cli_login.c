@@ -11,6 +11,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/libc.h"
 #include "base/unicode.h"
 
 #define SAVE_AS_UTF8 "save it as UTF-8 without a BOM; nothing was done"
