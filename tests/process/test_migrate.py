@@ -166,13 +166,27 @@ def test_failure_keeps_the_earlier_file():
 
 
 def test_memory_does_not_grow_with_the_values():
-    with Old("large") as old:
+    with Old("single") as old:
         # The limit is half the size of the values. The sanitizers need more for themselves.
         limit = "" if os.environ.get("BUILD") == "asan" else "ulimit -d 24576;"
-        line = f"{limit} exec '{SYNOD}' migrate n1 -o old.snap"
+        line = f"{limit} exec '{SYNOD}' migrate large --sessions-max 16 -o old.snap"
         result = subprocess.run(["sh", "-c", line], cwd=old.dir, capture_output=True, check=False)
-        assert result.returncode == OK and b"applied 97 commands" in result.stderr, result
+        assert result.returncode == OK and b"applied 99 commands" in result.stderr, result
         assert old.has_the_acknowledged_state()
+
+
+def test_no_session_expires_unless_the_old_limit_is_given():
+    with Old("single") as old:
+        old.migrate("large")
+        assert int(old.head("revision")) == old.expected["revision"] + 1
+        said(old.run("large", "--sessions-max", 15), USAGE, "from 16")
+
+
+def test_cluster_without_any_entry_comes_across():
+    with Old("single") as old:
+        old.migrate("unused")
+        result = synod("snapshot", "restore", old.file, "--keep-history", "--data-dir", old.dir / "new")
+        assert result.returncode == OK and b"keys: 0 of revision 1;" in result.stdout, result
 
 
 def test_other_commands_refuse_an_old_directory_and_name_the_way_across():

@@ -12,7 +12,11 @@ For each engine, 0.1.0/ENGINE.tar.xz holds a cluster of three nodes that were ki
     twin/          a node with the id of behind/, from another cluster of the same name
     expected.json  what the cluster answered after its last acknowledged write
 
-0.1.0/large.tar.xz holds a single node whose log has 48 MiB of values that its state lacks.
+0.1.0/single.tar.xz holds two clusters of one node:
+
+    large/         its log has 48 MiB of values that its state lacks, and a put of a session that had expired
+                   under limits.sessions_max 16. expected.json is about this one
+    unused/        has no entry at all
 """
 
 import json
@@ -37,13 +41,12 @@ def run(c, node, line, stdin=None):
 
 
 def put_in_session(node, sequence, key):
-    """A put that the cluster applies once, however often a client sends it."""
+    """A put that the cluster applies once, however often a client sends it. Returns the answer, if any."""
     headers = ["content-type: application/grpc", f"synod-session: {2**63 + 7}", f"synod-sequence: {sequence}"]
     command = ["curl", "-s", "--http2-prior-knowledge", "--data-binary", "@-", *(f"-H{h}" for h in headers)]
     url = f"http://{node.endpoint}/etcdserverpb.KV/Put"
-    assert subprocess.run(
-        [*command, url], input=message(put_request(key, b"1")), capture_output=True, check=True
-    ).stdout
+    body = message(put_request(key, b"1"))
+    return subprocess.run([*command, url], input=body, capture_output=True, check=True).stdout
 
 
 def flush_and_restart_without_flushes(c):
@@ -65,14 +68,14 @@ def answers(c, node, first_revision):
 def write_before_the_flush(c):
     for i in range(30):
         c.put(f"k{i % 3}", str(i), node=1 + i % 3)
-    put_in_session(c[1], 1, b"once")
+    assert put_in_session(c[1], 1, b"once")
     run(c, 1, "compact 20")
 
 
 def write_after_the_flush(c, node):
-    put_in_session(c[node], 1, b"once")  # the state has this one already
-    put_in_session(c[node], 2, b"again")
-    put_in_session(c[node], 2, b"again")
+    assert put_in_session(c[node], 1, b"once")  # the state has this one already
+    assert put_in_session(c[node], 2, b"again")
+    assert put_in_session(c[node], 2, b"again")
     assert run(c, node, "txn", 'value("k0") = "27"\n\nput k0 new\nput k3 new\n\nput k0 wrong\n\n')["succeeded"]
     assert not run(c, node, "txn", 'value("k3") = "old"\n\nput k3 wrong\n\ndel k1\n\n').get("succeeded")
     run(c, node, "compact 30")
@@ -110,16 +113,22 @@ def record_cluster(engine, folder):
         shutil.copytree(twin[behind].data_dir, folder / "twin")
 
 
-def record_large(folder):
+def record_single(folder):
     buffers = {"log_write_buffer_bytes": "1MiB", "state_write_buffer_bytes": "1MiB"}
-    with Cluster(nodes=1, sections={"storage": buffers | NO_FLUSH}) as c:
+    with Cluster(nodes=1, sections={"storage": buffers | NO_FLUSH, "limits": {"sessions_max": 16}}) as c:
         c.start()
+        assert put_in_session(c[1], 1, b"first")
         for i in range(96):
             c.put(f"k{i}", "x" * 2**19)
+        assert not put_in_session(c[1], 2, b"expired")
         assert run(c, 1, "txn", 'value("k1") > "x"\n\nput compared right\n\nput compared wrong\n\n')["succeeded"]
-        (folder / "expected.json").write_text(json.dumps(answers(c, 1, 99)))
+        (folder / "expected.json").write_text(json.dumps(answers(c, 1, 100)))
         c.kill()
-        shutil.copytree(c[1].data_dir, folder / "n1")
+        shutil.copytree(c[1].data_dir, folder / "large")
+    with Cluster(nodes=1, engine="paxos") as c:
+        c.start()
+        c.stop()
+        shutil.copytree(c[1].data_dir, folder / "unused")
 
 
 def without_owner(member):
@@ -130,10 +139,10 @@ def without_owner(member):
 
 
 def main():
-    for name in "raft", "multipaxos", "paxos", "large":
+    for name in "raft", "multipaxos", "paxos", "single":
         with tempfile.TemporaryDirectory() as folder:
-            if name == "large":
-                record_large(Path(folder))
+            if name == "single":
+                record_single(Path(folder))
             else:
                 record_cluster(name, Path(folder))
             with tarfile.open(Path(__file__).parent / "0.1.0" / f"{name}.tar.xz", "w:xz") as archive:
