@@ -5,6 +5,7 @@ import codecs
 import os
 import signal
 import textwrap
+from contextlib import contextmanager
 from pathlib import Path
 
 from commands import curl
@@ -94,8 +95,19 @@ def test_curly_quotes_in_a_transaction_are_refused_or_draw_a_warning():
         assert warned.returncode == OK and b"warning: line 2: a curly" in warned.stderr, warned
 
 
+@contextmanager
+def working_directory(path):
+    before = os.getcwd()
+    os.chdir(path)
+    try:
+        yield
+    finally:
+        os.chdir(before)
+
+
 def test_saved_certificates_endpoints_and_paths_work_with_a_local_cluster():
-    with LocalCluster(nodes=1, sections={"limits": {"history_keep_ms": 24}}) as c:
+    # A folder named ~ in the caller's working directory would change what the paths mean.
+    with LocalCluster(nodes=1, sections={"limits": {"history_keep_ms": 24}}) as c, working_directory(c.dir):
         home = {"HOME": c.dir}
         saved = Path(c.dir, "saved.yaml")
         saved.write_text(Path(c.config_path).read_text(), encoding="utf-16")
