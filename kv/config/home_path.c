@@ -4,6 +4,7 @@
 #include "kv/config/home_path.h"
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 #include <uv.h>
@@ -25,6 +26,10 @@ int home_path_expand(const char **path, char *room, size_t room_size, const char
     if (access("~/.", F_OK) == 0 && !only_at_home) {
         *remark = "the working directory has a folder named ~, which is used instead of the home "
                   "directory; write ./~ to keep it, or move its contents and remove it";
+        if (strlen(given) + strlen("./") < room_size) {
+            (void) snprintf(room, room_size, "./%s", given); /* it fits */
+            *path = room;
+        }
         return OK;
     }
     if (!fits) {

@@ -55,7 +55,7 @@ def test_tilde_is_the_home_directory_unless_a_folder_has_that_name():
         assert c.get("k") == "v"
         assert (folder / "trace").exists() and not os.listdir(home)
         assert "node.data_dir: the working directory has a folder named ~" in c[1].log()
-        assert "warning: ~/trace: the working directory has a folder named ~" in c[1].log()
+        assert "warning: ./~/trace: the working directory has a folder named ~" in c[1].log()
 
 
 def test_a_bom_is_refused_in_a_new_password_but_not_in_a_login():
