@@ -259,7 +259,11 @@ def test_state_in_the_lower_layer_of_an_overlay_is_rebuilt():
         (top / "upper").mkdir()
         (top / "work").mkdir()
         layers = f"lowerdir={top}/lower,upperdir={top}/upper,workdir={top}/work"
+        if Path("/proc/self/uid_map").read_text().split()[2] != "4294967295":  # inside a user namespace
+            layers += ",userxattr"
+        shutil.copytree(c[1].data_dir, top / "lower/probe")
         with mounted(top / "both", "-t", "overlay", "-o", layers, "none") as both:
+            attempt("rm", "-r", both / "probe")  # an overlay without extended attributes cannot delete directories
             c[1].data_dir = f"{both}/data"
             Path(c[1].data_dir, "rebuild").touch()
             c.start()
