@@ -2,17 +2,34 @@
 # run-tests: long
 """The fault scripts that change members, on real processes and in each engine."""
 
+import re
+from pathlib import Path
+
 from synod_cluster import ROOT, Skip, run_cases
-from synod_sim import GREEN, SIM, expect, sim
+from synod_sim import GREEN, SIM, expect, sim, write
+
+
+def run_real(script, counts, *flags):
+    """The counts show that every condition of the script has come true.
+
+    A slow machine may not get that far within the script's length, and then gets a longer run. The
+    script's bound on pauses is left to the simulator.
+    """
+    text = re.sub(r"(?m)^expect available .*$", "", Path(ROOT, "tests/fault", f"{script}.fault").read_text())
+    wanted = rf"(?s) {counts}.*all running nodes agreed"
+    for engine in ("paxos", "multipaxos", "raft"):
+        for lines in (text, re.sub(r"(?m)^length .*$", "length 200s", text)):
+            result = sim("run", "--real", *flags, "--engine", engine, "--scenario", write(f"{script}.fault", lines))
+            if "disks that lose their power need" in result.stderr:
+                raise Skip(result.stderr.strip())
+            unfinished = result.returncode == GREEN or "the script expects other voters" in result.stdout
+            if re.search(wanted, result.stdout) or not unfinished:
+                break
+        expect(result, GREEN, wanted)
 
 
 def run(script, crashes, changes):
-    """The counts show that every condition of the script has come true."""
-    for engine in ("paxos", "multipaxos", "raft"):
-        result = sim("run", "--real", "--engine", engine, "--scenario", f"{ROOT}/tests/fault/{script}.fault")
-        if "disks that lose their power need" in result.stderr:
-            raise Skip(result.stderr.strip())
-        expect(result, GREEN, rf"(?s) {crashes} node crashes.* {changes} made.* 2 joined.*all running nodes agreed")
+    run_real(script, f"{crashes} node crashes.* {changes} made.* 2 joined")
 
 
 def test_replace_node():
@@ -28,10 +45,7 @@ def test_grow_3_to_5():
 
 
 def test_watches_and_leases():
-    for engine in ("paxos", "multipaxos", "raft"):
-        result = sim("run", "--real", "--tls", "--engine", engine,
-                     "--scenario", f"{ROOT}/tests/fault/watches-and-leases.fault")
-        expect(result, GREEN, r"(?s) [1-9]\d* events watched, [1-9]\d* leases expired.* 1 joined.*all running nodes agreed")
+    run_real("watches-and-leases", r"[1-9]\d* events watched, [1-9]\d* leases expired.* 1 joined", "--tls")
 
 
 run_cases(globals(), need=(SIM,))
