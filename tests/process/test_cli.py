@@ -158,7 +158,7 @@ def test_nobody_is_there():
     port = free_ports(1)[0]
     r = synod("put", "a", "b", "--endpoints", f"127.0.0.1:{port}")
     expect(r, UNREACHABLE, "", "connection refused; nothing was done\n")  # not: start another one
-    expect(synod("get", "a", "--endpoints", "no-such-host.invalid:1"), UNREACHABLE, "")
+    expect(synod("get", "a", "--endpoints", "no-such..host:1"), UNREACHABLE, "")
 
 
 def times_out(text, *args):

@@ -167,7 +167,7 @@ def test_buttons_are_refused_outside_a_local_cluster():
         c[1].start(*local, "--listen-client", f"0.0.0.0:{c[1].client_port}")
         refused("on loopback")
     with Cluster(nodes=2) as c:
-        c[2].host = "192.0.2.1"
+        c[2].host = "far..away"  # no name server is asked for a name with an empty label
         c.write_config()
         c[1].start("--local-cluster", c.dir)
         refused("beyond loopback")

@@ -322,10 +322,12 @@ TEST(test_transport_hurry_cuts_the_back_off_short)
 
 TEST(test_transport_close_in_every_state)
 {
-    static const char *const hosts[] = {"127.0.0.1", "localhost", "no-such-name.invalid",
-                                        "192.0.2.1"};
+    /* No name server is asked for a name with an empty label. Nobody accepts, so the queue of the
+     * listener is soon full, and the last attempts to connect get no answer. */
+    static const char *const hosts[] = {"127.0.0.1", "localhost", "no-such..name"};
     uint16_t port = 0;
     int listener = listen_raw(&port);
+    assert_int_equal(listen(listener, 2), 0);
     /* Turns 0: before the first attempt; 1 and more: resolving, connecting, connected. */
     for (int turns = 0; turns < 6; turns++) {
         for (size_t h = 0; h < ARRAY_SIZE(hosts); h++) {
