@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import select
 import shlex
 import socket
@@ -61,9 +62,18 @@ def member(c, *words, at=None, timeout="20s"):
     return synod("member", *words, "--endpoints", endpoints, "--timeout", timeout)
 
 
+def when_ready(command):
+    """The result of command(), a change of members that is safe. A cluster refuses it, and changes
+    nothing, while a slow member does not count as ready; then it is repeated."""
+    def judged():
+        result = command()
+        return None if re.search(b"would (stand still|survive fewer)", result.stderr) else result
+    return wait_for(judged, "enough members to be ready for the change")
+
+
 def done(c, *words, **more):
-    """The same, which must succeed; gives its JSON."""
-    return json.loads(said(member(c, *words, "-w", "json", **more), OK))
+    """`synod member WORDS`, which must succeed; gives its JSON."""
+    return json.loads(said(when_ready(lambda: member(c, *words, "-w", "json", **more)), OK))
 
 
 class Newcomer(Node):

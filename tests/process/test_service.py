@@ -13,6 +13,7 @@ import socket
 import subprocess
 from pathlib import Path
 
+from commands import when_ready
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, REFUSED, ROOT, SYNOD, USAGE, Cluster,
                            Skip, need_localhost, run_cases, synod, wait_for)
 
@@ -45,7 +46,7 @@ def test_a_store_without_a_file_keeps_its_keys_and_grows():
         c.wait_ready(1)
         c.put("a", "1", node=1)
         for n in c[2], c[3]:
-            added = synod("member", "add", *addresses(n), "--endpoints", c[1].endpoint)
+            added = when_ready(lambda: synod("member", "add", *addresses(n), "--endpoints", c[1].endpoint))
             launch(n, *added.stdout.decode().splitlines()[-1].split()[1:], "--data-dir", n.data_dir)
             c.wait_ready(n.id)
         wait_for(lambda: b"3 of 3 voters" in synod("member", "list", "--endpoints",

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import urllib.request
 
+from commands import done
 from load import BENCH
 from small_disk import Disk
 from synod_cluster import LOCAL, OK, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
@@ -194,7 +195,7 @@ def test_first_revision_needs_all_founders_and_no_later_flag():
         c.start(3)
         c.kill(2)
         shutil.rmtree(c[2].data_dir)
-        command = json.loads(run(c, "member", "replace", "n2", "-w", "json"))["command"].split()
+        command = done(c, "replace", "n2")["command"].split()
         with open(c[2].log_path, "ab") as log:
             c[2].process = subprocess.Popen([SYNOD, *command[1:], "--data-dir", c[2].data_dir], stderr=log)
         c.wait_ready()
