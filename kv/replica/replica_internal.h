@@ -260,7 +260,10 @@ struct lessor {
     uint64_t expire_at_us;          /* no expiry before */
     uint64_t expiries;              /* leases_expiries, as far as accounted for */
     uint64_t grace_us;              /* what is left of it */
-    uint64_t graced_us;             /* when it began */
+    uint64_t graced_us;             /* when it began, by the lease clock */
+    uint64_t stopped_us;            /* how far outages have left the lease clock behind now_us */
+    uint64_t connected_us;          /* the last tick at which replica_connected held; 0: none */
+    bool outage;                    /* the lease clock stood still at the last tick */
     uint64_t tick_us;               /* of the last tick, */
     uint32_t leader;                /* and who led then */
 };
