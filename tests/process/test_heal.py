@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 
+from commands import when_ready
 from slow_machine import scaled, within
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, SYNOD, USAGE, Cluster, Node, Skip,
                            free_ports, run_cases, synod, wait_for)
@@ -54,7 +55,7 @@ def serve(node, *flags):
 
 def member(c, *words):
     """Gives the flags of the `synod serve` that the command prints, if any."""
-    result = synod("member", *words, env={"SYNOD_ENDPOINTS": c[1].endpoint})
+    result = when_ready(lambda: synod("member", *words, "--endpoints", c[1].endpoint))
     assert result.returncode == OK, result.stderr
     found = re.search(r"--join \S+ --name \S+ --peer \S+ --client \S+", result.stdout.decode())
     return found and shlex.split(found.group())
