@@ -29,4 +29,9 @@ static inline bool refusal_begins(const char *text, const char *beginning)
     return strncmp(text, beginning, strlen(beginning)) == 0;
 }
 
+/* What the log, the probes and `synod why` say of a node that waits for the order to begin. */
+#define REFUSAL_WAITING                                                                            \
+    "this node has no data, and waits; if its disk is not mounted, mount it and restart the "      \
+    "node; only if the cluster is new, run 'synod cluster init'"
+
 #endif

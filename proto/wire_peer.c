@@ -391,6 +391,9 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     pb.chain = (ProtobufCBinaryData){h.chain_size, h.chain};
     pb.claim = h.from == 0 ? &claim : NULL;
     pb.verdict = h.verdict;
+    pb.client_security = h.client_security;
+    pb.limits = h.limits;
+    pb.n_limits = h.limits_count;
     return pb_pack(&pb.base, out);
 }
 
@@ -479,6 +482,8 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         .known = pb->known,
         .settled = pb->settled,
         .verdict = (uint8_t) pb->verdict,
+        .client_security = (uint8_t) u64_min(pb->client_security, CLIENT_SECURITY_CERTIFICATES),
+        .limits_count = (uint32_t) u64_min(pb->n_limits, PEER_LIMITS),
         .chain_size = (uint32_t) pb->chain.len,
     };
     bool sender = pb->from == 0 ? claim_load(pb->claim, &hello.claim)
@@ -492,6 +497,9 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
     }
     if (pb->chain.len > 0) {
         memcpy(hello.chain, pb->chain.data, pb->chain.len);
+    }
+    for (uint32_t i = 0; i < hello.limits_count; i++) {
+        hello.limits[i] = pb->limits[i];
     }
     *ret_hello = hello;
     return OK;

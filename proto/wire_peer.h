@@ -55,6 +55,26 @@ enum claim_verdict {
     CLAIM_IN_USE = 3,
 };
 
+/* What a node demands of its clients, from least to most. Sent to peers: numbers never change. */
+enum client_security {
+    CLIENT_SECURITY_UNKNOWN = 0,
+    CLIENT_SECURITY_PLAIN = 1,
+    CLIENT_SECURITY_TLS = 2,
+    CLIENT_SECURITY_CERTIFICATES = 3,
+};
+
+/* Places in peer_hello.limits. Sent to peers: numbers never change. */
+enum peer_limit {
+    PEER_LIMIT_QUOTA_BYTES = 0,
+    PEER_LIMIT_HISTORY_KEEP_MS = 1,
+    PEER_LIMIT_HISTORY_KEEP_REVISIONS = 2,
+    PEER_LIMIT_COMPACTION_MS = 3,
+    PEER_LIMIT_REQUEST_BYTES = 4,
+    PEER_LIMIT_RESPONSE_BYTES = 5,
+    PEER_LIMIT_TXN_OPS = 6,
+    PEER_LIMITS,
+};
+
 enum { PEER_CHAIN_MAX = 4 + STOP_SIGN_SIZE_MAX };
 
 /* First message on every connection, both ways: what a node is now. */
@@ -77,6 +97,9 @@ struct peer_hello {
     uint32_t settled; /* and the newest that it knows a quorum to have begun (C7) */
     struct peer_claim claim;
     uint8_t verdict; /* on the other end's claim; enum claim_verdict */
+    uint8_t client_security; /* enum client_security */
+    uint32_t limits_count;   /* 0: it does not tell its limits */
+    uint64_t limits[PEER_LIMITS];
     uint32_t chain_size;
     uint8_t chain[PEER_CHAIN_MAX]; /* C10: stop-signs that the other end lacks: size u32 | bytes */
 };

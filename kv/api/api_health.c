@@ -5,6 +5,7 @@
 
 #include "kv/api/api_internal.h"
 #include "proto/health.pb-c.h"
+#include "proto/refusal.h"
 
 bool api_serving(const struct api *a)
 {
@@ -28,6 +29,9 @@ const char *api_unhealthy(const struct api *a)
 {
     struct replica_status status;
     replica_status(a->replica, &status);
+    if (replica_phase(a->replica) == FORMATION_WAITING) {
+        return REFUSAL_WAITING;
+    }
     if (status.disk.hangs != NULL) {
         return "the disk of this node hangs";
     }

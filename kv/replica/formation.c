@@ -32,6 +32,15 @@ static bool outbids(const struct formation *f, const struct configuration *table
     return f->restored && table->first_revision > f->heard.first_revision;
 }
 
+static uint64_t silent(const struct formation *f)
+{
+    uint64_t set = 0;
+    for (uint32_t i = 0; i < f->heard.members.count; i++) {
+        set |= node_key_none(&f->heard.keys[i]) ? bit(i) : 0;
+    }
+    return set;
+}
+
 static void write_down(struct formation *f, const struct configuration *next)
 {
     ASSERT(f->write == FORMATION_IDLE);
@@ -56,6 +65,9 @@ static void advance(struct formation *f)
     /* A member has another key than in the table on this disk: begun with the old one, the member's
      * new disk would be shut out, though nothing was lost with the old one. */
     if (!configuration_equal(&f->table, &next)) {
+        if (f->gate.waits || f->gate.listen_us != 0) {
+            return; /* C13: the cluster may exist, on disks that are not mounted here */
+        }
         next.cluster_id = configuration_id(&next, f->name);
         write_down(f, &next);
         return;
@@ -72,7 +84,7 @@ static void advance(struct formation *f)
 void formation_init(struct formation *f, const char *name, uint32_t self,
                     const struct node_key *key, const struct membership *members,
                     uint64_t first_revision, const struct configuration *table, bool restored,
-                    uint16_t format_max)
+                    uint16_t format_max, struct formation_gate gate)
 {
     int rank = membership_rank(members, self);
     ASSERT(rank >= 0 || table->begun);
@@ -82,6 +94,9 @@ void formation_init(struct formation *f, const char *name, uint32_t self,
                             .heard = {.members = *members, .first_revision = first_revision},
                             .table = *table,
                             .restored = restored};
+    if (!restored && !table->begun) {
+        f->gate = gate;
+    }
     if (outbids(f, table)) {
         f->heard.first_revision = table->first_revision;
     }
@@ -92,6 +107,48 @@ void formation_init(struct formation *f, const char *name, uint32_t self,
     }
     f->asked = others(f);
     advance(f); /* alone, it has heard everybody */
+}
+
+bool formation_tick(struct formation *f, uint64_t now_us)
+{
+    if (f->gate.listen_us == 0) {
+        return false;
+    }
+    if (f->listen_end_us == 0) {
+        f->listen_end_us = now_us + f->gate.listen_us;
+    }
+    if (now_us < f->listen_end_us) {
+        return false;
+    }
+    f->gate.listen_us = 0;
+    advance(f);
+    return true;
+}
+
+uint64_t formation_deadline(const struct formation *f)
+{
+    return f->gate.listen_us == 0 ? UINT64_MAX : f->listen_end_us;
+}
+
+int formation_order(struct formation *f)
+{
+    if (f->table.begun) {
+        return ERR_EXISTS;
+    }
+    if (f->gate.listen_us != 0 || silent(f) != 0) {
+        return ERR_AGAIN;
+    }
+    f->gate.waits = false;
+    advance(f);
+    return OK;
+}
+
+enum formation_phase formation_phase(const struct formation *f)
+{
+    return f->table.begun           ? FORMATION_BEGUN
+           : f->gate.waits          ? FORMATION_WAITING
+           : f->gate.listen_us != 0 ? FORMATION_LISTENING
+                                    : FORMATION_MEETING;
 }
 
 void formation_knows(struct formation *f, uint32_t from, uint16_t format_max)
@@ -125,9 +182,11 @@ int formation_hear(struct formation *f, uint32_t from, const struct node_key *ke
     if (f->table.begun) {
         return OK;
     }
+    /* A table that this node has on its own disk passes on no order: that one is spent. */
+    bool orders = f->gate.waits && !agrees && configuration_find(shown, own_key(f)) == f->self;
     if (!answer) {
         overhear(f, member,
-                 !node_key_equal(known, key) || shown->begun || outbids(f, shown) ||
+                 !node_key_equal(known, key) || shown->begun || outbids(f, shown) || orders ||
                      (agrees && (f->agreed & member) == 0));
         return OK;
     }
@@ -144,6 +203,7 @@ int formation_hear(struct formation *f, uint32_t from, const struct node_key *ke
         return OK;
     }
     *known = *key;
+    f->gate.waits = f->gate.waits && !orders;
     if (outbids(f, shown)) {
         f->heard.first_revision = shown->first_revision;
     }
@@ -193,9 +253,8 @@ bool formation_greet(struct formation *f)
 
 uint64_t formation_awaited(const struct formation *f)
 {
-    uint64_t silent = 0;
-    for (uint32_t i = 0; i < f->heard.members.count; i++) {
-        silent |= node_key_none(&f->heard.keys[i]) ? bit(i) : 0;
+    if (f->table.begun) {
+        return 0;
     }
-    return f->table.begun ? 0 : silent != 0 ? silent : others(f) & ~f->agreed;
+    return silent(f) != 0 ? silent(f) : others(f) & ~f->agreed;
 }

@@ -17,6 +17,12 @@
  * every answer before it. What comes on a connection that the other end dialled may have been said
  * by a disk that is long gone; it is a reason to dial, and no more.
  *
+ * An empty disk does not prove that the cluster is new, because it may only be unmounted (C13). So
+ * two things can hold a founder before (b). It listens for a while, so that the members of a
+ * cluster that exists can dial it (replica_greet.c believes them). And it may have to wait for an
+ * order. One founder gets that from the operator. The others get it from that founder's table,
+ * which has the keys of their disks, so that an order never counts for a later, empty disk.
+ *
  * Founders that were restored from a backup each propose a first revision, by the clock of their
  * restore. A node that is shown a higher one goes back to (b) with it, so all take the highest.
  *
@@ -28,6 +34,19 @@
 
 #include "base/err.h"
 #include "consensus/configuration.h"
+
+/* What holds a founder back. Neither counts for a founder that was restored from a backup. */
+struct formation_gate {
+    uint64_t listen_us; /* it listens this long, from its first tick */
+    bool waits;         /* it needs formation_order, here or at another founder */
+};
+
+enum formation_phase {
+    FORMATION_BEGUN,
+    FORMATION_WAITING,   /* for the order */
+    FORMATION_LISTENING, /* it needs no order, and its time to listen is not over */
+    FORMATION_MEETING,   /* it needs only the other founders */
+};
 
 /* Embedded by its owner, who reads `table` and calls the functions below for everything else. */
 struct formation {
@@ -43,6 +62,8 @@ struct formation {
     bool restored;
     uint64_t asked; /* by rank: members dialled who have not answered yet */
     uint64_t news;  /* and who said something new meanwhile, which the answer may be older than */
+    struct formation_gate gate; /* what still holds this node back */
+    uint64_t listen_end_us;     /* 0 until the first tick */
 };
 
 enum formation_write { FORMATION_IDLE, FORMATION_DUE, FORMATION_WRITING };
@@ -54,7 +75,20 @@ enum formation_write { FORMATION_IDLE, FORMATION_DUE, FORMATION_WRITING };
 void formation_init(struct formation *f, const char *name, uint32_t self,
                     const struct node_key *key, const struct membership *members,
                     uint64_t first_revision, const struct configuration *table, bool restored,
-                    uint16_t format_max);
+                    uint16_t format_max, struct formation_gate gate);
+
+/* Tells the time. Returns true if that has ended the listening, so a write may be due. */
+bool formation_tick(struct formation *f, uint64_t now_us);
+
+/* When formation_tick is due next; UINT64_MAX: never. */
+uint64_t formation_deadline(const struct formation *f);
+
+/* The operator's order to begin. It is taken only if it can be carried out at once, so that none
+ * lies in wait. Errors: ERR_EXISTS (the cluster has begun), ERR_AGAIN (this node still listens, or
+ * a founder has not answered). */
+MUST_USE int formation_order(struct formation *f);
+
+enum formation_phase formation_phase(const struct formation *f);
 
 /* Before formation_hear of an answer: the newest format that this member's program knows. The table
  * gets the newest one that all members know. */

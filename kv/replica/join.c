@@ -30,6 +30,7 @@ void join_hello(const struct applicant *a, struct peer_hello *ret_hello)
     uint8_t room[CLAIM_SIZE];
     *ret_hello = (struct peer_hello){.format = FORMAT_FIRST,
                                      .format_max = a->format_max,
+                                     .client_security = a->client_security,
                                      .claim = {.proof = a->proof}};
     if (!node_key_none(&a->proof)) {
         a->signer.sign(a->signer.ctx, claim_text(&a->key, room), ret_hello->claim.signature);
@@ -68,6 +69,9 @@ int join_hear(const struct applicant *a, const struct peer_hello *answer,
     if (answer->format > a->format_max) {
         return ERR_VERSION;
     }
+    if (!join_secure(a->client_security, answer->client_security)) {
+        return ERR_INVALID;
+    }
     switch (answer->verdict) {
     case CLAIM_WELCOME:
         return welcome_take(a, answer, ret_welcome);
@@ -78,6 +82,11 @@ int join_hear(const struct applicant *a, const struct peer_hello *answer,
     default:
         return ERR_AGAIN;
     }
+}
+
+bool join_secure(uint8_t joiner, uint8_t member)
+{
+    return joiner == CLIENT_SECURITY_UNKNOWN || joiner >= member;
 }
 
 bool join_proven(const struct peer_claim *claim, const struct node_key *key,

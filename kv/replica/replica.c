@@ -234,8 +234,7 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
     formation_init(&r->formation, options->name, r->self, &options->key,
                    &r->options.consensus.members, options->first_revision, &recovery->configuration,
                    !recovery->configuration.begun && recovery->trimmed.index > 0,
-
-                   options->format_max);
+                   options->format_max, options->gate);
     replica_state_begin(r);
     replica_roster_init(r, &recovery->welcome);
     leader_refresh(r);
@@ -336,7 +335,8 @@ void replica_tick(struct replica *r, uint64_t now_us)
     replica_stages_tick(r, now_us);
     r->now_us = now_us;
     if (!r->formation.table.begun) {
-        return; /* only what others say can change that */
+        r->dirty |= formation_tick(&r->formation, now_us);
+        return;
     }
     timer_wheel_advance(&r->wheel, now_us);
     if (!r->started) {
@@ -378,7 +378,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
 uint64_t replica_deadline(const struct replica *r)
 {
     if (!r->started) {
-        return r->formation.table.begun ? 0 : UINT64_MAX;
+        return r->formation.table.begun ? 0 : formation_deadline(&r->formation);
     }
     uint64_t at = u64_min(consensus_deadline(r->consensus), timer_wheel_deadline(&r->wheel));
     at = u64_min(at, r->gossip_at_us);

@@ -33,6 +33,7 @@
 
 #include "consensus/consensus.h"
 #include "kv/disk/logstore.h"
+#include "kv/replica/formation.h"
 #include "kv/replica/snapshot_job.h"
 #include "kv/replica/stages.h"
 #include "kv/state/alarm.h"
@@ -69,6 +70,8 @@ struct replica_options {
     const struct configuration *file;
     uint64_t incarnation;
     uint64_t first_revision; /* of a new cluster, up to FIRST_REVISION_MAX; 0: the usual */
+    struct formation_gate gate;
+    uint8_t client_security; /* enum client_security: a node that joins must have no less (C14) */
     /* What this program knows: FORMAT_NEWEST and request_format. The simulator runs others. */
     uint16_t format_max;
     uint16_t (*format_of)(uint8_t tag);
@@ -160,6 +163,12 @@ bool replica_resides(const struct replica *r, uint32_t peer, uint64_t incarnatio
 
 /* The last replica_output.configuration is durable. */
 void replica_configured(struct replica *r);
+
+/* The operator's order to begin a new cluster. Errors: those of formation_order. */
+MUST_USE int replica_order_begin(struct replica *r);
+
+/* How far this node is on the way to a cluster that has begun. */
+enum formation_phase replica_phase(const struct replica *r);
 
 /*
  * Client calls. `call` names the call in the answer and is chosen by the caller, unique while open.

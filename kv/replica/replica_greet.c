@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/remedy.h"
+#include "kv/replica/join.h"
 #include "kv/replica/replica_internal.h"
 
 void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_hello)
@@ -31,6 +32,7 @@ void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_
         .known = r->roster.newest.number,
         .settled = r->roster.settled,
         .verdict = to == 0 ? r->verdict : CLAIM_PENDING,
+        .client_security = r->options.client_security,
     };
     (void) snprintf(ret_hello->name, sizeof ret_hello->name, "%s", r->options.name); /* it fits */
     const struct peer *peer = replica_peer(r, to);
@@ -215,12 +217,17 @@ static int check_copy(const struct peer *peer, const struct peer_hello *h, struc
                      h->from);
 }
 
-/* Has the cluster at a member's address begun with another disk in this node's place? */
+/* C13: has this node's cluster begun without the disk that it has now? A member that dials in is
+ * believed, whichever id it expects here: this node's file may list none of today's members. For a
+ * founder that answers in the first configuration, formation_hear decides. */
 static bool comes_late(const struct replica *r, const struct peer_hello *h, uint32_t dialled)
 {
-    return !r->formation.table.begun && !r->formation.restored && dialled != 0 && h->known > 0 &&
-           strcmp(h->name, r->options.name) == 0 &&
-           configuration_find(&h->configuration, &r->options.key) == 0;
+    const struct configuration *table = &h->configuration;
+    bool exists = dialled != 0
+                      ? h->known > 0
+                      : table->begun && table->cluster_id == configuration_id(table, h->name);
+    return !r->formation.table.begun && !r->formation.restored && exists &&
+           strcmp(h->name, r->options.name) == 0 && configuration_find(table, &r->options.key) == 0;
 }
 
 static int fail_empty(struct replica *r, const struct peer_hello *h, struct buf *why)
@@ -247,7 +254,8 @@ static void exchange_rosters(struct replica *r, const struct node_key *key,
     }
 }
 
-/* A program that is too old does not spend its secret. */
+/* A program that is too old does not spend its secret, nor does a node that would let clients in
+ * more easily than this one (C14). */
 static int greet_claim(struct replica *r, const struct node_key *key, const struct peer_hello *h,
                        uint32_t dialled, struct buf *why)
 {
@@ -255,7 +263,8 @@ static int greet_claim(struct replica *r, const struct node_key *key, const stru
     if (err != OK) {
         return err;
     }
-    r->verdict = (uint8_t) (dialled == 0 ? replica_admit(r, key, &h->claim) : CLAIM_PENDING);
+    bool judged = dialled == 0 && join_secure(h->client_security, r->options.client_security);
+    r->verdict = (uint8_t) (judged ? replica_admit(r, key, &h->claim) : CLAIM_PENDING);
     return TEXT_FAIL(why, ERR_AGAIN, "the node there has no id yet: it asks to join");
 }
 
@@ -350,4 +359,15 @@ void replica_configured(struct replica *r)
         replica_mark(r, MARK_REPLICA_TABLE_AGAIN);
     }
     r->dirty = true;
+}
+
+int replica_order_begin(struct replica *r)
+{
+    r->dirty = true;
+    return formation_order(&r->formation);
+}
+
+enum formation_phase replica_phase(const struct replica *r)
+{
+    return formation_phase(&r->formation);
 }

@@ -106,7 +106,7 @@ static void start(uint32_t id)
     n->lives++;
     n->writing = false;
     formation_init(&n->formation, "walk", id, &key, &w.members, 0, &n->disk, w.restored,
-                   FORMAT_FIRST);
+                   FORMAT_FIRST, (struct formation_gate){0});
     carry_out(id);
     for (uint32_t i = 1; i <= w.members.count; i++) {
         dial(id, i);
@@ -340,7 +340,7 @@ static void begin(struct formation *f, const struct configuration *table)
     const struct membership members = {3, {1, 2, 3}};
     const struct node_key key = {{1}};
     formation_init(f, "three", 1, &key, &members, 0, table == NULL ? &none : table, false,
-                   FORMAT_FIRST);
+                   FORMAT_FIRST, (struct formation_gate){0});
 }
 
 /* What `from` says, with the key of its first or second disk, and this table. */

@@ -71,6 +71,15 @@ static const struct {
 /* Of the lines above, by format. A format gets one when a release has it. */
 static const uint32_t seals[] = {[4] = 0xa09a6fc8};
 
+/* Fields that belong to no format: older nodes may ignore them, and 0 means what those do. */
+static const struct {
+    const char *kind;
+    uint32_t number;
+} ignorable[] = {
+    {"PeerHello", 20},
+    {"PeerHello", 21},
+};
+
 static struct {
     const char *kind;
     uint32_t number;
@@ -148,12 +157,17 @@ static uint16_t promised(const char *kind, uint32_t number)
             return promises[i].format;
         }
     }
+    for (size_t i = 0; i < ARRAY_SIZE(ignorable); i++) {
+        if (strcmp(ignorable[i].kind, kind) == 0 && ignorable[i].number == number) {
+            return FORMAT_FIRST;
+        }
+    }
     return 0;
 }
 
 TEST(test_formats_each_kind_has_one_and_none_is_gone)
 {
-    size_t count = 0;
+    size_t count = ARRAY_SIZE(ignorable);
     find_all();
     for (size_t i = 0; i < found_count; i++) {
         uint16_t format = promised(found[i].kind, found[i].number);

@@ -149,7 +149,6 @@ TEST(test_replica_that_comes_empty_is_refused)
     node.new_cluster = true;
     node.peers_silent = true;
     node_start();
-    assert_ok(node_greet(&hello, 0)); /* it may be long ago */
     dialled = 2;
     assert_refused(ERR_EMPTY,
                    "node 1 comes empty to a cluster that has data (node 2 is at index 812)");
