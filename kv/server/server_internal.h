@@ -113,6 +113,9 @@ struct server_alarm {
     bool quota_warned;
     bool disk_warned;
     bool hangs;
+    bool declines_vote;
+    uint8_t snapshot_wait; /* enum snapshot_wait */
+    uint64_t states_dropped;
     uint32_t count; /* of the alarms */
 };
 
