@@ -249,7 +249,7 @@ static bool is_there(pid_t pid)
 static bool bridge_is_there(pid_t pid)
 {
     char path[128];
-    (void) snprintf(path, sizeof path, "/sys/class/net/syb%d", pid);
+    (void) snprintf(path, sizeof path, "/proc/sys/net/ipv4/conf/syb%d", pid);
     return access(path, F_OK) == 0;
 }
 
