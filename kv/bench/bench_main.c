@@ -28,6 +28,7 @@ static const char usage[] =
     "Without --rate, each client waits for its answer, so a stall delays few calls (closed loop).\n"
     "With --rate, calls are due at fixed moments, and latency counts from then (open loop).\n"
     "Latencies include failed calls. The progress goes to stderr.\n"
+    "No call is sent twice, and a write that counts as failed may have been applied.\n"
     "It repeats no call. All endpoints must be up at the start; while one is away later, its\n"
     "calls go to the next one.\n"
     "watch puts keys that have watchers, and fails unless as many events come as are due.\n"

@@ -48,8 +48,9 @@ static void print_between(struct cli *cli, const char *before, struct bytes text
 
 /* ---- auth ---- */
 
-/* Gives the user root the role root, unless it has it. Failures show when auth is enabled. */
-static void make_root(struct cli *cli)
+/* Gives the user root the role root, unless it has it. Failures show when auth is enabled.
+ * Returns whether the outcome of one of its writes is unknown. */
+static bool make_root(struct cli *cli)
 {
     Api__AuthRoleAddRequest add = API__AUTH_ROLE_ADD_REQUEST__INIT;
     Api__AuthUserGrantRoleRequest grant = API__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
@@ -58,9 +59,9 @@ static void make_root(struct cli *cli)
                                   .endpoint = CLIENT_ANY};
     add.name = grant.user = grant.role = root;
     call.path = AUTH "RoleAdd";
-    (void) cli_try(cli, call, &add.base);
+    bool unknown = cli_try(cli, call, &add.base).unknown;
     call.path = AUTH "UserGrantRole";
-    (void) cli_try(cli, call, &grant.base);
+    return cli_try(cli, call, &grant.base).unknown || unknown;
 }
 
 static int run_enable(struct cli *cli, const struct cli_args *args)
@@ -77,8 +78,9 @@ static int run_enable(struct cli *cli, const struct cli_args *args)
     }
     struct client_result result = cli_try(cli, call, &request.base);
     if (strcmp(result.text, REFUSAL_ROOT_ROLE) == 0) {
-        make_root(cli);
+        bool unknown = make_root(cli) || result.unknown;
         result = cli_try(cli, call, &request.base);
+        result.unknown = result.unknown || unknown;
     }
     const void *answer = cli_decode(cli, &result, &api__auth_enable_response__descriptor);
     if (answer == NULL) {

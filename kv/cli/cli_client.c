@@ -49,13 +49,16 @@ static bool changes(const struct cli_question *question)
 
 static int exit_of(const struct client_result *result, const struct cli_question *question)
 {
+    if (result->unknown) {
+        return CLI_TIMED_OUT;
+    }
     switch (result->outcome) {
     case CLIENT_UNREACHABLE:
         return CLI_UNREACHABLE;
     case CLIENT_TIMED_OUT: /* to a script, this code of a write means "perhaps applied" */
-        return changes(question) && !result->unknown ? CLI_REFUSED : CLI_TIMED_OUT;
+        return changes(question) ? CLI_REFUSED : CLI_TIMED_OUT;
     default:
-        return result->unknown ? CLI_TIMED_OUT : CLI_REFUSED;
+        return CLI_REFUSED;
     }
 }
 
@@ -184,9 +187,9 @@ static void describe(struct cli *cli, const struct client_result *result,
     switch (result->outcome) {
     case CLIENT_UNREACHABLE:
         /* Whoever named a cluster must not be led to an empty one in its place. */
-        ERR_IGNORE(buf_printf(ret_text, "no endpoint can be reached (%s): %s; nothing was done%s",
+        ERR_IGNORE(buf_printf(ret_text, "no endpoint can be reached (%s): %s%s%s",
                               cli_join(cli, cli->endpoints, cli->endpoints_count, ", "),
-                              result->text,
+                              result->text, result->unknown ? "" : "; nothing was done",
                               cli->endpoints_given ? ""
                                                    : "; start a cluster with 'synod cluster up', "
                                                      "or name its servers with --endpoints"));
@@ -201,7 +204,10 @@ static void describe(struct cli *cli, const struct client_result *result,
         break;
     }
     if (result->unknown) {
-        ERR_IGNORE(buf_printf(ret_text, "; the outcome is unknown: %s%s", question->if_unknown,
+        /* The text may say that nothing was done, which is true of the last try alone. */
+        const char *why = result->attempts > 1 ? "an earlier try may have got through, so " : "";
+        ERR_IGNORE(buf_printf(ret_text, "; %sthe outcome is unknown: %s%s", why,
+                              question->if_unknown,
                               result->outcome == CLIENT_TIMED_OUT ? "; " SEE_STATUS : ""));
     } else if (result->outcome == CLIENT_TIMED_OUT) {
         const char *usual = changes(question) ? "nothing was done; " SEE_STATUS : SEE_STATUS;
@@ -218,6 +224,11 @@ static void describe(struct cli *cli, const struct client_result *result,
 static int fail(struct cli *cli, const struct client_result *result,
                 const struct cli_question *question)
 {
+    if (result->outcome == CLIENT_OK && question->write) {
+        return cli_fail(cli, CLI_TIMED_OUT,
+                        "the server's answer does not decode; the outcome is unknown: %s",
+                        question->if_unknown);
+    }
     if (result->outcome == CLIENT_OK) {
         return cli_fail(cli, CLI_REFUSED,
                         "the server's answer does not decode; is it an etcd v3 server?");

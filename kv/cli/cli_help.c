@@ -71,8 +71,8 @@ static const char overview_tail[] =
 
 static const char exit_codes[] =
     "Exit codes: 0 done (a missing key is no error); 1 the server refused; 2 wrong usage; 3 no\n"
-    "server could be reached, so nothing was done; 4 no answer in time, so a write may have been\n"
-    "applied or not; 5 a local problem: configuration, data, files; 6 a port is in use.\n";
+    "server could be reached, so nothing was done; 4 a try got no answer, so a write may have\n"
+    "been applied or not; 5 a local problem: configuration, data, files; 6 a port is in use.\n";
 
 void cli_help_overview(struct cli *cli)
 {

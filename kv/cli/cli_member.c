@@ -337,9 +337,10 @@ static int run_lead(struct cli *cli, const struct cli_args *args)
     Api__LeadRequest request = API__LEAD_REQUEST__INIT;
     const struct cli_question question = {
         .path = CLIENT_LEAD,
+        .write = true,
         .request = &request.base,
         .answer = &api__configuration_response__descriptor,
-        .if_timed_out = "'synod member list' shows who leads; you can safely repeat this command",
+        .if_unknown = "'synod member list' shows who leads; you can safely repeat this command",
     };
     struct ProtobufCMessage *answer;
     int code = look(cli, args, &o);

@@ -15,6 +15,8 @@
  * cluster applies it once. A plain etcd names no engine in its status and gets no second copy. A
  * session has one write under way; writes side by side take one each. A session whose last write
  * did not end well is not used again. A call that a learner refuses goes on to the next endpoint.
+ * Once an attempt of a write has stayed without an answer, every failure of that write is
+ * `unknown`, whatever a later attempt is told.
  *
  * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint

@@ -138,7 +138,8 @@ void client_op_submit(struct client_op *op);
 void client_op_put_first(struct client_op *op, struct client_server *e);
 /* It has not been sent to its endpoint, and tries the next one; a public call, without login. */
 void client_op_move_on(struct client_op *op);
-/* It is over: its result waits for the prepare phase. */
+/* It is over: its result waits for the prepare phase. `unknown` is about the last attempt; a write
+ * that fails is also unknown if any earlier attempt may be applied. */
 void client_op_finish(struct client_op *op, uint8_t outcome, bool unknown);
 /* Forgets it without a result. */
 void client_op_drop(struct client_op *op);

@@ -105,7 +105,7 @@ static void on_login(void *ctx, const struct client_result *result)
         client_op_text(op, bytes_str(malformed ? "the login's answer is malformed" : result->text));
         if (result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
             malformed) {
-            client_op_finish(op, CLIENT_REFUSED, op->maybe);
+            client_op_finish(op, CLIENT_REFUSED, false);
         } else {
             client_op_move_on(op);
         }
@@ -135,7 +135,7 @@ void client_op_token_refused(struct client_op *op)
 {
     if (op->client->login == NULL || op->own || op->request.guest || op->late ||
         ++op->refusals == REFUSALS_MAX) {
-        client_op_finish(op, CLIENT_REFUSED, op->maybe);
+        client_op_finish(op, CLIENT_REFUSED, false);
         return;
     }
     if (!op->maybe) {

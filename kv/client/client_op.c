@@ -117,7 +117,8 @@ void client_op_finish(struct client_op *op, uint8_t outcome, bool unknown)
     op_unlink(op);
     op->state = OP_DONE;
     op->result.outcome = outcome;
-    op->result.unknown = unknown;
+    /* K3: a refusal speaks only for the copy that it answers. Nodes may differ in their limits. */
+    op->result.unknown = outcome != CLIENT_OK && (unknown || op->maybe);
     op->result.text = op->text;
     if (op->probe) {
         probe_done(op);

@@ -41,12 +41,12 @@ static void attempt_failed(struct client_op *op, bool refused)
         op->maybe = true;
     }
     if (op->late) {
-        client_op_finish(op, CLIENT_TIMED_OUT, op->maybe);
+        client_op_finish(op, CLIENT_TIMED_OUT, false);
         return;
     }
     bool again = (c->options.retry && !op->request.once) || (refused && op->request.endpoint < 0);
     if (!again || op->probe || (op->maybe && e->kind == SERVER_ETCD)) {
-        client_op_finish(op, CLIENT_REFUSED, op->maybe);
+        client_op_finish(op, CLIENT_REFUSED, false);
         return;
     }
     prefer_next(e);
@@ -77,7 +77,7 @@ static void answered_no(struct client_op *op)
             client_op_submit(op);
             return;
         }
-        client_op_finish(op, CLIENT_REFUSED, op->maybe);
+        client_op_finish(op, CLIENT_REFUSED, false);
         return;
     }
     if (op->client->options.retry && op->request.endpoint < 0 && op->client->servers_count > 1 &&
@@ -90,20 +90,16 @@ static void answered_no(struct client_op *op)
     case GRPC_NOT_FOUND:
     case GRPC_FAILED_PRECONDITION:
     case GRPC_OUT_OF_RANGE:
-        /* The rules of the request itself: the same for every copy of it. */
-        client_op_finish(op, CLIENT_REFUSED, false);
-        return;
     case GRPC_ABORTED:
     case GRPC_UNIMPLEMENTED:
-        client_op_finish(op, CLIENT_REFUSED, op->maybe);
+        client_op_finish(op, CLIENT_REFUSED, false);
         return;
     case GRPC_DEADLINE_EXCEEDED:
     case GRPC_CANCELED:
         client_op_finish(op, CLIENT_TIMED_OUT, op->request.write);
         return;
     default:
-        client_op_finish(op, CLIENT_REFUSED,
-                         op->maybe || (op->request.write && !refused_first(op->text)));
+        client_op_finish(op, CLIENT_REFUSED, op->request.write && !refused_first(op->text));
         return;
     }
 }
@@ -195,7 +191,7 @@ void client_op_attempt_timed_out(struct client_op *op)
 
 void client_op_timed_out(struct client_op *op)
 {
-    bool unknown = op->maybe || (op->request.write && op->state == OP_SENT);
+    bool unknown = op->request.write && op->state == OP_SENT;
     char before[CLIENT_TEXT_MAX];
     if (op->request.write && op->state == OP_SENT && !op->late) {
         /* The server ends it at the same moment, and may know that it was never handed on. */

@@ -23,6 +23,7 @@ struct change_call {
     uint8_t stage; /* enum change_stage */
     bool dry_run;
     bool from_any;
+    bool asked_to_lead; /* `leader` may take over, whatever becomes of the call */
     uint32_t leader;
     uint64_t since_us;
     struct value *next; /* the planned configuration */
@@ -236,14 +237,25 @@ static int lead(struct replica *r, uint32_t to)
     return ERR_AGAIN;
 }
 
+/* K3: once a hand-over may have begun, the call is no longer refused; its outcome is unknown. */
+static void advance_lead(struct replica *r, struct call *call)
+{
+    struct change_call *c = call->change;
+    int err = lead(r, c->leader);
+    if (err == ERR_AGAIN) {
+        c->asked_to_lead = true;
+    } else {
+        answer(r, call, err != OK && c->asked_to_lead ? ERR_TIMEOUT : err, r->configuration);
+    }
+}
+
 /* Takes a waiting call as far as it can go. Returns the configuration to ask for, or NULL. */
 static struct value *advance(struct replica *r, struct call *call)
 {
     struct change_call *c = call->change;
     if (c->leader != 0) {
-        int err = counted(r, c) ? lead(r, c->leader) : ERR_AGAIN;
-        if (err != ERR_AGAIN) {
-            answer(r, call, err, r->configuration);
+        if (counted(r, c)) {
+            advance_lead(r, call);
         }
         return NULL;
     }

@@ -439,6 +439,25 @@ TEST(test_client_write_is_unknown_unless_the_server_itself_says_no)
     }
 }
 
+/* K3: the first copy may yet be applied, whatever another node thinks of the second. */
+TEST(test_client_write_refused_after_an_unanswered_try_is_unknown)
+{
+    const struct fake_answer unanswered[] = {drop, timed_out};
+    for (size_t i = 0; i < ARRAY_SIZE(unanswered); i++) {
+        for (int status = GRPC_CANCELED; status <= GRPC_UNAUTHENTICATED; status++) {
+            if (status == GRPC_UNAVAILABLE) {
+                continue; /* the client would try again */
+            }
+            restart(2, true);
+            fake_etcd_then(servers[0], unanswered[i]);
+            fake_etcd_then(servers[1], (struct fake_answer){FAKE_STATUS, status, "etcdserver: no"});
+            start_client();
+            assert_true(call(true)->unknown);
+            assert_int_equal(results[0].r.status, status);
+        }
+    }
+}
+
 TEST(test_client_sequence_rises_and_a_failed_session_is_left)
 {
     static const struct fake_answer no = {FAKE_STATUS, GRPC_INVALID_ARGUMENT, "etcdserver: no"};

@@ -94,3 +94,21 @@ TEST(test_replica_change_leader_gives_way_only_to_one_that_answers)
     assert_ok(node_hear(2, REPLICA_LEAD, .ctx = 2));
     assert_int_equal(node.engine.transfer_to, 2);
 }
+
+/* K3: member 2 may have got the word to take over before it fell silent. */
+TEST(test_replica_change_hand_over_that_has_begun_is_not_refused)
+{
+    node_start_leading();
+    const struct replica_change_args args = {.call = 1, .deadline_us = UINT64_MAX, .leader = 2};
+    assert_ok(replica_change(node.replica, &args));
+    node_turn();
+    node_read_done((struct read_state){.ctx = node.engine.reads[0]});
+    for (uint32_t i = 0; i < 100 && node.engine.transfer_to == 0; i++) {
+        assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX));
+        assert_ok(node_hear(3, REPLICA_GOSSIP, .hash_index = UINT32_MAX));
+        node_pass(node.options.consensus.resend_us);
+    }
+    assert_int_equal(node.engine.transfer_to, 2);
+    node_pass(2 * (node.options.gossip_us + node.options.consensus.election_us));
+    assert_string_equal(node_answer(1), "ERR_TIMEOUT");
+}
