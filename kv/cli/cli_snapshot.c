@@ -15,6 +15,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
 #include "kv/server/node_dir.h"
+#include "kv/server/revision_leap.h"
 #include "kv/server/server.h"
 #include "kv/server/snapshot_file.h"
 #include "net/grpc.h"
@@ -297,24 +298,57 @@ const struct cli_command cli_snapshot_status = {
 
 /* ---- restore ---- */
 
+static int first_by_clock(struct cli *cli, const struct snapshot_file *file, uint64_t *ret_first)
+{
+    const struct revision_leap leap = {.wall_us = server_wall_us(), .revision = file->revision};
+    uint64_t first = revision_leap_target(leap);
+    uint64_t clock = revision_clock(leap.wall_us);
+    if (first == 0) {
+        return cli_fail(cli, CLI_USAGE,
+                        "%s is at revision %" PRIu64 ", and this machine's clock %s; set the "
+                        "clock, or give a --first-revision above all that the old cluster has "
+                        "reached",
+                        file->name, file->revision,
+                        clock == 0 ? "shows a year before 2026" : "gives no higher one");
+    }
+    if (first != clock) {
+        cli_note("synod %s: warning: the revision of %s is ahead of this machine's clock, so the "
+                 "cluster leaps to %" PRIu64 "; a later restore of an older backup may need "
+                 "--first-revision",
+                 cli->command->name, file->name, first);
+    }
+    if (first >= REVISION_LEAP_LIMIT) {
+        cli_note("synod %s: warning: revisions will have more than 14 digits, which Lua's JSON "
+                 "library rounds%s",
+                 cli->command->name, first == clock ? "; check this machine's clock" : "");
+    }
+    *ret_first = first;
+    return CLI_OK;
+}
+
 int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value *flag,
                       struct snapshot_file *ret_file, uint64_t *ret_first_revision)
 {
-    /* No cluster makes a million revisions a second. So one that began at 1, or by this rule, stays
-     * below the clock, however often its data were restored or repaired. */
-    uint64_t first = flag == NULL ? 0 : server_wall_us();
+    uint64_t first = 0;
     int code = flag == NULL ? CLI_OK : cli_first_revision(cli, flag, &first);
     code = code != CLI_OK ? code : open_file(cli, path, ret_file);
-    if (code == CLI_OK && flag != NULL && first <= ret_file->revision) {
-        (void) fclose(ret_file->stream); /* nothing was written */
-        return cli_fail(cli, CLI_USAGE,
-                        "%s is at revision %" PRIu64 ", and %s only %" PRIu64
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (flag != NULL && !flag->set) {
+        code = first_by_clock(cli, ret_file, &first);
+    } else if (flag != NULL && first <= ret_file->revision) {
+        code = cli_fail(cli, CLI_USAGE,
+                        "%s is at revision %" PRIu64 ", and --first-revision is only %" PRIu64
                         "; give a --first-revision above all that the old cluster has reached",
-                        path, ret_file->revision,
-                        flag->set ? "--first-revision is" : "this machine's clock gives", first);
+                        path, ret_file->revision, first);
+    }
+    if (code != CLI_OK) {
+        (void) fclose(ret_file->stream); /* nothing was written */
+        return code;
     }
     *ret_first_revision = first;
-    return code;
+    return CLI_OK;
 }
 
 enum { RESTORE_CONFIG, RESTORE_NODE, RESTORE_DATA_DIR, RESTORE_FIRST_REVISION, RESTORE_HISTORY };
@@ -327,7 +361,7 @@ static const struct cli_flag restore_flags[] = {
     [RESTORE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
                           "new or empty directory (default: as for 'synod serve')", NULL},
     [RESTORE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
-                                "go on at this revision (default: microseconds since 1970)", NULL},
+                                "go on at this revision (default: chosen by the clock)", NULL},
     [RESTORE_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
                          "go on at the file's revision; not for clients of the old cluster", NULL},
 };
@@ -377,7 +411,9 @@ const struct cli_command cli_snapshot_restore = {
         "number of members\nneed not be those of the old cluster. Stop its nodes first: the new "
         "cluster refuses them.\n\n"
         "Keys, leases, users and roles come back. The new cluster goes on above all revisions "
-        "that the old\none has given out, and its history is compacted, so watchers read anew.\n\n"
+        "that the old\none has given out, and its history is compacted, so watchers read anew.\n"
+        "Give --first-revision if Synod 1.0.0 restored or repaired the old cluster after the\n"
+        "backup was made.\n\n"
         "To mend one member of a cluster that still has a quorum, use 'synod member replace' "
         "instead.\n",
     .examples =
