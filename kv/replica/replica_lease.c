@@ -109,17 +109,22 @@ static bool heard(const struct replica *r, const struct peer *peer)
     return peer->id == r->self || (peer->heard_us != 0 && !replica_silent(r, peer));
 }
 
+static bool quorum_heard(const struct replica *r)
+{
+    uint64_t votes = 0;
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        votes |= heard(r, &r->peers[i]) ? r->peers[i].vote : 0;
+    }
+    return quorum_reached(&r->roster.voters, votes);
+}
+
 bool replica_connected(const struct replica *r)
 {
     if (r->leader != r->self) {
         const struct peer *leader = replica_peer(r, r->leader);
         return leader != NULL && heard(r, leader);
     }
-    uint64_t votes = 0;
-    for (uint32_t i = 0; i < r->peers_count; i++) {
-        votes |= heard(r, &r->peers[i]) ? r->peers[i].vote : 0;
-    }
-    return quorum_reached(&r->roster.voters, votes);
+    return quorum_heard(r);
 }
 
 bool replica_may_propose(const struct replica *r)
@@ -148,31 +153,50 @@ static uint64_t expire_at_us(const struct replica *r)
         !replica_may_propose(r)) {
         return UINT64_MAX;
     }
-    return u64_max(due_us + replica_deference_us(r), l->expire_at_us);
+    return u64_max(due_us + l->stopped_us + replica_deference_us(r), l->expire_at_us);
 }
 
-/* After an outage, the renewals that it held up go first. Only time without an outage uses up the
- * grace, and leases that are due get it once: so a flapping cluster keeps none alive for ever. */
-static void grace_tick(struct replica *r)
+/* Whether no renewal could get through since the last tick, as far as this node knows. An election
+ * among a quorum is no outage unless it drags on, and a pause of this process is one. */
+static bool in_outage(const struct replica *r, uint64_t passed_us)
+{
+    const struct lessor *l = &r->lessor;
+    uint64_t patience_us = replica_patience_us(r);
+    if (passed_us > patience_us) {
+        return true;
+    }
+    return !replica_connected(r) &&
+           (l->outage || !quorum_heard(r) || r->now_us - l->connected_us > 2 * patience_us);
+}
+
+/* After a disruption, the renewals that it held up go first. Only undisturbed time uses up the
+ * grace, and leases that are due get it once: so a flapping cluster keeps none alive forever. */
+static void grace_tick(struct replica *r, uint64_t passed_us)
 {
     struct lessor *l = &r->lessor;
-    uint64_t passed_us = r->now_us - l->tick_us;
-    bool outage =
-        !replica_connected(r) || r->leader != l->leader || passed_us > replica_patience_us(r);
-    l->tick_us = r->now_us;
-    l->leader = r->leader;
-    if (!outage) {
+    if (!l->outage && replica_connected(r) && r->leader == l->leader) {
         l->grace_us -= u64_min(l->grace_us, passed_us);
     } else if (leases_due_us(r->state) > l->graced_us) {
         l->grace_us = 2 * replica_patience_us(r);
-        l->graced_us = r->now_us;
+        l->graced_us = r->now_us - l->stopped_us;
     }
 }
 
 void replica_leases_tick(struct replica *r)
 {
-    leases_tick(r->state, r->now_us);
-    grace_tick(r);
+    struct lessor *l = &r->lessor;
+    uint64_t passed_us = r->now_us - l->tick_us;
+    l->outage = in_outage(r, passed_us);
+    if (l->outage) {
+        l->stopped_us += passed_us;
+        /* Gossip from before the outage may still arrive, unless the node has only just started. */
+        leases_outage(r->state, l->connected_us == 0 ? 0 : replica_patience_us(r));
+    }
+    leases_tick(r->state, r->now_us - l->stopped_us);
+    grace_tick(r, passed_us);
+    l->tick_us = r->now_us;
+    l->leader = r->leader;
+    l->connected_us = replica_connected(r) ? r->now_us : l->connected_us;
     r->dirty = r->dirty || replica_leases_deadline(r) <= r->now_us;
 }
 

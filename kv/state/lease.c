@@ -347,6 +347,7 @@ static void leases_open(struct state *s)
     list_init(&t->timed);
     list_init(&t->fresh);
     timer_wheel_init(&t->wheel);
+    t->resumed_us = INT64_MAX;
     buf_init(&t->ages_heard, AGES_HEARD_SIZE_MAX);
     s->leases = t;
 }

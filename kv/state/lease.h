@@ -3,6 +3,7 @@
  *
  * Leases, their keys and their renewal numbers are replicated. Their timers are this node's own:
  * they decide what it proposes and what it answers to reads, never what a command does.
+ * All times are those of the lease clock, which the caller stops during an outage.
  */
 #ifndef SYNOD_KV_STATE_LEASE_H
 #define SYNOD_KV_STATE_LEASE_H
@@ -29,10 +30,16 @@ struct blob *lease_expire_new(const struct state *s);
  * caller reads the clock after those events, so a pause of the process shortens no lease (K6). */
 void leases_tick(struct state *s, uint64_t now_us);
 
+/* Call this before each tick of an outage. No timer then runs out until a whole TTL has passed
+ * since the outage (K11), or twice the TTL since the renewal (K12). For settle_us after the outage,
+ * a peer's word that there was none is ignored. */
+void leases_outage(struct state *s, uint64_t settle_us);
+
 /* When the first of the timers that have run out did so; UINT64_MAX: none has. */
 uint64_t leases_due_us(const struct state *s);
 
-/* How long ago some of the leases were renewed, other ones each time. NULL: there are none. */
+/* How long ago some of the leases were renewed, other ones each time, and how long ago the last
+ * outage ended. NULL: there are no leases. */
 struct value *leases_ages_new(struct state *s);
 
 /* Copies what a peer told. The next tick corrects the timers that started late here. */

@@ -61,6 +61,8 @@ struct leases {
     struct list fresh; /* the same, behind those; the next tick starts their timers */
     struct timer_wheel wheel;
     int64_t now_us;
+    int64_t resumed_us;    /* when the last outage ended; INT64_MAX before the first tick */
+    int64_t settled_us;    /* until then, what peers tell of outages may predate the last one */
     size_t ages_cursor; /* in by_id */
     struct buf ages_heard;
 };

@@ -8,6 +8,10 @@
  *
  * Renewals with lower numbers are at least as old, so a small sample corrects all timers roughly.
  * The samples go round, and in the end they have named every lease.
+ *
+ * A sample ends with the id 0, which no lease has, and the time since the last outage or start. The
+ * longest time wins here too: a node that was only cut off or restarted learns that the cluster had
+ * no outage. Nodes of release 1.0.0 skip this entry as that of an unknown lease.
  */
 
 #include "base/enc.h"
@@ -43,6 +47,9 @@ static void timer_start(struct leases *t, struct lease *lease, int64_t renewed_u
 {
     lease->renewed_us = renewed_us;
     int64_t end_us = lease_end_us(lease);
+    if (t->resumed_us > renewed_us) { /* K11, and at most one more TTL for K12 */
+        end_us = (t->resumed_us < end_us ? t->resumed_us : end_us) + lease->ttl * LEASE_SECOND_US;
+    }
     timer_set(&t->wheel, &lease->timer, end_us > 0 ? (uint64_t) end_us : 0);
 }
 
@@ -58,21 +65,53 @@ static void backdate(struct leases *t, struct lease *known, int64_t renewed_us)
     }
 }
 
+/* Moves the end of the last outage, and with it the timers of leases that were renewed before. */
+static void resume_at(struct leases *t, int64_t resumed_us)
+{
+    int64_t later_us = resumed_us > t->resumed_us ? resumed_us : t->resumed_us;
+    t->resumed_us = resumed_us;
+    LIST_FOR_EACH(&t->timed, node) {
+        struct lease *lease = list_entry(node, struct lease, node);
+        if (lease->renewed_us - AGE_SLACK_US > later_us) {
+            break;
+        }
+        timer_start(t, lease, lease->renewed_us);
+    }
+}
+
+static void take_age(struct leases *t, const uint8_t *age)
+{
+    int64_t id = (int64_t) enc_get_u64(age);
+    uint64_t age_us = u64_min(enc_get_u64(age + 16), LEASE_TTL_MAX * LEASE_SECOND_US);
+    int64_t then_us = t->now_us - (int64_t) age_us;
+    struct lease *lease = lease_find(t, id);
+    if (lease != NULL && lease->renewal == enc_get_u64(age + 8)) {
+        backdate(t, lease, then_us);
+    } else if (id == 0 && t->now_us > t->settled_us && then_us + AGE_SLACK_US < t->resumed_us) {
+        resume_at(t, then_us);
+    }
+}
+
+void leases_outage(struct state *s, uint64_t settle_us)
+{
+    struct leases *t = s->leases;
+    t->settled_us = t->now_us + (int64_t) settle_us;
+    if (t->resumed_us < t->now_us) {
+        resume_at(t, t->now_us);
+    }
+}
+
 void leases_tick(struct state *s, uint64_t now_us)
 {
     struct leases *t = s->leases;
     t->now_us = (int64_t) now_us;
+    t->resumed_us = t->resumed_us < t->now_us ? t->resumed_us : t->now_us;
     LIST_FOR_EACH(&t->fresh, node) {
         timer_start(t, list_entry(node, struct lease, node), t->now_us);
     }
     list_splice_back(&t->timed, &t->fresh);
     for (size_t at = 0; at < t->ages_heard.size; at += AGE_SIZE) {
-        const uint8_t *age = t->ages_heard.data + at;
-        struct lease *lease = lease_find(t, (int64_t) enc_get_u64(age));
-        if (lease != NULL && lease->renewal == enc_get_u64(age + 8)) {
-            uint64_t age_us = u64_min(enc_get_u64(age + 16), LEASE_TTL_MAX * LEASE_SECOND_US);
-            backdate(t, lease, t->now_us - (int64_t) age_us);
-        }
+        take_age(t, t->ages_heard.data + at);
     }
     buf_clear(&t->ages_heard);
     timer_wheel_advance(&t->wheel, now_us);
@@ -108,7 +147,7 @@ struct blob *lease_expire_new(const struct state *s)
 struct value *leases_ages_new(struct state *s)
 {
     struct leases *t = s->leases;
-    uint8_t ages[AGES_MAX * AGE_SIZE];
+    uint8_t ages[(AGES_MAX + 1) * AGE_SIZE] = {0};
     size_t size = AGE_SIZE * u64_min(leases_count(s), AGES_MAX);
     for (uint8_t *age = ages; age < ages + size; age += AGE_SIZE) {
         void *value;
@@ -120,7 +159,10 @@ struct value *leases_ages_new(struct state *s)
         enc_put_u64(age + 8, lease->renewal);
         enc_put_u64(age + 16, (uint64_t) (t->now_us - lease->renewed_us));
     }
-    return size == 0 ? NULL : value_new_chunk(bytes_of(ages, size));
+    if (t->resumed_us < t->now_us) {
+        enc_put_u64(ages + size + 16, (uint64_t) (t->now_us - t->resumed_us));
+    }
+    return size == 0 ? NULL : value_new_chunk(bytes_of(ages, size + AGE_SIZE));
 }
 
 void leases_ages_hear(struct state *s, struct bytes ages)

@@ -164,6 +164,115 @@ TEST(test_replica_lease_expires_though_the_lead_flaps)
     assert_true(unchosen() > 0);
 }
 
+/* Time passes while no peer is heard. */
+static void pass_alone_ms(uint32_t ms)
+{
+    for (uint32_t i = 0; i < ms; i += 10) {
+        node_pass(10000);
+    }
+}
+
+/* The caller's reference to the ages that the node tells next. */
+static struct entry ages_told(void)
+{
+    node_forget_sent();
+    pass_ms(250);
+    node_settle();
+    struct entry ages = node_sent(MSG_REPLICA_GOSSIP)->entries[0];
+    value_ref(ages.value);
+    return ages;
+}
+
+static void hear_ages(struct entry *ages)
+{
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX, .entries = ages,
+                        .entries_count = 1));
+}
+
+static void expect_expiry_in_ms(uint32_t ms)
+{
+    pass_ms(ms - 200);
+    assert_int_equal(unchosen(), 0);
+    pass_ms(400);
+    assert_int_equal(unchosen(), 1);
+}
+
+/* K11 */
+TEST(test_replica_lease_lives_a_whole_ttl_after_an_outage)
+{
+    start();
+    pass_ms(3500);
+    pass_alone_ms(20000);
+    expect_expiry_in_ms(5000);
+}
+
+TEST(test_replica_lease_lives_a_whole_ttl_after_a_pause_of_the_process)
+{
+    start();
+    pass_ms(3500);
+    node_pass(20000000);
+    expect_expiry_in_ms(5000);
+}
+
+TEST(test_replica_lease_lives_a_whole_ttl_after_a_long_time_without_a_leader)
+{
+    start();
+    node_lead(0);
+    pass_ms(20000);
+    node_lead(NODE_SELF);
+    expect_expiry_in_ms(5000);
+}
+
+/* K12: each round counts for 1 s, and for the 0.7 s in which the node has not noticed. */
+TEST(test_replica_lease_expires_though_outages_repeat)
+{
+    start();
+    for (uint32_t i = 0; i < 8; i++) {
+        pass_alone_ms(3000);
+        pass_ms(1000);
+    }
+    assert_int_equal(unchosen(), 1);
+}
+
+TEST(test_replica_lease_restarted_node_learns_of_the_outage)
+{
+    start();
+    pass_ms(3500);
+    pass_alone_ms(20000);
+    struct entry ages = ages_told();
+    assert_ok(node_restart());
+    node_lead(NODE_SELF);
+    node_turn();
+    hear_ages(&ages);
+    value_unref(ages.value);
+    expect_expiry_in_ms(4800);
+}
+
+/* The peer tells that the lease is 2 s old, and that the cluster has had no outage since. */
+static void hear_of_no_outage_after_ms(uint32_t ms)
+{
+    start();
+    pass_ms(1800);
+    struct entry ages = ages_told();
+    pass_alone_ms(3000);
+    pass_ms(ms);
+    hear_ages(&ages);
+    value_unref(ages.value);
+}
+
+TEST(test_replica_lease_is_not_prolonged_by_a_node_that_was_only_cut_off)
+{
+    hear_of_no_outage_after_ms(800);
+    pass_ms(3400);
+    assert_int_equal(unchosen(), 1);
+}
+
+TEST(test_replica_lease_gossip_from_before_the_outage_does_not_undo_it)
+{
+    hear_of_no_outage_after_ms(100);
+    expect_expiry_in_ms(4900);
+}
+
 TEST(test_replica_lease_gossip_tells_a_restarted_node_the_age)
 {
     start();

@@ -254,12 +254,14 @@ void run_node_up(struct run *r, uint32_t node)
 {
     r->nodes[node].up = true;
     r->nodes[node].life++;
+    run_outages_update(r);
 }
 
 void run_node_down(struct run *r, uint32_t node)
 {
     r->nodes[node].up = false;
     r->nodes[node].known = false;
+    run_outages_update(r);
     trigger_down(&r->trigger, node, run_now(r));
     run_wake(r, trigger_due(&r->trigger));
 }

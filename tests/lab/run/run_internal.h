@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "tests/lab/run/run.h"
+#include "tests/lab/run/run_outage.h"
 #include "tests/lab/scenario/trigger.h"
 
 struct Api__KeyValue;
@@ -196,6 +197,9 @@ struct run_lease {
     bool abandoned;
     int64_t attached[HOLDER_KEYS]; /* at these revisions; 0: not for certain */
     uint64_t promised_us;          /* it lives until then */
+    uint64_t spared_us;            /* and until then, because of an outage (K11) */
+    uint64_t renewed_well_us;      /* run_well_us when its last renewal was answered (K12) */
+    bool in_doubt;                 /* a renewal had no answer, and may be applied at any time */
     uint64_t ended_us;             /* when its end showed first; 0: not yet */
 };
 
@@ -208,6 +212,7 @@ struct run_holder {
     uint8_t tag;               /* of the open call; 0: none */
     struct run_key key;        /* that the call attaches */
     uint64_t sent_us;          /* by the fastest clock */
+    uint64_t sent_well_us;     /* run_well_us at that moment */
     bool overdue;              /* the call began when all leases had to be gone */
     bool none_listed;          /* PHASE_DRAIN: it has seen that no lease is left, */
     bool done;                 /* and then that no key is */
@@ -257,6 +262,7 @@ struct run {
     struct ledger ledger;
     struct run_stream streams[SCENARIO_STREAMS_MAX];
     struct run_holder holders[SCENARIO_HOLDERS_MAX];
+    struct run_outages outages;
     struct run_user users[SCENARIO_USERS_MAX];
     struct rights rights;
     int64_t ppm[SCENARIO_NODES_MAX + 1]; /* by node: the drift of its clock */
@@ -375,6 +381,8 @@ bool run_streams_done(struct run *r, bool late); /* PHASE_DRAIN; if late, "no" f
 void run_holder_turn(struct run *r, struct run_holder *h);
 void run_holder_answered(struct run *r, struct run_holder *h, const struct run_answer *answer);
 void run_holder_misses(struct run *r, struct run_key key, int64_t revision); /* it is not there */
+/* An outage ends now. All nodes have known of it for the last noticed_us. */
+void run_holders_spare(struct run *r, uint64_t noticed_us);
 void run_clock_fault(struct run *r, uint32_t node, const struct scenario_step *step);
 uint64_t run_leases_bound_us(const struct run *r); /* in a cluster that is well, all end by then */
 

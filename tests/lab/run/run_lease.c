@@ -1,5 +1,5 @@
 /*
- * run_lease.c - clients that hold leases, and how long their keys must live (K6).
+ * run_lease.c - clients that hold leases, and how long their keys must live (K6, K11, K12).
  *
  * A holder has one lease at a time, and two keys of its own. It attaches them, renews the lease,
  * also at the last moment, and then revokes or abandons it. The first sign of the lease's end must
@@ -22,6 +22,7 @@ enum {
     TTL_MAX = 3,        /* seconds that a holder asks for */
     BEAT_US = 200000,   /* holders often call together, at one node, so renewals share a command */
     ROUNDING_US = 1000, /* of the nodes' clocks */
+    EXPIRY_ELECTIONS = 15, /* election timeouts that grace, deference and the expiry may take */
 };
 
 /* A clock that no node's outruns: it has the highest rate, and makes the jumps of all. */
@@ -53,6 +54,36 @@ static void judge(struct run *r, const struct run_lease *l)
         run_fail(r, "K6",
                  "lease %" PRId64 " of %" PRId64 " s or its key ended %" PRIu64 " us early", l->id,
                  l->ttl, l->promised_us - l->ended_us);
+    } else if (l->ended_us != 0 && l->promised_us != 0 &&
+               l->ended_us + ROUNDING_US < l->spared_us) {
+        run_fail(r, "K11",
+                 "lease %" PRId64 " of %" PRId64 " s or its key ended %" PRIu64
+                 " us before its TTL had passed since an outage",
+                 l->id, l->ttl, l->spared_us - l->ended_us);
+    }
+}
+
+void run_holders_spare(struct run *r, uint64_t noticed_us)
+{
+    uint64_t now = fastest_us(r);
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        struct run_lease *l = &r->holders[i].lease;
+        if (l->promised_us + noticed_us > now && l->ended_us == 0) {
+            l->spared_us = now + (uint64_t) l->ttl * SECOND_US;
+        }
+    }
+}
+
+/* The answer to a read says that the lease is still there. */
+static void judge_survival(struct run *r, const struct run_holder *h)
+{
+    const struct run_lease *l = &h->lease;
+    uint64_t bound_us = 2 * (uint64_t) l->ttl * SECOND_US + run_elections(r, EXPIRY_ELECTIONS);
+    if (!l->in_doubt && h->sent_well_us > l->renewed_well_us + bound_us) {
+        run_fail(r, "K12",
+                 "lease %" PRId64 " of %" PRId64 " s is still there when the cluster has been well "
+                 "for %" PRIu64 " us since its renewal",
+                 l->id, l->ttl, h->sent_well_us - l->renewed_well_us);
     }
 }
 
@@ -86,8 +117,11 @@ static void take_ttl(struct run *r, struct run_holder *h, int64_t ttl)
                  ttl != l->ttl ? "has another TTL than was granted" : "outlives its key");
     } else if (h->tag != TAG_LEASE_TTL) {
         l->promised_us = h->sent_us + (uint64_t) ttl * SECOND_US;
+        l->renewed_well_us = run_well_us(r);
         run_count(r, COUNT_RENEWED);
         judge(r, l);
+    } else {
+        judge_survival(r, h);
     }
 }
 
@@ -189,6 +223,8 @@ void run_holder_answered(struct run *r, struct run_holder *h, const struct run_a
                  h->lease.id, err_name(answer->err), answer->text == NULL ? "" : answer->text);
     } else if (h->tag == TAG_LEASE_GRANT || h->tag == TAG_LEASE_REVOKE) {
         h->lease = (struct run_lease){0};
+    } else if (h->tag == TAG_LEASE_RENEW) {
+        h->lease.in_doubt = true;
     }
     uint64_t pause_us = rng_between(&h->rng, 1, SECOND_US / 4);
     uint64_t now = fastest_us(r);
@@ -213,6 +249,7 @@ static void call(struct run *r, struct run_holder *h, uint8_t tag, const void *r
     ASSERT(err == OK);
     h->tag = tag;
     h->sent_us = fastest_us(r);
+    h->sent_well_us = run_well_us(r);
     h->wake_us = run_now(r) + r->scenario->timeout_us + PATIENCE_US;
     run_count(r, COUNT_CALLS);
     r->world->ops->call(r->world, &(struct run_call){.client = RUN_HOLDERS_FIRST + h->number,

@@ -68,6 +68,7 @@ static void join(struct run *r, uint32_t from, uint32_t to)
         r->broken[from][to] = false;
         r->links[from][to] = r->world->link;
         r->world->ops->link(r->world, from, to, &r->world->link);
+        run_outages_update(r);
     }
 }
 
@@ -94,7 +95,9 @@ static void change_link(struct run *r, const struct scenario_step *step, uint32_
         return;
     }
     r->broken[from][to] = true;
+    r->outages.links_degraded |= step->kind == STEP_QUALITY;
     r->world->ops->link(r->world, from, to, state);
+    run_outages_update(r);
 }
 
 static void link_step(struct run *r, const struct scenario_step *step, uint32_t node)
