@@ -130,9 +130,10 @@ def test_a_node_that_waits_for_the_others_sleeps():
         c[1].start()
         says(c[1], "serving clients")
         watch = http.client.HTTPConnection(c[1].endpoint, timeout=PATIENCE)
-        watch.request("POST", "/v3/watch", "", {"Grpc-Timeout": "1S"})
-        assert watch.getresponse().status == 504
+        watch.request("POST", "/v3/watch", "", {"Grpc-Timeout": "1H"})  # now it has a deadline to wait for
+        wait_for(lambda: c[1].metric("synod_streams") == 1, "the stream")
         wait_for(lambda: all(asleep() for _ in range(10)), "the loop to be asleep ten times in a row")
+        assert c[1].metric("synod_streams") == 1
 
 
 def test_each_member_says_whom_it_waits_for():

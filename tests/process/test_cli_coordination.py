@@ -283,7 +283,7 @@ def test_lock_counts_from_the_sending_of_a_keep_alive(scale):
     ttl = 3 * scale
     with cluster() as c:
         with within(0.8 * ttl):  # a holder gives up after so long without a renewal
-            job, client, server = relayed(c, "lock", "late", "--ttl", str(ttl), "--", *STUBBORN)
+            job, client, server = relayed(c, "lock", "late", "--ttl", str(ttl), "--timeout", "1h", "--", *STUBBORN)
             for _ in range(5):  # it reads its key after each keep-alive
                 forward(client, server, b"late/")
             pid, = job.lines(1)

@@ -10,7 +10,7 @@ import threading
 import time
 from pathlib import Path
 
-from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, OPEN_WINDOWS, RST_STREAM,
+from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, OPEN_WINDOWS, PING, RST_STREAM,
                       Caller, call, frame, headers, message, put_request, range_request)
 from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
 
@@ -126,13 +126,19 @@ def discard(s):
             pass
 
 
-def overtakes(node, flood):
+def overtakes(node, opening, flood):
     """Whether the node answers three requests of another client before it gets to the put at the end
     of `flood`. It finds both waiting when it resumes, so only the order of its work decides."""
     ask = b"GET /metrics HTTP/1.1\r\nHost:\r\n"
     address = ("127.0.0.1", node.client_port)
     with socket.create_connection(address, PATIENCE) as first, socket.create_connection(address, PATIENCE) as other:
         wait_for(lambda: node.metric("synod_connections") == 3, "both to be accepted")
+        first.sendall(opening)
+        heard = b""
+        while opening and b"was read" not in heard:
+            more = first.recv(MIB)
+            assert more, "closed by the server"
+            heard += more
         node.pause()
         wait_for(lambda: ") T " in Path(f"/proc/{node.pid}/stat").read_text(), "the node to stop")
         queued = first.send(flood)
@@ -147,13 +153,16 @@ def overtakes(node, flood):
 
 def test_clients_that_send_fast_take_turns_with_others():
     put = b'POST /v3/kv/put HTTP/1.1\r\nHost:\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}'
-    for what, flood in (
-            ("1000 requests that were sent ahead", b"HEAD /metrics HTTP/1.1\r\nHost:\r\n\r\n" * 1000 + put),
-            ("1 MiB of frames without a meaning",
-             HELLO + frame(0x77, 0, 0) * (MIB // 9) + call(1, message(put_request(b"a", b"1"))))):
+    nothing = frame(0x77, 0, 0)
+    for what, opening, flood in (
+            ("1000 requests that were sent ahead", b"", b"HEAD /metrics HTTP/1.1\r\nHost:\r\n\r\n" * 1000 + put),
+            # The opening makes the kernel enlarge the socket's buffer, so that the flood fits into it.
+            ("half a MiB of frames without a meaning",
+             HELLO + nothing * (16 * MIB // 9) + frame(PING, 0, 0, b"was read"),
+             nothing * (MIB // 18) + call(1, message(put_request(b"a", b"1"))))):
         with Cluster(nodes=1) as c:
             c.start()
-            assert overtakes(c[1], flood), f"another client has waited for {what}"
+            assert overtakes(c[1], opening, flood), f"another client has waited for {what}"
 
 
 def test_connections_that_come_together_are_all_served():
