@@ -266,4 +266,5 @@ def test_apply_asks_checks_its_plan_and_can_be_repeated():
         assert c.get("a", node=1) == "1"
 
 
-run_cases(globals())
+if __name__ == "__main__":
+    run_cases(globals())
