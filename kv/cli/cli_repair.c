@@ -72,7 +72,7 @@ static void tell(struct cli *cli, const struct node_repair *n)
     cli_print(
         cli,
         "may be lost: every index from %" PRIu64 " on, with writes that were acknowledged\n"
-        "revisions:   leap to the microseconds since 1970, or more; the history is compacted\n",
+        "revisions:   leap ahead by the clock, at least by a billion; the history is compacted\n",
         r->held + 1);
 }
 

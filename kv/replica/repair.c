@@ -245,7 +245,7 @@ static void append_raise(struct merge *m, const struct repair_options *o)
     uint8_t request[1 + ENC_VARINT_MAX] = {1 << 3}; /* protobuf: field 1, a varint */
     const struct command raise = {.tag = TAG_RAISE,
                                   .payload = bytes_of(request, 1 + enc_put_varint(request + 1,
-                                                                                  o->clock_us))};
+                                                                                  o->leap_to))};
     struct value_builder builder;
     value_builder_init(&builder, 1, 1);
     ERR_IGNORE(value_builder_add(&builder, &raise)); /* the first one always fits */

@@ -28,7 +28,7 @@ struct repair_options {
     struct member_attributes heir; /* name and addresses; without a name, those in the log count */
     struct signer signer;          /* with the heir's key */
     uint64_t random;
-    uint64_t clock_us; /* since 1970; the revision leaps to it, as after a restore */
+    uint64_t leap_to; /* the next revision, unless RAISE_REVISIONS leads further */
 };
 
 struct repair {

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/replica/join.h"
+#include "kv/server/revision_leap.h"
 #include "kv/server/server_internal.h"
 #include "kv/state/rows.h"
 #include "net/tls.h"
@@ -51,6 +52,8 @@ static int read_heir(struct node_repair *n, struct buf *error)
     }
     n->survivors[0] =
         (struct survivor){*logstore_identity(data.log), state_applied(data.machine), data.recovery};
+    n->revision = u64_max((uint64_t) state_revision(data.machine),
+                          data.recovery.configuration.first_revision);
     data.recovery = (struct logstore_recovery){0};
     node_data_close(&data);
     node_card_load(&n->card, dir);
@@ -267,9 +270,10 @@ static void explain(const struct node_repair *n, int err, struct buf *error)
 
 int node_repair_plan(struct node_repair *n, struct buf *error)
 {
+    const struct revision_leap leap = {.wall_us = n->clock_us, .revision = n->revision};
     struct repair_options options = {.signer = server_signer(n->key),
                                      .random = n->random,
-                                     .clock_us = n->clock_us};
+                                     .leap_to = revision_leap_target(leap)};
     if (n->card.id != 0) {
         options.heir = *configuration_member(&n->card.members, n->card.id);
     }

@@ -17,6 +17,7 @@ struct node_repair {
     uint32_t count;
     uint64_t random;
     uint64_t clock_us; /* since 1970 */
+    uint64_t revision; /* of the heir, as far as its state or its founders' table tells */
 
     struct survivor survivors[NODES_MAX];
     struct node_card card; /* the heir's, as the key */

@@ -200,7 +200,7 @@ def test_a_repair_from_another_survivor_repeats_no_revision_of_the_first():
         seen = revision(c, 1)
         c.kill()
         repair(c, c[2])
-        assert revision(c, 2) > seen
+        assert seen < revision(c, 2) < 10**14
 
 
 def test_a_majority_that_was_only_cut_off_can_go_on_in_place_of_the_heir():
