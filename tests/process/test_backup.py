@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 from commands import Newcomer, curl, etcdctl, intercept, relay, said, wait_members
@@ -114,10 +115,19 @@ def test_revisions_rise_over_restores_of_the_same_file_and_of_its_successors():
             said(synod(*restoring(c[1], source), "--first-revision", 6), USAGE, "is at revision")
             restore(c[1], source)
             c.start()
-            assert everything(c)[0] > seen and everything(c)[1][:2] == keys
+            assert seen < everything(c)[0] < 10**14 and everything(c)[1][:2] == keys
             c.put("z", "1")
             seen = everything(c)[0]
             do(c, f"snapshot save {FILES.name}/successor")
+
+
+def test_a_file_with_a_revision_of_16_digits_goes_on_at_the_microseconds_since_1970():
+    with Cluster(nodes=1) as old, Cluster(nodes=1) as new:
+        restore(old[1], backups()[0], "--first-revision", 10**15)
+        old.start()
+        do(old, f"snapshot save {old.dir}/file")
+        before = time.time_ns() // 1000
+        assert before <= restore(new[1], f"{old.dir}/file") <= time.time_ns() // 1000
 
 
 def test_history_stays_if_asked_and_a_node_keeps_no_old_session():
