@@ -1,9 +1,9 @@
 # One node, for trying things out: it survives a restart, not the loss of its disk.
 #
-#   build/synod serve --config cluster-configs/nodes-1.yaml --node 1 --init
+#   build/synod serve --config cluster-configs/nodes-1.yaml --node 1 --wait-for-init
+#   build/synod cluster init
 #
-# Leave out --init from the second start on: if the disk is not mounted, no other node would notice
-# that the data are missing.
+# The second command begins the cluster. Run it only once, after the first start.
 # `synod serve --help-config` lists every setting with its default.
 cluster:
   name: nodes-1

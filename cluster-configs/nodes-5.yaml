@@ -1,9 +1,10 @@
 # Five nodes: two may be down.
 #
-#   build/synod serve --config cluster-configs/nodes-5.yaml --node 1 --init
+#   build/synod serve --config cluster-configs/nodes-5.yaml --node 1 --wait-for-init
+#   build/synod cluster init
 #
-# The same file is for all nodes; start each with its own number. --init may stay in the command: the
-# cluster begins once all members are up, and a node that comes back empty afterwards is refused.
+# The same file is for all nodes; start each with its own number. When all are up, the second command
+# begins the cluster. Run it only once.
 # `synod serve --help-config` lists every setting with its default.
 cluster:
   name: nodes-5

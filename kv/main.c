@@ -127,6 +127,8 @@ int main(int argc, char **argv)
                 .ca = getenv("SYNOD_CACERT")},
         .notify_socket = getenv("NOTIFY_SOCKET"),
         .watchdog_us = watchdog_us(),
+        .init_delay = getenv("SYNOD_INIT_DELAY"),
+        .variables = environ,
         .utc_offset_s = utc_offset_s(),
         .program = "/proc/self/exe",
         .name = argc > 0 ? argv[0] : "synod",

@@ -1,5 +1,5 @@
 /*
- * api_configuration.c - synod.Configuration: Get, Change and Lead.
+ * api_configuration.c - synod.Configuration: Get, Change, Lead and Begin.
  */
 #include <string.h>
 
@@ -11,6 +11,8 @@
 #include "proto/pb.h"
 
 STATIC_ASSERT((int) API__CHANGE_REQUEST__KIND__FORMAT == (int) CHANGE_FORMAT, "the same numbers");
+STATIC_ASSERT((int) API__CONFIGURATION_RESPONSE__PHASE__MEETING == (int) FORMATION_MEETING,
+              "the same numbers");
 
 /* Answers. */
 
@@ -68,6 +70,7 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
     response->wall_us = a->options.wall_us();
     response->started_us = wall_at(a, response->wall_us, a->started_us);
     response->contested = status->refusing;
+    response->phase = (Api__ConfigurationResponse__Phase) replica_phase(a->replica);
     for (size_t i = 0; i < response->n_members; i++) {
         Api__ConfigurationMember *m = response->members[i];
         for (const struct replica_peer_status *p = status->peers;
@@ -259,6 +262,16 @@ static int configuration_lead(struct api_call *call, const struct ProtobufCMessa
     return api_change(call, (struct replica_change_args){.leader = to}, answer);
 }
 
+/* It needs no login: there are no users before a cluster has begun, and afterwards it only reads.
+ */
+static int configuration_begin(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    (void) message;
+    ERR_IGNORE(replica_order_begin(call->api->replica)); /* the phase tells what came of it */
+    api_answer(call, NULL, &api_configuration_known(call->api, false)->base);
+    return OK;
+}
+
 const struct api_method api_configuration_methods[] = {
     {"/synod.Configuration/Get", configuration_get, &api__configuration_request__descriptor, 0,
      NULL, API_GUEST},
@@ -266,5 +279,7 @@ const struct api_method api_configuration_methods[] = {
      API_ROOT},
     {"/synod.Configuration/Lead", configuration_lead, &api__lead_request__descriptor, 0, NULL,
      API_ROOT},
+    {"/synod.Configuration/Begin", configuration_begin, &api__begin_request__descriptor, 0, NULL,
+     API_GUEST},
     {0},
 };

@@ -63,7 +63,7 @@ static const struct {
     {ERR_NOT_BEGUN,
      {GRPC_UNAVAILABLE,
       "synod: the cluster has not begun: not all of its members have met; the log of this node "
-      "names the missing ones"}},
+      "names the missing ones, or says that it waits for 'synod cluster init'"}},
     {ERR_CONTESTED,
      {GRPC_UNAVAILABLE,
       "synod: the state of this node differs from that of another, and no majority has decided yet "

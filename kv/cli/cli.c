@@ -52,6 +52,7 @@ static const struct cli_command *const commands[] = {
     &cli_cluster_status,
     &cli_cluster_start,
     &cli_cluster_stop,
+    &cli_cluster_init,
     &cli_cluster_engine,
     &cli_cluster_renew,
     &cli_cluster_format,

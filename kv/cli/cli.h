@@ -29,6 +29,8 @@ struct cli_env {
     struct tls_files tls;      /* SYNOD_CERT, SYNOD_KEY, SYNOD_CACERT */
     const char *notify_socket; /* NOTIFY_SOCKET, or NULL */
     uint64_t watchdog_us;      /* WATCHDOG_USEC, or 0 */
+    const char *init_delay;    /* SYNOD_INIT_DELAY, or NULL */
+    char *const *variables;    /* the whole environment; ends with NULL, and may be NULL */
     int32_t utc_offset_s;      /* of the local time zone, now */
     const char *program;       /* path to run this program again */
     const char *name;          /* how the user called it, for hints */

@@ -49,6 +49,7 @@ struct run {
     uint32_t count;
     sigset_t signals;
     const char *question; /* the path of the call that a node answers when it is ready */
+    bool is_new;          /* no node of the folder has data */
     bool stopping;
     bool failed; /* a node ended that should not */
 };
@@ -239,8 +240,12 @@ static int spawn(struct run *r, struct node *n)
         NULL,
         NULL,
         NULL,
+        NULL,
     };
-    const char **more = &args[ARRAY_SIZE(args) - 4];
+    const char **more = &args[ARRAY_SIZE(args) - 5];
+    if (r->is_new) {
+        *more++ = "--init-delay=0"; /* there is no member that could dial in */
+    }
     if (c->certs != NULL) {
         *more++ = "--tls-dir";
         *more++ = c->certs;
@@ -466,7 +471,7 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
     if (code != CLI_OK) {
         return code;
     }
-    bool is_new_cluster = cluster_is_new(c);
+    r.is_new = cluster_is_new(c);
     uint32_t started = 0;
     (void) prctl(PR_SET_CHILD_SUBREAPER, detach ? 0UL : 1UL); /* for adopt; else see tell_left */
     for (uint32_t i = 0; i < r.count && code == CLI_OK; i++) {
@@ -482,7 +487,7 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
         }
     }
     if (code == CLI_OK) {
-        code = wait_ready(&r, is_new_cluster, wait_ms);
+        code = wait_ready(&r, r.is_new, wait_ms);
     }
     if (code != CLI_OK) {
         (void) stop(&r, true, SIGTERM); /* that it failed is said already */

@@ -103,6 +103,7 @@ extern const struct cli_command cli_member_replace, cli_member_promote, cli_memb
 extern const struct cli_command cli_repair_plan, cli_repair_apply, cli_members, cli_migrate;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
 extern const struct cli_command cli_cluster_start, cli_cluster_stop, cli_why, cli_top;
+extern const struct cli_command cli_cluster_init;
 extern const struct cli_command cli_cluster_engine, cli_cluster_renew, cli_cluster_format;
 extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_watch, cli_compact;
 extern const struct cli_command cli_lease_grant, cli_lease_revoke, cli_lease_ttl, cli_lease_list;

@@ -35,10 +35,14 @@ enum {
     SERVE_LOG_FORMAT,
     SERVE_CHECK,
     SERVE_INIT,
+    SERVE_WAIT_FOR_INIT,
+    SERVE_INIT_DELAY,
     SERVE_FIRST_REVISION,
     SERVE_LOCAL_CLUSTER,
     SERVE_HELP_CONFIG,
 };
+
+enum { INIT_DELAY_MAX_MS = 3600 * 1000 };
 
 /* In the order of enum diag_level. */
 static const char *const levels[] = {"error", "warn", "info", "debug", NULL};
@@ -69,7 +73,13 @@ static const struct cli_flag serve_flags[] = {
     [SERVE_LOG_FORMAT] = {"log-format", 0, FLAG_CHOICE, "FORMAT",
                           "text, or json: one object a line", formats},
     [SERVE_INIT] = {"init", 0, FLAG_SWITCH, NULL,
-                    "create a missing data directory and take part when the cluster begins", NULL},
+                    "without data, begin a new cluster; give it only the first time", NULL},
+    [SERVE_WAIT_FOR_INIT] = {"wait-for-init", 0, FLAG_SWITCH, NULL,
+                             "without data, wait for 'synod cluster init'; it may always stay",
+                             NULL},
+    [SERVE_INIT_DELAY] = {"init-delay", 0, FLAG_DELAY, "TIME",
+                          "first listen this long for a cluster that exists ($SYNOD_INIT_DELAY)",
+                          NULL},
     [SERVE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
                               "a new cluster begins at this revision; the same on all founders",
                               NULL},
@@ -135,6 +145,18 @@ static int choose_node(struct cli *cli, struct config *c, const char *node)
 static const char *text_or(const struct cli_args *args, uint32_t flag, const char *otherwise)
 {
     return args->values[flag].set ? args->values[flag].text : otherwise;
+}
+
+/* Whether the directory says itself which member of which cluster it is. */
+static bool has_card(const char *dir)
+{
+    return node_dir_has(dir, "members") || node_dir_has(dir, "joining/members");
+}
+
+/* Whether the command may make a founder's directory. */
+static bool may_found(const struct cli_args *args)
+{
+    return args->values[SERVE_INIT].set || args->values[SERVE_WAIT_FOR_INIT].set;
 }
 
 /* A node that joins or has a directory need not be in the file. */
@@ -332,7 +354,7 @@ static void map_places(const struct config *c, const struct cli_args *args,
         .client = text_or(args, SERVE_CLIENT, ""),
     };
     o->data_dir = text_or(args, SERVE_DATA_DIR, c->data_dir);
-    o->create = (args->values[SERVE_INIT].set || o->unasked) && o->join == NULL && c->self->id != 0;
+    o->create = (may_found(args) || o->unasked) && o->join == NULL && c->self->id != 0;
     o->heal = strcmp(c->node.heal, "auto") == 0;
     o->trace_path = text_or(args, SERVE_TRACE, c->trace_path);
     o->log_store = c->storage.log;
@@ -355,6 +377,38 @@ static void map_tls(struct cli *cli, const struct config *c, const struct cli_ar
                  : (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
     o->tls_role = strcmp(c->tls.client_certs, "optional") == 0 ? TLS_SERVER : TLS_SERVER_STRICT;
     o->api.tls = o->tls.cert != NULL;
+    bool strict = o->tls.ca != NULL && o->tls_role == TLS_SERVER_STRICT;
+    o->replica.client_security = !o->api.tls ? CLIENT_SECURITY_PLAIN
+                                 : strict    ? CLIENT_SECURITY_CERTIFICATES
+                                             : CLIENT_SECURITY_TLS;
+}
+
+/* C13: what holds this node back if it has no data. --init overrides --wait-for-init, because the
+ * unit file has the second, and the flags of a service may have the first. */
+static int map_gate(struct cli *cli, const struct cli_args *args, struct serve *s)
+{
+    const struct cli_value *v = args->values;
+    struct server_options *o = &s->options;
+    const char *variable = cli->env->init_delay;
+    /* Members dial a lost peer once in reconnect_max_ms. Other machines cannot have joined a store
+     * that has only the default address. */
+    int64_t ms = o->unasked && !v[SERVE_PEER].set ? 0 : 2 * (int64_t) o->transport.reconnect_max_ms;
+    if (v[SERVE_INIT_DELAY].set) {
+        ms = v[SERVE_INIT_DELAY].number;
+    } else if (variable != NULL && variable[0] != '\0' &&
+               cli_parse_value("SYNOD_INIT_DELAY", FLAG_DELAY, variable, &ms, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
+    if (ms > INIT_DELAY_MAX_MS) {
+        return cli_fail(cli, CLI_USAGE, "--init-delay and SYNOD_INIT_DELAY must be at most 1h");
+    }
+    o->replica.gate = (struct formation_gate) {
+        .listen_us = (uint64_t) ms * 1000,
+        .waits = !v[SERVE_INIT].set &&
+                 (v[SERVE_WAIT_FOR_INIT].set || node_dir_has(o->data_dir, SERVER_NEEDS_INIT)),
+    };
+    o->unasked = !v[SERVE_INIT].set; /* --wait-for-init needs no warning either */
+    return CLI_OK;
 }
 
 int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision)
@@ -403,7 +457,7 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     o->transport.seed = cli->env->seed;
     o->notify_socket = cli->env->notify_socket;
     o->watchdog_us = cli->env->watchdog_us;
-    return CLI_OK;
+    return map_gate(cli, args, s);
 }
 
 /* ---- The command ---- */
@@ -503,14 +557,40 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
     return code != CLI_OK ? code : review_run(&r, &o->tls);
 }
 
+/* Whoever puts Synod where etcd was may believe that etcd's settings still protect the store. */
+static void warn_of_etcd_variables(const struct cli_env *env)
+{
+    for (char *const *v = env->variables; v != NULL && *v != NULL; v++) {
+        if (strncmp(*v, "ETCD_", strlen("ETCD_")) == 0) { /* its value may be a secret */
+            DIAG_WARN("the variable %.*s is ignored: synod takes none of etcd's settings; see "
+                      "'synod serve --help-config'",
+                      (int) u64_min(strcspn(*v, "=\r\n"), 100), *v);
+        }
+    }
+}
+
+/* A node that has made its own data beside etcd's goes on with that. */
+static int refuse_etcd_directory(struct cli *cli, const char *dir)
+{
+    if (!node_dir_has(dir, "member/.") || node_dir_has(dir, "key") || has_card(dir)) {
+        return CLI_OK;
+    }
+    return cli_fail(cli, CLI_LOCAL,
+                    "data directory %s holds the data of etcd (member/), which synod cannot read; "
+                    "give another --data-dir, and copy the keys as docs/etcd.md describes",
+                    dir);
+}
+
 static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
     set_log(s->config, args);
+    warn_of_etcd_variables(cli->env);
     int code = s->config->joined ? choose_joined(cli, s->config, args)
                                  : choose_node(cli, s->config, args->values[SERVE_NODE].text);
     if (code == CLI_OK) {
         code = map_options(cli, args, s);
     }
+    code = code != CLI_OK ? code : refuse_etcd_directory(cli, s->options.data_dir);
     if (code != CLI_OK) {
         return code;
     }
@@ -589,12 +669,6 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
     return CLI_OK;
 }
 
-/* Whether the directory says itself which member of which cluster it is. */
-static bool has_card(const char *dir)
-{
-    return node_dir_has(dir, "members") || node_dir_has(dir, "joining/members");
-}
-
 /* The file that a one-node store would have. */
 static int load_alone(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
@@ -649,7 +723,7 @@ static int admit_alone(struct cli *cli, const struct cli_args *args, const char 
                         "--dir %s', or run this command in another folder",
                         dir, dir);
     }
-    if (absent || args->values[SERVE_INIT].set) {
+    if (absent || may_found(args)) {
         return CLI_OK;
     }
     return cli_fail(cli, args->values[SERVE_DATA_DIR].set ? CLI_USAGE : CLI_LOCAL,
@@ -674,10 +748,10 @@ static int load(struct cli *cli, struct cli_args *args, struct serve *s)
     }
     if (path == NULL && !v[SERVE_JOIN].set) {
         struct stat st;
-        s->options.unasked = dir == NULL && !v[SERVE_INIT].set &&
+        s->options.unasked = dir == NULL && !may_found(args) &&
                              lstat(CLUSTER_DIR_DEFAULT, &st) != 0 && errno == ENOENT;
         /* A named directory that has lost its card may be that of any member. */
-        alone = dir == NULL || v[SERVE_INIT].set || node_dir_has(dir, "alone");
+        alone = dir == NULL || may_found(args) || node_dir_has(dir, "alone");
         dir = dir == NULL ? CLUSTER_DIR_DEFAULT : dir;
         int code = admit_alone(cli, args, dir, s->options.unasked);
         if (code != CLI_OK) {
@@ -725,14 +799,16 @@ const struct cli_command cli_serve = {
         "second\nsignal stops at once. One configuration file describes the whole cluster and "
         "is the same on\nall nodes. At SIGHUP the node reads it again; --help-config says which "
         "settings it then takes.\nThe log goes to stderr.\n\n"
-        "A new cluster begins when all its members are up and list the same members; "
-        "from then on a\nmajority is enough. --init may stay in the command if the file lists "
-        "several: the others refuse a\nnode that comes back empty, because it has forgotten its "
-        "votes and promises. But members who all\ncome back empty begin a new cluster, so start "
-        "them only when their disks are mounted.\n\n"
-        "A sole founder begins at once: give --init only the first time, or a disk that is not "
-        "mounted\nlooks like a new, empty store. Give --data-dir, too: the default path holds the "
-        "names of cluster and\nnode, so a renamed node would start in an empty directory.\n\n"
+        "A node without data ends, unless a flag says what to do. With --wait-for-init it waits "
+        "until\n'synod cluster init' begins the cluster. That flag belongs in a service: nodes "
+        "whose disks are\nnot mounted then wait, and begin nothing. With --init, which overrides "
+        "it, they need no command,\nso give --init only the first time. The first start needs all "
+        "members; later a majority is enough.\n\n"
+        "In both cases the node first listens for --init-delay (default: twice "
+        "timing.reconnect_max_ms).\nIt ends if a member of its cluster shows that the cluster has "
+        "begun, because it has forgotten its\nvotes and promises. Give --data-dir, too: the "
+        "default path holds the names of cluster and node,\nso a renamed node would start in an "
+        "empty directory.\n\n"
         "A later member starts with the command that 'synod member add' or 'replace' prints. "
         "After\n"
         "'etcdctl member add', TOKEN is the peer address of a member. The same "
@@ -743,7 +819,7 @@ const struct cli_command cli_serve = {
         "exits with 1 for a problem, 5 for a FILE that no node can use, and else with 0.\n",
     .examples =
         "  synod serve\n"
-        "  synod serve --config cluster-configs/nodes-3.yaml --node 1 --init\n"
+        "  synod serve --config cluster-configs/nodes-3.yaml --node 1 --wait-for-init\n"
         "  synod serve --config cluster.yaml --node n2 --data-dir /var/lib/synod\n"
         "  synod serve --join 10.0.0.1:2380 --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379\n"
         "  synod serve --config cluster.yaml --check\n",

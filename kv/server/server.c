@@ -337,8 +337,9 @@ static void set_timer(struct server *s, uint64_t now)
     struct server_loop *h = s->handles;
     uint64_t deadline = replica_deadline(s->replica);
     /* Until the cluster has begun, nothing scrubs, and the log says now and then whom it lacks. */
-    deadline = deadline != UINT64_MAX ? u64_min(deadline, s->scrub.due_us)
-                                      : now + (s->await_ms - uv_now(s->loop)) * 1000;
+    deadline = u64_min(deadline, replica_phase(s->replica) == FORMATION_BEGUN
+                                     ? s->scrub.due_us
+                                     : now + (s->await_ms - uv_now(s->loop)) * 1000);
     deadline = u64_min(deadline, api_deadline(s->api));
     if (h->stopping) {
         deadline = u64_min(deadline, now < h->goodbye_end_us ? h->goodbye_end_us : h->grace_end_us);

@@ -22,6 +22,9 @@
 #include "net/tls_channel.h"
 #include "net/transport.h"
 
+/* The file in a data directory that a node has made while it waited for the order to begin. */
+#define SERVER_NEEDS_INIT "needs-init"
+
 /* What SIGHUP does. The caller of server_run blocks that signal before it starts any thread. */
 struct server_reload_options {
     const char *path; /* of the file; NULL: there is none */

@@ -42,6 +42,7 @@ struct claim {
     uint32_t contacts_count;
     uint64_t began_ms;
     bool pending; /* a member works on it */
+    bool found;   /* a member of the cluster that the ticket names has answered */
     struct peer_hello answer;
     struct welcome welcome;
     int result; /* ERR_AGAIN: none yet */
@@ -130,6 +131,18 @@ static int hear_in_use(const struct claim *c, uint64_t waited_ms, struct buf *wh
     return waited_ms * 1000 < patience_us ? ERR_AGAIN : ERR_EXISTS;
 }
 
+static int hear_insecure(const struct claim *c, struct buf *why)
+{
+    bool certificates = c->answer.client_security == CLIENT_SECURITY_CERTIFICATES;
+    return TEXT_FAIL(why, ERR_INVALID,
+                     "this cluster %s, and this node would serve its keys %s; repeat this command "
+                     "with --tls-dir DIR, and with the cluster's tls settings if it has --config; "
+                     "the invitation is still open",
+                     certificates ? "demands certificates of its clients"
+                                  : "speaks TLS with its clients",
+                     c->server->options->api.tls ? "to clients without one" : "in plain text");
+}
+
 static int hear(struct claim *c, struct contact *contact, struct buf *why)
 {
     const struct server *s = c->server;
@@ -150,6 +163,8 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
     case ERR_AGAIN:
         c->pending = true;
         return TEXT_FAIL(why, err, "it needs a quorum of the other members");
+    case ERR_INVALID:
+        return hear_insecure(c, why);
     case ERR_VERSION:
         return TEXT_FAIL(why, err,
                          "the cluster runs format %u, and this program knows formats up to "
@@ -187,6 +202,7 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     }
     memcpy(key.bytes, g->key, NODE_KEY_SIZE);
     contact->foreign = !is_trusted(c, &key);
+    c->found = c->found || (!contact->foreign && c->answer.configuration.begun);
     c->result = contact->foreign ? hear_foreign(c, why) : hear(c, contact, why);
     if (c->result != ERR_AGAIN) {
         uv_stop(c->server->loop);
@@ -209,6 +225,11 @@ static void tell(uv_timer_t *timer)
 {
     struct claim *c = timer->data;
     struct buf line;
+    if (c->server->process->restored && !c->found) {
+        c->result = ERR_MISMATCH; /* the ticket's cluster is gone */
+        uv_stop(c->server->loop);
+        return;
+    }
     buf_init(&line, DIAG_TEXT_MAX / 2 + sizeof c->contacts[0].reason);
     for (uint32_t i = 0; i < c->contacts_count; i++) {
         text_add(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason);
@@ -289,6 +310,7 @@ static int fill(struct claim *c)
     DIAG_INFO("joined cluster '%s' as node %u (%s)", card->identity.name, card->id,
               configuration_member(&members, card->id)->name);
 
+    server_limits_compare(s->options, &c->answer);
     server_plan_make(s, &members);
     struct node_data_options o = server_data_options(s);
     o.dir = dir;
@@ -315,6 +337,9 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
         .result = ERR_AGAIN,
         .error = error,
     };
+    if (ticket != NULL) { /* a node that heals is a member already */
+        c.applicant.client_security = s->options->replica.client_security;
+    }
     if (proof != NULL) {
         memcpy(c.applicant.proof.bytes, tls_identity_key(proof), NODE_KEY_SIZE);
     }
@@ -336,6 +361,10 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
     if (err == OK) {
         err = fill(&c);
         value_unref(c.welcome.sign.value);
+    } else if (s->process->restored && err == ERR_MISMATCH) {
+        buf_clear(error);
+        s->process->join_ignored = true;
+        err = OK;
     }
     tls_identity_free(c.key);
     return err;

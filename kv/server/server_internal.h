@@ -68,7 +68,9 @@ struct server_place {
 /* What lasts from one life of a node to the next in the same process. */
 struct server_process {
     bool signalled;
-    bool locked; /* the data directory */
+    bool locked;       /* the data directory */
+    bool restored;     /* the directory holds a founder that was restored, and has not begun */
+    bool join_ignored; /* no cluster has taken the token of --join for that founder */
     int lock_fd;
     uint64_t started_s; /* since 1970 */
     struct server_tls *tls;
@@ -130,6 +132,7 @@ struct server {
     struct identity identity;     /* of the options, completed from `found` */
     struct state_options machine; /* the same */
     char name[MEMBER_TEXT_SIZE];  /* of this member */
+    bool restored_founder;        /* a founder of a cluster that began above the first revision */
     bool serving;                 /* `replica` and `api` may be used */
     const char *doing;            /* else what it waits for, in words; NULL: nothing */
     struct node_card card;        /* as it is now */
@@ -261,9 +264,16 @@ bool server_ticket_unspent(const struct server *s); /* the command has a secret 
 
 /* server_claim.c. Asks the members of the ticket, or (NULL) of the card, until they give a final
  * answer. `proof`: NULL after etcd's MemberAdd. More errors: ERR_MEMBER_UNKNOWN, ERR_EXISTS (as in
- * join_hear), ERR_MISMATCH (another cluster), and those of listening and of the disk. */
+ * join_hear), ERR_MISMATCH (another cluster), ERR_INVALID (the cluster demands more of its
+ * clients), and those of listening and of the disk. If the directory was restored and no cluster
+ * takes the ticket, it sets server_process.join_ignored and returns OK. */
 MUST_USE int server_claim(struct server *s, const struct ticket *ticket, struct tls_identity *proof,
                           const struct member_attributes *self, struct buf *error);
+
+/* server_limits.c. Puts into a hello the limits that should be equal on all nodes. */
+void server_limits_tell(const struct server_options *o, struct peer_hello *hello);
+/* Logs a warning for each of this node's limits that differs from that in a member's hello. */
+void server_limits_compare(const struct server_options *o, const struct peer_hello *member);
 
 /* server_members.c. */
 struct server_peer *server_peer(struct server *s, uint32_t id); /* NULL: there is none */

@@ -18,6 +18,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/server/server_internal.h"
+#include "proto/refusal.h"
 
 enum { LOOK_MS = 100, WORDS_SIZE = 192, TEXT_SIZE = 512 };
 
@@ -55,6 +56,12 @@ static bool say(struct server *s, const char *text)
     return sent;
 }
 
+static const char *const before_begun[] = {
+    [FORMATION_WAITING] = REFUSAL_WAITING,
+    [FORMATION_LISTENING] = "listening for a cluster that exists, before it begins a new one",
+    [FORMATION_MEETING] = "waiting for the other members: a new cluster needs all",
+};
+
 /* How a serving node does. True: it hears a quorum, and a rolling restart may go on. */
 static bool describe(struct server *s, char words[WORDS_SIZE])
 {
@@ -62,7 +69,7 @@ static bool describe(struct server *s, char words[WORDS_SIZE])
     replica_status(s->replica, &status);
     uint32_t leader = status.consensus.leader;
     bool heard = status.begun && api_serving(s->api);
-    const char *trouble = !status.begun ? "waiting for the other members: a new cluster needs all"
+    const char *trouble = !status.begun               ? before_begun[replica_phase(s->replica)]
                           : status.disk.hangs != NULL ? "the disk of this node hangs"
                           : status.refusing ? "the state of this node differs from that of another"
                           : status.snapshot_from != 0 ? "catching up by a snapshot"

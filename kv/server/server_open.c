@@ -257,6 +257,28 @@ static void warn_of_root(const char *dir)
     }
 }
 
+/* The directory is of a cluster that has not begun. If it has never taken part, --join may put it
+ * aside. So a restored founder first finds out whether its token is from before the restore. */
+static int check_founder(struct server *s, struct buf *error)
+{
+    const struct server_options *o = s->options;
+    struct server_process *p = s->process;
+    p->restored = s->data.recovery.trimmed.index > 0;
+    if (o->identity.node != 0 && (o->join == NULL || p->join_ignored)) {
+        return OK;
+    }
+    if (p->restored) {
+        return TEXT_FAIL(error, p->join_ignored ? ERR_INVALID : ERR_NOT_FOUND,
+                         "data directory %s was restored, and its cluster has not begun; give "
+                         "--config FILE and --node %u%s",
+                         o->data_dir, s->data.id, o->join != NULL ? " in place of --join" : "");
+    }
+    return TEXT_FAIL(error, ERR_NOT_FOUND,
+                     "data directory %s is of a cluster that has not begun; give --config FILE and "
+                     "--node N, or --init for a one-node store",
+                     o->data_dir);
+}
+
 static int open_data(struct server *s, struct buf *error)
 {
     server_plan_make(s, s->found.id != 0 ? &s->found.members : s->options->replica.file);
@@ -277,15 +299,18 @@ static int open_data(struct server *s, struct buf *error)
     if (err != OK) {
         return err;
     }
-    if (!s->data.recovery.configuration.begun &&
-        (s->options->join != NULL || s->options->identity.node == 0)) {
-        text_add(error,
-                 "data directory %s is of a cluster that has not begun; give --config FILE and "
-                 "--node N, or --init for a one-node store",
-                 options.dir);
-        return ERR_NOT_FOUND; /* it has never taken part, so --join may put it aside */
+    const struct logstore_recovery *found = &s->data.recovery;
+    s->restored_founder = found->welcome.id == 0 && found->configuration.first_revision != 0;
+    s->process->restored = false;
+    err = found->configuration.begun ? OK : check_founder(s, error);
+    err = err != OK ? err : server_lock(s, error);
+    if (err == OK && s->data.created && s->options->replica.gate.waits) {
+        err =
+            node_dir_write(options.dir, SERVER_NEEDS_INIT,
+                           bytes_str("This directory begins a cluster only when it is told to.\n"),
+                           error);
     }
-    return server_lock(s, error);
+    return err;
 }
 
 /* A new secret never displaces sound data: only the cluster can say that it has replaced it. */
@@ -300,6 +325,13 @@ static int check_ticket(const struct server *s, const struct configuration *memb
     }
     for (uint32_t i = 0; i < members->members.count; i++) {
         ours = ours || ticket_pins(s->options->join, &members->keys[i]);
+    }
+    /* A restore has made this founder and new keys, and its service has kept the old command. */
+    if (s->process->join_ignored || (!ours && s->restored_founder)) {
+        DIAG_WARN("--join does not count, because this node was restored as a founder; take it out "
+                  "of the command, and give --node %u",
+                  s->data.id);
+        return OK;
     }
     if (!ours || (name[0] != '\0' && strcmp(name, s->name) != 0)) {
         return server_not_ours(s, s->name, logstore_identity(s->data.log)->name, error);

@@ -13,6 +13,7 @@
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
 #include "net/tls.h"
+#include "proto/refusal.h"
 #include "proto/wire_peer.h"
 
 enum { PEER_ARENA_CHUNK = 64 * 1024, PEER_ARENA_MAX = 64 * 1024 * 1024, PEER_PARTS = 64 };
@@ -76,6 +77,18 @@ static void on_refused(void *ctx, const char *address, const char *reason)
     }
 }
 
+/* Says what holds a founder back, apart from the other founders. */
+static void log_gate(const struct server *s)
+{
+    if (replica_phase(s->replica) == FORMATION_WAITING) {
+        DIAG_WARN("data directory %s: " REFUSAL_WAITING, s->options->data_dir);
+    } else if (replica_phase(s->replica) == FORMATION_LISTENING) {
+        DIAG_INFO("this node has no data; before it begins a new cluster, it listens for %" PRIu64
+                  " ms for members of one that exists",
+                  s->options->replica.gate.listen_us / 1000);
+    }
+}
+
 void server_peer_await(struct server *s, const struct replica_status *status)
 {
     uint32_t voters = configuration_votes(replica_members(s->replica), s->data.id);
@@ -101,13 +114,15 @@ void server_peer_await(struct server *s, const struct replica_status *status)
                   here, voters, voters / 2 + 1 - here);
         return;
     }
+    log_gate(s);
+    bool waits = replica_phase(s->replica) == FORMATION_WAITING;
     for (uint32_t i = 0; i < status->peers_count; i++) {
         const struct server_peer *p = server_peer(s, status->peers[i].id);
         const char *reason = transport_connected(s->transport, p->id)
                                  ? "it waits for other members; its log says for which"
                                  : p->news.reason;
 
-        if (status->peers[i].awaited) {
+        if (status->peers[i].awaited && !(waits && transport_connected(s->transport, p->id))) {
             DIAG_WARN("the cluster has not begun: waiting for node %u (%s, %s): %s", p->id, p->name,
                       p->address.text, reason[0] == '\0' ? "no answer yet" : reason);
         }
@@ -121,6 +136,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     const struct server *s = ctx;
     struct peer_hello hello;
     replica_hello(s->replica, to, &hello);
+    server_limits_tell(s->options, &hello);
     return wire_hello_encode(&hello, out);
 }
 
@@ -261,6 +277,7 @@ int server_peer_start(struct server *s, struct buf *error)
     int err = transport_new(s->loop, &options, &s->transport, error);
     if (err == OK) {
         server_members_dial(s);
+        log_gate(s);
     }
     return err;
 }

@@ -27,9 +27,15 @@ static size_t members_count(const Api__ConfigurationResponse *known)
     return u64_min(known->n_members, NODES_MAX);
 }
 
-static bool has_begun(const struct why_view *view)
+bool why_has_begun(const struct why_view *view)
 {
-    return view->status->header->cluster_id != 0;
+    return view->status->header->cluster_id != 0 &&
+           view->known->phase == API__CONFIGURATION_RESPONSE__PHASE__BEGUN;
+}
+
+static bool waits(const struct why_view *view)
+{
+    return view->known->phase == API__CONFIGURATION_RESPONSE__PHASE__WAITING;
 }
 
 /* Where an error says "alarm:"; NULL: it does not. Anybody may send a long one. */
@@ -60,7 +66,7 @@ bool why_hears(const Api__ConfigurationMember *m)
 
 bool why_in_touch(const struct why_view *view, const Api__ConfigurationMember *m)
 {
-    return has_begun(view) ? why_hears(m) : !m->disconnected;
+    return why_has_begun(view) ? why_hears(m) : !m->disconnected;
 }
 
 /* ---- The quorum ---- */
@@ -78,7 +84,7 @@ static struct why_quorum quorum_at(const struct why_view *view)
         q.heard += votes && why_in_touch(view, m);
         q.leader = m->id == c->leader && why_hears(m) ? m : q.leader;
     }
-    q.serves = has_begun(view) && q.heard > q.voters / 2 && (q.leaderless || q.leader != NULL);
+    q.serves = why_has_begun(view) && q.heard > q.voters / 2 && (q.leaderless || q.leader != NULL);
     for (size_t i = 0; i < u64_min(view->status->n_errors, ERRORS_MAX) && q.alarm == NULL; i++) {
         const char *found = alarm_in(view->status->errors[i]);
         q.alarm = found == NULL ? NULL : found + strlen("alarm:");
@@ -87,12 +93,13 @@ static struct why_quorum quorum_at(const struct why_view *view)
 }
 
 /* The best witness has the newest configuration; then it sees a cluster that serves; then it leads;
- * then it hears most. */
+ * then its cluster has begun; then it hears most. */
 static uint64_t credit(const struct why_quorum *q)
 {
     const Api__ConfigurationResponse *c = q->witness->known;
     return (uint64_t) c->number << 32 | (uint64_t) q->serves << 31 |
-           (uint64_t) (q->serves && c->leader == c->node) << 30 | q->heard;
+           (uint64_t) (q->serves && c->leader == c->node) << 30 |
+           (uint64_t) why_has_begun(q->witness) << 29 | q->heard;
 }
 
 struct why_quorum why_quorum(const struct why_views *views)
@@ -113,7 +120,14 @@ static const char *leadership(const struct why_quorum *q, struct arena *arena)
         return q->leaderless ? text_in(arena, "%.60s needs no leader", q->witness->known->engine)
                              : text_in(arena, "leader %s", name_of(arena, q->leader));
     }
-    if (!has_begun(q->witness)) {
+    if (waits(q->witness)) {
+        return "the cluster has not begun: nodes without data wait for their disks, or for 'synod "
+               "cluster init'";
+    }
+    if (q->witness->known->phase == API__CONFIGURATION_RESPONSE__PHASE__LISTENING) {
+        return "the cluster has not begun: its founders first listen for a cluster that exists";
+    }
+    if (!why_has_begun(q->witness)) {
         return "the cluster has not begun: its first start needs all members";
     }
     if (q->heard > q->voters / 2) {
@@ -160,6 +174,9 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
         } else if (strcmp(error, REFUSAL_NO_LEADER) != 0) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }
+    }
+    if (waits(view)) {
+        findings_add(list, FINDING_PROBLEM, who, REFUSAL_WAITING);
     }
     if (view->known->contested) {
         findings_add(list, FINDING_PROBLEM, who,
@@ -278,7 +295,7 @@ static void explain_quorum(struct inquiry *in)
     if (q->serves && q->heard < q->voters && q->heard == q->voters / 2 + 1) {
         findings_add(&in->list, FINDING_WARNING, "cluster",
                      "one more failure stops it; bring the missing voters back first");
-    } else if (!q->serves && has_begun(q->witness)) {
+    } else if (!q->serves && why_has_begun(q->witness)) {
         findings_add(&in->list, FINDING_PROBLEM, "cluster", "%u of %u nodes hear%s a quorum%s; %s",
                      hearing, q->voters, hearing == 1 ? "s" : "",
                      unasked ? ", as far as they answer" : "",

@@ -53,6 +53,9 @@ const char *why_verdict(const struct why_quorum *q, struct arena *arena);
 /* The verdict and all findings, from the arena; it borrows from the views. NULL: no view counts. */
 struct Api__WhyResponse *why_explain(const struct why_views *views, struct arena *arena);
 
+/* Whether the cluster of the node with this view has begun. */
+bool why_has_begun(const struct why_view *view);
+
 /* The member with this id among those that a node knows; NULL: there is none. */
 const struct Api__ConfigurationMember *why_member(const struct Api__ConfigurationResponse *known,
                                                   uint32_t id);

@@ -35,7 +35,7 @@ def machine(home):
     path = os.path.dirname(os.path.abspath(SYNOD)) + ":" + os.environ["PATH"]
     with open(home / "log", "w", encoding="utf-8") as log:
         shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stderr=log, cwd=home, bufsize=0,
-                                 env={"PATH": path}, start_new_session=True)
+                                 env={"PATH": path, "SYNOD_INIT_DELAY": "0"}, start_new_session=True)
     try:
         shell.stdin.write(b"sleep() { command sleep 0.1; }\n")
         yield shell

@@ -32,7 +32,7 @@ CLIENT_COMMANDS = """
     member update n1 --name m1; why; hash; defrag; alarm list; alarm disarm;
     lease grant 600; put held 1 --lease LEASE; get held; lease ttl LEASE --keys; lease list;
     lease keep-alive LEASE --once; lease revoke LEASE;
-    cluster format; cluster engine multipaxos; cluster renew; snapshot save SNAPSHOT;
+    cluster init; cluster format; cluster engine multipaxos; cluster renew; snapshot save SNAPSHOT;
     user add u:pw; role add r; role grant-permission r readwrite a z; user grant-role u r; user get u; user list;
     role get r; role list; auth status; user revoke-role u r; role revoke-permission r a z; role delete r;
     user delete u

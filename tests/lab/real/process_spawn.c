@@ -60,8 +60,8 @@ static const char *variable(const char *name)
  * unless it is told not to: the shim calls nothing but the kernel, so both work. */
 static char **environment_new(const struct process_command *c)
 {
-    static const char *const replaced[] = {"LD_PRELOAD", "ASAN_OPTIONS", SHIM_ENV_PAGE,
-                                           SHIM_ENV_ROOT, "SYNOD_ENDPOINTS"};
+    static const char *const replaced[] = {"LD_PRELOAD",  "ASAN_OPTIONS",    SHIM_ENV_PAGE,
+                                           SHIM_ENV_ROOT, "SYNOD_ENDPOINTS", "SYNOD_INIT_DELAY"};
     char **to = xcalloc(ENVIRONMENT_MAX, sizeof *to);
     uint32_t count = 0;
     for (char **e = environ; *e != NULL && count < ENVIRONMENT_MAX - 8; e++) {
@@ -80,6 +80,7 @@ static char **environment_new(const struct process_command *c)
         process_text("ASAN_OPTIONS=%s%sverify_asan_link_order=0", asan, *asan == '\0' ? "" : ":");
     to[count++] = process_text("%s=%s", SHIM_ENV_PAGE, c->page);
     to[count++] = process_text("%s=%s", SHIM_ENV_ROOT, c->data);
+    to[count++] = xstrdup("SYNOD_INIT_DELAY=0"); /* the cluster of a run is new */
     return to;
 }
 
