@@ -146,7 +146,9 @@ def test_a_joiner_without_tls_keeps_its_invitation_and_hears_of_other_limits():
         context = ssl.create_default_context(cafile=ca)
         context.load_cert_chain(cert, key)
         body = json.dumps({"peerURLs": [f"https://{joiner.host}:{joiner.peer_port}"]}).encode()
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+        opener = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+        )
         c[1].says("leads")
         opener.open(f"https://{c[1].endpoint}/v3/cluster/member/add", body, PATIENCE).close()
 
