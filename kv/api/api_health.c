@@ -38,6 +38,9 @@ const char *api_unhealthy(const struct api *a)
     if (status.snapshot_from != 0) {
         return "this node is catching up by a snapshot";
     }
+    if (status.space.snapshot_wait != SNAPSHOT_WAIT_NONE) {
+        return "this node needs a snapshot, and its disk lacks the space";
+    }
     if (status.stateless) {
         return "this node has lost its state, and waits for a peer that has one";
     }

@@ -25,7 +25,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
                        Api__StatusResponse *response)
 {
     const struct consensus_status *c = &status->consensus;
-    char **errors = arena_alloc(&a->arena, (4 + status->alarms_count) * sizeof *errors);
+    char **errors = arena_alloc(&a->arena, (5 + status->alarms_count) * sizeof *errors);
     response->errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response->n_errors++] = REFUSAL_NO_LEADER;
@@ -43,8 +43,18 @@ static void add_errors(struct api *a, const struct replica_status *status, const
         errors[response->n_errors++] =
             text_in(&a->arena, "catching up: %" PRIu64 " MB of a snapshot from node %u",
                     status->snapshot_bytes / 1000000, status->snapshot_from);
+    } else if (status->space.snapshot_wait != SNAPSHOT_WAIT_NONE) {
+        errors[response->n_errors++] =
+            text_in(&a->arena, "a snapshot needs %" PRIu64 " MB more disk space%s",
+                    (status->space.snapshot_missing + 999999) / 1000000,
+                    status->space.snapshot_wait == SNAPSHOT_WAIT_QUORUM
+                        ? ", or a quorum of other voters with a newer state"
+                        : "");
     } else if (status->stateless) {
         errors[response->n_errors++] = "state lost: waiting for a peer that has one";
+    }
+    if (status->space.declines_vote) {
+        errors[response->n_errors++] = "too little disk space to become a voter";
     }
     for (uint32_t i = 0; i < status->alarms_count; i++) {
         errors[response->n_errors++] = alarm_text(&a->arena, &status->alarms[i]);

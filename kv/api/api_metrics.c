@@ -109,7 +109,7 @@ static void write_space(const struct replica_status *s, struct buf *out)
         {"synod_disk_hangs", GAUGE,
          "1 while a job has waited for the disk for more than timing.disk_stuck_ms.",
          s->disk.hangs != NULL},
-        {"synod_disk_free_bytes", GAUGE, "Free on the disk of the data directory.",
+        {"synod_disk_free_bytes", GAUGE, "Free on the data's disk, or the log's if that is fuller.",
          s->space.disk_free},
         {"synod_disk_reserve_bytes", GAUGE, "With less than this free, a voter raises NOSPACE.",
          s->space.disk_reserve},

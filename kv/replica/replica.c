@@ -116,9 +116,10 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
     }
     log_apply_to(r->log, applied);
     r->stateless = applied < recovery->trimmed.index;
-    /* A restored cluster had keys at its first revision: a new member must not show it empty. */
-    bool late = recovery->welcome.id != 0 && recovery->configuration.first_revision != 0;
-    r->replay_to = u64_max(log_commit(r->log), late ? 1 : 0);
+    /* K10: clients may have seen all that came before the join, also at this very address. */
+    uint64_t joined = recovery->welcome.id != 0 ? recovery->welcome.sign.index : 0;
+    r->replay_to = u64_max(log_commit(r->log), joined);
+    r->reclaim.evidence_index = u64_max(recovery->last, joined);
     ERR_IGNORE(log_epoch_at(r->log, applied, &r->entry_epoch)); /* else the next flush knows it */
     r->flush_epoch = r->entry_epoch;
     struct consensus_options options = r->options.consensus;
@@ -425,6 +426,7 @@ static void collect(struct replica *r)
     if (ready.write != NULL) {
         list_push_back(&r->out_writes, &ready.write->node);
         replica_stages_write(r, ready.write);
+        r->space.logged_bytes += ready.write->bytes;
         if (ready.write->snapshot != NULL || ready.write->switches) {
             r->install.write = ready.write->id;
         }
@@ -518,6 +520,7 @@ static int settle(struct replica *r)
         progress |= replica_install_run(r);
         progress |= replica_changes_run(r); /* before writes fill the window again */
         replica_leases_run(r);
+        replica_reclaim_run(r); /* before the lack of space becomes an alarm */
         replica_space_run(r);
         progress |= replica_writes_send(r);
         progress |= replica_reads_start(r);
@@ -670,7 +673,8 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .log_first = log_first(r->log),
         .defragmenting = r->defragment.running,
         .stateless = r->stateless,
-        .snapshot_from = r->install.stage != INSTALL_IDLE ? r->install.from : 0,
+        .snapshot_from =
+            r->install.stage != INSTALL_IDLE && !r->install.drops ? r->install.from : 0,
         .snapshot_bytes = r->install.bytes,
         .snapshots = r->install.count,
     };

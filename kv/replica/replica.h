@@ -307,14 +307,19 @@ void replica_state_flushed(struct replica *r, struct state_flush *flush, int err
 MUST_USE int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *const *rows,
                                   uint32_t count);
 
-/* Bytes on the disk. The pump measures them about once a second. */
+/* Bytes on the disk. The pump measures them about once a second, in order with the snapshot jobs.
+ */
 struct disk_measure {
     uint64_t free;
     uint64_t log; /* of its store, as the next one */
     uint64_t state;
     uint64_t flushed; /* replica_flushed_bytes before the pump began to measure */
+    uint64_t evidence; /* the old states that healing has set aside, if the node may delete them */
+    bool log_apart;    /* the log is on another file system, */
+    uint64_t log_free; /* which has this much free space */
 };
 uint64_t replica_flushed_bytes(const struct replica *r);
+bool replica_disk_measure_due(const struct replica *r); /* at once, not after the usual second */
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk);
 
 /* Sets what the pump has found damaged, although nothing has needed it yet (bits; 0: nothing). The
@@ -433,6 +438,13 @@ struct replica_peer_status {
 
 enum { SPACE_WARNING_PERCENT = 80 };
 
+/* Why a node that needs a snapshot does not ask for it. */
+enum snapshot_wait {
+    SNAPSHOT_WAIT_NONE,
+    SNAPSHOT_WAIT_QUORUM, /* it fits only without an old state, which the node may not drop (D11) */
+    SNAPSHOT_WAIT_SPACE,  /* it would not fit even then */
+};
+
 /* A voter raises NOSPACE when one of the percentages reaches 100. */
 struct space_status {
     uint64_t quota;         /* bytes; 0: none */
@@ -440,6 +452,11 @@ struct space_status {
     uint64_t disk_free;     /* bytes; this and the next two are 0 if the disk is not watched */
     uint64_t disk_reserve;  /* so many of them the node needs to go on without puts */
     uint64_t disk_percent;  /* the node's files and the reserve, of its files and what is free */
+    bool of_log_disk;       /* the three figures are those of the log's own disk, which is fuller */
+    bool declines_vote;     /* this observer would raise NOSPACE as a voter, so it stays one */
+    enum snapshot_wait snapshot_wait;
+    uint64_t snapshot_missing; /* with snapshot_wait: the bytes that the disk lacks */
+    uint64_t states_dropped;   /* to make space for a snapshot, since the start */
 };
 
 /* As of the last round of gossip: see replica_disk.c. */

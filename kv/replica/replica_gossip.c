@@ -4,8 +4,10 @@
  *
  * Gossip carries the sender's applied index, a hash of its state, where its log begins, in `reject`
  * whether it is stopping, in `hint` its proposer and epoch, and in `ctx` the settled configuration.
- * `write_age_us` and `seen` tell of its disks (replica_disk.c). While auth is on in its state,
- * `commit` repeats the applied index.
+ * `write_age_us` and `seen` tell of its disks (replica_disk.c). The bits of `seen` above its lowest
+ * byte hold the size of its snapshot, and `pos.epoch` the index of its durable state; version 1.0.0
+ * leaves both at 0, and ignores them. While auth is on in its state, `commit` repeats the applied
+ * index.
  * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease.h).
  * It is not part of any protocol: losing it costs time only.
  *
@@ -38,7 +40,7 @@
 #include "kv/state/auth.h"
 #include "kv/state/lease.h"
 
-enum { HASH_MASK = HASH_RING_SIZE - 1 };
+enum { HASH_MASK = HASH_RING_SIZE - 1, FLAW_BITS = 8 };
 
 void replica_gossip_init(struct replica *r)
 {
@@ -102,6 +104,8 @@ void replica_gossip_send(struct replica *r)
         replica_calls_refuse(r, ERR_CONTESTED);
     }
     struct value *ages = leases_ages_new(r->state);
+    /* Nodes of every version take a peer that stands aside for not ready, and do not promote it. */
+    bool aside = r->disk.aside || replica_space_declines_vote(r);
     for (uint32_t i = 0; i < r->peers_count; i++) {
         if (r->peers[i].id == r->self) {
             continue;
@@ -115,8 +119,10 @@ void replica_gossip_send(struct replica *r)
         m->last = confirmed_to(r);
         m->reject = r->stopping;
         m->write_age_us = r->disk.lag_us;
-        m->seen = r->disk.damage | (r->disk.aside ? DISK_ASIDE : 0U);
+        m->seen = r->disk.damage | (aside ? DISK_ASIDE : 0U);
+        m->seen |= replica_snapshot_size(r) << FLAW_BITS;
         m->pos.index = log_trimmed(r->log).index;
+        m->pos.epoch = r->durable;
         m->ctx = r->roster.settled;
         /* An observer that is not heard here must take its calls elsewhere. */
         m->hint.index = replica_silent(r, &r->peers[i]) ? 0 : r->leader;
@@ -240,6 +246,8 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     r->guarded_at = u64_max(r->guarded_at, m->commit);
     peer->confirmed = m->last;
     peer->trimmed = m->pos.index;
+    peer->durable = u64_min(m->pos.epoch, m->applied);
+    peer->state_bytes = m->seen >> FLAW_BITS;
     peer->stopping = m->reject;
     peer->disk_lag_us = m->write_age_us;
     peer->disk_flaws = (uint8_t) m->seen;

@@ -8,6 +8,9 @@
  * new one. Before that write, the node may give the snapshot up at any moment.
  *
  * A stateless node takes any snapshot from which its log can go on, also one below its commit.
+ *
+ * A node whose disk cannot hold both states first installs an empty one, by the same steps from
+ * WRITING on, and so becomes stateless. replica_reclaim.c decides that.
  */
 #include <stdlib.h>
 
@@ -52,7 +55,7 @@ bool replica_switching(const struct replica *r)
 /* Has the peer a state that this node cannot get from logs? */
 static bool may_send(const struct replica *r, const struct peer *peer)
 {
-    return r->stateless ? peer->applied >= log_trimmed(r->log).index
+    return r->stateless ? peer->applied >= u64_max(log_trimmed(r->log).index, 1)
                         : peer->trimmed > log_commit(r->log) && peer->applied != 0;
 }
 
@@ -91,19 +94,26 @@ static bool pull(struct replica *r)
     return asked;
 }
 
-static void give_up(struct replica *r, enum mark why)
+static void abandon(struct replica *r)
 {
     struct install *in = &r->install;
-    replica_mark(r, why);
-    if (in->bytes > 0) {
+    if (in->bytes > 0 || in->drops) {
         (void) replica_push_job(r, SNAPSHOT_DISCARD, 0);
+        r->space.discarding = r->space.measured;
     }
     snapshot_label_release(&in->label);
     state_free(in->state);
     in->state = NULL;
     in->stage = INSTALL_IDLE;
-    in->failures += why == MARK_SNAPSHOT_SENDER_LOST ? 1 : 0;
+    in->drops = false;
     r->dirty = true;
+}
+
+static void give_up(struct replica *r, enum mark why)
+{
+    replica_mark(r, why);
+    abandon(r);
+    r->install.failures += why == MARK_SNAPSHOT_SENDER_LOST ? 1 : 0;
 }
 
 static void ask_next(struct replica *r)
@@ -112,6 +122,26 @@ static void ask_next(struct replica *r)
     r->install.asks = 0;
     r->install.silent_us = u64_max(r->now_us, r->install.ask_us);
     r->dirty = true;
+}
+
+static void begin(struct replica *r, uint32_t sender)
+{
+    struct install *in = &r->install;
+    enum snapshot_plan plan = replica_snapshot_plan(r, replica_peer(r, sender));
+    in->in_a_row = r->caught_up ? 0 : in->in_a_row;
+    r->caught_up = false;
+    if (plan == PLAN_DROP_STATE) {
+        replica_push_job(r, SNAPSHOT_EMPTY, 0)->last = true;
+        in->stage = INSTALL_WRITING;
+        in->drops = true;
+    } else if (plan == PLAN_RECEIVE) {
+        in->id++;
+        in->from = sender;
+        in->chunk = 0;
+        in->bytes = 0;
+        in->ask_us = r->now_us;
+        ask_next(r);
+    }
 }
 
 void replica_install_consider(struct replica *r)
@@ -124,30 +154,29 @@ void replica_install_consider(struct replica *r)
     if (in->stage == INSTALL_ASKING && replica_peer(r, in->from) == NULL) {
         give_up(r, MARK_SNAPSHOT_SENDER_LOST); /* it was removed */
     }
+    if (in->stage == INSTALL_ASKING && replica_snapshot_overflows(r)) {
+        abandon(r);
+        return; /* the next plan needs a measurement without the unfinished snapshot */
+    }
     if (in->stage == INSTALL_ASKING) {
         uint64_t patience_us =
             doubled(SENDER_PATIENCE * r->options.consensus.election_us, in->failures);
         if (sender == 0 && (moves || !may_send(r, replica_peer(r, in->from)))) {
             give_up(r, MARK_SNAPSHOT_OVERTAKEN);
-        } else if (sender == 0 || sender == in->from) {
+        } else if (sender == 0 || sender == in->from || replica_snapshot_paused(r)) {
             in->silent_us =
                 u64_max(in->silent_us, r->now_us); /* after a cut it goes on where it was */
         } else if (r->now_us > in->silent_us + patience_us) {
             give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         }
     }
-    if (sender == 0 || (!r->stateless && pull(r) && in->stalls < PULL_PATIENCE) || moves ||
-        in->stage != INSTALL_IDLE) {
-        return;
+    bool needless =
+        sender == 0 || (!r->stateless && pull(r) && in->stalls < PULL_PATIENCE) || moves;
+    if (in->stage == INSTALL_IDLE && needless) {
+        replica_snapshot_unneeded(r);
+    } else if (in->stage == INSTALL_IDLE) {
+        begin(r, sender);
     }
-    in->in_a_row = r->caught_up ? 0 : in->in_a_row;
-    r->caught_up = false;
-    in->id++;
-    in->from = sender;
-    in->chunk = 0;
-    in->bytes = 0;
-    in->ask_us = r->now_us;
-    ask_next(r);
 }
 
 /* Chunks. */
@@ -159,7 +188,7 @@ uint64_t replica_install_deadline(const struct replica *r)
     const struct install *in = &r->install;
     const struct peer *sender = in->stage == INSTALL_ASKING ? replica_peer(r, in->from) : NULL;
     bool due = sender != NULL && (in->asks == 0 || sender->heard_us >= in->ask_us);
-    return due ? in->ask_us : UINT64_MAX;
+    return due && !replica_snapshot_paused(r) ? in->ask_us : UINT64_MAX;
 }
 
 static void ask(struct replica *r)
@@ -253,11 +282,30 @@ static bool at_rest(const struct replica *r)
            r->trim_under_way == 0 && r->snapshot_jobs == 0;
 }
 
+/* Asks for the write of the log that switches to the empty state. Returns whether it is made. */
+static bool drop_state(struct replica *r)
+{
+    struct install *in = &r->install;
+    /* D11: the quorum must still stand now, when the drop becomes final. */
+    if (!replica_may_drop_state(r)) {
+        abandon(r);
+        return false;
+    }
+    if (consensus_switch_state(r->consensus, log_trimmed(r->log)) != OK) {
+        return false; /* the engine is busy, and the next turn tries again */
+    }
+    in->stage = INSTALL_LOGGING;
+    in->write = 0;
+    return true;
+}
+
 bool replica_install_run(struct replica *r)
 {
     struct install *in = &r->install;
     if (r->now_us >= replica_install_deadline(r)) {
         ask(r);
+    } else if (in->stage == INSTALL_COMPLETE && in->drops) {
+        return at_rest(r) && drop_state(r);
     } else if (in->stage == INSTALL_COMPLETE && at_rest(r)) {
         int err = r->stateless && in->label.pos.index <= log_commit(r->log)
                       ? consensus_switch_state(r->consensus, in->label.pos)
@@ -279,9 +327,10 @@ bool replica_install_run(struct replica *r)
 static void switched(struct replica *r)
 {
     struct install *in = &r->install;
+    r->replay_to = u64_max(r->replay_to, state_applied(r->state)); /* K7 */
     state_free(r->state);
     r->state = in->state;
-    r->stateless = false;
+    r->stateless = in->drops;
     replica_state_begin(r);
     r->flush_index = in->label.pos.index;
     r->flush_epoch = in->label.pos.epoch;
@@ -290,6 +339,14 @@ static void switched(struct replica *r)
     r->gossip_at_us = r->now_us;
     replica_gossip_init(r);
     replica_batches_skipped(r);
+    if (in->drops) {
+        r->reclaim.states_dropped++;
+        in->state = NULL;
+        in->stage = INSTALL_IDLE;
+        in->drops = false;
+        return;
+    }
+    replica_snapshot_unneeded(r);
     if (in->label.pos.index == log_trimmed(r->log).index) {
         log_ruler_init(&r->ruler, in->label.pos);
     }
@@ -310,6 +367,7 @@ void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
     ASSERT(!err_is_fatal(job->err));
     r->snapshot_jobs--;
     r->dirty = true;
+    replica_reclaim_done(r, job);
     if (job->peer != 0) {
         replica_source_done(r, job);
     } else if (job->view != 0) {
@@ -318,7 +376,7 @@ void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
         replica_defragment_done(r, job);
     } else if (job->kind == SNAPSHOT_SWITCH) {
         switched(r);
-    } else if (job->kind == SNAPSHOT_WRITE) {
+    } else if (job->kind == SNAPSHOT_WRITE || job->kind == SNAPSHOT_EMPTY) {
         if (job->err != OK || (job->last && state_applied(job->state) != in->label.pos.index)) {
             give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         } else if (job->last) {

@@ -20,6 +20,7 @@
  *     replica_gossip.c  what peers tell about themselves: divergence
  *     replica_trim.c    how far the log is dropped
  *     replica_install.c a snapshot comes: asked for, written, switched to
+ *     replica_reclaim.c space for a new state on a disk that cannot hold two
  *     replica_source.c  snapshots go to peers
  *     replica_view.c    hashes and snapshots for clients
  *     replica_defragment.c the disk gets the space of deleted rows back
@@ -207,6 +208,18 @@ struct install {
     struct state *state;  /* from COMPLETE on */
     uint64_t write;       /* LOGGING: its id; 0 until the engine hands it over */
     uint64_t count;
+    bool drops; /* the new state is an empty one, which makes space for a snapshot */
+};
+
+/* See replica_reclaim.c. */
+struct reclaim {
+    enum snapshot_wait wait;
+    uint64_t needed;            /* the free bytes that the wanted snapshot needs, or 0 */
+    uint64_t free_before;       /* the free bytes when the last transfer began */
+    uint64_t overflow_until_us; /* until then, the snapshot is known to need more than that */
+    uint64_t evidence_index;    /* no state that this node has set aside is newer than this */
+    bool deleting;              /* a SNAPSHOT_DROP_EVIDENCE is in flight */
+    uint64_t states_dropped;
 };
 
 enum view_stage { VIEW_FREE, VIEW_WAITING, VIEW_SCANNING, VIEW_READING };
@@ -272,6 +285,10 @@ struct lessor {
 struct space {
     struct disk_measure disk; /* the last one, */
     bool measured;            /* if there is any */
+    bool outdated;            /* a whole state was deleted after that measurement */
+    bool discarding;          /* an unfinished snapshot is being deleted */
+    uint64_t received_bytes;  /* of a snapshot, written after that measurement */
+    uint64_t logged_bytes;    /* of entries, handed to the log after that measurement */
     uint64_t flushed_bytes;   /* by the flushes that are done, in this life */
     uint64_t flushing_bytes;  /* of the last one begun */
     struct call *call;        /* the command under way; NULL none */
@@ -339,6 +356,8 @@ struct peer {
     uint8_t disk_flaws;    /* the same: DISK_ASIDE, enum disk_damage */
     uint64_t disk_lag_us;  /* the same */
     uint64_t trimmed;      /* the same: its log begins behind this index */
+    uint64_t durable;      /* the index of its durable state, by gossip; 0: it does not say */
+    uint64_t state_bytes;  /* the size of its snapshot, by gossip; 0: it does not say */
     bool proposes;         /* the same: it takes the commands of others, */
     uint64_t epoch;        /* in this epoch */
     struct peer_read read;
@@ -490,9 +509,10 @@ struct replica {
 
     /* State transfer. */
     bool stateless;      /* the state is empty and the log trimmed: only a snapshot can help */
-    uint64_t replay_to;  /* commit at the start: nothing is read from an older state */
+    uint64_t replay_to;  /* nothing is read from a state below this index (K7, K10) */
     uint64_t guarded_at; /* the highest index at which a peer has told that auth is on */
     struct install install;
+    struct reclaim reclaim;
     uint32_t snapshot_jobs;   /* under way */
     uint32_t sources_opening; /* no flush begins meanwhile, so that their labels are true */
 
@@ -633,6 +653,23 @@ void replica_disk_tick(struct replica *r); /* once in a round of gossip */
 void replica_space_run(struct replica *r);
 bool replica_space_refuses(const struct replica *r, const struct replica_write_args *args);
 struct space_status replica_space_status(const struct replica *r);
+/* Whether the disk would be near or below its reserve after this many more bytes. */
+bool replica_space_tight(const struct replica *r, uint64_t bytes);
+/* Whether this observer must not be promoted: as a voter it might raise NOSPACE at once (D12). */
+bool replica_space_declines_vote(const struct replica *r);
+
+/* replica_reclaim.c */
+enum snapshot_plan { PLAN_RECEIVE, PLAN_DROP_STATE, PLAN_WAIT };
+/* Decides what a node does that needs this peer's snapshot, and notes why it waits. */
+enum snapshot_plan replica_snapshot_plan(struct replica *r, const struct peer *sender);
+void replica_snapshot_unneeded(struct replica *r);
+uint64_t replica_snapshot_size(const struct replica *r); /* of this node's own, a low estimate */
+bool replica_snapshot_paused(const struct replica *r);   /* until the disk is measured again */
+/* Whether the transfer must end for lack of space. The next plan then takes that into account. */
+bool replica_snapshot_overflows(struct replica *r);
+bool replica_may_drop_state(const struct replica *r); /* D11 */
+void replica_reclaim_run(struct replica *r);          /* deletes the evidence, if that is due */
+void replica_reclaim_done(struct replica *r, const struct snapshot_job *job);
 
 /* replica_greet.c. Once the cluster has begun, gives an empty state its first revision. */
 void replica_state_begin(struct replica *r);

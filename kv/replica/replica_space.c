@@ -13,6 +13,8 @@ enum {
     SILENCE_PATIENCE = 40, /* times replica_patience_us, until the alarm of a silent member goes */
     DEFRAGMENT_AGAIN_US = 30000000,
     EMPTY_STORE = 1 << 20, /* bytes that a store may take without any row */
+    LOG_EXCESS = 16 << 20, /* bytes by which the log may exceed its plan: two default segments */
+    LOG_RESERVE_MIN = 4 << 20,
 };
 
 /* The figures. */
@@ -20,6 +22,17 @@ enum {
 static bool disk_watched(const struct replica *r)
 {
     return r->options.space.log_bytes != 0 && r->space.measured;
+}
+
+/* A snapshot takes space only until it has replaced the old state, so the figures of that time say
+ * nothing about what the cluster may write. The same holds while the evidence is being deleted, and
+ * until the peers have had time to tell whether it may be. */
+static bool disk_known(const struct replica *r)
+{
+    const struct space *s = &r->space;
+    bool undecided = s->disk.evidence > 0 && r->now_us < r->started_us + replica_patience_us(r);
+    return s->measured && !s->outdated && !s->discarding && r->install.stage == INSTALL_IDLE &&
+           !r->reclaim.deleting && !undecided;
 }
 
 /* Whatever this node writes, each neighbour writes to the same disk. */
@@ -45,12 +58,57 @@ static uint64_t state_reserve(const struct replica *r)
            o->space.buffer_bytes + u64_min(state_size_in_use(r->state), o->space.copy_bytes);
 }
 
+static uint64_t log_growth_max(const struct replica *r)
+{
+    uint64_t log_bytes = r->options.space.log_bytes;
+    return log_bytes - u64_min(log_bytes, r->space.disk.log);
+}
+
 /* The log goes on under an alarm, so all that it may ever take is spoken for. Then its size, which
  * swings, does not move the verdict either. */
 static uint64_t disk_reserve(const struct replica *r)
 {
-    uint64_t log_bytes = r->options.space.log_bytes;
-    return with_neighbours(r, state_reserve(r) + log_bytes - u64_min(log_bytes, r->space.disk.log));
+    return with_neighbours(r, state_reserve(r) + (r->space.disk.log_apart ? 0 : log_growth_max(r)));
+}
+
+/* Whether the log has a disk of its own that it may outgrow. Its segments keep the size that they
+ * were created with, so a log that has moved to a small disk can exceed its planned size. */
+static bool log_disk_may_fill(const struct replica *r)
+{
+    const struct disk_measure *disk = &r->space.disk;
+    return disk->log_apart && disk->log + disk->log_free < r->options.space.log_bytes + LOG_EXCESS;
+}
+
+/* Every entry since the measurement counts as growth. The log may never reach its full size, so
+ * the reserve holds only the puts in flight and the commands that follow the alarm. */
+static struct space_status log_disk(const struct replica *r)
+{
+    const struct space *s = &r->space;
+    uint64_t grown = u64_min(s->logged_bytes, s->disk.log_free);
+    uint64_t reserve = u64_min(r->peers_count * r->options.call_bytes_max, log_growth_max(r));
+    struct space_status disk = {.disk_free = s->disk.log_free - grown,
+                                .disk_reserve = reserve + LOG_RESERVE_MIN};
+    disk.disk_percent = (s->disk.log + grown + disk.disk_reserve) * 100 /
+                        u64_max(s->disk.log + s->disk.log_free, 1);
+    return disk;
+}
+
+static bool log_disk_short(const struct replica *r, bool alarm)
+{
+    const struct space_status disk = log_disk(r);
+    return log_disk_may_fill(r) &&
+           disk.disk_free < disk.disk_reserve + (alarm ? disk.disk_reserve / 4 : 0);
+}
+
+/* A log that reuses its files does not grow, and only a measurement can tell. */
+bool replica_disk_measure_due(const struct replica *r)
+{
+    const struct space *s = &r->space;
+    if (s->outdated || !disk_watched(r) || !log_disk_may_fill(r)) {
+        return s->outdated;
+    }
+    uint64_t slack = s->disk.log_free - u64_min(s->disk.log_free, log_disk(r).disk_reserve);
+    return slack > 0 && s->logged_bytes > slack / 4;
 }
 
 struct space_status replica_space_status(const struct replica *r)
@@ -60,12 +118,24 @@ struct space_status replica_space_status(const struct replica *r)
         status.quota_percent = state_size_of_puts(r->state) * 100 / status.quota;
     }
     if (disk_watched(r)) {
-        uint64_t used = with_neighbours(r, r->space.disk.log + r->space.disk.state);
+        const struct disk_measure *disk = &r->space.disk;
+        uint64_t used = with_neighbours(r, (disk->log_apart ? 0 : disk->log) + disk->state);
         status.disk_free = disk_free(r);
         status.disk_reserve = disk_reserve(r);
         status.disk_percent =
             (used + status.disk_reserve) * 100 / u64_max(used + status.disk_free, 1);
+        const struct space_status log = log_disk(r);
+        if (log_disk_may_fill(r) && log.disk_percent > status.disk_percent) {
+            status.disk_free = log.disk_free;
+            status.disk_reserve = log.disk_reserve;
+            status.disk_percent = log.disk_percent;
+            status.of_log_disk = true;
+        }
     }
+    status.declines_vote = r->caught_up && disk_known(r) && replica_space_declines_vote(r);
+    status.snapshot_wait = r->reclaim.wait;
+    status.snapshot_missing = r->reclaim.needed - u64_min(r->reclaim.needed, r->space.disk.free);
+    status.states_dropped = r->reclaim.states_dropped;
     return status;
 }
 
@@ -90,6 +160,36 @@ static uint64_t disk_margin(const struct replica *r)
     return copies ? disk_reserve(r) : with_neighbours(r, state_reserve(r) / 4);
 }
 
+/* D12: the node is about to delete its evidence (replica_reclaim.c), so that counts as free. It
+ * stands in for at most half of the reserve, because the deletion may have to wait for a quorum. */
+static bool disk_short(const struct replica *r, bool alarm)
+{
+    uint64_t evidence = u64_min(r->space.disk.evidence, disk_reserve(r) / 2);
+    return disk_free(r) + evidence < disk_reserve(r) + (alarm ? disk_margin(r) : 0) ||
+           log_disk_short(r, alarm);
+}
+
+bool replica_space_tight(const struct replica *r, uint64_t bytes)
+{
+    uint64_t reserve = disk_watched(r) ? disk_reserve(r) : 0;
+    return disk_free(r) < reserve + reserve / 4 + bytes;
+}
+
+bool replica_space_declines_vote(const struct replica *r)
+{
+    const struct alarm *alarms;
+    if (r->options.space.log_bytes == 0 || configuration_votes(&r->roster.newest, r->self)) {
+        return false;
+    }
+    /* If the voters are short of space themselves, this node's alarm would change nothing. */
+    for (uint32_t i = alarms_list(r->state, &alarms); i-- > 0;) {
+        if ((alarms[i].causes & ALARM_BY_DISK) != 0) {
+            return false;
+        }
+    }
+    return !disk_known(r) || disk_free(r) < disk_reserve(r) || log_disk_short(r, false);
+}
+
 /* What it has to say. A cause goes only when there is clearly room again. While the node cannot
  * know, its word stands. The cluster does not need an observer, so none may stop it. */
 static uint8_t causes_found(const struct replica *r)
@@ -102,8 +202,8 @@ static uint8_t causes_found(const struct replica *r)
         uint64_t limit = quota ? quota_bytes * QUOTA_CLEAR_PERCENT / 100 : quota_bytes;
         quota = quota_bytes != 0 && state_size_of_puts(r->state) >= limit;
     }
-    if (r->space.measured) {
-        disk = disk_watched(r) && disk_free(r) < disk_reserve(r) + (disk ? disk_margin(r) : 0);
+    if (disk_known(r)) {
+        disk = disk_watched(r) && disk_short(r, disk);
     }
     uint8_t causes = (uint8_t) ((quota ? ALARM_BY_QUOTA : 0) | (disk ? ALARM_BY_DISK : 0));
     return configuration_votes(&r->roster.newest, r->self) ? causes : 0;
@@ -194,6 +294,9 @@ void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
     struct space *s = &r->space;
     s->disk = *disk;
     s->measured = true;
+    s->outdated = false;
+    s->received_bytes = 0;
+    s->logged_bytes = 0;
     r->dirty = true;
     if (!r->defragment.running && defragment_due(r)) {
         s->defragmented = state_compact_revision(r->state);

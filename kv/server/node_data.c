@@ -451,6 +451,15 @@ static enum owner owner_of(const char *dir, const struct node_key *key)
     return memcmp(bytes + 4, key->bytes, NODE_KEY_SIZE) == 0 ? OWNER_SELF : OWNER_OTHER;
 }
 
+bool node_data_is_foreign(const char *path, const struct node_key *key)
+{
+    bool foreign = false;
+    for (size_t i = 0; i < ARRAY_SIZE(databases); i++) {
+        foreign = foreign || owner_of(node_dir_path(path, databases[i]).text, key) == OWNER_OTHER;
+    }
+    return foreign;
+}
+
 static bool on_files(const struct store_ops *store, const void *device)
 {
     return device == NULL && store_persists(store);

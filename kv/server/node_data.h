@@ -131,6 +131,9 @@ MUST_USE int node_data_scrub(const struct node_data *data, struct buf *error);
 /* Marks the state at this path as this node's, if it is on files. Errors: ERR_NO_SPACE, ERR_IO. */
 MUST_USE int node_data_own(const struct node_data *data, const char *path, struct buf *error);
 
+/* Whether the state at this path is marked as that of a node with another key. */
+bool node_data_is_foreign(const char *path, const struct node_key *key);
+
 /* Leaves only the cause in a line about a damaged state. A store's advice is meant for a log. */
 void node_data_cut_advice(struct buf *error);
 

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/store_dir.h"
+#include "kv/server/node_evidence.h"
 #include "kv/server/node_move.h"
 #include "net/tls.h"
 
@@ -399,6 +400,9 @@ int node_dir_set_aside(const char *dir, const char *name, struct buf *error)
         return failed(error, "make", joining.text, "old");
     }
     int err = move(dir, old.text, name, error);
+    if (err == OK && node_dir_has(old.text, name)) {
+        node_evidence_mark(dir, old.text);
+    }
     return err != OK ? err : node_dir_settle(dir, error);
 }
 

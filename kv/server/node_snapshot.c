@@ -140,7 +140,7 @@ static bool restore_chunk(struct node_spare *spare, const struct snapshot_job *j
                           struct store_batch *batch)
 {
     struct reader r;
-    reader_init(&r, job->chunk->bytes);
+    reader_init(&r, job->kind == SNAPSHOT_EMPTY ? bytes_str("") : job->chunk->bytes);
     while (reader_left(&r) > 0) {
         struct bytes key = reader_bytes(&r, reader_varint(&r));
         struct bytes value = reader_bytes(&r, reader_varint(&r));
@@ -241,6 +241,7 @@ void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct 
         view_close(view_of(data, job->peer, job->view));
         break;
     case SNAPSHOT_WRITE:
+    case SNAPSHOT_EMPTY:
         err = spare_write(data, job, error);
         break;
     case SNAPSHOT_DISCARD:
@@ -252,6 +253,8 @@ void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct 
     case SNAPSHOT_DEFRAGMENT:
         job->err = defragment(data, job, error);
         return;
+    case SNAPSHOT_DROP_EVIDENCE:
+        break; /* it lies outside the databases, so the caller deletes it */
     }
     /* Else somebody has locked, made, removed or damaged the spare database. */
     job->err = err == OK || err == ERR_MALFORMED || (err_is_fatal(err) && err != ERR_CORRUPT)

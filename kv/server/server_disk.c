@@ -6,12 +6,14 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/remedy.h"
+#include "kv/server/node_evidence.h"
 #include "kv/server/server_internal.h"
 
 enum {
@@ -22,7 +24,7 @@ enum {
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
     /* snapshot_job.h, and one of each kind behind JOB_SNAPSHOT */
-    SNAPSHOT_QUEUE_MAX = NODES_MAX + 2 * VIEWS_MAX + 5,
+    SNAPSHOT_QUEUE_MAX = NODES_MAX + 2 * VIEWS_MAX + 6,
     DISK_SIZE_INTERVAL_US = 1000 * 1000,
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };
@@ -56,6 +58,7 @@ struct disk_job {
     struct disk_measure disk; /* SIZE */
     uint64_t size;            /* CARD; SNAPSHOT: of the state database after a defragmentation */
     uint8_t *card;
+    struct evidence_owner owner; /* SIZE, SNAPSHOT */
 };
 
 static struct disk_job *job_new(enum job_kind kind)
@@ -225,6 +228,23 @@ static void read_done(void *ctx, struct job *base)
     free(job);
 }
 
+static void measure(const struct server *s, struct disk_job *job)
+{
+    const char *dir = s->options->data_dir;
+    const struct node_path log_path = node_dir_path(dir, "log");
+    struct disk_measure *disk = &job->disk;
+    struct stat data;
+    struct stat log;
+    disk->log = logstore_disk_size(s->data.log);
+    disk->state = store_disk_size(s->data.state);
+    disk->free = node_dir_free(dir);
+    disk->log_apart =
+        stat(dir, &data) == 0 && stat(log_path.text, &log) == 0 && data.st_dev != log.st_dev;
+    disk->log_free = disk->log_apart ? node_dir_free(log_path.text) : 0;
+    uint64_t evidence = node_evidence_size(dir, &job->owner);
+    disk->evidence = s->options->heal ? evidence : 0; /* with 'ask', only a person deletes it */
+}
+
 /* This thread replaces the state database, so it also measures and scrubs it. The replica keeps
  * flushes and fetches away meanwhile. */
 static void snapshot_run(void *ctx, struct list *jobs)
@@ -233,14 +253,14 @@ static void snapshot_run(void *ctx, struct list *jobs)
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         if (job->kind == JOB_SIZE) {
-            job->disk.log = logstore_disk_size(s->data.log);
-            job->disk.state = store_disk_size(s->data.state);
-            job->disk.free = node_dir_free(s->options->data_dir);
+            measure(s, job);
         } else if (job->kind == JOB_SCRUB) {
             server_scrub_run(s);
         } else if (job->kind == JOB_CARD) {
             job->err = node_dir_write(s->options->data_dir, "members",
                                       bytes_of(job->card, job->size), &job->error);
+        } else if (job->snapshot->kind == SNAPSHOT_DROP_EVIDENCE) {
+            node_evidence_drop(s->options->data_dir, &job->owner);
         } else {
             node_snapshot_run(&s->data, job->snapshot, &job->error);
         }
@@ -377,6 +397,10 @@ static void submit(struct server *s, struct worker *w, struct disk_job *job)
     if (w == s->log_worker && worker_pending(w) == 0) {
         s->log_moved_us = server_now_us();
     }
+    if (w == s->snapshot_worker) {
+        job->owner = (struct evidence_owner){.key = s->data.key,
+                                             .repair = replica_members(s->replica)->repair};
+    }
     int err = worker_submit(w, &job->job);
     if (err != OK) {
         server_fail(s, ERR_IO, "the disk of %s is stuck: a queue of %u jobs is full",
@@ -408,7 +432,8 @@ void server_disk_ask_scrub(struct server *s, uint64_t now_us)
 
 void server_disk_ask_size(struct server *s, uint64_t now_us)
 {
-    if (s->disk_size_pending || now_us < s->disk_size_due_us) {
+    if (s->disk_size_pending ||
+        (now_us < s->disk_size_due_us && !replica_disk_measure_due(s->replica))) {
         return;
     }
     s->disk_size_pending = true;

@@ -10,17 +10,10 @@
 #include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
+#include "kv/replica/heal.h"
+#include "kv/server/node_evidence.h"
 #include "kv/server/node_move.h"
 #include "kv/server/server_internal.h"
-
-/* A disk that fails so often needs a person. No program deletes the evidence. */
-enum { DAMAGED_MAX = 3 };
-#define TOO_OFTEN "it was damaged too often (check the disk, then delete its damaged-*)"
-
-static bool is_damage(int cause)
-{
-    return cause == ERR_CORRUPT || cause == ERR_STALE || cause == ERR_DIVERGED;
-}
 
 bool server_ticket_unspent(const struct server *s)
 {
@@ -71,40 +64,46 @@ static bool is_own_log(const char *path, const struct identity *own)
     return is_own;
 }
 
-/* Why the node does not heal; NULL: it does, and s->key is its old key. */
-static const char *obstacle(struct server *s)
+/* Loads the node's old key into s->key. Returns whether that is the key of its member file. */
+static bool load_old_key(struct server *s)
+{
+    const struct node_card *card = &s->found;
+    tls_identity_free(s->key);
+    s->key = NULL;
+    return tls_identity_peek(node_dir_path(s->options->data_dir, "key").text, &s->key, NULL) ==
+               OK &&
+           memcmp(tls_identity_key(s->key), configuration_key(&card->members, card->id),
+                  NODE_KEY_SIZE) == 0;
+}
+
+static struct heal_facts state_facts(const struct server_options *o)
+{
+    return (struct heal_facts){.cause = ERR_STATE_DAMAGED,
+                               .automatic = o->heal,
+                               .evidence_count = node_dir_count(o->data_dir, "damaged-")};
+}
+
+/* Unless the result says that the key or the member file is lost, s->key is the node's old key. */
+static struct heal_facts log_facts(struct server *s, int cause)
 {
     const struct server_options *o = s->options;
     const struct node_card *card = &s->found;
-    const struct node_path log_path = node_dir_path(o->data_dir, "log");
-    if (!o->heal) {
-        return "node.heal is ask";
-    }
+    const struct node_path log = node_dir_path(o->data_dir, "log");
+    struct heal_facts facts = state_facts(o);
+    facts.cause = cause;
     if (card->id == 0) {
-        return "its file 'members' is lost";
+        facts.member_file_lost = true;
+        facts.voters = o->replica.file == NULL ? 0 : o->replica.file->members.count;
+        return facts;
     }
-    tls_identity_free(s->key);
-    s->key = NULL;
-    if (tls_identity_peek(node_dir_path(o->data_dir, "key").text, &s->key, NULL) != OK ||
-        memcmp(tls_identity_key(s->key), configuration_key(&card->members, card->id),
-               NODE_KEY_SIZE) != 0) {
-        return "its key is lost";
-    }
-    if (is_volatile(o)) {
-        return "it keeps its data in memory";
-    }
+    facts.voters = heal_voters(&card->members, card->id);
+    facts.key_lost = !load_old_key(s);
+    facts.in_memory = is_volatile(o);
     /* A mount point without its disk is an empty directory. */
-    if (node_dir_has(o->data_dir, "log") &&
-        (!node_dir_has(log_path.text, ".") || store_dir_is_vacant(log_path.text))) {
-        return "its log seems to be on another disk, which may only need mounting";
-    }
-    if (node_move_is_elsewhere(log_path.text) && !is_own_log(log_path.text, &card->identity)) {
-        return "the disk of its log seems to be the wrong one";
-    }
-    if (!server_heal_rebuilds(o)) {
-        return TOO_OFTEN;
-    }
-    return NULL;
+    facts.log_unmounted = node_dir_has(o->data_dir, "log") &&
+                          (!node_dir_has(log.text, ".") || store_dir_is_vacant(log.text));
+    facts.log_foreign = node_move_is_elsewhere(log.text) && !is_own_log(log.text, &card->identity);
+    return facts;
 }
 
 /* Appends the command that gives the member a new disk. */
@@ -127,19 +126,6 @@ static void advise(const struct server *s, struct buf *error)
              "' and then, with this --data-dir, the command that it prints, or " REMEDY_COPY);
 }
 
-/* How many voters there were, as far as this node knows; 0 if it had no vote, or knows nothing. */
-static uint32_t voters_with_it(const struct server *s)
-{
-    const struct node_card *card = &s->found;
-    const struct configuration *file = s->options->replica.file;
-    struct membership voters;
-    if (card->id == 0) {
-        return file == NULL ? 0 : file->members.count;
-    }
-    configuration_voters(&card->members, &voters);
-    return configuration_votes(&card->members, card->id) ? voters.count : 0;
-}
-
 void server_heal_cut_remedy(int cause, struct buf *error)
 {
     const char *from = cause == ERR_STATE_DAMAGED ? "; " : "; " REMEDY;
@@ -151,19 +137,23 @@ static int heal(struct server *s, int cause, struct buf *error)
 {
     const struct node_card *card = &s->found;
     struct buf refusal;
+    const struct heal_facts facts = log_facts(s, cause);
+    const struct heal_decision decision = heal_decide(&facts);
+    if (decision.action == HEAL_STOP) {
+        return cause;
+    }
     server_heal_cut_remedy(cause, error);
-    if (voters_with_it(s) == 2) {
+    if (facts.voters == 2) {
         DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
                   "unless a third has come since, " REMEDY_COPY
                   "; without one, run 'synod repair plan' at the other voter");
-    } else if (voters_with_it(s) == 1) {
+    } else if (decision.action == HEAL_NEEDS_COPY) {
         return TEXT_FAIL(error, cause,
                          "; the cluster has no other voter: " REMEDY_COPY
                          ", or a backup with 'synod snapshot restore'");
     }
-    const char *why = cause == ERR_EMPTY ? "its key is lost" : obstacle(s);
-    if (why != NULL) {
-        text_add(error, "; this node does not heal itself, because %s", why);
+    if (decision.action == HEAL_ASK) {
+        text_add(error, "; this node does not heal itself, because %s", decision.obstacle);
         advise(s, error);
         return cause;
     }
@@ -172,6 +162,9 @@ static int heal(struct server *s, int cause, struct buf *error)
     buf_init(&refusal, DIAG_TEXT_MAX);
     int err =
         server_claim(s, NULL, s->key, configuration_member(&card->members, card->id), &refusal);
+    if (err == OK) {
+        node_evidence_mark(s->options->data_dir, s->options->data_dir);
+    }
     if (refusal.size > 0) {
         text_add(error, "; %.*s", (int) refusal.size, (const char *) refusal.data);
     }
@@ -197,7 +190,8 @@ static int heal_on(struct server *s, int cause, struct buf *error)
 {
     const struct node_card *card = &s->found;
     struct buf refusal;
-    if (!node_dir_has(s->options->data_dir, "joining/key") || obstacle(s) != NULL) {
+    const struct heal_facts facts = log_facts(s, cause);
+    if (!node_dir_has(s->options->data_dir, "joining/key") || heal_obstacle(&facts) != NULL) {
         return cause;
     }
     buf_init(&refusal, DIAG_TEXT_MAX);
@@ -213,19 +207,22 @@ static int heal_on(struct server *s, int cause, struct buf *error)
 
 bool server_heal_rebuilds(const struct server_options *o)
 {
-    return o->heal && node_dir_count(o->data_dir, "damaged-") < DAMAGED_MAX;
+    const struct heal_facts facts = state_facts(o);
+    return heal_decide(&facts).action == HEAL_REBUILD;
 }
 
 /* The log is sound, so the node keeps its id (docs/state-transfer.md). */
 static int rebuild(const struct server *s, struct buf *error)
 {
     const char *dir = s->options->data_dir;
+    const struct heal_facts facts = state_facts(s->options);
+    const struct heal_decision decision = heal_decide(&facts);
     node_data_cut_advice(error);
-    if (!server_heal_rebuilds(s->options)) {
+    if (decision.action != HEAL_REBUILD) {
         return TEXT_FAIL(error, ERR_STATE_DAMAGED,
                          "; this node does not rebuild its state by itself, because %s; run "
                          "'touch %s/rebuild' and start it again, or " REMEDY_COPY,
-                         s->options->heal ? TOO_OFTEN : "node.heal is ask", dir);
+                         decision.obstacle, dir);
     }
     DIAG_ERROR("%.*s; this node keeps its id and its log, and rebuilds the state",
                (int) error->size, (const char *) error->data);
@@ -235,22 +232,25 @@ static int rebuild(const struct server *s, struct buf *error)
 
 void server_heal_foretell(struct server *s, int cause, struct buf *out)
 {
-    const char *first = server_heal_rebuilds(s->options) ? "If node.heal is ask" : "As " TOO_OFTEN;
-    const char *why = NULL;
+    const struct heal_facts facts =
+        cause == ERR_STATE_DAMAGED ? state_facts(s->options) : log_facts(s, ERR_CORRUPT);
+    const struct heal_decision decision = heal_decide(&facts);
+    bool asks = decision.action == HEAL_ASK;
     if (cause == ERR_STATE_DAMAGED) {
         text_add(out,
                  "The log is sound. Start the node: it keeps its id, and rebuilds the "
-                 "state.\n%s, first run 'touch %s/rebuild'",
-                 first, s->options->data_dir);
-    } else if (voters_with_it(s) == 1) {
+                 "state.\n%s %s, first run 'touch %s/rebuild'",
+                 asks ? "As" : "If", asks ? decision.obstacle : "node.heal is ask",
+                 s->options->data_dir);
+    } else if (decision.action == HEAL_NEEDS_COPY) {
         text_add(out, "The cluster has no other voter: " REMEDY_COPY
                       ", or else a backup with 'synod snapshot restore'");
-    } else if (voters_with_it(s) == 2) {
+    } else if (facts.voters == 2) {
         text_add(out, "The node was one of two voters, and the other one alone cannot "
                       "replace it: " REMEDY_COPY
                       "; without one, run 'synod repair plan' at the other voter");
-    } else if ((why = obstacle(s)) != NULL) {
-        text_add(out, "The node does not heal itself, because %s", why);
+    } else if (asks) {
+        text_add(out, "The node does not heal itself, because %s", decision.obstacle);
         advise(s, out);
     } else {
         text_add(out, "Start the node: it heals, as soon as the others have a "
@@ -261,7 +261,7 @@ void server_heal_foretell(struct server *s, int cause, struct buf *out)
 
 bool server_heal_may(const struct server *s, int cause)
 {
-    return is_damage(cause) || cause == ERR_STATE_DAMAGED || cause == ERR_EMPTY ||
+    return heal_is_damage(cause) || cause == ERR_STATE_DAMAGED || cause == ERR_EMPTY ||
            cause == ERR_MEMBER_UNKNOWN || (cause == ERR_NOT_FOUND && s->options->join != NULL);
 }
 
@@ -277,7 +277,7 @@ int server_heal(struct server *s, int cause, struct buf *error)
         buf_init(&line, error->size_max);
         int err = join(s, &line);
         /* The command of a service may hold a token of long ago. */
-        bool outdated = (err == ERR_MEMBER_UNKNOWN || err == ERR_MISMATCH) && is_damage(cause);
+        bool outdated = (err == ERR_MEMBER_UNKNOWN || err == ERR_MISMATCH) && heal_is_damage(cause);
         if (outdated) {
             DIAG_WARN("%.*s", (int) line.size, (const char *) line.data);
         } else {

@@ -9,6 +9,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/disk/store_dir.h"
+#include "kv/server/node_evidence.h"
 #include "kv/server/server_internal.h"
 
 enum { MIB = 1 << 20 };
@@ -41,7 +42,8 @@ static void measure_disks(const char *dir, struct space_request *request)
     struct stat log;
     bool separate =
         stat(dir, &data) == 0 && stat(log_path.text, &log) == 0 && data.st_dev != log.st_dev;
-    request->capacity = free_near(dir) + (request->local_members * size);
+    request->capacity =
+        free_near(dir) + (request->local_members * size) + node_evidence_size(dir, NULL);
     request->log_capacity = separate ? node_dir_free(log_path.text) + log_size : UINT64_MAX;
 }
 

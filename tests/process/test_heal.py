@@ -134,7 +134,7 @@ def test_kill_at_every_rename_of_a_healing():
                 shutil.copytree(c[3].data_dir, os.path.join(copy, "n3"))
             refused(flags, "/no/such/trace")
             kept = sorted(os.path.basename(f) for f in c[3].files("damaged-*/*"))
-            assert kept == ["key", "log", "members", "state"], (point, kept)
+            assert set(kept) - {"expendable"} == {"key", "log", "members", "state"}, (point, kept)
             assert not c[3].files("joining")
             if run.returncode != -signal.SIGKILL:
                 break

@@ -99,8 +99,10 @@ static int last_answer(void)
 static void measure(uint64_t free, uint64_t log, uint64_t state)
 {
     replica_disk_measured(node.replica,
-                          &(struct disk_measure){free, log, state,
-                                                 replica_flushed_bytes(node.replica)});
+                          &(struct disk_measure){.free = free,
+                                                 .log = log,
+                                                 .state = state,
+                                                 .flushed = replica_flushed_bytes(node.replica)});
     choose_all();
 }
 

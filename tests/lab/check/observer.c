@@ -387,6 +387,14 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     }
 }
 
+void observer_state_dropped(struct observer *o, uint32_t node)
+{
+    struct obs_node *n = observer_node(o, node);
+    n->applied = 0;
+    n->flushed = 0;
+    n->switched = false;
+}
+
 void observer_state_harmed(struct observer *o, uint32_t node)
 {
     observer_node(o, node)->state_harmed = true;

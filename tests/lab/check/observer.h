@@ -76,6 +76,9 @@ void observer_crashed(struct observer *o, uint32_t node);
 /* A fault has hit the node's state database: from now on it may start with an empty one. */
 void observer_state_harmed(struct observer *o, uint32_t node);
 
+/* The running node has replaced its state with an empty one. */
+void observer_state_dropped(struct observer *o, uint32_t node);
+
 /* A message that replica_take handed out, in the same turn, delivered or lost (R6, P14; P3 from
  * notices, P5 and P7 from accepts, P6 from promises). Messages of a node to itself may come too. */
 void observer_send(struct observer *o, uint32_t node, const struct message *m);

@@ -217,10 +217,12 @@ struct scenario_step {
     X(QUORUM_CONNECTED, "quorum-connected", FLAG, 0, 1, consensus.quorum_connected)
 
 /* And the simulator around it: when a model disk begins a new log file; whether messages travel as
- * bytes of proto/wire_peer, else as objects. Both worlds: whether nodes have `heal: auto`. */
+ * bytes of proto/wire_peer, else as objects; the percentage of each disk that the state takes
+ * (sim_space.c), 0 for endless disks. Both worlds: whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
     X(DISK_BUFFER, "disk-buffer", BYTES, 1, SCENARIO_TERA, )                                       \
+    X(DISK_FILL, "disk-fill", COUNT, 0, 75, )                                                      \
     X(WIRE, "wire", FLAG, 0, 1, )                                                                  \
     X(HEAL, "heal", FLAG, 0, 1, )
 

@@ -53,6 +53,9 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
     if (err == ERR_NOT_BEGUN && n->table.begun) {
         run_fail(sim->run, "", "node %u has begun and says that it has not", n->number);
     }
+    if (err == ERR_NO_SPACE_QUOTA) {
+        sim_space_refused(sim, n);
+    }
     if (err == OK) {
         struct replica_status status;
         replica_status(n->replica, &status);
@@ -60,6 +63,9 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
                           call->current && call->writes);
         if (call->current && !call->writes) {
             observer_read(sim->observer, n->id, call->asked_us);
+        }
+        if (!call->writes && reply->result != NULL) {
+            sim_space_shown(sim, n, "answers a read");
         }
     }
     if (call->change.id != 0 && (err == OK || err == ERR_SUPERSEDED)) {

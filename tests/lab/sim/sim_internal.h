@@ -9,6 +9,7 @@
  *     sim_network.c  links between nodes; sim_wire.c: how long messages are
  *     sim_greet.c    connections: hellos and their answers; how clusters begin is judged there
  *     sim_member.c   how a machine gets an id and loses it
+ *     sim_space.c    disks of a limited size, and the properties of healing
  *     sim_format.c   programs of two formats, and what must hold among them
  *     sim_fault.c    what can break
  *     sim_call.c     calls of clients
@@ -103,6 +104,17 @@ struct claim {
     uint32_t since;      /* the first configuration that knows the proof */
 };
 
+/* The bytes that states take on a node's disk. */
+struct sim_space {
+    uint64_t state;
+    uint64_t index; /* of that state */
+    uint64_t spare;
+    bool spare_is_empty;
+    uint64_t evidence;
+    uint64_t evidence_index; /* of the newest state among the evidence */
+    uint64_t measure_us;     /* when the node measures its disk next */
+};
+
 struct node {
     uint32_t number;      /* of the machine */
     uint32_t id;          /* as it ran last; 0: it had none */
@@ -124,6 +136,8 @@ struct node {
     bool upgraded;                     /* it had the newer program at some time */
     bool restored;                     /* an old image was put back */
     struct sim_disk *disk;
+    struct sim_space space;
+    uint64_t joined_index; /* of the stop-sign in its welcome; 0 for a founder */
     bool harmed[SCENARIO_FILE_STATE + 1]; /* by enum scenario_file: a fault has hit it */
     struct sim_disk_image *saved;
     struct node_key saved_key;
@@ -212,6 +226,7 @@ struct sim {
     struct state *replayed; /* the chosen log, applied; NULL unless scenario_coordinates */
     struct map proposed;    /* index and checksum -> value, until that is replayed */
     struct arena scratch;   /* of one message of the client API */
+    uint64_t largest_state;  /* in bytes, of all nodes so far */
     uint64_t call_number;
     uint64_t connection_number;
     struct configuration file;          /* the founders, as their file lists them */
@@ -315,6 +330,17 @@ bool sim_member_stranded(const struct sim *sim, const struct node *n); /* as in 
 /* Sometimes a stranger says a hello first: the same claim, or a chain of its own making. */
 bool sim_member_forge(struct sim *sim, const struct node *n, const struct greeting *g,
                       struct greeting *ret_forged);
+
+/* sim_space.c */
+void sim_space_options(const struct sim *sim, struct replica_options *o);
+void sim_space_turn(struct sim *sim, struct node *n); /* before each turn's output is taken */
+void sim_space_set_aside(struct node *n);             /* its state becomes evidence */
+void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_job *job);
+void sim_space_refused(struct sim *sim, const struct node *n); /* a put, for NOSPACE (D12) */
+/* Whether the node, which has ended with this error, decides to replace itself (D12). */
+bool sim_space_heals(struct sim *sim, const struct node *n, int cause);
+/* The node shows its state to a client (K10); `what` says how, as in "answers a read". */
+void sim_space_shown(struct sim *sim, const struct node *n, const char *what);
 
 /* sim_format.c */
 void sim_format_options(const struct sim *sim, const struct node *n, struct replica_options *o);

@@ -304,6 +304,7 @@ static void snapshot_done(struct sim *sim, struct node *n)
         sim_node_fatal(sim, n, err, "a snapshot");
         return;
     }
+    sim_space_job_done(sim, n, job);
     if (!list_empty(&n->snapshot_jobs)) {
         snapshot_start(sim, n);
     }

@@ -143,6 +143,7 @@ void sim_node_enter(struct sim *sim, struct node *n)
 
 void sim_node_leave(struct sim *sim, struct node *n)
 {
+    sim_space_turn(sim, n);
     for (uint32_t i = 0; i < TAKES_MAX && (i == 0 || replica_has_output(n->replica)); i++) {
         struct replica_output out;
         int err = replica_take(n->replica, &out);
@@ -215,6 +216,7 @@ static void options_fill(const struct sim *sim, const struct node *n, struct rep
     o->consensus.trace = sim_sink((struct sim *) sim);
     scenario_replica_options(sim->scenario, o);
     sim_format_options(sim, n, o);
+    sim_space_options(sim, o);
 }
 
 static bool disk_has(void *ctx, const char *path)
@@ -239,9 +241,10 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
 
 static int set_aside(void *ctx, const char *path, struct buf *error)
 {
-    const struct node *n = ctx;
+    struct node *n = ctx;
     (void) error;
     sim_disk_set_aside(n->disk, path);
+    sim_space_set_aside(n);
     return OK;
 }
 
@@ -258,6 +261,9 @@ static int observe(struct sim *sim, struct node *n, const struct node_data *data
     }
     if (err == OK) {
         sim_greet_table(sim, n, table);
+        n->joined_index = all.welcome.id != 0 ? all.welcome.sign.index : 0;
+        n->space.spare = 0;
+        n->space.measure_us = 0;
         if (n->harmed[SCENARIO_FILE_STATE]) {
             observer_state_harmed(sim->observer, n->id);
         }
@@ -304,10 +310,12 @@ static int make_replica(struct node *n, struct replica_options *options, struct 
     return err;
 }
 
-static void give_up(struct sim *sim, struct node *n)
+static void give_up(struct sim *sim, struct node *n, int cause)
 {
     observer_lost(sim->observer, n->id);
-    if (sim->scenario->options[OPTION_HEAL] != 0) {
+    /* A real node reports a log that is gone as damage, too. */
+    if (sim_space_heals(sim, n, cause == ERR_NOT_FOUND ? ERR_CORRUPT : cause)) {
+        sim_space_set_aside(n);
         sim_member_heal(sim, n);
     }
 }
@@ -335,13 +343,14 @@ static void judge(struct sim *sim, struct node *n, int err, const char *where, c
             run_node_wiped(sim->run, n->number);
             break;
         }
-        give_up(sim, n);
+        give_up(sim, n, err);
         break;
     case REASON_OLD_IMAGE:
-        give_up(sim, n);
+        give_up(sim, n, err);
         break;
     case REASON_WIPED:
     case REASON_DISK_FAILS:
+        (void) sim_space_heals(sim, n, err); /* it fails the run if the node would */
         break;
     default: {
         const char *property = err == ERR_DIVERGED                              ? "R5"

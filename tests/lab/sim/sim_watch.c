@@ -162,6 +162,9 @@ void sim_streams_turn(struct sim *sim, const struct node *n)
             s->named = watch_stream_next(s->stream, &response);
             if (s->named) {
                 s->credit--;
+                if (response.created && !response.canceled) {
+                    sim_space_shown(sim, n, "starts a watch");
+                }
                 deliver(sim, s, &response);
             }
         }
