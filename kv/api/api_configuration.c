@@ -262,8 +262,7 @@ static int configuration_lead(struct api_call *call, const struct ProtobufCMessa
     return api_change(call, (struct replica_change_args){.leader = to}, answer);
 }
 
-/* It needs no login: there are no users before a cluster has begun, and afterwards it only reads.
- */
+/* Before a cluster has begun it has no users, so anybody who may connect can give the order. */
 static int configuration_begin(struct api_call *call, const struct ProtobufCMessage *message)
 {
     (void) message;
@@ -280,6 +279,6 @@ const struct api_method api_configuration_methods[] = {
     {"/synod.Configuration/Lead", configuration_lead, &api__lead_request__descriptor, 0, NULL,
      API_ROOT},
     {"/synod.Configuration/Begin", configuration_begin, &api__begin_request__descriptor, 0, NULL,
-     API_GUEST},
+     API_ROOT_HERE},
     {0},
 };
