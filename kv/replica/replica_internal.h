@@ -215,6 +215,7 @@ struct install {
 struct reclaim {
     enum snapshot_wait wait;
     uint64_t needed;            /* the free bytes that the wanted snapshot needs, or 0 */
+    uint64_t headroom;          /* the bytes that a transfer leaves free */
     uint64_t free_before;       /* the free bytes when the last transfer began */
     uint64_t overflow_until_us; /* until then, the snapshot is known to need more than that */
     uint64_t evidence_index;    /* no state that this node has set aside is newer than this */

@@ -54,9 +54,12 @@ static bool may_drop_evidence(const struct replica *r)
     return r->space.disk.evidence > 0 && others_hold(r, r->reclaim.evidence_index);
 }
 
-static uint64_t headroom(const struct replica *r)
+/* With storage.reserve off, nothing has scaled the write buffers to a tiny disk. */
+static uint64_t headroom_wanted(const struct replica *r)
 {
-    return HEADROOM_BUFFERS * r->options.space.buffer_bytes;
+    const struct disk_measure *disk = &r->space.disk;
+    uint64_t bytes = HEADROOM_BUFFERS * r->options.space.buffer_bytes;
+    return r->space.measured ? u64_min(bytes, (disk->free + disk->state) / 8) : bytes;
 }
 
 uint64_t replica_snapshot_size(const struct replica *r)
@@ -74,7 +77,8 @@ enum snapshot_plan replica_snapshot_plan(struct replica *r, const struct peer *s
     }
     uint64_t learned = r->now_us < c->overflow_until_us ? c->free_before : 0;
     uint64_t old_state = state_applied(r->state) > 0 ? disk->state : 0;
-    c->needed = u64_max(sender->state_bytes, learned) + headroom(r);
+    c->headroom = headroom_wanted(r);
+    c->needed = u64_max(sender->state_bytes, learned) + c->headroom;
     c->wait = SNAPSHOT_WAIT_NONE;
     if (!r->space.measured || c->needed <= disk->free) {
         c->free_before = disk->free;
@@ -100,13 +104,13 @@ void replica_snapshot_unneeded(struct replica *r)
 
 bool replica_snapshot_paused(const struct replica *r)
 {
-    return r->space.measured && r->space.disk.free < headroom(r) + r->space.received_bytes;
+    return r->space.measured && r->space.disk.free < r->reclaim.headroom + r->space.received_bytes;
 }
 
 bool replica_snapshot_overflows(struct replica *r)
 {
     const struct space *s = &r->space;
-    if (!s->measured || s->disk.free >= headroom(r) || r->reclaim.deleting || s->outdated) {
+    if (!s->measured || s->disk.free >= r->reclaim.headroom || r->reclaim.deleting || s->outdated) {
         return false;
     }
     r->reclaim.overflow_until_us = r->now_us + (OVERFLOW_PATIENCE * replica_patience_us(r));

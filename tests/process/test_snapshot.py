@@ -207,16 +207,15 @@ def test_another_peer_sends_when_the_sender_dies():
         check(c)
 
 
-def test_full_disk_stops_the_receiver_and_gives_the_room_back():
+def test_receiver_with_a_full_disk_waits_and_goes_on_when_there_is_space():
     with cluster("raft") as c, Disk(c, AWAY, "1m") as disk:
         c.start()
         leave_behind(c, SIZE)
         c[AWAY].start()
-        assert c[AWAY].wait() == LOCAL
-        assert "space left on" in c[AWAY].log().splitlines()[-1]
+        c[AWAY].says("waits for a snapshot, for which the disk")
         assert databases(c[AWAY]) == ["state"]
-        assert disk.remount("size=64m")
-        c.start(AWAY)
+        assert disk.remount("size=24m")
+        c.wait_ready(AWAY)
         check(c)
         c.kill()
 
