@@ -1,4 +1,5 @@
-# Three nodes in containers: docker compose -f cluster-configs/compose.yaml up --wait
+# Three nodes in containers: docker compose -f cluster-configs/compose.yaml up -d
+# The first time, begin the cluster: docker compose -f cluster-configs/compose.yaml exec n1 synod cluster init
 # This machine reaches them at the ports of `make cluster`. See docs/service.md.
 name: synod
 
@@ -12,17 +13,17 @@ x-node: &node
 services:
   n1:
     <<: *node
-    command: serve --config /etc/synod.yaml --node n1 --init
+    command: serve --config /etc/synod.yaml --node n1 --wait-for-init
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["n1:/var/lib/synod"]
   n2:
     <<: *node
-    command: serve --config /etc/synod.yaml --node n2 --init
+    command: serve --config /etc/synod.yaml --node n2 --wait-for-init
     ports: ["127.0.0.1:22379:2379"]
     volumes: ["n2:/var/lib/synod"]
   n3:
     <<: *node
-    command: serve --config /etc/synod.yaml --node n3 --init
+    command: serve --config /etc/synod.yaml --node n3 --wait-for-init
     ports: ["127.0.0.1:32379:2379"]
     volumes: ["n3:/var/lib/synod"]
 

@@ -98,9 +98,11 @@ def life_of_a_node(install, upgrade, remove, purge):
         assert (show("ActiveState"), show("UnitFileState")) == ("inactive", "disabled")
         sh("ldconfig -p | grep libsynod-consensus.so.1")
         sh("cp /usr/share/doc/synod/cluster-configs/nodes-1.yaml /etc/synod.yaml\n"
-           "echo 'SYNOD_FLAGS=--node 1 --init' >/etc/default/synod\n"
-           "systemctl enable --now synod || { journalctl -u synod; false; }\n"
-           "echo 'SYNOD_FLAGS=--node 1' >/etc/default/synod")
+           "echo 'SYNOD_FLAGS=--node 1' >/etc/default/synod\n"
+           "systemctl enable --now --no-block synod\n"
+           "synod cluster init --timeout 20s || { journalctl -u synod; false; }\n"
+           "systemctl start synod\n"
+           "echo 'SYNOD_FLAGS=--node 1 --init' >/etc/default/synod")  # as release 1.0.0 advised
         pid = show("MainPID")
         assert sh(f"stat -c %U /proc/{pid}/task /var/lib/synod").split() == ["synod", "synod"]
         assert sh("synod put greeting hello; synod get greeting").split() == ["OK", "greeting", "hello"]

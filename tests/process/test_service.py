@@ -277,6 +277,8 @@ def test_make_install_brings_a_unit_and_manual_pages():
         start = start.replace("$SYNOD_FLAGS", re.search("SYNOD_FLAGS=(.*)", unit)[1])
         launch(c[1], *start.replace("/etc/synod.yaml", c.config_path)
                .replace("/var/lib/synod", c[1].data_dir).split())
+        c[1].says("synod cluster init")
+        said(synod("cluster", "init", "--endpoints", c[1].endpoint), OK, "")
         c.wait_ready()
 
 
@@ -296,6 +298,7 @@ def test_the_commands_of_compose_make_a_cluster():
             Path(n.data_dir + ".yaml").write_text(own)
             command = re.search(f"^  {n.name}:\n.*\n    command: (.*)", compose, re.M)[1]
             launch(n, *shlex.split(command.replace("/etc/synod.yaml", n.data_dir + ".yaml")))
+        said(synod("cluster", "init", "--endpoints", c[1].endpoint), OK, "")
         health = re.search(r'HEALTHCHECK .*:2379(\S+)"', (SHIPPED / "Dockerfile").read_text())[1]
         wait_for(lambda: all(n.http(health)[0] == 200 for n in c.nodes.values()), "health")
 

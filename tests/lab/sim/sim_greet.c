@@ -185,6 +185,10 @@ static void arrive(struct sim *sim, struct node *n, const struct greeting *g)
         sim_node_fatal(sim, n, err, "a hello");
         return;
     }
+    if (!g->answer && g->hello.configuration.begun) {
+        /* C13: an operator may give the order by mistake once a member has reached the node. */
+        ERR_IGNORE(replica_order_begin(n->replica));
+    }
     if (g->answer && err == OK && !g->refused) {
         peer->dialled = CONNECTION_UP;
     } else if (g->answer) {
@@ -221,8 +225,8 @@ void sim_greet_table(struct sim *sim, struct node *n, const struct configuration
         const struct configuration *other = &sim->nodes[i].table;
         begun += other->begun ? 1 : 0;
         if (other->begun && !configuration_equal(other, table)) {
-            run_fail(sim->run, "D3", "two clusters have begun: one at node %u, another at node %u",
-                     i, n->number);
+            run_fail(sim->run, i > scenario_founders(sim->scenario) ? "C13" : "D3",
+                     "two clusters have begun: one at node %u, another at node %u", i, n->number);
         }
     }
     if (table->begun) {
@@ -237,8 +241,9 @@ void sim_greet_table(struct sim *sim, struct node *n, const struct configuration
 
 bool sim_greet_last(const struct sim *sim, const struct node *n)
 {
-    for (uint32_t i = 1; i <= scenario_founders(sim->scenario); i++) {
-        if (sim->nodes[i].command.made || (i != n->number && sim->nodes[i].table.begun)) {
+    for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+        bool replaced = i <= scenario_founders(sim->scenario) && sim->nodes[i].command.made;
+        if (replaced || (i != n->number && sim->nodes[i].table.begun)) {
             return false;
         }
     }

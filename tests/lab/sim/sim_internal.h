@@ -311,7 +311,7 @@ void sim_greet_gone(struct sim *sim, struct node *n); /* its connections break *
 void sim_greet_event(struct sim *sim, struct node *n, struct event *event); /* HELLO, DIAL */
 /* What the node's disk holds now, durably. Fails the run if two clusters have begun. */
 void sim_greet_table(struct sim *sim, struct node *n, const struct configuration *table);
-/* Is it the last founder that keeps the others from founding a second cluster? */
+/* Is it the last node whose disk knows that the cluster has begun? */
 bool sim_greet_last(const struct sim *sim, const struct node *n);
 
 /* sim_member.c */

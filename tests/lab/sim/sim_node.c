@@ -211,6 +211,7 @@ static void options_fill(const struct sim *sim, const struct node *n, struct rep
     o->name = CLUSTER_NAME;
     o->incarnation = n->incarnation;
     o->file = n->command.made ? NULL : &sim->file;
+    o->gate.waits = sim->begun; /* C13: only the first start has --init */
     o->consensus.members = sim->file.members;
     o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
     o->consensus.trace = sim_sink((struct sim *) sim);
