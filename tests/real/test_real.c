@@ -294,7 +294,7 @@ static uint64_t fault_us(const struct bench *b, enum scenario_step_kind kind)
 {
     for (size_t i = 0; i < b->record.events_count; i++) {
         const struct trace_event *e = &b->record.events[i];
-        if (e->kind == TRACE_FAULT && strcmp(e->note, scenario_step_note(kind)) == 0) {
+        if (e->kind == TRACE_FAULT && strcmp(e->note, scenario_step_note((uint8_t) kind)) == 0) {
             return e->time_us;
         }
     }
