@@ -37,8 +37,11 @@ GEN := $(OUT)/gen
 BIN := $(if $(filter release,$(BUILD)),build,$(OUT))
 
 # What the compiler defines tells which one it is, for which CPU, and what the packager has asked for.
-PREDEFINED := $(shell $(CC) -O2 $(CPPFLAGS) $(CFLAGS) -dM -E -x c /dev/null 2>/dev/null)
+PREDEFINED := $(shell $(CC) -O2 $(filter-out -MD -MMD -MP -Werror%,$(CPPFLAGS) $(CFLAGS)) -dM -E -x c /dev/null 2>/dev/null)
 defines = $(filter $1,$(PREDEFINED))
+
+# A text as one word for the shell, even if it holds quotes.
+quoted = '$(subst ','\'',$1)'
 
 # CFLAGS and LDFLAGS come later on the command line, so a packager's flags win over these.
 HARDENING ?= $(strip -fstack-protector-strong -fstack-clash-protection \
@@ -431,7 +434,8 @@ help:
 
 # Asked once for each build folder, so that nobody has to read it from the compiler's errors.
 $(OUT)/packages: scripts/install-deps
-	@CC='$(CC) $(CPPFLAGS) $(CFLAGS)' PKG_CONFIG='$(PKG_CONFIG)' PROTOC_C='$(filter-out protoc,$(PROTOC_C))' sh $< --check
+	@CC='$(CC)' CPPFLAGS=$(call quoted,$(CPPFLAGS)) CFLAGS=$(call quoted,$(CFLAGS)) \
+	  PKG_CONFIG='$(PKG_CONFIG)' PROTOC_C='$(filter-out protoc,$(PROTOC_C))' sh $< --check
 	@mkdir -p $(@D)
 	@touch $@
 $(OUT)/flags $(GEN_C) $(GEN_H) compile_commands.json: | $(OUT)/packages
@@ -439,8 +443,8 @@ $(OUT)/flags $(GEN_C) $(GEN_H) compile_commands.json: | $(OUT)/packages
 # Holds the compiler and its flags; newer than the objects only if they changed.
 $(OUT)/flags: FORCE
 	@mkdir -p $(@D)
-	@echo '$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)' | cmp -s - $@ || \
-	  echo '$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)' > $@
+	@echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)) | cmp -s - $@ || \
+	  echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)) > $@
 
 $(OBJ)/%.o: %.c $(OUT)/flags | $(GEN_H)
 	@mkdir -p $(@D)
@@ -531,7 +535,7 @@ $(filter $(OUT)/tests/real/%,$(TESTS)): | $(SHIM) $(BIN)/synod
 
 $(LIB)/flags: FORCE
 	@mkdir -p $(@D)
-	@echo '$(CC) $(LIB_FLAGS) $(LDFLAGS)' | cmp -s - $@ || echo '$(CC) $(LIB_FLAGS) $(LDFLAGS)' > $@
+	@echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)) | cmp -s - $@ || echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)) > $@
 
 $(LIB)/obj/%.o: %.c $(LIB)/flags
 	@mkdir -p $(@D)

@@ -68,4 +68,22 @@ def test_an_old_version_is_refused_before_and_after_installing():
         assert code == 1 and "libuv is 1.9.1, and Synod needs 1.43 or later" in output, output
 
 
+def test_the_command_for_optional_packages_is_printed_without_root():
+    code, output = install_deps("apk", user=1000, present="1.51.0")
+    assert code == 0 and " jq" in output.partition("run as root: apk add")[2], output
+
+
+def check_with(flags):
+    with tempfile.TemporaryDirectory() as folder:
+        command = ["make", "-s", "-C", ROOT, f"OUT={folder}", f"CFLAGS={flags}", f"{folder}/flags"]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_flags_of_a_packager_do_not_spoil_the_probes():
+    done = check_with("""-Werror=format-security -DA='"a (b)"' -MD -pedantic-errors -I '/no such'""")
+    assert done.returncode == 0, done
+    done = check_with("-mno-such-option")
+    assert done.returncode != 0 and "-mno-such-option" in done.stderr, done
+
+
 run_cases(globals(), need=("cc",))
