@@ -1,6 +1,7 @@
 /*
  * cli_migrate.c - migrate: a backup from the data directories of Synod 0.1.0 (docs/upgrades.md).
  */
+#include <dirent.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
@@ -53,6 +54,23 @@ static bool is_inside(struct cli *cli, const char *file, const char *dir)
     return inside;
 }
 
+/* Returns the subdirectories of `dir` that 0.1.0 has written, each behind a space. */
+static const char *nodes_below(struct cli *cli, const char *dir)
+{
+    const char *found = "";
+    struct dirent **entries = NULL;
+    const int count = scandir(dir, &entries, NULL, alphasort);
+    for (int i = 0; i < count; i++) {
+        const char *path = cli_format(cli, "%s/%s", dir, entries[i]->d_name);
+        if (entries[i]->d_name[0] != '.' && migrate_is_needed(path)) {
+            found = cli_format(cli, "%s %s", found, path);
+        }
+        free(entries[i]);
+    }
+    free((void *) entries);
+    return found;
+}
+
 static const char *commands(struct cli *cli, uint64_t count)
 {
     return cli_format(cli, "%" PRIu64 " command%s", count, count == 1 ? "" : "s");
@@ -90,7 +108,15 @@ static int run_migrate(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, CLI_USAGE, "--sessions-max %" PRId64 ": give a number from %d to %d",
                         sessions_max, SESSIONS_MIN, SESSIONS_MAX);
     }
+    if (strcmp(file, "-") == 0) {
+        return cli_fail(cli, CLI_USAGE, "a backup cannot go to stdout; give -o the name of a file");
+    }
     for (uint32_t i = 0; i < args->words_count; i++) {
+        const char *nodes = nodes_below(cli, args->words[i]);
+        if (nodes[0] != '\0' && !migrate_is_needed(args->words[i])) {
+            return cli_fail(cli, CLI_LOCAL, "%s holds the directories of nodes; give those:%s",
+                            args->words[i], nodes);
+        }
         if (is_inside(cli, file, args->words[i])) {
             return cli_fail(cli, CLI_USAGE,
                             "%s is inside %s, which must stay as it is; give -o another place",
