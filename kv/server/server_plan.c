@@ -104,11 +104,12 @@ void server_plan_log(const struct server *s)
     const struct space_request *request = &s->space.request;
     const uint64_t *limits = s->space.plan.limits;
     if (s->space.plan.scaled) {
-        DIAG_INFO("the disk of %s is small (%" PRIu64 " MiB), so this node has lowered its "
+        DIAG_INFO("the disk of %s%s is small (%" PRIu64 " MiB), so this node has lowered its "
                   "defaults: limits.log_keep_bytes is %" PRIu64 " KiB, limits.call_bytes_max "
                   "%" PRIu64 " KiB, limits.state_unwritten_bytes_max %" PRIu64 " KiB, and "
                   "storage.state_write_buffer_bytes %" PRIu64 " KiB",
-                  s->options->data_dir, u64_min(request->capacity, request->log_capacity) / MIB,
+                  s->options->data_dir, request->log_capacity < request->capacity ? "/log" : "",
+                  u64_min(request->capacity, request->log_capacity) / MIB,
                   limits[SPACE_LOG_KEEP] / 1024, limits[SPACE_CALLS] / 1024,
                   limits[SPACE_UNWRITTEN] / 1024, limits[SPACE_STATE_BUFFER] / 1024);
     }
