@@ -170,7 +170,7 @@ int unicode_append_plain(struct buf *out, struct bytes text)
 
 bool unicode_is_curly_quote(struct bytes text)
 {
-    static const char *const quotes[] = {"\u2018", "\u2019", "\u201a", "\u201c",
-                                         "\u201d", "\u201e", "\u00ab", "\u00bb"};
+    static const char *const quotes[] = {"\u2018", "\u2019", "\u201a", "\u201c", "\u201d",
+                                         "\u201e", "\u00ab", "\u00bb", "\uff02", "\uff07"};
     return match(text, quotes, ARRAY_SIZE(quotes)) > 0;
 }

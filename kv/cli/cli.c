@@ -404,6 +404,16 @@ static int check_words(struct cli *cli, const struct cli_args *args)
                             (int) (mark - f->help), f->help);
         }
     }
+    if (args->autocorrected != NULL) {
+        const char *text = cli_format(cli,
+                                      "an argument looks like --%s, but has a typographic dash; "
+                                      "type two hyphens, or put -- before it if it is no flag",
+                                      args->autocorrected->name);
+        if (c == &cli_del) { /* as the end of a range, it would delete nearly all later keys */
+            return cli_fail(cli, CLI_USAGE, "%s", text);
+        }
+        cli_note("synod %s: warning: %s", c->name, text);
+    }
     uint32_t min = 0;
     uint32_t max = 0;
     for (const char *at = c->arguments; *at != '\0' && *at != '-'; at += strspn(at, " ")) {

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/unicode.h"
+#include "kv/config/config_flat.h"
 #include "kv/disk/store_dir.h"
 #include "kv/server/migrate.h"
 #include "kv/server/node_data.h"
@@ -309,9 +310,12 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
     return code;
 }
 
-/* The flags say only what the section "cluster" holds. What somebody has set in others stays. */
-static void keep_settings(struct bytes old, struct buf *text)
+/* The flags say only what the section "cluster" holds. What somebody has set in others stays: with
+ * its comments if its lines can be copied, and else, as from JSON, as a line for each value. */
+static void keep_settings(struct bytes old, struct arena *a, struct buf *text)
 {
+    const char *settings = config_flat_settings(old, a);
+    const size_t size = text->size;
     struct buf storage;
     bool keep = false;
     buf_init(&storage, SIZE_MAX / 2);
@@ -326,6 +330,10 @@ static void keep_settings(struct bytes old, struct buf *text)
         }
     }
     buf_release(&storage);
+    if (strcmp(config_flat_settings(buf_bytes(text), a), settings) != 0) {
+        buf_truncate(text, size);
+        text_add(text, "%s", settings);
+    }
 }
 
 /* Whether nodes of `b` can open the data of `a`. Addresses and engine may change. */
@@ -404,7 +412,7 @@ static int configure(struct cluster *c, const struct cli_args *args)
         ERR_IGNORE(buf_append_bytes(&text, buf_bytes(&old))); /* as large */
     } else if (given == NULL) {
         code = make_text(c, args, &text);
-        keep_settings(fresh ? bytes_of(NULL, 0) : buf_bytes(&old), &text);
+        keep_settings(fresh ? bytes_of(NULL, 0) : buf_bytes(&old), &c->cli->arena, &text);
     } else if (config_read(given, &text, &c->cli->error) != OK) {
         code = cli_fail_error(c->cli, CLI_LOCAL);
     }

@@ -218,6 +218,48 @@ static bool takes_path(const struct cli_flag *flag)
             strcmp(flag->argument, "PATH") == 0);
 }
 
+struct bytes cli_autocorrected_name(struct bytes word)
+{
+    static const char *const dashes[] = {"\u2010", "\u2011", "\u2012", "\u2013",
+                                         "\u2014", "\u2212", "-"};
+    struct bytes name = word;
+    for (size_t i = 0; i < ARRAY_SIZE(dashes);) {
+        bool found = bytes_has_prefix(name, bytes_str(dashes[i]));
+        name = bytes_after(name, found ? strlen(dashes[i]) : 0);
+        i = found ? 0 : i + 1;
+    }
+    size_t size = 0;
+    while (size < name.size && name.data[size] != '=') {
+        size++;
+    }
+    return bytes_of(name.data, name.size < word.size && word.data[0] != '-' ? size : 0);
+}
+
+/* Returns how many arguments follow "--". */
+static uint32_t count_literal(int argc, char *const *argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "--") == 0) {
+            return (uint32_t) (argc - i - 1);
+        }
+    }
+    return 0;
+}
+
+/* Like getopt, this takes a flag's letter and any beginning of its name. */
+static const struct cli_flag *find_autocorrected(const struct cli_flag *flags, uint32_t count,
+                                                 const char *word)
+{
+    const struct bytes name = cli_autocorrected_name(bytes_str(word));
+    for (uint32_t i = 0; i < count && name.size > 0; i++) {
+        if (bytes_has_prefix(bytes_str(flags[i].name), name) ||
+            (name.size == 1 && (char) name.data[0] == flags[i].letter)) {
+            return &flags[i];
+        }
+    }
+    return NULL;
+}
+
 int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_count, int argc,
               char **argv, struct cli_args *ret_args, struct buf *error)
 {
@@ -225,6 +267,7 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     struct cli_args args = {0};
     ASSERT(flags_count <= CLI_FLAGS_MAX);
     make_tables(flags, flags_count, &tables);
+    const uint32_t literal = count_literal(argc, argv);
     opterr = 0;
     optind = 0; /* glibc: forget an earlier parse */
     for (;;) {
@@ -248,6 +291,9 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     }
     args.words = argv + optind;
     args.words_count = (uint32_t) (argc - optind);
+    for (uint32_t i = 0; i + literal < args.words_count && args.autocorrected == NULL; i++) {
+        args.autocorrected = find_autocorrected(flags, flags_count, args.words[i]);
+    }
     *ret_args = args;
     int err = OK;
     for (uint32_t i = 0; i < flags_count && err == OK; i++) {

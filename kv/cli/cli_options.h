@@ -62,6 +62,7 @@ struct cli_args {
     struct cli_value values[CLI_FLAGS_MAX]; /* by row of the table */
     char **words;                           /* what is no flag, in order; borrowed from argv */
     uint32_t words_count;
+    const struct cli_flag *autocorrected; /* a word before "--" resembles this flag; or NULL */
     size_t paths_size;
     char paths[CLI_PATHS_SIZE]; /* the paths in which ~ was replaced */
 };
@@ -73,6 +74,10 @@ struct cli_args {
  */
 MUST_USE int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_count,
                        int argc, char **argv, struct cli_args *ret_args, struct buf *error);
+
+/* If the word begins with a typographic dash, as an editor puts for "--", returns what stands
+ * between its dashes and a "=". Otherwise the result is empty. */
+struct bytes cli_autocorrected_name(struct bytes word);
 
 /* Replaces a ~ at the start of *path (which may be NULL) as kv/config/home_path.h describes. The
  * new path lives in `args`. cli_parse does this for flags. Errors: ERR_INVALID (as cli_parse). */

@@ -1,11 +1,13 @@
 /*
  * cli_txn.c - txn: a transaction in etcdctl's text format from stdin.
  */
+#include "base/text.h"
+#include "base/unicode.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cli_txn_parse.h"
 #include "proto/rpc.pb-c.h"
 
-enum { STDIN_MAX = 64 * 1024 * 1024 };
+enum { STDIN_MAX = 64 * 1024 * 1024, REMARKS_MAX = 1024 * 1024 };
 
 /* Whether it can change nothing; such a one is a read for the client, too. */
 static bool only_reads(struct Api__RequestOp *const *ops, size_t count)
@@ -58,23 +60,26 @@ static int run_txn(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, CLI_LOCAL, "cannot read the transaction from stdin: %s",
                         err_text(err));
     }
-    if (cli_txn_parse(buf_bytes(&text), &cli->arena, &txn, &cli->error) == OK) {
-        if (cli->error.size > 0) {
-            cli_note("synod txn: warning: %.*s", (int) cli->error.size,
-                     (const char *) cli->error.data);
-            buf_clear(&cli->error);
+    struct buf remarks;
+    buf_init(&remarks, REMARKS_MAX);
+    if (cli_txn_parse(buf_bytes(&text), &cli->arena, &txn, &remarks) == OK) {
+        for (struct bytes rest = buf_bytes(&remarks); rest.size > 0;) {
+            const struct bytes line = unicode_next_line(&rest);
+            cli_note("synod txn: warning: %.*s", (int) line.size, (const char *) line.data);
         }
         bool write =
             !only_reads(txn.success, txn.n_success) || !only_reads(txn.failure, txn.n_failure);
 
         code = cli_call(cli, CLIENT_TXN, write, &txn.base, &api__txn_response__descriptor, &answer);
     } else {
-        ERR_IGNORE(buf_printf(&cli->error, "; see 'synod txn --help'")); /* it fits */
+        text_add(&cli->error, "%.*s; see 'synod txn --help'", (int) remarks.size,
+                 (const char *) remarks.data);
         code = cli_fail_error(cli, CLI_USAGE);
     }
     if (answer != NULL) {
         print_txn(cli, &txn, (struct Api__TxnResponse *) answer);
     }
+    buf_release(&remarks);
     buf_release(&text);
     return code;
 }

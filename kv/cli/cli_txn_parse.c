@@ -11,6 +11,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "base/unicode.h"
+#include "kv/cli/cli_options.h"
 #include "kv/cli/cli_range.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -32,12 +33,13 @@ struct parser {
     struct word words[WORDS_MAX];
     uint32_t words_count;
     bool cr_ends_lines; /* the text has no LF between its lines; otherwise a CR is a blank */
-    const char *oddity; /* the last curly quote or no-break space outside of quotes, in words */
+    const char *oddity; /* the last typographic character outside of quotes, in words */
     uint32_t oddity_line;
 };
 
 static int fail(struct parser *p, const char *what, struct bytes detail)
 {
+    buf_clear(p->error); /* of the warnings about earlier lines */
     /* Only a text: what does not fit is left out. */
     ERR_IGNORE(buf_printf(p->error, "line %u: %s", p->line, what));
     if (detail.size > 0) {
@@ -353,6 +355,13 @@ static int take_flag(struct parser *p, uint32_t *at, Api__RequestOp__RequestCase
     return OK;
 }
 
+static bool is_autocorrected_flag(const struct word *w)
+{
+    static const char *const names[] = {"prefix", "from-key", "prev-kv", "keys-only", "count-only",
+                                        "limit",  "rev",      "lease",   NULL};
+    return word_index(&(struct word) {cli_autocorrected_name(w->text), w->quoted}, names) >= 0;
+}
+
 static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
                       struct op_words *ret_words)
 {
@@ -368,6 +377,14 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
                 return err;
             }
         } else {
+            if (flags && is_autocorrected_flag(w)) {
+                p->oddity = "a typographic dash begins no flag; type two hyphens, or quote the "
+                            "word if it is a key or a value";
+                p->oddity_line = p->line;
+                if (kind == API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+                    return fail(p, "this could delete far too much", w->text);
+                }
+            }
             o.arguments[o.count++] = w->text;
         }
     }
@@ -467,6 +484,9 @@ static int parse_part(struct parser *p,
         if (err != OK) {
             return err;
         }
+        if (p->oddity_line == p->line) {
+            text_add(p->error, "line %u: %s\n", p->line, p->oddity);
+        }
     }
 }
 
@@ -504,9 +524,6 @@ int cli_txn_parse(struct bytes text, struct arena *a, struct Api__TxnRequest *re
     }
     if (err != OK) {
         return err;
-    }
-    if (p.oddity != NULL) {
-        text_add(error, "line %u: %s", p.oddity_line, p.oddity);
     }
     api__txn_request__init(ret_txn);
     ret_txn->compare = parts[0];

@@ -27,7 +27,8 @@ struct Api__TxnRequest;
 /*
  * Everything in *ret_txn lives in `a` and in `text`. A curly quote or a no-break space outside of
  * quotes is an error in a compare. In an operation it is part of the key or value, and `error` then
- * gets one line of warning although the call succeeds.
+ * gets a line of warning for each such line, although the call succeeds. A flag with a typographic
+ * dash draws such a warning, too, but is an error in a del.
  * Errors: ERR_INVALID (`error` gets one line that names line and remedy).
  */
 MUST_USE int cli_txn_parse(struct bytes text, struct arena *a, struct Api__TxnRequest *ret_txn,

@@ -12,7 +12,7 @@
 #include "base/unicode.h"
 #include "kv/config/config_internal.h"
 
-enum { WARNINGS_MAX = 128, WARNING_SIZE = 512 };
+enum { WARNINGS_MAX = 128, WARNING_SIZE = 512, ONE_DAY_S = 86400, ONE_MINUTE_MS = 60000 };
 
 void config_warn(struct config *c, uint32_t line, const char *format, ...)
 {
@@ -43,7 +43,7 @@ void config_warn(struct config *c, uint32_t line, const char *format, ...)
  * as seconds or hours, or as mebibytes or gibibytes. */
 static uint64_t least_plausible(const struct config_key *k)
 {
-    enum { BELOW_DEFAULT = 50, ONE_DAY_S = 86400 };
+    enum { BELOW_DEFAULT = 50 };
     if (strcmp(k->key, "history_keep_ms") == 0) { /* its default is 0; etcd counts hours */
         return ONE_DAY_S + 1;
     }
@@ -57,12 +57,17 @@ static void warn_if_unit_is_missing(struct config *c, const struct config_item *
 {
     uint64_t number = 0;
     const char *cause;
-    if (parse_count(bytes_str(item->value), &number, &cause) != OK || number == 0 ||
-        number >= least_plausible(k)) {
+    if (parse_count(bytes_str(item->value), &number, &cause) != OK || number == 0) {
+        return;
+    }
+    /* 604800 is a week in seconds, but no round time in milliseconds. */
+    bool history = strcmp(k->key, "history_keep_ms") == 0;
+    bool days = history && number % ONE_DAY_S == 0 && number % ONE_MINUTE_MS != 0;
+    if (!days && number >= least_plausible(k)) {
         return;
     }
     bool size = k->type == CONFIG_SIZE;
-    const char *larger = size ? "MiB" : strcmp(k->key, "history_keep_ms") == 0 ? "h" : "s";
+    const char *larger = size ? "MiB" : history && !days ? "h" : "s";
     config_warn(c, item->line,
                 "%s.%s is %" PRIu64 " %s, which is very little; add the unit that you mean, as in "
                 "%" PRIu64 "%s or %" PRIu64 "%s",

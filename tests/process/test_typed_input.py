@@ -2,6 +2,7 @@
 """Settings, paths, passwords and endpoints as people type and save them (docs/values.md)."""
 
 import codecs
+import json
 import os
 import signal
 import textwrap
@@ -93,6 +94,44 @@ def test_curly_quotes_in_a_transaction_are_refused_or_draw_a_warning():
         assert c.get("r") is None
         warned = c.cli("txn", stdin="\nput r \u201cyes\u201d\n")
         assert warned.returncode == OK and b"warning: line 2: a curly" in warned.stderr, warned
+
+
+def test_a_flag_with_a_typographic_dash_deletes_nothing():
+    with Cluster(nodes=1) as c:
+        c.start()
+        c.put("zoo", "1")
+
+        def run(*words):
+            return synod(words[0], "--endpoints", c[1].endpoint, *words[1:])
+
+        for dash in "\u2013", "\u2014", "\u2212":
+            refused = run("del", "foo", dash + "prefix")
+            assert refused.returncode == USAGE and b"looks like --prefix" in refused.stderr, refused
+        warned = run("get", "foo", "\u2013prefix")
+        assert warned.stdout == b"zoo\n1\n" and b"warning: an argument looks like" in warned.stderr, warned
+        assert run("del", "foo", "--", "\u2013prefix").stdout == b"1\n"
+
+
+def test_a_missing_value_is_refused_where_its_default_is_dangerous():
+    with Cluster(nodes=1) as c:
+        path = Path(c.config_path)
+        members = f"cluster.members: [{{id: 1, peer: '127.0.0.1:{c[1].peer_port}', client: '{c[1].endpoint}'}}]\n"
+        for line in "tls: {cert: , key: }", "tls.ca: null", "node.data_dir: ~", "cluster.name:":
+            path.write_text(members + line)
+            refused = synod("serve", "--config", path, "--check")
+            assert refused.returncode != OK and b"has no value; give one" in refused.stderr, refused
+        for number, warns in (604800, True), (600000, False), (86400000, False):
+            path.write_text(f"{members}limits.history_keep_ms: {number}")
+            assert (f"as in {number}s".encode() in synod("serve", "--config", path, "--check").stderr) == warns
+
+
+def test_cluster_up_keeps_the_settings_of_a_json_file():
+    with LocalCluster(nodes=1) as c:
+        member = {"id": 1, "peer": f"127.0.0.1:{c[1].peer_port}", "client": c[1].endpoint}
+        path = Path(c.dir, "cluster.yaml")
+        path.write_text(json.dumps({"cluster": {"members": [member]}, "limits": {"quota_bytes": "1GiB"}}))
+        up = synod("cluster", "up", "--nodes", 1, "--detach", "--dir", c.dir)
+        assert up.returncode == OK and 'limits.quota_bytes: "1GiB"' in path.read_text(), up
 
 
 @contextmanager

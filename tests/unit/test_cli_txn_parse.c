@@ -281,6 +281,11 @@ TEST(test_cli_txn_curly_quotes_and_odd_spaces_are_never_silent)
         {"value(k) = v\u00a0", ERR_INVALID, "no-break"},
         {"\nput\u00a0k v", ERR_INVALID, "no-break"},
         {"\nput k \u201cv\u201d", OK, "line 2: a curly"},
+        {"\nput k \u201cv\u201d\nput k \uff07v\uff07", OK, "\nline 3: a curly"},
+        {"value(k) = \uff02v\uff02", ERR_INVALID, "curly"},
+        {"\ndel k \u2013prefix", ERR_INVALID, "typographic dash"},
+        {"\nget k \u2212\u2212limit=1", OK, "typographic dash"},
+        {"\ndel k -- \u2014prefix\ndel k '\u2014prefix'\ndel k \u2014z", OK, ""},
         {"value(k) = \"\u201cv\u201d\"\n\nput k it\u2019s", OK, ""},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
