@@ -37,6 +37,8 @@
 enum {
     BLOCK_SIZE = 32768,
     HEADER_SIZE = 4 + 2 + 1,
+    SECTOR_SIZE = 512,
+    OWN_ZEROS_MAX = 32,       /* the last row of a batch may end in this many zeros by itself */
     EDIT_SIZE_MAX = 64 << 20, /* a version edit is far smaller; a larger one is damage */
     FILES_MAX = 4096,         /* write-ahead files in a directory; there are one or two */
     PATH_SIZE = LEVELDB_PATH_SIZE,
@@ -57,6 +59,7 @@ enum record_type {
 struct batches {
     uint64_t next;        /* sequence number of the next one; 0: there was none */
     bool skipped;         /* some were lost to damage, so the next one may have any number */
+    uint64_t number;      /* of the file that is being read */
     char torn[PATH_SIZE]; /* a file that ends in something incomplete, or "" */
 };
 
@@ -68,11 +71,13 @@ struct walk {
     uint8_t block[BLOCK_SIZE];
     size_t size;       /* bytes in the block; fewer than BLOCK_SIZE in the last one only */
     bool zeros;        /* only zeros may follow */
+    bool ended;        /* the record with the zeros has ended, so nothing may follow */
     bool torn;         /* ends in an incomplete record, or in zeros */
     bool in_record;    /* between FIRST and LAST */
     bool lost;         /* behind damage: the next record may begin anywhere */
     size_t at;         /* of the fragment that is being looked at */
     uint64_t begin;    /* of its record in the file */
+    uint64_t whole;    /* offset after the last whole record */
     struct buf record; /* fragments so far; of a batch that nobody visits, only its head */
     struct leveldb_version *version;
     struct batches *batches; /* NULL: it is the MANIFEST */
@@ -271,11 +276,12 @@ static int walk_record(struct walk *w, size_t at, uint8_t type, struct bytes dat
         return OK;
     }
     int rc = OK;
+    w->whole = w->offset + at + HEADER_SIZE + data.size;
     if (w->batches != NULL) {
         rc = read_batch(w, at);
     } else {
         read_edit(buf_bytes(&w->record), w->version);
-        w->version->size = w->offset + at + HEADER_SIZE + data.size;
+        w->version->size = w->whole;
         if (visitor->edit != NULL) {
             visitor->edit(visitor->ctx, w->file, w->begin, buf_bytes(&w->record));
         }
@@ -290,11 +296,59 @@ static bool fragment_sound(const uint8_t *header, size_t left)
     return size <= left && leveldb_crc_mask(crc32c(0, header + 6, 1 + size)) == enc_get_u32(header);
 }
 
+/* Whether the checksum of a fragment would fit after a bit flip in its first `span` bytes. */
+static bool sound_but_for_one_bit(const uint8_t *header, size_t span)
+{
+    const size_t size = HEADER_SIZE + (size_t) enc_get_u16(header + 4);
+    const uint32_t want = enc_get_u32(header);
+    const uint32_t crc = crc32c(0, header + 6, size - 6);
+    bool found = __builtin_popcount(leveldb_crc_mask(crc) ^ want) == 1;
+    uint32_t change = 1; /* what a flip does to the checksum, from the last bit backwards */
+    for (size_t bit = 8 * size; !found && bit-- > 8 * 6;) {
+        change = (change >> 1) ^ ((change & 1) != 0 ? UINT32_C(0x82f63b78) : 0);
+        found = bit / 8 < span && leveldb_crc_mask(crc ^ change) == want;
+    }
+    return found;
+}
+
+/*
+ * Whether a power loss explains the unsound fragment at `at`, as far as the block shows (D13): the
+ * size of the file was durable, but its data only up to a sector boundary in the fragment.
+ *
+ * A record is synced before the next one begins. So if the file goes on after the record, the zeros
+ * are damage to an acknowledged write (D8). A record can also end in zeros of its own, which must
+ * not hide a flipped bit before them.
+ */
+static bool torn_by_zeros(const struct walk *w, size_t at)
+{
+    const uint8_t *header = w->block + at;
+    const size_t end = at + HEADER_SIZE + enc_get_u16(header + 4);
+    const uint8_t type = header[6];
+    size_t zeros_from = w->size;
+    while (zeros_from > at && w->block[zeros_from - 1] == 0) {
+        zeros_from--;
+    }
+    zeros_from = (zeros_from + SECTOR_SIZE - 1) / SECTOR_SIZE * SECTOR_SIZE;
+    if (zeros_from < at + HEADER_SIZE) {
+        return true; /* The header is torn, and does not say where the record ends. */
+    }
+    const bool begins = type == RECORD_FULL || type == RECORD_FIRST;
+    const bool ends = type == RECORD_FULL || type == RECORD_LAST;
+    if (type == RECORD_ZERO || type > RECORD_LAST || begins == w->in_record || zeros_from >= end ||
+        end != (ends ? w->size : BLOCK_SIZE)) {
+        return false;
+    }
+    return end - zeros_from > OWN_ZEROS_MAX || !sound_but_for_one_bit(header, zeros_from - at);
+}
+
 /* The records of the current block, from `at` on. */
 static int walk_records(struct walk *w, size_t at)
 {
     const bool last = w->size < BLOCK_SIZE;
     w->at = at;
+    if (w->ended) {
+        return walk_corrupt(w, 0, "the file goes on after a record that was partly zeroed");
+    }
     if (w->zeros) {
         return all_zero(w->block, w->size) ? OK : walk_corrupt(w, 0, "data follows a zeroed part");
     }
@@ -304,10 +358,15 @@ static int walk_records(struct walk *w, size_t at)
         size_t size = enc_get_u16(p + 4);
         uint8_t type = p[6];
         w->at = at;
-        if (type == RECORD_ZERO && size == 0) {
+        const bool sound = fragment_sound(p, left);
+        if (!sound && (all_zero(p, w->size - at) || torn_by_zeros(w, at))) {
             w->zeros = true;
             w->torn = true;
-            return all_zero(p, w->size - at) ? OK : walk_corrupt(w, at, "a record was zeroed");
+            w->ended = type == RECORD_FULL || type == RECORD_LAST;
+            return OK;
+        }
+        if (type == RECORD_ZERO && size == 0) {
+            return walk_corrupt(w, at, "a record was zeroed");
         }
         if (size > left) {
             if (!last || !may_be_begun(p, at) || complete_but_for_size(p, left)) {
@@ -316,7 +375,7 @@ static int walk_records(struct walk *w, size_t at)
             w->torn = true;
             return OK;
         }
-        if (!fragment_sound(p, left)) {
+        if (!sound) {
             return walk_corrupt(w, at, "the checksum of a record differs");
         }
         int rc = walk_record(w, at, type, bytes_of(p + HEADER_SIZE, size));
@@ -350,10 +409,10 @@ static int walk_block(struct walk *w)
     int rc = walk_records(w, walk_find(w, 0));
     while (store_salvaged(&w->version->visitor.salvage, rc, w->error)) {
         w->lost = true;
-        w->zeros = w->torn = w->in_record = false;
+        w->zeros = w->ended = w->torn = w->in_record = false;
         buf_clear(&w->record);
         if (w->batches != NULL) {
-            *w->batches = (struct batches){.skipped = true};
+            *w->batches = (struct batches){.skipped = true, .number = w->batches->number};
         }
         rc = walk_records(w, walk_find(w, w->at + 1));
     }
@@ -380,6 +439,24 @@ static int walk_read(struct walk *w, int fd)
         w->size += (size_t) n;
     }
     return OK;
+}
+
+/* Notes in the version how the file ends. */
+static void walk_finish(const struct walk *w)
+{
+    struct leveldb_version *v = w->version;
+    if (w->batches == NULL) {
+        v->zeroed = w->zeros;
+        return;
+    }
+    if (w->torn || w->in_record) {
+        (void) snprintf(w->batches->torn, PATH_SIZE, "%s", w->file); /* it fits */
+    }
+    if (w->zeros) {
+        ARRAY_GROW(v->zeroed_logs, v->zeroed_logs_count, v->zeroed_logs_capacity);
+        v->zeroed_logs[v->zeroed_logs_count++] =
+            (struct leveldb_zeroed_log){.number = w->batches->number, .size = w->whole};
+    }
 }
 
 /* Walks a file to its end. */
@@ -411,9 +488,7 @@ static int walk_file(const char *file, struct leveldb_version *version, struct b
         }
         w->offset += BLOCK_SIZE;
     }
-    if (batches != NULL && (w->torn || w->in_record)) {
-        (void) snprintf(batches->torn, PATH_SIZE, "%s", file); /* it fits */
-    }
+    walk_finish(w);
 out:
     if (fd >= 0) {
         close(fd);
@@ -531,6 +606,7 @@ int leveldb_logs_read(const char *path, struct leveldb_version *v, struct buf *e
     }
     for (size_t i = 0; rc == OK && i < count; i++) {
         leveldb_path(file, path, numbers[i], "log");
+        batches.number = numbers[i];
         rc = walk_file(file, v, &batches, error);
     }
     free(numbers);
@@ -579,6 +655,8 @@ void leveldb_version_release(struct leveldb_version *v)
         free(table);
     }
     map_release(&v->tables);
+    free(v->zeroed_logs);
+    v->zeroed_logs = NULL;
 }
 
 static int check_files(const char *path, struct leveldb_version *v, struct buf *error)
@@ -601,15 +679,28 @@ int leveldb_look(const char *path, const struct leveldb_visitor *visitor, struct
     return *ret_cut ? OK : rc == OK && v->known ? check_files(path, v, error) : rc;
 }
 
+/* It needs no sync: until LevelDB has recovered, the next start would cut the file again. */
+static int cut_file(const char *file, uint64_t size, struct buf *error)
+{
+    if (truncate(file, (off_t) size) != 0) {
+        return TEXT_FAIL(error, ERR_IO, "cannot cut the torn end of %s: %s; %s", file,
+                         strerror(errno), store_remedy(ERR_IO));
+    }
+    return OK;
+}
+
 int leveldb_check(const char *path, struct buf *error)
 {
     struct leveldb_version v;
     bool cut = false;
     int rc = leveldb_look(path, NULL, &v, &cut, error);
-    if (cut && truncate(v.file, (off_t) v.size) != 0) {
-        text_add(error, "cannot cut the damaged end of %s: %s; %s", v.file, strerror(errno),
-                 store_remedy(ERR_IO));
-        rc = ERR_IO;
+    if (rc == OK && (cut || v.zeroed)) {
+        rc = cut_file(v.file, v.size, error);
+    }
+    for (uint32_t i = 0; rc == OK && i < v.zeroed_logs_count; i++) {
+        char file[PATH_SIZE];
+        leveldb_path(file, path, v.zeroed_logs[i].number, "log");
+        rc = cut_file(file, v.zeroed_logs[i].size, error);
     }
     leveldb_version_release(&v);
     return rc;

@@ -14,9 +14,10 @@
  *
  * Each of these shortens a log whose entries were promised to others (D5, D8). A torn end is legal
  * in one place only: at the end of the newest write-ahead file and of the MANIFEST, as an
- * incomplete record or as zeros up to the end of the file.
+ * incomplete record or as zeros up to the end of the file. The zeros begin with the last record, or
+ * at a sector boundary inside it (D13). LevelDB refuses the second kind, so it is cut off first.
  *
- * What no look at the files can show: a file cut exactly as a crash would have cut it.
+ * What no look at the files can show: a file cut or zeroed exactly as a crash would have left it.
  */
 #ifndef SYNOD_KV_DISK_LEVELDB_CHECK_H
 #define SYNOD_KV_DISK_LEVELDB_CHECK_H
@@ -64,18 +65,29 @@ struct leveldb_visitor {
     struct store_salvage salvage; /* with it, damage to a record is no error */
 };
 
+/* A write-ahead file that a power loss has left with zeros at its end. */
+struct leveldb_zeroed_log {
+    uint64_t number;
+    uint64_t size; /* up to the end of its last whole record */
+};
+
 /* What the MANIFEST says, as far as it is sound. */
 struct leveldb_version {
     struct leveldb_visitor visitor;
     char file[LEVELDB_PATH_SIZE];
     uint64_t size; /* up to the end of its last sound edit */
     bool known;    /* the edits could be read */
+    bool zeroed;   /* a power loss has left zeros at the end of the MANIFEST */
     uint64_t log_number;
     uint64_t prev_log_number;
     uint64_t next_file;
     uint64_t last_sequence;
     uint64_t in_tables; /* a sequence number that a table has had */
     struct map tables;  /* number -> struct leveldb_table */
+
+    struct leveldb_zeroed_log *zeroed_logs; /* leveldb_logs_read adds to this list */
+    uint32_t zeroed_logs_count;
+    uint32_t zeroed_logs_capacity;
 };
 
 /*
@@ -108,6 +120,7 @@ void leveldb_path(char ret_file[LEVELDB_PATH_SIZE], const char *path, uint64_t n
  *
  * After a failed write to its MANIFEST, LevelDB may write on behind the torn record, but it deletes
  * no more files. So this cuts a MANIFEST at its first damage if the edits before it lose no row.
+ * It also cuts a record that ends in the zeros of a power loss off its file.
  * Errors: ERR_CORRUPT, ERR_IO; `error` receives a line with file and offset.
  */
 MUST_USE int leveldb_check(const char *path, struct buf *error);

@@ -17,6 +17,8 @@
 
 enum {
     SECTOR = 512,
+    LEVELDB_BLOCK = 32768,
+    ZEROED_SECTORS_MAX = 3, /* places in one write, beside those at a LEVELDB_BLOCK */
     PATH_SIZE = 1024,
     ROOT = 0,
     PARTS_MAX = 64,
@@ -207,8 +209,9 @@ void file_loss_text(const struct file_loss *loss, char ret_text[FILE_LOSS_TEXT_M
 {
     char torn[96] = "";
     if (loss->torn) {
-        (void) snprintf(torn, sizeof torn, ", file %u torn at byte %llu, parts %llx lost",
-                        (unsigned) loss->torn_node, (unsigned long long) loss->torn_size,
+        (void) snprintf(torn, sizeof torn, ", file %u %s byte %llu, parts %llx lost",
+                        (unsigned) loss->torn_node, loss->zeros ? "zeroed from" : "torn at",
+                        (unsigned long long) loss->torn_size,
                         (unsigned long long) loss->parts_lost);
     }
     (void) snprintf(ret_text, FILE_LOSS_TEXT_MAX, "un-synced data %s, %u changes of names %s%s",
@@ -270,6 +273,21 @@ static void losses_add_cuts(struct losses *l, const struct file_state *s, uint32
     }
 }
 
+/* The size of the file that was written last is durable, but its data only up to a sector. */
+static void losses_add_zeros(struct losses *l, const struct file_state *s)
+{
+    const struct state_node *n = &s->nodes[s->written];
+    struct file_loss loss = {.data_kept = true, .torn = true, .zeros = true};
+    size_t step = (n->size - n->synced) / SECTOR / ZEROED_SECTORS_MAX + 1;
+    loss.torn_node = s->written;
+    for (size_t at = n->synced, i = 0; at < n->size; at += SECTOR - at % SECTOR, i++) {
+        if (i == 0 || (i - 1) % step == 0 || at % LEVELDB_BLOCK == 0) {
+            loss.torn_size = at;
+            losses_add(l, loss);
+        }
+    }
+}
+
 static void losses_add_parts(struct losses *l, const struct file_state *s, uint64_t lost)
 {
     losses_add(l, (struct file_loss){.data_kept = true,
@@ -326,6 +344,7 @@ struct file_loss *file_state_losses(const struct file_state *s, uint32_t blocks_
         losses_add_sectors(&l, s, blocks_max);
     } else {
         losses_add_cuts(&l, s, blocks_max);
+        losses_add_zeros(&l, s);
     }
     *ret_count = l.count;
     return l.list;
@@ -427,7 +446,7 @@ static void data_of(const struct file_state *s, const struct file_loss *loss, ui
         ASSERT(size >= n->synced || loss->rule == FILE_NAMES_STRICT);
         size = u64_max(size, n->synced);
     }
-    size = torn && !n->in_place ? (size_t) loss->torn_size : size;
+    size = torn && !n->in_place && !loss->zeros ? (size_t) loss->torn_size : size;
     if (!loss->data_kept && n->doubt_from < n->doubt_to && n->synced <= n->doubt_to) {
         size = n->doubt_from; /* Nothing behind it was synced: a shorter file. */
     }
@@ -435,6 +454,8 @@ static void data_of(const struct file_state *s, const struct file_loss *loss, ui
     name->size = size;
     if (n->in_place) {
         lose_sectors(n, torn ? loss->parts_lost : loss->data_kept ? 0 : UINT64_MAX, name);
+    } else if (torn && loss->zeros) {
+        memset(name->data + loss->torn_size, 0, size - loss->torn_size);
     } else if (!loss->data_kept && n->doubt_to < size) {
         memset(name->data + n->doubt_from, 0, n->doubt_to - n->doubt_from);
     }

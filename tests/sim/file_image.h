@@ -5,6 +5,7 @@
  * any part of the rest, within what file systems keep to:
  *
  *  - data of a file that was synced is there; of the data behind that, all, nothing or a beginning.
+ *    The file may also have its new size, and zeros after that beginning.
  *    What a failed sync was to make durable stays in doubt for ever, whatever is synced later.
  *  - of a file that is written in place, any of the un-synced sectors may be as they were. Those
  *    that were behind its end hold garbage then.
@@ -26,6 +27,7 @@ struct file_loss {
     uint8_t rule;         /* enum file_names */
     bool data_kept;       /* un-synced data of all files is there; else none of it */
     bool torn;            /* one file has a part of its un-synced data instead: */
+    bool zeros;           /* torn: the file keeps its size, and has zeros from torn_size on */
     uint32_t names_taken; /* the last so many of the changes of names that a crash may take */
     uint32_t torn_node;
     uint64_t torn_size;  /* torn: the data up to here is there */
@@ -47,7 +49,8 @@ void file_state_free(struct file_state *s); /* NULL is legal */
 /*
  * All losses that a crash at this moment may be, the first one being none; the caller frees.
  * blocks_max: a file that was being written is cut at so many of the boundaries of 512 bytes in
- * what is un-synced, spread evenly, and at a few places within; 0: at all.
+ * what is un-synced, spread evenly, and at a few places within; 0: at all. At some of those
+ * boundaries, and at each one of 32 KiB, zeros also take the place of the rest.
  */
 struct file_loss *file_state_losses(const struct file_state *s, uint32_t blocks_max,
                                     uint32_t *ret_count);

@@ -364,7 +364,15 @@ struct damage {
     const char *path;
     const char *other; /* that it was swapped with; else the same */
     bool is_dir;
+    bool seems_torn; /* a write-ahead file ends in zeros from a sector boundary on (D13) */
 };
+
+static bool ends_in_zeros(const struct file_image_name *n)
+{
+    static const uint8_t zeros[SECTOR];
+    const size_t size = n->size == 0 ? 0 : (n->size - 1) % SECTOR + 1;
+    return size > 0 && memcmp(n->data + n->size - size, zeros, size) == 0;
+}
 
 /* Makes the files of the life's end with one damage. False: that would change nothing. */
 static bool try_damage(const struct life *l, struct rng *rng, struct damage *d)
@@ -373,7 +381,7 @@ static bool try_damage(const struct life *l, struct rng *rng, struct damage *d)
     struct file_image_name n = sound->names[rng_below(rng, sound->count)];
     struct file_image image = {0};
     size_t at = 0;
-    *d = (struct damage){(enum kind) rng_below(rng, KINDS), n.path, n.path, n.is_dir};
+    *d = (struct damage){(enum kind) rng_below(rng, KINDS), n.path, n.path, n.is_dir, false};
     uint64_t moment =
         d->kind == OLDER || rng_chance(rng, 1, 4) ? rng_below(rng, MOMENTS) : MOMENTS - 1;
     const struct file_image *donor = &l->images[d->kind == OF_PEER       ? PEER
@@ -395,6 +403,7 @@ static bool try_damage(const struct life *l, struct rng *rng, struct damage *d)
         const struct file_image_name before = n;
         if (d->kind < DELETE) {
             at = spoil(&n, d->kind, rng);
+            d->seems_torn = strstr(n.path, ".log") != NULL && ends_in_zeros(&n);
         } else if (other != NULL && !other->is_dir) {
             n.data = other->data;
             n.size = other->size;
@@ -440,8 +449,8 @@ static bool names(const struct damage *d, const char *path)
     (void) snprintf(database, sizeof database, "%s%.*s", dir, 1 + (int) strcspn(path + 1, "/"),
                     path);
     bool log_lost = says(dir) && says("has no log");
-    bool lacks_end =
-        d->kind != FLIP && (says("is stale") || says("rows are missing") || says("ends at entry"));
+    bool lacks_end = (d->kind != FLIP || d->seems_torn) &&
+                     (says("is stale") || says("rows are missing") || says("ends at entry"));
     return (says(database) || log_lost) &&
            (d->is_dir || d->kind > DELETE || lacks_end || says(name));
 }
@@ -517,7 +526,8 @@ static enum outcome judge(const struct life *l, const struct damage *d)
         return SERVES;
     }
     expect(!says("\n") && (names(d, d->path) || names(d, d->other)), "no file is named");
-    expect(d->kind != FLIP || says("offset") || says("CURRENT") || says("SEGMENTS") || says("/key"),
+    expect(d->kind != FLIP || d->seems_torn || says("offset") || says("CURRENT") ||
+               says("SEGMENTS") || says("/key"),
            "no record is named");
     if (err == ERR_STATE_DAMAGED) { /* the server adds the remedy */
         expect(start(l, SELF, REBUILD, &data) == OK, "the state is not made anew");

@@ -247,6 +247,7 @@ TEST(test_disk_synced_writes_are_a_prefix_with_all_acknowledged)
         assert_int_equal(c.refused_opens, 0);
         sum.lost_records += c.lost_records;
         sum.torn_records += c.torn_records;
+        sum.zeroed_ends += c.zeroed_ends;
         sum.partial_appends += c.partial_appends;
         sum.failed_writes += c.failed_writes;
         sum.failed_syncs += c.failed_syncs;
@@ -254,6 +255,7 @@ TEST(test_disk_synced_writes_are_a_prefix_with_all_acknowledged)
     }
     assert_true(sum.lost_records > 0); /* S4: it was not for want of faults. */
     assert_true(sum.torn_records > 0);
+    assert_true(sum.zeroed_ends > 0);
     assert_true(sum.partial_appends > 0);
     assert_true(sum.failed_writes > 0);
     assert_true(sum.failed_syncs > 0);

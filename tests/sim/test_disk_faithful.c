@@ -332,6 +332,41 @@ TEST(test_disk_faithful_damage_has_the_outcome_of_leveldb)
     assert_true(refused > 30);
 }
 
+/* D8, D13. */
+TEST(test_disk_faithful_zeros_from_a_sector_on_have_the_outcome_of_leveldb)
+{
+    struct pair *p = *state;
+    uint32_t opened = 0;
+    uint32_t refused = 0;
+    for (uint64_t seed = 0; seed < HISTORIES / 2; seed++) {
+        struct rng rng;
+        rng_init(&rng, 2000 + seed);
+        make_history(p, &rng);
+        for (uint32_t i = 0; i < DAMAGES; i++) {
+            restore(p);
+            struct sim_wal *w = sim_files_wal(&model_db(p)->files);
+            if (w->size == 0) {
+                break;
+            }
+            const uint64_t near = w->records[rng_below(&rng, w->count)]->end - 1;
+            const uint64_t at = i % 4 < 2 ? near : rng_below(&rng, w->size);
+            const uint64_t from = at / SIM_SECTOR * SIM_SECTOR;
+            const char *log = real_file(p, NULL, ".log");
+            while (i % 2 == 0 && w->count > 1 && w->records[w->count - 2]->end > from) {
+                cut_both(log, w, w->records[w->count - 2]->end); /* they begin in the last record */
+            }
+            file_zero(log, (size_t) from, (size_t) (w->size - from));
+            sim_wal_zero(w, from);
+            int rc = same_outcome(p, "zeros at the end");
+            assert_true(rc == OK || rc == ERR_CORRUPT);
+            opened += rc == OK ? 1 : 0;
+            refused += rc == ERR_CORRUPT ? 1 : 0;
+        }
+    }
+    assert_true(opened > 10);
+    assert_true(refused > 10);
+}
+
 /* A cut as a crash makes it, or near the end of a record, in its header or in its padding. */
 static uint64_t draw_cut(const struct sim_wal *w, struct rng *rng)
 {
@@ -373,6 +408,10 @@ TEST(test_disk_faithful_flip_in_torn_end_is_judged_alike)
                 int model = sim_files_check(&model_db(p)->files, "model", NULL);
                 int real = leveldb_check(p->real->path, NULL);
                 assert_int_equal(model, real);
+                if (file_size(log) < w->size) { /* the flip made zeros, which the check cut off */
+                    i += FLIPS - 1 - i % FLIPS;
+                    continue;
+                }
                 file_flip(log, (size_t) at, mask);
                 w->damaged = false;
                 passed += real == OK ? 1 : 0;

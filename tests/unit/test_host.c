@@ -1,8 +1,11 @@
 /*
  * test_host.c - three hosts on a bad network, with disks that tear the last record.
  */
+#include <stdlib.h>
+
 #include "tests/support/test.h"
 
+#include "base/mem.h"
 #include "base/rng.h"
 #include "consensus/consensus_internal.h"
 #include "consensus/host_internal.h"
@@ -361,6 +364,27 @@ TEST(test_host_damage_that_reaches_the_end_is_no_torn_record)
     assert_serves();
     memset(n->journal.data + intact, 0, n->journal.size - intact);
     assert_int_equal(start(n), ERR_CORRUPT);
+}
+
+/* D13: the journal has its new size, but the last record is on the disk only up to some byte. */
+TEST(test_host_zeros_from_any_byte_of_the_last_record_are_a_torn_end)
+{
+    struct node *n = &w.nodes[1];
+    size_t last = 0;
+    assert_serves();
+    for (size_t at = 0; at < n->journal.size; at += 12 + enc_get_u32(n->journal.data + at)) {
+        last = at;
+    }
+    const size_t size = n->journal.size;
+    uint8_t *whole = xmemdup(n->journal.data, size);
+    for (size_t zeros_from = last; zeros_from < size; zeros_from++) {
+        buf_clear(&n->journal);
+        assert_ok(buf_append(&n->journal, whole, size));
+        memset(n->journal.data + zeros_from, 0, size - zeros_from);
+        assert_ok(start(n));
+        assert_memory_equal(n->journal.data, whole, last);
+    }
+    free(whole);
 }
 
 TEST(test_host_lost_records_stop_the_node_for_good)

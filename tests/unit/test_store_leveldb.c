@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb_check.h"
@@ -35,6 +36,8 @@ enum {
     ROWS = 60,
     VALUE_SIZE = 200,
     LOG_BLOCK_SIZE = 32768, /* of a write-ahead file */
+    SECTOR = 512,
+    RECORD_OVERHEAD = 7 + 12 + 1 + 1 + 4 + 2, /* of one row whose value has 128 to 16,383 bytes */
 };
 
 static char sound[TEMPDIR_PATH_MAX]; /* a copy of the store before it was damaged */
@@ -406,6 +409,118 @@ TEST(test_store_leveldb_cut_log_is_a_prefix)
     assert_true(before >= 20);
     restore(t);
     assert_int_equal(test_store_rows(t), 22);
+}
+
+static void zero_from(const char *file, size_t at)
+{
+    file_zero(file, at, file_size(file) - at);
+}
+
+/* Leaves two rows in the write-ahead file. The record of the second one begins at `begin`. */
+static void make_two_records(struct test_store *t, size_t begin, size_t value_size)
+{
+    test_store_close(t);
+    tempdir_remove(t->path);
+    test_store_open(t, true);
+    assert_ok(test_store_put(t, 0, begin - RECORD_OVERHEAD - (begin > 20000), true));
+    assert_int_equal(file_size(log_of(t)), begin);
+    assert_ok(test_store_put(t, 1, value_size, true));
+    keep(t);
+}
+
+TEST(test_leveldb_refuses_zeros_in_its_last_record)
+{
+    static const size_t places[] = {2 * SECTOR, LOG_BLOCK_SIZE};
+    struct test_store *t = *state;
+    make_two_records(t, 1000, 40000);
+    for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+        bool reported = false;
+        restore(t);
+        zero_from(log_of(t), places[i]);
+        (void) raw_rows(t->path, (struct raw_options){true, true, false}, &reported);
+        assert_true(reported);
+    }
+}
+
+/* D13: the zeros begin at each byte of a header, and in each kind of fragment. */
+TEST(test_store_leveldb_zeros_from_a_sector_of_the_last_record_are_a_torn_end)
+{
+    static const size_t places[] = {SECTOR, 4096, LOG_BLOCK_SIZE, LOG_BLOCK_SIZE + SECTOR,
+                                    2 * LOG_BLOCK_SIZE, 2 * LOG_BLOCK_SIZE + SECTOR};
+    struct test_store *t = *state;
+    for (size_t before = 0; before <= 8; before++) {
+        make_two_records(t, SECTOR - before, 1000);
+        zero_from(log_of(t), SECTOR);
+        assert_int_equal(test_store_rows(t), 1);
+    }
+    make_two_records(t, 300, 70000);
+    for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+        struct store *reader = NULL;
+        restore(t);
+        zero_from(log_of(t), places[i]);
+        size_t size = file_size(log_of(t));
+        assert_ok(store_open(store_by_name("leveldb"), t->path,
+                             &(struct store_options){.read_only = true}, &reader, NULL));
+        store_close(reader);
+        assert_int_equal(file_size(log_of(t)), size);
+        assert_int_equal(test_store_rows(t), 1);
+    }
+}
+
+/* D13: a large version edit has fragments, too. */
+TEST(test_store_leveldb_zeros_after_a_first_fragment_of_the_manifest_are_a_torn_end)
+{
+    static uint8_t bytes[LOG_BLOCK_SIZE + 100];
+    struct test_store *t = *state;
+    make(t, true);
+    const char *manifest = file_of(t, "MANIFEST-", NULL);
+    size_t begin = file_size(manifest);
+    memset(bytes, 'e', LOG_BLOCK_SIZE);
+    enc_put_u32(bytes + begin + 4, (uint32_t) (LOG_BLOCK_SIZE - begin - 7)); /* the size is a u16 */
+    bytes[begin + 6] = 2; /* FIRST */
+    enc_put_u32(bytes + begin,
+                leveldb_crc_mask(crc32c(0, bytes + begin + 6, LOG_BLOCK_SIZE - begin - 6)));
+    int fd = open(manifest, O_WRONLY | O_APPEND);
+    assert_int_equal(write(fd, bytes + begin, sizeof bytes - begin), sizeof bytes - begin);
+    close(fd);
+    assert_int_equal(test_store_rows(t), ROWS);
+}
+
+/* D8: a record was synced if another one follows it. And a disk loses only whole sectors. */
+TEST(test_store_leveldb_zeros_that_no_power_loss_leaves_are_corrupt)
+{
+    static const size_t ends[] = {2000, LOG_BLOCK_SIZE - 3, LOG_BLOCK_SIZE};
+    struct test_store *t = *state;
+    for (size_t i = 0; i < ARRAY_SIZE(ends); i++) {
+        make_two_records(t, ends[i] - 1000, 1000 - RECORD_OVERHEAD);
+        assert_int_equal(file_size(log_of(t)), ends[i]);
+        assert_ok(truncate(log_of(t), (off_t) ends[i] + 100));
+        zero_from(log_of(t), (ends[i] - 1) / SECTOR * SECTOR);
+        assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+    }
+    make_two_records(t, 300, 1000);
+    zero_from(log_of(t), 2 * SECTOR + 1);
+    assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+}
+
+/* D8: the last row of a log's batch is a small number, so the record ends in zeros of its own. */
+TEST(test_store_leveldb_flip_in_a_last_record_that_ends_in_zeros_is_corrupt)
+{
+    uint8_t value[SECTOR + 4 - RECORD_OVERHEAD] = {0};
+    struct test_store *t = *state;
+    struct store_batch *batch = store_batch_new();
+    memset(value, 'v', sizeof value - 7);
+    store_batch_put(batch, bytes_str("four"), bytes_of(value, sizeof value));
+    test_store_open(t, true);
+    assert_ok(store_write(t->store, batch, true));
+    store_batch_free(batch);
+    test_store_close(t);
+    assert_int_equal(file_size(log_of(t)), SECTOR + 4);
+    for (size_t bit = 0; bit < 8 * (SECTOR + 4); bit++) {
+        file_flip(log_of(t), bit / 8, (uint8_t) (1 << bit % 8));
+        assert_int_equal(leveldb_check(t->path, NULL), ERR_CORRUPT);
+        file_flip(log_of(t), bit / 8, (uint8_t) (1 << bit % 8));
+    }
 }
 
 /* An older write-ahead file was complete before the newer one was begun. */

@@ -7,7 +7,8 @@
  * them: write-ahead files whose records are synced or not, tables, MANIFEST, CURRENT. sync makes
  * durable the current write-ahead file only; un-synced records in an earlier one may be lost while
  * later ones survive. A crash leaves of every file what was synced and a part, cut at 512 bytes, of
- * what was not. It may also bring back a part of a deleted database.
+ * what was not; the rest of the record at the cut may be there as zeros. It may also bring back a
+ * part of a deleted database.
  *
  * Damage shows as LevelDB with paranoid_checks, verify_checksums and our own check of files
  * (leveldb_check) shows it: a damaged record, a damaged CURRENT or MANIFEST, or a missing file
@@ -16,7 +17,7 @@
  * that has anything is dropped; in an older one it is ERR_CORRUPT. Only a disk that has nothing of
  * a database gives ERR_NOT_FOUND.
  *
- * Not modelled: sectors that survive out of order, zeros where data should be, an open that is
+ * Not modelled: sectors that survive out of order, flips among those zeros, an open that is
  * interrupted (it is one event), more than two write-ahead files, and the checks of sequence
  * numbers and of the log's witness: the model opens a hole or a lost end that a real node refuses.
  *
@@ -109,6 +110,7 @@ struct sim_disk_counts {
     uint64_t lost_records; /* un-synced ones that a crash took */
     uint64_t lost_holes;   /* of these: with a later one of the same database surviving */
     uint64_t torn_records; /* cut inside a record */
+    uint64_t zeroed_ends;  /* files that a crash left with zeros in their last record */
     uint64_t failed_writes, failed_syncs;
     uint64_t no_space_writes; /* of failed_writes: ENOSPC */
     uint64_t partial_appends; /* of failed_writes: left a part of a batch; EIO may, ENOSPC does */

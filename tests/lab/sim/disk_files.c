@@ -84,7 +84,7 @@ bool sim_wal_torn(const struct sim_wal *w)
     uint64_t whole = sim_wal_whole(w);
     uint64_t left = SIM_WAL_BLOCK - whole % SIM_WAL_BLOCK;
     bool padded = left < SIM_WAL_HEADER && w->size == whole + left;
-    return w->size > whole && !padded;
+    return w->zeros > 0 || (w->size > whole && !padded);
 }
 
 static void wal_push(struct sim_wal *w, struct sim_record *record)
@@ -127,9 +127,50 @@ uint32_t sim_wal_cut(struct sim_wal *w, uint64_t size)
         gone++;
     }
     w->size = size;
+    w->zeros = 0;
     w->synced = u64_min(w->synced, size);
     w->held = u64_min(w->held, size);
     return gone;
+}
+
+/* The offset after the record that has the byte `at`. */
+static uint64_t wal_record_end(const struct sim_wal *w, uint64_t at)
+{
+    uint32_t i;
+    LOWER_BOUND(i, w->count, w->records[i]->end <= at);
+    return i < w->count ? w->records[i]->end : w->size;
+}
+
+uint32_t sim_wal_zero(struct sim_wal *w, uint64_t from)
+{
+    ASSERT(from % SIM_SECTOR == 0);
+    const uint64_t size = w->size;
+    const uint64_t end = wal_record_end(w, from);
+    const uint32_t gone = sim_wal_cut(w, from);
+    /* Only the header of a record's last fragment says where the record ends. */
+    const uint64_t header = u64_max(sim_wal_whole(w), (end - 1) / SIM_WAL_BLOCK * SIM_WAL_BLOCK);
+    if (end < size && from >= header + SIM_WAL_HEADER) {
+        w->damaged = true;
+        w->damaged_at = header;
+    }
+    w->zeros = size - from;
+    return gone;
+}
+
+/* What a power loss does to the file; returns how many whole records went. At every other sector
+ * boundary, the size of the file has become durable before the data of the record there. */
+static uint32_t wal_crash(struct sim_wal *w, struct sim_disk *d)
+{
+    const uint64_t cut = sim_wal_draw_cut(w, &d->rng);
+    if (cut == w->size) {
+        return 0;
+    }
+    if (cut % (2 * SIM_SECTOR) != SIM_SECTOR) {
+        return sim_wal_cut(w, cut);
+    }
+    d->counts.zeroed_ends++;
+    const uint32_t gone = sim_wal_cut(w, wal_record_end(w, cut));
+    return gone + sim_wal_zero(w, cut);
 }
 
 uint64_t sim_wal_draw_cut(const struct sim_wal *w, struct rng *rng)
@@ -287,7 +328,7 @@ void sim_files_crash(struct sim_files *f, struct sim_disk *d)
     for (uint32_t i = 0; i < f->wals_count; i++) {
         struct sim_wal *w = &f->wals[i];
         bool was_torn = sim_wal_torn(w);
-        uint32_t gone = sim_wal_cut(w, sim_wal_draw_cut(w, &d->rng));
+        uint32_t gone = wal_crash(w, d);
         w->synced = w->size;
         w->held = w->size;
         d->counts.lost_records += gone;
@@ -304,7 +345,7 @@ uint64_t sim_files_size(const struct sim_files *f)
     uint64_t size = CURRENT_SIZE + MANIFEST_SIZE + (uint64_t) f->tables_count * EDIT_SIZE;
     size += f->tables.bytes;
     for (uint32_t i = 0; i < f->wals_count; i++) {
-        size += f->wals[i].size;
+        size += f->wals[i].size + f->wals[i].zeros;
     }
     return size;
 }

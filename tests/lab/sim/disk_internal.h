@@ -39,6 +39,7 @@ struct sim_wal {
     uint64_t synced;
     uint64_t held;               /* what the writer believes to be synced, while syncs are held */
     uint64_t torn_payload;       /* of the incomplete record behind the last whole one, if any */
+    uint64_t zeros;              /* bytes after `size` that the file has, but only as zeros */
     struct sim_record **records; /* whole ones */
     uint32_t count;
     uint32_t capacity;
@@ -141,6 +142,10 @@ bool sim_wal_torn(const struct sim_wal *w);
 
 /* Cuts the file; the number of whole records that went, also those cut in two. */
 uint32_t sim_wal_cut(struct sim_wal *w, uint64_t size);
+
+/* As sim_wal_cut at a sector boundary, but the file keeps its size and has zeros from there on.
+ * That is damage if the zeros begin inside a record that is not the last one (D8, D13). */
+uint32_t sim_wal_zero(struct sim_wal *w, uint64_t from);
 
 /* Of the bytes that are not synced, a number that a crash or a failed sync may leave: all, none, or
  * up to the border of a sector. */
