@@ -39,12 +39,17 @@ static void tell_members(struct cli *cli, const struct node_repair *n)
         const struct survivor *s = &n->survivors[i];
         int rank = membership_rank(&last->members, survivor_id(s));
         lost &= rank < 0 ? lost : ~(UINT64_C(1) << rank);
-        cli_print(cli, "member %u %s: entries up to %" PRIu64 ", chosen up to %" PRIu64 "\n",
+        cli_print(cli, "member %u %s: entries up to %" PRIu64 ", chosen up to %" PRIu64 "%s\n",
                   survivor_id(s), i == 0 ? "goes on alone" : "gives its log", s->log.last,
-                  survivor_chosen(s));
+                  survivor_chosen(s), s->damaged ? "; its log is damaged" : "");
     }
-    for (; lost != 0; lost &= lost - 1) {
-        cli_print(cli, "member %u is given up\n", last->members.ids[__builtin_ctzll(lost)]);
+    for (uint64_t rest = lost; rest != 0; rest &= rest - 1) {
+        cli_print(cli, "member %u is given up\n", last->members.ids[__builtin_ctzll(rest)]);
+    }
+    if (lost != 0) {
+        cli_print(cli, "A member that is given up may hold later writes. If its directory still "
+                       "exists, add it to this\ncommand, even if the node does not start because "
+                       "its log is damaged.\n");
     }
 }
 
@@ -118,6 +123,7 @@ static int confirm(struct cli *cli)
 static int apply_locked(struct cli *cli, const struct cli_args *args, struct node_repair *n)
 {
     uint64_t id = strtoull(args->values[REPAIR_PLAN].text, NULL, 16);
+    n->plan = id;
     int err = node_repair_read(n, &cli->error);
     if (n->key != NULL && node_repair_done(n, id)) {
         cli_print(cli, "this plan is applied already: start the node as usual\n");
@@ -212,7 +218,8 @@ const struct cli_command cli_repair_plan = {
         "others to its\nmachine. This command merges their logs, says which indexes may be lost, "
         "and prints the command that\ndoes it. It changes nothing. It refuses if the survivors "
         "are a quorum, or if a member still runs.\nIf a lost member can be brought back, do that "
-        "instead: it loses nothing.\n",
+        "instead: it loses nothing.\nA node whose log is damaged is a survivor, too: it gives its "
+        "state and the rest of its log.\n",
     .examples = "  synod repair plan --data-dir /var/lib/synod\n"
                 "  synod repair plan --data-dir /var/lib/synod /tmp/n2\n",
     .flags = repair_flags,
@@ -227,8 +234,9 @@ const struct cli_command cli_repair_apply = {
     .summary = "make one survivor the whole cluster, as planned",
     .description =
         "Shows the plan again and asks, because acknowledged writes may be lost. Then it copies "
-        "the log in\n--data-dir, and changes it by one atomic write. After a crash, run the same "
-        "command again. It refuses\nif a log has changed since 'synod repair plan'.\n",
+        "the log in\n--data-dir, and changes it by one atomic write, or replaces it if it is "
+        "damaged. After a crash, run the\nsame command again. It refuses if a log has changed "
+        "since 'synod repair plan'.\n",
     .examples = "  synod repair apply --plan 5f0e1c9a7b3d2e48 --data-dir /var/lib/synod /tmp/n2\n",
     CLI_FLAGS(repair_flags),
     .run = run_repair,

@@ -1,6 +1,7 @@
 /*
  * logstore_internal.h - the log store from the inside: logstore.c writes, logstore_read.c reads,
- * logstore_witness.c counts in a second place. Only these include it.
+ * logstore_witness.c counts in a second place, logstore_salvage.c reads a damaged log. Only these
+ * include it.
  */
 #ifndef SYNOD_KV_DISK_LOGSTORE_INTERNAL_H
 #define SYNOD_KV_DISK_LOGSTORE_INTERNAL_H
@@ -22,6 +23,7 @@ struct logstore {
     struct store *store;
     char *path;
     bool read_only;
+    bool salvaged; /* any entry may be missing, also under Raft */
     struct identity identity;
     uint16_t format_max;
     _Atomic bool contiguous; /* Raft runs, so holes are damage; readers look at it too */

@@ -493,7 +493,7 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
         if (rc != OK || index == 0) {
             break;
         }
-        if (s->contiguous && index != expected) {
+        if (s->contiguous && !s->salvaged && index != expected) {
             rc = corrupt(s, error, LOGROW_ENTRY, expected, "is missing");
             break;
         }

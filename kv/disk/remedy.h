@@ -12,4 +12,14 @@
 #define REMEDY_COPY "restore a copy of its data directory made after it last ran"
 #define REMEDY "give the node a new id with 'synod member replace', or " REMEDY_COPY
 
+/* For a node with a damaged log that no quorum can give a new id. */
+#define REMEDY_REPAIR                                                                              \
+    "stop all nodes, and run 'synod repair plan' with every data directory that is left: a "       \
+    "repair keeps a sound state and what is left of a damaged log"
+
+/* For the only voter of a cluster. */
+#define REMEDY_ALONE                                                                               \
+    REMEDY_COPY "; without one, " REMEDY_REPAIR "; if it refuses, restore a backup with "          \
+                "'synod snapshot restore'"
+
 #endif

@@ -35,7 +35,12 @@ uint32_t survivor_id(const struct survivor *s)
 
 uint64_t survivor_chosen(const struct survivor *s)
 {
-    uint64_t known = u64_max(u64_max(s->applied, s->log.hard.commit), s->log.trimmed.index);
+    uint64_t commit = s->log.hard.commit;
+    if (s->damaged) {
+        /* D14: the entry under a commit index may be one that a lost write has replaced. */
+        commit = s->log.signs_count == 0 ? 0 : s->log.signs[s->log.signs_count - 1].index;
+    }
+    uint64_t known = u64_max(u64_max(s->applied, commit), s->log.trimmed.index);
     return u64_min(known, s->log.last);
 }
 
@@ -111,6 +116,16 @@ static int admit(const struct merge *m, uint32_t i)
     return OK;
 }
 
+/* Whether the survivor has all entries that its state lacks and that it knows to be chosen. */
+static bool can_replay(const struct survivor *s)
+{
+    uint64_t index = survivor_chosen(s);
+    while (index > s->applied && entry_at(s, index) != NULL) {
+        index--;
+    }
+    return index <= s->applied;
+}
+
 static int judge(const struct merge *m)
 {
     const struct survivor *heir = &m->survivors[0];
@@ -124,9 +139,11 @@ static int judge(const struct merge *m)
             r->culprit = i;
             return err;
         }
-        r->voters_left += configuration_votes(&r->last, survivor_id(s)) && !s->log.condemned;
+        r->voters_left +=
+            configuration_votes(&r->last, survivor_id(s)) && !s->log.condemned && !s->damaged;
         uint64_t hash = hash64_mix(s->log.configuration.cluster_id, survivor_id(s));
         hash = hash64_mix(hash64_mix(hash, s->log.written), survivor_chosen(s));
+        hash = s->damaged ? hash64_mix(hash, s->log.entries_count) : hash;
         r->id += hash64_mix(hash, i == 0); /* the others may come in any order */
     }
     configuration_voters(&r->last, &voters);
@@ -136,6 +153,9 @@ static int judge(const struct merge *m)
     configuration_known(heir, &known);
     if (heir->applied < heir->log.trimmed.index || known.number > r->last.number) {
         return ERR_MEMBER_BEHIND;
+    }
+    if (heir->damaged && !can_replay(heir)) {
+        return ERR_CORRUPT;
     }
     return r->last.number == CONFIGURATION_NUMBER_MAX ? ERR_LIMIT : OK;
 }
@@ -211,6 +231,7 @@ static void find_holders(struct merge *m)
             continue;
         }
         m->epoch = u64_max(m->epoch, s->log.hard.epoch);
+        m->epoch = u64_max(m->epoch, s->damaged ? s->log.trimmed.epoch : 0);
         for (uint32_t i = 0; i < s->log.entries_count; i++) {
             m->epoch = u64_max(m->epoch, s->log.entries[i].epoch);
         }
@@ -227,11 +248,20 @@ static void find_holders(struct merge *m)
     }
 }
 
+/* Whether an entry may have been chosen at this index although the first holder has none. In Raft
+ * that takes damage to its log. */
+static bool may_be_hole(const struct merge *m, uint64_t index)
+{
+    const struct survivor *first = m->holders[0];
+    return m->repair->last.engine != ENGINE_RAFT ||
+           (first->damaged && entry_at(first, index) == NULL);
+}
+
 /* NULL: the slot is a hole. */
 static const struct entry *winner(const struct merge *m, uint64_t index)
 {
     const struct entry *won = entry_at(m->holders[0], index);
-    for (uint32_t i = 1; i < m->holders_count && m->repair->last.engine != ENGINE_RAFT; i++) {
+    for (uint32_t i = 1; i < m->holders_count && may_be_hole(m, index); i++) {
         const struct entry *entry = entry_at(m->holders[i], index);
         won = won == NULL || (entry != NULL && entry->epoch > won->epoch) ? entry : won; /* P6 */
     }
@@ -266,7 +296,7 @@ static void append_winners(struct merge *m, const struct repair_options *o)
     struct value *noop = value_new_noop();
     while (m->index < r->held) {
         const struct entry *won = winner(m, m->index + 1);
-        if (won == NULL && r->last.engine != ENGINE_RAFT && r->holes++ == 0) {
+        if (won == NULL && may_be_hole(m, m->index + 1) && r->holes++ == 0) {
             append_raise(m, o);
             continue;
         }

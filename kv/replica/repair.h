@@ -18,6 +18,9 @@ struct survivor {
     struct identity identity;
     uint64_t applied;             /* by its state; 0 if that is lost */
     struct logstore_recovery log; /* with the entries from the heir's `applied` on, at least */
+    /* The log is what was left of a damaged one, and is trimmed up to `applied`. Each entry after
+     * that may be missing, or be one that was replaced. Such a node is no part of a quorum. */
+    bool damaged;
 };
 
 /* Its id in the cluster, and up to where it knows its entries to be chosen. */
@@ -51,7 +54,8 @@ struct repair {
  * ERR_MISMATCH (it is of another cluster or history than the rest), ERR_ROOM (the survivors are a
  * quorum), ERR_MEMBER_BEHIND (the heir lacks its state, or has not caught up with its own joining),
  * ERR_COMPACTED (all have trimmed entries that the heir lacks; the culprit lacks none), ERR_LIMIT
- * (the numbers of configurations are used up).
+ * (the numbers of configurations are used up), ERR_CORRUPT (the heir's damaged log lacks an entry
+ * between its state and its newest stop-sign).
  */
 MUST_USE int repair_plan(const struct survivor *survivors, uint32_t count,
                          const struct repair_options *options, struct repair *ret_repair);

@@ -503,7 +503,7 @@ static int check_owner(const struct node_data_options *o, struct node_data *data
 static int check_log_end(const struct node_data_options *o, struct node_data *data,
                          struct buf *error)
 {
-    return on_files(o->log_store, o->device) && !o->unlocked
+    return on_files(o->log_store, o->device) && !o->unlocked && o->log == NULL
                ? logstore_witness(data->log, node_dir_path(o->dir, "written").text, &data->key,
                                   error)
                : OK;
@@ -553,7 +553,10 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
 {
     struct node_data data = {0};
     int err;
-    if (has_store(o, "log")) {
+    if (o->log != NULL) {
+        data.log = o->log;
+        err = read_state(o, &data, error);
+    } else if (has_store(o, "log")) {
         err = open_existing(o, &data, error);
     } else if (had_log(o)) {
         err = log_lost(o, error);
@@ -576,6 +579,7 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
                  logstore_last_error(data.log), store_remedy(err));
     }
     if (err != OK) {
+        data.log = o->log != NULL ? NULL : data.log;
         node_data_close(&data);
         return err;
     }

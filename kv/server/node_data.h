@@ -60,6 +60,9 @@ struct node_data_options {
     /* Only judge the directory: no file changes, and the start is not counted. Without `create` and
      * `set_aside`; `members` may be NULL. */
     bool read_only;
+    /* With read_only: judge the directory as if this were its log; may be NULL. It stays the
+     * caller's, who sets node_data.log to NULL before node_data_close. */
+    struct logstore *log;
     bool unlocked; /* as in store_options. `written` is not read, because it would be ahead */
 
     /* Given to both stores as their device. With it nothing here touches the file system: `exists`

@@ -3,14 +3,18 @@
  */
 #include "kv/server/node_repair.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <uv.h>
 
+#include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/disk/logstore_salvage.h"
 #include "kv/replica/join.h"
 #include "kv/server/revision_leap.h"
 #include "kv/server/server_internal.h"
@@ -21,54 +25,18 @@ enum { PROBE_MS = 2000 };
 
 /* ---- Reading */
 
-static int read_heir(struct node_repair *n, struct buf *error)
+static struct node_path kept_path(const char *dir, uint64_t plan, const char *suffix)
 {
-    const char *dir = n->dirs[0];
-    const struct node_data_options options = {
-        .dir = dir,
-        .log_store = store_by_name("segments"),
-        .state_store = store_by_name("leveldb"),
-        .identity = &(struct identity){0},
-        .machine = &(struct state_options){.sessions_max = UINT32_MAX},
-        .open_key = server_peek_key,
-        .read_only = true,
-        .ctx = &n->key,
-    };
-    struct node_data data;
-    if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {
-        return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN,
-                         "%s is of a member that its cluster has removed, or gone on without; "
-                         "give another survivor as --data-dir",
-                         dir);
-    }
-    int err = node_data_open(&options, &data, error);
-    if (err != OK && err != ERR_LOCKED && err != ERR_VERSION) {
-        node_data_cut_advice(error);
-        text_add(error, "; --data-dir must be the whole directory of a node that can start%s",
-                 err == ERR_STALE ? "; if there is no other, see 'synod help release'" : "");
-    }
-    if (err != OK) {
-        return err;
-    }
-    n->survivors[0] =
-        (struct survivor){*logstore_identity(data.log), state_applied(data.machine), data.recovery};
-    n->revision = u64_max((uint64_t) state_revision(data.machine),
-                          data.recovery.configuration.first_revision);
-    data.recovery = (struct logstore_recovery){0};
-    node_data_close(&data);
-    node_card_load(&n->card, dir);
-    if (node_card_is_foreign(&n->card, dir)) {
-        memset(&n->card, 0, sizeof n->card);
-    }
-    return OK;
+    char name[48];
+    (void) snprintf(name, sizeof name, "before-repair-%016" PRIx64 "%s", plan, suffix); /* fits */
+    return node_dir_path(dir, name);
 }
 
-/* The state may know of more chosen entries than the log. 0 if it cannot be read. */
-static uint64_t applied_in(const char *dir, const struct logstore *log)
+/* The index up to which the state of this name has applied the log; 0 if it cannot be read. */
+static uint64_t applied_by(const char *dir, const char *name)
 {
     static const uint8_t key[] = {ROW_META};
-    const struct node_path path =
-        node_dir_path(dir, logstore_snapshots(log) % 2 == 1 ? "state2" : "state");
+    const struct node_path path = node_dir_path(dir, name);
     const struct store_options options = {.series = ROW_RECORD, .read_only = true};
     struct store *state = NULL;
     struct row_meta meta;
@@ -82,6 +50,11 @@ static uint64_t applied_in(const char *dir, const struct logstore *log)
     return known ? meta.applied : 0;
 }
 
+static const char *state_name(uint64_t snapshots)
+{
+    return snapshots % 2 == 1 ? "state2" : "state";
+}
+
 static int open_log(const char *dir, bool read_only, struct logstore **ret_log, struct buf *error)
 {
     const struct logstore_options options = {.condemned = read_only, .read_only = read_only};
@@ -89,20 +62,186 @@ static int open_log(const char *dir, bool read_only, struct logstore **ret_log, 
                          ret_log, error);
 }
 
+/* Whether a start or the scrubber would find damage in the log. */
+static bool log_is_damaged(const char *dir)
+{
+    uint64_t bytes = 0;
+    struct buf line;
+    struct logstore *log = NULL;
+    struct logstore_recovery recovery = {0};
+    int err = open_log(dir, true, &log, NULL);
+    err = err != OK ? err : logstore_recover(log, UINT64_MAX, &recovery, NULL);
+    buf_init(&line, DIAG_TEXT_MAX);
+    for (bool more = err == OK; more; more = err == ERR_AGAIN) {
+        err = logstore_scrub(log, &bytes, &line);
+    }
+    buf_release(&line);
+    logstore_recovery_release(&recovery);
+    logstore_close(log);
+    return err == ERR_CORRUPT;
+}
+
+static void load_card(struct node_card *card, const char *dir)
+{
+    node_card_load(card, dir);
+    if (node_card_is_foreign(card, dir)) {
+        memset(card, 0, sizeof *card);
+    }
+}
+
+/* Gives what is left of the log at `path`, from the end of the state in n->dirs[which] on. With a
+ * card, the other directories supply lost rows. The caller closes the log, also after an error. */
+static int salvage(const struct node_repair *n, uint32_t which, const char *path,
+                   const struct node_card *card, struct logstore **log, struct buf *error)
+{
+    const char *dir = n->dirs[which];
+    struct node_path *paths = xcalloc(n->count, sizeof *paths);
+    const char *donors[NODES_MAX];
+    struct logstore_salvage_options options = {.donors = donors};
+    for (uint32_t i = 0; i < n->count && card != NULL; i++) {
+        if (i != which) {
+            paths[i] = node_dir_path(n->dirs[i], "log");
+            donors[options.donors_count++] = paths[i].text;
+        }
+    }
+    options.identity = card != NULL && card->id != 0 ? &card->identity : NULL;
+    int err = logstore_salvage(path, &options, log, error);
+    free(paths);
+    if (err != OK) {
+        return err;
+    }
+    /* The lost write may be the one with which a snapshot replaced the state. */
+    const uint64_t snapshots = logstore_snapshots(*log);
+    if (!node_dir_has(dir, state_name(snapshots)) && node_dir_has(dir, state_name(snapshots + 1))) {
+        const struct log_write *const writes[] = {&(struct log_write){.switches = true}};
+        err = logstore_write(*log, writes, 1);
+    }
+    const uint64_t applied = applied_by(dir, state_name(logstore_snapshots(*log)));
+    return err != OK ? err : logstore_salvage_trim(*log, applied, error);
+}
+
+/* D14: whoever goes on without a directory must know what it holds. */
+static void tell_reach(const char *dir, struct buf *error)
+{
+    const uint64_t applied = u64_max(applied_by(dir, "state"), applied_by(dir, "state2"));
+    if (applied > 0) {
+        text_add(error,
+                 "; the state in %s reaches index %" PRIu64
+                 ", so a plan that keeps less loses writes",
+                 dir, applied);
+    }
+}
+
+static int open_heir(struct node_repair *n, struct buf *error)
+{
+    const struct node_data_options options = {
+        .dir = n->dirs[0],
+        .log_store = store_by_name("segments"),
+        .state_store = store_by_name("leveldb"),
+        .identity = &(struct identity){0},
+        .machine = &(struct state_options){.sessions_max = UINT32_MAX},
+        .open_key = server_peek_key,
+        .read_only = true,
+        .log = n->salvaged,
+        .ctx = &n->key,
+    };
+    struct node_data data;
+    int err = node_data_open(&options, &data, error);
+    if (err != OK) {
+        return err;
+    }
+    n->survivors[0] = (struct survivor){.identity = *logstore_identity(data.log),
+                                        .applied = state_applied(data.machine),
+                                        .log = data.recovery,
+                                        .damaged = n->salvaged != NULL};
+    n->revision = u64_max((uint64_t) state_revision(data.machine),
+                          data.recovery.configuration.first_revision);
+    data.recovery = (struct logstore_recovery){0};
+    data.log = n->salvaged != NULL ? NULL : data.log;
+    node_data_close(&data);
+    return OK;
+}
+
+/* Opens the heir with what is left of the log at `path`. */
+static int salvage_heir(struct node_repair *n, const char *path, struct buf *error)
+{
+    buf_clear(error);
+    tls_identity_free(n->key);
+    n->key = NULL;
+    int err = salvage(n, 0, path, &n->card, &n->salvaged, error);
+    return err != OK ? err : open_heir(n, error);
+}
+
+static int read_heir(struct node_repair *n, struct buf *error)
+{
+    const char *dir = n->dirs[0];
+    if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {
+        return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN,
+                         "%s is of a member that its cluster has removed, or gone on without; "
+                         "give another survivor as --data-dir",
+                         dir);
+    }
+    load_card(&n->card, dir);
+    const bool damaged = log_is_damaged(dir);
+    int err = damaged ? ERR_CORRUPT : open_heir(n, error);
+    const struct node_path kept = kept_path(dir, n->plan, "");
+    if (err == ERR_CORRUPT && node_dir_has(kept.text, ".")) {
+        err = salvage_heir(n, kept.text, error); /* a crash has interrupted replace_log */
+    } else if (damaged) {
+        err = salvage_heir(n, node_dir_path(dir, "log").text, error);
+    }
+    if (err != OK && err != ERR_LOCKED && err != ERR_VERSION) {
+        node_data_cut_advice(error);
+        tell_reach(dir, error);
+        text_add(error, "; --data-dir must be the whole directory of a node %s%s",
+                 err == ERR_STALE ? "that can start; if there is no other, see 'synod help release'"
+                                  : "with its key and a sound state",
+                 damaged ? "; copies of the other nodes may replace what its log has lost" : "");
+        if (err == ERR_CORRUPT && node_dir_count(dir, "before-repair-") > 0) {
+            text_add(error, "; if 'synod repair apply' was interrupted, run that command again");
+        }
+    }
+    return err;
+}
+
+/* Whether the log has the card's key for its node. Rows from another cluster would not. */
+static bool fits_card(const struct survivor *s, const struct node_card *card)
+{
+    const struct node_key logged = logstore_own_key(&s->log, survivor_id(s));
+    return node_key_equal(&logged, configuration_key(&card->members, card->id));
+}
+
 static int read_other(struct node_repair *n, uint32_t i, struct buf *error)
 {
+    const char *dir = n->dirs[i];
     struct survivor *s = &n->survivors[i];
     struct logstore *log = NULL;
-    int err = open_log(n->dirs[i], true, &log, error);
+    struct node_card *card = xcalloc(1, sizeof *card);
+    s->damaged = log_is_damaged(dir);
+    if (s->damaged) {
+        load_card(card, dir);
+    }
+    int err = s->damaged ? salvage(n, i, node_dir_path(dir, "log").text,
+                                   card->id != 0 ? card : NULL, &log, error)
+                         : open_log(dir, true, &log, error);
     if (err == OK) {
         s->identity = *logstore_identity(log);
-        s->applied = applied_in(n->dirs[i], log);
+        /* The state may know of more chosen entries than the log. */
+        s->applied = applied_by(dir, state_name(logstore_snapshots(log)));
         err = logstore_recover(log, u64_max(survivor_chosen(n->survivors), 1), &s->log, error);
     }
+    if (err == OK && card->id != 0 && !fits_card(s, card)) {
+        err = TEXT_FAIL(error, ERR_CORRUPT,
+                        "the damaged log of %s, with the rows that the other directories supply, "
+                        "is not of the node that its file 'members' names",
+                        dir);
+    }
+    free(card);
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
         node_data_cut_advice(error);
-        text_add(error, "; copy that directory again; if the original has no sound "
-                        "log either, leave it out");
+        tell_reach(dir, error);
+        text_add(error, "; copy that directory again, with its file 'members'; if the original is "
+                        "no better, give it as --data-dir on its machine, or leave it out");
     }
     logstore_close(log);
     return err;
@@ -250,11 +389,17 @@ static void explain(const struct node_repair *n, int err, struct buf *error)
                  "the survivors are a quorum of configuration %u, so nothing is lost: "
                  "start them; 'synod member replace' then replaces the lost members",
                  r->last.number);
+    } else if (err == ERR_CORRUPT) {
+        text_add(error,
+                 "the damaged log of %s lacks chosen entries that its state has not applied; give "
+                 "another survivor as --data-dir, and this directory as a copy",
+                 dir);
     } else if (err == ERR_COMPACTED) {
         text_add(error,
-                 "%s lacks entries that the others have trimmed; let member %u go on "
+                 "%s lacks entries that the others have trimmed%s; let member %u go on "
                  "instead: give its directory (%s) as --data-dir, on its machine",
-                 n->dirs[0], survivor_id(&n->survivors[r->culprit]), dir);
+                 n->dirs[0], n->survivors[r->culprit].damaged ? ", or hold in a damaged log" : "",
+                 survivor_id(&n->survivors[r->culprit]), dir);
     } else {
         text_add(error, "%s %s", dir,
                  err == ERR_EMPTY    ? "is of a cluster that has not begun; leave it out"
@@ -289,9 +434,7 @@ int node_repair_plan(struct node_repair *n, struct buf *error)
 
 struct node_path node_repair_kept(const struct node_repair *n)
 {
-    char name[48];
-    (void) snprintf(name, sizeof name, "before-repair-%016" PRIx64, n->repair.id); /* it fits */
-    return node_dir_path(n->dirs[0], name);
+    return kept_path(n->dirs[0], n->repair.id, "");
 }
 
 static int copy_log(const char *log, const char *kept, struct buf *error)
@@ -318,8 +461,47 @@ static int copy_log(const char *log, const char *kept, struct buf *error)
     return err != OK ? err : node_dir_sync(kept, error);
 }
 
+/* The copy of a damaged log gets its name when it is complete, because read_heir relies on it. */
+static int keep_damaged_log(const struct node_repair *n, struct buf *error)
+{
+    const struct node_path kept = node_repair_kept(n);
+    const struct node_path partial = kept_path(n->dirs[0], n->repair.id, ".tmp");
+    if (!node_dir_has(kept.text, ".")) {
+        int err = copy_log(node_dir_path(n->dirs[0], "log").text, partial.text, error);
+        if (err != OK) {
+            return err;
+        }
+        if (rename(partial.text, kept.text) != 0) {
+            return TEXT_FAIL(error, ERR_IO, "cannot rename %s: %s", partial.text, strerror(errno));
+        }
+    }
+    return node_dir_sync(n->dirs[0], error);
+}
+
+/* Puts a new log of the same kind in the place of the damaged one. It holds the repair from its
+ * first moment, so no node ever starts on salvaged votes and promises. */
+static int replace_log(const struct node_repair *n, struct buf *error)
+{
+    const struct repair *r = &n->repair;
+    const struct node_path path = node_dir_path(n->dirs[0], "log");
+    int err = keep_damaged_log(n, error);
+    const struct store_ops *kind =
+        store_by_name(node_dir_has(node_repair_kept(n).text, "CURRENT") ? "leveldb" : "segments");
+    /* The counts of writes and starts may be old, so they leap as after `synod release`. */
+    err = err != OK ? err : logstore_release(n->salvaged);
+    if (err == OK) {
+        err = logstore_write(n->salvaged, (const struct log_write *const *) r->writes,
+                             r->writes_count);
+    }
+    err = err != OK ? err : store_destroy(kind, path.text, NULL, error);
+    return err != OK ? err : logstore_salvage_save(n->salvaged, kind, path.text, error);
+}
+
 int node_repair_apply(const struct node_repair *n, struct buf *error)
 {
+    if (n->salvaged != NULL) {
+        return replace_log(n, error);
+    }
     const struct repair *r = &n->repair;
     struct logstore *log = NULL;
     int err = copy_log(node_dir_path(n->dirs[0], "log").text, node_repair_kept(n).text, error);
@@ -338,5 +520,6 @@ void node_repair_release(struct node_repair *n)
     for (uint32_t i = 0; i < n->count; i++) {
         logstore_recovery_release(&n->survivors[i].log);
     }
+    logstore_close(n->salvaged);
     tls_identity_free(n->key);
 }

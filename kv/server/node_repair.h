@@ -17,17 +17,19 @@ struct node_repair {
     uint32_t count;
     uint64_t random;
     uint64_t clock_us; /* since 1970 */
+    uint64_t plan;     /* the id of the plan that is to be applied, or 0 */
     uint64_t revision; /* of the heir, as far as its state or its founders' table tells */
 
     struct survivor survivors[NODES_MAX];
     struct node_card card; /* the heir's, as the key */
     struct tls_identity *key;
+    struct logstore *salvaged; /* what is left of the heir's log, if that is damaged; else NULL */
     struct repair repair;
 };
 
-/* Reads the directories, and changes nothing. The heir's must be fit to start; of the others only
- * the log must be sound. Errors: those of node_data_open; ERR_MEMBER_UNKNOWN (the heir's directory
- * is marked as removed). */
+/* Reads the directories, and changes nothing. The heir needs its key and a sound state, the others
+ * only a log. Of a damaged log it takes what is left. Errors: those of node_data_open;
+ * ERR_MEMBER_UNKNOWN (the heir's directory is marked as removed). */
 MUST_USE int node_repair_read(struct node_repair *n, struct buf *error);
 
 /* After that: whether the heir has been through the repair with this id. */
@@ -41,7 +43,8 @@ MUST_USE int node_repair_plan(struct node_repair *n, struct buf *error);
 struct node_path node_repair_kept(const struct node_repair *n);
 
 /* After that, and under node_dir_lock since before the reading: copies the heir's log, and then
- * changes it by one atomic write. Errors: ERR_NO_SPACE, ERR_IO, and those of logstore_open. */
+ * changes it by one atomic write, or replaces it if it is damaged. Errors: ERR_NO_SPACE, ERR_IO,
+ * and those of logstore_open. */
 MUST_USE int node_repair_apply(const struct node_repair *n, struct buf *error);
 
 void node_repair_release(struct node_repair *n);

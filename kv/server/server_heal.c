@@ -146,11 +146,10 @@ static int heal(struct server *s, int cause, struct buf *error)
     if (facts.voters == 2) {
         DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
                   "unless a third has come since, " REMEDY_COPY
-                  "; without one, run 'synod repair plan' at the other voter");
+                  "; without one, " REMEDY_REPAIR);
     } else if (decision.action == HEAL_NEEDS_COPY) {
         return TEXT_FAIL(error, cause,
-                         "; the cluster has no other voter: " REMEDY_COPY
-                         ", or a backup with 'synod snapshot restore'");
+                         "; the cluster has no other voter: " REMEDY_ALONE);
     }
     if (decision.action == HEAL_ASK) {
         text_add(error, "; this node does not heal itself, because %s", decision.obstacle);
@@ -159,6 +158,9 @@ static int heal(struct server *s, int cause, struct buf *error)
     }
     DIAG_ERROR("%.*s", (int) error->size, (const char *) error->data);
     DIAG_WARN("healing: node %u asks for a new id, and keeps its data until it has one", card->id);
+    if (facts.voters > 2) {
+        DIAG_INFO("if most voters are damaged or gone, none can heal; then " REMEDY_REPAIR);
+    }
     buf_init(&refusal, DIAG_TEXT_MAX);
     int err =
         server_claim(s, NULL, s->key, configuration_member(&card->members, card->id), &refusal);
@@ -243,12 +245,10 @@ void server_heal_foretell(struct server *s, int cause, struct buf *out)
                  asks ? "As" : "If", asks ? decision.obstacle : "node.heal is ask",
                  s->options->data_dir);
     } else if (decision.action == HEAL_NEEDS_COPY) {
-        text_add(out, "The cluster has no other voter: " REMEDY_COPY
-                      ", or else a backup with 'synod snapshot restore'");
+        text_add(out, "The cluster has no other voter: " REMEDY_ALONE);
     } else if (facts.voters == 2) {
         text_add(out, "The node was one of two voters, and the other one alone cannot "
-                      "replace it: " REMEDY_COPY
-                      "; without one, run 'synod repair plan' at the other voter");
+                      "replace it: " REMEDY_COPY "; without one, " REMEDY_REPAIR);
     } else if (asks) {
         text_add(out, "The node does not heal itself, because %s", decision.obstacle);
         advise(s, out);

@@ -39,7 +39,7 @@ static struct {
 
 /* What the seeds have come across. */
 static struct {
-    uint64_t plans, holes, saved, borders, observers, gaps, quorums, ahead, contained;
+    uint64_t plans, holes, saved, borders, observers, gaps, quorums, ahead, contained, salvaged;
 } seen;
 
 #define HOLDS(condition)                                                                           \
@@ -146,7 +146,8 @@ static void check_log(const struct survivor *survivors, uint32_t count, const st
         HOLDS(i <= committed && crcs[i] == observer_chosen_crc(o, i));
     }
     for (const struct survivor *s = survivors; s < survivors + count; s++) {
-        HOLDS(s->applied <= r->chosen && u64_min(s->log.hard.commit, s->log.last) <= r->chosen);
+        HOLDS(s->applied <= r->chosen);
+        HOLDS(s->damaged || u64_min(s->log.hard.commit, s->log.last) <= r->chosen);
         for (const struct entry *e = s->log.entries; e < s->log.entries + s->log.entries_count;
              e++) {
             if (e->index <= r->chosen || e->index > committed || e->value->kind != VALUE_COMMANDS ||
@@ -180,6 +181,44 @@ static void check_as_quorum(struct survivor *survivors, uint32_t count,
         }
         free(crcs);
         seen.quorums++;
+    }
+    repair_release(&r);
+}
+
+/* Leaves of a log what logstore_salvage_trim leaves, if the damage is below the state. */
+static void damage_log(struct survivor *s)
+{
+    struct logstore_recovery *log = &s->log;
+    s->damaged = true;
+    while (log->entries_count > 0 && log->entries->index <= s->applied) {
+        log->trimmed = (struct log_pos){log->entries->index, log->entries->epoch};
+        log->entries++;
+        log->entries_count--;
+    }
+}
+
+/* D14: with damaged logs no quorum is left, some survivor can go on, and it keeps every entry. */
+static void check_as_damaged(const struct survivor *sound, uint32_t count,
+                             const struct repair_options *options)
+{
+    struct survivor survivors[SCENARIO_NODES_MAX];
+    struct repair r;
+    for (uint32_t i = 0; i < count; i++) {
+        survivors[i] = sound[i];
+        damage_log(&survivors[i]);
+    }
+    int err = repair_plan(survivors, count, options, &r);
+    if (err == ERR_COMPACTED) {
+        const struct survivor heir = survivors[r.culprit];
+        survivors[r.culprit] = survivors[0];
+        survivors[0] = heir;
+        repair_release(&r);
+        err = repair_plan(survivors, count, options, &r);
+    }
+    HOLDS(err == OK || err == ERR_MEMBER_BEHIND);
+    if (err == OK) {
+        check_log(survivors, count, &r);
+        seen.salvaged += r.held > r.chosen;
     }
     repair_release(&r);
 }
@@ -310,6 +349,7 @@ static void try_repair(bool fresh, bool for_real)
     }
     const struct repair_options options = {.signer = test_signer(&chosen[0]->key), .random = 7};
     struct repair r;
+    check_as_damaged(survivors, count, &options);
     int err = repair_plan(survivors, count, &options, &r);
     HOLDS(err == OK || err == ERR_ROOM || err == ERR_MEMBER_BEHIND || err == ERR_COMPACTED);
     if (err == ERR_COMPACTED) {
@@ -391,7 +431,7 @@ TEST(test_repair_of_any_survivors_keeps_what_they_hold_and_shuts_out_the_rest)
                   " chosen entries were rivals\n",
                   seen.plans, seen.holes, seen.borders, seen.saved);
     assert_true(seen.holes > 0 && seen.borders > 0 && seen.observers > 0 && seen.gaps > 0);
-    assert_true(seen.quorums > 0 && seen.ahead > 0 && seen.contained > 0);
+    assert_true(seen.quorums > 0 && seen.ahead > 0 && seen.contained > 0 && seen.salvaged > 0);
 }
 
 static bool is_raise(const struct entry *e)
@@ -467,6 +507,42 @@ TEST(test_repair_raises_in_the_first_hole_and_keeps_rivals_in_order)
     assert_ptr_equal(w->entries[6].value, v[1]);
     assert_ptr_equal(w->entries[7].value, v[2]);
     repair_release(&r);
+    for (uint32_t i = 0; i < 3; i++) {
+        value_unref(v[i]);
+    }
+}
+
+/* D14: the heir's damaged log has lost entry 3, and its commit index proves nothing. */
+TEST(test_repair_fills_a_hole_of_a_damaged_log_from_a_copy_or_raises_there)
+{
+    struct value *v[] = {value_numbered(2, 32), value_numbered(3, 32), value_numbered(4, 32)};
+    struct entry logs[2][2] = {{{2, 1, v[0]}, {4, 1, v[2]}}, {{2, 1, v[0]}, {3, 1, v[1]}}};
+    for (uint32_t e = 0; engine_at(e) != NULL; e++) {
+        struct survivor two[2];
+        for (uint32_t i = 0; i < 2; i++) {
+            two[i] = (struct survivor){
+                .identity = {.node = i + 1, .engine = engine_number(engine_at(e))},
+                .applied = 1,
+                .log = {.configuration = {.members = {.ids = {1, 2, 3}, .count = 3}, .begun = true},
+                        .hard.commit = i == 0 ? 4 : 1,
+                        .trimmed = {1, 1},
+                        .last = logs[i][1].index,
+                        .entries = logs[i],
+                        .entries_count = 2},
+                .damaged = i == 0};
+        }
+        for (uint32_t count = 1; count <= 2; count++) {
+            struct repair r;
+            assert_ok(repair_plan(two, count, &(struct repair_options){0}, &r));
+            const struct entry *put = r.writes[0]->entries;
+            assert_int_equal(r.chosen, 1);
+            assert_int_equal(r.holes, 2 - count);
+            assert_ptr_equal(put[0].value, v[0]);
+            assert_true(count == 1 ? is_raise(&put[1]) : put[1].value == v[1]);
+            assert_ptr_equal(put[2].value, v[2]);
+            repair_release(&r);
+        }
+    }
     for (uint32_t i = 0; i < 3; i++) {
         value_unref(v[i]);
     }
