@@ -260,6 +260,13 @@ out:
 
 static int log_lost(const struct node_data_options *o, struct buf *error)
 {
+    if (o->device == NULL && node_dir_has(o->dir, "log")) { /* a link, or a mount point */
+        return TEXT_FAIL(error, ERR_CORRUPT,
+                         "data directory %s has no log: if the disk of %s/log is not mounted, "
+                         "mount it and start again. Otherwise the log was lost, and with it this "
+                         "node's votes and promises; " REMEDY,
+                         o->dir, o->dir);
+    }
     return TEXT_FAIL(error, ERR_CORRUPT,
                      "data directory %s has no log: it was lost, and with it this node's "
                      "votes and promises; " REMEDY,

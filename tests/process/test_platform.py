@@ -160,11 +160,11 @@ def test_linked_log_works_at_the_first_start_and_is_missed_when_it_is_gone():
             c.kill()
             assert (disk / marker).exists()
             away = disk.rename(f"{disk}.away")
-            assert "has no log: it was lost" in refusal(c[1], "--init")
+            assert "is not mounted, mount it" in refusal(c[1], "--init")
             disk.mkdir()
-            assert "has no log: it was lost" in refusal(c[1], "--init")
+            assert "is not mounted, mount it" in refusal(c[1], "--init")
             key = Path(c[1].data_dir, "key").rename(f"{disk}.key")
-            assert "has no log: it was lost" in refusal(c[1], "--init")  # other files still show it
+            assert "is not mounted, mount it" in refusal(c[1], "--init")  # other files still show it
             key.rename(Path(c[1].data_dir, "key"))
             away.rename(disk)  # fails unless the directory is still empty
             c.start()
