@@ -15,6 +15,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cli_review.h"
 #include "kv/config/config.h"
+#include "kv/disk/store_dir.h"
 #include "kv/server/node_dir.h"
 #include "kv/server/server.h"
 #include "net/address.h"
@@ -711,6 +712,18 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
     return code;
 }
 
+/* Whether the directory is absent, or holds only an empty `log` that somebody has prepared. An
+ * empty directory does not count, because it may be a disk that is not mounted. */
+static bool is_new(const char *dir)
+{
+    struct stat st;
+    if (lstat(dir, &st) != 0) {
+        return errno == ENOENT;
+    }
+    return node_dir_count(dir, "") == 1 + node_dir_count(dir, "lost+found") &&
+           store_dir_is_vacant(node_dir_path(dir, "log").text);
+}
+
 /* Gives CLI_OK if a node without a file may open or make its data in `dir`. */
 static int admit_alone(struct cli *cli, const struct cli_args *args, const char *dir, bool absent)
 {
@@ -747,9 +760,7 @@ static int load(struct cli *cli, struct cli_args *args, struct serve *s)
                         "cluster-configs/");
     }
     if (path == NULL && !v[SERVE_JOIN].set) {
-        struct stat st;
-        s->options.unasked = dir == NULL && !may_found(args) &&
-                             lstat(CLUSTER_DIR_DEFAULT, &st) != 0 && errno == ENOENT;
+        s->options.unasked = dir == NULL && !may_found(args) && is_new(CLUSTER_DIR_DEFAULT);
         /* A named directory that has lost its card may be that of any member. */
         alone = dir == NULL || may_found(args) || node_dir_has(dir, "alone");
         dir = dir == NULL ? CLUSTER_DIR_DEFAULT : dir;
@@ -794,7 +805,8 @@ const struct cli_command cli_serve = {
     .summary = "run one node: of a cluster, or alone",
     .description =
         "Without a file, this is a one-node store in ./synod-data, at 127.0.0.1:2379. It is made "
-        "only if that\nfolder does not exist, or with --init. 'synod member add' lets it grow.\n\n"
+        "only if that\nfolder does not exist or holds only an empty 'log', or with --init.\n"
+        "'synod member add' lets it grow.\n\n"
         "Runs until SIGINT or SIGTERM, then hands over, finishes open requests and stops; a "
         "second\nsignal stops at once. One configuration file describes the whole cluster and "
         "is the same on\nall nodes. At SIGHUP the node reads it again; --help-config says which "

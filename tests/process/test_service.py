@@ -82,6 +82,14 @@ def test_a_folder_that_exists_gets_no_new_store_unasked():
         c.wait_ready(1)
 
 
+def test_a_folder_with_only_a_prepared_log_gets_a_store():
+    with Cluster(nodes=1) as c:
+        Path(c.dir, "synod-data/log").mkdir(parents=True)
+        launch(c[1], "serve", *addresses(c[1]))
+        c.wait_ready(1)
+        c.put("a", "1")
+
+
 # ---- The service manager
 
 class Manager:
