@@ -184,7 +184,7 @@ static int value_set(const struct config_source *s, struct config *c,
         return config_take_retired(c, item) ? OK : key_unknown(s, item);
     }
     const struct config_key *k = &KEYS[row];
-    if (is_unset(item, k->type)) { /* a template may have lacked the value */
+    if (is_unset(item, k->type) && !config_needs_value(item)) { /* a template may have lacked it */
         config_warn(c, item->line,
                     "%s.%s has no value, so its default applies; give one, or delete the line",
                     k->section, k->key);
@@ -224,13 +224,6 @@ static int member_field_set(const struct config_source *s, struct config *c,
 {
     uint64_t id;
     const char *cause;
-    if (item->value == NULL && strcmp(item->field, "name") == 0) {
-        config_warn(c, item->line, "the name of this member has no value, so its default applies");
-        return OK;
-    }
-    if (item->value == NULL) {
-        return config_fail(s, item->line, "%s has no value", item->field);
-    }
     if (strcmp(item->field, "id") == 0) {
         if (config_value_parse(CONFIG_COUNT, item->value, &id, &cause) != OK || id == 0 ||
             id > NODE_ID_MAX) {

@@ -58,6 +58,10 @@ bool config_take_retired(struct config *c, const struct config_item *item);
 /* Warns if the item, which has set the key of this row, has a value that was probably not meant. */
 void config_warn_if_odd(struct config *c, const struct config_item *item, uint32_t row);
 
+/* Whether a default would change who the node is, where its data is, or who may reach it. A
+ * template with an unset variable must not do that, so such an item is never null. */
+bool config_needs_value(const struct config_item *item);
+
 /* Makes the list of all that a YAML text in UTF-8 says, each place at most once; in the
  * arena. Errors: ERR_INVALID. */
 MUST_USE int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,

@@ -223,13 +223,11 @@ static int mapping_read(struct reading *r, const yaml_node_t *mapping, struct co
 
 /* ---- The shape of the file ---- */
 
-/* Whether a default would change who the node is, where its data is, or who may reach it. A
- * template with an unset variable must not do that. */
-static bool needs_value(const struct config_item *item)
+bool config_needs_value(const struct config_item *item)
 {
-    return strcmp(item->section, "tls") == 0 || strcmp(item->section, "node") == 0 ||
-           (strcmp(item->section, "cluster") == 0 &&
-            (item->field != NULL || strcmp(item->key, "members") != 0));
+    return item->field != NULL || strcmp(item->section, "tls") == 0 ||
+           strcmp(item->section, "node") == 0 ||
+           (strcmp(item->section, "cluster") == 0 && strcmp(item->key, "members") != 0);
 }
 
 /* Adds the item for a value. Errors: ERR_INVALID. */
@@ -241,7 +239,7 @@ static int value_read(struct reading *r, struct config_item item, const yaml_nod
     for (size_t i = 0; tag != NULL && i < ARRAY_SIZE(harmless); i++) {
         tag = strcmp(tag, harmless[i]) == 0 ? NULL : tag;
     }
-    if (is_null(value) && needs_value(&item)) {
+    if (is_null(value) && config_needs_value(&item)) {
         return item.field != NULL
                    ? config_fail(r->source, item.line, "%s has no value", item.field)
                    : config_fail(r->source, item.line,

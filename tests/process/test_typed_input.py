@@ -120,6 +120,8 @@ def test_a_missing_value_is_refused_where_its_default_is_dangerous():
             path.write_text(members + line)
             refused = synod("serve", "--config", path, "--check")
             assert refused.returncode != OK and b"has no value; give one" in refused.stderr, refused
+        path.write_text(members + "cluster.first_revision: ''")
+        assert synod("serve", "--config", path, "--check").returncode != OK
         for number, warns in (604800, True), (600000, False), (86400000, False):
             path.write_text(f"{members}limits.history_keep_ms: {number}")
             assert (f"as in {number}s".encode() in synod("serve", "--config", path, "--check").stderr) == warns
