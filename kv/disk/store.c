@@ -357,7 +357,9 @@ void store_base_note(struct store *s, const char *text)
 
 void store_base_forget(struct store *s)
 {
+    pthread_mutex_lock(&s->error_lock);
     s->error_set = false;
+    pthread_mutex_unlock(&s->error_lock);
 }
 
 const char *store_last_error(struct store *s)

@@ -57,7 +57,7 @@ void store_base_release(struct store *s);
 /* Keeps `text` for store_last_error if it is the first. Any thread. */
 void store_base_note(struct store *s, const char *text);
 
-/* Drops that text. Only while the store opens. */
+/* Drops that text, after an error that the store does not return. */
 void store_base_forget(struct store *s);
 
 /* The end of store_get for a row that is there. */

@@ -10,6 +10,7 @@
  */
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,6 +50,8 @@ struct store_segments {
     struct list homes;                                      /* of all rows, oldest first */
     uint64_t bytes;                                         /* that they take in records */
     uint64_t file_tidied; /* where the end was when cheap moves were last looked for */
+    uint64_t unreadable;  /* a damaged record whose rows cannot move, or 0 */
+    atomic_bool damage_reported; /* by the scrubber, which has its own thread */
 
     pthread_mutex_t lock; /* over `iters`, and changes to `rows` and `homes` */
     struct store_tree rows;
@@ -220,7 +223,18 @@ static int add_oldest(struct store_segments *s, uint64_t bytes)
     for (struct list_node *node = list_first(&s->homes); rc == OK && node != NULL && bytes > 0;
          node = list_next(&s->homes, node)) {
         const struct home *h = home_at(node);
+        if (h->place.record == s->unreadable) {
+            break;
+        }
         rc = segments_read(s->segments, &window, h->place, &value);
+        if (rc == ERR_CORRUPT && atomic_load(&s->damage_reported)) {
+            /* The node knows of the damage and serves on, because the cluster needs it. Moving
+             * only saves space, so it waits until these rows are deleted. */
+            s->unreadable = h->place.record;
+            store_base_forget(&s->base);
+            rc = OK;
+            break;
+        }
         add_op(&s->record, store_row_key(h->row), buf_bytes(&value), false);
         bytes -= u64_min(bytes, home_bytes(h));
     }
@@ -297,7 +311,12 @@ static uint64_t store_segments_disk_size(struct store *base)
 
 static int store_segments_scrub(struct store *base, uint64_t *bytes, struct buf *error)
 {
-    return segments_scrub(segments_of(base)->segments, bytes, error);
+    struct store_segments *s = segments_of(base);
+    int rc = segments_scrub(s->segments, bytes, error);
+    if (rc == ERR_CORRUPT) {
+        atomic_store(&s->damage_reported, true);
+    }
+    return rc;
 }
 
 /* ---- reading ---- */

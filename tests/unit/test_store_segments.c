@@ -300,3 +300,39 @@ TEST(test_segments_of_a_small_log_are_small)
     test_store_fill(t, 0, ROWS);
     assert_in_range(store_disk_size(t->store), 1, 64 << 10);
 }
+
+/* Writes one row again and again, which makes the oldest rows move. Returns the first error. */
+static int churn(struct test_store *t)
+{
+    int rc = OK;
+    for (uint32_t i = 0; rc == OK && i < 200; i++) {
+        rc = test_store_put(t, ROWS, TEST_ROW_SIZE, true);
+    }
+    return rc;
+}
+
+TEST(test_segments_damaged_row_fails_a_write_unless_the_scrubber_has_reported_it)
+{
+    struct test_store *t = filled(state);
+    test_store_open(t, false);
+    file_flip(file_of(t, 1).text, 3 * SECTOR_SIZE + 50, 1);
+    assert_int_equal(churn(t), ERR_CORRUPT);
+
+    file_flip(file_of(t, 1).text, 3 * SECTOR_SIZE + 50, 1);
+    test_store_open(t, false);
+    file_flip(file_of(t, 1).text, 3 * SECTOR_SIZE + 50, 1);
+    uint64_t bytes = 0;
+    int rc = ERR_AGAIN;
+    while (rc == ERR_AGAIN) {
+        rc = store_scrub(t->store, &bytes, &t->error);
+    }
+    assert_int_equal(rc, ERR_CORRUPT);
+    assert_ok(churn(t));
+    assert_int_equal(test_store_get(t, 2), ERR_CORRUPT);
+
+    /* Once the row is trimmed, the others move again and free the damaged file. */
+    delete_row(t, 2);
+    assert_ok(churn(t));
+    assert_int_equal(access(file_of(t, 1).text, F_OK), -1);
+    assert_ok(test_store_get(t, 3));
+}
