@@ -409,7 +409,8 @@ static int check_words(struct cli *cli, const struct cli_args *args)
                                       "an argument looks like --%s, but has a typographic dash; "
                                       "type two hyphens, or put -- before it if it is no flag",
                                       args->autocorrected->name);
-        if (c == &cli_del) { /* as the end of a range, it would delete nearly all later keys */
+        /* As the end of a range, it would delete or open up nearly all later keys. */
+        if (c == &cli_del || c == &cli_role_grant_permission) {
             return cli_fail(cli, CLI_USAGE, "%s", text);
         }
         cli_note("synod %s: warning: %s", c->name, text);

@@ -107,6 +107,8 @@ def test_a_flag_with_a_typographic_dash_deletes_nothing():
         for dash in "\u2013", "\u2014", "\u2212":
             refused = run("del", "foo", dash + "prefix")
             assert refused.returncode == USAGE and b"looks like --prefix" in refused.stderr, refused
+        refused = synod("role", "grant-permission", "r", "read", "foo", "\u2013prefix", "--endpoints", c[1].endpoint)
+        assert refused.returncode == USAGE and b"looks like --prefix" in refused.stderr, refused
         warned = run("get", "foo", "\u2013prefix")
         assert warned.stdout == b"zoo\n1\n" and b"warning: an argument looks like" in warned.stderr, warned
         assert run("del", "foo", "--", "\u2013prefix").stdout == b"1\n"
