@@ -656,6 +656,8 @@ bool replica_space_refuses(const struct replica *r, const struct replica_write_a
 struct space_status replica_space_status(const struct replica *r);
 /* Whether the disk would be near or below its reserve after this many more bytes. */
 bool replica_space_tight(const struct replica *r, uint64_t bytes);
+/* The bytes of the rows that have come since the disk was last measured. */
+uint64_t replica_space_unmeasured(const struct replica *r);
 /* Whether this observer must not be promoted: as a voter it might raise NOSPACE at once (D12). */
 bool replica_space_declines_vote(const struct replica *r);
 

@@ -18,6 +18,8 @@
 enum {
     HEADROOM_BUFFERS = 4,   /* times the write buffers of the state, which a transfer leaves free */
     OVERFLOW_PATIENCE = 20, /* times replica_patience_us, until a failed attempt is forgotten */
+    /* A chunk is written whole, so even a tiny disk keeps space for two of the largest. */
+    HEADROOM_MIN = 512 * 1024,
 };
 
 /* A node trims its log only up to its durable state (R10). That gives a lower bound for a peer of
@@ -59,13 +61,15 @@ static uint64_t headroom_wanted(const struct replica *r)
 {
     const struct disk_measure *disk = &r->space.disk;
     uint64_t bytes = HEADROOM_BUFFERS * r->options.space.buffer_bytes;
-    return r->space.measured ? u64_min(bytes, (disk->free + disk->state) / 8) : bytes;
+    uint64_t share = u64_max((disk->free + disk->state) / 8, HEADROOM_MIN);
+    return r->space.measured ? u64_min(bytes, share) : bytes;
 }
 
 uint64_t replica_snapshot_size(const struct replica *r)
 {
     uint64_t in_use = state_size_in_use(r->state);
-    return r->space.measured ? u64_min(in_use, r->space.disk.state) : in_use;
+    uint64_t on_disk = r->space.disk.state + replica_space_unmeasured(r);
+    return r->space.measured ? u64_min(in_use, on_disk) : in_use;
 }
 
 enum snapshot_plan replica_snapshot_plan(struct replica *r, const struct peer *sender)

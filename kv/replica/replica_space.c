@@ -41,12 +41,16 @@ static uint64_t with_neighbours(const struct replica *r, uint64_t bytes)
     return bytes * (1 + r->options.space.neighbours);
 }
 
+uint64_t replica_space_unmeasured(const struct replica *r)
+{
+    return r->space.flushed_bytes - r->space.disk.flushed + state_unwritten(r->state);
+}
+
 /* As last measured, less the rows that have come since. */
 static uint64_t disk_free(const struct replica *r)
 {
     const struct space *s = &r->space;
-    uint64_t since = s->flushed_bytes - s->disk.flushed + state_unwritten(r->state);
-    return s->disk.free - u64_min(s->disk.free, with_neighbours(r, since));
+    return s->disk.free - u64_min(s->disk.free, with_neighbours(r, replica_space_unmeasured(r)));
 }
 
 /* What the state may still write after the alarm: the puts that all members have let in, the

@@ -115,6 +115,23 @@ static bool proposes_alarm(void)
     return node.engine.proposed_count > 0;
 }
 
+TEST(test_replica_reclaim_transfer_leaves_two_chunks_free_on_a_tiny_disk)
+{
+    start(3);
+    measure((struct disk_measure) {.free = MB / 4});
+    hear_old_version(2);
+    expect_wait(SNAPSHOT_WAIT_SPACE);
+}
+
+TEST(test_replica_reclaim_size_of_a_snapshot_includes_rows_since_the_measurement)
+{
+    start(3);
+    measure((struct disk_measure) {.free = 100 * MB});
+    assert_int_equal(replica_snapshot_size(node.replica), 0);
+    node_put_now(1, "a", "1");
+    assert_true(replica_snapshot_size(node.replica) > 0);
+}
+
 TEST(test_replica_reclaim_snapshot_that_fits_leaves_the_old_state)
 {
     start(3);
