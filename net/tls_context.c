@@ -6,11 +6,13 @@
 #include "net/tls_internal.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -51,23 +53,24 @@ const char *tls_error_text(void)
 int tls_file_read(const char *path, struct buf *text, struct buf *error)
 {
     char piece[4096];
-    size_t size;
+    ssize_t size = 0;
     int err = OK;
     buf_init(text, FILE_SIZE_MAX);
     if (path == NULL) {
         return OK;
     }
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
+    /* This avoids stdio, because exit() would wait for a thread that hangs inside fread. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
         return tls_fail(error, "cannot read %s: %s", path, strerror(errno));
     }
-    while (err == OK && (size = fread(piece, 1, sizeof piece, file)) > 0) {
-        err = buf_append(text, piece, size);
+    while (err == OK && (size = read(fd, piece, sizeof piece)) > 0) {
+        err = buf_append(text, piece, (size_t) size);
     }
-    if (err != OK || ferror(file)) {
+    if (err != OK || size < 0) {
         err = tls_fail(error, "cannot read %s: %s", path, strerror(err != OK ? EFBIG : errno));
     }
-    (void) fclose(file); /* nothing was written */
+    (void) close(fd); /* nothing was written */
     return err;
 }
 

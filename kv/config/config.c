@@ -6,10 +6,12 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -416,16 +418,22 @@ int config_read(const char *path, struct buf *text, struct buf *error)
 {
     const struct config_source source = {.file = path, .error = error};
     const struct config_source *s = &source;
-    FILE *f = fopen(path, "rb");
-    if (f == NULL) {
+    /* This avoids stdio, because exit() would wait for a thread that hangs inside fread. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
         int rc = errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
         ERR_IGNORE(config_fail(s, 0, "%s", strerror(errno))); /* for its text */
         return rc;
     }
     int rc = buf_reserve(text, FILE_SIZE_MAX + 1);
     ASSERT(rc == OK);
-    size_t size = fread(text->data, 1, FILE_SIZE_MAX + 1, f);
-    if (ferror(f)) {
+    size_t size = 0;
+    ssize_t got = 0;
+    while (size <= FILE_SIZE_MAX &&
+           (got = read(fd, text->data + size, FILE_SIZE_MAX + 1 - size)) > 0) {
+        size += (size_t) got;
+    }
+    if (got < 0) {
         ERR_IGNORE(config_fail(s, 0, "%s", strerror(errno))); /* for its text */
         rc = ERR_IO;
     } else if (size > FILE_SIZE_MAX) {
@@ -434,7 +442,7 @@ int config_read(const char *path, struct buf *text, struct buf *error)
     } else {
         buf_advance(text, size);
     }
-    (void) fclose(f); /* nothing was written */
+    (void) close(fd); /* nothing was written */
     return rc;
 }
 
