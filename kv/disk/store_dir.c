@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -185,6 +186,20 @@ static int visit_size(int fd, const char *name, void *ctx)
         *size += (uint64_t) st.st_size;
     }
     return 0; /* A file that went away meanwhile has no size. */
+}
+
+static int visit_own_size(int fd, const char *name, void *ctx)
+{
+    static const char *const patterns[] = {"[0-9]*.seg",   "[0-9]*.log", "[0-9]*.ldb",
+                                           "[0-9]*.sst",   "MANIFEST-*", "CURRENT",
+                                           "[0-9]*.dbtmp", "SEGMENTS",   "LOG",
+                                           "LOG.old"};
+    for (size_t i = 0; i < ARRAY_SIZE(patterns); i++) {
+        if (fnmatch(patterns[i], name, 0) == 0) {
+            return visit_size(fd, name, ctx);
+        }
+    }
+    return 0;
 }
 
 static int dir_open(const char *path, const char *marker, int lock, struct store_dir **ret_dir,
@@ -385,6 +400,13 @@ uint64_t store_dir_size(const struct store_dir *d)
 {
     uint64_t size = 0;
     ERR_IGNORE(store_dir_visit(d, visit_size, &size)); /* Documented: what can be read counts. */
+    return size;
+}
+
+uint64_t store_dir_own_size(const struct store_dir *d)
+{
+    uint64_t size = 0;
+    ERR_IGNORE(store_dir_visit(d, visit_own_size, &size)); /* What can be read counts. */
     return size;
 }
 

@@ -69,6 +69,10 @@ int store_dir_visit(const struct store_dir *d, int (*fn)(int fd, const char *nam
 /* The bytes of all files, by their sizes; 0 when it cannot be read. Any thread. */
 uint64_t store_dir_size(const struct store_dir *d);
 
+/* Returns the bytes of the store's own files. If the directory is a mount point, it may hold other
+ * files too, whose space the store cannot reuse. Any thread may call this. */
+uint64_t store_dir_own_size(const struct store_dir *d);
+
 /* Returns store_dir_size of the directory at `path`, without taking its lock. */
 uint64_t store_dir_size_at(const char *path);
 

@@ -464,7 +464,7 @@ static int store_leveldb_defragment(struct store *base, struct store_place *plac
 static uint64_t store_leveldb_disk_size(struct store *base)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
-    return store_dir_size(s->dir);
+    return store_dir_own_size(s->dir);
 }
 
 static int store_leveldb_scrub(struct store *base, uint64_t *bytes, struct buf *error)

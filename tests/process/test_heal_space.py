@@ -124,6 +124,8 @@ def test_log_that_has_moved_to_a_small_disk_raises_the_alarm():
             c.start()
             # Another program takes the space that the log was planned with.
             disk.fill(40 * MIB)
+            # If the disk is mounted at DIR/log, every file on it lies among the log's own.
+            stranger = Path(disk.path, "stranger").rename(Path(disk.path, "log", "stranger"))
             wait_for(lambda: 0 < node.metric("synod_disk_free_bytes") <= 40 * MIB, "a measurement")
             command = [BENCH, "put", "--endpoints", node.endpoint, "--duration", "1h"]
             command += ["--value-size", "100000"]
@@ -135,7 +137,7 @@ def test_log_that_has_moved_to_a_small_disk_raises_the_alarm():
                     bench.kill()
             node.says("/log is filling up")
             assert c.cli("del", "", "--prefix").returncode == OK
-            os.unlink(Path(disk.path, "stranger"))
+            os.unlink(stranger)
             wait_for(lambda: c.cli("put", "a", "1").returncode == OK, "the alarm to go")
 
 
