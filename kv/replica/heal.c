@@ -34,7 +34,8 @@ struct heal_decision heal_decide(const struct heal_facts *facts)
     if (!heal_is_damage(facts->cause) && facts->cause != ERR_EMPTY) {
         return (struct heal_decision) {.action = HEAL_STOP};
     }
-    if (facts->voters == 1) {
+    /* An emptied disk knows only the founders, and the cluster may have grown since. */
+    if (facts->voters == 1 && facts->cause != ERR_EMPTY) {
         return (struct heal_decision) {.action = HEAL_NEEDS_COPY};
     }
     /* The key on an emptied disk is a new one, which proves nothing to the cluster. */

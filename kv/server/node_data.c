@@ -301,7 +301,8 @@ static int refuse_to_create(const struct node_data_options *o, struct buf *error
     }
     return TEXT_FAIL(error, ERR_NOT_FOUND,
                      "data directory %s has no data; if its disk is not mounted, mount it; if "
-                     "the cluster is new, start this node with --init; if its data was lost, "
+                     "the cluster is new, start this node with --wait-for-init and run 'synod "
+                     "cluster init', or start it once with --init; if its data was lost, "
                      "it must not come back empty: " REMEDY,
                      o->dir);
 }

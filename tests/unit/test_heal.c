@@ -45,6 +45,13 @@ TEST(test_heal_only_voter_keeps_its_data)
     assert_int_equal(heal_decide(&facts).action, HEAL_REPLACE);
 }
 
+TEST(test_heal_emptied_sole_founder_is_not_told_to_repair_the_cluster)
+{
+    struct heal_facts facts = healthy_cluster(ERR_EMPTY);
+    facts.voters = 1;
+    assert_int_equal(heal_decide(&facts).action, HEAL_ASK);
+}
+
 TEST(test_heal_each_obstacle_is_named)
 {
     struct heal_facts facts = healthy_cluster(ERR_CORRUPT);
