@@ -182,7 +182,9 @@ static void ping_receive(struct server_peer *p, const struct envelope *envelope)
         metric_observe(&p->round_trips, &server_round_trip_bounds, us);
         p->round_trip_us = u64_min(us, (7 * p->round_trip_us + us) / 8);
     }
-    if (p->ping_us == 0) { /* of pings that were held up together, the oldest tells how long */
+    /* Only one ping is echoed, so keep the one that took longest to get here. */
+    if (p->ping_us == 0 || (envelope->ping_us > p->ping_us &&
+                            now_us - p->ping_came_us > envelope->ping_us - p->ping_us)) {
         p->ping_us = envelope->ping_us;
         p->ping_came_us = now_us;
     }
