@@ -153,11 +153,16 @@ def test_figures_follow_peers():
 
         m = Scrape(c[1])
         long_trips = m(trips + "_count", To=2) - m(trips + "_bucket", To=2, le=0.8192)
-        c[2].pause()
-        wait_for(lambda: Scrape(c[1])("synod_peer_silent_seconds", peer=2), "a second of silence")
-        c[2].resume()
-        wait_for(lambda: (m := Scrape(c[1]))(trips + "_count", To=2) - long_trips >
-                 m(trips + "_bucket", To=2, le=0.8192), "a long round trip")
+
+        def a_pause_shows():
+            """Round trips are samples, so a single pause may fall between two of them."""
+            c[2].pause()
+            wait_for(lambda: Scrape(c[1])("synod_peer_silent_seconds", peer=2), "a second of silence")
+            count = Scrape(c[1])(trips + "_count", To=2)
+            c[2].resume()
+            m = wait_for(lambda: (m := Scrape(c[1]))(trips + "_count", To=2) > count + 1 and m, "echoes")
+            return m(trips + "_count", To=2) - long_trips > m(trips + "_bucket", To=2, le=0.8192)
+        wait_for(a_pause_shows, "a long round trip")
 
         c.kill(3)
         wait_for(lambda: Scrape(c[1])(failures, To=3) > before(failures, To=3), "lost messages")
