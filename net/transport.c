@@ -206,14 +206,14 @@ void transport_remove_peer(struct transport *t, uint32_t peer)
     porter_close_peer(t->porter, peer);
 }
 
-int transport_send(struct transport *t, uint32_t peer, struct bytes head, const struct bytes *parts,
-                   struct blob *const *owners, uint32_t count)
+int transport_send(struct transport *t, uint32_t peer, enum transport_lane lane, struct bytes head,
+                   const struct bytes *parts, struct blob *const *owners, uint32_t count)
 {
     struct link *link = find_link(t, peer);
     if (link == NULL) {
         return ERR_NOT_FOUND;
     }
-    return link_send(link, head, parts, owners, count);
+    return link_send(link, lane, head, parts, owners, count);
 }
 
 void transport_flush(struct transport *t)
@@ -221,7 +221,7 @@ void transport_flush(struct transport *t)
     LIST_FOR_EACH(&t->links, node) {
         link_flush(list_entry(node, struct link, node));
         if (t->shared.closing) {
-            return; /* by on_link, which a lost connection calls */
+            return; /* by on_link or on_loss */
         }
     }
 }
@@ -245,6 +245,12 @@ bool transport_connected(const struct transport *t, uint32_t peer)
 {
     const struct link *link = find_link(t, peer);
     return link != NULL && link_connected(link);
+}
+
+bool transport_has_urgent_lane(const struct transport *t, uint32_t peer)
+{
+    const struct link *link = find_link(t, peer);
+    return link != NULL && link_has_urgent_lane(link);
 }
 
 void transport_stats(const struct transport *t, struct transport_stats *ret_stats)

@@ -1,11 +1,18 @@
 /*
  * transport.h - connections between the nodes of a cluster: frames over TLS over TCP, by libuv.
  *
- * Each node connects to every peer and sends on the connection it opened; what it receives comes on
- * connections that peers opened. Both ends show their key and say hello, and a connection counts
- * when each has accepted the other. Lost messages are legal (engines repeat), so a full queue drops
- * and counts. What is queued in one loop turn leaves as one run of TLS records with one write. Loop
- * thread only. Not here: what the bytes mean, and who is welcome (the owner's callbacks).
+ * Each node connects to every peer and sends on the connections it opened; what it receives comes
+ * on connections that peers opened. Both ends show their key and say hello, and a connection counts
+ * when each has accepted the other. A full queue drops frames, as a broken connection does, and the
+ * owner is told of both. What is queued for a connection in one loop turn leaves as one run of TLS
+ * records with one write. Loop thread only. Not here: what the bytes mean, and who is welcome (the
+ * owner's callbacks).
+ *
+ * A link to a peer has two lanes, and each lane is a TCP connection. An urgent frame therefore does
+ * not wait behind bulk frames in any queue, socket buffer, congestion window or proxy. Each lane
+ * keeps its order, either may overtake the other, and when one breaks, the link closes both. The
+ * bulk lane is the connection that carried the hellos. The urgent lane is dialled next, if the peer
+ * accepts one. Until it is up, urgent frames use the bulk lane, where later ones may overtake them.
  *
  * Strangers, which is anybody who can reach the port, cannot keep the peers out. At most
  * TRANSPORT_STRANGERS_MAX connections wait for their greeting, each with less than 100 kB, whatever
@@ -36,6 +43,8 @@ enum {
     TRANSPORT_HANDSHAKES_MAX = 100,
 };
 
+enum transport_lane { TRANSPORT_BULK, TRANSPORT_URGENT };
+
 struct tls_identity;
 struct uv_loop_s;
 struct transport;
@@ -57,8 +66,8 @@ struct transport_options {
     const char *listen_host; /* numeric, "::" for all; NULL: it only dials, without on_frame */
     uint16_t listen_port;    /* 0: any, see transport_port */
     uint32_t self;
-    size_t queue_bytes_max;    /* per peer, bytes waiting to be written */
-    uint32_t queue_frames_max; /* per peer */
+    size_t queue_bytes_max;    /* per peer and lane, bytes waiting to be written */
+    uint32_t queue_frames_max; /* per peer and lane */
     uint32_t frame_size_max;   /* larger frames received cost the connection */
     uint64_t reconnect_min_ms; /* back-off, doubling with jitter, at least 1 */
     uint64_t reconnect_max_ms;
@@ -77,13 +86,21 @@ struct transport_options {
      * if an older one says hello after it. */
     int (*on_hello)(void *ctx, const struct transport_greeting *g, uint32_t *ret_peer,
                     struct buf *why);
+    /* Whether the hello that on_hello has just accepted from this dialled peer offers an urgent
+     * lane. May be NULL: no peer does. */
+    bool (*has_urgent_lane)(void *ctx, uint32_t peer);
     /* A frame from that peer, who has shown that key (TLS_KEY_SIZE bytes, borrowed). body: borrowed
-     * (take a reference to keep). A negative return closes the connection, nothing else. */
+     * (take a reference to keep), and never empty: empty frames only keep a connection in use. A
+     * negative return closes the connection, nothing else. */
     int (*on_frame)(void *ctx, uint32_t peer, const uint8_t *key, struct blob *body);
     /* The connection to a peer that this node dials came up or went down, or it does not come up
      * for another reason than on_link had last. reason: for the log, to stand behind a colon
      * ("connection refused", "it does not answer in time"). May be NULL. */
     void (*on_link)(void *ctx, uint32_t peer, bool up, const char *reason);
+    /* Frames to or from the peer may have been lost, and the direction that lost them works again:
+     * the link to the peer has come up, the peer's first frame has arrived since it connected, or a
+     * queue that dropped frames is half empty. The other direction may be down. May be NULL. */
+    void (*on_loss)(void *ctx, uint32_t peer);
     /* Somebody who connected was not let in, from this address ("10.0.0.3:41234"). reason: as in
      * on_link. As often as strangers like, so do not log each. May be NULL. */
     void (*on_refused)(void *ctx, const char *address, const char *reason);
@@ -115,7 +132,7 @@ uint16_t transport_port(const struct transport *t);
  * ERR_CLOSED. */
 int transport_add_peer(struct transport *t, const struct transport_peer *peer) MUST_USE;
 
-/* Closes both connections of a peer, without on_link, and dials it no more. Not from a callback. */
+/* Closes all connections of a peer, without on_link, and dials it no more. Not from a callback. */
 void transport_remove_peer(struct transport *t, uint32_t peer);
 
 /*
@@ -125,8 +142,8 @@ void transport_remove_peer(struct transport *t, uint32_t peer);
  * Errors: ERR_NOT_FOUND (no such peer), ERR_CLOSED (not connected: dropped), ERR_LIMIT (queue full:
  * dropped), ERR_TOO_LARGE (above frame_size_max).
  */
-int transport_send(struct transport *t, uint32_t peer, struct bytes head, const struct bytes *parts,
-                   struct blob *const *owners, uint32_t count) MUST_USE;
+int transport_send(struct transport *t, uint32_t peer, enum transport_lane lane, struct bytes head,
+                   const struct bytes *parts, struct blob *const *owners, uint32_t count) MUST_USE;
 
 /* Writes what was queued; the owner calls it once per loop turn. */
 void transport_flush(struct transport *t);
@@ -140,6 +157,9 @@ void transport_hurry(struct transport *t, uint32_t peer);
 
 /* Whether frames to the peer are queued rather than dropped now. */
 bool transport_connected(const struct transport *t, uint32_t peer);
+
+/* Whether urgent frames to the peer have a connection of their own now. */
+bool transport_has_urgent_lane(const struct transport *t, uint32_t peer);
 
 void transport_stats(const struct transport *t, struct transport_stats *ret_stats);
 

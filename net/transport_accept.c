@@ -4,7 +4,8 @@
  *     QUIET --first bytes--> KNOCKING --its turn--> GREETING --good hello--> PEER
  *
  * All but peers are strangers; transport.h says how they are kept from doing harm. A quiet or
- * knocking connection has cost a file and a few hundred bytes, no TLS yet.
+ * knocking connection has cost a file and a few hundred bytes, no TLS yet. A peer has at most one
+ * connection for each lane, and an urgent lane is accepted only beside a bulk lane of the same key.
  */
 
 #include "net/transport_internal.h"
@@ -36,6 +37,8 @@ struct visitor {
     struct conn *conn;
     enum visitor_state state;
     uint32_t peer;       /* once it is one */
+    bool urgent;         /* it is the peer's urgent lane */
+    bool silent;         /* it has brought no frame; for a bulk lane: neither lane has */
     uint64_t origin;     /* the address, or its network: equal for those of one host */
     uint64_t expires_ms; /* unless it is a peer then */
     char address[ADDRESS_SIZE];
@@ -87,17 +90,30 @@ void porter_close_peer(struct porter *p, uint32_t peer)
     }
 }
 
-/* Whether this peer has a connection that was accepted after `v`. */
+/* Whether this peer has a connection for the lane of `v` that was accepted after `v`. */
 static bool has_newer(const struct visitor *v, uint32_t peer)
 {
     const struct list *all = &v->porter->visitors;
     for (struct list_node *n = list_next(all, &v->node); n != NULL; n = list_next(all, n)) {
         const struct visitor *other = list_entry(n, struct visitor, node);
-        if (other->state == VISITOR_PEER && other->peer == peer) {
+        if (other->state == VISITOR_PEER && other->peer == peer && other->urgent == v->urgent) {
             return true;
         }
     }
     return false;
+}
+
+/* Returns the connection for one lane of the peer that has the same key as `v`, or NULL. */
+static struct visitor *find_lane(const struct visitor *v, bool urgent)
+{
+    LIST_FOR_EACH(&v->porter->visitors, node) {
+        struct visitor *other = list_entry(node, struct visitor, node);
+        if (other->state == VISITOR_PEER && other->urgent == urgent &&
+            memcmp(conn_key(other->conn), conn_key(v->conn), TLS_KEY_SIZE) == 0) {
+            return other;
+        }
+    }
+    return NULL;
 }
 
 /* ---- Who is next */
@@ -181,6 +197,32 @@ static void on_secured(void *owner)
     (void) owner; /* the other end speaks first */
 }
 
+static void admit(struct visitor *v, uint32_t peer)
+{
+    v->state = VISITOR_PEER;
+    v->peer = peer;
+    v->silent = true;
+    v->porter->strangers--;
+    conn_trust(v->conn);
+}
+
+/* A peer that dials again may leave an urgent lane behind, so a refusal is not worth a report. */
+static void greet_urgent(struct visitor *v)
+{
+    const struct visitor *bulk = find_lane(v, false);
+    struct visitor *older = find_lane(v, true);
+    v->urgent = true;
+    if (bulk == NULL || has_newer(v, bulk->peer)) {
+        visitor_close(v);
+        return;
+    }
+    if (older != NULL) {
+        visitor_close(older);
+    }
+    admit(v, bulk->peer);
+    conn_say_urgent_hello(v->conn);
+}
+
 static void greet(struct visitor *v, const struct blob *body)
 {
     struct porter *p = v->porter;
@@ -202,10 +244,7 @@ static void greet(struct visitor *v, const struct blob *body)
     }
     if (err == OK && said == OK) {
         porter_close_peer(p, peer);
-        v->state = VISITOR_PEER;
-        v->peer = peer;
-        p->strangers--;
-        conn_trust(c);
+        admit(v, peer);
     } else if (err == ERR_AGAIN) {
         visitor_close(v);
     } else {
@@ -217,13 +256,42 @@ out:
     buf_release(&why);
 }
 
+/* The peer has lost what it sent before it connected again. Only its first frame proves that it has
+ * heard this node's hello, and so that it will not drop its answers to what is repeated. */
+static void report_loss(struct visitor *v)
+{
+    const struct transport_options *o = &v->porter->shared->options;
+    struct visitor *bulk = v->urgent ? find_lane(v, false) : v;
+    bool due = bulk != NULL && bulk->silent;
+    v->silent = false;
+    if (due) {
+        bulk->silent = false;
+    }
+    if (due && o->on_loss != NULL) {
+        o->on_loss(o->ctx, v->peer);
+    }
+}
+
 static void on_frame(void *owner, struct blob *body)
 {
     struct visitor *v = owner;
     const struct transport_options *o = &v->porter->shared->options;
     struct conn *c = v->conn;
+    if (v->state != VISITOR_PEER && conn_is_urgent_hello(body)) {
+        greet_urgent(v);
+        return;
+    }
     if (v->state != VISITOR_PEER) {
         greet(v, body);
+        return;
+    }
+    if (body->size == 0) {
+        return; /* conn_keep_alive */
+    }
+    if (v->silent) {
+        report_loss(v);
+    }
+    if (conn_closed(c)) {
         return;
     }
     int err = o->on_frame(o->ctx, v->peer, conn_key(c), body);

@@ -62,6 +62,7 @@ struct conn {
     size_t offset;
     size_t queue_bytes;
     uint32_t queue_frames;
+    bool dropped; /* a frame has been dropped since conn_take_loss last said so */
 };
 
 static void lost(struct conn *c, const char *reason)
@@ -69,6 +70,14 @@ static void lost(struct conn *c, const char *reason)
     if (!c->closing) {
         c->events->on_lost(c->owner, reason);
     }
+}
+
+/* Reports an error of libuv. A dialler that closes its socket with bytes unread resets the
+ * connection, as it may whenever it gives up an urgent lane in the middle of the handshake. */
+static void lost_socket(struct conn *c, int rv)
+{
+    bool closed = rv == UV_EOF || (c->accepted && (rv == UV_ECONNRESET || rv == UV_EPIPE));
+    lost(c, closed ? NULL : uv_strerror(rv));
 }
 
 /* ---- The queue */
@@ -209,7 +218,7 @@ static void on_write(uv_write_t *request, int status)
     free(rest);
     c->writes--;
     if (status < 0) {
-        lost(c, uv_strerror(status));
+        lost_socket(c, status);
     } else {
         conn_flush(c);
     }
@@ -248,7 +257,7 @@ static void write_out(struct conn *c)
     }
     buf_clear(out);
     if (rv < 0) {
-        lost(c, uv_strerror(rv));
+        lost_socket(c, rv);
     } else if (c->writes > WRITES_MAX) {
         lost(c, "it does not read the answers to its TLS requests");
     }
@@ -279,10 +288,36 @@ int conn_send(struct conn *c, struct bytes head, const struct bytes *parts,
     if (c->queue_frames >= o->queue_frames_max ||
         c->queue_bytes + FRAME_HEADER_SIZE + size > o->queue_bytes_max) {
         c->shared->stats.dropped_full++;
+        c->dropped = true;
         return ERR_LIMIT;
     }
     queue_push(c, frame_new(head, parts, owners, count));
     return OK;
+}
+
+bool conn_take_loss(struct conn *c)
+{
+    const struct transport_options *o = &c->shared->options;
+    if (!c->dropped || c->queue_frames > o->queue_frames_max / 2 ||
+        c->queue_bytes > o->queue_bytes_max / 2) {
+        return false;
+    }
+    c->dropped = false;
+    return true;
+}
+
+/* Sends one of the transport's own frames at once. The limits of the queue do not apply. */
+static void say(struct conn *c, struct bytes body)
+{
+    queue_push(c, frame_new(body, NULL, NULL, 0));
+    conn_flush(c);
+}
+
+void conn_keep_alive(struct conn *c)
+{
+    if (c->first == NULL) {
+        say(c, bytes_of(NULL, 0));
+    }
 }
 
 /* ---- Reading */
@@ -358,7 +393,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     if (n < 0) {
-        lost(c, n == UV_EOF ? NULL : uv_strerror((int) n));
+        lost_socket(c, (int) n);
         return;
     }
     c->turn_size += (size_t) n;
@@ -382,8 +417,9 @@ static void read_start(struct conn *c)
 
 /* ---- Hellos */
 
-/* In front of each: whether its sender takes the other end's frames. */
-enum { HELLO_UNWELCOME, HELLO_WELCOME };
+/* The first byte of a hello says whether its sender takes the other end's frames. The hello of an
+ * urgent lane is the single byte HELLO_URGENT. */
+enum { HELLO_UNWELCOME, HELLO_WELCOME, HELLO_URGENT };
 
 int conn_say_hello(struct conn *c, uint32_t to, bool welcome)
 {
@@ -396,8 +432,7 @@ int conn_say_hello(struct conn *c, uint32_t to, bool welcome)
         err = o->make_hello(o->ctx, to, &hello);
     }
     if (err == OK && !c->closing) {
-        queue_push(c, frame_new(buf_bytes(&hello), NULL, NULL, 0));
-        conn_flush(c);
+        say(c, buf_bytes(&hello));
     }
     buf_release(&hello);
     return err;
@@ -424,6 +459,17 @@ int conn_hear_hello(struct conn *c, const struct blob *body, uint32_t dialled, u
         text_add(why, "this node does not understand its hello: %s", err_text(err));
     }
     return err;
+}
+
+void conn_say_urgent_hello(struct conn *c)
+{
+    const uint8_t hello = HELLO_URGENT;
+    say(c, bytes_of(&hello, sizeof hello));
+}
+
+bool conn_is_urgent_hello(const struct blob *body)
+{
+    return body->size == 1 && body->data[0] == HELLO_URGENT;
 }
 
 void conn_trust(struct conn *c)

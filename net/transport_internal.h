@@ -2,7 +2,7 @@
  * transport_internal.h - what the files of the transport share.
  *
  *     transport.c         the interface, listening, the table of links
- *     transport_link.c    dialling one peer: resolve, connect, greet, and again
+ *     transport_link.c    dialling one peer: resolve, connect, greet, add the urgent lane
  *     transport_accept.c  connections that others dialled: who is let in, and when
  *     transport_conn.c    one connection, whoever dialled it: TLS, frames in and out, hellos
  */
@@ -96,6 +96,14 @@ int conn_say_hello(struct conn *c, uint32_t to, bool welcome) MUST_USE;
 int conn_hear_hello(struct conn *c, const struct blob *body, uint32_t dialled, uint32_t *ret_peer,
                     struct buf *why) MUST_USE;
 
+/* Both ends of an urgent lane say a fixed hello, because the bulk lane has carried the owners'. The
+ * key that each end has proved ties the two lanes together. */
+void conn_say_urgent_hello(struct conn *c);
+bool conn_is_urgent_hello(const struct blob *body);
+
+/* Sends an empty frame, unless frames are queued. */
+void conn_keep_alive(struct conn *c);
+
 /* After the hellos: takes frames as large as the options allow. */
 void conn_trust(struct conn *c);
 
@@ -103,6 +111,9 @@ void conn_trust(struct conn *c);
 int conn_send(struct conn *c, struct bytes head, const struct bytes *parts,
               struct blob *const *owners, uint32_t count) MUST_USE;
 void conn_flush(struct conn *c);
+
+/* True once after conn_send has dropped frames, as soon as the queue is half empty again. */
+bool conn_take_loss(struct conn *c);
 
 /* ---- transport_link.c */
 
@@ -115,13 +126,14 @@ struct link {
 struct link *link_new(struct transport_shared *shared, const struct transport_peer *peer);
 
 /* As transport_send, transport_flush, transport_redial and transport_hurry. */
-int link_send(struct link *link, struct bytes head, const struct bytes *parts,
-              struct blob *const *owners, uint32_t count) MUST_USE;
+int link_send(struct link *link, enum transport_lane lane, struct bytes head,
+              const struct bytes *parts, struct blob *const *owners, uint32_t count) MUST_USE;
 void link_flush(struct link *link);
 void link_redial(struct link *link);
 void link_hurry(struct link *link);
 
 bool link_connected(const struct link *link);
+bool link_has_urgent_lane(const struct link *link);
 
 /* Closes and frees `link`, which is in no list any more, when libuv has let go of it. */
 void link_close(struct link *link);

@@ -1,5 +1,5 @@
 /*
- * transport_link.c - the connection that this node dials to one peer.
+ * transport_link.c - the connections that this node dials to one peer.
  *
  *     WAITING --timer--> RESOLVING --> CONNECTING --> GREETING --> UP
  *        ^                   |     next address |         |        |
@@ -8,6 +8,9 @@
  * CONNECTING lasts until the TLS handshake is over; then this node says hello, and the peer's
  * answer decides. A connection is an object of its own, so that a new attempt can start while libuv
  * still closes the old one. A link lives until its timer is gone.
+ *
+ * These are the states of the bulk lane. Once it is UP, the link dials the same address again for
+ * the urgent lane. If that attempt fails, the link stays up with one lane and tries again later.
  */
 
 #include "net/transport_internal.h"
@@ -21,7 +24,14 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { REASON_SIZE = 1024 };
+enum {
+    REASON_SIZE = 1024,
+    /* The bulk lane may be idle for long, and sends an empty frame this often, in multiples of
+     * reconnect_max_ms but at least every KEEP_ALIVE_MAX_MS. Otherwise proxies and firewalls would
+     * close it, and so would the loss of a single one of TCP's own keep-alive probes. */
+    KEEP_ALIVE_FACTOR = 5,
+    KEEP_ALIVE_MAX_MS = 5000,
+};
 
 enum link_state {
     LINK_WAITING,
@@ -38,13 +48,15 @@ struct outgoing {
     char *host;
     uint16_t port;
     enum link_state state;
-    uv_timer_t timer;              /* back-off, or the time-out of an attempt */
+    uv_timer_t timer;              /* back-off, the time-out of an attempt, or the keep-alive */
     struct address_lookup *lookup; /* while RESOLVING */
     struct addresses addresses;
     uint32_t tried;            /* of the addresses */
     char refusal[REASON_SIZE]; /* of a hello at one of them: says more than the silence of the next
                                 */
     struct conn *conn;         /* from CONNECTING to UP */
+    struct conn *urgent;       /* only while UP */
+    bool urgent_up;            /* the peer has answered the hello of the urgent lane */
     uint64_t backoff_ms;       /* the next one */
     uint64_t up_since_ms;
     bool reported_up; /* what on_link was called with last */
@@ -77,9 +89,19 @@ uint64_t transport_origin(const struct sockaddr *address)
 
 /* ---- Down */
 
-/* Gives up the connection; its frames are lost. */
+static void drop_urgent(struct outgoing *o)
+{
+    if (o->urgent != NULL) {
+        conn_close(o->urgent);
+        o->urgent = NULL;
+        o->urgent_up = false;
+    }
+}
+
+/* Gives up both connections; their frames are lost. */
 static void drop_conn(struct outgoing *o)
 {
+    drop_urgent(o);
     if (o->conn != NULL) {
         conn_close(o->conn);
         o->conn = NULL;
@@ -132,6 +154,96 @@ static void link_failed(struct outgoing *o, const char *reason)
     report(o, false, reason);
 }
 
+static void report_loss(const struct outgoing *o)
+{
+    const struct transport_options *options = &o->shared->options;
+    if (options->on_loss != NULL) {
+        options->on_loss(options->ctx, o->link.peer);
+    }
+}
+
+static void on_lost(void *owner, const char *reason);
+static void on_frame(void *owner, struct blob *body);
+
+/* ---- The urgent lane */
+
+static void urgent_failed(struct outgoing *o)
+{
+    drop_urgent(o);
+    timer_start(o, o->shared->options.reconnect_max_ms);
+}
+
+static void keep_alive_start(struct outgoing *o)
+{
+    uint64_t wait_ms = KEEP_ALIVE_FACTOR * o->shared->options.reconnect_max_ms;
+    timer_start(o, u64_min(wait_ms, KEEP_ALIVE_MAX_MS));
+}
+
+static void on_urgent_ready(void *owner)
+{
+    const struct outgoing *o = owner;
+    conn_begin(o->urgent);
+}
+
+static void on_urgent_secured(void *owner)
+{
+    struct outgoing *o = owner;
+    if (memcmp(conn_key(o->urgent), conn_key(o->conn), TLS_KEY_SIZE) == 0) {
+        conn_say_urgent_hello(o->urgent);
+    } else {
+        urgent_failed(o);
+    }
+}
+
+static void on_urgent_frame(void *owner, struct blob *body)
+{
+    struct outgoing *o = owner;
+    if (o->urgent_up) {
+        on_frame(o, body);
+    } else if (conn_is_urgent_hello(body)) {
+        o->urgent_up = true;
+        keep_alive_start(o);
+    } else {
+        urgent_failed(o);
+    }
+}
+
+static void on_urgent_lost(void *owner, const char *reason)
+{
+    struct outgoing *o = owner;
+    if (o->urgent_up) {
+        on_lost(o, reason);
+    } else {
+        urgent_failed(o);
+    }
+}
+
+static const struct conn_events urgent_events = {
+    .on_ready = on_urgent_ready,
+    .on_secured = on_urgent_secured,
+    .on_frame = on_urgent_frame,
+    .on_lost = on_urgent_lost,
+};
+
+/* The timer of a link that is UP runs only if the peer accepts an urgent lane. */
+static void on_urgent_timer(struct outgoing *o)
+{
+    const struct transport_options *options = &o->shared->options;
+    if (o->urgent_up) {
+        keep_alive_start(o);
+        conn_keep_alive(o->conn);
+    } else if (o->urgent != NULL) {
+        urgent_failed(o);
+    } else {
+        const struct sockaddr *address = (const struct sockaddr *) &o->addresses.at[o->tried - 1];
+        timer_start(o, options->connect_timeout_ms + options->handshake_timeout_ms);
+        o->urgent = conn_new(o->shared, &urgent_events, o);
+        if (o->urgent == NULL || conn_dial(o->urgent, address) < 0) {
+            urgent_failed(o);
+        }
+    }
+}
+
 /* ---- Greeting, and up */
 
 static void on_ready(void *owner)
@@ -155,10 +267,17 @@ static void on_secured(void *owner)
 static void link_up(struct outgoing *o)
 {
     struct transport_shared *shared = o->shared;
+    const struct transport_options *options = &shared->options;
     (void) uv_timer_stop(&o->timer); /* never fails */
+    if (options->has_urgent_lane != NULL && options->has_urgent_lane(options->ctx, o->link.peer)) {
+        timer_start(o, 0);
+    }
     o->state = LINK_UP;
     o->up_since_ms = uv_now(shared->loop);
     report(o, true, "connected");
+    if (o->state == LINK_UP) {
+        report_loss(o);
+    }
 }
 
 /* The only frame that a peer sends on a connection that this node dialled is its hello. */
@@ -246,6 +365,10 @@ static void on_lookup(void *ctx, const struct addresses *addresses)
 static void on_timer(uv_timer_t *timer)
 {
     struct outgoing *o = timer->data;
+    if (o->state == LINK_UP) {
+        on_urgent_timer(o);
+        return;
+    }
     if (o->state != LINK_WAITING) {
         connect_next(o, "it does not answer in time");
         return;
@@ -273,21 +396,34 @@ struct link *link_new(struct transport_shared *shared, const struct transport_pe
     return &o->link;
 }
 
-int link_send(struct link *link, struct bytes head, const struct bytes *parts,
-              struct blob *const *owners, uint32_t count)
+int link_send(struct link *link, enum transport_lane lane, struct bytes head,
+              const struct bytes *parts, struct blob *const *owners, uint32_t count)
 {
     struct outgoing *o = outgoing_of(link);
     if (o->state != LINK_UP) {
         return ERR_CLOSED;
     }
-    return conn_send(o->conn, head, parts, owners, count);
+    struct conn *c = lane == TRANSPORT_URGENT && o->urgent_up ? o->urgent : o->conn;
+    return conn_send(c, head, parts, owners, count);
+}
+
+/* A write that fails takes the link down, and with it both connections. */
+static void lane_flush(struct outgoing *o, struct conn *c)
+{
+    conn_flush(c);
+    if (o->state == LINK_UP && conn_take_loss(c)) {
+        report_loss(o);
+    }
 }
 
 void link_flush(struct link *link)
 {
     struct outgoing *o = outgoing_of(link);
+    if (o->urgent_up) {
+        lane_flush(o, o->urgent);
+    }
     if (o->state == LINK_UP) {
-        conn_flush(o->conn);
+        lane_flush(o, o->conn);
     }
 }
 
@@ -315,6 +451,11 @@ void link_hurry(struct link *link)
 bool link_connected(const struct link *link)
 {
     return ((const struct outgoing *) (const void *) link)->state == LINK_UP;
+}
+
+bool link_has_urgent_lane(const struct link *link)
+{
+    return ((const struct outgoing *) (const void *) link)->urgent_up;
 }
 
 static void on_timer_closed(uv_handle_t *handle)

@@ -392,6 +392,7 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     pb.claim = h.from == 0 ? &claim : NULL;
     pb.verdict = h.verdict;
     pb.client_security = h.client_security;
+    pb.urgent_lane = h.urgent_lane;
     pb.limits = h.limits;
     pb.n_limits = h.limits_count;
     return pb_pack(&pb.base, out);
@@ -483,6 +484,7 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         .settled = pb->settled,
         .verdict = (uint8_t) pb->verdict,
         .client_security = (uint8_t) u64_min(pb->client_security, CLIENT_SECURITY_CERTIFICATES),
+        .urgent_lane = pb->urgent_lane != 0,
         .limits_count = (uint32_t) u64_min(pb->n_limits, PEER_LIMITS),
         .chain_size = (uint32_t) pb->chain.len,
     };

@@ -98,6 +98,7 @@ struct peer_hello {
     struct peer_claim claim;
     uint8_t verdict; /* on the other end's claim; enum claim_verdict */
     uint8_t client_security; /* enum client_security */
+    bool urgent_lane;        /* it accepts a second connection, for urgent messages */
     uint32_t limits_count;   /* 0: it does not tell its limits */
     uint64_t limits[PEER_LIMITS];
     uint32_t chain_size;

@@ -522,7 +522,8 @@ static int share_files(struct server *s, struct buf *error)
                          "raise it (ulimit -n)",
                          files, FILES_MIN);
     }
-    uint64_t peers = UINT64_C(2) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
+    /* Each peer has two lanes in each direction. */
+    uint64_t peers = UINT64_C(4) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
                      TRANSPORT_STRANGERS_MAX;
     files -= u64_min(files, FILES_OWN + files / 5 + peers);
     s->clients_max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));

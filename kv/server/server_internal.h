@@ -44,6 +44,8 @@ struct server_peer {
     char name[MEMBER_TEXT_SIZE];
     struct address_text address;
     bool leaving;
+    bool urgent_lane; /* its latest answer to a hello offered one */
+    bool dropped;     /* this node dropped a message from it, and has not told the replica yet */
     bool linked;     /* as last logged, like the rest */
     bool sending;    /* it gets a snapshot */
     bool beyond_log; /* it is silent, and will need one */

@@ -306,8 +306,8 @@ static void send_one(struct server *s, struct server_peer *p, const struct messa
     buf_clear(&s->peer_head);
     int err = wire_peer_encode(m, &envelope, &s->peer_head);
     if (err == OK) {
-        err = transport_send(s->transport, m->to, buf_bytes(&s->peer_head), parts, owners,
-                             m->entries_count);
+        err = transport_send(s->transport, m->to, TRANSPORT_BULK, buf_bytes(&s->peer_head), parts,
+                             owners, m->entries_count);
     }
     if (parts != parts_small) {
         free(parts);

@@ -101,7 +101,8 @@ static void send_frames(struct node *from, uint32_t to, uint32_t count, struct b
     static const uint8_t head[60];
     const struct bytes part = blob_bytes(payload);
     for (uint32_t i = 0; i < count; i++) {
-        int err = transport_send(from->t, to, bytes_of(head, sizeof head), &part, &payload, 1);
+        int err = transport_send(from->t, to, TRANSPORT_BULK, bytes_of(head, sizeof head),
+                                 &part, &payload, 1);
         ASSERT(err == OK);
     }
     transport_flush(from->t);

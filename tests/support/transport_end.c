@@ -88,6 +88,20 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     (void) snprintf(n->reason, sizeof n->reason, "%s", reason);
 }
 
+static bool has_urgent_lane(void *ctx, uint32_t peer)
+{
+    (void) peer;
+    return ((struct end *) ctx)->dials_urgent_lane;
+}
+
+static void on_loss(void *ctx, uint32_t peer)
+{
+    struct end *n = ctx;
+    (void) peer;
+    n->losses++;
+    n->frames_before_loss = n->frames;
+}
+
 static void on_refused(void *ctx, const char *address, const char *reason)
 {
     struct end *n = ctx;
@@ -123,7 +137,9 @@ struct end *end_new(uint32_t id)
         .make_hello = make_hello,
         .on_hello = on_hello,
         .on_frame = on_frame,
+        .has_urgent_lane = has_urgent_lane,
         .on_link = on_link,
+        .on_loss = on_loss,
         .on_refused = on_refused,
         .ctx = n,
     };
@@ -171,7 +187,7 @@ void start_two(struct end **ret_a, struct end **ret_b)
 
 int send_to(struct end *n, uint32_t peer, const char *text)
 {
-    return transport_send(n->t, peer, bytes_str(text), NULL, NULL, 0);
+    return transport_send(n->t, peer, TRANSPORT_BULK, bytes_str(text), NULL, NULL, 0);
 }
 
 struct transport_stats stats_of(const struct end *n)

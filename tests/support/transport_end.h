@@ -29,6 +29,9 @@ struct end {
     uint8_t last_key[TLS_KEY_SIZE];
     uint32_t ups;
     uint32_t downs;
+    uint32_t losses;
+    uint32_t frames_before_loss; /* how many frames it had at the latest loss */
+    bool dials_urgent_lane;
     char reason[128];
     uint32_t refused;
     char refused_reason[128];

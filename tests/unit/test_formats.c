@@ -78,6 +78,7 @@ static const struct {
 } ignorable[] = {
     {"PeerHello", 20},
     {"PeerHello", 21},
+    {"PeerHello", 22},
 };
 
 static struct {

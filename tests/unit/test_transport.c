@@ -67,7 +67,8 @@ TEST(test_transport_parts_are_put_together_and_owners_let_go)
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
         assert_int_equal(buf_append_bytes(&expected, parts[i]), OK);
     }
-    assert_int_equal(transport_send(a->t, 2, bytes_str("head"), parts, owners, 6), OK);
+    assert_int_equal(
+        transport_send(a->t, 2, TRANSPORT_BULK, bytes_str("head"), parts, owners, 6), OK);
     assert_int_equal(big->refs, 2);
     transport_flush(a->t);
     run_until(b->frames == 1);
@@ -91,7 +92,8 @@ TEST(test_transport_more_parts_than_one_writev_takes)
         parts[i] = blob_bytes(piece);
         owners[i] = piece;
     }
-    assert_int_equal(transport_send(a->t, 2, bytes_of(NULL, 0), parts, owners, PARTS), OK);
+    assert_int_equal(
+        transport_send(a->t, 2, TRANSPORT_BULK, bytes_of(NULL, 0), parts, owners, PARTS), OK);
     assert_int_equal(send_to(a, 2, "after"), OK);
     transport_flush(a->t);
     run_until(b->frames == 2);
@@ -128,7 +130,8 @@ TEST(test_transport_one_peer_does_not_hold_the_loop)
     struct end *b;
     start_two(&a, &b);
     for (int i = 0; i < 500; i++) {
-        assert_int_equal(transport_send(a->t, 2, bytes_of(NULL, 0), &part, &owner, 1), OK);
+        assert_int_equal(
+            transport_send(a->t, 2, TRANSPORT_BULK, bytes_of(NULL, 0), &part, &owner, 1), OK);
     }
     transport_flush(a->t);
     uint64_t most = 0;
@@ -183,7 +186,8 @@ TEST(test_transport_send_errors)
     run_until(transport_connected(a->t, 2));
     struct blob *huge = blob_new(FRAME_MAX + 1);
     struct bytes part = blob_bytes(huge);
-    assert_int_equal(transport_send(a->t, 2, bytes_of(NULL, 0), &part, &huge, 1), ERR_TOO_LARGE);
+    assert_int_equal(
+        transport_send(a->t, 2, TRANSPORT_BULK, bytes_of(NULL, 0), &part, &huge, 1), ERR_TOO_LARGE);
     assert_int_equal(huge->refs, 1);
     blob_unref(huge);
 }
@@ -201,7 +205,7 @@ TEST(test_transport_full_queue_drops_and_counts)
     memset(b->data, 0, b->size);
     /* The socket takes a few megabytes before the queue holds any. */
     for (int sent = 0; err == OK && sent < 1000; sent++) {
-        err = transport_send(a->t, 2, bytes_of(NULL, 0), &part, &b, 1);
+        err = transport_send(a->t, 2, TRANSPORT_BULK, bytes_of(NULL, 0), &part, &b, 1);
         transport_flush(a->t);
     }
     assert_int_equal(err, ERR_LIMIT);
