@@ -304,7 +304,7 @@ void border_begin(struct consensus *c, const struct log_write *write)
         int rank = membership_rank(&old->options.members, e->options.members.ids[i]);
         e->heard_us[i] = rank < 0 ? e->now_us : old->heard_us[rank]; /* C6: a new one is there */
     }
-    old->ops->destroy(old);
+    consensus_engine_free(old);
     if (begins) {
         engine_trace(e, (struct trace_event){.kind = TRACE_BEGIN,
                                              .to = next.first_leader,

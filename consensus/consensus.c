@@ -143,6 +143,9 @@ struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops
     e->begin = b->count == 0 ? 0 : b->signs[b->count - 1].index;
     e->self_rank = membership_rank(&e->options.members, options->self);
     e->out = &c->out;
+    for (uint32_t i = 0; i < e->options.members.count; i++) {
+        flow_init(&e->flows[i], consensus_flow_limits(e));
+    }
     c->engine = e;
     c->epoch_limit = u64_min(c->out.hard.epoch + EPOCH_LEAP, epoch_max(c));
     return e;
@@ -154,6 +157,20 @@ void consensus_engine_start(struct consensus *c)
     c->phase = PHASE_RUNNING;
     c->engine->heard_start_us = c->engine->now_us;
     c->engine->ops->start(c->engine, &hard);
+}
+
+void consensus_engine_free(struct engine *e)
+{
+    for (uint32_t i = 0; i < e->options.members.count; i++) {
+        flow_release(&e->flows[i]);
+    }
+    e->ops->destroy(e);
+}
+
+struct flow_limits consensus_flow_limits(const struct engine *e)
+{
+    return (struct flow_limits){.messages_max = e->options.inflight_max,
+                                .timeout_min_us = e->options.resend_us};
 }
 
 int consensus_new(const struct engine_ops *engine, const struct consensus_options *options,
@@ -194,7 +211,7 @@ void consensus_free(struct consensus *c)
         return;
     }
     ASSERT(!c->busy);
-    c->engine->ops->destroy(c->engine);
+    consensus_engine_free(c->engine);
     border_release(&c->border);
     struct list_node *node;
     while ((node = list_pop_front(&c->out.outstanding)) != NULL) {
@@ -364,6 +381,19 @@ int consensus_step(struct consensus *c, const struct message *m)
     return err;
 }
 
+void consensus_link_lost(struct consensus *c, uint32_t node)
+{
+    struct engine *e = enter(c);
+    int rank = membership_rank(&e->options.members, node);
+    if (rank >= 0) {
+        flow_suspect(&e->flows[rank]);
+    }
+    if (running(c)) {
+        e->ops->tick(e);
+    }
+    settle(c);
+}
+
 static void stamp(const struct engine *e, struct message *m)
 {
     m->from = e->options.self;
@@ -440,6 +470,11 @@ bool consensus_can_propose(const struct consensus *c)
 {
     ASSERT(!c->busy);
     return running(c) && c->engine->ops->can_propose(c->engine);
+}
+
+uint64_t consensus_window(const struct consensus *c)
+{
+    return engine_window(c->engine);
 }
 
 int consensus_read(struct consensus *c, uint64_t ctx)
@@ -747,6 +782,19 @@ uint64_t engine_heard(const struct engine *e, uint64_t within_us)
         }
     }
     return set;
+}
+
+uint64_t engine_window(const struct engine *e)
+{
+    uint64_t heard = engine_heard(e, e->options.election_us);
+    uint64_t windows[NODES_MAX];
+    for (uint32_t i = 0; i < e->options.members.count; i++) {
+        windows[i] = (heard >> i & 1) != 0 ? e->flows[i].window : FLOW_WINDOW_MIN;
+    }
+    if (e->self_rank >= 0) {
+        windows[e->self_rank] = UINT64_MAX;
+    }
+    return quorum_index(&e->options.members, windows);
 }
 
 void engine_trace(const struct engine *e, struct trace_event event)

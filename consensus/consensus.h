@@ -77,7 +77,7 @@ struct consensus_options {
     /* that spread doubles with each attempt in vain, until a leader is heard */
     bool candidate_backoff;
     uint64_t heartbeat_us; /* well below election_us */
-    uint64_t resend_us;    /* unanswered protocol messages are repeated after this */
+    uint64_t resend_us;    /* the shortest wait for an answer before a probe asks for it */
     /* basic paxos: random, doubling back-off after a lost duel, from [0, min) up to [0, max) */
     uint64_t backoff_min_us;
     uint64_t backoff_max_us;
@@ -206,6 +206,10 @@ uint64_t consensus_deadline(const struct consensus *c);
  * dropped, counted; ERR_FORKED (fatal: the sender has another configuration of the same number). */
 MUST_USE int consensus_step(struct consensus *c, const struct message *m);
 
+/* The link to or from this node may have lost messages, and works again. The instance asks at once
+ * what is missing. Without this call it finds out after a timeout. */
+void consensus_link_lost(struct consensus *c, uint32_t node);
+
 /* Fills in sender, engine and stamp of a message that the caller sends in its own name. */
 void consensus_stamp(const struct consensus *c, struct message *m);
 
@@ -267,6 +271,10 @@ MUST_USE int consensus_propose(struct consensus *c, struct value *value);
 
 /* May another value be proposed now? False while propose would return an error. */
 bool consensus_can_propose(const struct consensus *c);
+
+/* How many bytes of undecided values the links to a quorum take (consensus/flow.h). Beyond that,
+ * consensus_can_propose is false. Values of a small part of it keep the links evenly busy. */
+uint64_t consensus_window(const struct consensus *c);
 
 /* Asks for a linearizable read point; the answer comes in ready.reads with the same ctx. ctx is
  * unique while pending. Errors: ERR_NO_LEADER, ERR_BUSY (reads_max). */

@@ -112,6 +112,10 @@ struct consensus {
 struct engine *consensus_engine_new(struct consensus *c, const struct engine_ops *ops,
                                     const struct consensus_options *options, struct log *log);
 void consensus_engine_start(struct consensus *c);
+void consensus_engine_free(struct engine *e);
+
+/* The limits of each flow of this instance. */
+struct flow_limits consensus_flow_limits(const struct engine *e);
 
 /* The write of this turn, made with its first part. */
 struct log_write *consensus_writing(struct engine *e);

@@ -11,6 +11,7 @@
 
 #include "base/rng.h"
 #include "consensus/consensus.h"
+#include "consensus/flow.h"
 #include "consensus/mark.h"
 
 struct output; /* what take() will hand over; private to the facade */
@@ -34,6 +35,9 @@ struct engine {
     /* The facade sets it when term, vote or promise change; engines clear it for a leader. */
     bool electing;
     uint64_t lag_us[NODES_MAX]; /* by rank: write_age_us of the last heartbeat */
+    /* By rank: flow control of the values that the engine sends. Engines use them; the facade makes
+     * and frees them, and tells them when a link has lost messages. */
+    struct flow flows[NODES_MAX];
     struct output *out;
 };
 
@@ -118,6 +122,9 @@ void engine_read_done(struct engine *e, struct read_state read);
 /* This member lacks chosen entries that have left memory here: invites it to pull them. An engine
  * never reads the store. */
 void engine_offer(struct engine *e, uint32_t to);
+
+/* As consensus_window. */
+uint64_t engine_window(const struct engine *e);
 
 /* Slow disks (disk_watch.c). Nothing safe depends on these. */
 

@@ -145,6 +145,29 @@ const char *message_name(uint8_t type)
     }
 }
 
+enum message_lane message_lane(const struct message *m)
+{
+    switch (m->type) {
+    case MSG_RAFT_APPEND:
+    case MSG_RAFT_COMMIT:
+    case MSG_RAFT_FETCH_REPLY:
+    case MSG_PAXOS_ACCEPT:
+    case MSG_PAXOS_CHOSEN:
+    case MSG_PAXOS_LEARN_REPLY:
+    case MSG_STOP_SIGN:
+    case MSG_PULL_REPLY:
+    case MSG_REPLICA_FORWARD:
+    case MSG_REPLICA_CHUNK:
+        return LANE_BULK;
+    case MSG_PAXOS_PROMISE:
+        return m->entries_count > 0 ? LANE_BULK : LANE_URGENT;
+    case MSG_PAXOS_NACK:
+        return m->reject ? LANE_BULK : LANE_URGENT; /* it stands for withheld values: acceptor.h */
+    default:
+        return LANE_URGENT;
+    }
+}
+
 struct message *message_new(enum message_type type, uint32_t to)
 {
     ASSERT(to > 0);

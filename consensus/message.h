@@ -221,6 +221,14 @@ struct message {
     uint64_t bytes; /* payload bytes of all entries */
 };
 
+/* A link has two lanes. Each delivers in order, and either may overtake the other. */
+enum message_lane {
+    LANE_URGENT = 0, /* small messages that must not wait for payloads */
+    LANE_BULK = 1,   /* payloads, and whatever must stay in order with them */
+};
+
+enum message_lane message_lane(const struct message *m);
+
 struct message *message_new(enum message_type type, uint32_t to);
 
 /* A copy with references of its own, in no list. */

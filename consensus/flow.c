@@ -1,0 +1,161 @@
+/*
+ * flow.c - the window, the round time and the probe timer of a sender. See flow.h.
+ */
+#include "consensus/flow.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+/* Longer rounds count as this long, so that no product overflows. */
+#define ROUND_MAX_US UINT64_C(60000000)
+
+struct flow_record {
+    uint64_t position;
+    uint64_t bytes;
+    uint64_t sent_us;
+    uint64_t ahead; /* bytes that were in flight before it */
+    bool repeated;  /* its answer may be that of an earlier copy, so it is not timed */
+};
+
+void flow_init(struct flow *f, struct flow_limits limits)
+{
+    ASSERT(limits.messages_max > 0);
+    ASSERT(limits.timeout_min_us > 0);
+    *f = (struct flow){.limits = limits, .window = FLOW_WINDOW_FIRST};
+}
+
+void flow_release(struct flow *f)
+{
+    free(f->records);
+    *f = (struct flow){0};
+}
+
+uint64_t flow_room(const struct flow *f)
+{
+    if (f->count > 0 && (f->draining || f->count >= f->limits.messages_max)) {
+        return 0;
+    }
+    return f->window - u64_min(f->window, f->bytes);
+}
+
+static struct flow_record *record_at(const struct flow *f, uint32_t offset)
+{
+    return &f->records[(f->head + offset) & (f->capacity - 1)];
+}
+
+static void grow(struct flow *f)
+{
+    uint32_t capacity = f->capacity == 0 ? 8 : 2 * f->capacity;
+    struct flow_record *records = xcalloc(capacity, sizeof *records);
+    for (uint32_t i = 0; i < f->count; i++) {
+        records[i] = *record_at(f, i);
+    }
+    free(f->records);
+    f->records = records;
+    f->capacity = capacity;
+    f->head = 0;
+}
+
+void flow_sent(struct flow *f, uint64_t now_us, struct flow_message message)
+{
+    ASSERT(f->count == 0 || record_at(f, f->count - 1)->position <= message.position);
+    if (f->count == f->capacity) {
+        grow(f);
+    }
+    if (f->count == 0) {
+        f->probe_us = now_us + flow_timeout_us(f);
+        f->draining = false;
+    }
+    *record_at(f, f->count++) = (struct flow_record){
+        .position = message.position,
+        .bytes = message.bytes,
+        .sent_us = now_us,
+        .ahead = f->bytes,
+        .repeated = message.position <= f->highest,
+    };
+    f->bytes += message.bytes;
+    f->highest = u64_max(f->highest, message.position);
+}
+
+/*
+ * Within this round the link has delivered the message and all that was ahead of it. That rate may
+ * be lower than the link's, because the sender had no more to send. So it lowers the window only if
+ * the round was long enough to show a queue.
+ */
+static void measure(struct flow *f, const struct flow_record *record, uint64_t now_us)
+{
+    uint64_t took_us = u64_min(u64_max(now_us - record->sent_us, 1), ROUND_MAX_US);
+    f->round_us = flow_smooth(f->round_us, took_us);
+    if (record->ahead == 0 || f->shortest_us == 0 || took_us < f->shortest_us) {
+        f->shortest_us = took_us;
+    }
+    uint64_t allowed_us = 2 * f->shortest_us + FLOW_QUEUE_US;
+    uint64_t target = (record->ahead + record->bytes) * allowed_us / took_us;
+    if (took_us <= allowed_us) {
+        target = u64_max(target, f->window);
+    } else if (target < FLOW_WINDOW_MIN || target < record->bytes) {
+        /* Perhaps there is no queue, and the path or the disk has become slower. A message that
+         * travels alone measures the shortest round again. */
+        f->draining = true;
+    }
+    f->window = u64_min(u64_max(target, FLOW_WINDOW_MIN), FLOW_WINDOW_MAX);
+}
+
+void flow_acked(struct flow *f, struct flow_ack ack)
+{
+    while (f->count > 0 && record_at(f, 0)->position <= ack.position) {
+        const struct flow_record *record = record_at(f, 0);
+        if (!record->repeated && record->bytes > 0) {
+            measure(f, record, ack.now_us);
+        }
+        f->bytes -= record->bytes;
+        f->head++;
+        f->count--;
+        f->probe_us = ack.now_us + flow_timeout_us(f);
+    }
+}
+
+void flow_reset(struct flow *f)
+{
+    f->count = 0;
+    f->bytes = 0;
+}
+
+void flow_lost(struct flow *f)
+{
+    flow_reset(f);
+    f->window = u64_max(f->window / 2, FLOW_WINDOW_MIN);
+}
+
+void flow_suspect(struct flow *f)
+{
+    f->probe_us = 0;
+}
+
+uint64_t flow_deadline(const struct flow *f)
+{
+    return f->count == 0 ? UINT64_MAX : f->probe_us;
+}
+
+bool flow_probe(struct flow *f, uint64_t now_us)
+{
+    if (now_us < flow_deadline(f)) {
+        return false;
+    }
+    f->probe_us = now_us + flow_timeout_us(f);
+    return true;
+}
+
+uint64_t flow_timeout_us(const struct flow *f)
+{
+    uint64_t min_us = f->limits.timeout_min_us;
+    return u64_max(min_us, u64_min(2 * f->round_us, FLOW_TIMEOUT_FACTOR_MAX * min_us));
+}
+
+uint64_t flow_smooth(uint64_t round_us, uint64_t sample_us)
+{
+    sample_us = u64_min(sample_us, ROUND_MAX_US);
+    return round_us == 0 ? sample_us : (3 * round_us + sample_us) / 4;
+}
