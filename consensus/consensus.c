@@ -477,6 +477,13 @@ uint64_t consensus_window(const struct consensus *c)
     return engine_window(c->engine);
 }
 
+bool consensus_window_full(const struct consensus *c, uint32_t node)
+{
+    const struct engine *e = c->engine;
+    int rank = membership_rank(&e->options.members, node);
+    return rank >= 0 && e->flows[rank].bytes >= e->flows[rank].window / 4 * 3;
+}
+
 int consensus_read(struct consensus *c, uint64_t ctx)
 {
     struct engine *e = enter(c);

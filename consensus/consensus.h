@@ -276,6 +276,9 @@ bool consensus_can_propose(const struct consensus *c);
  * consensus_can_propose is false. Values of a small part of it keep the links evenly busy. */
 uint64_t consensus_window(const struct consensus *c);
 
+/* Whether the values in flight to this voter fill most of the window that its link allows. */
+bool consensus_window_full(const struct consensus *c, uint32_t node);
+
 /* Asks for a linearizable read point; the answer comes in ready.reads with the same ctx. ctx is
  * unique while pending. Errors: ERR_NO_LEADER, ERR_BUSY (reads_max). */
 MUST_USE int consensus_read(struct consensus *c, uint64_t ctx);

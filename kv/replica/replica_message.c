@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+#include "kv/replica/replica_link.h"
 
 void replica_trace(const struct replica *r, struct trace_event event)
 {
@@ -249,6 +250,14 @@ int replica_receive(struct replica *r, const struct message *m, const struct env
         replica_stray(r, m, "refused by the engine");
     }
     return r->fatal;
+}
+
+void replica_link_lost(struct replica *r, uint32_t peer)
+{
+    if (r->started && r->fatal == OK) {
+        r->dirty = true;
+        consensus_link_lost(r->consensus, peer);
+    }
 }
 
 struct envelope replica_envelope(const struct replica *r, uint32_t to)
