@@ -7,6 +7,8 @@ tests/lab/page/report.js describes parts, and draws them.
 import collections
 import statistics
 
+from bench_links_report import LinksReport
+
 # A figure of a run: its name in the run, its unit, and by what to divide it.
 Figure = collections.namedtuple("Figure", "key unit divisor", defaults=[1])
 RATE, CPU = Figure("ops_per_second", "/s"), Figure("server_cpu_us_per_op", " µs")
@@ -174,7 +176,7 @@ class Report:
 
     def tables(self):
         parts = self.marks(), self.notes(), self.budget(), self.limits(), *(self.curve(*curve) for curve in CURVES)
-        return list(filter(None, parts))
+        return list(filter(None, (*parts, *(table(*rows) for rows in LinksReport(self.all).tables()))))
 
     def markdown(self):
         return "\n".join([self.about + "\n", *map(markdown, self.tables())])

@@ -1,0 +1,83 @@
+"""Judges what bench_links.py has measured against its targets. bench_report.py turns the rows into tables."""
+
+import statistics
+from collections.abc import Callable, Iterator
+
+Figures = dict[str, float]
+Runs = dict[str, dict[str, list[Figures]]]  # by work, then by system
+Table = tuple[str, list[str], list[list[str]]]  # title, head, rows
+# What a cell says, and whether it meets its target; None means that the target does not apply.
+Verdict = tuple[str, bool | None]
+
+WIRE_PER_PAYLOAD_MAX, SHARE_MIN, BURST_FACTOR, BURST_EXTRA_SECONDS = 1.2, 0.8, 1.5, 1.0
+LOOPBACK_NOISE = 0.05  # two runs of one program differ by about this much
+TROUBLES = {"elections": "elections", "disconnects": "lost connections", "failures": "failed calls"}
+
+
+def troubles(run: Figures) -> str:
+    return "".join(f", {words}: {run[name]:,.0f}" for name, words in TROUBLES.items() if run.get(name))
+
+
+class LinksReport:
+    def __init__(self, runs: Runs) -> None:
+        self.runs = runs
+
+    def median(self, work: str, system: str, figure: str) -> float | None:
+        values = [run[figure] for run in self.runs.get(work, {}).get(system, [])]
+        return statistics.median(values) if values else None
+
+    def wire(self, work: str, system: str, run: Figures) -> Verdict:
+        return f"{run['wire_per_payload']:.2f} x", run["wire_per_payload"] <= WIRE_PER_PAYLOAD_MAX
+
+    def sustained(self, work: str, system: str, run: Figures) -> Verdict:
+        link = run["link_bytes_per_second"]
+        allowed = min(link, self.median("stream on loopback", system, "bytes_per_second") or link)
+        share = run["bytes_per_second"] / allowed
+        text = f"{share:.0%}{'' if allowed == link else ' of loopback'}{troubles(run)}"
+        return text, None if system.partition("@")[0] == "paxos" else share >= SHARE_MIN and not run["elections"]
+
+    def burst(self, work: str, system: str, run: Figures) -> Verdict:
+        limit = BURST_FACTOR * run["wire_seconds"] + BURST_EXTRA_SECONDS
+        text = f"{'' if run['recovered'] else 'over '}{run['seconds']:.1f} s of {limit:.1f} s{troubles(run)}"
+        return text, bool(run["recovered"]) and run["seconds"] <= limit
+
+    def catch_up(self, work: str, system: str, run: Figures) -> Verdict:
+        text = f"{'' if run['recovered'] else 'below '}{run['share']:.0%}"
+        if run["snapshots"] != work.endswith("snapshot"):
+            text += f", snapshots: {run['snapshots']:.0f}"
+        return text, bool(run["recovered"]) and run["share"] >= SHARE_MIN
+
+    def loopback(self, work: str, system: str, run: Figures) -> Verdict:
+        """Compares ENGINE with ENGINE@PROGRAM, if that was measured too."""
+        figures = "ops_per_second", "server_cpu_us_per_op"
+        rate, cpu = (self.median(work, system, figure) or 0 for figure in figures)
+        baseline = next((other for other in self.runs[work] if other.startswith(system + "@")), "")
+        old_rate, old_cpu = (self.median(work, baseline, figure) for figure in figures)
+        if not old_rate or not old_cpu:
+            return f"{rate:,.0f}/s, {cpu:.1f} µs", None
+        met = rate >= old_rate * (1 - LOOPBACK_NOISE) and cpu <= old_cpu * (1 + LOOPBACK_NOISE)
+        return f"{rate:,.0f}/s ({rate / old_rate:.2f} x), {cpu:.1f} µs ({cpu / old_cpu:.2f} x)", met
+
+    def table(self, title: str, name: str, judge: Callable[[str, str, Figures], Verdict]) -> Table:
+        """One row for each work "NAME: LABEL". Only this build's engines are held to the targets."""
+        works = [work for work in self.runs if work.startswith(name + ": ")]
+        systems = list(dict.fromkeys(system for work in works for system in self.runs[work]))
+
+        def cell(work: str, system: str) -> str:
+            if system not in self.runs[work]:
+                return ""
+            text, met = judge(work, system, self.runs[work][system][-1])
+            return text if met is None or system == "etcd" or "@" in system else f"{text}: {'met' if met else 'missed'}"
+
+        return (
+            title,
+            [title, *systems],
+            [[work.partition(": ")[2], *(cell(work, s) for s in systems)] for work in works],
+        )
+
+    def tables(self) -> Iterator[Table]:
+        yield self.table(f"bytes on the busiest link: at most {WIRE_PER_PAYLOAD_MAX} x payload", "sustained", self.wire)
+        yield self.table(f"sustained puts: {SHARE_MIN:.0%} of the link, no election", "sustained", self.sustained)
+        yield self.table(f"prompt after a burst: {BURST_FACTOR} x its time on the wire + 1 s", "burst", self.burst)
+        yield self.table(f"catching up: {SHARE_MIN:.0%} of the link", "catch-up", self.catch_up)
+        yield self.table("puts and their CPU on loopback: no worse than the baseline", "loopback", self.loopback)
