@@ -11,6 +11,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
+#include "kv/replica/replica_link.h"
 #include "kv/server/server_internal.h"
 #include "net/tls.h"
 #include "proto/refusal.h"
@@ -137,6 +138,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     struct peer_hello hello;
     replica_hello(s->replica, to, &hello);
     server_limits_tell(s->options, &hello);
+    hello.urgent_lane = true;
     return wire_hello_encode(&hello, out);
 }
 
@@ -161,8 +163,17 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     if (err == OK) {
         transport_hurry(s->transport, hello.from); /* it counts only once this node reaches it */
     }
+    struct server_peer *dialled = g->dialled == 0 ? NULL : server_peer(s, g->dialled);
+    if (dialled != NULL) {
+        dialled->urgent_lane = hello.urgent_lane;
+    }
     *ret_peer = hello.from;
     return err;
+}
+
+static bool has_urgent_lane(void *ctx, uint32_t peer)
+{
+    return server_peer(ctx, peer)->urgent_lane;
 }
 
 /* ---- Round trips. They ride on gossip, which all nodes send each other in every engine. */
@@ -192,6 +203,35 @@ static void ping_receive(struct server_peer *p, const struct envelope *envelope)
 
 /* ---- Frames */
 
+/* While this node cannot send to the peer, the replica could repeat nothing. The transport reports
+ * the loss again when the link comes up. */
+static void on_loss(void *ctx, uint32_t peer)
+{
+    struct server *s = ctx;
+    if (s->fatal == OK && transport_connected(s->transport, peer)) {
+        server_wake(s);
+        replica_link_lost(s->replica, peer);
+    }
+}
+
+/* Losing messages is legal, a queue without end is not: returns false while the log's disk is too
+ * far behind. The first message that is taken after that reports the loss. */
+static bool takes_frame(struct server *s, struct server_peer *p)
+{
+    bool behind = server_disk_behind(s);
+    if (behind && s->peer_frames_refused++ == 0) {
+        DIAG_WARN("the disk of the log is too slow: this node drops messages of other nodes "
+                  "until it catches up, now and whenever it happens again");
+    }
+    if (p != NULL && p->dropped != behind) {
+        p->dropped = behind;
+        if (!behind) {
+            on_loss(s, p->id);
+        }
+    }
+    return !behind;
+}
+
 /* D9. */
 static void fail_stale(struct server *s, const struct message *m, const struct envelope *envelope)
 {
@@ -220,12 +260,7 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
     if (p != NULL) {
         p->received_bytes += body->size;
     }
-    if (server_disk_behind(s)) {
-        /* Losing messages is legal, a queue without end is not. */
-        if (s->peer_frames_refused++ == 0) {
-            DIAG_WARN("the disk of the log is too slow: this node drops messages of other nodes "
-                      "until it catches up, now and whenever it happens again");
-        }
+    if (!takes_frame(s, p)) {
         return OK;
     }
     arena_reset(&s->peer_arena);
@@ -272,7 +307,9 @@ int server_peer_start(struct server *s, struct buf *error)
     options.identity = s->key;
     options.make_hello = make_hello;
     options.on_hello = on_hello;
+    options.has_urgent_lane = has_urgent_lane;
     options.on_frame = on_frame;
+    options.on_loss = on_loss;
     options.on_link = on_link;
     options.on_refused = on_refused;
     options.ctx = s;
@@ -306,15 +343,17 @@ static void send_one(struct server *s, struct server_peer *p, const struct messa
     buf_clear(&s->peer_head);
     int err = wire_peer_encode(m, &envelope, &s->peer_head);
     if (err == OK) {
-        err = transport_send(s->transport, m->to, TRANSPORT_BULK, buf_bytes(&s->peer_head), parts,
-                             owners, m->entries_count);
+        enum transport_lane lane =
+            message_lane(m) == LANE_URGENT ? TRANSPORT_URGENT : TRANSPORT_BULK;
+        err = transport_send(s->transport, m->to, lane, buf_bytes(&s->peer_head), parts, owners,
+                             m->entries_count);
     }
     if (parts != parts_small) {
         free(parts);
         free(owners);
     }
     p->sent_bytes += err == OK ? s->peer_head.size + m->bytes : 0;
-    p->send_failures += err != OK; /* a lost message is legal */
+    p->send_failures += err != OK; /* on_loss reports a drop */
 }
 
 void server_peer_send(struct server *s, struct list *messages)

@@ -13,7 +13,7 @@ from synod_cluster import ROOT, SYNOD, Skip, long, run_cases
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(ROOT, "scripts/lib")))
 
-from bench_links_report import LinksReport
+from bench_links_report import LinksReport  # noqa: E402
 
 
 def bench(words):
