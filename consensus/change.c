@@ -77,6 +77,14 @@ static int describe(struct draft *d, uint32_t rank, const struct member_attribut
     return same(a->peer, a->client) ? ERR_INVALID : OK;
 }
 
+static void prioritize(struct member_attributes *a, const struct change *change)
+{
+    if (change->sets_priority) {
+        a->has_priority = change->attributes.has_priority;
+        a->priority = a->has_priority ? change->attributes.priority : 0;
+    }
+}
+
 /* Gives votes to the first `count` of the set, or to all. */
 static void enfranchise(struct draft *d, uint64_t set, uint32_t count)
 {
@@ -135,6 +143,7 @@ static int add(struct draft *d, struct member_attributes attributes, const struc
     }
     attributes.invited = change->kind != CHANGE_JOIN;
     attributes.moved = false;
+    prioritize(&attributes, change);
     d->member = configuration_id_max(c) + 1;
     c->members.ids[c->members.count++] = d->member;
     c->keys[rank] = change->key;
@@ -170,9 +179,14 @@ static int replace(struct draft *d, uint32_t rank, const struct change *change)
     return err != OK ? err : add(d, heir, change);
 }
 
-static int update(struct draft *d, uint32_t rank, const struct member_attributes *new)
+static int update(struct draft *d, uint32_t rank, const struct change *change)
 {
+    const struct member_attributes *new = &change->attributes;
     struct member_attributes *a = &d->next.attributes[rank];
+    prioritize(a, change);
+    if (change->sets_priority && !given(new->name) && !given(new->peer) && !given(new->client)) {
+        return OK; /* the addresses in files go on counting */
+    }
     if (given(new->peer) && !same(new->peer, a->peer) && count_with(&d->next, SUFFRAGE_VOTER) > 1) {
         d->ready &= ~bit(rank); /* the others dial where it does not listen yet */
     }
@@ -193,6 +207,9 @@ static int join(struct draft *d, uint32_t rank, const struct change *change)
 static int make(struct draft *d, const struct change *change)
 {
     int rank = membership_rank(&d->next.members, change->member);
+    if (change->attributes.priority > PRIORITY_MAX) {
+        return ERR_INVALID;
+    }
     if (change->kind == CHANGE_ENGINE) {
         return OK;
     }
@@ -221,7 +238,7 @@ static int make(struct draft *d, const struct change *change)
     case CHANGE_PROMOTE:
         return promote(d, (uint32_t) rank);
     case CHANGE_UPDATE:
-        return update(d, (uint32_t) rank, &change->attributes);
+        return update(d, (uint32_t) rank, change);
     case CHANGE_JOIN:
         return join(d, (uint32_t) rank, change);
     default:

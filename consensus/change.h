@@ -13,7 +13,7 @@ enum change_kind {
     CHANGE_REMOVE,  /* `member`; observers that are due get their votes in the same change */
     CHANGE_REPLACE, /* both; the new one inherits the vote, and the texts that are not given */
     CHANGE_PROMOTE, /* `member`; 0: the observers that are due */
-    CHANGE_UPDATE,  /* sets the texts of `member` that are given */
+    CHANGE_UPDATE,  /* sets the texts of `member` that are given, and see sets_priority */
     CHANGE_FORMAT,  /* raises the format to `format`, and nothing else; it never lowers it */
     CHANGE_JOIN,    /* `key` takes the invitation of `member`, or replaces that member's disk */
 };
@@ -37,6 +37,8 @@ struct change {
     uint32_t member;
     struct member_attributes attributes; /* texts; for ADD also the suffrage, of an observer */
     struct node_key key; /* ADD, REPLACE: the ticket; none: the first key that comes counts */
+    /* ADD, REPLACE, UPDATE: the member gets has_priority and priority of `attributes`. */
+    bool sets_priority;
 };
 
 /* How many failures a configuration survives. */
@@ -59,7 +61,7 @@ struct change_report {
  * Errors: ERR_MEMBER_UNKNOWN, ERR_MEMBER_NAME, ERR_MEMBER_ADDRESS, ERR_MEMBER_VOTES,
  * ERR_MEMBER_BEHIND (also: nobody is due), ERR_LAST_VOTER, ERR_ROOM, ERR_TOO_MANY_MEMBERS
  * (MEMBERS_MAX, VOTERS_MAX), ERR_LIMIT (ids or numbers are used up), ERR_INVALID (texts, suffrage,
- * a key in use); under etcd's rules ERR_TOO_MANY_LEARNERS and ERR_TOO_FEW_STARTED.
+ * priority, a key in use); under etcd's rules ERR_TOO_MANY_LEARNERS and ERR_TOO_FEW_STARTED.
  */
 MUST_USE int change_plan(const struct configuration *now, const struct change *change,
                          uint64_t ready, struct configuration *ret_next,

@@ -12,6 +12,9 @@
 #include "base/version.h"
 
 enum { FLAG_INVITED = 1, FLAG_MOVED = 2 };
+/* The other bits of the flags hold the priority plus 1, or 0. Version 1.0.0 ignores them. */
+enum { PRIORITY_SHIFT = 2 };
+STATIC_ASSERT(PRIORITY_MAX + 1 <= UINT8_MAX >> PRIORITY_SHIFT, "a priority fits into the flags");
 enum { FORMAT_AT = 32 }; /* in every format */
 
 bool node_key_equal(const struct node_key *a, const struct node_key *b)
@@ -197,8 +200,9 @@ size_t configuration_encode(const struct configuration *c, uint8_t out[CONFIGURA
         const struct member_attributes *a = &c->attributes[i];
         enc_put_u32(at, c->members.ids[i]);
         enc_put_u8(at + 4, a->suffrage);
-        enc_put_u8(at + 5,
-                   (uint8_t) ((a->invited ? FLAG_INVITED : 0) | (a->moved ? FLAG_MOVED : 0)));
+        int flags = (a->invited ? FLAG_INVITED : 0) | (a->moved ? FLAG_MOVED : 0) |
+                    (a->has_priority ? a->priority + 1 : 0) << PRIORITY_SHIFT;
+        enc_put_u8(at + 5, (uint8_t) flags);
         memcpy(at + 6, c->keys[i].bytes, NODE_KEY_SIZE);
         at = text_put(at + CONFIGURATION_MEMBER_SIZE, a->name);
         at = text_put(at, a->peer);
@@ -240,6 +244,9 @@ static bool member_get(struct bytes *in, struct configuration *c, uint32_t rank)
     a->suffrage = enc_get_u8(in->data + 4);
     a->invited = (enc_get_u8(in->data + 5) & FLAG_INVITED) != 0;
     a->moved = (enc_get_u8(in->data + 5) & FLAG_MOVED) != 0;
+    uint8_t priority = enc_get_u8(in->data + 5) >> PRIORITY_SHIFT;
+    a->has_priority = priority != 0;
+    a->priority = a->has_priority ? (uint8_t) (priority - 1) : 0;
     memcpy(c->keys[rank].bytes, in->data + 6, NODE_KEY_SIZE);
     *in = bytes_of(in->data + CONFIGURATION_MEMBER_SIZE, in->size - CONFIGURATION_MEMBER_SIZE);
     return a->suffrage <= SUFFRAGE_LEARNER && text_get(in, &a->name) && text_get(in, &a->peer) &&

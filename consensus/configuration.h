@@ -20,6 +20,7 @@ enum {
     CONFIGURATION_NUMBER_MAX = INT16_MAX, /* epochs fit the signed integers of clients */
     VOTERS_MAX = 7,                       /* no change adds a voter to so many */
     MEMBERS_MAX = 16,                     /* nor a member to so many */
+    PRIORITY_MAX = 50,                    /* the highest leader priority; the default is 0 */
     MEMBER_TEXT_SIZE = 272,               /* of a name or an address, with the 0 at its end */
     CONFIGURATION_TEXT_MAX = 8192,        /* characters of all names and addresses */
     CONFIGURATION_HEAD_SIZE = 8 + 1 + 4 + 1 + 4 + 8 + 4 + 4,
@@ -51,6 +52,9 @@ struct member_attributes {
     uint8_t suffrage; /* enum suffrage */
     bool invited;     /* no node has joined under this id; its key is a ticket, or none */
     bool moved;       /* a change has set its addresses, so those in files no longer count */
+    /* A change has set its leader priority, so the one in its file no longer counts. */
+    bool has_priority;
+    uint8_t priority; /* 0 unless has_priority */
 };
 
 struct configuration {

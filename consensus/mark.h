@@ -148,6 +148,8 @@
     X(MEMBER_PROMOTES, "member_promotes", MARK_ANY)                                                \
     X(MEMBER_NO_ROOM, "member_no_room", MARK_ANY)                                                  \
     X(MEMBER_HANDS_OVER, "member_hands_over", MARK_LEADERS)                                        \
+    /* a leader hands over to a voter of higher priority */                                        \
+    X(PRIORITY_HANDS_OVER, "priority_hands_over", MARK_LEADERS)                                    \
     /* a hello has told of a later configuration */                                                \
     X(MEMBER_CHAIN, "member_chain", MARK_ANY)                                                      \
     X(MEMBER_CHAIN_FORGED, "member_chain_forged", MARK_ANY)                                        \

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "kv/api/api_internal.h"
 #include "proto/configuration.pb-c.h"
@@ -30,6 +31,13 @@ static Api__ConfigurationMember *member_at(struct api *a, const struct replica_s
     m->suffrage = (Api__ConfigurationMember__Suffrage) from->suffrage;
     m->invited = from->invited;
     m->format_max = api_format_of(status, m->id);
+    uint8_t priority;
+    if (replica_priority(a->replica, m->id, &priority) == OK) {
+        m->priority = priority;
+        m->priority_source = from->has_priority
+                                 ? API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__CLUSTER
+                                 : API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__FILE;
+    }
     if (!node_key_none(&c->keys[rank])) {
         m->key = PB_DATA(bytes_of(c->keys[rank].bytes, NODE_KEY_SIZE));
     }
@@ -70,6 +78,7 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
     response->wall_us = a->options.wall_us();
     response->started_us = wall_at(a, response->wall_us, a->started_us);
     response->contested = status->refusing;
+    response->election_us = status->election_us;
     response->phase = (Api__ConfigurationResponse__Phase) replica_phase(a->replica);
     for (size_t i = 0; i < response->n_members; i++) {
         Api__ConfigurationMember *m = response->members[i];
@@ -78,6 +87,7 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
             if (p->id == m->id && p->heard_us != 0) {
                 m->heard_us = wall_at(a, response->wall_us, p->heard_us);
                 m->applied = p->applied;
+                m->saturated = p->saturated;
             }
         }
         for (const struct api_link *l = figures.links; l < figures.links + NODES_MAX; l++) {
@@ -214,6 +224,22 @@ static const char *name_of(struct api *a, const Api__ChangeRequest *request)
     return text_in(&a->arena, "n%u", configuration_id_max(c) + 1);
 }
 
+/* False: the request has a priority that is not valid, or is of a kind that takes none. */
+static bool take_priority(const Api__ChangeRequest *request, struct change *change)
+{
+    uint64_t priority = 0;
+    change->sets_priority = request->priority[0] != '\0';
+    change->attributes.has_priority =
+        change->sets_priority && strcmp(request->priority, "file") != 0;
+    if (change->attributes.has_priority &&
+        (parse_digits(bytes_str(request->priority), &priority) != OK || priority > PRIORITY_MAX)) {
+        return false;
+    }
+    change->attributes.priority = (uint8_t) priority;
+    return !change->sets_priority || invites(request) ||
+           request->kind == API__CHANGE_REQUEST__KIND__UPDATE;
+}
+
 static int configuration_change(struct api_call *call, const struct ProtobufCMessage *message)
 {
     const Api__ChangeRequest *request = (const Api__ChangeRequest *) message;
@@ -250,6 +276,12 @@ static int configuration_change(struct api_call *call, const struct ProtobufCMes
         .attributes.client = addresses[1],
         .attributes.suffrage = request->learner ? SUFFRAGE_LEARNER : SUFFRAGE_STANDBY,
     };
+    if (!take_priority(request, &args.change)) {
+        return api_refuse(call, GRPC_INVALID_ARGUMENT,
+                          "a priority is a number from 0 to %d, or 'file'; it goes with adding, "
+                          "replacing or updating a member",
+                          PRIORITY_MAX);
+    }
     if (invites(request)) {
         memcpy(args.change.key.bytes, request->ticket.data, NODE_KEY_SIZE);
     }

@@ -17,7 +17,7 @@
 #include "proto/pb_json.h"
 
 /* Each command takes the first few. */
-enum { F_DRY_RUN, F_FORCE, F_PEER, F_CLIENT, F_NAME, F_LEARNER };
+enum { F_DRY_RUN, F_FORCE, F_PEER, F_CLIENT, F_NAME, F_PRIORITY, F_LEARNER };
 
 static const struct cli_flag flags[] = {
     [F_DRY_RUN] = {"dry-run", 0, FLAG_SWITCH, NULL, "only show what would happen", NULL},
@@ -26,6 +26,8 @@ static const struct cli_flag flags[] = {
     [F_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "where the other members reach it", NULL},
     [F_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "where clients reach it", NULL},
     [F_NAME] = {"name", 0, FLAG_TEXT, "NAME", "what people call it", NULL},
+    [F_PRIORITY] = {"priority", 0, FLAG_TEXT, "N|file",
+                    "0 to 50; the highest healthy voter leads. 'file': as its file says", NULL},
     [F_LEARNER] = {"learner", 0, FLAG_SWITCH, NULL, "give it no vote before 'synod member promote'",
                    NULL},
 };
@@ -183,6 +185,28 @@ static char *text_of(const struct cli *cli, const struct cli_args *args, uint32_
     return PB_TEXT(given(cli, args, flag) ? args->values[flag].text : "");
 }
 
+/* A node of version 1.0.0 would ignore the priority, and make the rest of the change. */
+static bool knows_priorities(const Api__ConfigurationResponse *answer)
+{
+    const Api__ConfigurationMember *m = why_member(answer, answer->node);
+    return m == NULL || m->priority_source != API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__UNKNOWN;
+}
+
+static int take_priority(struct cli *cli, const struct cli_args *args, struct order *o)
+{
+    o->request.priority = text_of(cli, args, F_PRIORITY);
+    if (given(cli, args, F_PRIORITY) && o->request.priority[0] == '\0') {
+        return cli_fail(cli, CLI_USAGE, "--priority needs a number from 0 to %d, or 'file'",
+                        PRIORITY_MAX);
+    }
+    if (given(cli, args, F_PRIORITY) && !knows_priorities(o->before)) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "member %u runs synod 1.0.0, which has no priorities; upgrade it first",
+                        o->before->node);
+    }
+    return CLI_OK;
+}
+
 #define IF_UNKNOWN                                                                                 \
     "the change may have happened, or may still do so when a majority of the voters runs; see "    \
     "'synod member list'"
@@ -193,6 +217,7 @@ static int change(struct cli *cli, const struct cli_args *args, Api__ChangeReque
         kind == API__CHANGE_REQUEST__KIND__ADD || kind == API__CHANGE_REQUEST__KIND__REPLACE;
     struct order o = {.request = API__CHANGE_REQUEST__INIT};
     int code = look(cli, args, &o);
+    code = code != CLI_OK ? code : take_priority(cli, args, &o);
     if (code != CLI_OK) {
         return code;
     }
@@ -222,6 +247,12 @@ static int change(struct cli *cli, const struct cli_args *args, Api__ChangeReque
                         "another change came first and made configuration %u; this command changed "
                         "nothing; see 'synod member list', and repeat it if you still want it",
                         o.after->number);
+    }
+    if (code == CLI_OK && o.request.priority[0] != '\0' && !knows_priorities(o.after)) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "member %u runs synod 1.0.0, and has ignored the priority; upgrade it, and "
+                        "see 'synod member list'",
+                        o.after->node);
     }
     return code == CLI_OK ? tell(cli, &o) : code;
 }
@@ -292,7 +323,7 @@ const struct cli_command cli_member_replace = {
         "remove the old one.\n",
     .examples = "  synod member replace n3\n"
                 "  synod member replace 3 --peer 10.0.0.6:2380 --client 10.0.0.6:2379\n",
-    .flags_count = F_NAME + 1,
+    .flags_count = F_PRIORITY + 1,
     .run = run_replace,
 };
 
@@ -313,8 +344,10 @@ const struct cli_command cli_member_promote = {
 
 static int run_update(struct cli *cli, const struct cli_args *args)
 {
-    if (!given(cli, args, F_PEER) && !given(cli, args, F_CLIENT) && !given(cli, args, F_NAME)) {
-        return cli_fail(cli, CLI_USAGE, "nothing to change; give --peer, --client or --name");
+    if (!given(cli, args, F_PEER) && !given(cli, args, F_CLIENT) && !given(cli, args, F_NAME) &&
+        !given(cli, args, F_PRIORITY)) {
+        return cli_fail(cli, CLI_USAGE,
+                        "nothing to change; give --peer, --client, --name or --priority");
     }
     return change(cli, args, API__CHANGE_REQUEST__KIND__UPDATE);
 }
@@ -322,12 +355,16 @@ static int run_update(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_update = {
     OF_A_MEMBER,
     .name = "member update",
-    .summary = "change the addresses or the name of a member",
+    .summary = "change the addresses, the name or the leader priority of a member",
     .description =
         "For a node that moves with its data. Stop it, run this command, and start it with the\n"
-        "flags that this prints. The others dial it there at once, whatever their files say.\n",
-    .examples = "  synod member update n2 --peer 10.0.1.2:2380 --client 10.0.1.2:2379\n",
-    .flags_count = F_NAME + 1,
+        "flags that this prints. The others dial it there at once, whatever their files say.\n"
+        "\n"
+        "A priority needs no restart. It overrides the one in the member's configuration file,\n"
+        "until you give '--priority file'. The default is 0.\n",
+    .examples = "  synod member update n2 --peer 10.0.1.2:2380 --client 10.0.1.2:2379\n"
+                "  synod member update n1 --priority 2\n",
+    .flags_count = F_PRIORITY + 1,
     .run = run_update,
 };
 
@@ -362,7 +399,10 @@ const struct cli_command cli_member_lead = {
     .summary = "make a voter the leader",
     .description =
         "The leader hands over; requests wait for a moment and do not fail. You need not do this\n"
-        "before you stop or remove a leader. Basic Paxos has no leader, and refuses.\n",
+        "before you stop or remove a leader. Basic Paxos has no leader, and refuses.\n"
+        "\n"
+        "A voter of higher priority does not take the lead back for 10 minutes, unless it\n"
+        "restarts, or the priority of one of the two changes.\n",
     .examples = "  synod member lead n2\n",
     .run = run_lead,
 };

@@ -342,6 +342,7 @@ static void map_reloaded(const struct config *c, struct server_options *o)
     r->compaction.interval_us = c->timing.compaction_ms * 1000;
     r->compaction.keep_revisions = c->limits.history_keep_revisions;
     r->compaction.keep_us = c->limits.history_keep_ms * 1000;
+    r->priority = c->priority;
     r->snapshot_rate = c->limits.snapshot_bytes_per_second;
     r->space.quota_bytes = c->limits.quota_bytes;
 }

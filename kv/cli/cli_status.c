@@ -19,7 +19,7 @@
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 
-enum { STATUS_COLUMNS = 17, MEMBER_COLUMNS = 6 };
+enum { STATUS_COLUMNS = 17, MEMBER_COLUMNS = 7 };
 
 static const char *const status_heads[STATUS_COLUMNS] = {
     "ENDPOINT", "NODE",   "NAME",    "CONFIG",  "ENGINE",   "ROLE",
@@ -457,11 +457,35 @@ static const char *part_of(const Api__ConfigurationMember *m, uint32_t voters)
     return "observer: gets a vote when it has caught up";
 }
 
+static const char *priority_of(struct cli *cli, const Api__ConfigurationMember *m)
+{
+    switch (m->priority_source) {
+    case API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__FILE:
+        return cli_format(cli, "%u", m->priority);
+    case API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__CLUSTER:
+        return cli_format(cli, "%u(set)", m->priority);
+    default:
+        return "?";
+    }
+}
+
+static bool uses_priorities(const Api__ConfigurationResponse *c)
+{
+    for (size_t i = 0; i < c->n_members; i++) {
+        if (c->members[i]->priority != 0 ||
+            c->members[i]->priority_source == API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__CLUSTER) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void print_members(struct cli *cli, const Api__ConfigurationResponse *c)
 {
-    static const char *const heads[MEMBER_COLUMNS] = {"ID",     "NAME",  "PEER",
-                                                      "CLIENT", "STATE", "ROLE"};
-    struct cli_table t = cli_table_make(cli, heads, MEMBER_COLUMNS, c->n_members);
+    const bool ranked = uses_priorities(c);
+    const char *const heads[MEMBER_COLUMNS] = {
+        "ID", "NAME", "PEER", "CLIENT", "STATE", ranked ? "PRIORITY" : "ROLE", "ROLE"};
+    struct cli_table t = cli_table_make(cli, heads, MEMBER_COLUMNS - !ranked, c->n_members);
     uint32_t voters = 0;
     uint32_t ready = 0;
     for (size_t i = 0; i < c->n_members; i++) {
@@ -475,6 +499,9 @@ static void print_members(struct cli *cli, const Api__ConfigurationResponse *c)
         cli_table_add(&t, "%u", m->id);
         for (size_t k = 0; k < ARRAY_SIZE(texts); k++) {
             cli_table_add(&t, "%s", texts[k][0] == '\0' ? "-" : texts[k]);
+        }
+        if (ranked) {
+            cli_table_add(&t, "%s", priority_of(cli, m));
         }
         cli_table_add(&t, "%s%s", part_of(m, voters), m->id == c->leader ? ", leads" : "");
     }
@@ -505,7 +532,10 @@ const struct cli_command cli_member_list = {
     .description =
         "Shows what one node knows, so it works without a quorum, too. A member is 'ready' if it\n"
         "answers and has caught up, 'behind' if it only answers, and else 'silent'. It is\n"
-        "'invited' until its node has joined.\n",
+        "'invited' until its node has joined.\n"
+        "\n"
+        "The column PRIORITY appears once a member has a leader priority. '(set)' marks one that\n"
+        "overrides the member's file, and '?' a member that has not told its own.\n",
     .examples = "  synod member list\n"
                 "  synod member list -w json | jq -r '.members[].client'\n",
     .client = true,

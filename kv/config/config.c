@@ -221,6 +221,22 @@ static int value_set(const struct config_source *s, struct config *c,
 /* ---- members ---- */
 
 /* Errors: ERR_INVALID. */
+static int member_priority_set(const struct config_source *s, const struct config_item *item,
+                               struct config_member *m)
+{
+    uint64_t priority;
+    const char *cause;
+    if (config_value_parse(CONFIG_COUNT, item->value, &priority, &cause) != OK ||
+        priority > PRIORITY_MAX) {
+        return config_fail(s, item->line,
+                           "the priority of a member must be from 0 to %d, not \"%.80s\"",
+                           PRIORITY_MAX, item->value);
+    }
+    m->priority = (uint8_t) priority;
+    return OK;
+}
+
+/* Errors: ERR_INVALID. */
 static int member_field_set(const struct config_source *s, struct config *c,
                             const struct config_item *item, struct config_member *m)
 {
@@ -245,6 +261,9 @@ static int member_field_set(const struct config_source *s, struct config *c,
         m->name = item->value;
         return OK;
     }
+    if (strcmp(item->field, "priority") == 0) {
+        return member_priority_set(s, item, m);
+    }
     bool peer = strcmp(item->field, "peer") == 0;
     if (peer || strcmp(item->field, "client") == 0) {
         if (config_address_parse(item->value, &c->arena, peer ? &m->peer : &m->client) != OK) {
@@ -253,10 +272,10 @@ static int member_field_set(const struct config_source *s, struct config *c,
         }
         return OK;
     }
-    static const char *const fields[] = {"id", "name", "peer", "client"};
+    static const char *const fields[] = {"id", "name", "peer", "client", "priority"};
     const char *meant = suggest(item->field, fields, ARRAY_SIZE(fields));
     return config_fail(s, item->line, "unknown field %s of a member; did you mean %s?", item->field,
-                       meant == NULL ? "id, name, peer or client" : meant);
+                       meant == NULL ? "id, name, peer, client or priority" : meant);
 }
 
 /* Checks that a member is complete, and names it. Errors: ERR_INVALID. */
@@ -590,6 +609,7 @@ static int self_set(struct config *c, const struct config_member *m, struct buf 
         ASSERT(rc == OK); /* config_check parsed it */
     }
     c->node.id = m->id;
+    c->priority = c->self == m ? c->priority : m->priority;
     c->self = m;
     c->listen_peer = peer;
     c->listen_client = client;
@@ -650,6 +670,21 @@ static bool members_differ(const struct config *a, const struct config *b)
                  !config_address_equal(&x->client, &y->client);
     }
     return differ;
+}
+
+/* Each node announces its own priority, so those of the other members do not matter here. */
+static void priority_reload(struct config *c, struct config *next,
+                            const struct config_listener *listener)
+{
+    for (uint32_t i = 0; i < next->cluster.members_count; i++) {
+        const struct config_member *m = &next->cluster.members[i];
+        if (strcmp(m->name, c->self->name) == 0 && m->priority != c->priority) {
+            const char *what = text_in(&next->arena, "this member's priority from %u to %u",
+                                       c->priority, m->priority);
+            listener->hear(listener->ctx, CONFIG_TAKEN, what);
+            c->priority = m->priority;
+        }
+    }
 }
 
 struct difference {
@@ -719,6 +754,9 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
             listener->hear(listener->ctx, differences[i].fate, differences[i].what);
         }
     }
+    if (rc == OK) {
+        priority_reload(c, next, listener);
+    }
     if (rc == OK && members_differ(c, next)) {
         listener->hear(listener->ctx, CONFIG_RESTART, "cluster.members");
     }
@@ -743,7 +781,8 @@ static const char help_head[] =
 
 static const char help_members[] =
     "  members: # all of them; a majority is a quorum, so 3 survive the loss of one and 5 of two\n"
-    "    - {id: 1, name: n1, peer: \"10.0.0.1:2380\", client: \"10.0.0.1:2379\"}\n";
+    "    - {id: 1, name: n1, peer: \"10.0.0.1:2380\", client: \"10.0.0.1:2379\"}\n"
+    "    # A member may also have a priority [0 to 50] (reloads); the highest healthy one leads.\n";
 
 /* One line of help. Errors: ERR_LIMIT. */
 static int help_row(uint32_t row, struct buf *out)

@@ -54,7 +54,8 @@ struct config_member {
     const char *name; /* "node<id>" when the file gives none */
     struct config_address peer;
     struct config_address client;
-    uint32_t line; /* where it begins in the file */
+    uint8_t priority; /* to lead */
+    uint32_t line;    /* where it begins in the file */
 };
 
 /* Something that the file may say, but that is probably a mistake or out of date. */
@@ -98,6 +99,7 @@ struct config {
     /* What follows from node.id; set by config_set_node, which config_load calls when the file
      * has a node.id. Before that `self` is NULL. */
     const struct config_member *self;
+    uint8_t priority; /* of `self`, or what config_reload has taken since */
     struct config_address listen_peer;
     struct config_address listen_client;
     const char *data_dir;   /* placeholders and ~ replaced */
@@ -150,8 +152,9 @@ struct config_listener {
 };
 
 /*
- * Takes the CONFIG_RELOADED_KEYS from `text`, the new contents of the file of a chosen node. So `c`
- * remains what the node runs with, and strings from it stay valid. Then tells of each difference.
+ * Takes the CONFIG_RELOADED_KEYS and the node's own priority from `text`, the new contents of the
+ * file of a chosen node. So `c` remains what the node runs with, and strings from it stay valid.
+ * Then tells of each difference.
  * Errors: ERR_INVALID (as config_parse; or the new values do not fit those that must stay). Then
  * `c` is unchanged, and the listener hears nothing.
  */

@@ -19,6 +19,7 @@
 enum {
     DEFAULT_MEMORY = 64 * 1024 * 1024,
     DEFAULT_SLOTS = 65536,
+    SATURATED_ROUNDS = 12, /* of the last 16 */
 };
 
 void replica_options_init(struct replica_options *o)
@@ -178,6 +179,7 @@ static struct replica *replica_alloc(const struct replica_options *options, stru
     map_init(&r->fetches, SIZE_MAX / 64);       /* bounded by what replica_call_admit lets in */
     value_builder_init(&r->builder, options->batch_bytes_max, options->batch_commands_max);
     replica_reads_init(r);
+    priority_init(&r->priority, replica_patience_us(r));
     return r;
 }
 
@@ -326,6 +328,7 @@ void replica_reload(struct replica *r, const struct replica_options *options)
     r->options.snapshot_rate = options->snapshot_rate;
     r->options.space.quota_bytes = options->space.quota_bytes;
     r->options.compaction = options->compaction;
+    r->options.priority = options->priority;
     r->compactor.pause_end_us =
         u64_min(r->compactor.pause_end_us, r->now_us + options->compaction.interval_us);
 }
@@ -364,6 +367,7 @@ void replica_tick(struct replica *r, uint64_t now_us)
         r->gossip_at_us = now_us + r->options.gossip_us + slack_us;
         replica_roster_tick(r);
         replica_disk_tick(r);
+        replica_priority_tick(r);
         replica_gossip_send(r);
         replica_promote(r);
         replica_compact_tick(r);
@@ -610,8 +614,12 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
 
 int replica_transfer(struct replica *r, uint32_t to)
 {
+    int err = consensus_transfer(r->consensus, to);
     r->dirty = true;
-    return consensus_transfer(r->consensus, to);
+    if (err == OK) {
+        replica_priority_choose(r, to);
+    }
+    return err;
 }
 
 static struct replica_peer_status peer_status(const struct replica *r, const struct peer *p)
@@ -629,6 +637,7 @@ static struct replica_peer_status peer_status(const struct replica *r, const str
         .heard_us = p->gossip_life != 0 ? p->heard_us : 0,
         .present = p->heard_us != 0 && !replica_silent(r, p),
         .snapshot = p->source.open,
+        .saturated = __builtin_popcount(p->full_rounds) >= SATURATED_ROUNDS,
         .awaited = !r->formation.table.begun && (formation_awaited(&r->formation) & p->vote) != 0,
         .agreed = p->agreed,
         .differs = p->differs,
@@ -677,6 +686,8 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
             r->install.stage != INSTALL_IDLE && !r->install.drops ? r->install.from : 0,
         .snapshot_bytes = r->install.bytes,
         .snapshots = r->install.count,
+        .election_us = r->options.consensus.election_us,
+        .priority_hand_overs = r->priority.hand_overs,
     };
     ret_status->alarms_count = alarms_list(r->state, &ret_status->alarms);
     struct consensus_status *c = &ret_status->consensus;

@@ -72,6 +72,7 @@ struct replica_options {
     uint64_t first_revision; /* of a new cluster, up to FIRST_REVISION_MAX; 0: the usual */
     struct formation_gate gate;
     uint8_t client_security; /* enum client_security: a node that joins must have no less (C14) */
+    uint8_t priority;        /* to lead, as this node's file has it; at most PRIORITY_MAX */
     /* What this program knows: FORMAT_NEWEST and request_format. The simulator runs others. */
     uint16_t format_max;
     uint16_t (*format_of)(uint8_t tag);
@@ -117,7 +118,7 @@ MUST_USE int replica_new(const struct replica_options *options, struct logstore_
 void replica_free(struct replica *r);
 
 /* Takes these of the options anew, at any time: call_bytes_max, apply_lag_max, snapshot_rate,
- * space.quota_bytes and compaction. Calls that were taken stay. */
+ * space.quota_bytes, compaction and priority. Calls that were taken stay. */
 void replica_reload(struct replica *r, const struct replica_options *options);
 
 /* Time; first in every turn. */
@@ -230,7 +231,8 @@ struct replica_change_args {
     struct change change; /* its texts are copied */
     bool dry_run;         /* answer with the report and the present configuration */
     /* Not 0, with a change that only reads: first make this member the leader. More answers:
-     * ERR_UNSUPPORTED (the engine has none), ERR_NOT_FOUND (no voter), ERR_MEMBER_BEHIND. */
+     * ERR_UNSUPPORTED (the engine has none), ERR_NOT_FOUND (no voter), ERR_MEMBER_BEHIND.
+     * For a while, the member then keeps the lead against higher priorities (priority.h). */
     uint32_t leader;
 };
 MUST_USE int replica_change(struct replica *r, const struct replica_change_args *args);
@@ -272,6 +274,10 @@ const struct configuration *replica_members(const struct replica *r);
 /* A member that keeps the cluster from this format: it is silent, or its program is older. 0: there
  * is none. */
 uint32_t replica_format_lacking(const struct replica *r, uint16_t format);
+
+/* The leader priority that counts for a member. Errors: ERR_NOT_FOUND (the configuration has none
+ * for it, and it has not told this node its own). */
+MUST_USE int replica_priority(const struct replica *r, uint32_t member, uint8_t *ret_priority);
 
 /* What is applied here, for the questions of kv/state/auth.h. Valid until the next input. */
 const struct state *replica_state(const struct replica *r);
@@ -431,6 +437,7 @@ struct replica_peer_status {
     uint64_t heard_us; /* when it spoke last; 0: it has not told these two yet */
     bool present;      /* heard from within a round of gossip and an election time-out */
     bool snapshot;     /* this node is sending it one */
+    bool saturated;    /* the window towards it was full in most of the last rounds of gossip */
     bool awaited;      /* the cluster has not begun because of this one's silence */
     uint64_t agreed;   /* highest index at which it had the state of this node; 0 none */
     uint64_t differs;  /* lowest index at which it had another one; 0 none */
@@ -505,6 +512,8 @@ struct replica_status {
     uint32_t snapshot_from;  /* the peer whose snapshot is on its way here; 0: none */
     uint64_t snapshot_bytes; /* that have come of it, or of the last one */
     uint64_t snapshots;      /* installed since the start */
+    uint64_t election_us;         /* as in the options */
+    uint64_t priority_hand_overs; /* begun since the start, to voters of higher priority */
     uint32_t peers_count;
     struct replica_peer_status peers[NODES_MAX];
 };

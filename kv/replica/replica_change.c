@@ -118,6 +118,7 @@ static int plan(const struct replica *r, const struct change *change, struct val
     }
     uint32_t lacking =
         change->kind == CHANGE_FORMAT ? replica_format_lacking(r, change->format) : 0;
+    lacking = change->sets_priority ? replica_priority_lacking(r) : lacking;
     if (lacking != 0) {
         *ret_report = (struct change_report){.member = lacking};
         return ERR_MEMBER_OLD;
@@ -205,8 +206,8 @@ static bool counted(const struct replica *r, const struct change_call *c)
 static void give_way(struct replica *r, uint32_t to)
 {
     const struct peer *peer = replica_peer(r, to);
-    bool under_way = r->successor_epoch == r->epoch && r->now_us < r->successor_until_us;
-    if (peer != NULL && replica_ready(r, peer) && !under_way) {
+    if (peer != NULL && replica_ready(r, peer) && !replica_handing_over(r)) {
+        replica_priority_choose(r, to);
         (void) replica_hand_over(r, to); /* the caller asks again */
     }
 }
@@ -224,6 +225,7 @@ static int lead(struct replica *r, uint32_t to)
     if (!replica_ready(r, peer)) {
         return ERR_MEMBER_BEHIND;
     }
+    replica_priority_choose(r, to);
     if (r->leader == to) {
         return OK;
     }
@@ -335,7 +337,7 @@ static bool hands_over(struct replica *r, const struct configuration *next)
             replica_mark(r, MARK_MEMBER_HANDS_OVER);
         }
     }
-    return r->successor_epoch == r->epoch && r->now_us < r->successor_until_us;
+    return replica_handing_over(r);
 }
 
 bool replica_changes_run(struct replica *r)

@@ -7,7 +7,7 @@
  * `write_age_us` and `seen` tell of its disks (replica_disk.c). The bits of `seen` above its lowest
  * byte hold the size of its snapshot, and `pos.epoch` the index of its durable state; version 1.0.0
  * leaves both at 0, and ignores them. While auth is on in its state, `commit` repeats the applied
- * index.
+ * index. The upper half of `ctx` is a struct priority_report, which version 1.0.0 ignores, too.
  * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease.h).
  * It is not part of any protocol: losing it costs time only.
  *
@@ -40,7 +40,7 @@
 #include "kv/state/auth.h"
 #include "kv/state/lease.h"
 
-enum { HASH_MASK = HASH_RING_SIZE - 1, FLAW_BITS = 8 };
+enum { HASH_MASK = HASH_RING_SIZE - 1, FLAW_BITS = 8, REPORT_SHIFT = 32 };
 
 void replica_gossip_init(struct replica *r)
 {
@@ -98,6 +98,13 @@ void replica_gossip_vouch(struct replica *r)
     r->vouched = r->started ? confirmed_to(r) : 0;
 }
 
+/* The window towards a peer that is gone fills up, too, which says nothing about the link. */
+static void sample_window(const struct replica *r, struct peer *peer)
+{
+    bool full = replica_present(r, peer) && consensus_window_full(r->consensus, peer->id);
+    peer->full_rounds = (uint16_t) (peer->full_rounds << 1 | full);
+}
+
 void replica_gossip_send(struct replica *r)
 {
     if (r->contested != 0 && ++r->contested == CONTEST_PATIENCE) {
@@ -110,6 +117,7 @@ void replica_gossip_send(struct replica *r)
         if (r->peers[i].id == r->self) {
             continue;
         }
+        sample_window(r, &r->peers[i]);
         struct message *m = replica_message(r, MSG_REPLICA_GOSSIP, r->peers[i].id);
         m->applied = state_applied(r->state);
         m->commit = auth_enabled(r->state) ? m->applied : 0;
@@ -124,6 +132,7 @@ void replica_gossip_send(struct replica *r)
         m->pos.index = log_trimmed(r->log).index;
         m->pos.epoch = r->durable;
         m->ctx = r->roster.settled;
+        m->ctx |= (uint64_t) replica_priority_report(r, &r->peers[i]) << REPORT_SHIFT;
         /* An observer that is not heard here must take its calls elsewhere. */
         m->hint.index = replica_silent(r, &r->peers[i]) ? 0 : r->leader;
         m->hint.epoch = r->epoch;
@@ -254,6 +263,7 @@ int replica_gossip_receive(struct replica *r, struct peer *peer, const struct me
     peer->proposes = m->hint.index == peer->id;
     peer->epoch = m->hint.epoch;
     replica_settled_hear(r, (uint32_t) m->ctx);
+    replica_priority_hear(r, peer, (uint32_t) (m->ctx >> REPORT_SHIFT));
     uint64_t commit = log_commit(r->log);
     if (r->role == ROLE_OBSERVER && peer->trimmed <= commit && commit <= peer->applied) {
         consensus_pull(r->consensus, peer->id); /* in case the last pull is lost */

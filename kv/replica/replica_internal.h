@@ -25,6 +25,7 @@
  *     replica_view.c    hashes and snapshots for clients
  *     replica_defragment.c the disk gets the space of deleted rows back
  *     replica_stop.c    a graceful stop: the hand-over, and when the node may go
+ *     replica_priority.c the lead goes to the voter with the highest priority
  *     replica_stages.c  where the time of calls goes
  *
  * Life of a batch: OPEN (commands are added) -> QUEUED (closed, nothing left this node) -> SENT
@@ -39,6 +40,7 @@
 #include "base/timer_wheel.h"
 #include "consensus/mark.h"
 #include "kv/replica/formation.h"
+#include "kv/replica/priority.h"
 #include "kv/replica/replica.h"
 #include "kv/state/session.h"
 #include "kv/watch/watch_feed.h"
@@ -361,6 +363,8 @@ struct peer {
     uint64_t state_bytes;  /* the size of its snapshot, by gossip; 0: it does not say */
     bool proposes;         /* the same: it takes the commands of others, */
     uint64_t epoch;        /* in this epoch */
+    uint16_t full_rounds;   /* a bit for each recent round of gossip: its window was full */
+    struct priority_record priority;
     struct peer_read read;
     struct source source;
 };
@@ -449,6 +453,7 @@ struct replica {
     struct space space;
     struct disk_watch disk;
     struct compactor compactor;
+    struct priority priority;
 
     /* Applying. */
     struct entry_list loaded; /* entries brought from the store, next one at loaded_at */
@@ -774,5 +779,18 @@ void replica_stages_follow(struct replica *r); /* at the end of a turn */
 /* replica_stop.c */
 void replica_resign(struct replica *r); /* hands over, if this node stops and leads */
 bool replica_hand_over(struct replica *r, uint32_t to); /* false: the engine refuses */
+bool replica_handing_over(const struct replica *r);     /* one is in flight */
+
+/* replica_priority.c */
+void replica_priority_tick(struct replica *r); /* once in a round of gossip */
+/* Returns a proven peer of higher priority than this successor, or else the successor. */
+uint32_t replica_priority_prefer(const struct replica *r, uint32_t successor);
+void replica_priority_choose(struct replica *r, uint32_t leader); /* an operator wants this one */
+/* The encoded struct priority_report for a peer, and from one. */
+uint32_t replica_priority_report(const struct replica *r, const struct peer *peer);
+void replica_priority_hear(struct replica *r, struct peer *peer, uint32_t bits);
+/* Returns a member that ran version 1.0.0 when it was last heard, or 0. Such a node would drop the
+ * priorities from the next configuration that it plans or proposes. */
+uint32_t replica_priority_lacking(const struct replica *r);
 
 #endif

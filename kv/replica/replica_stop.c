@@ -48,7 +48,17 @@ bool replica_hand_over(struct replica *r, uint32_t to)
     r->successor = to;
     r->successor_epoch = r->epoch;
     r->successor_until_us = r->now_us + r->options.consensus.election_us;
+    struct peer *peer = replica_peer(r, to);
+    if (peer != NULL) {
+        peer->priority.led_us = r->now_us; /* it counts against the peer if it does not take over */
+    }
     return true;
+}
+
+/* An engine gives up a transfer after an election timeout (Raft thesis 3.10). */
+bool replica_handing_over(const struct replica *r)
+{
+    return r->successor_epoch == r->epoch && r->now_us < r->successor_until_us;
 }
 
 void replica_resign(struct replica *r)
@@ -56,12 +66,11 @@ void replica_resign(struct replica *r)
     if (!r->stopping || r->role != ROLE_LEADER) {
         return;
     }
-    /* An engine gives up a transfer after an election time-out (Raft thesis 3.10). */
-    if (r->successor_epoch == r->epoch && stays(r, r->successor) &&
-        r->now_us < r->successor_until_us) {
+    if (replica_handing_over(r) && stays(r, r->successor)) {
         return;
     }
-    (void) replica_hand_over(r, best_successor(r)); /* else the next turn tries again */
+    uint32_t to = replica_priority_prefer(r, best_successor(r));
+    (void) replica_hand_over(r, to); /* else the next turn tries again */
 }
 
 bool replica_idle(const struct replica *r)

@@ -137,3 +137,29 @@ TEST(test_change_configuration_cut_short_does_not_decode)
     assert_string_equal(now.attributes[0].client, "a:2");
     assert_true(now.attributes[1].moved && now.attributes[2].invited);
 }
+
+TEST(test_change_priority_is_stored_inherited_and_moves_no_address)
+{
+    struct change change = {.kind = CHANGE_UPDATE,
+                            .member = 1,
+                            .sets_priority = true,
+                            .attributes = {.has_priority = true, .priority = PRIORITY_MAX + 1}};
+    uint8_t bytes[CONFIGURATION_SIZE_MAX];
+    assert_int_equal(plan("VVV", change), ERR_INVALID);
+    change.attributes.priority = PRIORITY_MAX;
+    assert_ok(plan("VVV", change));
+    assert_ok(configuration_decode(bytes_of(bytes, configuration_encode(&next, bytes)), &now));
+    assert_int_equal(now.attributes[0].priority, PRIORITY_MAX);
+    assert_false(now.attributes[0].moved);
+    assert_false(now.attributes[1].has_priority);
+
+    const struct change heal = {.kind = CHANGE_JOIN, .member = 1, .key = {{9}}};
+    assert_ok(change_plan(&now, &heal, 6, &next, &report));
+    assert_true(configuration_member(&next, 4)->has_priority);
+    assert_int_equal(configuration_member(&next, 4)->priority, PRIORITY_MAX);
+
+    change.attributes.has_priority = false;
+    assert_ok(change_plan(&now, &change, 7, &next, &report));
+    assert_false(next.attributes[0].has_priority);
+    assert_int_equal(next.attributes[0].priority, 0);
+}

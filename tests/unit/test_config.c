@@ -804,3 +804,32 @@ TEST(test_config_help_is_a_configuration_of_defaults)
     assert_int_equal(config_print_help(&help), ERR_LIMIT);
     buf_release(&help);
 }
+
+static void hear_taken(void *ctx, enum config_fate fate, const char *what)
+{
+    assert_int_equal(fate, CONFIG_TAKEN);
+    assert_ok(buf_printf(ctx, "%s;", what));
+}
+
+#define WITH_PRIORITIES(first, second)                                                             \
+    bytes_str("cluster:\n  members:\n"                                                             \
+              "    - {id: 1, peer: \"a:1\", client: \"a:2\", priority: " first "}\n"               \
+              "    - {id: 2, peer: \"b:1\", client: \"b:2\", priority: " second "}\n")
+
+TEST(test_config_priority_has_a_range_and_a_node_reloads_its_own)
+{
+    struct config *c = NULL;
+    struct buf told;
+    buf_init(&told, 1024);
+    const struct config_listener listener = {.flagged = "", .hear = hear_taken, .ctx = &told};
+    assert_int_equal(config_parse(WITH_PRIORITIES("51", "0"), "f", &c, NULL), ERR_INVALID);
+    assert_int_equal(config_parse(WITH_PRIORITIES("-1", "0"), "f", &c, NULL), ERR_INVALID);
+    assert_ok(config_parse(WITH_PRIORITIES("50", "3"), "f", &c, NULL));
+    assert_ok(config_set_node(c, 2, NULL));
+    assert_int_equal(c->priority, 3);
+    assert_ok(config_reload(c, WITH_PRIORITIES("1", "4"), &listener, NULL));
+    assert_int_equal(c->priority, 4);
+    assert_true(bytes_equal(buf_bytes(&told), bytes_str("this member's priority from 3 to 4;")));
+    buf_release(&told);
+    config_free(c);
+}

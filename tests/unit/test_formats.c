@@ -216,8 +216,8 @@ TEST(test_formats_stop_sign_of_a_raise_keeps_its_bytes)
         .first_leader = 1,
         .change = 9,
         .retired = 2,
-        .attributes = {{"a", "b:1", "b:2", SUFFRAGE_VOTER, false, true},
-                       {"c", "d:1", "", SUFFRAGE_LEARNER, true, false}},
+        .attributes = {{"a", "b:1", "b:2", SUFFRAGE_VOTER, false, true, false, 0},
+                       {"c", "d:1", "", SUFFRAGE_LEARNER, true, false, false, 0}},
     };
     uint8_t row[LOGROW_STOP_SIGN_SIZE_MAX];
     struct stop_sign sign = {.index = 77, .epoch = 5, .signer = 1, .signature = {6}};

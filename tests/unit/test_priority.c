@@ -1,0 +1,51 @@
+/*
+ * test_priority.c - the bits of a report, and what takes too long for test_replica_priority.c.
+ */
+#include "kv/replica/priority.h"
+#include "tests/support/test.h"
+
+#define MINUTE_US UINT64_C(60000000)
+
+enum { PATIENCE_US = 700000 };
+
+static struct priority p;
+static struct priority_record record;
+
+static void observe_after(uint64_t us, bool leads)
+{
+    const struct priority_facts facts = {.linked = true, .fit = true, .leads = leads};
+    priority_tick(&p, p.now_us + us, PRIORITY_LEADER_OTHER);
+    priority_observe(&p, &record, &facts);
+}
+
+static void lose_the_lead(void)
+{
+    observe_after(1, true);
+    observe_after(PATIENCE_US + 1, false);
+}
+
+TEST(test_priority_report_keeps_its_bits)
+{
+    const struct priority_report report = {true, 50, {7, 9}, true, false, true};
+    assert_int_equal(priority_report_encode(&report), 0x0b090732);
+    const struct priority_report back = priority_report_decode(0x0b090732);
+    assert_memory_equal(&back, &report, sizeof report);
+    assert_true(priority_report_decode(0x04000000).resigns);
+    assert_false(priority_report_decode(0).present);
+}
+
+TEST(test_priority_probation_has_a_limit_and_failures_are_forgiven)
+{
+    priority_init(&p, PATIENCE_US);
+    for (uint32_t i = 0; i < 300; i++) {
+        lose_the_lead();
+    }
+    observe_after(11 * MINUTE_US, false);
+    assert_false(priority_proven(&p, &record));
+    observe_after(MINUTE_US, false);
+    assert_true(priority_proven(&p, &record));
+    observe_after(36 * MINUTE_US, false);
+    lose_the_lead();
+    observe_after(MINUTE_US / 5, false);
+    assert_true(priority_proven(&p, &record));
+}
