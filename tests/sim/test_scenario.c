@@ -161,8 +161,12 @@ static void any_scenario(struct rng *rng, struct scenario *s)
     }
     s->hub = s->mode == SCENARIO_LIVENESS ? s->hub : 0;
     any_about(rng, s->about);
-    s->expect_red =
-        s->gap_elections == 0 && s->answers_us == 0 && s->voters == 0 && rng_chance(rng, 1, 2);
+    s->expect_red = rng_chance(rng, 1, 8);
+    for (const struct field *f = scenario_fields; s->expect_red && f->line != NULL; f++) {
+        if (strcmp(f->line, "expect") == 0) { /* a red run has no other expectation */
+            field_set_number((uint8_t *) s + f->offset, f->size, 0);
+        }
+    }
     if (s->expect_red && rng_chance(rng, 1, 2)) {
         (void) snprintf(s->expect_property, sizeof s->expect_property, "%c%u",
                         (char) rng_between(rng, 'A', 'Z'), (unsigned) rng_below(rng, 1000000));

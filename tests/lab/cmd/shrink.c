@@ -225,8 +225,8 @@ static void shrink_nodes(struct shrinker *sh)
 /* Is less of it a smaller scenario? Of the others the usual value is the simplest. */
 static bool is_amount(const struct field *f)
 {
-    return f->unit != UNIT_TIME && f->size != sizeof(struct scenario_span) &&
-           strcmp(f->line, "option") != 0;
+    return f->unit != UNIT_TIME && f->unit != UNIT_BYTES &&
+           f->size != sizeof(struct scenario_span) && strcmp(f->line, "option") != 0;
 }
 
 /* The fields from `from` to `to` as simple as they can be; true: they are now. */
@@ -318,7 +318,7 @@ static bool round_times(struct shrinker *sh, uint32_t first, uint32_t count, uin
     return try_take(sh, &candidate);
 }
 
-enum { SIMPLER = 5 };
+enum { SIMPLER = 6 };
 
 /* One thing less; false: it was not there. */
 static bool simplify_step(struct scenario_step *step, uint32_t what)
@@ -341,6 +341,9 @@ static bool simplify_step(struct scenario_step *step, uint32_t what)
     case 4:
         step->when.after_us = 0;
         return old.when.after_us != 0;
+    case 5:
+        step->reorder = REORDER_UNSAID;
+        return old.reorder != REORDER_UNSAID;
     default: /* one node instead of all */
         step->a = what - SIMPLER + 1;
         return old.a == SCENARIO_NODE_ALL;

@@ -56,6 +56,7 @@ static bool make_scenario(const void *input, const struct outcome *o, struct sce
     s->timeout_us = ELECTION_US;
     s->retry_percent = 0;
     s->delay = (struct scenario_span){COST_HOP_US, COST_HOP_US};
+    s->link_rate = SCENARIO_TERA; /* every message takes exactly one hop */
     s->log_disk = (struct scenario_span){COST_SYNC_US, COST_SYNC_US};
     s->state_disk = (struct scenario_span){COST_SYNC_US, COST_SYNC_US};
     return true;

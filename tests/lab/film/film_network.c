@@ -1,8 +1,8 @@
 /*
  * film_network.c - the messages and links in a film.
  *
- * A message is under way as long as the simulator has an event for a copy of it. One that the
- * network loses at once has none; it is shown for the shortest delay of its link.
+ * A message is under way as long as a link or an event of the simulator has a copy of it. One that
+ * the network loses at once has none; it is shown for the shortest delay of its link.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -82,9 +82,10 @@ void film_sent(void *film, const struct message *m, uint64_t send_us, uint64_t a
         .sent_us = send_us,
         .due_us = arrive_us != 0 ? arrive_us : send_us + u64_max(link->delay.min, 1),
         .next_us = UINT64_MAX,
-        .lost = arrive_us != 0 ? NULL
-                : link->cut    ? "the link is cut"
-                               : "the network loses it",
+        .lost = arrive_us != 0                         ? NULL
+                : link->cut                            ? "the link is cut"
+                : f->sim->nodes[m->to].replica == NULL ? "it is down"
+                                                       : "the network loses it",
         .reject = m->reject,
         .idle = idle,
         .doomed = arrive_us == 0,
@@ -123,7 +124,7 @@ static void follow(struct film *f, struct letter *l)
             tell(f, l, TRACE_DROP,
                  l->lost != NULL ? l->lost
                  : down          ? "it is down"
-                                 : "another member has its address");
+                                 : "its connection is gone");
         }
         reel_remove(&f->reel, 'm', l->id);
         list_remove(&l->node);
@@ -142,7 +143,7 @@ enum link_change { LINK_SAME, LINK_CUT, LINK_CLOGGED, LINK_WORSE, LINK_MENDED, L
 static bool same_quality(const struct link_state *a, const struct link_state *b)
 {
     return a->delay.min == b->delay.min && a->delay.max == b->delay.max && a->rate == b->rate &&
-           a->loss_permyriad == b->loss_permyriad &&
+           a->reorder == b->reorder && a->loss_permyriad == b->loss_permyriad &&
            a->duplicate_permyriad == b->duplicate_permyriad;
 }
 
@@ -215,15 +216,39 @@ static void write_links(struct film *f)
     }
 }
 
+static void expect_copy(struct film *f, const struct flight *flight, uint64_t due_us)
+{
+    struct letter *l = map_get(&f->letters_by_id, flight->number);
+    if (l != NULL) {
+        l->next_us = u64_min(l->next_us, due_us);
+    }
+}
+
+static void expect_stream(struct film *f, uint32_t from, uint32_t to)
+{
+    const struct link *link = &f->sim->links[from][to];
+    const struct node *n = &f->sim->nodes[to];
+    for (size_t i = 0; i < ARRAY_SIZE(link->lanes); i++) {
+        uint64_t due_us = u64_max(n->paused_until_us, n->busy_until_us);
+        LIST_FOR_EACH(&link->lanes[i].flights, node) {
+            const struct flight *flight = list_entry(node, struct flight, node);
+            due_us = u64_max(due_us, link_due_us(link, flight));
+            expect_copy(f, flight, due_us);
+        }
+    }
+}
+
 void film_network(struct film *f)
 {
     const struct sim *sim = f->sim;
+    uint32_t nodes = sim->scenario->nodes;
     for (const struct event *e = sim->heap; e < sim->heap + sim->heap_count; e++) {
-        const struct flight *flight = e->kind == EVENT_MESSAGE ? e->object : NULL;
-        struct letter *l = flight == NULL ? NULL : map_get(&f->letters_by_id, flight->number);
-        if (l != NULL) {
-            l->next_us = u64_min(l->next_us, e->time_us);
+        if (e->kind == EVENT_MESSAGE) {
+            expect_copy(f, e->object, e->time_us);
         }
+    }
+    for (uint32_t i = 0; i < nodes * nodes; i++) {
+        expect_stream(f, 1 + i / nodes, 1 + i % nodes);
     }
     LIST_FOR_EACH_SAFE(&f->letters, node, after) {
         follow(f, list_entry(node, struct letter, node));

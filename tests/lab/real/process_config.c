@@ -45,6 +45,7 @@ static const char *const KEYS[SCENARIO_OPTIONS] = {
     [OPTION_APPLY_LAG] = "apply_lag_max",
     [OPTION_UNWRITTEN] = "state_unwritten_bytes_max",
     [OPTION_SESSIONS] = "sessions_max",
+    [OPTION_PEER_QUEUE] = "peer_queue_bytes_max",
     [OPTION_QUOTA] = "quota_bytes",
     [OPTION_HISTORY_KEEP] = "history_keep_ms",
     [OPTION_WATCH_BUFFER] = "watch_buffer_bytes",

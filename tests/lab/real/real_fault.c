@@ -27,6 +27,7 @@ struct link_state real_link_default(const struct scenario *s)
     if (s->loss_permyriad != plain.loss_permyriad) {
         state.loss_permyriad = s->loss_permyriad;
     }
+    state.rate = s->link_rate;
     scenario_release(&plain);
     return state;
 }

@@ -77,6 +77,10 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
                               engine_name(scenario->engine)));
         err = ERR_UNSUPPORTED;
     }
+    if (err == OK && scenario->overhead_percent != 0) {
+        ERR_IGNORE(buf_printf(error, "expect overhead: only the simulator counts payload"));
+        err = ERR_UNSUPPORTED;
+    }
     if (err == OK && scenario->users > 0) {
         ERR_IGNORE(
             buf_printf(error, "clients users: only the simulator shows the log that judges them"));

@@ -14,8 +14,15 @@
     X(EVENTS, "events")                                                                            \
     X(MESSAGES, "messages sent")                                                                   \
     X(BYTES, "bytes sent") /* as frames of net/frame.h, also when messages travel as objects */    \
+    X(PAYLOAD, "bytes of payload, once for each link") /* these three: check/waste.h */            \
+    X(REPEATED, "bytes of payload sent again")                                                     \
+    X(WASTED, "bytes sent again without a loss")                                                   \
     X(DROPPED, "dropped by loss")                                                                  \
     X(CUT_OFF, "dropped by a cut")                                                                 \
+    X(BROKEN_OFF, "lost with a connection")                                                        \
+    X(OVERFLOWED, "dropped by a full queue")                                                       \
+    X(LOSS_REPORTS, "losses reported to the sender")                                               \
+    X(PREEMPTED, "sent ahead of bulk data")                                                        \
     X(DUPLICATED, "duplicated")                                                                    \
     X(REORDERED, "overtaken by a later one")                                                       \
     X(CLOGGED, "held by a clogged link")                                                           \
@@ -119,7 +126,8 @@ struct run;
 /* Optional outputs of a run, and who else steers it. */
 struct run_hooks {
     struct trace_sink trace; /* a copy of every event, with virtual time; faults too */
-    /* messages as they travel, for diagrams: arrive_us 0: lost. NULL: none */
+    /* Messages as they are sent, for diagrams; may be NULL. arrive_us is 0 for one that is lost at
+     * once. Urgent messages and faults that come later can still delay or lose the others. */
     void (*message)(void *ctx, const struct message *m, uint64_t send_us, uint64_t arrive_us);
     void *message_ctx;
     struct history *history; /* filled with what clients saw; NULL: kept inside */

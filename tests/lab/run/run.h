@@ -33,7 +33,8 @@ struct world;
 /* What one direction between two nodes does to what is sent. */
 struct link_state {
     bool cut;                   /* nothing arrives */
-    struct scenario_span delay; /* drawn for each message (on TCP: chunk of bytes, in order) */
+    struct scenario_span delay; /* drawn for each message (real processes: chunk of bytes) */
+    bool reorder;               /* datagrams instead of TCP; only in the simulator */
     uint32_t loss_permyriad;
     uint32_t duplicate_permyriad;
     uint64_t rate;          /* bytes a second; 0: any */

@@ -48,6 +48,36 @@ static bool must_serve(const struct run *r)
     return r->scenario->voters != 0 || run_majority(r);
 }
 
+/* What a script expects of the whole run. */
+static void check_totals(struct run *r)
+{
+    const struct scenario *s = r->scenario;
+    uint64_t counts[RUN_COUNTS];
+    run_count_world(r, counts);
+    uint64_t writes = r->result->length_counts[COUNT_WRITES_OK];
+    if (writes < s->writes_min) {
+        run_fail(r, "R11", "%" PRIu64 " writes were answered, and the script expects %u", writes,
+                 s->writes_min);
+    }
+    if (s->leaders_max != 0 && r->leaders > s->leaders_max) {
+        run_fail(r, "R11", "the cluster had %" PRIu64 " leaders, and the script allows %u",
+                 r->leaders, s->leaders_max);
+    }
+    if (s->settled_us != 0 && (r->result->settle_us == 0 || r->result->settle_us > s->settled_us)) {
+        run_fail(r, "R11",
+                 "the nodes agreed %" PRIu64 " us after the faults (0: never), and the script "
+                 "allows %" PRIu64 " us",
+                 r->result->settle_us, s->settled_us);
+    }
+    if (s->overhead_percent != 0 &&
+        counts[COUNT_BYTES] * 100 > counts[COUNT_PAYLOAD] * (100 + s->overhead_percent)) {
+        run_fail(r, "N1",
+                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64
+                 ", and the script allows an overhead of %u %%",
+                 counts[COUNT_BYTES], counts[COUNT_PAYLOAD], s->overhead_percent);
+    }
+}
+
 static void finish(struct run *r)
 {
     const struct lincheck_options options = {.steps_max = LINCHECK_STEPS_MAX};
@@ -64,6 +94,7 @@ static void finish(struct run *r)
     } else if (verdict == LINCHECK_GAVE_UP) {
         run_count(r, COUNT_UNDECIDED);
     }
+    check_totals(r);
 }
 
 static void drain(struct run *r, bool late)

@@ -210,8 +210,23 @@ static void take_response(struct run *r, struct run_holder *h, const void *respo
     }
 }
 
+/* `expect renewals`: once the cluster is up, it answers each renewal, and in time. */
+static void judge_renewal(struct run *r, const struct run_holder *h, int err)
+{
+    const struct scenario *s = r->scenario;
+    uint64_t took_us = fastest_us(r) - h->sent_us;
+    if (s->renewal_us != 0 && h->tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
+        (took_us > s->renewal_us || run_unavailable(err))) {
+        run_fail(r, "R11",
+                 "a renewal of lease %" PRId64 " ended with %s after %" PRIu64
+                 " us, and the script expects an answer within %" PRIu64 " us",
+                 h->lease.id, err_name(err), took_us, s->renewal_us);
+    }
+}
+
 void run_holder_answered(struct run *r, struct run_holder *h, const struct run_answer *answer)
 {
+    judge_renewal(r, h, answer->err);
     if (answer->err == OK) {
         take_response(r, h, answer->response);
     } else if (answer->err == ERR_LEASE_NOT_FOUND) {

@@ -88,7 +88,8 @@ static void change_link(struct run *r, const struct scenario_step *step, uint32_
         state->delay = step->delay;
         state->loss_permyriad = step->loss_permyriad;
         state->duplicate_permyriad = step->duplicate_permyriad;
-        state->rate = step->rate;
+        state->rate = step->rate != 0 ? step->rate : r->world->link.rate;
+        state->reorder = scenario_reorders(r->scenario, step);
         break;
     default:
         join(r, from, to);

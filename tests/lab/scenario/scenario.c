@@ -61,6 +61,23 @@ bool scenario_upgrades(const struct scenario *s)
     return false;
 }
 
+bool scenario_reorders(const struct scenario *s, const struct scenario_step *step)
+{
+    bool network = s->reorder != REORDER_UNSAID
+                       ? s->reorder == REORDER_ON
+                       : s->loss_permyriad != 0 || s->duplicate_permyriad != 0;
+    if (step == NULL) {
+        return network;
+    }
+    if (step->reorder != REORDER_UNSAID) {
+        return step->reorder == REORDER_ON;
+    }
+    bool own_delay = step->delay.min != s->delay.min || step->delay.max != s->delay.max;
+    return network || (own_delay && step->delay.min != step->delay.max) ||
+           step->loss_permyriad > s->loss_permyriad ||
+           step->duplicate_permyriad > s->duplicate_permyriad;
+}
+
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)
 {
     return s->core[a] && s->core[b] && (s->hub == 0 || s->hub == a || s->hub == b);
@@ -76,7 +93,9 @@ void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t
         .seed = seed,
         .length_us = 20000000,
         .mode = SCENARIO_SAFETY,
-        .options = {[OPTION_DISK_BUFFER] = 64 << 20}, /* as logstore.h and store.h have it */
+        .options = {[OPTION_DISK_BUFFER] = 64 << 20, /* as logstore.h and store.h have it */
+                    [OPTION_PEER_QUEUE] = 64 << 20,  /* as limits.peer_queue_bytes_max */
+                    [OPTION_WASTE_CHECK] = 0},
         /* about 25 calls a second in all */
         .clients = 4,
         .keys = 5,

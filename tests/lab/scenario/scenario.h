@@ -113,6 +113,10 @@ enum scenario_step_kind {
 enum scenario_file { SCENARIO_FILE_LOG = 1, SCENARIO_FILE_STATE = 2 };
 enum scenario_disk_call { SCENARIO_CALL_WRITE = 1, SCENARIO_CALL_SYNC = 2 };
 
+/* Whether a link carries datagrams, which overtake each other, instead of TCP. See
+ * scenario_reorders for a script that does not say. */
+enum scenario_reorder { REORDER_UNSAID, REORDER_OFF, REORDER_ON };
+
 /* ENGINE is an enum engine_id, or the engine that runs, or the one after that, in a circle. */
 enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_RAFT + 1 };
 
@@ -166,7 +170,8 @@ struct scenario_step {
     struct scenario_span delay;            /* QUALITY */
     uint32_t loss_permyriad;               /* QUALITY: of 10,000 */
     uint32_t duplicate_permyriad;          /* QUALITY */
-    uint64_t rate;                         /* QUALITY: bytes a second, 0: any */
+    uint64_t rate;                         /* QUALITY: bytes a second; 0: the network's */
+    uint8_t reorder;                       /* QUALITY: enum scenario_reorder */
     uint8_t group[SCENARIO_NODES_MAX + 1]; /* PARTITION: by node; 0: alone */
 };
 
@@ -218,12 +223,15 @@ struct scenario_step {
 
 /* And the simulator around it: when a model disk begins a new log file; whether messages travel as
  * bytes of proto/wire_peer, else as objects; the percentage of each disk that the state takes
- * (sim_space.c), 0 for endless disks. Both worlds: whether nodes have `heal: auto`. */
+ * (sim_space.c), 0 for endless disks; how many bytes each lane of a link queues; whether N1 is
+ * checked. Both worlds: whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
     X(DISK_BUFFER, "disk-buffer", BYTES, 1, SCENARIO_TERA, )                                       \
     X(DISK_FILL, "disk-fill", COUNT, 0, 75, )                                                      \
     X(WIRE, "wire", FLAG, 0, 1, )                                                                  \
+    X(PEER_QUEUE, "peer-queue", BYTES, 1, SCENARIO_TERA, )                                         \
+    X(WASTE_CHECK, "waste-check", FLAG, 0, 1, )                                                    \
     X(HEAL, "heal", FLAG, 0, 1, )
 
 enum scenario_option {
@@ -288,6 +296,8 @@ struct scenario {
     struct scenario_span delay;
     uint32_t loss_permyriad;
     uint32_t duplicate_permyriad;
+    uint64_t link_rate; /* bytes a second in each direction of each link; 0: 1 Gbit/s */
+    uint8_t reorder;    /* enum scenario_reorder */
     struct scenario_span log_disk; /* a group of writes with its sync */
     struct scenario_span state_disk;
     struct scenario_span reads;
@@ -297,6 +307,11 @@ struct scenario {
     uint32_t gap_elections; /* expect gap, available: after scenario_start_us; 0: none */
     uint64_t answers_us;    /* expect answers: clients begin then, no call may fail; 0: no */
     uint32_t voters; /* expect voters: so many run at the end, and no other is left; 0: any */
+    uint32_t writes_min;       /* expect writes: answered before the faults end; 0: any */
+    uint32_t leaders_max;      /* expect leaders: in the whole run; 0: any */
+    uint32_t overhead_percent; /* expect overhead: bytes sent beyond the payload; 0: any */
+    uint64_t settled_us;       /* expect settled: all agree so long after `length`; 0: any */
+    uint64_t renewal_us;       /* expect renewals: how long one of a lease may take; 0: any */
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
 };
@@ -336,6 +351,11 @@ bool scenario_coordinates(const struct scenario *s);
  * gives a node the program of the next format, which has them, and DOWNGRADE the first one again.
  * Both restart a node that is up. */
 bool scenario_upgrades(const struct scenario *s);
+
+/* Returns whether links reorder after a QUALITY step, or without faults if step is NULL. Unless the
+ * script says otherwise, they do where they lose or duplicate messages, and where a step gives them
+ * a range of delays that the network does not have. */
+bool scenario_reorders(const struct scenario *s, const struct scenario_step *step);
 
 /* LIVENESS: does the link between the two heal at the end? */
 bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b);

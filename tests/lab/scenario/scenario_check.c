@@ -39,7 +39,7 @@ static bool is_known_property(const char *name)
     static const struct {
         char family;
         uint64_t last;
-    } families[] = {{'R', 12}, {'P', 14}, {'K', 7}, {'D', 9}, {'C', 12}};
+    } families[] = {{'R', 12}, {'P', 14}, {'K', 7}, {'D', 9}, {'C', 12}, {'N', 1}};
     struct bytes digits = bytes_str(name + 1);
     uint64_t number = 0;
     for (uint32_t i = 0; i < ARRAY_SIZE(families); i++) {
@@ -96,6 +96,9 @@ static int check_pairs(const struct scenario *s, struct buf *error)
     } pairs[] = {
         {s->spare >= s->nodes, "nodes: all are spare; one at least must found the cluster"},
         {s->voters != 0 && s->mode != SCENARIO_SAFETY, "expect voters: it needs `mode safety`"},
+        {s->settled_us != 0 && s->mode != SCENARIO_SAFETY,
+         "expect settled: it needs `mode safety`"},
+        {s->renewal_us != 0 && s->holders == 0, "expect renewals: there are no holders of leases"},
         {s->rate != 0 && s->clients == 0, "rate: nobody calls: there are no clients"},
         {s->reads_local && s->clients == 0, "reads local: nobody reads: there are no clients"},
         {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,
@@ -107,7 +110,7 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {s->answers_us >= s->length_us, "expect answers: the time must lie before `length`"},
         {!s->expect_red && s->expect_property[0] != '\0', "expect: a property is for `expect red`"},
         {s->expect_property[0] != '\0' && !is_known_property(s->expect_property),
-         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C12"},
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C12, N1"},
     };
     for (uint32_t i = 0; i < ARRAY_SIZE(pairs); i++) {
         if (pairs[i].wrong) {

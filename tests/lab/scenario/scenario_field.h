@@ -24,6 +24,7 @@ enum unit {
     UNIT_PERCENT,
     UNIT_PPM, /* signed */
     UNIT_FLAG,
+    UNIT_REORDER,  /* enum scenario_reorder */
     UNIT_READS,    /* 1: `local` */
     UNIT_FILE,     /* enum scenario_file */
     UNIT_CALL,     /* enum scenario_disk_call */

@@ -15,8 +15,19 @@ enum {
     EXPECT_SAFE = 1,
     EXPECT_GAP = 2,
     EXPECT_RED = 4,
-    EXPECT_ANSWERS = 8,
-    EXPECT_VOTERS = 16,
+    EXPECT_NUMBER = 8, /* shifted left by the index in EXPECTED_NUMBERS */
+};
+
+#define EXPECTATIONS                                                                               \
+    "safe, available, gap, answers, voters, writes, leaders, overhead, settled, renewals"
+
+/* The expectations that are one field of scenario_fields, and the keyword before its value. */
+static const struct {
+    const char *word;
+    const char *keyword; /* "": none */
+} EXPECTED_NUMBERS[] = {
+    {"answers", "from"}, {"voters", ""},        {"writes", ""},         {"leaders", ""},
+    {"overhead", ""},    {"settled", "within"}, {"renewals", "within"},
 };
 
 struct parser {
@@ -103,22 +114,24 @@ static int parse_expect(struct parser *p)
     struct reader *r = &p->r;
     struct bytes word;
     uint32_t what = EXPECT_GAP;
-    int err = reader_next(r, "safe, available, gap, answers, voters or red", &word);
+    uint32_t number = 0;
+    int err = reader_next(r, EXPECTATIONS " or red", &word);
     if (err != OK) {
         return err;
+    }
+    while (number < ARRAY_SIZE(EXPECTED_NUMBERS) && !word_is(word, EXPECTED_NUMBERS[number].word)) {
+        number++;
     }
     if (word_is(word, "safe")) {
         what = EXPECT_SAFE; /* of every scenario that does not expect red */
     } else if (word_is(word, "red")) {
         what = EXPECT_RED;
         err = parse_red(p);
-    } else if (word_is(word, "answers")) { /* `from 2s` */
-        what = EXPECT_ANSWERS;
-        err = reader_keyword(r, "from");
+    } else if (number < ARRAY_SIZE(EXPECTED_NUMBERS)) {
+        const char *keyword = EXPECTED_NUMBERS[number].keyword;
+        what = (uint32_t) EXPECT_NUMBER << number;
+        err = keyword[0] == '\0' ? OK : reader_keyword(r, keyword);
         err = err == OK ? reader_field(r, field_find(scenario_fields, "expect", word), p->s) : err;
-    } else if (word_is(word, "voters")) {
-        what = EXPECT_VOTERS;
-        err = reader_field(r, field_find(scenario_fields, "expect", word), p->s);
     } else if (word_is(word, "gap")) {
         err = reader_field(r, gap, p->s);
     } else if (word_is(word, "available")) { /* `within 4 election-timeouts` */
@@ -128,8 +141,7 @@ static int parse_expect(struct parser *p)
             err = reader_keyword(r, "election-timeouts");
         }
     } else {
-        return reader_bad(r, word,
-                          "unknown expectation; one of safe, available, gap, answers, voters, red");
+        return reader_bad(r, word, "unknown expectation; one of " EXPECTATIONS ", red");
     }
     if (err == OK && (p->expects & what) != 0) {
         err = reader_bad(r, word, "it is said a second time");
@@ -367,13 +379,15 @@ int scenario_print(const struct scenario *s, struct buf *out)
     if (s->gap_elections != 0) {
         printer_put(&p, "expect available within %u election-timeouts\n", s->gap_elections);
     }
-    if (s->answers_us != 0) {
-        char from[FIELD_TEXT_MAX];
-        field_number_text(UNIT_TIME, s->answers_us, from);
-        printer_put(&p, "expect answers from %s\n", from);
-    }
-    if (s->voters != 0) {
-        printer_put(&p, "expect voters %u\n", s->voters);
+    for (uint32_t i = 0; i < ARRAY_SIZE(EXPECTED_NUMBERS); i++) {
+        const char *word = EXPECTED_NUMBERS[i].word;
+        const char *keyword = EXPECTED_NUMBERS[i].keyword;
+        char text[FIELD_TEXT_MAX];
+        field_text(field_find(scenario_fields, "expect", bytes_str(word)), s, text);
+        if (strcmp(text, "0") != 0) {
+            printer_put(&p, "expect %s %s%s%s\n", word, keyword, keyword[0] == '\0' ? "" : " ",
+                        text);
+        }
     }
     if (s->expect_red) {
         printer_put(&p, "expect red%s%s\n", s->expect_property[0] == '\0' ? "" : " ",

@@ -239,6 +239,30 @@ static void draw_speeds(struct swarm *w)
     }
 }
 
+/* Bandwidths begin at 10 Mbit/s. Links are datagrams where they lose or duplicate messages, and in
+ * some other seeds. Round trips go up to 300 ms where the election timeout allows it. */
+static void draw_links(struct swarm *w)
+{
+    enum { RATE_MIN = 1250000, RATE_MAX = 1250000000, DELAY_MAX_US = 150 * MILLISECOND };
+    struct scenario *s = w->s;
+    swarm_domain(w, DOMAIN_LINKS);
+    s->link_rate = swarm_chance(w, 25) ? RATE_MIN : swarm_magnitude(w, RATE_MIN, RATE_MAX);
+    if (swarm_chance(w, 40)) { /* TCP, as in production */
+        s->loss_permyriad = 0;
+        s->duplicate_permyriad = 0;
+    }
+    s->reorder = swarm_chance(w, 15) ? REORDER_ON : REORDER_UNSAID;
+    if (w->election_us >= 300 * MILLISECOND && swarm_chance(w, 30)) {
+        uint64_t most = u64_min(w->election_us / 5, DELAY_MAX_US);
+        uint64_t jitter = s->delay.max - s->delay.min;
+        s->delay.max = swarm_chance(w, 50) ? most : swarm_draw(w, most / 4, most);
+        s->delay.min = s->delay.max - u64_min(jitter, s->delay.max / 4);
+    }
+    if (s->mode == SCENARIO_SAFETY && swarm_chance(w, 15)) {
+        s->options[OPTION_PEER_QUEUE] = swarm_magnitude(w, 1 << 14, 1 << 18);
+    }
+}
+
 /* No two clocks run alike. */
 static void draw_clocks(struct swarm *w)
 {
@@ -402,6 +426,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     draw_limits(&w);
     draw_workload(&w);
     draw_speeds(&w);
+    draw_links(&w);
     draw_clocks(&w);
     bool storm = draw_take_overs(&w);
     swarm_atlas(&w);

@@ -295,7 +295,8 @@ static void bad_links(struct swarm *w, const struct fault *f, uint64_t at_us)
                                  .for_us = u64_min(lasting(w), (all ? 4 : 15) * w->election_us),
                                  .delay = {swarm_draw(w, 50, most), most},
                                  .loss_permyriad = (uint32_t) loss,
-                                 .duplicate_permyriad = (uint32_t) twice};
+                                 .duplicate_permyriad = (uint32_t) twice,
+                                 .reorder = loss + twice == 0 ? REORDER_OFF : REORDER_ON};
     swarm_shuffle(w, order);
     for (uint32_t a = 0; a < (all ? ends : 1); a++) {
         for (uint32_t b = a + 1; b < ends; b++) {

@@ -37,6 +37,7 @@ enum swarm_domain {
     DOMAIN_COORDINATION,
     DOMAIN_USERS,
     DOMAIN_UPGRADES,
+    DOMAIN_LINKS,
 };
 
 struct swarm {

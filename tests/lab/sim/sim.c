@@ -13,6 +13,7 @@
 
 enum {
     START_US = 1000,
+    GIGABIT_RATE = 125000000, /* bytes a second */
     ASK_US = 2000, /* looking at all nodes costs more than an event */
 };
 
@@ -166,11 +167,19 @@ static void count(struct world *w, uint64_t counts[RUN_COUNTS])
     const struct sim *sim = (const struct sim *) w;
     counts[COUNT_LOST_RECORDS] = 0;
     counts[COUNT_TORN_RECORDS] = 0;
+    counts[COUNT_PAYLOAD] = 0;
+    counts[COUNT_REPEATED] = 0;
+    counts[COUNT_WASTED] = 0;
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
         struct sim_disk_counts c;
         sim_disk_counts(sim->nodes[i].disk, &c);
         counts[COUNT_LOST_RECORDS] += c.lost_records;
         counts[COUNT_TORN_RECORDS] += c.torn_records;
+        for (uint32_t to = 1; to <= sim->scenario->nodes; to++) {
+            counts[COUNT_PAYLOAD] += sim->waste[i][to].first_bytes;
+            counts[COUNT_REPEATED] += sim->waste[i][to].repeated_bytes;
+            counts[COUNT_WASTED] += sim->waste[i][to].wasted_bytes;
+        }
     }
     counts[COUNT_COMMITS] = observer_committed(sim->observer);
 }
@@ -211,7 +220,9 @@ static void start(struct sim *sim)
     sim->world = (struct world){.ops = &ops,
                                 .link = {.delay = s->delay,
                                          .loss_permyriad = s->loss_permyriad,
-                                         .duplicate_permyriad = s->duplicate_permyriad},
+                                         .duplicate_permyriad = s->duplicate_permyriad,
+                                         .rate = s->link_rate != 0 ? s->link_rate : GIGABIT_RATE,
+                                         .reorder = scenario_reorders(s, NULL)},
                                 .names = true,
                                 .shows_log = true,
                                 .settle = 100,
@@ -230,7 +241,7 @@ static void start(struct sim *sim)
     buf_init(&sim->head, SIZE_MAX / 4);
     for (uint32_t a = 1; a <= s->nodes; a++) {
         for (uint32_t b = 1; b <= s->nodes; b++) {
-            sim->links[a][b].state = sim->world.link;
+            link_init(&sim->links[a][b], &sim->world.link);
         }
         sim_node_init(sim, a);
     }
@@ -253,6 +264,10 @@ void sim_free(struct sim *sim)
     }
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
         sim_node_release(&sim->nodes[i]);
+        for (uint32_t to = 1; to <= sim->scenario->nodes; to++) {
+            link_release(&sim->links[i][to]);
+            waste_release(&sim->waste[i][to]);
+        }
     }
     for (size_t i = 0; i < sim->heap_count; i++) {
         event_release(&sim->heap[i]);

@@ -7,7 +7,7 @@
 void sim_link(struct world *w, uint32_t from, uint32_t to, const struct link_state *state)
 {
     struct sim *sim = (struct sim *) w;
-    sim->links[from][to].state = *state;
+    sim_network_change(sim, from, to, state);
     if (!state->cut) {
         sim_greet_all(sim);
     }
@@ -190,4 +190,5 @@ void sim_mend(struct world *w, uint32_t node)
     n->state_hung_until_us = 0;
     n->paused_until_us = 0;
     n->slow_until_us = 0;
+    sim_network_resume(sim, n);
 }

@@ -3,7 +3,7 @@
  * both ends say a hello, and the newest connection of a pair takes the place of the one before.
  *
  * A hello may be old when it arrives: who sent it may be gone, and even its disk. Messages do not
- * wait for connections here; a real node loses them until one is up, and they may be lost anyway.
+ * wait for connections here; sim_network.c delivers them as soon as the receiver is up.
  */
 #include <string.h>
 
@@ -110,6 +110,7 @@ void sim_greet_peers(struct sim *sim, struct node *n)
         }
     }
     sim_greet_all(sim);
+    sim_network_resume(sim, n);
 }
 
 void sim_greet_again(struct sim *sim, struct node *n)

@@ -6,7 +6,7 @@
  *     sim.c          events in the order of virtual time
  *     sim_node.c     a node: the pump of kv/server/server.c over virtual time, without threads
  *     sim_io.c       its disk jobs: log, state, reads, and what a crash does to those under way
- *     sim_network.c  links between nodes; sim_wire.c: how long messages are
+ *     sim_network.c  messages between nodes; sim_link.c: one link; sim_wire.c: their sizes
  *     sim_greet.c    connections: hellos and their answers; how clusters begin is judged there
  *     sim_member.c   how a machine gets an id and loses it
  *     sim_space.c    disks of a limited size, and the properties of healing
@@ -28,15 +28,19 @@
 #include "kv/replica/replica.h"
 #include "kv/server/node_data.h"
 #include "tests/lab/check/observer.h"
+#include "tests/lab/check/waste.h"
 #include "tests/lab/run/run.h"
 #include "tests/lab/sim/disk.h"
 #include "tests/lab/sim/sim.h"
+#include "tests/lab/sim/sim_link.h"
 
 enum { ERROR_MAX = 1024 }; /* bytes of a line about a failure */
 
 enum event_kind {
     EVENT_WAKE,     /* a node's deadline */
-    EVENT_MESSAGE,  /* arrives */
+    EVENT_MESSAGE,  /* one arrives that is not part of a link's stream */
+    EVENT_LINK,     /* the next message of the link from `peer` is due */
+    EVENT_LOSS,     /* a node learns that its link to `peer` has lost messages */
     EVENT_LOG,      /* a group of log writes, or a trim, is complete */
     EVENT_STATE,    /* a flush is complete */
     EVENT_SNAPSHOT, /* the first job of a state transfer is complete */
@@ -54,18 +58,11 @@ struct event {
     uint32_t kind;   /* enum event_kind */
     uint32_t node;   /* or client */
     uint64_t life;   /* of the node; 0: any */
+    uint32_t peer;   /* the node at the other end of a link */
+    uint32_t wake_number; /* see struct link */
     /* message: struct flight; fetch: struct replica_fetch; load: struct load; hello: struct
      * greeting */
     void *object;
-};
-
-/* A message on its way: as bytes or as an object. */
-struct flight {
-    struct blob *wire;
-    struct message *message;
-    struct envelope envelope;
-    uint32_t to;     /* an id */
-    uint64_t number; /* COUNT_MESSAGES when it was sent; the same in each copy */
 };
 
 /* A hello on its way. */
@@ -172,12 +169,6 @@ struct node {
     int64_t ppm;
 };
 
-struct link {
-    struct link_state state;
-    uint64_t free_us;    /* until then it is busy with what was sent before; 0: it is not */
-    uint64_t arrival_us; /* latest one planned, to count what overtakes */
-};
-
 /* A call of a client that is not answered yet. */
 struct call {
     uint64_t id; /* at the replica; 0: none */
@@ -221,6 +212,7 @@ struct sim {
     uint64_t event_number;
     struct node nodes[SCENARIO_NODES_MAX + 1];                         /* by number */
     struct link links[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
+    struct waste waste[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* of each link */
     struct call calls[RUN_CALLERS_MAX];                                /* by client */
     struct sim_stream streams[SCENARIO_STREAMS_MAX];
     struct state *replayed; /* the chosen log, applied; NULL unless scenario_coordinates */
@@ -292,9 +284,13 @@ void sim_io_release(struct node *n); /* drops all of it */
 
 /* sim_network.c */
 void sim_network_post(struct sim *sim, struct node *n, struct message *m);
-void sim_network_arrive(struct sim *sim, struct node *n, struct flight *flight);
-void sim_flight_free(struct flight *flight);
-/* When something that leaves now is there. */
+void sim_network_event(struct sim *sim, struct node *n, const struct event *event);
+void sim_network_change(struct sim *sim, uint32_t from, uint32_t to,
+                        const struct link_state *state);
+/* The node has started, has other peers, or is no longer paused, so its links may work again. */
+void sim_network_resume(struct sim *sim, const struct node *n);
+void sim_network_gone(struct sim *sim, const struct node *n); /* it has stopped */
+/* When a hello that leaves now is there. */
 uint64_t sim_network_arrival(struct sim *sim, const struct link *link);
 bool sim_network_loses(struct sim *sim, const struct link *link);
 

@@ -190,7 +190,9 @@ void sim_node_event(struct sim *sim, struct event *event)
         }
         break;
     case EVENT_MESSAGE:
-        sim_network_arrive(sim, n, event->object);
+    case EVENT_LINK:
+    case EVENT_LOSS:
+        sim_network_event(sim, n, event);
         break;
     case EVENT_HELLO:
     case EVENT_DIAL:
@@ -464,6 +466,7 @@ void sim_node_stop(struct sim *sim, struct node *n, bool power)
     node_data_close(&n->data);
     run_node_down(sim->run, n->number);
     sim_greet_gone(sim, n);
+    sim_network_gone(sim, n);
     sim_calls_break(sim, n);
 }
 
