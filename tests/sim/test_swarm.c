@@ -251,3 +251,30 @@ TEST(test_swarm_draws_every_kind_of_fault)
     assert_true(take_overs >= SEEDS / 50);
     assert_true(nodes[3] + nodes[5] > SEEDS / 2);
 }
+
+/* Most seeds run on TCP, as production does, and many on datagrams, as the library does. */
+TEST(test_swarm_draws_slow_long_and_unreliable_links)
+{
+    uint32_t reordering = 0;
+    uint32_t losing = 0;
+    uint32_t doubling = 0;
+    uint32_t slowest = 0;
+    uint32_t longest = 0;
+    uint32_t bursts = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scenario s;
+        swarm_scenario(raft(), seed, &ANY, &s);
+        assert_in_range(s.link_rate, 1250000, 1250000000);
+        assert_in_range(s.delay.max, 1, 150000);
+        reordering += scenario_reorders(&s, NULL);
+        losing += s.loss_permyriad != 0;
+        doubling += s.duplicate_permyriad != 0;
+        slowest += s.link_rate == 1250000;
+        longest += s.delay.max == 150000;
+        bursts += s.value.max != 0;
+        scenario_release(&s);
+    }
+    assert_in_range(reordering, SEEDS / 3, SEEDS / 2);
+    assert_true(losing >= SEEDS / 6 && doubling >= SEEDS / 6 && slowest >= SEEDS / 6);
+    assert_true(longest >= SEEDS / 100 && bursts >= SEEDS / 30);
+}

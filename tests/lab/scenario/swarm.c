@@ -12,6 +12,7 @@
 #define SWARM_SALT UINT64_C(0x737761726d)
 
 enum { STEPS_BUDGET = 1000, MILLISECOND = 1000, SECOND = 1000000 };
+enum { RATE_MIN = 1250000 }; /* of a link, in bytes a second: 10 Mbit/s */
 
 /* ---- Draws ---- */
 
@@ -239,11 +240,11 @@ static void draw_speeds(struct swarm *w)
     }
 }
 
-/* Bandwidths begin at 10 Mbit/s. Links are datagrams where they lose or duplicate messages, and in
- * some other seeds. Round trips go up to 300 ms where the election timeout allows it. */
+/* Links carry datagrams where they lose or duplicate messages, and in some other seeds.
+ * Round trips go up to 300 ms where the election timeout allows it. */
 static void draw_links(struct swarm *w)
 {
-    enum { RATE_MIN = 1250000, RATE_MAX = 1250000000, DELAY_MAX_US = 150 * MILLISECOND };
+    enum { RATE_MAX = 1250000000, DELAY_MAX_US = 150 * MILLISECOND };
     struct scenario *s = w->s;
     swarm_domain(w, DOMAIN_LINKS);
     s->link_rate = swarm_chance(w, 25) ? RATE_MIN : swarm_magnitude(w, RATE_MIN, RATE_MAX);
@@ -311,6 +312,29 @@ static void draw_users(struct swarm *w)
     if (w->s->seed % 10 == 0) {
         w->s->users = (uint32_t) swarm_draw(w, 3, SCENARIO_USERS_MAX);
         w->s->streams = (uint32_t) swarm_draw(w, 2, 6);
+    }
+}
+
+/* Clients put large values in bursts, which fill a slow link for seconds (N1). Such calls are
+ * expensive to simulate, so there are few. */
+static void draw_bursts(struct swarm *w)
+{
+    enum { CALLS = 200, CLIENTS = 16 };
+    static const uint8_t limits[] = {OPTION_MESSAGE_BYTES, OPTION_CALL_BYTES};
+    struct scenario *s = w->s;
+    swarm_domain(w, DOMAIN_BURSTS);
+    if (s->mode != SCENARIO_SAFETY || w->election_us < 300 * MILLISECOND || !swarm_chance(w, 15)) {
+        return;
+    }
+    uint64_t think = s->length_us * CLIENTS / CALLS;
+    s->clients = CLIENTS;
+    s->think = (struct scenario_span){think, think};
+    s->mix[SCENARIO_OP_PUT] += 16;
+    s->value = (struct scenario_span){1 << 10, swarm_magnitude(w, 1 << 14, 1 << 17)};
+    s->link_rate = swarm_magnitude(w, RATE_MIN, 10 * RATE_MIN);
+    s->options[OPTION_SNAPSHOT_RATE] = s->link_rate;
+    for (uint32_t i = 0; i < ARRAY_SIZE(limits); i++) {
+        s->options[limits[i]] = u64_max(s->options[limits[i]], s->value.max);
     }
 }
 
@@ -441,6 +465,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     }
     draw_coordination(&w);
     draw_users(&w);
+    draw_bursts(&w);
     swarm_upgrades(&w);
     if (ret_scenario->mode == SCENARIO_LIVENESS) {
         swarm_end_liveness(&w);

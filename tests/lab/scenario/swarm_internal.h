@@ -38,6 +38,7 @@ enum swarm_domain {
     DOMAIN_USERS,
     DOMAIN_UPGRADES,
     DOMAIN_LINKS,
+    DOMAIN_BURSTS,
 };
 
 struct swarm {
