@@ -156,9 +156,10 @@ enum message_lane message_lane(const struct message *m)
     case MSG_PAXOS_LEARN_REPLY:
     case MSG_STOP_SIGN:
     case MSG_PULL_REPLY:
-    case MSG_REPLICA_FORWARD:
     case MSG_REPLICA_CHUNK:
         return LANE_BULK;
+    case MSG_REPLICA_FORWARD:
+        return m->commit != 0 ? LANE_URGENT : LANE_BULK; /* lease renewals, for example */
     case MSG_PAXOS_PROMISE:
         return m->entries_count > 0 ? LANE_BULK : LANE_URGENT;
     case MSG_PAXOS_NACK:

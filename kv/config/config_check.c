@@ -185,6 +185,17 @@ static int candidate_check(const struct config_source *s, const struct config *c
                        "timing.candidate_spread_ms needs timing.candidate_ms");
 }
 
+/* Errors: ERR_INVALID. */
+static int snapshot_rate_check(const struct config_source *s, const struct config *c)
+{
+    uint64_t rate = c->limits.snapshot_bytes_per_second;
+    if (rate == 0 || rate >= 64 * CONFIG_KIB) {
+        return OK;
+    }
+    return config_fail(s, c->lines[config_key_find("limits", "snapshot_bytes_per_second")],
+                       "limits.snapshot_bytes_per_second must be 0 or at least 64KiB");
+}
+
 bool config_address_equal(const struct config_address *a, const struct config_address *b)
 {
     return a->port == b->port && strcmp(a->host, b->host) == 0;
@@ -252,6 +263,7 @@ int config_check(const struct config_source *s, const struct config *c)
     rc = rc != OK ? rc : listen_check(s, c);
     rc = rc != OK ? rc : members_check(s, c);
     rc = rc != OK ? rc : candidate_check(s, c);
+    rc = rc != OK ? rc : snapshot_rate_check(s, c);
     for (size_t i = 0; rc == OK && i < ARRAY_SIZE(RELATIONS); i++) {
         rc = relation_check(s, c, &RELATIONS[i]);
     }

@@ -63,9 +63,9 @@
     N(timing, slow_request_ms, CONFIG_DURATION, 0, 3600000, 300,                                   \
       "a read or write that takes this long gets a line in the log; 0: none does")                 \
     N(timing, retry_ms, CONFIG_DURATION, 10, 60000, 1000,                                          \
-      "a node retries a batch that is not applied after this; the wait doubles")                   \
+      "a node checks on a forwarded batch that is not applied after this; the wait doubles")       \
     N(timing, read_retry_ms, CONFIG_DURATION, 1, 60000, 200,                                       \
-      "a node retries a read that got no read point after this")                                   \
+      "a node retries a read that got no read point after this, or later on a long link")          \
     N(timing, gossip_ms, CONFIG_DURATION, 1, 60000, 200,                                           \
       "nodes tell each other how far they have applied, this often")                               \
     N(timing, reconnect_min_ms, CONFIG_DURATION, 1, 60000, 50,                                     \
@@ -148,8 +148,8 @@
       64 * CONFIG_MIB, "changes not yet on disk; above it new requests wait")                      \
     N(limits, log_memory_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, 16 * CONFIG_MIB,       \
       "recent entries of the log kept in memory")                                                  \
-    N(limits, snapshot_bytes_per_second, CONFIG_SIZE, 64 * CONFIG_KIB, 64 * CONFIG_GIB,            \
-      16 * CONFIG_MIB, "a node that is far behind takes a peer's state at this rate")              \
+    N(limits, snapshot_bytes_per_second, CONFIG_SIZE, 0, 64 * CONFIG_GIB, 0,                       \
+      "a node that is far behind takes a peer's state at this rate; 0: it uses spare capacity")    \
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, 65536,                                    \
       "entries between the last one applied and the last one known")                               \
     N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 8 * CONFIG_GIB,               \

@@ -65,7 +65,7 @@ static bool options_valid(const struct replica_options *o)
            o->batch_commands_max > 0 && o->batch_commands_max <= SEQUENCES_MAX / 2 &&
            o->calls_max > 0 && o->call_bytes_max > 0 && o->apply_lag_max > 0 &&
            o->unwritten_max > 0 && o->fetch_rows_max > 0 && o->retry_us > 0 &&
-           o->read_retry_us > 0 && o->gossip_us > 0 && o->snapshot_rate > 0 &&
+           o->read_retry_us > 0 && o->gossip_us > 0 &&
            o->flush_operations > 0 && o->flush_bytes > 0 && o->leases_max > 0 &&
            o->watch.progress_us > 0 && o->consensus.signer.sign != NULL &&
            o->consensus.signer.verify != NULL;
@@ -136,11 +136,6 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
 static void lists_init(struct replica *r)
 {
     list_init(&r->calls_free);
-    list_init(&r->queued);
-    list_init(&r->sent);
-    list_init(&r->due);
-    list_init(&r->batches_free);
-    list_init(&r->forwards);
     list_init(&r->changes);
     list_init(&r->lessor.collected);
     list_init(&r->releases);
@@ -173,11 +168,11 @@ static struct replica *replica_alloc(const struct replica_options *options, stru
     r->flush_index = state_durable(state);
     lists_init(r);
     timer_wheel_init(&r->wheel);
-    map_init(&r->calls, options->calls_max);
+    map_init(&r->calls, replica_calls_max(r, true));
     map_init(&r->batches, SIZE_MAX / 64);       /* bounded by call_bytes_max and the window */
     map_init(&r->batches_index, SIZE_MAX / 64); /* the same */
     map_init(&r->fetches, SIZE_MAX / 64);       /* bounded by what replica_call_admit lets in */
-    value_builder_init(&r->builder, options->batch_bytes_max, options->batch_commands_max);
+    replica_writes_init(r);
     replica_reads_init(r);
     priority_init(&r->priority, replica_patience_us(r));
     return r;
@@ -270,7 +265,7 @@ static void out_release(struct replica *r)
         snapshot_job_free(list_entry(node, struct snapshot_job, node));
     }
     for (uint32_t i = 0; i < r->peers_count; i++) {
-        message_free(r->peers[i].source.sent);
+        replica_source_release(&r->peers[i].source);
     }
     for (uint32_t i = 0; i < VIEWS_MAX; i++) {
         value_unref(r->views[i].chunk);
@@ -299,6 +294,7 @@ void replica_free(struct replica *r)
     state_free(r->state);
     state_free(r->install.state);
     snapshot_label_release(&r->install.label);
+    chunk_ring_release(&r->install.chunks);
     free(r);
 }
 

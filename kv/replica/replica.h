@@ -88,12 +88,12 @@ struct replica_options {
     uint64_t fetch_rows_max; /* rows for reads on their way from the store; or one read with more */
     uint64_t results_bytes_max; /* of large answers being collected: beyond, one goes on alone;
                                    at four times as much, large reads are refused and all wait */
-    uint64_t retry_us;          /* a batch not seen applied is sent again after this, doubling */
+    uint64_t retry_us;          /* a forwarded batch is overdue after this, doubling */
     uint64_t read_retry_us;
     uint64_t gossip_us;        /* interval of MSG_REPLICA_GOSSIP */
     uint64_t trim_keep;        /* the log keeps so many applied entries, */
     uint64_t trim_keep_bytes;  /* or so many bytes of them, whichever is less */
-    uint64_t snapshot_rate;    /* bytes a second at which this node asks for a snapshot */
+    uint64_t snapshot_rate;    /* bytes a second at which it takes a snapshot; 0: spare capacity */
     uint64_t flush_us;         /* state is flushed so long after the first unflushed change */
     uint32_t flush_operations; /* or at so many operations */
     size_t flush_bytes;        /* or bytes */

@@ -270,12 +270,16 @@ static void command_reply(struct replica *r, struct state_result *result)
 }
 
 /* A command that the sessions know already (K2). */
-static void mark_verdict(const struct replica *r, const struct command *command)
+static void verdict_note(struct replica *r, const struct command *command)
 {
     bool client = (command->session & SESSION_CLIENT_BIT) != 0;
     switch (state_verdict(r->state)) {
     case SESSION_DUPLICATE:
-        replica_mark(r, client ? MARK_REPLICA_RETRY_ANSWERED : MARK_REPLICA_BATCH_APPLIED_ONCE);
+        if (!client && (command->sequence & PROBE_BIT) != 0) {
+            replica_probe_applied(r, command);
+        } else {
+            replica_mark(r, client ? MARK_REPLICA_RETRY_ANSWERED : MARK_REPLICA_BATCH_APPLIED_ONCE);
+        }
         break;
     case SESSION_EXPIRED:
         replica_mark(r, MARK_REPLICA_SESSION_EXPIRED);
@@ -316,7 +320,7 @@ static int entry_commands(struct replica *r)
         if (err != OK) {
             return err;
         }
-        mark_verdict(r, &command);
+        verdict_note(r, &command);
         command_reply(r, result);
         r->entry_cursor = cursor;
         r->entry_position++;

@@ -33,7 +33,12 @@ static struct call *call_alloc(struct replica *r, uint64_t deadline_us)
     return call;
 }
 
-int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
+uint32_t replica_calls_max(const struct replica *r, bool keep_alive)
+{
+    return r->options.calls_max + (keep_alive ? r->options.calls_max / 4 : 0);
+}
+
+static int admit(struct replica *r, uint64_t id, size_t bytes, bool keep_alive)
 {
     int err = OK;
     if (r->fatal != OK) {
@@ -46,12 +51,13 @@ int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
         err = ERR_DISK_HANGS;
     } else if (map_get(&r->calls, id) != NULL) {
         err = ERR_EXISTS;
-    } else if (map_size(&r->calls) >= r->options.calls_max ||
+    } else if (map_size(&r->calls) >= replica_calls_max(r, keep_alive) ||
                map_size(&r->fetches) >= 2 * (size_t) r->options.calls_max) {
         replica_mark(r, MARK_REPLICA_REFUSED_CALLS);
         r->refused_calls++;
         err = ERR_TOO_MANY_REQUESTS;
-    } else if (r->call_bytes > 0 && r->call_bytes + bytes > r->options.call_bytes_max) {
+    } else if (!keep_alive && r->call_bytes > 0 &&
+               r->call_bytes + bytes > r->options.call_bytes_max) {
         replica_mark(r, MARK_REPLICA_REFUSED_BYTES);
         r->refused_bytes++;
         err = ERR_TOO_MANY_REQUESTS;
@@ -65,6 +71,16 @@ int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
         r->refused++;
     }
     return err;
+}
+
+int replica_call_admit(struct replica *r, uint64_t id, size_t bytes)
+{
+    return admit(r, id, bytes, false);
+}
+
+int replica_keep_alive_admit(struct replica *r, uint64_t id)
+{
+    return admit(r, id, 0, true);
 }
 
 struct call *replica_call_open(struct replica *r, uint64_t id, uint64_t deadline_us)

@@ -3,6 +3,10 @@
  *
  *     IDLE -> ASKING <-> WRITING -> COMPLETE -> LOGGING -> SWITCHING -> IDLE
  *
+ * Chunks arrive ahead of the disk, and wait in a ring. After each write, and after the pause that
+ * the throttle demands, the node tells the sender how far it is; that opens the sender's window.
+ * If the next chunk is late, the node sends a probe, whose answer shows which chunks are lost.
+ *
  * The node votes, accepts and applies as before until the snapshot is complete and durable in the
  * spare database. Then the work on the old state runs out, and one write of the log switches to the
  * new one. Before that write, the node may give the snapshot up at any moment.
@@ -14,6 +18,7 @@
  */
 #include <stdlib.h>
 
+#include "base/buf.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
 
@@ -21,6 +26,8 @@ enum {
     PULL_PATIENCE = 4,   /* rounds of gossip in which a peer with a longer log may help */
     SENDER_PATIENCE = 4, /* election time-outs of silence; doubles with each sender that failed */
     DOUBLINGS_MAX = 4,
+    WRITE_BYTES_MAX = 1 << 20,  /* of the chunks that share one synced write */
+    SPARE_RATE_MIN = 16 << 20,  /* bytes a second; the default throttle never slows down below it */
 };
 
 static uint64_t doubled(uint64_t number, uint32_t times)
@@ -102,6 +109,7 @@ static void abandon(struct replica *r)
         r->space.discarding = r->space.measured;
     }
     snapshot_label_release(&in->label);
+    chunk_ring_release(&in->chunks);
     state_free(in->state);
     in->state = NULL;
     in->stage = INSTALL_IDLE;
@@ -120,7 +128,7 @@ static void ask_next(struct replica *r)
 {
     r->install.stage = INSTALL_ASKING;
     r->install.asks = 0;
-    r->install.silent_us = u64_max(r->now_us, r->install.ask_us);
+    r->install.silent_us = r->now_us;
     r->dirty = true;
 }
 
@@ -137,10 +145,43 @@ static void begin(struct replica *r, uint32_t sender)
     } else if (plan == PLAN_RECEIVE) {
         in->id++;
         in->from = sender;
-        in->chunk = 0;
+        in->life = 0;
+        in->broken = false;
         in->bytes = 0;
-        in->ask_us = r->now_us;
+        in->write_bytes = 0;
+        in->wait_us = 0;
         ask_next(r);
+    }
+}
+
+/* Whether the voters that this node hears are a quorum only with those that have to catch up. */
+static bool quorum_waits(const struct replica *r, const struct peer *sender)
+{
+    uint64_t own = 0;
+    uint64_t heard = 0;
+    uint64_t current = 0;
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        const struct peer *peer = &r->peers[i];
+        if (peer->id == r->self) {
+            own = peer->vote;
+        } else if (replica_present(r, peer)) {
+            heard |= peer->vote;
+            current |= peer->applied >= sender->trimmed ? peer->vote : 0;
+        }
+    }
+    return own != 0 && quorum_reached(&r->roster.voters, heard | own) &&
+           !quorum_reached(&r->roster.voters, current);
+}
+
+/* Notes, once in a round of gossip, whom the throttle would protect and whom it would hold up. */
+static void throttle_consider(struct replica *r)
+{
+    struct install *in = &r->install;
+    const struct peer *sender = in->stage == INSTALL_IDLE ? NULL : replica_peer(r, in->from);
+    if (sender != NULL) {
+        in->quorum_waits = quorum_waits(r, sender);
+        in->clients_write = sender->applied != in->sender_applied;
+        in->sender_applied = sender->applied;
     }
 }
 
@@ -163,52 +204,117 @@ void replica_install_consider(struct replica *r)
             doubled(SENDER_PATIENCE * r->options.consensus.election_us, in->failures);
         if (sender == 0 && (moves || !may_send(r, replica_peer(r, in->from)))) {
             give_up(r, MARK_SNAPSHOT_OVERTAKEN);
-        } else if (sender == 0 || sender == in->from || replica_snapshot_paused(r)) {
+        } else if (sender == 0 || sender == in->from || in->asks == 0 ||
+                   replica_snapshot_paused(r)) {
             in->silent_us =
                 u64_max(in->silent_us, r->now_us); /* after a cut it goes on where it was */
         } else if (r->now_us > in->silent_us + patience_us) {
             give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         }
     }
+    /* On a slow link a pull takes long, and one snapshot more would only delay it. */
+    uint32_t pull_patience = in->in_a_row > 0 ? 4 * PULL_PATIENCE : PULL_PATIENCE;
     bool needless =
-        sender == 0 || (!r->stateless && pull(r) && in->stalls < PULL_PATIENCE) || moves;
+        sender == 0 || (!r->stateless && pull(r) && in->stalls < pull_patience) || moves;
     if (in->stage == INSTALL_IDLE && needless) {
         replica_snapshot_unneeded(r);
     } else if (in->stage == INSTALL_IDLE) {
         begin(r, sender);
     }
+    throttle_consider(r);
 }
 
 /* Chunks. */
 
-/* On a slow link, copies of chunks would pile up faster than they travel. A chunk is not lost as
- * long as nothing else has come from its sender. */
+/*
+ * The throttle: how long the last write must take at least. Without a configured rate, the transfer
+ * leaves the disk to the clients for half of the time, if they write at all.
+ *
+ * A snapshot is of use only while a log has the entries behind it. If the logs have outrun the last
+ * one, the same rate would fail again.
+ */
+static uint64_t throttle_us(const struct replica *r, const struct peer *sender)
+{
+    const struct install *in = &r->install;
+    bool hurry = sender->trimmed > u64_max(in->hurry_index, log_commit(r->log));
+    uint32_t doublings = hurry ? DOUBLINGS_MAX : in->in_a_row;
+    if (in->quorum_waits) {
+        return 0;
+    }
+    if (r->options.snapshot_rate != 0) {
+        return in->write_bytes * 1000000 / doubled(r->options.snapshot_rate, doublings);
+    }
+    if (!in->clients_write || doublings > 0) {
+        return 0;
+    }
+    return u64_min(2 * in->write_took_us, in->write_bytes * 1000000 / SPARE_RATE_MIN);
+}
+
+/* A sender of version 1.0.0 answers a probe with a copy of the chunk. Its messages share one lane,
+ * so the chunk is not lost as long as nothing else has come from it. */
 uint64_t replica_install_deadline(const struct replica *r)
 {
     const struct install *in = &r->install;
     const struct peer *sender = in->stage == INSTALL_ASKING ? replica_peer(r, in->from) : NULL;
-    bool due = sender != NULL && (in->asks == 0 || sender->heard_us >= in->ask_us);
-    return due && !replica_snapshot_paused(r) ? in->ask_us : UINT64_MAX;
+    if (sender == NULL || replica_snapshot_paused(r)) {
+        return UINT64_MAX;
+    }
+    if (in->asks == 0) {
+        return u64_max(r->now_us, in->asked_us + throttle_us(r, sender));
+    }
+    return sender->heard_us >= in->probe_us ? in->probe_us : UINT64_MAX;
 }
 
+void replica_install_link_lost(struct replica *r, uint32_t peer)
+{
+    if (peer == r->install.from) {
+        r->install.probe_us = u64_min(r->install.probe_us, r->now_us);
+    }
+}
+
+static struct message *ask_new(const struct replica *r)
+{
+    struct message *m = replica_message(r, MSG_REPLICA_CHUNK_ASK, r->install.from);
+    m->ctx = r->install.id;
+    m->last = r->install.chunks.first;
+    m->commit = 1; /* this node takes a window of chunks */
+    return m;
+}
+
+/* The first question after a write acknowledges it. Each further one is a probe. */
 static void ask(struct replica *r)
 {
     struct install *in = &r->install;
-    struct message *m = replica_message(r, MSG_REPLICA_CHUNK_ASK, in->from);
-    m->ctx = in->id;
-    m->last = in->chunk;
+    struct message *m = ask_new(r);
+    m->hint.index = in->asks == 0 ? 0 : in->repairs + 1;
     replica_send(r, m);
-    in->asked_us = in->asks == 0 ? r->now_us : in->asked_us;
-    in->ask_us = r->now_us + (r->options.consensus.resend_us << u64_min(in->asks++, 2));
+    if (in->asks == 0) {
+        in->asked_us = r->now_us;
+        in->silent_us = r->now_us;
+    }
+    uint64_t resend_us = r->options.consensus.resend_us;
+    uint64_t timeout_us = u64_max(2 * in->wait_us, resend_us << u64_min(in->asks++, 2));
+    in->probe_us = r->now_us + u64_min(timeout_us, FLOW_TIMEOUT_FACTOR_MAX * resend_us);
 }
 
-/* A snapshot is of use only while a log has the entries behind it. If the logs have outrun the last
- * one, the same rate would fail again. */
-static uint64_t rate(const struct replica *r)
+/* The answer to a probe travels behind all chunks before answer->last, so those that have not
+ * arrived are lost. A probe from before the last repair proves nothing about the copies. */
+static void repair(struct replica *r, const struct message *answer)
 {
-    const struct install *in = &r->install;
-    bool hurry = replica_peer(r, in->from)->trimmed > u64_max(in->hurry_index, log_commit(r->log));
-    return doubled(r->options.snapshot_rate, hurry ? DOUBLINGS_MAX : in->in_a_row);
+    struct install *in = &r->install;
+    uint64_t end = u64_min(answer->last, in->chunks.first + CHUNK_RING_SIZE);
+    if (answer->hint.index != in->repairs + 1) {
+        return;
+    }
+    for (uint64_t number = in->chunks.first; number < end; number++) {
+        if (chunk_ring_get(&in->chunks, number) == NULL) {
+            struct message *m = ask_new(r);
+            m->reject = true;
+            m->pos.index = number;
+            replica_send(r, m);
+            in->repairs = answer->hint.index;
+        }
+    }
 }
 
 /* They come before the rows, so no row of a newer format is written. */
@@ -231,28 +337,58 @@ static bool signs_take(struct replica *r, const struct message *m)
     return m->entries_count > 0;
 }
 
-void replica_chunk_receive(struct replica *r, const struct message *m)
+static bool holds_rows(const struct message *m)
+{
+    return m != NULL && m->entries_count == 1 && m->entries[0].value->kind == VALUE_CHUNK &&
+           m->entries[0].value->bytes.size > 0;
+}
+
+/* Writes the next chunk together with those that wait behind it, so that slow syncs do not limit
+ * the rate. A write stays small if the configured rate is low, or if space is short. */
+static void rows_write(struct replica *r)
 {
     struct install *in = &r->install;
-    if (in->stage == INSTALL_ASKING && in->asks > 0 && m->from == in->from && m->last < in->chunk) {
-        /* A copy: the next chunk travels behind it. */
-        in->ask_us = u64_max(in->ask_us, r->now_us + r->options.consensus.resend_us);
+    uint64_t bytes_max = u64_min(WRITE_BYTES_MAX, r->options.consensus.message_bytes_max);
+    if (r->options.snapshot_rate != 0 && !in->quorum_waits) {
+        bytes_max = u64_min(bytes_max, r->options.snapshot_rate / 8);
     }
-    if (in->stage != INSTALL_ASKING || m->from != in->from || m->ctx != in->id ||
-        m->last != in->chunk) {
+    if (r->space.measured) {
+        bytes_max = u64_min(bytes_max, r->reclaim.headroom / 4);
+    }
+    struct snapshot_job *job = replica_push_job(r, SNAPSHOT_WRITE, 0);
+    const struct message *m = chunk_ring_get(&in->chunks, in->chunks.first);
+    struct buf rows;
+    buf_init(&rows, SIZE_MAX / 2);
+    do {
+        int err = buf_append_bytes(&rows, m->entries[0].value->bytes);
+        ASSERT(err == OK);
+        job->last = m->commit != 0;
+        chunk_ring_pop(&in->chunks);
+        m = chunk_ring_get(&in->chunks, in->chunks.first);
+    } while (!job->last && holds_rows(m) && rows.size + m->bytes <= bytes_max);
+    job->chunk = value_new_chunk(buf_bytes(&rows));
+    in->stage = INSTALL_WRITING;
+    in->bytes += rows.size;
+    in->write_bytes = rows.size;
+    in->write_since_us = r->now_us;
+    buf_release(&rows);
+}
+
+/* Takes the next chunk out of the ring, if it has arrived. */
+static void chunk_take(struct replica *r)
+{
+    struct install *in = &r->install;
+    const struct message *m = chunk_ring_get(&in->chunks, in->chunks.first);
+    if (m == NULL) {
         return;
     }
-    /* A sender that has restarted may answer a late question with a new snapshot. */
-    uint64_t life = replica_peer(r, m->from)->incarnation;
-    if (in->chunk++ == 0) {
-        in->life = life;
+    in->wait_us = flow_smooth(in->wait_us, r->now_us - in->asked_us);
+    if (m->last == 0) {
         in->label.pos = m->pos;
         in->label.epoch = m->epoch;
         in->hurry_index = (replica_peer(r, m->from)->trimmed + m->pos.index) / 2;
     }
-    bool rows = m->entries_count == 1 && m->entries[0].value->kind == VALUE_CHUNK &&
-                m->entries[0].value->bytes.size > 0;
-    if (m->reject || life != in->life || (!rows && !signs_take(r, m)) ||
+    if ((!holds_rows(m) && !signs_take(r, m)) ||
         (m->last == 0 && !consensus_label_believed(r->consensus, &in->label))) {
         give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         return;
@@ -261,17 +397,55 @@ void replica_chunk_receive(struct replica *r, const struct message *m)
         give_up(r, MARK_SNAPSHOT_OVERTAKEN);
         return;
     }
-    if (!rows) {
-        in->ask_us = r->now_us;
+    if (holds_rows(m)) {
+        rows_write(r);
+    } else {
+        chunk_ring_pop(&in->chunks);
         ask_next(r);
+    }
+}
+
+static void chunks_run(struct replica *r)
+{
+    struct install *in = &r->install;
+    if (in->broken) {
+        give_up(r, MARK_SNAPSHOT_SENDER_LOST);
         return;
     }
-    struct snapshot_job *job = replica_push_job(r, SNAPSHOT_WRITE, 0);
-    job->chunk = value_ref(m->entries[0].value);
-    job->last = m->commit != 0;
-    in->stage = INSTALL_WRITING;
-    in->bytes += job->chunk->bytes.size;
-    in->ask_us = in->asked_us + job->chunk->bytes.size * 1000000 / rate(r);
+    bool arrived = chunk_ring_get(&in->chunks, in->chunks.first) != NULL;
+    if (r->now_us >= replica_install_deadline(r) && (in->asks == 0 || !arrived)) {
+        ask(r);
+    }
+    if (in->asks > 0 && !replica_snapshot_paused(r) && replica_peer(r, in->from) != NULL) {
+        chunk_take(r);
+    }
+}
+
+void replica_chunk_receive(struct replica *r, const struct message *m)
+{
+    struct install *in = &r->install;
+    bool receiving = in->stage == INSTALL_ASKING || (in->stage == INSTALL_WRITING && !in->drops);
+    if (!receiving || m->from != in->from || m->ctx != in->id) {
+        return;
+    }
+    if (m->hint.index != 0) {
+        repair(r, m);
+        return;
+    }
+    if (m->last < in->chunks.first) { /* a copy: the next chunk travels behind it */
+        in->probe_us = u64_max(in->probe_us, r->now_us + r->options.consensus.resend_us);
+        return;
+    }
+    /* A sender that has restarted may answer a late question with a new snapshot. */
+    uint64_t life = replica_peer(r, m->from)->incarnation;
+    in->life = in->life == 0 ? life : in->life;
+    in->broken = in->broken || m->reject || life != in->life;
+    if (m->last == in->chunks.first || in->chunks.bytes < 2 * (uint64_t) FLOW_WINDOW_MAX) {
+        chunk_ring_put(&in->chunks, m);
+    }
+    if (in->stage == INSTALL_ASKING) {
+        chunks_run(r);
+    }
 }
 
 /* The switch. */
@@ -302,8 +476,8 @@ static bool drop_state(struct replica *r)
 bool replica_install_run(struct replica *r)
 {
     struct install *in = &r->install;
-    if (r->now_us >= replica_install_deadline(r)) {
-        ask(r);
+    if (in->stage == INSTALL_ASKING) {
+        chunks_run(r);
     } else if (in->stage == INSTALL_COMPLETE && in->drops) {
         return at_rest(r) && drop_state(r);
     } else if (in->stage == INSTALL_COMPLETE && at_rest(r)) {
@@ -355,6 +529,7 @@ static void switched(struct replica *r)
                                           .index = r->flush_index,
                                           .hash = state_hash(r->state)});
     snapshot_label_release(&in->label);
+    chunk_ring_release(&in->chunks);
     *in = (struct install){.id = in->id,
                            .bytes = in->bytes,
                            .in_a_row = in->in_a_row + 1,
@@ -384,6 +559,7 @@ void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
             job->state = NULL;
             in->stage = INSTALL_COMPLETE;
         } else {
+            in->write_took_us = r->now_us - in->write_since_us;
             ask_next(r);
         }
     }

@@ -38,7 +38,9 @@
 
 #include "base/map.h"
 #include "base/timer_wheel.h"
+#include "consensus/flow.h"
 #include "consensus/mark.h"
+#include "kv/replica/chunk_ring.h"
 #include "kv/replica/formation.h"
 #include "kv/replica/priority.h"
 #include "kv/replica/replica.h"
@@ -62,6 +64,9 @@ enum {
 };
 
 STATIC_ASSERT((HASH_RING_SIZE & (HASH_RING_SIZE - 1)) == 0, "the ring is indexed by a mask");
+
+/* Marks the sequence of a probe's command, and the forward that carries it (replica_write.c). */
+#define PROBE_BIT (UINT64_C(1) << 63)
 
 enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3 };
 
@@ -110,6 +115,11 @@ struct batch {
     uint64_t sent_epoch;     /* in which it was sent last */
     uint32_t sent_to;        /* whom it was forwarded to last; self when proposed here */
     uint32_t tries;
+    uint64_t serial;     /* of the forward that carried it last */
+    bool urgent;         /* it holds commands of the node itself, and overtakes the clients' */
+    bool repeated;       /* it was sent more than once */
+    bool overdue;        /* since it was forwarded, its timer has fired or a loss was reported */
+    bool refused;        /* by the node that it was forwarded to last */
     bool hinted;         /* a hint was followed since the last try by time */
     uint32_t own_count;  /* commands named by our own session */
     uint32_t dead_count; /* OPEN, QUEUED: commands to be taken out */
@@ -130,6 +140,27 @@ struct forward {
     uint32_t from;
 };
 
+/* The values of one priority that wait to be proposed or forwarded. */
+struct write_queue {
+    struct value_builder builder;
+    struct batch *open;   /* the last of `batches` while it is being built, or NULL */
+    struct list batches;  /* that were never sent */
+    struct list due;      /* the batches that must be sent again */
+    struct list forwards; /* the values of other nodes */
+    bool forwards_turn;   /* one of `forwards` goes before the next batch of this node */
+};
+
+/* The way from this node to the one that proposes its batches. See replica_write.c. */
+struct forwarding {
+    uint32_t to;      /* where the last batch went; may be this node */
+    struct flow flow; /* of the batches that are not urgent; its positions are serial numbers */
+    uint64_t serial;  /* of the last forward, probes included */
+    uint64_t passed;  /* the highest serial number that is known to be applied */
+    bool overdue;     /* a batch may be overdue */
+    bool probe_due;
+    uint64_t probe_after_us; /* timers cause no probe before this time */
+};
+
 enum round_state { ROUND_FREE = 0, ROUND_ASKED = 1, ROUND_READY = 2 };
 
 /* Reads that share one read point. */
@@ -137,6 +168,7 @@ struct read_round {
     struct list calls;
     struct timer timer;
     uint64_t ctx;
+    uint64_t asked_us;
     uint64_t index; /* READY: served once applied */
     uint8_t state;  /* enum round_state */
     bool committed; /* READY: the index is, and the stages of its calls say so */
@@ -172,12 +204,19 @@ struct source {
     bool open;     /* the disk holds a view of the state for it */
     bool busy;     /* a job is under way */
     bool wanted;   /* asked for and not yet opened */
+    bool active;   /* it has begun, and was not dropped */
+    bool pipelined; /* the receiver takes a window of chunks; one of version 1.0.0 does not */
+    bool caught_up; /* the receiver has installed the snapshot and reached the others */
+    uint64_t applied;     /* the receiver's index as last seen after the installation, or 0 */
+    uint64_t progress_us; /* when the receiver last wrote a chunk or applied an entry */
     uint64_t asked_us;
     struct log_pos pos; /* of the label, as the next one */
     uint64_t epoch;
     uint32_t configuration; /* whose stop-sign goes next */
     uint64_t chunks;        /* made so far */
-    struct message *sent;   /* the last of them, in case it was lost */
+    uint64_t bytes;         /* of those chunks */
+    struct chunk_ring sent; /* those that the receiver has not written yet */
+    struct flow flow;       /* its positions are numbers of chunks, plus 1 */
 };
 
 enum install_stage {
@@ -194,12 +233,21 @@ struct install {
     uint8_t stage; /* enum install_stage */
     uint64_t id;
     uint32_t from;  /* the sender, or the last one that failed; 0 none */
-    uint64_t life;  /* its incarnation */
-    uint64_t chunk; /* number of the next one */
-    uint64_t bytes;
-    uint64_t ask_us;
-    uint64_t asked_us; /* for this chunk, first */
-    uint32_t asks;
+    uint64_t life;  /* its incarnation; 0 until a chunk has come */
+    bool broken;    /* the sender has refused or restarted */
+    struct chunk_ring chunks; /* that have arrived; it begins at the next one to be written */
+    uint64_t bytes;           /* handed to the disk */
+    uint64_t asked_us;        /* when the last write was acknowledged */
+    uint32_t asks;            /* for the next chunk; 0 while the throttle holds the first back */
+    uint64_t wait_us;         /* how long the next chunk takes after that, smoothed */
+    uint64_t probe_us;        /* when a probe is due */
+    uint64_t repairs;         /* how many times the answer to a probe has shown a loss */
+    uint64_t write_bytes;     /* the size of the last write */
+    uint64_t write_since_us;  /* when the last write began */
+    uint64_t write_took_us;   /* how long the last write took */
+    uint64_t sender_applied;  /* at the last round of gossip */
+    bool clients_write;       /* the sender has applied entries during that round */
+    bool quorum_waits;        /* there is no quorum until this node has caught up */
     uint64_t silent_us; /* since when the sender is silent while another could send */
     uint32_t failures;  /* of senders, in a row */
     uint32_t in_a_row;  /* snapshots without catching up in between */
@@ -421,18 +469,16 @@ struct replica {
     uint64_t session;
     uint64_t sequence_next;   /* first not yet final */
     uint64_t sequence_queued; /* own commands in batches before SENT */
-    struct value_builder builder;
-    struct batch *open; /* batch being built; last of `queued`; NULL none */
-    struct list queued;
+    struct write_queue queues[2]; /* indexed by batch.urgent */
+    uint64_t urgent_in_a_row;     /* urgent values that were sent since the last other one */
+    struct forwarding forwarding;
     struct list sent;
-    struct list due;
     uint32_t forwarded; /* batches whose last try was a forward */
     uint64_t batch_id;
     struct map batches;       /* id -> SENT batch */
     struct map batches_index; /* content -> chain of SENT batches */
     struct list batches_free;
-    struct list forwards;
-    uint32_t forwards_count;
+    uint32_t forwards_count; /* in both queues */
     uint64_t forwards_bytes;
 
     /* Reads. */
@@ -440,6 +486,7 @@ struct replica {
     struct list reads_ready; /* waiting to be evaluated */
     struct read_round rounds[READ_ROUNDS_MAX];
     uint64_t read_ctx;
+    uint64_t read_round_us;  /* how long a read point takes, smoothed */
     uint64_t reads_retry_us; /* no round before */
     uint32_t reads_failed;   /* rounds in a row */
     uint32_t reads_budget;
@@ -574,6 +621,9 @@ void replica_hold_release(struct replica *r); /* after `stored` moved */
 
 /* replica_call.c */
 MUST_USE int replica_call_admit(struct replica *r, uint64_t id, size_t bytes);
+/* Keep-alives have room of their own, so that a flood of writes costs no lease. */
+MUST_USE int replica_keep_alive_admit(struct replica *r, uint64_t id);
+uint32_t replica_calls_max(const struct replica *r, bool keep_alive);
 struct call *replica_call_open(struct replica *r, uint64_t id, uint64_t deadline_us);
 /* For a command of this node itself. Its owner learns of its end in replica_reply. */
 struct call *replica_call_own(struct replica *r, uint64_t deadline_us);
@@ -587,6 +637,7 @@ void replica_calls_close(struct replica *r);
 void replica_calls_release(struct replica *r);
 
 /* replica_write.c */
+void replica_writes_init(struct replica *r);
 /* Queues the command of an own call, or ends the call at once if there is no room. */
 void replica_propose_take(struct replica *r, struct call *call, uint8_t tag, struct blob *payload);
 void replica_batch_forget(struct batch *b, uint32_t position); /* nobody waits for this command */
@@ -600,6 +651,8 @@ void replica_batch_done(struct replica *r, struct batch *b);
 /* session: under which the sender names its own commands. */
 void replica_forward_receive(struct replica *r, const struct message *m, uint64_t session);
 void replica_forward_reply_receive(struct replica *r, const struct message *m);
+void replica_forwards_link_lost(struct replica *r, uint32_t peer);
+void replica_probe_applied(struct replica *r, const struct command *probe); /* of any node */
 void replica_writes_release(struct replica *r);
 
 /* replica_read.c */
@@ -663,6 +716,8 @@ struct space_status replica_space_status(const struct replica *r);
 bool replica_space_tight(const struct replica *r, uint64_t bytes);
 /* The bytes of the rows that have come since the disk was last measured. */
 uint64_t replica_space_unmeasured(const struct replica *r);
+/* Whether the disk has room for a log that is longer than trim_keep_bytes. */
+bool replica_space_log_may_grow(const struct replica *r);
 /* Whether this observer must not be promoted: as a voter it might raise NOSPACE at once (D12). */
 bool replica_space_declines_vote(const struct replica *r);
 
@@ -744,6 +799,7 @@ struct snapshot_job *replica_push_job(struct replica *r, enum snapshot_job_kind 
 void replica_install_consider(struct replica *r); /* once in a round of gossip */
 bool replica_install_run(struct replica *r);      /* true when the engine was given something */
 uint64_t replica_install_deadline(const struct replica *r); /* of the next question */
+void replica_install_link_lost(struct replica *r, uint32_t peer);
 void replica_chunk_receive(struct replica *r, const struct message *m);
 bool replica_switching(const struct replica *r); /* the old state must come to rest */
 bool replica_stranded(const struct replica *r);  /* stateless, and no peer at hand can help */
@@ -754,6 +810,7 @@ void replica_sources_run(struct replica *r);
 /* The receivers of this node's snapshots need its log behind this index; UINT64_MAX: none does. */
 uint64_t replica_sources_need(const struct replica *r);
 void replica_source_drop(struct replica *r, struct peer *peer);
+void replica_source_release(struct source *s); /* frees its memory, and closes no view */
 void replica_source_done(struct replica *r, const struct snapshot_job *job);
 
 /* replica_view.c */

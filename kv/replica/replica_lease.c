@@ -67,7 +67,7 @@ static void renew(struct replica *r)
 int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args)
 {
     struct lessor *l = &r->lessor;
-    int err = replica_call_admit(r, args->call, sizeof args->lease);
+    int err = replica_keep_alive_admit(r, args->call);
     if (err != OK) {
         return err;
     }

@@ -257,6 +257,8 @@ void replica_link_lost(struct replica *r, uint32_t peer)
     if (r->started && r->fatal == OK) {
         r->dirty = true;
         consensus_link_lost(r->consensus, peer);
+        replica_install_link_lost(r, peer);
+        replica_forwards_link_lost(r, peer);
     }
 }
 

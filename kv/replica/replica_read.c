@@ -55,6 +55,13 @@ static uint64_t read_interval(const struct replica *r)
     return r->options.read_retry_us << u64_min(r->reads_failed, 3);
 }
 
+/* A round that is asked again loses its answer, so it waits longer where answers take long. */
+static uint64_t round_timeout_us(const struct replica *r)
+{
+    uint64_t max_us = FLOW_TIMEOUT_FACTOR_MAX * r->options.read_retry_us;
+    return u64_max(read_interval(r), u64_min(2 * r->read_round_us, max_us));
+}
+
 static bool round_ask(struct replica *r, uint64_t ctx)
 {
     if (r->role != ROLE_OBSERVER || r->leader == 0) {
@@ -82,9 +89,10 @@ bool replica_reads_start(struct replica *r)
     round->ctx = ctx;
     round->state = ROUND_ASKED;
     round->committed = false;
+    round->asked_us = r->now_us;
     list_splice_back(&round->calls, &r->reads_new);
     replica_calls_stage(r, &round->calls, STAGE_QUORUM);
-    timer_set(&r->wheel, &round->timer, r->now_us + read_interval(r));
+    timer_set(&r->wheel, &round->timer, r->now_us + round_timeout_us(r));
     return true;
 }
 
@@ -162,6 +170,7 @@ void replica_read_answer(struct replica *r, const struct read_state *state)
         timer_clear(&r->wheel, &round->timer);
         round->index = state->index;
         round->state = ROUND_READY;
+        r->read_round_us = flow_smooth(r->read_round_us, r->now_us - round->asked_us);
         r->reads_failed = 0;
         return;
     }

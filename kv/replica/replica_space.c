@@ -10,6 +10,7 @@
 
 enum {
     QUOTA_CLEAR_PERCENT = 90,
+    LOG_GROWTH_PERCENT = 70, /* of the disk, up to which the log grows for a snapshot's receiver */
     SILENCE_PATIENCE = 40, /* times replica_patience_us, until the alarm of a silent member goes */
     DEFRAGMENT_AGAIN_US = 30000000,
     EMPTY_STORE = 1 << 20, /* bytes that a store may take without any row */
@@ -177,6 +178,21 @@ bool replica_space_tight(const struct replica *r, uint64_t bytes)
 {
     uint64_t reserve = disk_watched(r) ? disk_reserve(r) : 0;
     return disk_free(r) < reserve + reserve / 4 + bytes;
+}
+
+/* The log stops well before the warning, so that trimming it again prevents the alarm. */
+bool replica_space_log_may_grow(const struct replica *r)
+{
+    const struct space *s = &r->space;
+    if (!disk_watched(r) || s->disk.log == 0) {
+        return false; /* nobody knows what is free, or the log is in memory */
+    }
+    if (s->disk.log_apart) {
+        return log_disk(r).disk_percent < LOG_GROWTH_PERCENT;
+    }
+    uint64_t used = with_neighbours(r, s->disk.log + s->disk.state);
+    uint64_t needed = used + with_neighbours(r, s->logged_bytes) + disk_reserve(r);
+    return needed * 100 < (used + disk_free(r)) * LOG_GROWTH_PERCENT;
 }
 
 bool replica_space_declines_vote(const struct replica *r)

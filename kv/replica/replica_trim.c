@@ -1,8 +1,8 @@
 /*
  * replica_trim.c - how far the log is dropped: by its size, and only behind the node's own durable
  * state (R10, P10). A peer that needs what is gone gets a snapshot. For that peer the log may
- * exceed its number of entries, or each snapshot might be too old when it is installed. It never
- * exceeds its bytes for a peer: the disk has only so much room (K8).
+ * exceed its number of entries, or each snapshot might be too old when it is installed. It may
+ * exceed its bytes too, but only while the disk has room (K8).
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -28,9 +28,11 @@ void replica_trim(struct replica *r)
     }
     uint64_t end = r->ruler.end.pos.index;
     uint64_t needed = end - u64_min(end, replica_sources_need(r));
+    bool grows = needed > 0 && replica_space_log_may_grow(r);
     const struct log_length keep = {.entries = u64_max(r->options.trim_keep, needed),
                                     .bytes = r->options.trim_keep_bytes};
-    r->out_trim = log_ruler_cut(&r->ruler, keep, r->durable);
+    r->out_trim =
+        log_ruler_cut(&r->ruler, keep, grows ? u64_min(r->durable, end - needed) : r->durable);
     r->trim_under_way = r->out_trim.index;
 }
 

@@ -4,8 +4,17 @@
  * A batch goes at the end of the turn if there is room for one more value, so under light load a
  * command goes at once, and while the window is full batches grow. Once it was sent it is never
  * given up: nobody can know that it will not be applied, and a hole in our session's sequences
- * would narrow the session's window for ever. It is sent again, ever more rarely, until it is
- * applied; memory is bounded because its bytes count against call_bytes_max until then.
+ * would narrow the session's window for ever. Memory is bounded because its bytes count against
+ * call_bytes_max until it is applied.
+ *
+ * The node's own commands, lease renewals above all, form urgent batches. These overtake the
+ * clients' writes in this node's queue, on the link to the leader and in the leader's queue.
+ *
+ * Forwarded batches share a window (consensus/flow.h), and a batch leaves it when it is applied
+ * here. A batch is sent again if the leader changes or refuses it, or if it is overdue and
+ * something that was forwarded after it has been applied. Otherwise its timer only forwards a
+ * probe. That is a batch with one empty command, whose sequence lies beyond any session's window:
+ * a leader of any version proposes it, and every node skips it as a duplicate (kv/state/session.h).
  *
  * Not here: what a command means (kv/state/), and how a value gets chosen (consensus/).
  */
@@ -14,6 +23,27 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
+
+enum {
+    URGENT_BYTES_MAX = 64 * 1024, /* a larger batch waits like any other */
+    URGENT_IN_A_ROW_MAX = 8,      /* then writes get a turn, so that renewals cannot starve them */
+    URGENT_SEQUENCES = 2048,      /* beyond SEQUENCES_MAX, which writes cannot use up */
+};
+
+STATIC_ASSERT(SEQUENCES_MAX + URGENT_SEQUENCES < SESSION_WINDOW, "sessions know all duplicates");
+
+void replica_writes_init(struct replica *r)
+{
+    for (uint32_t i = 0; i < ARRAY_SIZE(r->queues); i++) {
+        struct write_queue *q = &r->queues[i];
+        list_init(&q->batches);
+        list_init(&q->due);
+        list_init(&q->forwards);
+        value_builder_init(&q->builder, r->options.batch_bytes_max, r->options.batch_commands_max);
+    }
+    list_init(&r->sent);
+    list_init(&r->batches_free);
+}
 
 /* Batches. */
 
@@ -52,24 +82,39 @@ static void batch_close(struct replica *r, struct batch *b)
     if (b->state != BATCH_OPEN) {
         return;
     }
-    ASSERT(r->open == b);
-    b->value = value_builder_detach(&r->builder);
+    struct write_queue *q = &r->queues[b->urgent];
+    ASSERT(q->open == b);
+    b->value = value_builder_detach(&q->builder);
     ASSERT(b->value != NULL);
     b->state = BATCH_QUEUED;
-    r->open = NULL;
+    q->open = NULL;
+}
+
+/* A batch takes at most a quarter of the window. So a slow link stays evenly busy, and an urgent
+ * batch does not wait long behind it. */
+static bool batch_fits_window(const struct replica *r, uint64_t bytes)
+{
+    if (bytes <= FLOW_WINDOW_MIN / 4) {
+        return true;
+    }
+    bool forwards = r->forwarding.to != 0 && r->forwarding.to != r->self;
+    return bytes <= (forwards ? r->forwarding.flow.window : consensus_window(r->consensus)) / 4;
 }
 
 /* The batch that the next command goes into. */
-static struct batch *batch_open(struct replica *r, size_t size)
+static struct batch *batch_open(struct replica *r, size_t size, bool urgent)
 {
-    if (r->open != NULL && !value_builder_fits(&r->builder, size)) {
-        batch_close(r, r->open);
+    struct write_queue *q = &r->queues[urgent];
+    if (q->open != NULL && (!value_builder_fits(&q->builder, size) ||
+                            !batch_fits_window(r, q->builder.buf.size + size))) {
+        batch_close(r, q->open);
     }
-    if (r->open == NULL) {
-        r->open = batch_new(r);
-        list_push_back(&r->queued, &r->open->node);
+    if (q->open == NULL) {
+        q->open = batch_new(r);
+        q->open->urgent = urgent;
+        list_push_back(&q->batches, &q->open->node);
     }
-    return r->open;
+    return q->open;
 }
 
 static void batch_append(struct batch *b, struct call *call)
@@ -138,6 +183,41 @@ static void index_remove(struct replica *r, struct batch *b)
     ASSERT(removed == b);
 }
 
+static void batch_due(struct replica *r, struct batch *b)
+{
+    if (!list_node_linked(&b->due)) {
+        timer_clear(&r->wheel, &b->timer);
+        list_push_back(&r->queues[b->urgent].due, &b->due);
+        r->dirty = true;
+    }
+}
+
+/* The forward with this serial number has been applied. Overdue ones before it count as lost. */
+static void forwards_passed(struct replica *r, uint64_t serial)
+{
+    struct forwarding *f = &r->forwarding;
+    f->passed = u64_max(f->passed, serial);
+    if (!f->overdue) {
+        return;
+    }
+    f->overdue = false;
+    LIST_FOR_EACH(&r->sent, node) {
+        struct batch *b = list_entry(node, struct batch, node);
+        if (b->overdue && b->serial < f->passed) {
+            batch_due(r, b);
+        }
+        f->overdue = f->overdue || (b->overdue && !list_node_linked(&b->due));
+    }
+}
+
+void replica_probe_applied(struct replica *r, const struct command *probe)
+{
+    uint64_t serial = probe->sequence & ~PROBE_BIT;
+    if (probe->session == r->session && serial <= r->forwarding.serial) {
+        forwards_passed(r, serial);
+    }
+}
+
 void replica_batch_done(struct replica *r, struct batch *b)
 {
     ASSERT(b->state == BATCH_SENT);
@@ -152,6 +232,11 @@ void replica_batch_done(struct replica *r, struct batch *b)
     timer_clear(&r->wheel, &b->timer);
     if (b->sent_to != r->self) {
         r->forwarded--;
+    }
+    if (b->sent_to != r->self && !b->urgent) {
+        flow_acked(&r->forwarding.flow,
+                   (struct flow_ack){.position = b->serial, .now_us = r->now_us});
+        forwards_passed(r, b->repeated ? 0 : b->serial); /* an earlier copy may be the one */
     }
     batch_recycle(r, b);
 }
@@ -221,27 +306,60 @@ static uint32_t target(const struct replica *r)
     return r->leader != r->self ? r->leader : 0;
 }
 
-static void forward(struct replica *r, const struct batch *b, uint32_t to)
+static void forward(struct replica *r, struct value *value, const struct batch *b, uint32_t to)
 {
     struct message *m = replica_message(r, MSG_REPLICA_FORWARD, to);
     m->epoch = r->epoch;
-    m->ctx = b->id;
-    const struct entry entry = {.index = 1, .epoch = u64_max(r->epoch, 1), .value = b->value};
+    m->ctx = b != NULL ? b->id : PROBE_BIT;
+    m->commit = b != NULL && b->urgent && value->bytes.size <= URGENT_BYTES_MAX ? 1 : 0;
+    const struct entry entry = {.index = 1, .epoch = u64_max(r->epoch, 1), .value = value};
     message_add_entry(m, &entry);
-    r->forwards_sent++;
     replica_send(r, m);
+}
+
+/* What was measured on the way to one leader says nothing about the next. */
+static void forwarding_aim(struct replica *r, uint32_t to)
+{
+    struct forwarding *f = &r->forwarding;
+    if (f->to != to) {
+        f->to = to;
+        flow_release(&f->flow);
+        flow_init(&f->flow, (struct flow_limits){.messages_max = UINT32_MAX,
+                                                 .timeout_min_us = r->options.retry_us});
+    }
+}
+
+/* Urgent batches need no room in the window, and have as many places again. */
+static bool forwarding_has_room(const struct replica *r, const struct batch *b, uint32_t to)
+{
+    const struct forwarding *f = &r->forwarding;
+    uint32_t count_max = r->options.consensus.inflight_max;
+    if (b->urgent) {
+        return r->forwarded < 2 * count_max;
+    }
+    return r->forwarded < count_max && (f->to != to || flow_room(&f->flow) > 0);
 }
 
 /* Sends the value; false when the engine does not take it now. */
 static bool batch_send(struct replica *r, struct batch *b, uint32_t to)
 {
-    if (to == r->self) {
-        if (consensus_propose(r->consensus, b->value) != OK) {
-            return false;
-        }
-    } else {
-        forward(r, b, to);
+    struct forwarding *f = &r->forwarding;
+    if (to == r->self && consensus_propose(r->consensus, b->value) != OK) {
+        return false;
     }
+    forwarding_aim(r, to);
+    if (to != r->self) {
+        b->serial = ++f->serial;
+        forward(r, b->value, b, to);
+        r->forwards_sent++;
+    }
+    if (to != r->self && !b->urgent) {
+        flow_sent(&f->flow, r->now_us,
+                  (struct flow_message){.position = b->serial, .bytes = b->value->bytes.size});
+    }
+    b->repeated = b->sent_to != 0;
+    b->overdue = false;
+    b->refused = false;
     b->sent_to = to;
     b->sent_epoch = r->epoch;
     timer_set(&r->wheel, &b->timer, r->now_us + retry_interval(r, b));
@@ -249,11 +367,34 @@ static bool batch_send(struct replica *r, struct batch *b, uint32_t to)
     return true;
 }
 
+static void probe_send(struct replica *r)
+{
+    struct forwarding *f = &r->forwarding;
+    if (!f->probe_due || r->leader == 0) {
+        return;
+    }
+    f->probe_due = false;
+    if (r->leader == r->self || !f->overdue) {
+        return;
+    }
+    struct value_builder builder;
+    value_builder_init(&builder, 1, 1);
+    int err = value_builder_add(&builder, &(struct command){.tag = TAG_LEASE_RENEW,
+                                                            .session = r->session,
+                                                            .sequence = PROBE_BIT | ++f->serial});
+    ASSERT(err == OK); /* an empty builder takes any command */
+    struct value *probe = value_builder_detach(&builder);
+    forward(r, probe, NULL, r->leader);
+    value_unref(probe);
+    value_builder_release(&builder);
+    f->probe_after_us = r->now_us + r->options.retry_us;
+}
+
 /* The first time a batch leaves: only now its sequences are final. */
 static bool batch_send_first(struct replica *r, struct batch *b)
 {
     uint32_t to = target(r);
-    if (to == 0 || (to != r->self && r->forwarded >= r->options.consensus.inflight_max)) {
+    if (to == 0 || (to != r->self && !forwarding_has_room(r, b, to))) {
         return false;
     }
     batch_close(r, b);
@@ -283,30 +424,43 @@ static bool batch_is_safe(const struct replica *r, const struct batch *b)
            b->sent_to == r->self && b->sent_epoch == r->epoch;
 }
 
-static void batch_due(struct replica *r, struct batch *b)
-{
-    if (!list_node_linked(&b->due)) {
-        timer_clear(&r->wheel, &b->timer);
-        list_push_back(&r->due, &b->due);
-        r->dirty = true;
-    }
-}
-
-void replica_batch_retry(struct replica *r, struct batch *b)
-{
-    ASSERT(b->state == BATCH_SENT);
-    b->hinted = false;
-    if (batch_is_safe(r, b)) {
-        timer_set(&r->wheel, &b->timer, r->now_us + retry_interval(r, b));
-    } else {
-        batch_due(r, b);
-    }
-}
-
 /* A leaderless engine keeps what it was given, and proposes it when it can. */
 static bool batch_is_kept(const struct replica *r, const struct batch *b)
 {
     return !engine_has_leader(r->engine) && r->leader == r->self && b->sent_to == r->self;
+}
+
+void replica_batch_retry(struct replica *r, struct batch *b)
+{
+    struct forwarding *f = &r->forwarding;
+    ASSERT(b->state == BATCH_SENT);
+    b->hinted = false;
+    if (batch_is_safe(r, b) || batch_is_kept(r, b)) {
+        timer_set(&r->wheel, &b->timer, r->now_us + retry_interval(r, b));
+    } else if (b->sent_to == r->self || b->sent_to != r->leader || b->refused ||
+               b->serial < f->passed) {
+        batch_due(r, b);
+    } else {
+        /* One probe serves all batches that were sent before it, as this one was. */
+        b->overdue = true;
+        f->overdue = true;
+        f->probe_due = f->probe_due || r->now_us >= f->probe_after_us;
+        timer_set(&r->wheel, &b->timer, r->now_us + retry_interval(r, b));
+        b->tries++;
+    }
+}
+
+/* Most of what was forwarded may have arrived, so a probe finds out what has not. */
+void replica_forwards_link_lost(struct replica *r, uint32_t peer)
+{
+    LIST_FOR_EACH(&r->sent, node) {
+        struct batch *b = list_entry(node, struct batch, node);
+        if (b->sent_to == peer && peer != r->self) {
+            b->overdue = true;
+            r->forwarding.overdue = true;
+            r->forwarding.probe_due = true;
+        }
+    }
 }
 
 void replica_batches_hurry(struct replica *r)
@@ -363,18 +517,11 @@ static bool batch_send_again(struct replica *r, struct batch *b, uint32_t to)
     return true;
 }
 
-static bool due_send(struct replica *r)
+static bool due_send(struct replica *r, const struct write_queue *q)
 {
-    bool progress = false;
-    struct list_node *node;
-    while ((node = list_first(&r->due)) != NULL) {
-        uint32_t to = target(r);
-        if (to == 0 || !batch_send_again(r, list_entry(node, struct batch, due), to)) {
-            break;
-        }
-        progress = true;
-    }
-    return progress;
+    struct list_node *node = list_first(&q->due);
+    uint32_t to = target(r);
+    return to != 0 && batch_send_again(r, list_entry(node, struct batch, due), to);
 }
 
 /* Values of other nodes. */
@@ -434,9 +581,10 @@ void replica_forward_receive(struct replica *r, const struct message *m, uint64_
         return;
     }
     /* One batch always fits: its sender may have a higher limit, and would try it for ever. */
-    bool full =
-        r->forwards_count > 0 && r->forwards_bytes + value->bytes.size > r->options.call_bytes_max;
-    if (!leading(r) || r->forwards_count >= FORWARDS_MAX || full) {
+    bool urgent = m->commit != 0 && value->bytes.size <= URGENT_BYTES_MAX;
+    bool full = !urgent && r->forwards_count > 0 &&
+                r->forwards_bytes + value->bytes.size > r->options.call_bytes_max;
+    if (!leading(r) || r->forwards_count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
         forward_reject(r, m->from, m->ctx);
         return;
     }
@@ -444,17 +592,14 @@ void replica_forward_receive(struct replica *r, const struct message *m, uint64_
     f->value = value_ref(value);
     f->ctx = m->ctx;
     f->from = m->from;
-    list_push_back(&r->forwards, &f->node);
+    list_push_back(&r->queues[urgent].forwards, &f->node);
     r->forwards_count++;
     r->forwards_bytes += value->bytes.size;
 }
 
-void replica_forward_reply_receive(struct replica *r, const struct message *m)
+static void batch_refused(struct replica *r, struct batch *b, const struct message *m)
 {
-    struct batch *b = map_get(&r->batches, m->ctx);
-    if (!m->reject || b == NULL || b->sent_to != m->from) {
-        return; /* applied or sent elsewhere meanwhile */
-    }
+    b->refused = true;
     if (r->leader != 0 && r->leader != m->from) {
         batch_due(r, b);
         return;
@@ -469,10 +614,26 @@ void replica_forward_reply_receive(struct replica *r, const struct message *m)
     }
 }
 
-/* Gives the engine one value of another node; false when there is none or it takes none. */
-static bool forward_propose(struct replica *r)
+void replica_forward_reply_receive(struct replica *r, const struct message *m)
 {
-    struct list_node *node = list_first(&r->forwards);
+    struct batch *b = map_get(&r->batches, m->ctx);
+    if (m->reject && b != NULL && b->sent_to == m->from) {
+        batch_refused(r, b, m);
+    } else if (m->reject && m->ctx == PROBE_BIT && m->hint.index != m->from) {
+        /* The peer does not lead, so it will propose none of the batches before the probe. */
+        LIST_FOR_EACH(&r->sent, node) {
+            b = list_entry(node, struct batch, node);
+            if (b->overdue && b->sent_to == m->from) {
+                batch_refused(r, b, m);
+            }
+        }
+    }
+}
+
+/* Gives the engine one value of another node; false when there is none or it takes none. */
+static bool forward_propose(struct replica *r, const struct write_queue *q)
+{
+    struct list_node *node = list_first(&q->forwards);
     if (node == NULL) {
         return false;
     }
@@ -490,9 +651,13 @@ static bool forward_propose(struct replica *r)
     return true;
 }
 
-static bool queued_send(struct replica *r)
+/* Sends one batch of this node: first those that are due again. */
+static bool queued_send(struct replica *r, const struct write_queue *q)
 {
-    struct list_node *node = list_first(&r->queued);
+    if (r->install.stage == INSTALL_IDLE && !list_empty(&q->due) && due_send(r, q)) {
+        return true;
+    }
+    struct list_node *node = list_first(&q->batches);
     if (node == NULL) {
         return false;
     }
@@ -509,14 +674,36 @@ static bool queued_send(struct replica *r)
     return replica_state_confirmed(r) && r->install.stage == INSTALL_IDLE && batch_send_first(r, b);
 }
 
+/* Sends one value. This node and the others take turns, so that neither starves the other. */
+static bool queue_send(struct replica *r, struct write_queue *q)
+{
+    if (q->forwards_turn && forward_propose(r, q)) {
+        q->forwards_turn = false;
+        return true;
+    }
+    if (queued_send(r, q)) {
+        q->forwards_turn = true;
+        return true;
+    }
+    return forward_propose(r, q);
+}
+
 bool replica_writes_send(struct replica *r)
 {
-    bool progress = r->install.stage == INSTALL_IDLE && due_send(r);
-    bool more = true;
-    while (more) { /* in turns, so that neither starves the other */
-        more = forward_propose(r);
-        more |= queued_send(r);
-        progress |= more;
+    bool progress = false;
+    for (;;) {
+        bool urgent = r->urgent_in_a_row < URGENT_IN_A_ROW_MAX;
+        if (!queue_send(r, &r->queues[urgent])) {
+            urgent = !urgent;
+            if (!queue_send(r, &r->queues[urgent])) {
+                break;
+            }
+        }
+        r->urgent_in_a_row = urgent ? r->urgent_in_a_row + 1 : 0;
+        progress = true;
+    }
+    if (r->install.stage == INSTALL_IDLE) {
+        probe_send(r);
     }
     return progress;
 }
@@ -524,7 +711,7 @@ bool replica_writes_send(struct replica *r)
 /* The call. */
 
 /* Every unfinished sequence must stay inside the window in which sessions know duplicates (K2). */
-static bool window_full(const struct replica *r)
+static bool window_full(const struct replica *r, bool urgent)
 {
     const struct list_node *oldest = list_first(&r->sent);
     uint64_t next = r->sequence_next + r->sequence_queued;
@@ -532,7 +719,7 @@ static bool window_full(const struct replica *r)
     if (oldest != NULL) {
         first = list_entry(oldest, const struct batch, node)->first_sequence;
     }
-    return next - first >= SEQUENCES_MAX;
+    return next - first >= SEQUENCES_MAX + (urgent ? URGENT_SEQUENCES : 0);
 }
 
 static void command_add(struct replica *r, struct call *call, const struct replica_write_args *args)
@@ -549,12 +736,12 @@ static void command_add(struct replica *r, struct call *call, const struct repli
         command.tag |= TAG_WITH_CALLER;
         command.payload = blob_bytes(payload);
     }
-    struct batch *b = batch_open(r, command.payload.size);
+    struct batch *b = batch_open(r, command.payload.size, call->own);
     if (args->session == 0) {
         command.session = r->session;
         command.sequence = b->first_sequence + b->own_count;
     }
-    int err = value_builder_add(&r->builder, &command);
+    int err = value_builder_add(&r->queues[b->urgent].builder, &command);
     ASSERT(err == OK); /* batch_open made room */
     blob_unref(payload);
     if (args->session == 0) {
@@ -570,7 +757,7 @@ static void command_add(struct replica *r, struct call *call, const struct repli
 void replica_propose_take(struct replica *r, struct call *call, uint8_t tag, struct blob *payload)
 {
     ASSERT(replica_format_allows(r, tag));
-    if (window_full(r)) {
+    if (window_full(r, true)) {
         replica_reply(r, call, ERR_TOO_MANY_REQUESTS, NULL);
     } else {
         command_add(r, call,
@@ -591,7 +778,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     if (err != OK) {
         return err;
     }
-    if (args->session == 0 && window_full(r)) {
+    if (args->session == 0 && window_full(r, false)) {
         r->refused++;
         return ERR_TOO_MANY_REQUESTS;
     }
@@ -629,13 +816,17 @@ static void batches_free(struct list *l)
 
 void replica_writes_release(struct replica *r)
 {
-    batches_free(&r->queued);
+    for (uint32_t i = 0; i < ARRAY_SIZE(r->queues); i++) {
+        struct write_queue *q = &r->queues[i];
+        batches_free(&q->batches);
+        value_builder_release(&q->builder);
+        while (!list_empty(&q->forwards)) {
+            forward_drop(r, list_entry(list_first(&q->forwards), struct forward, node));
+        }
+    }
     batches_free(&r->sent);
     batches_free(&r->batches_free);
-    value_builder_release(&r->builder);
-    while (!list_empty(&r->forwards)) {
-        forward_drop(r, list_entry(list_first(&r->forwards), struct forward, node));
-    }
+    flow_release(&r->forwarding.flow);
     map_release(&r->batches);
     map_release(&r->batches_index);
 }

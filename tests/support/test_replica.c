@@ -31,7 +31,8 @@ static void engine_destroy(struct engine *e)
 static struct engine *engine_create(void)
 {
     engine_destroy(NULL); /* the facade makes the next engine before it ends the last */
-    node.engine = (struct scripted_engine){0};
+    /* The facade copies the options from the last engine, which is this same object. */
+    node.engine = (struct scripted_engine){.engine.options = node.engine.engine.options};
     return &node.engine.engine;
 }
 

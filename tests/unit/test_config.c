@@ -284,6 +284,9 @@ TEST(test_config_relations_between_values_hold)
     assert_parses(f, MEMBERS "timing:\n  candidate_ms: 23\n  candidate_spread_ms: 5\n");
     assert_refused(f, MEMBERS "timing:\n  candidate_spread_ms: 5\n",
                    "test.yaml:6: timing.candidate_spread_ms needs timing.candidate_ms");
+    assert_parses(f, MEMBERS "limits:\n  snapshot_bytes_per_second: 64KiB\n");
+    assert_refused(f, MEMBERS "limits:\n  snapshot_bytes_per_second: 65535\n",
+                   "test.yaml:6: limits.snapshot_bytes_per_second must be 0 or at least 64KiB");
     assert_refused(f, MEMBERS "timing:\n  backoff_min_ms: 501\n",
                    "test.yaml:6: timing.backoff_min_ms (501ms) must be at most "
                    "timing.backoff_max_ms (500ms)");

@@ -320,23 +320,6 @@ TEST(test_replica_follower_forwards_and_answers_when_applied)
     assert_int_equal(forwarded_to(), 0); /* it is over */
 }
 
-/* K2: what is sent again is the same value; time-outs double. */
-TEST(test_replica_forward_is_repeated_ever_more_rarely)
-{
-    start_as_follower();
-    put(1);
-    const struct value *first = forwarded(NULL);
-    uint64_t interval = node.options.retry_us;
-    for (uint32_t i = 0; i < 4; i++) {
-        node_pass(interval - TICK_US);
-        assert_null(forwarded(NULL));
-        node_pass(2 * TICK_US);
-        assert_ptr_equal(forwarded(NULL), first);
-        interval *= 2;
-    }
-    assert_int_equal(node_status().retries, 4);
-}
-
 TEST(test_replica_new_leader_gets_the_batch_at_once)
 {
     start_as_follower();
@@ -531,6 +514,7 @@ TEST(test_replica_command_that_left_times_out_and_goes_on)
     assert_string_equal(node_answer(1), "ERR_TIMEOUT");
     assert_true(replica_idle(node.replica));
     node_pass(2 * node.options.retry_us);
+    node_choose(forwarded(NULL)); /* a probe, which shows that the batch is lost */
     node_choose(forwarded(NULL));
     assert_int_equal(node.replies_count, 1); /* no second answer */
     assert_int_equal(node_status().keys, 1);

@@ -45,6 +45,8 @@ static void start_writing(void)
 {
     node.options.snapshot_rate = CHUNK;
     start();
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .pos.index = FAR, .applied = FAR, .hash_index = FAR));
+    node_lead(2); /* so node 3 sends, and the two are a quorum */
     gossip(3, FAR, 1);
     chunk_comes((struct log_pos){FAR + 100, 1});
 }

@@ -97,9 +97,14 @@ TEST(test_replica_lease_renewal_that_fails_is_not_answered_ok)
     node.engine.full = true;
     for (uint64_t call = 100; node_put(call, "a", "") == OK; call++) { /* fills the window */
     }
-    keep_alive(2, 7);
-    node_turn();
-    assert_string_equal(node_answer(2), "ERR_TOO_MANY_REQUESTS");
+    uint64_t call = 1000000;
+    do { /* renewals have some sequences of their own */
+        keep_alive(++call, 7);
+        replica_stop(node.replica); /* so that no renewal waits for the next */
+        node_turn();
+    } while (node.replies_count == 1);
+    assert_in_range(call - 1000000, 1000, 4096);
+    assert_string_equal(node_answer(call), "ERR_TOO_MANY_REQUESTS");
 }
 
 TEST(test_replica_lease_leader_proposes_one_expiry_on_time)

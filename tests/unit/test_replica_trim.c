@@ -85,12 +85,69 @@ TEST(test_replica_log_stays_for_the_receiver_of_a_snapshot_while_it_is_heard)
 }
 
 /* K8 */
-TEST(test_replica_log_exceeds_its_bytes_for_no_receiver)
+TEST(test_replica_log_exceeds_its_bytes_for_no_receiver_on_an_unmeasured_disk)
 {
     snapshot_begins();
     assert_in_range(kept_after(250), 10, 16);
     job_done(SNAPSHOT_READ);
     job_done(SNAPSHOT_CLOSE);
+}
+
+enum { DISK_BYTES = 1 << 30 };
+
+static void snapshot_begins_on_a_measured_disk(void)
+{
+    node.options.space.log_bytes = 1000;
+    node.options.call_bytes_max = 1000;
+    snapshot_begins();
+    replica_disk_measured(node.replica, &(struct disk_measure){.free = DISK_BYTES, .log = 1000});
+}
+
+/* K8 */
+TEST(test_replica_log_exceeds_its_bytes_for_a_receiver_while_the_disk_has_room)
+{
+    for (uint32_t apart = 0; apart < 2; apart++) {
+        node_make(&scripted_leader_ops, 3);
+        snapshot_begins_on_a_measured_disk();
+        assert_int_equal(kept_after(250), 250);
+        for (uint64_t percent = 65; percent <= 75; percent += 10) {
+            uint64_t log = DISK_BYTES / 100 * percent;
+            replica_disk_measured(node.replica,
+                                  &(struct disk_measure){.free = DISK_BYTES - (apart ? 0 : log),
+                                                         .log = log,
+                                                         .log_apart = apart,
+                                                         .log_free = DISK_BYTES - log});
+            assert_int_equal(kept_after(0) >= 250, percent == 65);
+        }
+        assert_int_equal(node_status().alarms_count, 0);
+    }
+}
+
+TEST(test_replica_log_stays_only_for_a_receiver_that_makes_progress)
+{
+    snapshot_begins_on_a_measured_disk();
+    struct snapshot_job *job = list_entry(list_pop_front(&node.jobs), struct snapshot_job, node);
+    job->chunk = value_new_chunk(bytes_str("rows"));
+    replica_snapshot_done(node.replica, job);
+    assert_int_equal(kept_after(250), 250);
+    for (uint32_t i = 0; i < 3; i++) { /* it writes one chunk, and then only asks */
+        node_pass(50 * node.options.consensus.election_us);
+        assert_ok(node_hear(2, REPLICA_CHUNK_ASK, .ctx = 1, .last = 1));
+        assert_int_equal(kept_after(0), 250);
+    }
+    node_pass(50 * node.options.consensus.election_us);
+    assert_in_range(kept_after(0), 10, 20);
+}
+
+TEST(test_replica_log_does_not_stay_for_a_receiver_that_has_caught_up_once)
+{
+    snapshot_begins_on_a_measured_disk();
+    job_done(SNAPSHOT_READ);
+    job_done(SNAPSHOT_CLOSE);
+    receiver_is_at(20);
+    assert_int_equal(kept_after(10), 10);
+    receiver_is_at(30);
+    assert_in_range(kept_after(250), 10, 20);
 }
 
 /* P10, R10 */
