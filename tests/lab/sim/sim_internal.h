@@ -40,7 +40,7 @@ enum event_kind {
     EVENT_WAKE,     /* a node's deadline */
     EVENT_MESSAGE,  /* one arrives that is not part of a link's stream */
     EVENT_LINK,     /* the next message of the link from `peer` is due */
-    EVENT_LOSS,     /* a node learns that its link to `peer` has lost messages */
+    EVENT_LOSS,     /* a node learns that a link to or from `peer` has lost messages */
     EVENT_LOG,      /* a group of log writes, or a trim, is complete */
     EVENT_STATE,    /* a flush is complete */
     EVENT_SNAPSHOT, /* the first job of a state transfer is complete */

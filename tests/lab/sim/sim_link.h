@@ -45,6 +45,7 @@ struct link {
     uint64_t wake_us;     /* of the pending EVENT_LINK; 0: there is none */
     uint32_t wake_number; /* of that event; events with other numbers are void */
     bool lost;            /* it has lost messages, and the sender has not been told */
+    bool broken;          /* the receiver must be told, too, because the connections are new */
 };
 
 void sim_flight_free(struct flight *flight); /* flight may be NULL */

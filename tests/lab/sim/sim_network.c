@@ -2,7 +2,8 @@
  * sim_network.c - messages between nodes, and what the faults of links do to them.
  *
  * A link (sim_link.h) loses messages when it is cut, when one of its nodes stops, and when its
- * queue is full. As soon as it is usable again, the sender's replica is told.
+ * queue is full. As soon as it is usable again, the sender's replica is told. After a break,
+ * so is the receiver's.
  *
  * A link that reorders carries datagrams instead: each arrives after a delay of its own, and nobody
  * reports a loss. `loss` and `duplicate` are silent on every link. Hellos are in sim_greet.c.
@@ -13,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/replica_link.h"
 #include "net/frame.h"
 #include "proto/wire_peer.h"
 #include "tests/lab/sim/sim_internal.h"
@@ -121,6 +123,15 @@ static void plan_arrival(struct sim *sim, uint32_t from, uint32_t to)
     }
 }
 
+static void report_at(struct sim *sim, const struct node *n, uint32_t peer, uint64_t at_us)
+{
+    sim_push(sim, (struct event){.time_us = at_us,
+                                 .kind = EVENT_LOSS,
+                                 .node = n->number,
+                                 .peer = peer,
+                                 .life = n->life});
+}
+
 /* Plans the report of a loss, if the link is usable again. */
 static void plan_report(struct sim *sim, uint32_t from, uint32_t to)
 {
@@ -130,12 +141,12 @@ static void plan_report(struct sim *sim, uint32_t from, uint32_t to)
     if (link->lost && !link->state.cut && n->replica != NULL && sim->nodes[to].replica != NULL &&
         sim_greet_peer(n, sim->nodes[to].id) != NULL &&
         2 * link_backlog(link, LANE_BULK, sim->now_us) <= queue_max) {
+        report_at(sim, n, to, sim->now_us);
+        if (link->broken) { /* the receiver sees the first frame of a new connection */
+            report_at(sim, &sim->nodes[to], from, sim->now_us + link->state.delay.min);
+        }
         link->lost = false;
-        sim_push(sim, (struct event){.time_us = sim->now_us,
-                                     .kind = EVENT_LOSS,
-                                     .node = from,
-                                     .peer = to,
-                                     .life = n->life});
+        link->broken = false;
     }
 }
 
@@ -154,7 +165,8 @@ static void break_connection(struct sim *sim, uint32_t from, uint32_t to)
         kept_us = sim->now_us + rng_between(&sim->network_rng, 0, 2 * link->state.delay.max);
     }
     sim->result->counts[COUNT_BROKEN_OFF] += link_break(link, kept_us, sim->now_us);
-    link->lost = link->lost || !link->state.reorder;
+    link->broken = !link->state.reorder;
+    link->lost = link->lost || link->broken;
     excuse(sim, from, to);
 }
 
@@ -416,6 +428,7 @@ static void report_loss(struct sim *sim, struct node *n, uint32_t to)
     sim_count(sim, COUNT_LOSS_REPORTS);
     excuse(sim, n->number, to);
     sim_node_enter(sim, n);
+    replica_link_lost(n->replica, sim->nodes[to].id);
     sim_node_leave(sim, n);
 }
 
