@@ -16,7 +16,13 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
     const struct consensus_status *c = &s->consensus;
     const struct configuration *members = replica_members(a->replica);
     struct membership voters;
+    uint8_t priority = 0;
+    uint32_t saturated = 0;
     configuration_voters(members, &voters);
+    ERR_IGNORE(replica_priority(a->replica, c->self, &priority)); /* a removed node has none */
+    for (uint32_t i = 0; i < s->peers_count; i++) {
+        saturated += s->peers[i].saturated;
+    }
     const struct metric metrics[] = {
         {"etcd_server_has_leader", GAUGE, "1 when this node is in touch with a working cluster.",
          api_serving(a)},
@@ -27,6 +33,12 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
          c->role == ROLE_OBSERVER},
         {"etcd_server_leader_changes_seen_total", COUNTER, "Changes of the leader seen here.",
          c->leader_changes},
+        {"synod_leader_priority", GAUGE, "The leader priority of this member.", priority},
+        {"synod_priority_hand_overs_total", COUNTER,
+         "Hand-overs that this node has begun, to a voter of higher priority.",
+         s->priority_hand_overs},
+        {"synod_saturated_links", GAUGE, "Peers that cannot take what this node has to send them.",
+         saturated},
         {"etcd_server_proposals_committed_total", GAUGE, "Index of the last entry committed.",
          c->commit},
         {"etcd_server_proposals_applied_total", GAUGE, "Index of the last entry applied.",

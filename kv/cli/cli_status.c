@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/json.h"
@@ -347,6 +348,32 @@ void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
     cli_table_print(&t);
 }
 
+static void print_round_trips(struct cli *cli, const struct cli_node_status *rows)
+{
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        if (rows[i].known != NULL && rows[i].known->n_members > 1) {
+            cli_advise(cli, cli_format(cli, "round trips from %.64s: %s",
+                                       name_of(member_of(cli, rows, i)),
+                                       why_round_trips(rows[i].known, &cli->arena)));
+        }
+    }
+}
+
+static void write_round_trips(struct json *j, const Api__ConfigurationResponse *known)
+{
+    json_begin_array(j, "RoundTrips");
+    for (size_t i = 0; i < known->n_members; i++) {
+        const Api__ConfigurationMember *m = known->members[i];
+        if (m->round_trip_us != 0 && why_hears(m)) {
+            json_begin_object(j, NULL);
+            json_u64(j, "member", m->id);
+            json_u64(j, "round_trip_us", m->round_trip_us);
+            json_end_object(j);
+        }
+    }
+    json_end_array(j);
+}
+
 static void print_status_json(struct cli *cli, const struct cli_node_status *rows)
 {
     struct json j = {.out = &cli->out};
@@ -358,6 +385,9 @@ static void print_status_json(struct cli *cli, const struct cli_node_status *row
             pb_json_write(&j, "Status", &rows[i].status->base);
         } else {
             json_text(&j, "Error", bytes_str(rows[i].error));
+        }
+        if (rows[i].known != NULL) {
+            write_round_trips(&j, rows[i].known);
         }
         json_end_object(&j);
     }
@@ -385,11 +415,14 @@ int cli_status_exit(const struct cli *cli, const struct cli_node_status *rows)
     return unreachable > 0 ? CLI_UNREACHABLE : CLI_TIMED_OUT;
 }
 
+static const struct cli_flag status_flags[] = {
+    {"round-trips", 0, FLAG_SWITCH, NULL, "show the round-trip times in a pipe, too", NULL},
+};
+
 static int run_status(struct cli *cli, const struct cli_args *args)
 {
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
     int code = cli_ask_members(cli, rows);
-    (void) args;
     if (code != CLI_OK) {
         return code;
     }
@@ -397,6 +430,10 @@ static int run_status(struct cli *cli, const struct cli_args *args)
         print_status_json(cli, rows);
     } else {
         cli_print_status(cli, rows);
+    }
+    /* Scripts take every line between the first and the last for a row of the table. */
+    if (!cli->json && (args->values[0].set || isatty(STDOUT_FILENO))) {
+        print_round_trips(cli, rows);
     }
     code = cli_print_quorum(cli, rows);
     const struct why_views views = cli_views(cli, rows);
@@ -419,11 +456,13 @@ const struct cli_command cli_status = {
         "only root sees it. SCRUB shows how far the node has reread its files. FORMAT is that of\n"
         "the cluster, and the newest that the node's program knows. Behind '!' stand alarms,\n"
         "damage, a disk that hangs, and a quota or disk that is 80 % full.\n"
+        "On a terminal, the round-trip times from each node to its peers follow the table.\n"
         "'synod why' says in words what is wrong.\n",
     .examples = "  synod status\n"
                 "  synod status --endpoints 10.0.0.1:2379,10.0.0.2:2379\n"
                 "  synod status -w json | jq '.[].Status.leader'\n",
     .client = true,
+    CLI_FLAGS(status_flags),
     .run = run_status,
 };
 

@@ -451,9 +451,9 @@ const struct cli_command cli_top = {
         "and DISK WAIT is the share of time that writing and syncing its log took. MACHINE is\n"
         "the one that the node runs on: CPU, IRQ (serving interrupts), IOWAIT (idle while a disk\n"
         "works) and STOLEN (by the hypervisor) are shares of all cores. A dash means unknown.\n"
-        "The last table adds up the nodes that answer: the rates and means of the last second, a\n"
+        "The next table adds up the nodes that answer: the rates and means of the last second, a\n"
         "bound on 99 times in 100, and the highest rate or mean of the chart. Only reads, puts,\n"
-        "deletes and transactions count as requests.\n\n"
+        "deletes and transactions count as requests. LINKS has the round-trip times to peers.\n\n"
         "Without a terminal it prints one picture. Then the exit code is 0 if a node answers, 1\n"
         "if a list cannot be read, and 3 or 4 if no endpoint answers.\n",
     .examples = "  synod top\n"

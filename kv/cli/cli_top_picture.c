@@ -281,6 +281,14 @@ static void draw_machine(struct pen *p, const char *name, const Api__Configurati
          percent(p, GROWN(n, stolen_ticks) / ticks), where);
 }
 
+static void draw_links(struct pen *p, const char *name, const Api__ConfigurationMember *member,
+                       const struct top_node *n)
+{
+    (void) member;
+    LINE(p, TOP_PLAIN, "%s %s", name,
+         n == NULL ? "-" : why_round_trips(n->view->known, &p->top->cli->arena));
+}
+
 static void draw_table(struct pen *p, const char *title, const char *heads,
                        void (*row)(struct pen *, const char *, const Api__ConfigurationMember *,
                                    const struct top_node *))
@@ -360,6 +368,9 @@ static void draw_cluster(struct pen *p)
          p->picture->columns > 0 ? "  A COLUMN A SECOND; !: IT DID NOT SERVE" : "");
     for (enum top_series i = TOP_WRITES; i <= TOP_SYNC_US; i++) {
         draw_series(p, titles[i], i);
+    }
+    if (known->n_members > 1) {
+        draw_table(p, "LINKS", "ROUND TRIP TO", draw_links);
     }
 }
 

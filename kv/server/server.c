@@ -57,7 +57,8 @@ struct server_loop {
     uint64_t epoch;
     uint32_t snapshot_from;
     uint64_t snapshots;
-    bool refusing; /* as last logged */
+    uint64_t priority_hand_overs; /* as last logged */
+    bool refusing;                /* as last logged */
 };
 
 uint64_t server_now_us(void)
@@ -292,6 +293,14 @@ static void log_leader(struct server *s, const struct consensus_status *c)
     }
 }
 
+static void log_hand_over(struct server *s, const struct replica_status *status)
+{
+    if (status->priority_hand_overs > s->handles->priority_hand_overs) {
+        DIAG_INFO("handing over to a voter of higher priority");
+    }
+    s->handles->priority_hand_overs = status->priority_hand_overs;
+}
+
 static void begin_stop(struct server *s, const char *why)
 {
     struct server_loop *h = s->handles;
@@ -316,6 +325,7 @@ static void follow_status(struct server *s)
     log_states(s, &status);
     server_alarm_note(s, &status);
     log_configuration(s, &status.consensus);
+    log_hand_over(s, &status);
     log_leader(s, &status.consensus);
     if (status.begun) {
         server_members_note(s);

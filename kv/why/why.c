@@ -20,6 +20,7 @@ enum {
     ALARM_BYTES_MAX = 128,
     SECOND_US = 1000 * 1000,
     OLD_S = 12 * 3600,
+    ELECTION_ROUND_TRIPS = 2, /* one for the pre-vote, and one for the vote */
 };
 
 static size_t members_count(const Api__ConfigurationResponse *known)
@@ -155,6 +156,26 @@ const char *why_epoch(const Api__StatusResponse *status, struct arena *arena)
     return strstr(status->synod_engine, "paxos") != NULL
                ? text_in(arena, "%" PRIu64 ".%" PRIu32, ballot_round(epoch), ballot_node(epoch))
                : text_in(arena, "%" PRIu64, epoch);
+}
+
+static const char *round_trip_of(struct arena *arena, const Api__ConfigurationMember *m)
+{
+    return text_in(arena, m->round_trip_us < 10000 ? "%.2f ms" : "%.0f ms",
+                   (double) m->round_trip_us / 1000);
+}
+
+const char *why_round_trips(const Api__ConfigurationResponse *known, struct arena *arena)
+{
+    const char *text = "";
+    for (size_t i = 0; i < members_count(known); i++) {
+        const Api__ConfigurationMember *m = known->members[i];
+        if (m->round_trip_us != 0 && why_hears(m)) {
+            text = text_in(arena, "%s%s%s %s%s", text, text[0] == '\0' ? "" : ", ",
+                           name_of(arena, m), round_trip_of(arena, m),
+                           m->saturated ? " (saturated)" : "");
+        }
+    }
+    return text[0] == '\0' ? "-" : text;
 }
 
 void why_health(struct findings *list, const char *who, const struct why_view *view)
@@ -333,6 +354,28 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
     }
 }
 
+/* What is wrong with the link to a member that the node hears. False: nothing is. */
+static bool explain_link(struct findings *list, const char *who, const struct why_view *view,
+                         const Api__ConfigurationMember *m)
+{
+    const uint64_t election_us = view->known->election_us;
+    const bool too_long = election_us != 0 && m->round_trip_us > election_us / ELECTION_ROUND_TRIPS;
+    if (m->saturated) {
+        findings_add(list, FINDING_WARNING, who,
+                     "the link to %s is saturated, or that node's disk cannot keep up; write "
+                     "less, or give the link more bandwidth",
+                     name_of(list->arena, m));
+    }
+    if (too_long) {
+        findings_add(list, FINDING_WARNING, who,
+                     "the timeouts are too short for the link to %s: a round trip takes %s, and "
+                     "an election needs two within timing.election_ms (%" PRIu64 " ms); raise "
+                     "that on all nodes, to ten round trips",
+                     name_of(list->arena, m), round_trip_of(list->arena, m), election_us / 1000);
+    }
+    return m->saturated || too_long;
+}
+
 static void explain_present(struct inquiry *in, const Api__ConfigurationMember *self,
                             const struct why_view *view)
 {
@@ -345,7 +388,11 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
     }
     for (size_t i = 0, told = 0; i < members_count(view->known) && told < BAD_LINKS_MAX; i++) {
         const Api__ConfigurationMember *m = view->known->members[i];
-        if (why_in_touch(view, m) || !runs(in, m->id)) {
+        if (why_in_touch(view, m)) {
+            told += explain_link(list, who, view, m);
+            continue;
+        }
+        if (!runs(in, m->id)) {
             continue; /* explain_absent tells of one that nobody hears */
         }
         told++;

@@ -70,6 +70,10 @@ bool why_in_touch(const struct why_view *view, const struct Api__ConfigurationMe
 /* The term, or the ballot as round.node, within the configuration; from the arena. */
 const char *why_epoch(const struct Api__StatusResponse *status, struct arena *arena);
 
+/* "n2 0.21 ms, n3 80 ms (saturated)": the round-trip times from the node with this answer to the
+ * peers that it hears, from the arena. "-" if it knows none. */
+const char *why_round_trips(const struct Api__ConfigurationResponse *known, struct arena *arena);
+
 /* Adds what the node `who` says of its own health: alarms, its disk, its state. */
 void why_health(struct findings *list, const char *who, const struct why_view *view);
 

@@ -106,6 +106,14 @@ function figuresOf(view, log) {
     ].filter(Boolean);
 }
 
+function roundTripsOf(cluster, id) {
+    const times = (cluster.endpoint(id)?.view.known.members ?? [])
+        .filter(m => m.round_trip_us && hears(cluster, id, m.id))
+        .map(m => `${cluster.nameOf(m.id)} ${timeText(num(m.round_trip_us))}` +
+                  (m.saturated ? ' (saturated)' : ''));
+    return times.length > 0 ? `round trip to ${times.join(', ')}` : '';
+}
+
 class NodeList {
     constructor(cluster, session) {
         Object.assign(this, {cluster, session, pressed: new Map()});
@@ -162,6 +170,7 @@ class NodeList {
         const title = el(head, 'p'), bar = el(li, 'div.bar');
         li.parts = {
             name: el(title, 'b'), role: el(title, 'span.dim'), figures: el(li, 'p.figures'),
+            trips: el(li, 'p.trips.dim'),
             kill: el(head, 'button.kill', 'Kill', {title: 'End it at once, as a crash would'}),
             power: el(head, 'button.power'),
             bars: ['last', 'stable', 'committed', 'applied'].map(k => [k, el(bar, `i.${k}`)]),
@@ -204,6 +213,7 @@ class NodeList {
             fill(parts.figures, figuresOf(view, log), ([label]) => label,
                  ([label]) => el(el(null, 'span', `${label} `), 'b').parentNode,
                  (span, [, text]) => say(span.lastChild, text));
+            say(parts.trips, roundTripsOf(cluster, m.id));
             this.updateButtons(parts, m);
         });
     }

@@ -1,0 +1,90 @@
+/*
+ * test_why.c - what `synod why`, `status` and `top` say about links that work, but badly.
+ */
+#include "base/mem.h"
+#include "kv/why/why.h"
+#include "proto/live.pb-c.h"
+#include "proto/pb.h"
+#include "tests/support/test.h"
+
+enum { ELECTION_US = 500000 };
+
+static struct arena arena;
+static Api__ConfigurationMember members[2];
+static Api__ConfigurationMember *listed[] = {&members[0], &members[1]};
+static Api__ConfigurationResponse known;
+
+static int setup(void **state)
+{
+    (void) state;
+    arena_init(&arena, 4096, SIZE_MAX);
+    for (uint32_t i = 0; i < ARRAY_SIZE(members); i++) {
+        api__configuration_member__init(&members[i]);
+        members[i].id = i + 1;
+        members[i].name = PB_TEXT(i == 0 ? "n1" : "n2");
+        members[i].answers = true;
+        members[i].ready = true;
+    }
+    api__configuration_response__init(&known);
+    known.engine = PB_TEXT("raft");
+    known.node = 1;
+    known.leader = 1;
+    known.members = listed;
+    known.n_members = ARRAY_SIZE(listed);
+    known.election_us = ELECTION_US;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void) state;
+    arena_release(&arena);
+    return 0;
+}
+
+TEST_FIXTURE(setup, teardown)
+
+/* Returns the last finding about n1, which must be a warning, or "". */
+static const char *finding(void)
+{
+    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
+    Api__StatusResponse status = API__STATUS_RESPONSE__INIT;
+    header.cluster_id = 1;
+    status.header = &header;
+    const struct why_views views = {.at = {{&status, &known}}, .count = 1};
+    const Api__WhyResponse *why = why_explain(&views, &arena);
+    const char *text = "";
+    for (size_t i = 0; i < why->n_findings; i++) {
+        if (strcmp(why->findings[i]->who, "n1") == 0) {
+            assert_false(why->findings[i]->problem);
+            text = why->findings[i]->text;
+        }
+    }
+    return text;
+}
+
+TEST(test_why_link_too_long_for_the_timeouts_is_told)
+{
+    members[1].round_trip_us = ELECTION_US / 2;
+    assert_string_equal(finding(), "");
+    members[1].round_trip_us = 300000;
+    assert_non_null(strstr(finding(), "too short for the link to n2: a round trip takes 300 ms"));
+    known.election_us = 0; /* as version 1.0.0 says */
+    assert_string_equal(finding(), "");
+}
+
+TEST(test_why_saturated_link_is_told)
+{
+    members[1].saturated = true;
+    assert_non_null(strstr(finding(), "the link to n2 is saturated"));
+}
+
+TEST(test_why_round_trips_are_those_of_peers_that_are_heard)
+{
+    members[1].round_trip_us = 210;
+    assert_string_equal(why_round_trips(&known, &arena), "n2 0.21 ms");
+    members[1].saturated = true;
+    assert_string_equal(why_round_trips(&known, &arena), "n2 0.21 ms (saturated)");
+    members[1].answers = false;
+    assert_string_equal(why_round_trips(&known, &arena), "-");
+}
