@@ -73,10 +73,16 @@ static uint64_t since(const struct priority *p, uint64_t since_us, bool holds)
     return since_us != 0 ? since_us : p->now_us;
 }
 
-/* A member's word that it has resigned may come after its successor's, so the judgement waits. */
-static void judge_lost_lead(const struct priority *p, struct priority_record *record)
+/* A member's word that it has resigned may come after its successor's, so the judgement waits.
+ * After a restart it must not: the member may win the next election, too. */
+static void judge_lost_lead(const struct priority *p, struct priority_record *record,
+                            const struct priority_facts *facts)
 {
-    if (record->led_us == 0 || p->now_us <= record->led_us + p->patience_us) {
+    bool restarted = facts->incarnation != record->incarnation;
+    if (record->led_us == 0) {
+        return;
+    }
+    if (!restarted && (facts->leads || p->now_us <= record->led_us + p->patience_us)) {
         return;
     }
     if (record->resigned_us < record->led_us) {
@@ -94,10 +100,10 @@ void priority_observe(const struct priority *p, struct priority_record *record,
         record->changed_us = p->now_us;
     }
     record->priority = facts->priority;
+    record->resigned_us = facts->resigns ? p->now_us : record->resigned_us;
+    judge_lost_lead(p, record, facts);
     record->incarnation = facts->incarnation;
     record->led_us = facts->leads ? p->now_us : record->led_us;
-    record->resigned_us = facts->resigns ? p->now_us : record->resigned_us;
-    judge_lost_lead(p, record);
     record->linked_since_us = since(p, record->linked_since_us, facts->linked && !restarted);
     record->fit_since_us = since(p, record->fit_since_us, facts->fit && !restarted);
     if (record->fit_since_us != 0 &&

@@ -143,13 +143,15 @@ void replica_priority_choose(struct replica *r, uint32_t leader)
 uint32_t replica_priority_report(const struct replica *r, const struct peer *peer)
 {
     const struct priority *p = &r->priority;
+    bool handed_over = r->successor != 0 && r->now_us < r->successor_until_us + p->patience_us;
+    uint32_t chosen = r->now_us <= p->chosen_us + p->patience_us ? p->chosen : 0;
     const struct priority_report report = {
         .present = true,
         .priority = r->options.priority,
         .links = count_links(r, false),
         .hears_you = peer->heard_us != 0 && !replica_silent(r, peer),
-        .resigns = r->successor != 0 && r->now_us < r->successor_until_us + p->patience_us,
-        .chooses_you = p->chosen == peer->id && r->now_us <= p->chosen_us + p->patience_us,
+        .resigns = handed_over || (chosen != 0 && chosen != r->self),
+        .chooses_you = chosen == peer->id,
     };
     return priority_report_encode(&report);
 }

@@ -34,6 +34,16 @@ TEST(test_priority_report_keeps_its_bits)
     assert_false(priority_report_decode(0).present);
 }
 
+TEST(test_priority_crash_counts_although_the_member_is_elected_again)
+{
+    priority_init(&p, PATIENCE_US);
+    observe_after(1, true);
+    observe_after(MINUTE_US, true);
+    assert_int_equal(record.failures, 0);
+    priority_observe(&p, &record, &(struct priority_facts){.incarnation = 2, .leads = true});
+    assert_int_equal(record.failures, 1);
+}
+
 TEST(test_priority_probation_has_a_limit_and_failures_are_forgiven)
 {
     priority_init(&p, PATIENCE_US);
