@@ -34,7 +34,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 1", "line 1: `1`: this version of the format is unknown; 2 is known"},
         {"scenario 2\nnods 3",
          "line 2: `nods`: unknown line; one of scenario, engine, mode, at, when, expect, "
-         "nodes, seed, length, option, clients, mix, network, disk"},
+         "priorities, nodes, seed, length, option, clients, mix, network, disk"},
         {"scenario 2\n\nengine zab",
          "line 3: `zab`: unknown engine; one of paxos, multipaxos, raft, any"},
         {"scenario 2\nnodes", "line 2: the line ends where a whole number is expected"},
@@ -90,9 +90,9 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nat 1s craash 1",
          "line 2: `craash`: unknown fault; one of power-loss, crash, restart, pause, "
-         "slow, transfer, change, add, remove, retire, replace, promote, upgrade, downgrade, "
-         "raise, reload, cut, join, clog, link, isolate, rejoin, partition, heal, disk, "
-         "clock"},
+         "slow, transfer, change, add, remove, retire, replace, promote, prioritize, upgrade, "
+         "downgrade, raise, reload, cut, join, clog, link, isolate, rejoin, partition, heal, "
+         "disk, clock"},
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
          "flip, lose, wipe, save, restore"},
@@ -143,7 +143,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nwhen no leader times 3", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nexpect green",
          "line 2: `green`: unknown expectation; one of safe, available, gap, answers, voters, "
-         "writes, leaders, overhead, settled, renewals, red"},
+         "writes, leaders, overhead, settled, renewals, leader, median, red"},
         {"scenario 2\nexpect red stale",
          "line 2: `stale`: a property such as K1 is expected, or nothing for any"},
         {"scenario 2\nexpect available for 3", "line 2: `for`: `within` is expected here"},
@@ -154,7 +154,9 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 3: `red`: a red run cannot be expected to be safe or available"},
         {"scenario 2\n\x01\xff",
          "line 2: `\?\?`: unknown line; one of scenario, engine, mode, at, when, expect, "
-         "nodes, seed, length, option, clients, mix, network, disk"},
+         "priorities, nodes, seed, length, option, clients, mix, network, disk"},
+        {"scenario 2\npriorities 1 51", "line 2: priorities: 51 is outside of 0 to 50"},
+        {"scenario 2\npriorities 1 0 0 1", "priorities: there are more of them than nodes"},
         {"scenario 2\nnodes 0", "line 2: nodes: 0 is outside of 1 to 7"},
         {"scenario 2\nnodes 5\nlength 0", "line 3: length: 0 is outside of 1ms to 86400s"},
         {"scenario 2\nnodes 5\noption heartbeat 500ms",

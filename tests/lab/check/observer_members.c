@@ -170,6 +170,12 @@ static void check_member(struct observer *o, const struct obs_era *era, const st
         goes) {
         return;
     }
+    const struct member_attributes *owed =
+        asks(change, CHANGE_UPDATE, n) && change->sets_priority ? &change->attributes
+                                                                : &now->attributes[rank];
+    const struct member_attributes *is = configuration_member(next, n->id);
+    (void) MEMBER_RULE(o, is->has_priority == owed->has_priority && is->priority == owed->priority,
+                       "C8", n, "lacks the priority that it should have");
     if (now->attributes[rank].invited && key != NULL) {
         (void) MEMBER_RULE(o, claimed(o, (struct observer_claim){now->keys[rank], *key}), "C12", n,
                            "joins with a key that its ticket has not signed");

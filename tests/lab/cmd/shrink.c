@@ -196,6 +196,7 @@ static bool drop_node(struct shrinker *sh, uint32_t gone)
     candidate.nodes--;
     for (uint32_t i = gone; i <= SCENARIO_NODES_MAX; i++) {
         candidate.core[i] = i < SCENARIO_NODES_MAX && candidate.core[i + 1];
+        candidate.priorities[i] = i < SCENARIO_NODES_MAX ? candidate.priorities[i + 1] : 0;
     }
     candidate.hub = renumbered(candidate.hub, gone);
     for (uint32_t i = 0; i < candidate.steps_count; i++) {

@@ -182,9 +182,11 @@ static void put_members(const struct processes_options *o, const char *const *ho
                         engine_name(o->scenario->engine));
     ASSERT(rc == OK);
     for (uint32_t i = 1; i <= scenario_founders(o->scenario); i++) {
-        rc =
-            buf_printf(out, "    - {id: %u, name: n%u, peer: \"%s:%u\", client: \"%s:%u\"}\n", i, i,
-                       hosts[i - 1], o->peer_ports[i - 1], hosts[i - 1], o->client_ports[i - 1]);
+        uint8_t priority = o->scenario->priorities[i];
+        rc = buf_printf(out, "    - {id: %u, name: n%u, peer: \"%s:%u\", client: \"%s:%u\"", i, i,
+                        hosts[i - 1], o->peer_ports[i - 1], hosts[i - 1], o->client_ports[i - 1]);
+        ASSERT(rc == OK);
+        rc = buf_printf(out, priority == 0 ? "}\n" : ", priority: %u}\n", priority);
         ASSERT(rc == OK);
     }
     rc = buf_printf(out, "node:\n  log_level: info\n  heal: %s\n",

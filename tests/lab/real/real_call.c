@@ -153,6 +153,11 @@ static struct blob *encode_change(const struct change *change)
         API_NEW(ChangeRequest, change_request, .id = change->id, .from = change->from,
                 .kind = change->kind, .member = change->member,
                 .learner = a->suffrage == SUFFRAGE_LEARNER, .force = change->rules == RULES_FORCE);
+    char priority[4];
+    if (change->sets_priority) {
+        (void) snprintf(priority, sizeof priority, "%u", a->priority); /* it fits */
+        request->priority = priority;
+    }
     if (change->engine != 0) {
         request->engine = PB_TEXT(engine_name(engine_by_id(change->engine)));
     }

@@ -168,7 +168,8 @@ static struct change change_of(const struct run_operator *o, const struct run_co
     static const uint8_t kinds[STEP_KINDS] = {
         [STEP_ADD] = CHANGE_ADD,         [STEP_REMOVE] = CHANGE_REMOVE,
         [STEP_RETIRE] = CHANGE_REMOVE,   [STEP_REPLACE] = CHANGE_REPLACE,
-        [STEP_PROMOTE] = CHANGE_PROMOTE, [STEP_RAISE] = CHANGE_FORMAT};
+        [STEP_PROMOTE] = CHANGE_PROMOTE, [STEP_RAISE] = CHANGE_FORMAT,
+        [STEP_PRIORITIZE] = CHANGE_UPDATE};
     struct change change = {.from = now->number,
                             .kind = kinds[o->step.kind],
                             .rules = o->step.rules};
@@ -185,6 +186,10 @@ static struct change change_of(const struct run_operator *o, const struct run_co
         change.attributes.suffrage = what;
     } else {
         change.member = member != 0 ? member : NODE_ID_MAX;
+    }
+    if (change.kind == CHANGE_UPDATE) {
+        change.sets_priority = true;
+        change.attributes = (struct member_attributes){.has_priority = true, .priority = what};
     }
     return change;
 }

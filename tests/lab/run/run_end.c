@@ -135,9 +135,41 @@ static void check_gap(struct run *r)
     }
 }
 
+static void check_leader(struct run *r)
+{
+    uint32_t wanted = r->scenario->last_leader;
+    if (wanted != 0 && run_leader(r) != wanted) {
+        run_fail(r, "R11", "node %u leads (0: none does), and the script expects node %u",
+                 run_leader(r), wanted);
+    }
+}
+
+/* Calls that have failed, or are still open, count as slow. */
+static void check_median(struct run *r)
+{
+    uint64_t limit_us = r->scenario->median_us;
+    uint32_t calls = history_count(r->history);
+    uint32_t fast = 0;
+    if (limit_us == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < calls; i++) {
+        const struct history_op *op = history_get(r->history, i);
+        fast += op->result == HIST_OK && op->return_ns - op->call_ns <= limit_us * 1000;
+    }
+    if (2 * fast <= calls) {
+        run_fail(r, "R11", "only %u of %u calls were answered within %" PRIu64 " us", fast, calls,
+                 limit_us);
+    }
+}
+
 static void heal(struct run *r)
 {
     check_gap(r);
+    if (engine_has_leader(run_engine(r))) { /* both depend on where the leader runs */
+        check_leader(r);
+        check_median(r);
+    }
     if (run_over(r)) {
         return;
     }

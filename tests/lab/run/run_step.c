@@ -169,6 +169,7 @@ static void step_node(struct run *r, const struct scenario_step *step, uint32_t 
     case STEP_RETIRE:
     case STEP_REPLACE:
     case STEP_PROMOTE:
+    case STEP_PRIORITIZE:
     case STEP_RAISE:
         if (run_change(r, node, step)) {
             note(r, node, step, 0);

@@ -74,6 +74,7 @@ struct scenario_span {
     X(RETIRE, "retire NODE HOW", "retire", NONE, LEADER) /* and is switched off at the answer */   \
     X(REPLACE, "replace NODE HOW", "replace", NONE, LEADER) /* and joins with an empty disk */     \
     X(PROMOTE, "promote NODE HOW", "promote", NONE, 0)                                             \
+    X(PRIORITIZE, "prioritize NODE as PRIORITY HOW", "prioritize", NONE, LEADER)                   \
     X(UPGRADE, "upgrade NODE", "upgrade", NONE, HARMS | LEADER) /* see scenario_upgrades */        \
     X(DOWNGRADE, "downgrade NODE", "downgrade", NONE, HARMS | LEADER)                              \
     X(RAISE, "raise NODE", "raise", NONE, LEADER)    /* the format; NODE is asked first */         \
@@ -277,6 +278,7 @@ struct scenario {
     bool core[SCENARIO_NODES_MAX + 1]; /* LIVENESS: by node */
     uint32_t hub; /* of the core only the links to this node heal: it alone is sure to hear a
                      quorum; 0: all of them do */
+    uint8_t priorities[SCENARIO_NODES_MAX + 1]; /* by node: as its configuration file has it */
     uint64_t options[SCENARIO_OPTIONS];
     uint32_t clients;
     uint32_t streams; /* further clients, which watch */
@@ -312,6 +314,8 @@ struct scenario {
     uint32_t overhead_percent; /* expect overhead: bytes sent beyond the payload; 0: any */
     uint64_t settled_us;       /* expect settled: all agree so long after `length`; 0: any */
     uint64_t renewal_us;       /* expect renewals: how long one of a lease may take; 0: any */
+    uint32_t last_leader;      /* expect leader: the node that leads at `length`; 0: any */
+    uint64_t median_us;        /* expect median: of the latencies until `length`; 0: any */
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
 };

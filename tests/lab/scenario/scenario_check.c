@@ -90,6 +90,10 @@ static int check_pairs(const struct scenario *s, struct buf *error)
     for (uint32_t i = 0; i < SCENARIO_OPS; i++) {
         weights += s->mix[i];
     }
+    uint32_t surplus = 0;
+    for (uint32_t i = s->nodes + 1; i <= SCENARIO_NODES_MAX; i++) {
+        surplus += s->priorities[i];
+    }
     const struct {
         bool wrong;
         const char *why;
@@ -98,6 +102,8 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {s->voters != 0 && s->mode != SCENARIO_SAFETY, "expect voters: it needs `mode safety`"},
         {s->settled_us != 0 && s->mode != SCENARIO_SAFETY,
          "expect settled: it needs `mode safety`"},
+        {s->last_leader > s->nodes, "expect leader: there is no such node"},
+        {surplus != 0, "priorities: there are more of them than nodes"},
         {s->renewal_us != 0 && s->holders == 0, "expect renewals: there are no holders of leases"},
         {s->rate != 0 && s->clients == 0, "rate: nobody calls: there are no clients"},
         {s->reads_local && s->clients == 0, "reads local: nobody reads: there are no clients"},

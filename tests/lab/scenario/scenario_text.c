@@ -19,7 +19,8 @@ enum {
 };
 
 #define EXPECTATIONS                                                                               \
-    "safe, available, gap, answers, voters, writes, leaders, overhead, settled, renewals"
+    "safe, available, gap, answers, voters, writes, leaders, overhead, settled, renewals, "        \
+    "leader, median"
 
 /* The expectations that are one field of scenario_fields, and the keyword before its value. */
 static const struct {
@@ -27,7 +28,8 @@ static const struct {
     const char *keyword; /* "": none */
 } EXPECTED_NUMBERS[] = {
     {"answers", "from"}, {"voters", ""},        {"writes", ""},         {"leaders", ""},
-    {"overhead", ""},    {"settled", "within"}, {"renewals", "within"},
+    {"overhead", ""},    {"settled", "within"}, {"renewals", "within"}, {"leader", ""},
+    {"median", "within"},
 };
 
 struct parser {
@@ -88,6 +90,18 @@ static int parse_mode(struct parser *p)
         p->s->core[node] = err == OK;
     } while (err == OK && reader_more(&p->r) && !reader_peek(&p->r, "hub"));
     return err == OK ? reader_fields(&p->r, scenario_fields, "mode", p->s, &p->seen) : err;
+}
+
+/* `priorities 2 2 0`: those of nodes 1, 2 and 3. */
+static int parse_priorities(struct parser *p)
+{
+    static const struct field each = {"priorities", "", UNIT_COUNT, 1, 0, 0, PRIORITY_MAX, false};
+    uint32_t node = 1;
+    int err;
+    do {
+        err = reader_field(&p->r, &each, &p->s->priorities[node]);
+    } while (err == OK && reader_more(&p->r) && ++node <= SCENARIO_NODES_MAX);
+    return err;
 }
 
 /* A letter and a number, as properties are named; scenario_check knows which there are. */
@@ -171,6 +185,7 @@ static const struct {
     {"scenario", parse_version, false}, {"engine", parse_engine, false},
     {"mode", parse_mode, false},        {"at", parse_at, true},
     {"when", parse_when, true},         {"expect", parse_expect, true},
+    {"priorities", parse_priorities, false},
 };
 
 /* Is it a line of fields and nothing else? */
@@ -348,6 +363,18 @@ static void put_options(struct printer *p, const struct scenario *s)
     }
 }
 
+static void put_priorities(struct printer *p, const struct scenario *s)
+{
+    static const uint8_t none[sizeof s->priorities];
+    if (memcmp(s->priorities, none, sizeof none) != 0) {
+        printer_put(p, "priorities");
+        for (uint32_t i = 1; i <= s->nodes; i++) {
+            printer_put(p, " %u", s->priorities[i]);
+        }
+        printer_put(p, "\n");
+    }
+}
+
 int scenario_print(const struct scenario *s, struct buf *out)
 {
     struct printer p = {.out = out};
@@ -372,6 +399,7 @@ int scenario_print(const struct scenario *s, struct buf *out)
             printer_put(&p, "\n");
         }
     }
+    put_priorities(&p, s);
     for (uint32_t i = 0; i < s->steps_count; i++) {
         scenario_put_step(&p, &s->steps[i]);
         printer_put(&p, "\n");

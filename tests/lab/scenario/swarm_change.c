@@ -11,6 +11,8 @@ enum {
     CHANGES_PERCENT = 40,
     SNAPSHOTS_PERCENT = 30,
     UPGRADES_PERCENT = 12,
+    PRIORITIES_PERCENT = 25,
+    PRIORITY_DRAWN_MAX = 2,
     OCCASIONS_MAX = 12,
     CALL_BYTES = 100, /* that a call adds to the state, roughly */
 };
@@ -71,12 +73,8 @@ static void away(struct swarm *w, uint64_t at_us, bool renews)
     swarm_emit(w, step);
 }
 
-void swarm_changes(struct swarm *w)
+static void draw_changes(struct swarm *w)
 {
-    swarm_domain(w, DOMAIN_CHANGES);
-    if (!swarm_chance(w, CHANGES_PERCENT)) {
-        return;
-    }
     bool renews = swarm_chance(w, 25);
     uint64_t aimed_max = swarm_draw(w, 0, 3);
     for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
@@ -92,6 +90,32 @@ void swarm_changes(struct swarm *w)
         for (uint64_t k = swarm_draw(w, 0, aimed_max); k > 0; k--) {
             swarm_aim(w, at_us);
         }
+    }
+}
+
+/* Few levels, so that ties are common. */
+static void draw_priorities(struct swarm *w, bool changes)
+{
+    for (uint32_t node = 1; node <= w->s->nodes; node++) {
+        w->s->priorities[node] = (uint8_t) swarm_draw(w, 0, PRIORITY_DRAWN_MAX);
+    }
+    for (uint64_t i = changes ? swarm_draw(w, 0, 3) : 0; i > 0; i--) {
+        struct scenario_step step = {.kind = STEP_PRIORITIZE, .a = swarm_node(w)};
+        step.at_us = swarm_draw(w, w->begin_us, w->end_us);
+        step.what = (uint8_t) swarm_draw(w, 0, PRIORITY_DRAWN_MAX);
+        swarm_emit(w, step);
+    }
+}
+
+void swarm_changes(struct swarm *w)
+{
+    swarm_domain(w, DOMAIN_CHANGES);
+    bool changes = swarm_chance(w, CHANGES_PERCENT);
+    if (changes) {
+        draw_changes(w);
+    }
+    if (swarm_chance(w, PRIORITIES_PERCENT)) {
+        draw_priorities(w, changes);
     }
 }
 

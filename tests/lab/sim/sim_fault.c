@@ -92,6 +92,7 @@ static bool reload(struct sim *sim, struct node *n)
     }
     replica_options_init(&o);
     scenario_replica_options(sim->scenario, &o);
+    o.priority = sim->scenario->priorities[n->number];
     n->limited = !n->limited;
     if (n->limited) {
         o.call_bytes_max = UINT64_C(1) << rng_below(rng, 12);

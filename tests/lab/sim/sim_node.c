@@ -217,6 +217,7 @@ static void options_fill(const struct sim *sim, const struct node *n, struct rep
     o->consensus.members = sim->file.members;
     o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
     o->consensus.trace = sim_sink((struct sim *) sim);
+    o->priority = sim->scenario->priorities[n->number];
     scenario_replica_options(sim->scenario, o);
     sim_format_options(sim, n, o);
     sim_space_options(sim, o);
