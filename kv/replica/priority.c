@@ -10,7 +10,7 @@ enum {
     PROBATION_PATIENCES = 2,
     PROBATION_GROWTH_BITS = 3,
     FAILURES_MAX = 3,
-    /* A member that stays fit for this many of the longest probations has its failures forgiven. */
+    /* Failures are forgiven when the last one is this many of the longest probations ago. */
     FORGIVEN_PROBATIONS = 4,
 };
 
@@ -48,8 +48,8 @@ void priority_init(struct priority *p, uint64_t patience_us)
 void priority_tick(struct priority *p, uint64_t now_us, enum priority_leader leader)
 {
     p->now_us = u64_max(now_us, 1);
-    p->leads = leader == PRIORITY_LEADER_SELF;
-    if (!p->leads) {
+    p->leader = leader;
+    if (leader != PRIORITY_LEADER_SELF) {
         /* A new leader first waits for news, which may include an operator's choice. */
         p->sample_us = 0;
     }
@@ -73,20 +73,21 @@ static uint64_t since(const struct priority *p, uint64_t since_us, bool holds)
     return since_us != 0 ? since_us : p->now_us;
 }
 
-/* A member's word that it has resigned may come after its successor's, so the judgement waits.
- * After a restart it must not: the member may win the next election, too. */
+/* The judgement waits until another member leads, because this node may only have lost sight of the
+ * leader. It also waits for the member's word that it has resigned, which may come after its
+ * successor's. After a restart it must not wait: the member may win the next election, too. */
 static void judge_lost_lead(const struct priority *p, struct priority_record *record,
                             const struct priority_facts *facts)
 {
     bool restarted = facts->incarnation != record->incarnation;
-    if (record->led_us == 0) {
-        return;
-    }
-    if (!restarted && (facts->leads || p->now_us <= record->led_us + p->patience_us)) {
+    bool replaced = !facts->leads && p->leader != PRIORITY_LEADER_NONE &&
+                    p->now_us > record->led_us + p->patience_us;
+    if (record->led_us == 0 || (!restarted && !replaced)) {
         return;
     }
     if (record->resigned_us < record->led_us) {
         record->failures = (uint8_t) u64_min(record->failures + 1U, FAILURES_MAX);
+        record->failed_us = p->now_us;
         record->fit_since_us = 0;
     }
     record->led_us = 0;
@@ -99,6 +100,11 @@ void priority_observe(const struct priority *p, struct priority_record *record,
     if (restarted || facts->priority != record->priority) {
         record->changed_us = p->now_us;
     }
+    /* An operator who sets a new priority expects it to count soon. */
+    if (facts->priority != record->priority ||
+        p->now_us >= record->failed_us + FORGIVEN_PROBATIONS * probation_us(p, FAILURES_MAX)) {
+        record->failures = 0;
+    }
     record->priority = facts->priority;
     record->resigned_us = facts->resigns ? p->now_us : record->resigned_us;
     judge_lost_lead(p, record, facts);
@@ -106,10 +112,6 @@ void priority_observe(const struct priority *p, struct priority_record *record,
     record->led_us = facts->leads ? p->now_us : record->led_us;
     record->linked_since_us = since(p, record->linked_since_us, facts->linked && !restarted);
     record->fit_since_us = since(p, record->fit_since_us, facts->fit && !restarted);
-    if (record->fit_since_us != 0 &&
-        p->now_us - record->fit_since_us >= FORGIVEN_PROBATIONS * probation_us(p, FAILURES_MAX)) {
-        record->failures = 0;
-    }
 }
 
 bool priority_link_settled(const struct priority *p, const struct priority_record *record)
@@ -140,7 +142,7 @@ bool priority_outranks(const struct priority *p, const struct priority_record *r
 
 bool priority_due(struct priority *p, uint64_t commit)
 {
-    if (!p->leads || p->now_us < p->sample_us) {
+    if (p->leader != PRIORITY_LEADER_SELF || p->now_us < p->sample_us) {
         return false;
     }
     bool first = p->sample_us == 0;

@@ -48,6 +48,7 @@ struct priority_record {
     uint64_t linked_since_us; /* 0: the link to it does not work in both directions */
     uint64_t fit_since_us;    /* 0: it is not fit to lead */
     uint64_t led_us;          /* when it last led or was asked to; 0 once that has been judged */
+    uint64_t failed_us;       /* when `failures` last counted one */
     uint64_t resigned_us;     /* when it last said that it gives up the lead on purpose */
 };
 
@@ -61,11 +62,14 @@ struct priority_facts {
     bool resigns; /* it has handed over on purpose, or is stopping */
 };
 
+/* Who leads, as far as a node knows. */
+enum priority_leader { PRIORITY_LEADER_NONE, PRIORITY_LEADER_SELF, PRIORITY_LEADER_OTHER };
+
 /* The state of a node beside its records. Times are those of the last priority_tick. */
 struct priority {
     uint64_t now_us;
     uint64_t patience_us; /* a peer that is silent for this long counts as gone */
-    bool leads;
+    enum priority_leader leader;
     uint64_t hold_since_us; /* when an operator chose this node; 0: no choice holds */
     uint32_t chosen;        /* the member that an operator last asked this node to make leader, */
     uint64_t chosen_us;     /* and when */
@@ -74,9 +78,6 @@ struct priority {
     uint64_t last_commit;   /* and the time before */
     uint64_t hand_overs;    /* how many this node has begun because of priorities */
 };
-
-/* Who leads, as far as a node knows. */
-enum priority_leader { PRIORITY_LEADER_NONE, PRIORITY_LEADER_SELF, PRIORITY_LEADER_OTHER };
 
 void priority_init(struct priority *p, uint64_t patience_us);
 

@@ -11,6 +11,16 @@ enum { PATIENCE_US = 700000 };
 static struct priority p;
 static struct priority_record record;
 
+static int setup(void **state)
+{
+    (void) state;
+    priority_init(&p, PATIENCE_US);
+    record = (struct priority_record) {0};
+    return 0;
+}
+
+TEST_FIXTURE(setup, NULL)
+
 static void observe_after(uint64_t us, bool leads)
 {
     const struct priority_facts facts = {.linked = true, .fit = true, .leads = leads};
@@ -36,7 +46,6 @@ TEST(test_priority_report_keeps_its_bits)
 
 TEST(test_priority_crash_counts_although_the_member_is_elected_again)
 {
-    priority_init(&p, PATIENCE_US);
     observe_after(1, true);
     observe_after(MINUTE_US, true);
     assert_int_equal(record.failures, 0);
@@ -44,9 +53,35 @@ TEST(test_priority_crash_counts_although_the_member_is_elected_again)
     assert_int_equal(record.failures, 1);
 }
 
+TEST(test_priority_leader_that_was_only_out_of_sight_has_not_failed)
+{
+    observe_after(1, true);
+    priority_tick(&p, MINUTE_US, PRIORITY_LEADER_NONE);
+    priority_observe(&p, &record, &(struct priority_facts) {0});
+    observe_after(1, true);
+    assert_int_equal(record.failures, 0);
+}
+
+TEST(test_priority_failures_are_forgiven_although_the_link_breaks_now_and_then)
+{
+    lose_the_lead();
+    for (uint32_t minutes = 0; minutes < 50; minutes++) {
+        assert_int_equal(record.failures, minutes <= 47);
+        priority_observe(&p, &record, &(struct priority_facts) {0});
+        observe_after(MINUTE_US, false);
+    }
+}
+
+TEST(test_priority_new_priority_clears_the_failures)
+{
+    lose_the_lead();
+    assert_int_equal(record.failures, 1);
+    priority_observe(&p, &record, &(struct priority_facts) {.priority = 1});
+    assert_int_equal(record.failures, 0);
+}
+
 TEST(test_priority_probation_has_a_limit_and_failures_are_forgiven)
 {
-    priority_init(&p, PATIENCE_US);
     for (uint32_t i = 0; i < 300; i++) {
         lose_the_lead();
     }
