@@ -152,6 +152,9 @@ static void show_configuration(struct json *j, const struct configuration *c)
             json_text(j, "client", bytes_str(m->client));
             json_bool(j, "invited", m->invited);
         }
+        if (m->has_priority) {
+            json_u64(j, "priority", m->priority);
+        }
         json_end_object(j);
     }
     json_end_array(j);

@@ -56,6 +56,7 @@ struct server_peer {
     uint64_t send_failures;
     uint64_t disconnects;
     struct metric_histogram round_trips;
+    uint64_t last_sample_us; /* the latest round trip that was measured; 0: none was */
     uint64_t round_trip_us; /* of late: it falls at once, and rises slowly */
     uint64_t ping_us;       /* its oldest ping that has no echo yet; 0: none */
     uint64_t ping_came_us;  /* on this node's clock */

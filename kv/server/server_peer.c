@@ -191,7 +191,10 @@ static void ping_receive(struct server_peer *p, const struct envelope *envelope)
     if (envelope->echo_us != 0 && envelope->echo_us <= now_us) {
         uint64_t us = now_us - envelope->echo_us;
         metric_observe(&p->round_trips, &server_round_trip_bounds, us);
-        p->round_trip_us = u64_min(us, (7 * p->round_trip_us + us) / 8);
+        /* The first ping may have waited for the peer's start, so the estimate begins with two. */
+        p->round_trip_us = u64_min(us, p->round_trip_us == 0 ? p->last_sample_us
+                                                             : (7 * p->round_trip_us + us) / 8);
+        p->last_sample_us = us;
     }
     /* Only one ping is echoed, so keep the one that took longest to get here. */
     if (p->ping_us == 0 || (envelope->ping_us > p->ping_us &&

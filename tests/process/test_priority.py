@@ -8,7 +8,7 @@ from pathlib import Path
 
 from commands import done, member, said
 from load import Load, check
-from synod_cluster import OK, REFUSED, USAGE, Cluster, long, run_cases, wait_for
+from synod_cluster import OK, REFUSED, USAGE, Cluster, long, run_cases, synod, wait_for
 
 FAST = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 100}}
 
@@ -59,6 +59,8 @@ def test_member_update_overrides_the_file_until_it_is_taken_back():
         ):
             wait_for(lambda w=words, p=pattern: re.search(p, c.cli(*w).stdout.decode()), pattern)
         wait_for(lambda: len(json.loads(c.cli("status", "-w", "json").stdout)[0].get("RoundTrips", [])) == 2, "JSON")
+        c.stop()
+        assert b'"priority":0' in synod("dump", "log", "--data-dir", c[1].data_dir).stdout
 
 
 def moves_under_load_and_survives_healing(engine):
