@@ -11,14 +11,6 @@
 /* Longer rounds count as this long, so that no product overflows. */
 #define ROUND_MAX_US UINT64_C(60000000)
 
-struct flow_record {
-    uint64_t position;
-    uint64_t bytes;
-    uint64_t sent_us;
-    uint64_t ahead; /* bytes that were in flight before it */
-    bool repeated;  /* its answer may be that of an earlier copy, so it is not timed */
-};
-
 void flow_init(struct flow *f, struct flow_limits limits)
 {
     ASSERT(limits.messages_max > 0);
@@ -40,9 +32,21 @@ uint64_t flow_room(const struct flow *f)
     return f->window - u64_min(f->window, f->bytes);
 }
 
+uint64_t flow_message_room(const struct flow *f)
+{
+    return u64_min(flow_room(f), u64_max(f->window / 4, FLOW_WINDOW_MIN));
+}
+
 static struct flow_record *record_at(const struct flow *f, uint32_t offset)
 {
     return &f->records[(f->head + offset) & (f->capacity - 1)];
+}
+
+static void pop(struct flow *f)
+{
+    f->bytes -= record_at(f, 0)->bytes;
+    f->head++;
+    f->count--;
 }
 
 static void grow(struct flow *f)
@@ -110,9 +114,7 @@ void flow_acked(struct flow *f, struct flow_ack ack)
         if (!record->repeated && record->bytes > 0) {
             measure(f, record, ack.now_us);
         }
-        f->bytes -= record->bytes;
-        f->head++;
-        f->count--;
+        pop(f);
         f->probe_us = ack.now_us + flow_timeout_us(f);
     }
 }
@@ -125,7 +127,14 @@ void flow_reset(struct flow *f)
 
 void flow_lost(struct flow *f)
 {
-    flow_reset(f);
+    flow_lost_to(f, UINT64_MAX);
+}
+
+void flow_lost_to(struct flow *f, uint64_t position)
+{
+    while (f->count > 0 && record_at(f, 0)->position <= position) {
+        pop(f);
+    }
     f->window = u64_max(f->window / 2, FLOW_WINDOW_MIN);
 }
 

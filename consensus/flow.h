@@ -6,7 +6,7 @@
  *
  *   window   How many bytes may be in flight. It is what the link delivers in twice its shortest
  *            round time plus FLOW_QUEUE_US, so it fills a long link and keeps a slow link's queue
- *            short. A round lasts from sending to the acknowledgement, and includes the peer's disk.
+ *            short. A round lasts from sending to the answer, and includes the peer's disk.
  *   timeout  How long an answer may take before the sender asks what became of it.
  *   probe    When to ask: after a timeout without progress, or at once after a reported loss.
  *
@@ -38,7 +38,14 @@ struct flow_message {
     uint64_t bytes; /* of its payload */
 };
 
-struct flow_record; /* a message in flight */
+/* A message in flight. */
+struct flow_record {
+    uint64_t position;
+    uint64_t bytes;
+    uint64_t sent_us;
+    uint64_t ahead; /* bytes that were in flight before it */
+    bool repeated;  /* its answer may be that of an earlier copy, so it is not timed */
+};
 
 /* The owner may read `bytes`, `count` and `round_us`. */
 struct flow {
@@ -65,6 +72,10 @@ void flow_release(struct flow *f);
  * value of any size gets through. It is never 0 while nothing is in flight. */
 uint64_t flow_room(const struct flow *f);
 
+/* The part of that room which one message should take, so that several share the window and their
+ * answers keep the link evenly busy. */
+uint64_t flow_message_room(const struct flow *f);
+
 /* Records a message. Its position must not be below those in flight. A caller that must send
  * although there is no room may do so. */
 void flow_sent(struct flow *f, uint64_t now_us, struct flow_message message);
@@ -82,6 +93,9 @@ void flow_reset(struct flow *f);
 
 /* What is in flight is known to be lost: resets the flow and halves its window. */
 void flow_lost(struct flow *f);
+
+/* As flow_lost, but the messages after this position stay in flight. */
+void flow_lost_to(struct flow *f, uint64_t position);
 
 /* The link may have lost messages: makes a probe due at once, which finds out which ones. */
 void flow_suspect(struct flow *f);
