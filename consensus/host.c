@@ -13,6 +13,7 @@ enum {
     SLOTS_MAX = 4096,
     JOURNAL_SIZE_MAX = 1 << 30,
     WAIT_MAX_US = 1000000,
+    PROBES_MAX = 4, /* for a forwarded batch, without an answer */
 };
 
 static bool options_valid(const struct host_options *o)
@@ -134,32 +135,59 @@ static bool later(const struct command *c, struct host_name name)
     return c->session != name.session ? c->session > name.session : c->sequence > name.sequence;
 }
 
-/* Proposes a batch, unless the engine still has it: a leader keeps a value for its epoch, and Basic
- * Paxos until it is chosen. Repeats would make a slow cluster slower, and so bring more repeats. */
+/* Whether the engine has got the batch with this first command, or it is applied. A leader keeps a
+ * value for its epoch, and Basic Paxos until it is chosen. */
+static bool has_batch(struct host *h, const struct command *first, uint64_t *ret_epoch)
+{
+    struct consensus_status status;
+    consensus_status(h->consensus, &status);
+    *ret_epoch = engine_has_leader(h->engine) ? status.epoch : 0;
+    const struct host_peer *p = origin(h, first);
+    return !later(first, p->applied) ||
+           (!later(first, p->proposed) && *ret_epoch == p->proposed_epoch);
+}
+
+/* Proposes a batch, unless the engine still has it. Repeats would make a slow cluster slower, and
+ * so bring more repeats. */
 static void propose(struct host *h, struct value *batch)
 {
     struct command first;
     if (!value_next(batch, &(size_t){0}, &first)) {
         return;
     }
-    struct consensus_status status;
-    consensus_status(h->consensus, &status);
-    uint64_t epoch = engine_has_leader(h->engine) ? status.epoch : 0;
+    uint64_t epoch;
     struct host_peer *p = origin(h, &first);
-    if (later(&first, p->applied) && (later(&first, p->proposed) || epoch != p->proposed_epoch) &&
-        consensus_propose(h->consensus, batch) == OK) {
+    if (!has_batch(h, &first, &epoch) && consensus_propose(h->consensus, batch) == OK) {
         p->proposed = (struct host_name){first.session, first.sequence};
         p->proposed_epoch = epoch;
     }
 }
 
-/* Whatever the engine refuses is like a lost message: its sender repeats it. */
+/* A forward without entries is a probe (flow.h). It names a batch by the session and the sequence
+ * of its first command, in epoch and last. The answer has `reject` if the batch is needed again. */
+static void on_probe(struct host *h, const struct message *m)
+{
+    uint64_t epoch;
+    struct message *reply = message_new(MSG_REPLICA_FORWARD_REPLY, m->from);
+    reply->ctx = m->ctx;
+    const struct command first = {.session = m->epoch, .sequence = m->last};
+    reply->reject = !has_batch(h, &first, &epoch);
+    host_send(h, reply);
+    message_free(reply);
+}
+
+/* Whatever the engine refuses is like a lost message: its sender finds out by a probe. */
 static void step(struct host *h, const struct message *m)
 {
     if (m->type < MSG_STOP_SIGN) {
         ERR_IGNORE(consensus_step(h->consensus, m));
     } else if (m->type == MSG_REPLICA_FORWARD && m->entries_count == 1) {
         propose(h, m->entries[0].value);
+    } else if (m->type == MSG_REPLICA_FORWARD && m->entries_count == 0) {
+        on_probe(h, m);
+    } else if (m->type == MSG_REPLICA_FORWARD_REPLY && m->ctx == h->offers) {
+        h->probes = 0;
+        h->offered_to = m->reject ? 0 : h->offered_to;
     }
 }
 
@@ -168,6 +196,8 @@ int host_receive(struct host *h, uint64_t now_us, struct bytes datagram)
     struct message *m = NULL;
     int err = h->fatal != OK ? ERR_AGAIN : host_hear(h, datagram, &m);
     if (err == OK) {
+        /* A learner must not pull: a window of replies would overfill the socket (learner.h). */
+        m->hint.index = m->type == MSG_PAXOS_LEARN_REPLY ? 0 : m->hint.index;
         consensus_tick(h->consensus, now_us);
         step(h, m);
         message_free(m);
@@ -188,13 +218,14 @@ static void route(struct host *h, const struct message *m)
     }
 }
 
-/* Gives this node's batch to the proposer: at first, to each new one, and after a time-out. */
+/* Gives this node's batch to the proposer: at first, to each new one, and when a probe shows that
+ * it is lost. A host of 1.0.0 answers no probes, so several without an answer count as a loss. */
 static void offer(struct host *h, uint64_t now_us)
 {
     if (h->batch == NULL) {
         h->batch = value_builder_detach(&h->next);
         h->batch_callers = value_builder_detach(&h->next_callers);
-        h->offer_us = 0;
+        h->offered_to = 0;
     }
     struct consensus_status status;
     consensus_status(h->consensus, &status);
@@ -203,7 +234,18 @@ static void offer(struct host *h, uint64_t now_us)
         return;
     }
     struct message *m = message_new(MSG_REPLICA_FORWARD, to);
-    message_add_entry(m, &(struct entry){.index = 1, .value = h->batch});
+    struct command first;
+    if (to == h->offered_to && to != h->options.self && h->probes < PROBES_MAX &&
+        value_next(h->batch, &(size_t){0}, &first)) {
+        m->epoch = first.session;
+        m->last = first.sequence;
+        h->probes++;
+    } else {
+        message_add_entry(m, &(struct entry){.index = 1, .value = h->batch});
+        h->offers++;
+        h->probes = 0;
+    }
+    m->ctx = h->offers;
     route(h, m);
     message_free(m);
     h->offered_to = to;
