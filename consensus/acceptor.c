@@ -155,6 +155,22 @@ void acceptor_nack_all(const struct acceptor *a, struct engine *e, const struct 
     engine_send_now(e, nack);
 }
 
+/* The answer to send: `reply`, or its substitute if it has values that a probe must not get. */
+static struct message *withhold(const struct message *ask, struct message *reply)
+{
+    if (!ask->reject || reply->entries_count == 0) {
+        return reply;
+    }
+    struct message *nack = message_new(MSG_PAXOS_NACK, ask->from);
+    nack->reject = true;
+    nack->epoch = ask->epoch;
+    nack->pos.index = reply->pos.index;
+    nack->last = reply->last;
+    nack->ctx = ask->ctx;
+    message_free(reply);
+    return nack;
+}
+
 /* Fills a page with what is accepted from pos.index on and not below the commit index: that is
  * chosen, and `commit` says so. */
 static void fill_promise(struct message *reply, const struct engine *e, uint64_t from)
@@ -201,7 +217,7 @@ void acceptor_on_prepare_all(struct acceptor *a, struct engine *e, const struct 
     if (m->from != e->options.self) { /* a candidate looks into its own log itself */
         fill_promise(reply, e, m->pos.index);
     }
-    engine_send_after_write(e, reply);
+    engine_send_after_write(e, withhold(m, reply));
 }
 
 /* Answers to neighbouring slots that are alike travel in one message. */
@@ -219,9 +235,9 @@ static void run_send(struct answer_run *run)
         return;
     }
     if (m->type == MSG_PAXOS_PROMISE || m->type == MSG_PAXOS_ACCEPTED) {
-        engine_send_after_write(run->e, m);
+        engine_send_after_write(run->e, withhold(run->ask, m));
     } else {
-        engine_send_now(run->e, m);
+        engine_send_now(run->e, withhold(run->ask, m));
     }
 }
 
@@ -309,6 +325,9 @@ void acceptor_on_prepare_slots(struct acceptor *a, struct engine *e, const struc
 void acceptor_on_accept(struct acceptor *a, struct engine *e, const struct message *m)
 {
     struct answer_run run = {e, m, NULL};
+    if (m->entries_count == 0) {
+        run_at(&run, MSG_PAXOS_ACCEPTED, 1, 0)->last = 0; /* a probe: the range is empty */
+    }
     for (uint32_t k = 0; k < m->entries_count; k++) {
         const struct entry entry = {m->entries[k].index, m->epoch, m->entries[k].value};
         switch (acceptor_accept(a, e, &entry)) {

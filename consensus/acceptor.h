@@ -16,11 +16,16 @@
  * A value that is known to be accepted but not to be chosen is always in memory, so that no promise
  * ever waits for the store.
  *
+ * A PREPARE that a timer repeats has `reject` set, and is a probe (flow.h). If its answer would
+ * carry values, a NACK with `reject` takes its place: it refuses nothing, and follows the first
+ * answer in the bulk lane. A proposer that gets it and still lacks that answer asks again without
+ * `reject`. An ACCEPT without entries is a probe too, and is answered by an ACCEPTED for no slot.
+ *
  *     type             fields
  *     PAXOS_PROMISE    epoch = ballot; [pos.index, last] the slots covered; entries: what was
  *                      accepted there (entry.epoch = accepted ballot); commit; ctx echoed;
  *                      hint.index = where to ask on, 0 when the promise is complete (one for all)
- *     PAXOS_ACCEPTED   epoch = ballot; [pos.index, last] the slots; commit
+ *     PAXOS_ACCEPTED   epoch = ballot; [pos.index, last] the slots; commit; ctx echoed
  *     PAXOS_NACK       epoch = ballot refused; [pos.index, last] the slots; hint.epoch = promised;
  *                      ctx echoed
  *     PAXOS_CHOSEN     entries: chosen ones; commit. The other form is in learner.h

@@ -40,6 +40,9 @@ void border_release(struct border *b)
     for (uint32_t i = 0; i < b->count; i++) {
         value_unref(b->signs[i].value);
     }
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        flow_release(&b->peers[i].stream.flow);
+    }
     free(b->signs);
     message_list_free(&b->early);
 }

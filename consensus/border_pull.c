@@ -4,14 +4,25 @@
  *
  *     taker, under n                          giver
  *                  <---- any message ----     under a later configuration; or an engine's offer
- *                  ---- PULL: commit --->
- *                  <----- PULL_REPLY ----     chosen entries; again as far as the giver says
+ *                  ---- PULL: commit --->     opens a stream; later ones acknowledge
+ *                  <----- PULL_REPLY ----     chosen entries, as many as the window allows
  *                  <----- STOP_SIGN -----     if n has ended: the taker makes the write of C2
  *
- * An observer lives by this alone. It always pulls on, and the giver holds its pull until more is
- * chosen.
+ * A stream ends when it reaches the giver's commit index, and the engines take over. An observer
+ * lives by this alone, so its stream stays open.
  *
- * Nothing here has a timer. Nodes that are ahead keep talking, and that repeats a lost pull.
+ *     type         fields
+ *     PULL         pos.index = commit; last = 1 from an observer; ctx = id of the stream, which
+ *                  changes to start it again; reject: opens it; hint.index = last index that may
+ *                  be sent, or 0 to close it
+ *     PULL_REPLY   pos.index = index before the entries; ctx = configuration; hint.index = id of
+ *                  the stream; reject: it is the last one
+ *     PULL_OFFER   ctx = 0 from an engine, or the id of a stream with entries in flight
+ *
+ * A giver that gets no acknowledgement sends an empty reply as its probe (flow.h), and the taker
+ * starts the stream again if that shows a gap. The probe may wait behind entries, so an offer tells
+ * the taker meanwhile that it need not ask anybody else. A lost opening pull is repeated because
+ * nodes that are ahead keep talking. Nodes of 1.0.0 know no streams, and send 0 for their ids.
  */
 #include "base/mem.h"
 #include "consensus/consensus_internal.h"
@@ -27,16 +38,41 @@ static uint32_t peers_count(const struct border *b)
     return (uint32_t) u64_min(b->peers_met, NODES_MAX);
 }
 
-static struct border_peer *peer_of(struct border *b, uint32_t node)
+/* The place of this node among the peers; -1: it has none. */
+static int peer_place(const struct border *b, uint32_t node)
 {
     for (uint32_t i = 0; i < peers_count(b); i++) {
         if (b->peers[i].id == node) {
-            return &b->peers[i];
+            return (int) i;
         }
     }
+    return -1;
+}
+
+/* Forgets all about the peer but its id. It is under the configuration with this number. */
+static void peer_reset(const struct consensus *c, struct border_peer *peer, uint32_t number)
+{
+    flow_release(&peer->stream.flow);
+    *peer = (struct border_peer){.id = peer->id, .number = number};
+    flow_init(&peer->stream.flow, consensus_flow_limits(c->engine));
+}
+
+static struct border_peer *peer_of(struct consensus *c, uint32_t node)
+{
+    struct border *b = &c->border;
+    int place = peer_place(b, node);
+    if (place >= 0) {
+        return &b->peers[place];
+    }
     struct border_peer *peer = &b->peers[b->peers_met++ % NODES_MAX];
-    *peer = (struct border_peer){.id = node};
+    peer->id = node;
+    peer_reset(c, peer, 0);
     return peer;
+}
+
+static struct consensus *facade_of(const struct engine *e)
+{
+    return container_of(e->out, struct consensus, out);
 }
 
 /* The giver. */
@@ -72,6 +108,8 @@ void border_announce(struct consensus *c)
 {
     struct border *b = &c->border;
     b->giver = c->engine->self_rank < 0 ? b->giver : 0;
+    b->acknowledges = false;
+    b->source_us = 0;
     for (uint32_t i = 0; i < peers_count(b); i++) {
         b->peers[i].tell_us = 0;
         b->peers[i].pull_us = 0;
@@ -80,9 +118,9 @@ void border_announce(struct consensus *c)
         struct configuration then;
         (void) consensus_configuration(c, number, &then);
         for (uint32_t i = 0; i < then.members.count; i++) {
-            struct border_peer *peer = peer_of(b, then.members.ids[i]);
-            if (peer->id != c->engine->options.self && peer->tell_us == 0 && peer->awaits == 0) {
-                *peer = (struct border_peer){.id = peer->id, .number = b->count - 1};
+            struct border_peer *peer = peer_of(c, then.members.ids[i]);
+            if (peer->id != c->engine->options.self && peer->tell_us == 0 && !peer->stream.open) {
+                peer_reset(c, peer, b->count - 1);
                 tell(c, peer);
             }
         }
@@ -102,75 +140,197 @@ static uint64_t end_of(const struct consensus *c, uint32_t number)
                                     : log_commit(c->engine->log) + 1;
 }
 
-/* Answers a pull with what follows `commit`: the loaded entries, and more from memory. */
-static void give(struct consensus *c, struct border_peer *peer, uint64_t commit,
-                 const struct entry *loaded, uint32_t count)
+struct pull_progress engine_pull_progress(const struct engine *e, uint32_t node)
+{
+    const struct border *b = &facade_of(e)->border;
+    int place = peer_place(b, node);
+    if (place < 0 || b->peers[place].number != b->count) {
+        return (struct pull_progress){0};
+    }
+    const struct pull_stream *s = &b->peers[place].stream;
+    return (struct pull_progress){.open = s->open, .sent = s->sent};
+}
+
+static void stream_close(struct consensus *c, struct pull_stream *s)
+{
+    s->open = false;
+    c->engine->flush_wanted |= c->phase == PHASE_RUNNING; /* the engine takes over */
+}
+
+/* A reply, still without entries, that follows what the peer was sent. */
+static struct message *reply_new(const struct consensus *c, const struct border_peer *peer)
+{
+    struct message *m = message_new(MSG_PULL_REPLY, peer->id);
+    m->ctx = peer->number;
+    m->epoch = consensus_last_epoch(c, peer->number);
+    m->pos.index = peer->stream.sent;
+    m->hint.index = peer->stream.id;
+    /* A taker of 1.0.0 pulls on up to here. */
+    m->last =
+        peer->number < c->border.count ? end_of(c, peer->number) : log_mem_first(c->engine->log);
+    return m;
+}
+
+/* The payload bytes of the next reply. */
+static uint64_t reply_room(const struct engine *e, const struct pull_stream *s)
+{
+    return u64_min(e->options.message_bytes_max,
+                   s->id == 0 ? UINT64_MAX : flow_message_room(&s->flow));
+}
+
+/* Sends one reply: the loaded entries, which follow what was sent, and more from memory. */
+static void give(struct consensus *c, struct border_peer *peer, const struct entry *loaded,
+                 uint32_t count)
 {
     struct engine *e = c->engine;
-    uint32_t number = peer->number;
-    bool ended = number < c->border.count;
-    uint64_t end = end_of(c, number);
-    if (!ended && c->phase != PHASE_RUNNING) {
-        return;
-    }
-    struct message *m = message_new(MSG_PULL_REPLY, peer->id);
-    m->ctx = number;
-    m->epoch = consensus_last_epoch(c, number);
-    m->pos.index = commit;
-    m->last = ended ? end : log_mem_first(e->log); /* from there on the engines take over */
+    struct pull_stream *s = &peer->stream;
+    uint64_t end = end_of(c, peer->number);
+    uint64_t room = reply_room(e, s);
+    struct message *m = reply_new(c, peer);
     for (uint32_t i = 0; i < count; i++) {
         message_add_entry(m, &loaded[i]);
     }
     struct entry entry;
-    uint64_t next = commit + count + 1;
-    while (next < end && m->entries_count < PULL_ENTRIES_MAX &&
+    uint64_t next = s->sent + count + 1;
+    while (next < end && next <= s->grant && m->entries_count < PULL_ENTRIES_MAX &&
            log_entry(e->log, next, &entry) == OK &&
-           (m->entries_count == 0 ||
-            m->bytes + entry.value->bytes.size <= e->options.message_bytes_max)) {
+           (m->entries_count == 0 || m->bytes + entry.value->bytes.size <= room)) {
         message_add_entry(m, &entry);
         next++;
     }
-    if (m->entries_count > 0) {
-        engine_send_now(e, m);
-    } else {
-        message_free(m);
+    ASSERT(m->entries_count > 0);
+    s->sent = next - 1;
+    m->reject = next >= end && !s->endless;
+    if (s->id != 0) {
+        s->heard_us = s->flow.count == 0 ? e->now_us : s->heard_us;
+        flow_sent(&s->flow, e->now_us, (struct flow_message){s->sent, m->bytes});
+    } else if (next < end || peer->number == c->border.count) {
+        stream_close(c, s); /* else the stop-sign follows */
     }
-    if (ended && next >= end) {
-        tell(c, peer);
+    engine_send_now(e, m);
+}
+
+static void load(struct consensus *c, struct pull_stream *s, uint64_t end)
+{
+    struct loads *loads = &c->out.loads[c->out.filling];
+    s->load_id = ++c->out.load_id;
+    ARRAY_GROW(loads->items, loads->count, loads->capacity);
+    loads->items[loads->count++] = (struct load){
+        .id = s->load_id,
+        .first = s->sent + 1,
+        .last = u64_min(u64_min(end - 1, s->grant), s->sent + PULL_ENTRIES_MAX),
+        .bytes_max = reply_room(c->engine, s),
+    };
+}
+
+/* May entries of the peer's configuration be given now? */
+static bool may_give(const struct consensus *c, const struct border_peer *peer)
+{
+    return peer->stream.open && (peer->number < c->border.count || c->phase == PHASE_RUNNING);
+}
+
+/* Sends what the stream's window allows, and closes the stream at its end. */
+static void stream_fill(struct consensus *c, struct border_peer *peer)
+{
+    const struct log *log = c->engine->log;
+    struct pull_stream *s = &peer->stream;
+    bool ended = peer->number < c->border.count;
+    uint64_t end = end_of(c, peer->number);
+    while (may_give(c, peer) && s->load_id == 0) {
+        uint64_t next = s->sent + 1;
+        if (next >= end && ended) {
+            tell(c, peer);
+            stream_close(c, s);
+        } else if (next >= end ? !s->endless : next < log_first(log)) {
+            stream_close(c, s);
+        } else if (next >= end || next > s->grant || flow_room(&s->flow) == 0) {
+            return;
+        } else if (next < log_mem_first(log)) {
+            load(c, s, u64_min(end, log_mem_first(log)));
+        } else {
+            give(c, peer, NULL, 0);
+        }
     }
 }
 
-static void on_pull(struct consensus *c, struct border_peer *peer, uint64_t commit)
+static void on_pull(struct consensus *c, struct border_peer *peer, const struct message *m)
 {
-    const struct engine *e = c->engine;
-    uint64_t stored_below = u64_min(end_of(c, peer->number), log_mem_first(e->log));
-    if (commit + 1 >= stored_below) {
-        give(c, peer, commit, NULL, 0);
-    } else if (commit + 1 >= log_first(e->log) && peer->load_id == 0) {
-        struct loads *loads = &c->out.loads[c->out.filling];
-        peer->load_id = ++c->out.load_id;
-        ARRAY_GROW(loads->items, loads->count, loads->capacity);
-        loads->items[loads->count++] = (struct load){
-            .id = peer->load_id,
-            .first = commit + 1,
-            .last = u64_min(stored_below - 1, commit + PULL_ENTRIES_MAX),
-            .bytes_max = e->options.message_bytes_max,
-        };
+    struct pull_stream *s = &peer->stream;
+    uint64_t commit = m->pos.index;
+    flow_acked(&s->flow, (struct flow_ack){.position = commit, .now_us = c->engine->now_us});
+    if (m->ctx != s->id && s->flow.count > 0) {
+        flow_lost(&s->flow);
     }
+    s->endless = m->last != 0;
+    s->open |= m->reject || m->ctx != s->id || m->ctx == 0 || s->endless;
+    s->id = m->ctx;
+    s->grant = m->ctx == 0 ? LOG_INDEX_MAX : m->hint.index;
+    s->heard_us = c->engine->now_us;
+    if (s->grant == 0) {
+        flow_reset(&s->flow);
+        stream_close(c, s);
+    }
+    if (s->flow.count == 0 && s->open) {
+        s->sent = commit; /* else the acknowledgement is below what was sent */
+    }
+    stream_fill(c, peer);
 }
 
 void border_loaded(struct consensus *c, uint64_t load_id, const struct entry *entries,
                    uint32_t count)
 {
     for (uint32_t i = 0; i < peers_count(&c->border); i++) {
-        if (c->border.peers[i].load_id != load_id) {
+        struct border_peer *peer = &c->border.peers[i];
+        if (peer->stream.load_id != load_id) {
             continue;
         }
-        c->border.peers[i].load_id = 0;
-        if (count > 0) {
+        peer->stream.load_id = 0;
+        if (count == 0) {
+            stream_close(c, &peer->stream);
+        } else if (may_give(c, peer) && entries[0].index == peer->stream.sent + 1) {
             engine_mark(c->engine, MARK_BORDER_PULL_LOADED);
-            give(c, &c->border.peers[i], entries[0].index - 1, entries, count);
+            give(c, peer, entries, count);
         }
+        stream_fill(c, peer);
+    }
+}
+
+void border_pull_tick(struct consensus *c)
+{
+    struct engine *e = c->engine;
+    for (uint32_t i = 0; i < peers_count(&c->border); i++) {
+        struct border_peer *peer = &c->border.peers[i];
+        struct pull_stream *s = &peer->stream;
+        if (!flow_probe(&s->flow, e->now_us)) {
+            continue;
+        }
+        /* A taker answers each offer, so one that stays silent is gone. */
+        if (e->now_us - s->heard_us > e->options.election_us + 3 * flow_timeout_us(&s->flow)) {
+            flow_reset(&s->flow);
+            stream_close(c, s);
+            continue;
+        }
+        struct message *offer = message_new(MSG_PULL_OFFER, peer->id);
+        offer->ctx = s->id;
+        engine_send_now(e, offer);
+        engine_send_now(e, reply_new(c, peer));
+    }
+}
+
+uint64_t border_pull_deadline(const struct consensus *c)
+{
+    uint64_t due_us = UINT64_MAX;
+    for (uint32_t i = 0; i < peers_count(&c->border); i++) {
+        due_us = u64_min(due_us, flow_deadline(&c->border.peers[i].stream.flow));
+    }
+    return due_us;
+}
+
+void border_link_lost(struct consensus *c, uint32_t node)
+{
+    int place = peer_place(&c->border, node);
+    if (place >= 0) {
+        flow_suspect(&c->border.peers[place].stream.flow);
     }
 }
 
@@ -180,12 +340,10 @@ static void on_behind(struct consensus *c, struct border_peer *peer, const struc
         return; /* our log does not continue that of the sender */
     }
     if (peer->number != m->stamp.number) {
-        *peer = (struct border_peer){.id = peer->id, .number = m->stamp.number};
+        peer_reset(c, peer, m->stamp.number);
     }
     if (m->type == MSG_PULL) {
-        on_pull(c, peer, m->pos.index);
-        peer->awaits =
-            m->last != 0 && m->pos.index >= log_commit(c->engine->log) ? m->pos.index + 1 : 0;
+        on_pull(c, peer, m);
     } else if (c->engine->now_us >= peer->tell_us) {
         tell(c, peer);
     }
@@ -193,16 +351,63 @@ static void on_behind(struct consensus *c, struct border_peer *peer, const struc
 
 /* The taker. */
 
+bool engine_pulls(const struct engine *e)
+{
+    return e->now_us < facade_of(e)->border.source_us;
+}
+
+/* Makes a pull due that opens a stream. */
+static void open_stream(struct border *b, uint32_t node)
+{
+    b->giver = node;
+    b->acknowledges = false;
+}
+
+/* Makes a pull due that tells the giver how far its stream has got. */
+static void acknowledge(struct border *b, uint32_t node)
+{
+    b->acknowledges |= b->giver != node; /* an opening pull that is due says as much */
+    b->giver = node;
+}
+
 void border_ask(struct consensus *c, uint32_t node)
 {
     const struct engine *e = c->engine;
     struct border *b = &c->border;
-    struct border_peer *peer = peer_of(b, node);
+    struct border_peer *peer = peer_of(c, node);
     /* Each peer in its own time: the one that talks most may not hear us. */
-    if (e->now_us >= peer->pull_us) {
+    if (e->now_us >= peer->pull_us && !engine_pulls(e)) {
         peer->pull_us = e->now_us + e->options.resend_us;
-        b->giver = peer->id;
+        if (e->now_us - b->waited_us > engine_payload_timeout(e)) {
+            b->waited_us = e->now_us;
+        }
+        open_stream(b, node);
     }
+}
+
+void engine_pull(struct engine *e, uint32_t from)
+{
+    border_ask(facade_of(e), from);
+}
+
+/* A pull that closes the stream, until the caller grants something. */
+static struct message *pull_new(struct consensus *c, uint32_t to)
+{
+    struct message *m = message_new(MSG_PULL, to);
+    m->pos.index = log_commit(c->engine->log);
+    m->last = c->engine->self_rank < 0 ? 1u : 0u;
+    m->ctx = peer_of(c, to)->gaps + 1;
+    return m;
+}
+
+/* Closes the stream of this node if another one sends the same entries. Returns whether it did. */
+static bool refuse_second_stream(struct consensus *c, uint32_t node)
+{
+    if (!engine_pulls(c->engine) || c->border.source == node) {
+        return false;
+    }
+    engine_send_now(c->engine, pull_new(c, node));
+    return true;
 }
 
 /* May the last pull still wait for the disk? More would pile up, and each bring the same. */
@@ -218,18 +423,21 @@ void border_pull(struct consensus *c)
     struct engine *e = c->engine;
     for (uint32_t i = 0; i < peers_count(&c->border); i++) {
         struct border_peer *peer = &c->border.peers[i];
-        if (peer->awaits != 0 && peer->awaits <= log_commit(e->log)) {
-            engine_mark(e, MARK_MEMBER_PULL_AWAITED);
-            on_pull(c, peer, peer->awaits - 1);
-            peer->awaits = 0;
+        if (peer->stream.open) {
+            uint64_t sent = peer->stream.sent;
+            stream_fill(c, peer);
+            if (peer->stream.sent > sent) {
+                engine_mark(e, MARK_MEMBER_PULL_AWAITED);
+            }
         }
     }
     if (c->border.giver == 0 || pull_waits(c) || !log_has_room(e->log, log_commit(e->log) + 1)) {
         return;
     }
-    struct message *m = message_new(MSG_PULL, c->border.giver);
-    m->pos.index = log_commit(e->log);
-    m->last = e->self_rank < 0 ? 1u : 0u;
+    struct message *m = pull_new(c, c->border.giver);
+    uint64_t kept = u64_min(log_applied(e->log), log_stable(e->log));
+    m->hint.index = u64_max(kept + u64_min(log_slots_max(e->log), UINT32_MAX), m->pos.index + 1);
+    m->reject = !c->border.acknowledges;
     engine_send_after_write(e, m); /* so the disk sets the pace */
     c->border.pull_write = c->out.write_id + 1;
     c->border.giver = 0;
@@ -247,11 +455,64 @@ static bool entries_follow(const struct message *m)
     return true;
 }
 
+/* A reply of a stream that brings nothing: a probe, a repetition, or one after a gap. */
+static void on_no_progress(struct consensus *c, const struct message *m)
+{
+    struct border_peer *peer = peer_of(c, m->from);
+    if (m->hint.index != peer->gaps + 1) {
+        return; /* the stream has started again since */
+    }
+    peer->gaps += m->pos.index > log_commit(c->engine->log) ? 1 : 0;
+    acknowledge(&c->border, m->from);
+}
+
+/* Goes on with the giver of this reply, and with no other for as long as it answers. */
+static void on_progress(struct consensus *c, const struct message *m)
+{
+    const struct engine *e = c->engine;
+    struct border *b = &c->border;
+    uint64_t wait_us = 0;
+    if (m->hint.index != 0) {
+        acknowledge(b, m->from);
+        wait_us = m->reject ? 0 : e->options.election_us;
+    } else if (log_commit(e->log) < m->last || e->self_rank < 0) {
+        /* A giver of 1.0.0 answers each pull with entries, so the next reply gets its time. */
+        open_stream(b, m->from);
+        wait_us = u64_min(2 * (e->now_us - b->waited_us), engine_payload_timeout(e));
+    } else {
+        b->giver = 0;
+    }
+    b->source = m->from;
+    b->source_us = e->now_us + wait_us;
+    b->waited_us = e->now_us;
+    for (uint32_t i = 0; i < peers_count(b); i++) {
+        b->peers[i].pull_us = e->now_us + e->options.resend_us;
+    }
+}
+
+/* The giver says that entries of its stream are in flight. */
+static void on_stream_offer(struct consensus *c, const struct message *m)
+{
+    if (!refuse_second_stream(c, m->from)) {
+        c->border.source = m->from;
+        c->border.source_us = c->engine->now_us + c->engine->options.election_us;
+        acknowledge(&c->border, m->from);
+    }
+}
+
 static void on_pull_reply(struct consensus *c, const struct message *m)
 {
     struct engine *e = c->engine;
     uint64_t commit = log_commit(e->log);
     uint64_t last = m->pos.index + m->entries_count;
+    if (m->ctx == c->border.count && m->hint.index != 0) {
+        if (refuse_second_stream(c, m->from)) {
+            return;
+        }
+        if (m->pos.index > commit || last <= commit) {
+            on_no_progress(c, m);
+        }
+    }
     if (m->ctx != c->border.count || m->pos.index > commit || last <= commit ||
         !entries_follow(m) || !consensus_numbers_valid(c, m)) {
         return;
@@ -264,11 +525,7 @@ static void on_pull_reply(struct consensus *c, const struct message *m)
                                          .index = commit + 1,
                                          .last = last});
     e->ops->step(e, m);
-    /* On with this giver, and with no other for as long as it answers. */
-    c->border.giver = log_commit(e->log) < m->last || e->self_rank < 0 ? m->from : 0;
-    for (uint32_t i = 0; i < peers_count(&c->border); i++) {
-        c->border.peers[i].pull_us = e->now_us + e->options.resend_us;
-    }
+    on_progress(c, m);
 }
 
 static void on_stop_sign(struct consensus *c, const struct message *m)
@@ -287,7 +544,7 @@ static void on_stop_sign(struct consensus *c, const struct message *m)
         engine_mark(e, genuine ? MARK_BORDER_TOLD : MARK_BORDER_FORGED);
         if (genuine) {
             border_end(c, &sign, m->from);
-            c->border.giver = m->from;
+            open_stream(&c->border, m->from);
         }
     }
     value_unref(sign.value);
@@ -310,6 +567,8 @@ static void on_ahead(struct consensus *c, const struct message *m)
         on_pull_reply(c, m);
     } else if (m->type == MSG_STOP_SIGN) {
         on_stop_sign(c, m);
+    } else if (m->type == MSG_PULL_OFFER && m->ctx != 0) {
+        on_stream_offer(c, m);
     }
     border_ask(c, m->from);
 }
@@ -323,7 +582,7 @@ int border_hear(struct consensus *c, const struct message *m)
     }
     if (m->from != c->engine->options.self) {
         if (m->stamp.number < own.number || (same && m->type == MSG_PULL)) {
-            on_behind(c, peer_of(&c->border, m->from), m);
+            on_behind(c, peer_of(c, m->from), m);
         } else if (!same || m->type == MSG_PULL_OFFER) {
             on_ahead(c, m);
         } else if (m->type == MSG_PULL_REPLY && c->phase == PHASE_RUNNING) {

@@ -18,6 +18,8 @@
 #include "consensus/consensus_internal.h"
 #include "consensus/timer_policy.h"
 
+enum { PAYLOAD_TIMEOUTS = 8 }; /* engine_payload_timeout, in election timeouts */
+
 /* What else names an engine: docs/engines.md, "Adding an engine". */
 static const struct engine_ops *const engines[] = {
     &engine_paxos_ops,
@@ -300,6 +302,7 @@ void consensus_tick(struct consensus *c, uint64_t now_us)
     if (running(c)) {
         e->ops->tick(e);
         border_tick(c);
+        border_pull_tick(c);
     }
     settle(c);
 }
@@ -307,7 +310,8 @@ void consensus_tick(struct consensus *c, uint64_t now_us)
 uint64_t consensus_deadline(const struct consensus *c)
 {
     ASSERT(!c->busy);
-    return c->phase == PHASE_ENDED ? UINT64_MAX : c->engine->deadline_us;
+    return c->phase == PHASE_ENDED ? UINT64_MAX
+                                   : u64_min(c->engine->deadline_us, border_pull_deadline(c));
 }
 
 /*
@@ -388,8 +392,10 @@ void consensus_link_lost(struct consensus *c, uint32_t node)
     if (rank >= 0) {
         flow_suspect(&e->flows[rank]);
     }
+    border_link_lost(c, node);
     if (running(c)) {
         e->ops->tick(e);
+        border_pull_tick(c);
     }
     settle(c);
 }
@@ -802,6 +808,16 @@ uint64_t engine_window(const struct engine *e)
         windows[e->self_rank] = UINT64_MAX;
     }
     return quorum_index(&e->options.members, windows);
+}
+
+bool engine_window_open(const struct engine *e, uint64_t undecided_bytes)
+{
+    return undecided_bytes < FLOW_WINDOW_MIN || undecided_bytes < engine_window(e);
+}
+
+uint64_t engine_payload_timeout(const struct engine *e)
+{
+    return PAYLOAD_TIMEOUTS * e->options.election_us;
 }
 
 void engine_trace(const struct engine *e, struct trace_event event)

@@ -61,14 +61,26 @@ struct output {
     uint64_t ended; /* as in struct ready */
 };
 
+/* The entries that this node sends to one that pulls them. */
+struct pull_stream {
+    struct flow flow;  /* positions are log indexes */
+    uint64_t id;       /* chosen by the receiver; 0: it runs 1.0.0 and gets one reply for a pull */
+    uint64_t sent;     /* the last index that was sent */
+    uint64_t grant;    /* the last index for which the receiver has room */
+    uint64_t load_id;  /* entries are being read back from the store; 0: no */
+    uint64_t heard_us; /* since when the receiver owes an answer */
+    bool open;         /* more is to be sent */
+    bool endless;      /* the receiver is an observer, so the stream stays open at commit */
+};
+
 /* A node that may be far behind, or far ahead. */
 struct border_peer {
     uint32_t id;
     uint32_t number;  /* it is behind: its configuration */
     uint64_t tell_us; /* it is not told of the end again before */
-    uint64_t load_id; /* entries for it are being read back; 0: no */
-    uint64_t awaits;  /* it observes: its pull is answered when this slot is chosen; 0: no */
+    struct pull_stream stream;
     uint64_t pull_us; /* it is ahead: it is not asked again before */
+    uint64_t gaps;    /* it is ahead: how often its stream to this node had to start again */
 };
 
 struct border {
@@ -80,7 +92,11 @@ struct border {
     uint64_t proposed_epoch;
     uint64_t changing_us; /* until then a missing proposer is no outage */
     uint32_t giver;       /* whom to pull from when the log has room; 0: nobody */
+    bool acknowledges;    /* that pull only answers the giver, and opens no stream */
     uint64_t pull_write;  /* the last pull has left when this write is durable, at the latest */
+    uint32_t source;      /* whose stream this node takes; until source_us it asks nobody else */
+    uint64_t source_us;
+    uint64_t waited_us;   /* since when this node has waited for the next pulled entries */
     struct list early;    /* of struct message: for the engine of the next configuration */
     uint32_t early_count;
     uint64_t early_bytes;
@@ -170,8 +186,15 @@ MUST_USE int border_hear(struct consensus *c, const struct message *m);
 /* C4: tells all old and new members of the newest stop-sign. */
 void border_announce(struct consensus *c);
 
-/* Sends the pull that is due, if any, and the entries that observers await. */
+/* Sends the pull that is due, if any, and what the windows of open streams allow. */
 void border_pull(struct consensus *c);
+
+/* The probes of streams: sends those that are due, and says when the next one is. */
+void border_pull_tick(struct consensus *c);
+uint64_t border_pull_deadline(const struct consensus *c);
+
+/* As consensus_link_lost. */
+void border_link_lost(struct consensus *c, uint32_t node);
 
 /* Makes a pull from this member due, unless one is under way. */
 void border_ask(struct consensus *c, uint32_t node);

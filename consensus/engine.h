@@ -123,8 +123,28 @@ void engine_read_done(struct engine *e, struct read_state read);
  * never reads the store. */
 void engine_offer(struct engine *e, uint32_t to);
 
+/* Pulls the chosen entries above commit from this member, unless a pull is in progress. */
+void engine_pull(struct engine *e, uint32_t from);
+
+/* Whether pulled entries are on their way to this node, so that it need not ask for any. */
+bool engine_pulls(const struct engine *e);
+
+/* What a member pulls from this node. The engine should not send it the same entries. */
+struct pull_progress {
+    bool open;     /* the pull goes on until it has reached commit; then flush_wanted is set */
+    uint64_t sent; /* the last index that it was sent; 0: none */
+};
+struct pull_progress engine_pull_progress(const struct engine *e, uint32_t node);
+
 /* As consensus_window. */
 uint64_t engine_window(const struct engine *e);
+
+/* Whether a proposer with this many bytes of undecided values may take on another one. */
+bool engine_window_open(const struct engine *e, uint64_t undecided_bytes);
+
+/* The longest time for which a node waits for one payload from a peer that it still hears. The
+ * largest value needs a small part of that on the slowest link. */
+uint64_t engine_payload_timeout(const struct engine *e);
 
 /* Slow disks (disk_watch.c). Nothing safe depends on these. */
 

@@ -152,7 +152,6 @@ enum message_lane message_lane(const struct message *m)
     case MSG_RAFT_COMMIT:
     case MSG_RAFT_FETCH_REPLY:
     case MSG_PAXOS_ACCEPT:
-    case MSG_PAXOS_CHOSEN:
     case MSG_PAXOS_LEARN_REPLY:
     case MSG_STOP_SIGN:
     case MSG_PULL_REPLY:
@@ -160,6 +159,8 @@ enum message_lane message_lane(const struct message *m)
         return LANE_BULK;
     case MSG_REPLICA_FORWARD:
         return m->commit != 0 ? LANE_URGENT : LANE_BULK; /* lease renewals, for example */
+    case MSG_PAXOS_CHOSEN:
+        return m->hint.index != 0 ? LANE_URGENT : LANE_BULK; /* an early notice: learner.h */
     case MSG_PAXOS_PROMISE:
         return m->entries_count > 0 ? LANE_BULK : LANE_URGENT;
     case MSG_PAXOS_NACK:

@@ -12,7 +12,7 @@
  *     PREPREPARE_REPLY  back                 reject, ctx, hint.epoch = promised       (ours)
  *     PREPARE           candidate -> all     epoch, pos.index = first slot, ctx       2.2 phase 1a
  *     PROMISE           back, after write    see acceptor.h                           2.2 phase 1b
- *     ACCEPT            leader -> all        epoch, entries, commit                   2.2 phase 2a
+ *     ACCEPT            leader -> all        epoch, entries, commit, ctx = serial     2.2 phase 2a
  *     ACCEPTED          back, after write    epoch, [pos.index, last], commit         2.2 phase 2b
  *     NACK              back                 epoch refused, hint.epoch = promised     2.2 (abandon)
  *     CHOSEN            leader -> all        epoch, commit: all up to it are chosen   2.3
@@ -21,7 +21,8 @@
  *     HEARTBEAT         any -> all           epoch = ballot it leads under, 0: none;  3
  *                                            hint.epoch = promised, commit, seen,
  *                                            last = durable prefix, write_age_us,
- *                                            ctx = read round
+ *                                            ctx = read round, hint.index = first
+ *                                            slot in flight (accept_queue.h)
  *     HEARTBEAT_REPLY   back to a leader     epoch and ctx echoed; reject and         (reads)
  *                                            hint.epoch when a higher one is promised
  *     READ, READ_REPLY  follower <-> leader  ctx; pos.index = read point, reject      (reads)
@@ -48,7 +49,8 @@
  *     candidates the higher ballot simply wins.
  *  5. Refused candidates ask again after a quarter to half a time-out; asking costs no ballot.
  *  6. A phase 1 of many pages may take longer than a time-out: as long as it moves, the candidate
- *     and those that promised to it help nobody else.
+ *     and those that promised to it help nobody else. So may one page on a slow link: they wait
+ *     for it while heartbeats show that a quorum has promised.
  *  7. With pre_vote, check_quorum and quorum_connected off none of this holds, and the elector is
  *     the textbook's: acceptors promise to any higher ballot, whoever led last is waited for while
  *     its process is heard, and a preempted leader tries again. It fails as published: down for
@@ -133,7 +135,7 @@ void mp_send_heartbeats(struct multipaxos *mp)
     m->seen = engine_heard(e, e->options.election_us);
     m->write_age_us = engine_write_lag(e);
     m->ctx = leads ? mp->reads.round : 0;
-    engine_broadcast_now(e, m);
+    accept_queue_send_heartbeats(&mp->accepts, e, m);
     message_free(m);
 }
 
@@ -220,6 +222,7 @@ static void follow_commit(struct multipaxos *mp, const struct message *m)
     if (ballot_node(m->epoch) != m->from) {
         return; /* only the leader itself can speak for its ballot */
     }
+    mp->notice = notice;
     (void) learner_choose_notice(&mp->learner, &mp->e, notice); /* what is missing is asked for */
 }
 
@@ -283,6 +286,9 @@ static bool waits_for(const struct multipaxos *mp, const struct message *m)
 static void on_heartbeat(struct multipaxos *mp, const struct message *m)
 {
     mp->peer_stable[mp_rank(mp, m->from)] = m->last;
+    if (mp->candidate.stage == MP_PREPARING && m->hint.epoch == mp->candidate.ballot) {
+        mp->candidate.promised |= UINT64_C(1) << mp_rank(mp, m->from);
+    }
     reach_note(&mp->reach, &mp->e, m);
     learner_note_commit(&mp->learner, &mp->e, m);
     if (m->epoch != 0) {
@@ -318,7 +324,9 @@ static void on_heartbeat_reply(struct multipaxos *mp, const struct message *m)
 static void on_nack(struct multipaxos *mp, const struct message *m)
 {
     uint64_t ours = mp->role == ROLE_LEADER ? mp->lead.ballot : mp->candidate.ballot;
-    if (m->epoch == ours && m->epoch != 0) {
+    if (m->reject) {
+        mp_on_withheld(mp, m);
+    } else if (m->epoch == ours && m->epoch != 0) {
         mp_on_higher(mp, m->hint.epoch, "refused by an acceptor");
     }
 }
@@ -340,6 +348,10 @@ static void on_chosen(struct multipaxos *mp, const struct message *m)
         learner_on_chosen(&mp->learner, &mp->e, m);
     } else {
         follow_commit(mp, m);
+    }
+    if (m->entries_count > 0) {
+        /* They may have filled the gap at which the leader's commit index had to stop. */
+        (void) learner_choose_notice(&mp->learner, &mp->e, mp->notice);
     }
 }
 
@@ -364,7 +376,7 @@ static void multipaxos_settle(struct engine *e)
     uint64_t due = u64_min(mp->heartbeat_us, mp->poll_us);
     due = u64_min(due, mp_reads_deadline(mp));
     if (mp->role == ROLE_LEADER) {
-        due = u64_min(due, mp_lead_deadline(mp));
+        due = u64_min(due, accept_queue_deadline(&mp->accepts, e));
     } else if (mp->candidate.stage != MP_IDLE) {
         due = u64_min(due, mp_candidate_deadline(mp));
     } else {
@@ -375,7 +387,9 @@ static void multipaxos_settle(struct engine *e)
 
 static struct engine *multipaxos_create(void)
 {
-    return &((struct multipaxos *) xcalloc(1, sizeof(struct multipaxos)))->e;
+    struct multipaxos *mp = xcalloc(1, sizeof *mp);
+    accept_queue_init(&mp->accepts);
+    return &mp->e;
 }
 
 static void multipaxos_start(struct engine *e, const struct hard_state *hard)
@@ -448,6 +462,7 @@ static void multipaxos_tick(struct engine *e)
 static void multipaxos_step(struct engine *e, const struct message *m)
 {
     struct multipaxos *mp = mp_of(e);
+    accept_queue_hear(&mp->accepts, e, m);
     switch (m->type) {
     case MSG_PAXOS_PREPREPARE:
         mp_on_preprepare(mp, m);

@@ -9,10 +9,16 @@
 #ifndef SYNOD_CONSENSUS_MULTIPAXOS_MULTIPAXOS_H
 #define SYNOD_CONSENSUS_MULTIPAXOS_MULTIPAXOS_H
 
+#include "consensus/accept_queue.h"
 #include "consensus/acceptor.h"
 #include "consensus/engine.h"
 #include "consensus/learner.h"
 #include "consensus/reach.h"
+
+enum {
+    /* questions whose answers still count; one takes a quarter time-out or more */
+    MP_ASKED_BEFORE = 4,
+};
 
 enum mp_stage {
     MP_IDLE = 0,
@@ -44,13 +50,18 @@ struct mp_candidate {
     uint32_t found_capacity;
     uint64_t resend_us;
     uint64_t give_up_us;
+    uint64_t asked_us[MP_ASKED_BEFORE + 1]; /* by attempt, as a ring: when it began */
+    uint64_t round_us;            /* how long the newest answer to an attempt took */
+    uint64_t prepared_us;         /* when `ballot` was first sent */
+    uint64_t moved_us;            /* when phase 1 began, or its newest page came */
+    uint64_t promised;            /* by rank: its heartbeat says that it has promised `ballot` */
+    uint64_t request[NODES_MAX];  /* by rank: rises with each prepare that is no probe */
 };
 
 /* A slot proposed by this leader and not yet below its chosen prefix. */
 struct mp_pending {
     uint64_t acks; /* by rank: accepted durably */
-    uint64_t sent_us;
-    uint64_t adopted; /* what it counts in the window of what is brought up again; 0: not adopted */
+    uint64_t bytes; /* what it counts in the window */
     bool chosen;
 };
 
@@ -58,7 +69,6 @@ struct mp_pending {
  * Invariant: learn_to < first <= next
  * Invariant: learn_to <= barrier
  * Invariant: unsent <= next
- * Invariant: acked < next, of each member
  */
 struct mp_leader {
     uint64_t ballot;
@@ -66,15 +76,12 @@ struct mp_leader {
     uint64_t learn_to;   /* chosen before us: to be learned, not proposed */
     uint64_t first;      /* lowest pending slot */
     uint64_t next;       /* lowest slot without a proposal of ours */
-    uint64_t unsent;     /* lowest slot not yet sent to the peers */
+    uint64_t unsent;     /* lowest slot that it has not yet answered to itself */
     uint32_t found_next; /* cursor into candidate.found */
-    uint64_t adopting;   /* bytes brought up again and not yet chosen */
+    uint64_t bytes;      /* of the pending slots */
     struct mp_pending *ring;
     uint64_t mask;                /* ring size - 1 */
-    uint64_t acked[NODES_MAX];    /* by rank: highest slot accepted under our ballot */
-    uint64_t moved_us[NODES_MAX]; /* by rank: when it last accepted something under our ballot */
     uint64_t told[NODES_MAX];     /* by rank: commit index sent */
-    uint64_t resend_us;
     uint64_t progress_us; /* when the prefix up to learn_to last grew */
     uint64_t progress_commit;
     uint64_t hub_us; /* when a better place is looked for again */
@@ -102,6 +109,8 @@ struct multipaxos {
     struct engine e;
     struct acceptor acceptor;
     struct learner learner;
+    struct accept_queue accepts;
+    struct notice notice; /* the newest commit index of a leader */
     uint8_t role; /* enum consensus_role */
     struct mp_view view;
     uint32_t led_by; /* who led last, as far as it said so itself; 0: nobody in this life */
@@ -140,6 +149,7 @@ void mp_on_preprepare(struct multipaxos *mp, const struct message *m);
 void mp_on_preprepare_reply(struct multipaxos *mp, const struct message *m);
 void mp_on_prepare(struct multipaxos *mp, const struct message *m);
 void mp_on_promise(struct multipaxos *mp, const struct message *m);
+void mp_on_withheld(struct multipaxos *mp, const struct message *m);
 void mp_on_higher(struct multipaxos *mp, uint64_t ballot, const char *why);
 
 /* multipaxos_lead.c */
@@ -149,7 +159,6 @@ bool mp_lead_room(const struct multipaxos *mp);
 void mp_lead_propose(struct multipaxos *mp, struct value *value);
 void mp_lead_flush(struct multipaxos *mp);
 void mp_lead_tick(struct multipaxos *mp);
-uint64_t mp_lead_deadline(const struct multipaxos *mp);
 void mp_on_accepted(struct multipaxos *mp, const struct message *m);
 
 /* multipaxos_read.c */

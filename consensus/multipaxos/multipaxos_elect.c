@@ -18,11 +18,6 @@
 #include "consensus/multipaxos/multipaxos.h"
 #include "consensus/timer_policy.h"
 
-enum {
-    ASKED_BEFORE =
-        4, /* questions whose answers still count; one takes a quarter time-out or more */
-};
-
 static uint64_t bit_of(int rank)
 {
     ASSERT(rank >= 0);
@@ -136,6 +131,7 @@ void mp_stand(struct multipaxos *mp)
     mp_reads_fail(mp, ERR_NO_LEADER);
     c->stage = MP_ASKING;
     c->attempt++;
+    c->asked_us[c->attempt % ARRAY_SIZE(c->asked_us)] = e->now_us;
     c->tries++;
     c->yes = bit_of(e->self_rank);
     c->give_up_us = e->now_us + candidate_wait(mp, t / 4, t / 2);
@@ -151,7 +147,18 @@ void mp_stand(struct multipaxos *mp)
     message_free(m);
 }
 
-/* Is our phase 1 past its first page? It moves, or it is given up soon. */
+/* Has a quorum promised, so that its promises are probably on their way over slow links? */
+static bool awaits_pages(const struct multipaxos *mp)
+{
+    const struct engine *e = &mp->e;
+    const struct mp_candidate *c = &mp->candidate;
+    uint64_t promised = c->yes | (c->promised & engine_heard(e, e->options.election_us));
+    return c->stage == MP_PREPARING && (c->yes & bit_of(e->self_rank)) != 0 &&
+           quorum_reached(&e->options.members, promised) && reach_quorum(&mp->reach, e) &&
+           e->now_us - c->moved_us < engine_payload_timeout(e);
+}
+
+/* Is our phase 1 past its first page, or waiting for it? It moves, or it is given up soon. */
 static bool paging(const struct multipaxos *mp)
 {
     const struct mp_candidate *c = &mp->candidate;
@@ -160,7 +167,7 @@ static bool paging(const struct multipaxos *mp)
             return true;
         }
     }
-    return false;
+    return awaits_pages(mp);
 }
 
 /* Such a candidate would hold up everybody until it has a snapshot. */
@@ -190,23 +197,27 @@ void mp_on_preprepare_reply(struct multipaxos *mp, const struct message *m)
     note_round(mp, m->hint.epoch);
     /* Where a round trip takes longer than a question is kept up, the answers to the ones before
      * are what comes; they are no older than about a time-out, and promise as little. */
-    if (c->stage != MP_ASKING || m->ctx > c->attempt || m->ctx + ASKED_BEFORE < c->attempt ||
+    if (c->stage != MP_ASKING || m->ctx > c->attempt || m->ctx + MP_ASKED_BEFORE < c->attempt ||
         m->reject) {
         return;
     }
+    c->round_us = mp->e.now_us - c->asked_us[m->ctx % ARRAY_SIZE(c->asked_us)];
     c->yes |= bit_of(mp_rank(mp, m->from));
     if (quorum_reached(&mp->e.options.members, c->yes)) {
         mp_prepare(mp);
     }
 }
 
-static void send_prepare(struct multipaxos *mp, uint32_t rank)
+/* A probe (acceptor.h) has hint.index 1 if this candidate only waits for pages. */
+static void send_prepare(struct multipaxos *mp, uint32_t rank, bool probe)
 {
     struct mp_candidate *c = &mp->candidate;
     struct message *m = message_new(MSG_PAXOS_PREPARE, mp->e.options.members.ids[rank]);
     m->epoch = c->ballot;
     m->pos.index = c->next[rank];
-    m->ctx = c->attempt;
+    m->ctx = probe ? c->request[rank] : ++c->request[rank];
+    m->reject = probe;
+    m->hint.index = probe && awaits_pages(mp) ? 1 : 0;
     m->commit = log_commit(mp->e.log);
     engine_send_after_write(&mp->e, m);
 }
@@ -225,7 +236,9 @@ void mp_prepare(struct multipaxos *mp)
     mp->role = ROLE_CANDIDATE;
     mp->elections++;
     c->stage = MP_PREPARING;
-    c->attempt++;
+    c->promised = 0;
+    c->prepared_us = e->now_us;
+    c->moved_us = e->now_us;
     c->ballot = ballot_make(c->round_seen + 1, e->options.self);
     ASSERT(c->ballot > mp->acceptor.promised_all);
     c->first = log_commit(e->log) + 1;
@@ -233,9 +246,15 @@ void mp_prepare(struct multipaxos *mp)
     c->resend_us = e->now_us + e->options.resend_us;
     c->give_up_us =
         e->now_us + candidate_wait(mp, e->options.election_us / 2, e->options.election_us);
+    if (!timer_candidate_own(&e->options)) {
+        /* A successor that was told to take over has measured nothing, and has no rival. */
+        uint64_t least_us = c->tries == 0 ? e->options.election_us : 2 * c->round_us;
+        c->give_up_us =
+            u64_max(c->give_up_us, e->now_us + u64_min(least_us, 2 * e->options.election_us));
+    }
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         c->next[r] = c->first;
-        send_prepare(mp, r);
+        send_prepare(mp, r, false);
     }
     /* Promise now, so that nothing lower is accepted between here and the message to ourselves. */
     enum acceptor_result result = acceptor_promise_all(&mp->acceptor, e, c->ballot);
@@ -267,8 +286,9 @@ void mp_on_prepare(struct multipaxos *mp, const struct message *m)
         mp_follow(mp, m->from, m->epoch, false);
     }
     struct mp_view *v = &mp->view;
-    if (m->from == v->leader && m->epoch == v->ballot && !v->confirmed && m->pos.index > v->asked) {
-        v->asked = m->pos.index; /* it got a page, perhaps from us, and wants the next */
+    if (m->from == v->leader && m->epoch == v->ballot && !v->confirmed &&
+        (m->pos.index > v->asked || m->hint.index != 0)) {
+        v->asked = m->pos.index; /* it got a page, perhaps from us, or waits for one */
         v->heard_us = e->now_us;
         if (mp_gives_time(mp)) {
             mp_election_reset(mp);
@@ -311,6 +331,9 @@ void mp_on_promise(struct multipaxos *mp, const struct message *m)
     struct mp_candidate *c = &mp->candidate;
     int rank = mp_rank(mp, m->from);
     learner_note_commit(&mp->learner, e, m);
+    if (c->stage != MP_PREPARING && mp->role != ROLE_LEADER && m->epoch == c->ballot) {
+        c->round_us = e->now_us - c->prepared_us; /* too late: the next attempt waits longer */
+    }
     if (c->stage != MP_PREPARING || m->epoch != c->ballot || m->pos.index != c->next[rank] ||
         (c->yes & bit_of(rank)) != 0) {
         return; /* of another ballot, or a page that we have */
@@ -330,7 +353,8 @@ void mp_on_promise(struct multipaxos *mp, const struct message *m)
     }
     if (m->hint.index > m->pos.index) {
         c->next[rank] = m->hint.index; /* a promise counts only when it is complete */
-        send_prepare(mp, (uint32_t) rank);
+        c->moved_us = e->now_us;
+        send_prepare(mp, (uint32_t) rank, false);
         return;
     }
     c->yes |= bit_of(rank);
@@ -338,6 +362,17 @@ void mp_on_promise(struct multipaxos *mp, const struct message *m)
     if (quorum_reached(&e->options.members, c->yes) && (c->yes & bit_of(e->self_rank)) != 0) {
         add_own_promise(mp);
         mp_lead(mp);
+    }
+}
+
+/* The answer to a probe. It follows the page that it stands for, so that page is lost. */
+void mp_on_withheld(struct multipaxos *mp, const struct message *m)
+{
+    const struct mp_candidate *c = &mp->candidate;
+    int rank = mp_rank(mp, m->from);
+    if (c->stage == MP_PREPARING && m->epoch == c->ballot && m->ctx == c->request[rank] &&
+        (c->yes & bit_of(rank)) == 0) {
+        send_prepare(mp, (uint32_t) rank, false);
     }
 }
 
@@ -366,7 +401,7 @@ void mp_candidate_tick(struct multipaxos *mp)
     if (c->stage == MP_ASKING && e->now_us >= c->give_up_us) {
         mp_stand(mp); /* costs nothing and raises no ballot: again at once */
     } else if (c->stage == MP_PREPARING && e->now_us >= c->give_up_us &&
-               engine_awaits_election(e)) {
+               (engine_awaits_election(e) || awaits_pages(mp))) {
         c->give_up_us = e->now_us + t / 2;
     } else if (c->stage == MP_PREPARING && e->now_us >= c->give_up_us) {
         mp_step_down(mp, "no quorum of promises");
@@ -378,8 +413,9 @@ void mp_candidate_tick(struct multipaxos *mp)
     } else if (c->stage == MP_PREPARING && e->now_us >= c->resend_us) {
         c->resend_us = e->now_us + e->options.resend_us;
         for (uint32_t r = 0; r < e->options.members.count; r++) {
-            if ((c->yes & bit_of((int) r)) == 0) {
-                send_prepare(mp, r);
+            /* Those whose promise is complete must know that the wait is not in vain. */
+            if ((c->yes & bit_of((int) r)) == 0 || ((int) r != e->self_rank && awaits_pages(mp))) {
+                send_prepare(mp, r, true);
             }
         }
     }

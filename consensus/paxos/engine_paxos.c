@@ -8,14 +8,16 @@
  *     type           from -> to            fields                                     section
  *     PREPARE        proposer -> all       epoch, [pos.index, last] slots             2.2 1a
  *     PROMISE        back, after write     see acceptor.h                             2.2 1b
- *     ACCEPT         proposer -> all       epoch, entries                             2.2 2a
+ *     ACCEPT         proposer -> all       epoch, entries, ctx = serial               2.2 2a
  *     ACCEPTED       back, after write     epoch, [pos.index, last]                   2.2 2b
  *     NACK           back                  epoch refused, slots, hint.epoch promised  2.2
  *     CHOSEN         proposer -> all       epoch, [pos.index, last]; or entries       2.3
  *     CHOSEN         acceptor -> proposer  entries, commit                            2.3
  *     LEARN, _REPLY  any -> any            see learner.h                              2.3
  *     HEARTBEAT      any -> all            commit, last = durable prefix, seen,       2.3
- *                                          hint.epoch = highest ballot, write_age_us
+ *                                          hint.epoch = highest ballot, write_age_us,
+ *                                          hint.index = first slot in flight
+ *                                          (accept_queue.h), ctx = time of a phase
  *     READ           any -> all            ctx; last = 1: ask the others for me       (reads)
  *     READ_REPLY     back                  ctx; pos.index = highest slot in use,      (reads)
  *                                          seen = at whom else, of those asked for it
@@ -28,8 +30,8 @@
  * Progress (P12, R11). A slot is left unfinished when its proposer died, or gave way to one that
  * died. Any node that sees the lowest unfinished slot stay so for a while, with something in use at
  * or above it or a read waiting for it, runs a round for each such slot: it finishes what was
- * accepted or puts a no-op. The wait is random, so that seldom two do it at once; if they do it is
- * a duel like others.
+ * accepted or puts a no-op. The wait is longer than the phases that the proposers report in their
+ * heartbeats. It is random, so that seldom two do it at once; if they do it is a duel like others.
  *
  * Partial partitions (docs/comparing.md: E8, E9). A node that is not in touch with a quorum
  * (reach.h) starts and repeats nothing: its promises would hold slots that it can never finish. If
@@ -42,7 +44,10 @@
 #include "base/mem.h"
 #include "consensus/paxos/paxos.h"
 
-enum { WATCH_DOUBLINGS_MAX = 10 };
+enum {
+    WATCH_DOUBLINGS_MAX = 10,
+    WATCH_PHASES = 3, /* a proposer needs two phases, and then its notice must arrive */
+};
 
 static struct paxos *px_of(struct engine *e)
 {
@@ -85,7 +90,8 @@ static void send_heartbeats(struct paxos *px)
     m->last = log_stable(e->log);
     m->seen = engine_heard(e, e->options.election_us);
     m->write_age_us = engine_write_lag(e);
-    engine_broadcast_now(e, m);
+    m->ctx = px_phase_time(px);
+    accept_queue_send_heartbeats(&px->accepts, e, m);
     message_free(m);
 }
 
@@ -97,10 +103,21 @@ static uint64_t patience(struct paxos *px, uint64_t index)
     const struct consensus_options *o = &px->e.options;
     uint32_t doublings = px->watch_tries > 1 ? px->watch_tries - 1 : 0;
     uint64_t most = u64_min(o->backoff_max_us, o->resend_us << doublings);
+    most = u64_max(most, u64_min(2 * px->phase_us, engine_payload_timeout(&px->e)));
     uint64_t us = o->resend_us + rng_below(&px->e.rng, u64_max(o->resend_us, most));
     /* Chosen, says somebody: learning it is cheaper, unless that one has died. */
     bool known = learner_known_commit(&px->learner, &px->e) >= index;
     return known ? us + 2 * o->resend_us : us;
+}
+
+/* Whether the watched slot will probably be finished without this node: a proposer has not had its
+ * time yet, or the value is on its way here. */
+static bool in_progress(const struct paxos *px)
+{
+    const struct engine *e = &px->e;
+    uint64_t waited_us = e->now_us - px->watched_us;
+    return waited_us < WATCH_PHASES * px_rival_time(px) ||
+           (learner_expects(&px->learner, e) && waited_us < engine_payload_timeout(e));
 }
 
 /* Finishes what nobody finishes (head of this file). */
@@ -120,7 +137,7 @@ static void watch(struct paxos *px)
         return;
     }
     bool same = px->watch_index == first;
-    if (same && engine_awaits_disks(&px->e, px->watched_us)) {
+    if (same && (engine_awaits_disks(&px->e, px->watched_us) || in_progress(px))) {
         px->watch_us = px->e.now_us + patience(px, first);
         return;
     }
@@ -149,13 +166,16 @@ static void paxos_settle(struct engine *e)
     px->poll_us = learner_poll(&px->learner, e, -1);
     uint64_t due = u64_min(px->heartbeat_us, px->poll_us);
     due = u64_min(due, px_rounds_deadline(px));
+    due = u64_min(due, accept_queue_deadline(&px->accepts, e));
     due = u64_min(due, px_reads_deadline(px));
     e->deadline_us = px->watch_index == 0 ? due : u64_min(due, px->watch_us);
 }
 
 static struct engine *paxos_create(void)
 {
-    return &((struct paxos *) xcalloc(1, sizeof(struct paxos)))->e;
+    struct paxos *px = xcalloc(1, sizeof *px);
+    accept_queue_init(&px->accepts);
+    return &px->e;
 }
 
 static void paxos_start(struct engine *e, const struct hard_state *hard)
@@ -182,6 +202,7 @@ static void paxos_destroy(struct engine *e)
 {
     struct paxos *px = px_of(e);
     px_rounds_free(px);
+    accept_queue_clear(&px->accepts);
     if (px->batches.head.next != NULL) { /* it was started */
         px_reads_free(px);
     }
@@ -192,6 +213,7 @@ static void paxos_tick(struct engine *e)
 {
     struct paxos *px = px_of(e);
     px_rounds_tick(px);
+    accept_queue_tick(&px->accepts, e);
     px_reads_tick(px);
     if (e->now_us >= px->heartbeat_us) {
         send_heartbeats(px);
@@ -208,6 +230,7 @@ static void paxos_step(struct engine *e, const struct message *m)
     struct paxos *px = px_of(e);
     note_ballots(px, m);
     learner_note_commit(&px->learner, e, m);
+    accept_queue_hear(&px->accepts, e, m);
     switch (m->type) {
     case MSG_PAXOS_PREPARE:
         acceptor_on_prepare_slots(&px->acceptor, e, m);
@@ -243,6 +266,7 @@ static void paxos_step(struct engine *e, const struct message *m)
         break;
     case MSG_PAXOS_HEARTBEAT:
         reach_note(&px->reach, e, m);
+        px->peer_phase_us[membership_rank(&e->options.members, m->from)] = m->ctx;
         e->flush_wanted = e->flush_wanted || px->queue_count > 0;
         break;
     default:
@@ -253,8 +277,7 @@ static void paxos_step(struct engine *e, const struct message *m)
 static bool paxos_can_propose(const struct engine *e)
 {
     const struct paxos *px = px_of_const(e);
-    return px_own_count(px) < e->options.inflight_max &&
-           log_has_room(e->log, log_last(e->log) + 1) && px_proxy(px) == 0;
+    return px_has_room(px) && log_has_room(e->log, log_last(e->log) + 1) && px_proxy(px) == 0;
 }
 
 static int paxos_propose(struct engine *e, struct value *value)

@@ -8,6 +8,7 @@
 #ifndef SYNOD_CONSENSUS_PAXOS_PAXOS_H
 #define SYNOD_CONSENSUS_PAXOS_PAXOS_H
 
+#include "consensus/accept_queue.h"
 #include "consensus/acceptor.h"
 #include "consensus/engine.h"
 #include "consensus/learner.h"
@@ -25,6 +26,7 @@ struct px_round {
     uint64_t ballot;
     uint8_t phase; /* enum px_phase */
     bool unsent;   /* the phase's request goes out with this turn's flush */
+    bool probe;    /* that request repeats a prepare, and asks for no values (acceptor.h) */
     bool bound;    /* an accept carried `own` for this slot: it may be chosen here, now or later */
     bool done;     /* to be removed */
     uint64_t yes;  /* by rank: promised, or accepted, under `ballot` */
@@ -34,7 +36,8 @@ struct px_round {
     struct value *own;   /* ours, wants a slot; NULL: we only finish the slot */
     struct value *value; /* what phase 2 sends */
     uint64_t due_us;     /* repeat the request, or end of the back-off */
-    uint64_t began_us;   /* of PX_ACCEPT or PX_BACKOFF */
+    uint64_t began_us;   /* of the phase */
+    uint64_t request;    /* paxos.request when the values of promises were last asked for */
     uint32_t duels;      /* lost in a row */
 };
 
@@ -68,6 +71,11 @@ struct paxos {
     struct engine e;
     struct acceptor acceptor;
     struct learner learner;
+    struct accept_queue accepts;
+    uint64_t request;  /* ctx of prepares; rises when values are asked for again */
+    uint64_t phase_us; /* how long a phase of this node takes, smoothed; 0: not measured */
+    uint64_t prepare_us; /* how long its newest phase 1 took */
+    uint64_t peer_phase_us[NODES_MAX]; /* by rank: px_phase_time, from its newest heartbeat */
     struct reach reach;
     struct px_round **rounds; /* ascending by index; each owned */
     uint32_t rounds_count;
@@ -108,7 +116,9 @@ bool px_connected(const struct paxos *px);
 uint32_t px_proxy(const struct paxos *px);
 
 /* paxos_round.c */
-uint32_t px_own_count(const struct paxos *px);
+bool px_has_room(const struct paxos *px);
+uint64_t px_phase_time(const struct paxos *px);
+uint64_t px_rival_time(const struct paxos *px);
 void px_queue_push(struct paxos *px, struct value *value);
 void px_repair(struct paxos *px, uint64_t first, uint64_t last);
 void px_rounds_flush(struct paxos *px);

@@ -13,7 +13,8 @@
  * known to be chosen, and only if that was another value does it get a new one. Before that it is
  * free: a proposer that meets a higher ballot in phase 1 leaves the slot to the other and takes the
  * next one, which ends most duels before they begin. Those that remain (two accepts against each
- * other) end by a random back-off that doubles (section 2.4).
+ * other) end by a random back-off that doubles (section 2.4). Its unit is the measured time of a
+ * phase, because the winner must be left alone for two phases, however long they take.
  *
  * Ballots (P7): rounds are reserved in blocks by the hard state's epoch; a prepare with a round
  * that is not yet durably reserved leaves after the write. So no later life uses a number again,
@@ -30,6 +31,8 @@ enum {
     ROUNDS_RESERVED = 1024, /* per write of the hard state */
     HOPS_FREE = 2,          /* slots given up in a row before the queue pauses */
     DOUBLINGS_MAX = 20,
+    LARGE_BYTES = 4096, /* from here on, the time that values spend on a link matters */
+    BACKOFF_PHASES_MAX = 8, /* the longest back-off, in phases, if that is above backoff_max_us */
 };
 
 static uint64_t rank_bit(const struct paxos *px, const struct message *m)
@@ -45,12 +48,57 @@ static bool slot_chosen(const struct paxos *px, uint64_t index)
     return index <= log_commit(px->e.log) || (s != NULL && s->state == SLOT_CHOSEN);
 }
 
+/* For heartbeats: how long a phase of this node takes, or has taken so far if it is an accept that
+ * nobody has refused. A node that cannot finish its rounds reports 0. */
+uint64_t px_phase_time(const struct paxos *px)
+{
+    uint64_t us = px->phase_us;
+    for (uint32_t i = 0; i < px->rounds_count; i++) {
+        const struct px_round *r = px->rounds[i];
+        if (r->phase == PX_ACCEPT && r->no == 0) {
+            us = u64_max(us, px->e.now_us - r->began_us);
+        }
+    }
+    return px->rounds_count > 0 && px_connected(px) ? us : 0;
+}
+
+/* How long a phase takes for the slowest proposer among the peers that are heard. */
+uint64_t px_rival_time(const struct paxos *px)
+{
+    const struct engine *e = &px->e;
+    uint64_t heard = engine_heard(e, e->options.election_us);
+    uint64_t us = 0;
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        us = u64_max(us, (heard >> r & 1) != 0 ? px->peer_phase_us[r] : 0);
+    }
+    return u64_min(us, engine_payload_timeout(e));
+}
+
+/* When a phase that begins now has had its time. */
+static uint64_t phase_due(const struct paxos *px)
+{
+    const struct engine *e = &px->e;
+    return e->now_us +
+           u64_max(e->options.resend_us, u64_min(2 * px->phase_us, engine_payload_timeout(e)));
+}
+
+/* The round's phase has reached its quorum. */
+static void phase_measure(struct paxos *px, const struct px_round *r)
+{
+    /* One outage must not stretch the timers for long, so a sample counts only so far. */
+    uint64_t most_us = 2 * u64_max(px->phase_us, px->e.options.resend_us);
+    px->phase_us = flow_smooth(px->phase_us, u64_min(px->e.now_us - r->began_us, most_us));
+}
+
 /* Random, growing (2.4: progress needs a single proposer for long enough). */
-static uint64_t backoff(struct paxos *px, uint32_t lost)
+static uint64_t backoff(struct paxos *px, uint32_t lost, bool bound)
 {
     const struct consensus_options *o = &px->e.options;
+    /* A free value only moves to another slot, where it disturbs nobody. */
+    uint64_t phase_us = bound ? u64_min(px->phase_us, engine_payload_timeout(&px->e)) : 0;
     uint32_t doublings = lost < DOUBLINGS_MAX ? lost : DOUBLINGS_MAX;
-    uint64_t limit = u64_min(o->backoff_max_us, o->backoff_min_us << doublings);
+    uint64_t limit = u64_min(u64_max(o->backoff_max_us, BACKOFF_PHASES_MAX * phase_us),
+                             u64_max(o->backoff_min_us, phase_us) << doublings);
     return 1 + rng_below(&px->e.rng, limit);
 }
 
@@ -83,14 +131,24 @@ void px_queue_push(struct paxos *px, struct value *value)
     queue_insert(px, px->queue_count, value);
 }
 
-/* Values of ours that are not known to be chosen. */
-uint32_t px_own_count(const struct paxos *px)
+/* Whether the values of ours that are not known to be chosen leave room for another. On a long
+ * link half of them are in phase 1, where they take no room in the window. */
+bool px_has_room(const struct paxos *px)
 {
     uint32_t count = px->queue_count;
-    for (uint32_t i = 0; i < px->rounds_count; i++) {
-        count += px->rounds[i]->own != NULL && !px->rounds[i]->done ? 1 : 0;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < px->queue_count; i++) {
+        bytes += px->queue[i]->bytes.size;
     }
-    return count;
+    for (uint32_t i = 0; i < px->rounds_count; i++) {
+        const struct px_round *r = px->rounds[i];
+        if (r->own != NULL && !r->done) {
+            count++;
+            bytes += r->own->bytes.size;
+        }
+    }
+    bytes /= px->prepare_us > FLOW_QUEUE_US / 2 && px->phase_us < 3 * px->prepare_us ? 2 : 1;
+    return count < px->e.options.inflight_max && engine_window_open(&px->e, bytes);
 }
 
 /* The round's own value lost its slot and wants another. */
@@ -157,7 +215,10 @@ static void prepare(struct paxos *px, struct px_round *r, uint64_t ballot)
     r->phase = PX_PREPARE;
     r->ballot = ballot;
     r->unsent = true;
-    r->due_us = px->e.now_us + px->e.options.resend_us;
+    r->probe = false;
+    r->request = px->request;
+    r->began_us = px->e.now_us;
+    r->due_us = phase_due(px);
     px->elections++;
     px->e.flush_wanted = true;
 }
@@ -266,6 +327,7 @@ void px_repair(struct paxos *px, uint64_t first, uint64_t last)
 static void send_all(struct paxos *px, struct message *m)
 {
     m->commit = log_commit(px->e.log);
+    m->ctx = px->request;
     m->to = px->e.options.self;
     if (ballot_round(m->epoch) <= px->reserved) {
         engine_broadcast_now(&px->e, m);
@@ -277,7 +339,7 @@ static void send_all(struct paxos *px, struct message *m)
 }
 
 /* Requests of a turn that go well together travel in one message: prepares of neighbouring slots,
- * accepts of any slots, under one ballot. */
+ * and accepts of any slots for our own acceptor, under one ballot. */
 struct px_outgoing {
     struct message *prepare;
     struct message *accept;
@@ -286,7 +348,7 @@ struct px_outgoing {
 static void add_prepare(struct paxos *px, struct px_outgoing *out, const struct px_round *r)
 {
     struct message *m = out->prepare;
-    if (m != NULL && m->epoch == r->ballot && m->last + 1 == r->index) {
+    if (m != NULL && m->epoch == r->ballot && m->last + 1 == r->index && m->reject == r->probe) {
         m->last = r->index;
         return;
     }
@@ -297,6 +359,7 @@ static void add_prepare(struct paxos *px, struct px_outgoing *out, const struct 
     m->epoch = r->ballot;
     m->pos.index = r->index;
     m->last = r->index;
+    m->reject = r->probe;
     out->prepare = m;
 }
 
@@ -305,15 +368,17 @@ static void add_accept(struct paxos *px, struct px_outgoing *out, const struct p
     struct message *m = out->accept;
     uint64_t size = r->value->bytes.size;
     if (m != NULL && (m->epoch != r->ballot || m->bytes + size > px->e.options.message_bytes_max)) {
-        send_all(px, m);
+        engine_send_now(&px->e, m);
         m = NULL;
     }
     if (m == NULL) {
         m = message_new(MSG_PAXOS_ACCEPT, px->e.options.self);
         m->epoch = r->ballot;
         m->pos.index = r->index;
+        m->commit = log_commit(px->e.log);
     }
     const struct entry entry = {r->index, r->ballot, r->value};
+    accept_queue_add(&px->accepts, &px->e, &entry);
     message_add_entry(m, &entry);
     m->last = r->index;
     out->accept = m;
@@ -327,6 +392,38 @@ static void send_value(struct paxos *px, uint32_t rank, uint64_t index)
         m->commit = log_commit(px->e.log);
         message_add_entry(m, &entry);
         engine_send_now(&px->e, m);
+    }
+}
+
+/* Tells a peer which slots of the range are chosen under its ballot. */
+static void notify(struct paxos *px, uint32_t rank, struct notice range, bool early)
+{
+    struct engine *e = &px->e;
+    struct message *m = NULL;
+    uint64_t last = u64_min(range.last, log_last(e->log));
+    for (uint64_t i = u64_max(range.first, log_mem_first(e->log)); i <= last; i++) {
+        const struct slot *s = log_slot(e->log, i);
+        if (s->state != SLOT_CHOSEN || s->epoch != range.ballot) {
+            continue;
+        }
+        if (m == NULL || m->last + 1 != i) {
+            m = message_new(MSG_PAXOS_CHOSEN, e->options.members.ids[rank]);
+            m->epoch = range.ballot;
+            m->pos.index = i;
+            m->commit = log_commit(e->log);
+            m->hint.index = early ? 1 : 0;
+            engine_send_now(e, m); /* it stays valid until the output is taken */
+        }
+        m->last = i;
+    }
+}
+
+/* The usual notice follows the accept in the bulk lane. If it would wait there, a peer that has the
+ * value already is also told at once, or else it would ask for the value. */
+static void notify_early(struct paxos *px, uint32_t rank, struct notice range)
+{
+    if (px->e.flows[rank].bytes >= LARGE_BYTES) {
+        notify(px, rank, range, true);
     }
 }
 
@@ -348,6 +445,9 @@ static void send_notices(struct paxos *px)
         m->last = px->notices[k - 1].index;
         m->commit = log_commit(e->log);
         engine_broadcast_now(e, m);
+        for (uint32_t rank = 0; rank < e->options.members.count; rank++) {
+            notify_early(px, rank, (struct notice){m->pos.index, m->last, m->epoch});
+        }
         message_free(m);
         i = k;
     }
@@ -359,6 +459,18 @@ static void send_notices(struct paxos *px)
         }
     }
     px->notices_count = 0;
+}
+
+/* Sends a peer the accepts that its window allows. Those that were chosen while they waited have
+ * missed their notices, and get new ones. */
+static void send_accepts(struct paxos *px, uint32_t rank)
+{
+    for (struct message *m; (m = accept_queue_next(&px->accepts, &px->e, rank)) != NULL;) {
+        engine_send_now(&px->e, m); /* it stays valid until the output is taken */
+        if (m->entries_count > 0) {
+            notify(px, rank, (struct notice){m->pos.index, m->last, m->epoch}, false);
+        }
+    }
 }
 
 void px_rounds_flush(struct paxos *px)
@@ -381,7 +493,10 @@ void px_rounds_flush(struct paxos *px)
         send_all(px, out.prepare);
     }
     if (out.accept != NULL) {
-        send_all(px, out.accept);
+        engine_send_now(&px->e, out.accept); /* P7: its ballot was durable before the promises */
+    }
+    for (uint32_t rank = 0; rank < px->e.options.members.count; rank++) {
+        send_accepts(px, rank);
     }
     send_notices(px);
 }
@@ -393,6 +508,8 @@ void px_rounds_flush(struct paxos *px)
 static void begin_accept(struct paxos *px, struct px_round *r)
 {
     struct engine *e = &px->e;
+    phase_measure(px, r);
+    px->prepare_us = e->now_us - r->began_us;
     if (r->found != NULL && r->own != NULL && !r->bound) {
         displace(px, r); /* never sent for this slot: free to go elsewhere at once */
     }
@@ -415,12 +532,24 @@ static void begin_accept(struct paxos *px, struct px_round *r)
     r->no = 0;
     r->unsent = true;
     r->began_us = e->now_us;
-    r->due_us = e->now_us + e->options.resend_us;
+    r->due_us = phase_due(px);
     e->flush_wanted = true;
     engine_trace(e, (struct trace_event){.kind = TRACE_PROPOSE,
                                          .epoch = r->ballot,
                                          .index = r->index,
                                          .hash = r->value->crc});
+}
+
+static void lost_duel(struct paxos *px, struct px_round *r);
+
+/* Has a rival's higher prepare reached our own acceptor? It will have reached the others before our
+ * accept does, so a large value would cross the links in vain. */
+static bool outbid(const struct paxos *px, const struct px_round *r)
+{
+    const struct slot *s = log_slot(px->e.log, r->index);
+    const struct value *value = r->found != NULL ? r->found : r->own;
+    return value != NULL && value->bytes.size >= LARGE_BYTES && s != NULL &&
+           s->promised > r->ballot;
 }
 
 void px_on_promise(struct paxos *px, const struct message *m)
@@ -448,7 +577,9 @@ void px_on_promise(struct paxos *px, const struct message *m)
             r->found = value_ref(m->entries[k].value);
             r->found_ballot = m->entries[k].epoch;
         }
-        if (quorum_reached(&px->e.options.members, r->yes)) {
+        if (outbid(px, r)) {
+            lost_duel(px, r);
+        } else if (quorum_reached(&px->e.options.members, r->yes)) {
             begin_accept(px, r);
         }
     }
@@ -456,6 +587,7 @@ void px_on_promise(struct paxos *px, const struct message *m)
 
 static void note_chosen(struct paxos *px, struct px_round *r)
 {
+    phase_measure(px, r);
     ARRAY_GROW(px->notices, px->notices_count, px->notices_capacity);
     px->notices[px->notices_count++] =
         (struct px_notice){.index = r->index, .ballot = r->ballot, .lack = r->no};
@@ -468,6 +600,8 @@ static void note_chosen(struct paxos *px, struct px_round *r)
 void px_on_accepted(struct paxos *px, const struct message *m)
 {
     uint64_t bit = rank_bit(px, m);
+    notify_early(px, (uint32_t) membership_rank(&px->e.options.members, m->from),
+                 (struct notice){m->pos.index, m->last, m->epoch});
     for (uint32_t i = rounds_from(px, m->pos.index); i < px->rounds_count; i++) {
         struct px_round *r = px->rounds[i];
         if (r->index > m->last) {
@@ -485,22 +619,45 @@ void px_on_accepted(struct paxos *px, const struct message *m)
 
 static void lost_duel(struct paxos *px, struct px_round *r)
 {
+    if (r->phase == PX_ACCEPT) {
+        accept_queue_withdraw(&px->accepts, &px->e, r->index);
+    }
     if (r->own != NULL && r->bound) {
         engine_mark(&px->e, MARK_PAXOS_DUEL_BACKOFF);
         r->phase = PX_BACKOFF;
         r->began_us = px->e.now_us;
-        r->due_us = px->e.now_us + backoff(px, r->duels);
+        r->due_us = px->e.now_us + backoff(px, r->duels, true);
         r->duels++;
         return;
     }
     r->done = true; /* the other one finishes the slot; if not, px_repair will */
     if (r->own != NULL) {
+        if (r->own->bytes.size >= LARGE_BYTES) {
+            /* Rivals that fill their links meet at most slots, and within a round the higher id
+             * would always win. */
+            px->round = u64_max(px->round, ballot_round(r->ballot) + 1);
+        }
         displace(px, r);
         px->hops++;
         if (px->hops > HOPS_FREE) {
-            px->hold_us = px->e.now_us + backoff(px, px->hops - HOPS_FREE);
+            px->hold_us = px->e.now_us + backoff(px, px->hops - HOPS_FREE, false);
         }
     }
+}
+
+/* The answer to a probe. It follows the values that it stands for, so they are lost. */
+static void on_withheld(struct paxos *px, struct px_round *r, const struct message *m)
+{
+    if (r->phase != PX_PREPARE || (r->yes & rank_bit(px, m)) != 0 || m->ctx < r->request) {
+        return;
+    }
+    r->request = ++px->request;
+    struct message *again = message_new(MSG_PAXOS_PREPARE, m->from);
+    again->epoch = r->ballot;
+    again->pos.index = r->index;
+    again->last = r->index;
+    again->commit = log_commit(px->e.log);
+    engine_send_after_write(&px->e, again);
 }
 
 void px_on_nack(struct paxos *px, const struct message *m)
@@ -515,6 +672,10 @@ void px_on_nack(struct paxos *px, const struct message *m)
             break;
         }
         if (r->ballot != m->epoch || r->done || r->phase == PX_BACKOFF) {
+            continue;
+        }
+        if (m->reject) {
+            on_withheld(px, r, m);
             continue;
         }
         r->no |= bit;
@@ -541,6 +702,12 @@ void px_rounds_tick(struct paxos *px)
             continue;
         }
         bool contested = r->phase == PX_BACKOFF || (r->phase == PX_ACCEPT && r->no != 0);
+        /* The winner of the duel gets the time for its two phases. */
+        bool yields = r->phase == PX_BACKOFF && px->e.now_us - r->began_us < 2 * px_rival_time(px);
+        if (yields) {
+            r->due_us = px->e.now_us + backoff(px, 0, true);
+            continue;
+        }
         if (contested && engine_awaits_disks(&px->e, r->began_us)) {
             r->due_us = px->e.now_us + px->e.options.resend_us;
             continue;
@@ -553,10 +720,11 @@ void px_rounds_tick(struct paxos *px)
             lost_duel(px, r); /* those who did not refuse had their time: they may be down */
             continue;
         }
-        r->due_us = px->e.now_us + px->e.options.resend_us;
-        if (ballot_round(r->ballot) > px->reserved) {
-            continue; /* the first one still waits for our disk */
+        r->due_us = phase_due(px);
+        if (r->phase == PX_ACCEPT || ballot_round(r->ballot) > px->reserved) {
+            continue; /* the accept queue has its own probes; the prepare waits for our disk */
         }
+        r->probe = !r->unsent || r->probe;
         r->unsent = true;
         px->e.flush_wanted = true;
     }

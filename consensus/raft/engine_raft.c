@@ -197,7 +197,7 @@ static void settle(struct engine *e)
             at = u64_min(at, r->campaign_resend_us);
         }
         if (r->fetch.donor != 0) {
-            at = u64_min(at, u64_min(r->fetch.resend_at_us, r->fetch.until_us));
+            at = u64_min(at, r->fetch.resend_at_us);
         }
     }
     r->base.deadline_us = at;
@@ -212,11 +212,6 @@ static struct engine *create(void)
 static void start(struct engine *e, const struct hard_state *hard)
 {
     struct raft *r = raft_of(e);
-    uint32_t inflight_max = e->options.inflight_max;
-    r->inflight_memory = xcalloc((size_t) inflight_max * raft_members(r), sizeof(uint64_t));
-    for (uint32_t i = 0; i < raft_members(r); i++) {
-        r->peers[i].inflight = r->inflight_memory + (size_t) i * inflight_max;
-    }
     /* Raft figure 2: term and vote are persistent state (R1). */
     r->term = hard->epoch;
     r->recovered_term = hard->epoch;
@@ -243,7 +238,6 @@ static void lead(struct engine *e)
 static void destroy(struct engine *e)
 {
     struct raft *r = raft_of(e);
-    free(r->inflight_memory);
     free(r->reads);
     free(r);
 }

@@ -43,18 +43,15 @@ enum raft_peer_state {
  */
 struct raft_peer {
     uint8_t state;        /* enum raft_peer_state */
-    bool paused;          /* probe: unanswered, wait until resend */
+    bool paused;          /* probe: it is unanswered */
     uint64_t match;       /* highest index known to be durable there and equal to ours */
     uint64_t next;        /* next index to send */
     uint64_t probe_last;  /* probe: last index of the one that is under way */
+    uint64_t attempt;     /* rises when `next` steps back; refusals echo it */
+    uint64_t pulled;      /* where its last pull from this node ended */
     uint64_t commit_sent; /* highest commit index told */
     uint64_t acked_us;    /* when it last answered in this term */
-    uint64_t progress_us; /* when what is under way was sent, or last shown to move */
-    uint64_t asked_us;    /* when it last confirmed something, or was asked for that again */
     uint64_t round;       /* newest heartbeat round it answered */
-    uint64_t *inflight;   /* ring of inflight_max: last index of each unanswered append */
-    uint32_t inflight_head;
-    uint32_t inflight_count;
 };
 
 struct raft_read {
@@ -72,7 +69,7 @@ struct raft_fetch {
     uint64_t id;         /* of the newest request, echoed by the answer */
     struct log_pos prev;
     uint64_t resend_at_us;
-    uint64_t until_us;
+    uint64_t asked_us;   /* when the entries after `prev` were first asked for */
 };
 
 /*
@@ -105,7 +102,7 @@ struct raft {
 
     /* Leaders. */
     struct raft_peer peers[NODES_MAX];
-    uint64_t *inflight_memory;
+    uint64_t uncommitted_bytes; /* of the values of this term */
     uint64_t term_start; /* index of this leader's no-op */
     uint64_t heartbeat_at_us;
     uint32_t transfer_to; /* 0: none */
@@ -214,13 +211,13 @@ int raft_propose(struct raft *r, struct value *value);
 
 /* raft_replicate.c */
 
-/* Adds entries from memory behind what the message holds, up to its limit. */
-void raft_fill(const struct raft *r, struct message *m);
+/* Adds entries from memory after what the message holds: one at least, and more while they fit into
+ * `room` bytes and the limit of a message. */
+void raft_fill(const struct raft *r, struct message *m, uint64_t room);
 
 void raft_peer_reset(struct raft *r, uint32_t rank);
 void raft_replicate_all(struct raft *r);
 void raft_peer_tick(struct raft *r, uint32_t rank);
-uint64_t raft_peer_deadline(const struct raft *r, uint32_t rank);
 void raft_peer_acked(struct raft *r, uint32_t rank, uint64_t match);
 void raft_peer_at(struct raft *r, uint32_t rank, struct log_pos last);
 void raft_on_append_reply(struct raft *r, const struct message *m);

@@ -134,6 +134,7 @@ void raft_on_append(struct raft *r, const struct message *m)
         struct message *reply = raft_message(r, MSG_RAFT_APPEND_REPLY, m->from);
         reply->reject = true;
         reply->pos = m->pos;
+        reply->ctx = m->ctx;
         reply->hint = raft_find_conflict(r, m->pos);
         engine_mark(&r->base, MARK_RAFT_APPEND_REFUSED);
         engine_send_now(&r->base, reply);

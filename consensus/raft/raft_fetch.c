@@ -24,6 +24,9 @@
  * committed by an entry of a later term than all in its log (Raft figure 8). The newest log has it
  * (R4), so a donor with a newer one takes over.
  *
+ * A request that a timer repeats has `reject` set. The donor answers it with `reject` in place of
+ * the entries, because the first copy of them may still be on its way (flow.h).
+ *
  * Only a candidate without a leader fetches, and only a node without a leader gives.
  */
 
@@ -36,13 +39,16 @@ void raft_fetch_cancel(struct raft *r)
     r->fetch.donor = 0;
 }
 
-static void ask(struct raft *r)
+static void ask(struct raft *r, bool probe)
 {
     struct message *m = raft_message(r, MSG_RAFT_FETCH, r->fetch.donor);
+    m->reject = probe;
     m->pos = r->fetch.prev;
     m->commit = log_commit(r->base.log);
     m->ctx = r->fetch.id;
-    r->fetch.resend_at_us = r->base.now_us + r->base.options.resend_us;
+    /* Ever more rarely, because a donor of 1.0.0 answers probes with the entries. */
+    r->fetch.resend_at_us =
+        r->base.now_us + u64_max(r->base.options.resend_us, r->base.now_us - r->fetch.asked_us);
     engine_send_now(&r->base, m);
 }
 
@@ -50,8 +56,8 @@ static void ask_from(struct raft *r, struct log_pos prev)
 {
     r->fetch.prev = prev;
     r->fetch.id++;
-    r->fetch.until_us = r->base.now_us + r->base.options.election_us;
-    ask(r);
+    r->fetch.asked_us = r->base.now_us;
+    ask(r, false);
 }
 
 /* A pre-vote was refused. For the log? By a node that cannot lead itself, or again and again? */
@@ -79,13 +85,18 @@ void raft_fetch_consider(struct raft *r, const struct message *refusal)
 
 void raft_fetch_tick(struct raft *r)
 {
-    if (r->fetch.donor == 0) {
+    const struct engine *e = &r->base;
+    if (r->fetch.donor == 0 || e->now_us < r->fetch.resend_at_us) {
         return;
     }
-    if (r->base.now_us >= r->fetch.until_us) {
+    uint32_t rank = raft_rank(r, r->fetch.donor);
+    bool linked = reach_heard(e, rank) && (r->reach.seen[rank] >> e->self_rank & 1) != 0;
+    bool overtaken = log_commit(e->log) > r->fetch.prev.index; /* by a pull */
+    uint64_t timeout_us = linked && !overtaken ? engine_payload_timeout(e) : e->options.resend_us;
+    if (e->now_us - r->fetch.asked_us > timeout_us) {
         raft_fetch_cancel(r);
-    } else if (r->base.now_us >= r->fetch.resend_at_us) {
-        ask(r);
+    } else {
+        ask(r, true);
     }
 }
 
@@ -106,7 +117,10 @@ void raft_on_fetch(struct raft *r, const struct message *m)
     reply->pos = m->pos;
     reply->commit = log_commit(log);
     reply->hint = log_last_pos(log);
-    raft_fill(r, reply);
+    reply->reject = m->reject;
+    if (!m->reject) {
+        raft_fill(r, reply, UINT64_MAX);
+    }
     engine_send_now(&r->base, reply);
 }
 
@@ -120,6 +134,10 @@ void raft_on_fetch_reply(struct raft *r, const struct message *m)
     bool agree = m->pos.index <= log_commit(log) || raft_log_matches(r, m->pos);
     if (!agree || !raft_pos_newer(m->hint, log_last_pos(log))) {
         raft_fetch_cancel(r);
+        return;
+    }
+    if (m->reject) {
+        ask_from(r, r->fetch.prev); /* the entries would have come before this answer */
         return;
     }
     struct log_pos at = {.index = raft_merge(r, m)};

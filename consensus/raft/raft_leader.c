@@ -5,7 +5,7 @@
  * holds it may commit at once; the number of the newest read round, whose echo confirms leadership;
  * the set of nodes heard and the age of the oldest write. The answer carries the follower's last
  * position and how much of what is known to match is durable there: it repairs lost answers, and
- * tells lost appends from a slow disk.
+ * may end the search for the place where the logs agree.
  */
 
 #include "base/assert.h"
@@ -20,6 +20,7 @@ static void append(struct raft *r, struct value *value)
     int err = log_append(r->base.log, &entry);
     ASSERT(err == OK);
     engine_write_entry(&r->base, &entry);
+    r->uncommitted_bytes += value->bytes.size;
     engine_trace(&r->base, (struct trace_event){.kind = TRACE_APPEND,
                                                 .epoch = r->term,
                                                 .index = entry.index,
@@ -41,6 +42,7 @@ void raft_become_leader(struct raft *r)
     r->term_start = log_last(log) + 1;
     r->heartbeat_at_us = r->base.now_us + r->base.options.heartbeat_us;
     r->transfer_to = 0;
+    r->uncommitted_bytes = 0;
     r->hub.since_us = 0;
     for (uint32_t i = 0; i < raft_members(r); i++) {
         raft_peer_reset(r, i);
@@ -62,7 +64,8 @@ bool raft_can_propose(const struct raft *r)
     uint64_t uncommitted_max = (uint64_t) r->base.options.inflight_max * RAFT_UNCOMMITTED_FACTOR;
     return r->role == ROLE_LEADER && r->transfer_to == 0 &&
            log_last(log) - log_commit(log) < uncommitted_max &&
-           log_has_room(log, log_last(log) + 1);
+           log_has_room(log, log_last(log) + 1) &&
+           engine_window_open(&r->base, r->uncommitted_bytes);
 }
 
 int raft_propose(struct raft *r, struct value *value)
@@ -230,7 +233,7 @@ uint64_t raft_leader_deadline(const struct raft *r)
     }
     for (uint32_t i = 0; i < raft_members(r); i++) {
         if (!raft_is_self(r, i)) {
-            at = u64_min(at, raft_peer_deadline(r, i));
+            at = u64_min(at, flow_deadline(&r->base.flows[i]));
         }
     }
     return at;

@@ -1,16 +1,16 @@
 /*
  * raft_replicate.c - the leader's half of AppendEntries: flow control, repair, commit.
  *
- *            an append is refused, or unanswered for resend_us
+ *                        an append is refused
  *       +---------------------------------------------------------+
  *       v                                                         |
- *     PROBE: one append, then wait  -- success, or position known --> REPLICATE: up to inflight_max
- *                                                                  appends under way
+ *     PROBE: one append, then wait  -- success, or position known --> REPLICATE: a window of
+ *                                                                  appends in flight (flow.h)
  *
- * Appends do not wait for the leader's disk (thesis 10.2.1). What is lost is found by the oldest
- * append staying unanswered for resend_us; a follower whose disk is slow says by its heartbeat
- * answers that the entries have arrived, and is not sent them again. It pulls those that are no
- * longer in memory (engine_offer).
+ * Appends do not wait for the leader's disk (thesis 10.2.1). When they stay unanswered, the leader
+ * sends an empty append after them. If they were only slow, the follower accepts it. If one was
+ * lost, the follower refuses it and says where its log ends, and only then are entries sent again.
+ * A follower pulls the entries that are no longer in memory (engine_offer).
  */
 
 #include "base/assert.h"
@@ -19,26 +19,36 @@
 
 void raft_peer_reset(struct raft *r, uint32_t rank)
 {
-    struct raft_peer *peer = &r->peers[rank];
-    uint64_t *inflight = peer->inflight;
     /* Raft 5.3: "When a leader first comes to power, it initializes all nextIndex values to the
      * index just after the last one in its log." */
-    *peer = (struct raft_peer){
+    r->peers[rank] = (struct raft_peer){
         .state = RAFT_PROBE,
         .match = r->base.begin,
         .next = log_last(r->base.log) + 1,
+        .attempt = 1,
+        .pulled = engine_pull_progress(&r->base, raft_id(r, rank)).sent,
         .acked_us = r->base.now_us, /* one election time-out of grace */
-        .progress_us = r->base.now_us,
-        .inflight = inflight,
     };
+    flow_reset(&r->base.flows[rank]);
+}
+
+static struct flow *flow_of(struct raft *r, const struct raft_peer *peer)
+{
+    return &r->base.flows[peer - r->peers];
+}
+
+/* Starts the probe timer for an answer that says `last`, although no entries are sent. */
+static void await(struct raft *r, struct raft_peer *peer, uint64_t last)
+{
+    flow_sent(flow_of(r, peer), r->base.now_us, (struct flow_message){.position = last});
 }
 
 static void to_probe(struct raft *r, struct raft_peer *peer, uint64_t next)
 {
     peer->state = RAFT_PROBE;
     peer->paused = false;
-    peer->inflight_count = 0;
     peer->next = next;
+    flow_reset(flow_of(r, peer));
     r->base.flush_wanted = true;
 }
 
@@ -46,36 +56,17 @@ static void to_replicate(struct raft *r, struct raft_peer *peer, uint64_t next)
 {
     peer->state = RAFT_REPLICATE;
     peer->paused = false;
-    peer->inflight_count = 0;
     peer->next = next;
-    peer->progress_us = r->base.now_us;
+    flow_reset(flow_of(r, peer));
+    if (next - 1 > peer->match) {
+        await(r, peer, next - 1); /* it may lose them in a restart, or never confirm them */
+    }
     r->base.flush_wanted = true;
 }
 
-static void inflight_push(struct raft *r, struct raft_peer *peer, uint64_t last)
+void raft_fill(const struct raft *r, struct message *m, uint64_t room)
 {
-    uint32_t max = r->base.options.inflight_max;
-    ASSERT(peer->inflight_count < max);
-    if (peer->inflight_count == 0) {
-        peer->progress_us = r->base.now_us;
-        peer->asked_us = r->base.now_us;
-    }
-    peer->inflight[(peer->inflight_head + peer->inflight_count) % max] = last;
-    peer->inflight_count++;
-}
-
-static void inflight_pop(struct raft *r, struct raft_peer *peer, uint64_t match)
-{
-    uint32_t max = r->base.options.inflight_max;
-    while (peer->inflight_count > 0 && peer->inflight[peer->inflight_head] <= match) {
-        peer->inflight_head = (peer->inflight_head + 1) % max;
-        peer->inflight_count--;
-    }
-}
-
-void raft_fill(const struct raft *r, struct message *m)
-{
-    uint64_t budget = r->base.options.message_bytes_max;
+    uint64_t budget = u64_min(r->base.options.message_bytes_max, room);
     uint64_t used = m->bytes + (uint64_t) m->entries_count * RAFT_ENTRY_OVERHEAD;
     struct entry entry;
     for (uint64_t i = m->pos.index + m->entries_count + 1; log_entry(r->base.log, i, &entry) == OK;
@@ -88,21 +79,30 @@ void raft_fill(const struct raft *r, struct message *m)
     }
 }
 
-/* Sends an append that is complete, and counts it as under way. */
-static void send_append(struct raft *r, uint32_t rank, struct message *m)
+/* An append without entries that follows this index, whose epoch is in memory. */
+static struct message *append_new(struct raft *r, const struct raft_peer *peer, uint64_t prev)
 {
-    struct raft_peer *peer = &r->peers[rank];
-    uint64_t last = m->pos.index + m->entries_count;
+    struct message *m = raft_message(r, MSG_RAFT_APPEND, raft_id(r, (uint32_t) (peer - r->peers)));
+    m->pos.index = prev;
+    int err = log_epoch_at(r->base.log, prev, &m->pos.epoch);
+    ASSERT(err == OK);
     m->commit = log_commit(r->base.log);
+    m->ctx = peer->attempt;
+    return m;
+}
+
+/* Sends an append that is complete, and counts it as under way. */
+static void send_append(struct raft *r, struct raft_peer *peer, struct message *m)
+{
+    uint64_t last = m->pos.index + m->entries_count;
     peer->commit_sent = u64_max(peer->commit_sent, u64_min(m->commit, last));
     if (peer->state == RAFT_PROBE) {
         peer->paused = true;
         peer->probe_last = last;
-        peer->progress_us = r->base.now_us;
-    } else if (m->entries_count > 0) {
-        inflight_push(r, peer, last);
+    } else {
         peer->next = last + 1;
     }
+    flow_sent(flow_of(r, peer), r->base.now_us, (struct flow_message){last, m->bytes});
     engine_send_now(&r->base, m);
 }
 
@@ -121,24 +121,27 @@ static bool silent(const struct raft *r, uint32_t rank)
     return heard_us == 0 || r->base.now_us - heard_us > r->base.options.election_us;
 }
 
+/* What the follower needs next has left memory. It may well have all up to there. If not, it says
+ * so (on_reject). */
+static void probe_lowest(struct raft *r, struct raft_peer *peer)
+{
+    to_probe(r, peer, lowest_prev(r->base.log) + 1);
+    send_append(r, peer, append_new(r, peer, peer->next - 1));
+}
+
 /* Makes and sends one append from `next` on. */
 static void append_next(struct raft *r, uint32_t rank)
 {
     struct raft_peer *peer = &r->peers[rank];
-    const struct log *log = r->base.log;
-    if (peer->next <= lowest_prev(log)) {
-        /* It may well have all up to there. If not, it says so (on_reject). */
-        to_probe(r, peer, lowest_prev(log) + 1);
+    if (peer->next <= lowest_prev(r->base.log)) {
+        probe_lowest(r, peer);
+        return;
     }
-    struct log_pos prev = {.index = peer->next - 1};
-    int err = log_epoch_at(log, prev.index, &prev.epoch);
-    ASSERT(err == OK);
-    struct message *m = raft_message(r, MSG_RAFT_APPEND, raft_id(r, rank));
-    m->pos = prev;
+    struct message *m = append_new(r, peer, peer->next - 1);
     if (peer->state == RAFT_REPLICATE || !silent(r, rank)) {
-        raft_fill(r, m);
+        raft_fill(r, m, flow_message_room(flow_of(r, peer)));
     }
-    send_append(r, rank, m);
+    send_append(r, peer, m);
 }
 
 /* Tells a follower of a new commit index when no append is about to. It may answer its own
@@ -161,6 +164,16 @@ static void notify_commit(struct raft *r, uint32_t rank)
 static void replicate(struct raft *r, uint32_t rank)
 {
     struct raft_peer *peer = &r->peers[rank];
+    struct pull_progress pull = engine_pull_progress(&r->base, raft_id(r, rank));
+    if (pull.open) {
+        return;
+    }
+    if (pull.sent != peer->pulled && pull.sent >= peer->next &&
+        pull.sent <= log_commit(r->base.log)) {
+        peer->attempt++;
+        to_replicate(r, peer, pull.sent + 1); /* appends follow the pulled entries in their lane */
+    }
+    peer->pulled = pull.sent;
     if (peer->state == RAFT_PROBE) {
         if (!peer->paused) {
             append_next(r, rank);
@@ -168,7 +181,7 @@ static void replicate(struct raft *r, uint32_t rank)
         return;
     }
     while (peer->state == RAFT_REPLICATE && peer->next <= log_last(r->base.log) &&
-           peer->inflight_count < r->base.options.inflight_max) {
+           flow_room(flow_of(r, peer)) > 0) {
         append_next(r, rank);
     }
     notify_commit(r, rank);
@@ -183,24 +196,20 @@ void raft_replicate_all(struct raft *r)
     }
 }
 
-/* When the unanswered append is to be given up; UINT64_MAX: none is. */
-uint64_t raft_peer_deadline(const struct raft *r, uint32_t rank)
-{
-    const struct raft_peer *peer = &r->peers[rank];
-    const struct consensus_options *o = &r->base.options;
-    bool waits = peer->state == RAFT_PROBE ? peer->paused : peer->inflight_count > 0;
-    return waits ? peer->progress_us + o->resend_us : UINT64_MAX;
-}
-
 void raft_peer_tick(struct raft *r, uint32_t rank)
 {
     struct raft_peer *peer = &r->peers[rank];
-    if (r->base.now_us < raft_peer_deadline(r, rank)) {
+    if (!flow_probe(flow_of(r, peer), r->base.now_us)) {
         return;
     }
     /* Raft 5.3: "the leader retries AppendEntries RPCs indefinitely". */
     engine_mark(&r->base, MARK_RAFT_APPEND_UNANSWERED);
-    to_probe(r, peer, peer->state == RAFT_PROBE ? peer->next : peer->match + 1);
+    uint64_t sent = peer->state == RAFT_PROBE ? peer->probe_last : peer->next - 1;
+    if (sent < lowest_prev(r->base.log)) {
+        probe_lowest(r, peer);
+    } else {
+        engine_send_now(&r->base, append_new(r, peer, sent));
+    }
 }
 
 void raft_maybe_commit(struct raft *r)
@@ -225,6 +234,9 @@ void raft_maybe_commit(struct raft *r)
     if (index > log_stable(log)) {
         engine_mark(&r->base, MARK_RAFT_COMMIT_BEFORE_OWN_DISK);
     }
+    for (uint64_t i = u64_max(log_commit(log) + 1, r->term_start); i <= index; i++) {
+        r->uncommitted_bytes -= u64_min(r->uncommitted_bytes, log_slot(log, i)->value->bytes.size);
+    }
     raft_commit_to(r, index);
     r->base.flush_wanted = true; /* tell the followers; reads may have waited for the no-op */
 }
@@ -235,11 +247,9 @@ void raft_peer_acked(struct raft *r, uint32_t rank, uint64_t match)
     if (match > log_last(r->base.log)) {
         return; /* no follower of this term can say so */
     }
+    flow_acked(flow_of(r, peer), (struct flow_ack){.position = match, .now_us = r->base.now_us});
     if (match > peer->match) {
         peer->match = match;
-        peer->progress_us = r->base.now_us;
-        peer->asked_us = r->base.now_us;
-        inflight_pop(r, peer, match);
         if (peer->state == RAFT_REPLICATE) {
             peer->next = u64_max(peer->next, match + 1);
             r->base.flush_wanted = true; /* room for more, perhaps */
@@ -262,49 +272,42 @@ void raft_peer_acked(struct raft *r, uint32_t rank, uint64_t match)
 void raft_peer_at(struct raft *r, uint32_t rank, struct log_pos last)
 {
     struct raft_peer *peer = &r->peers[rank];
-    bool matches = raft_log_matches(r, last);
-    if (peer->state == RAFT_PROBE) {
-        bool arrived = last.index >= peer->probe_last || peer->probe_last < peer->next;
-        if (matches && (!peer->paused || arrived)) {
-            to_replicate(r, peer, last.index + 1);
-        }
-        return;
+    bool arrived = last.index >= peer->probe_last || peer->probe_last < peer->next;
+    if (peer->state == RAFT_PROBE && (!peer->paused || arrived) && raft_log_matches(r, last)) {
+        to_replicate(r, peer, last.index + 1);
     }
-    if (matches && last.index + 1 >= peer->next) {
-        peer->progress_us = r->base.now_us; /* all has arrived, its disk is at work */
-        if (peer->inflight_count > 0 &&
-            r->base.now_us - peer->asked_us >= r->base.options.resend_us) {
-            /* Or it has restarted, and answers nothing that its earlier life was asked. Not at each
-             * heartbeat: reads send many, and its answers wait for its disk. */
-            peer->asked_us = r->base.now_us;
-            struct message *m = raft_message(r, MSG_RAFT_APPEND, raft_id(r, rank));
-            m->pos = last;
-            m->commit = log_commit(r->base.log);
-            engine_send_now(&r->base, m);
-        }
-    } else if (peer->inflight_count == 0 && peer->next > peer->match + 1) {
-        /* It had more than this, but not on its disk, and has restarted: no timer runs for that. */
-        to_probe(r, peer, peer->match + 1);
+}
+
+/* Does the refusal answer an append that was sent since `next` last stepped back? A follower of
+ * 1.0.0 does not echo the attempt. */
+static bool refusal_is_news(const struct raft_peer *peer, const struct message *m)
+{
+    if (m->pos.index == 0 || (m->ctx != 0 && m->ctx != peer->attempt)) {
+        return false;
     }
+    if (peer->state == RAFT_REPLICATE) {
+        return m->pos.index > peer->match;
+    }
+    return m->ctx != 0 || m->pos.index + 1 == peer->next || m->pos.index == peer->probe_last;
 }
 
 static void on_reject(struct raft *r, uint32_t rank, const struct message *m)
 {
     struct raft_peer *peer = &r->peers[rank];
-    if (peer->state == RAFT_REPLICATE) {
-        if (m->pos.index > peer->match) {
-            to_probe(r, peer, peer->match + 1);
-        }
+    if (!refusal_is_news(peer, m)) {
         return;
     }
-    if (m->pos.index + 1 != peer->next || m->pos.index == 0) {
-        return; /* the answer to an older probe */
-    }
+    peer->attempt++;
     /* Raft 5.3, the optimization: step back over a whole term of conflicting entries, by the
      * follower's hint and then by our own log. */
-    engine_mark(&r->base, MARK_RAFT_PROBE_BACK);
     struct log_pos agreed = raft_find_conflict(r, m->hint);
     uint64_t prev = u64_min(agreed.index, m->pos.index - 1);
+    if (peer->state == RAFT_REPLICATE) {
+        flow_lost(flow_of(r, peer));
+        to_probe(r, peer, u64_max(peer->match, prev) + 1);
+        return;
+    }
+    engine_mark(&r->base, MARK_RAFT_PROBE_BACK);
     /* Below what it once confirmed only if it fetched another log meanwhile (raft_fetch.c). */
     peer->match = u64_min(peer->match, prev);
     to_probe(r, peer, prev + 1);
@@ -313,7 +316,7 @@ static void on_reject(struct raft *r, uint32_t rank, const struct message *m)
         engine_offer(&r->base, m->from);
         peer->probe_last = m->pos.index;
         peer->paused = true;
-        peer->progress_us = r->base.now_us;
+        await(r, peer, m->pos.index);
     }
 }
 

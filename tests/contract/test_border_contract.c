@@ -158,11 +158,12 @@ TEST(test_border_stop_sign_among_pulled_entries_is_not_believed)
     assert_int_equal(status(away).commit, m.pos.index);
 }
 
-/* Each pull brings a full message, so they must not pile up. */
+/* Each pull brings full messages, so they must not pile up. */
 TEST(test_border_pulls_do_not_pile_up_behind_a_stuck_disk)
 {
     choose(old, 3, 1);
     o.consensus.message_bytes_max = 1;
+    o.consensus.inflight_max = 2; /* so that one window does not bring everything */
     serve();
     uint32_t away = miss_changes(1);
     t->nodes[away].engine.held = true;

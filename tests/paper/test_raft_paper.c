@@ -426,10 +426,8 @@ TEST(test_raft_match_falls_when_a_probe_is_refused_below_it)
     elect(1);
     acknowledge(2, 3);
     assert_int_equal(status().match[1], 3);
-    for (uint64_t prev = 4; prev >= 3; prev--) {
-        forget_sent();
-        say(2, RAFT_APPEND_REPLY, .epoch = 4, .reject = true, .pos.index = prev, .hint = {1, 1});
-    }
+    forget_sent();
+    say(2, RAFT_APPEND_REPLY, .epoch = 4, .reject = true, .pos.index = 3, .hint = {1, 1});
     assert_int_equal(status().match[1], 1);
     assert_int_equal(sent(RAFT_APPEND, 2)->pos.index, 1);
 }
@@ -546,13 +544,22 @@ TEST(test_raft_lost_append_is_sent_again)
         say(2, RAFT_HEARTBEAT_REPLY, .epoch = 1, .last = 1, .pos = {2, 1});
         say(3, RAFT_HEARTBEAT_REPLY, .epoch = 1, .last = 1, .pos = {1, 1});
     }
-    /* It is asked without entries: if it has restarted, it does not know that it owes an answer.
-     * But not at each heartbeat, as its answers wait for its disk. */
-    const struct message *question = sent(RAFT_APPEND, 2);
-    assert_int_equal(question->entries_count, 0);
-    assert_int_equal(question->pos.index, 2);
-    assert_null(sent(RAFT_APPEND, 2));
+    /* Both are asked without entries, and not at each heartbeat. */
+    uint64_t attempt = 0;
+    for (uint32_t peer = 2; peer <= 3; peer++) {
+        const struct message *question = sent(RAFT_APPEND, peer);
+        assert_int_equal(question->entries_count, 0);
+        assert_int_equal(question->pos.index, 2);
+        attempt = question->ctx;
+        assert_null(sent(RAFT_APPEND, peer));
+    }
+    /* The refusal brings the entry again, but refusals of earlier appends do not. */
+    for (uint32_t i = 0; i < 3; i++) {
+        say(3, RAFT_APPEND_REPLY, .epoch = 1, .reject = true, .pos = {2, 1}, .hint = {1, 1},
+            .ctx = attempt);
+    }
     assert_int_equal(sent(RAFT_APPEND, 3)->entries_count, 1);
+    assert_null(sent(RAFT_APPEND, 3));
     make_durable();
     /* Durable now; the append reply was lost, this says the same. */
     say(2, RAFT_HEARTBEAT_REPLY, .epoch = 1, .last = 2, .pos = {2, 1});
@@ -592,6 +599,9 @@ TEST(test_raft_follower_is_looked_for_where_the_log_was_trimmed)
         acknowledge(3, 11);
         pass(30000);
     }
+    assert_int_equal(sent(RAFT_APPEND, 2)->pos.index, 11); /* has the first append arrived? */
+    forget_sent();
+    say(2, RAFT_APPEND_REPLY, .epoch = term, .reject = true, .pos = {11, term}, .hint = {2, 1});
     const struct message *m = sent(RAFT_APPEND, 2);
     assert_int_equal(m->pos.index, 8);
     assert_int_equal(m->pos.epoch, 3);

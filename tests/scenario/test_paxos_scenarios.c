@@ -130,6 +130,15 @@ TEST(test_paxos_gap_of_a_dead_proposer_is_filled)
     assert_int_equal(applied_on(101), 0);
 }
 
+/* Node 1's accepts reach only nodes 2 and 3, and it gets no answers to them. Counts what is dropped
+ * on the way to the others. */
+static bool accepted_unawares(void *ctx, const struct message *m)
+{
+    bool drop = m->type == MSG_PAXOS_ACCEPT && m->from == 1 && m->to > 3;
+    *(uint32_t *) ctx += drop ? 1 : 0;
+    return !drop && (m->type != MSG_PAXOS_ACCEPTED || m->to != 1);
+}
+
 /* P12: a slot left unfinished, in a network and on disks so slow that both phases take longer than
  * the time after which the others step in. All of them try; one must get through in the end. */
 TEST(test_paxos_repair_ends_where_rounds_are_slow)
@@ -145,13 +154,13 @@ TEST(test_paxos_repair_ends_where_rounds_are_slow)
         make();
         test_cluster_start(t);
         run(o.consensus.election_us / 2);
-        struct only only = {MSG_PAXOS_ACCEPT, 1, 2, 0};
-        filter(only_to, &only);
+        uint32_t dropped = 0;
+        filter(accepted_unawares, &dropped);
         assert_ok(propose(1, 101));
-        while (only.dropped == 0) {
+        while (dropped == 0) {
             run(1000);
         }
-        run(4 * resend_us); /* it is at node 2, and durable */
+        run(4 * resend_us); /* it is durable at nodes 2 and 3, so every quorum finds it */
         test_cluster_crash(t, 1);
         filter(NULL, NULL);
         for (uint32_t node = 2; node <= 5; node++) {

@@ -302,8 +302,8 @@ TEST(test_learner_value_survives_a_restart)
     assert_int_equal(command_at(1), 42);
 }
 
-/* Who hears of a higher commit index asks for what is missing, and another one if there is no
- * answer. */
+/* Who hears of a higher commit index asks for what is missing, and then only probes. It
+ * asks another one when the first does not hear it. */
 TEST(test_learner_asks_for_what_it_misses)
 {
     start("paxos", 3);
@@ -313,7 +313,13 @@ TEST(test_learner_asks_for_what_it_misses)
     const struct message *first = sent(PAXOS_LEARN, 0);
     assert_int_equal(first->pos.index, 1);
     assert_int_equal(first->last, 2);
-    pass(2 * e.options.resend_us);
+    assert_false(first->reject);
+    pass(e.options.resend_us);
+    assert_true(sent(PAXOS_LEARN, first->to)->reject);
+    assert_null(sent(PAXOS_LEARN, 0));
+    hear(first->to, PAXOS_HEARTBEAT, .commit = 2, .seen = 6);
+    hear(5 - first->to, PAXOS_HEARTBEAT, .commit = 2, .seen = 7);
+    pass(e.options.resend_us);
     const struct message *second = sent(PAXOS_LEARN, 0);
     assert_int_not_equal(second->to, first->to);
     hear(second->to, PAXOS_LEARN_REPLY, .pos.index = 1, .commit = 2,

@@ -99,6 +99,42 @@ static void log_words(const struct ex_instance *i, struct ex_words *w)
     }
 }
 
+static void flow_words(const struct flow *f, struct ex_words *w)
+{
+    const uint64_t fixed[] = {f->count,       f->draining, f->window, f->highest,
+                              f->shortest_us, f->round_us, flow_deadline(f)};
+    ex_words_raw(w, fixed, sizeof fixed);
+    for (uint32_t k = 0; k < f->count; k++) {
+        const struct flow_record *r = &f->records[(f->head + k) % f->capacity];
+        const uint64_t record[] = {r->position, r->bytes, r->sent_us, r->ahead, r->repeated};
+        ex_words_raw(w, record, sizeof record);
+    }
+}
+
+static void items_words(const struct ex_instance *i, const struct list *items, struct ex_words *w)
+{
+    LIST_FOR_EACH(items, node) {
+        const struct accept_item *a = list_entry(node, struct accept_item, node);
+        uint64_t value = ex_value_number(i->x, a->entry.value);
+        const uint64_t item[] = {a->entry.index, a->entry.epoch, value,
+                                 a->serial,      a->added_us,    a->withdrawn};
+        ex_words_raw(w, item, sizeof item);
+    }
+    ex_word(w, 0);
+}
+
+static void accepts_words(const struct ex_instance *i, const struct accept_queue *q,
+                          struct ex_words *w)
+{
+    for (uint32_t rank = 0; rank < i->c->engine->options.members.count; rank++) {
+        const struct accept_peer *p = &q->peers[rank];
+        const uint64_t peer[] = {p->serial, p->timeouts, p->answers_probes};
+        ex_words_raw(w, peer, sizeof peer);
+        items_words(i, &p->waiting, w);
+        items_words(i, &p->flying, w);
+    }
+}
+
 static void facade_words(const struct ex_instance *i, struct ex_words *w)
 {
     const struct consensus *c = i->c;
@@ -118,7 +154,9 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
             return; /* no pull crosses the border, and border_announce resets the rest */
         }
     }
-    ex_word(w, b->giver);
+    const uint64_t taker[] = {b->giver, b->giver != 0 && b->acknowledges, b->source, b->source_us,
+                              b->waited_us};
+    ex_words_raw(w, taker, sizeof taker);
     uint64_t ahead = b->pull_write > c->out.write_id; /* writes that hold up the next pull */
     LIST_FOR_EACH(&c->out.outstanding, node) {
         ahead += list_entry(node, struct outstanding, node)->write->id <= b->pull_write;
@@ -129,8 +167,11 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
         for (uint32_t k = 0; k < b->peers_met; k++) {
             p = b->peers[k].id == id ? b->peers[k] : p;
         }
-        const uint64_t peer[] = {p.id, p.number, p.tell_us, p.load_id, p.awaits, p.pull_us};
+        const struct pull_stream *s = &p.stream;
+        const uint64_t peer[] = {p.id,    p.number, p.tell_us,  p.pull_us,   p.gaps,  s->id,
+                                 s->sent, s->grant, s->load_id, s->heard_us, s->open, s->endless};
         ex_words_raw(w, peer, sizeof peer);
+        flow_words(&s->flow, w);
     }
 }
 
@@ -141,15 +182,16 @@ static void base_words(const struct engine *e, struct ex_words *w)
     ex_word(w, e->heard_start_us);
     ex_word(w, e->flush_wanted);
     ex_words_raw(w, e->heard_us, e->options.members.count * sizeof e->heard_us[0]);
+    for (uint32_t rank = 0; rank < e->options.members.count; rank++) {
+        flow_words(&e->flows[rank], w);
+    }
 }
 
 static void raft_words(struct engine *e, struct ex_words *w)
 {
     const struct raft *r = raft_of(e);
     uint32_t members = raft_members(r);
-    uint32_t inflight_max = e->options.inflight_max;
     struct raft copy = *r;
-    copy.inflight_memory = NULL;
     copy.reads = NULL;
     copy.reads_capacity = 0;
     copy.elections = 0;
@@ -157,17 +199,9 @@ static void raft_words(struct engine *e, struct ex_words *w)
     copy.proposals_dropped = 0;
     const uint8_t *bytes = (const uint8_t *) &copy;
     ex_words_raw(w, bytes + sizeof copy.base, offsetof(struct raft, peers) - sizeof copy.base);
-    size_t rest = offsetof(struct raft, inflight_memory);
+    size_t rest = offsetof(struct raft, peers) + sizeof copy.peers;
     ex_words_raw(w, bytes + rest, sizeof copy - rest);
-    for (uint32_t rank = 0; rank < members; rank++) {
-        struct raft_peer peer = r->peers[rank];
-        for (uint32_t k = 0; k < peer.inflight_count; k++) {
-            ex_word(w, peer.inflight[(peer.inflight_head + k) % inflight_max]);
-        }
-        peer.inflight = NULL;
-        peer.inflight_head = 0;
-        ex_words_raw(w, &peer, sizeof peer);
-    }
+    ex_words_raw(w, r->peers, members * sizeof r->peers[0]);
     for (uint32_t k = 0; k < r->reads_count; k++) {
         ex_words_raw(w, &r->reads[k], sizeof r->reads[k]);
     }
@@ -186,7 +220,11 @@ static void paxos_words(const struct ex_instance *i, struct ex_words *w)
     copy.batches = (struct list){{NULL, NULL}};
     copy.elections = 0;
     copy.displaced = 0;
-    ex_words_raw(w, (const uint8_t *) &copy + sizeof copy.e, sizeof copy - sizeof copy.e);
+    size_t rest = offsetof(struct paxos, accepts) + sizeof copy.accepts;
+    ex_words_raw(w, (const uint8_t *) &copy + sizeof copy.e,
+                 offsetof(struct paxos, accepts) - sizeof copy.e);
+    ex_words_raw(w, (const uint8_t *) &copy + rest, sizeof copy - rest);
+    accepts_words(i, &px->accepts, w);
     for (uint32_t k = 0; k < px->rounds_count; k++) {
         struct px_round round = *px->rounds[k];
         ex_word(w, ex_value_number(i->x, round.found));
@@ -225,7 +263,11 @@ static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
     copy.elections = 0;
     copy.leader_changes = 0;
     copy.dropped = 0;
-    ex_words_raw(w, (const uint8_t *) &copy + sizeof copy.e, sizeof copy - sizeof copy.e);
+    size_t rest = offsetof(struct multipaxos, accepts) + sizeof copy.accepts;
+    ex_words_raw(w, (const uint8_t *) &copy + sizeof copy.e,
+                 offsetof(struct multipaxos, accepts) - sizeof copy.e);
+    ex_words_raw(w, (const uint8_t *) &copy + rest, sizeof copy - rest);
+    accepts_words(i, &mp->accepts, w);
     for (uint32_t k = 0; k < mp->candidate.found_count; k++) {
         ex_word(w, mp->candidate.found[k].index);
         ex_word(w, mp->candidate.found[k].epoch);
@@ -233,7 +275,7 @@ static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
     }
     for (uint64_t k = 0; mp->lead.ring != NULL && k <= mp->lead.mask; k++) {
         ex_word(w, mp->lead.ring[k].acks);
-        ex_word(w, mp->lead.ring[k].sent_us);
+        ex_word(w, mp->lead.ring[k].bytes);
         ex_word(w, mp->lead.ring[k].chosen);
     }
     for (uint32_t k = 0; k < mp->reads.count; k++) {
