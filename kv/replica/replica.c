@@ -42,7 +42,6 @@ void replica_options_init(struct replica_options *o)
         .gossip_us = 200000,
         .trim_keep = 1000000,
         .trim_keep_bytes = 256 * 1024 * 1024,
-        .snapshot_rate = 16 * 1024 * 1024,
         .flush_us = 20000,
         .flush_operations = 4000,
         .flush_bytes = 1024 * 1024,

@@ -184,7 +184,7 @@ bool replica_space_tight(const struct replica *r, uint64_t bytes)
 bool replica_space_log_may_grow(const struct replica *r)
 {
     const struct space *s = &r->space;
-    if (!disk_watched(r) || s->disk.log == 0) {
+    if (!s->measured || s->disk.log == 0) {
         return false; /* nobody knows what is free, or the log is in memory */
     }
     if (s->disk.log_apart) {

@@ -450,12 +450,18 @@ void replica_batch_retry(struct replica *r, struct batch *b)
     }
 }
 
-/* Most of what was forwarded may have arrived, so a probe finds out what has not. */
+/* Most of what was forwarded may have arrived, so a probe finds out what has not. Urgent batches
+ * are small, and must not wait for a probe that travels behind the others. */
 void replica_forwards_link_lost(struct replica *r, uint32_t peer)
 {
     LIST_FOR_EACH(&r->sent, node) {
         struct batch *b = list_entry(node, struct batch, node);
-        if (b->sent_to == peer && peer != r->self) {
+        if (b->sent_to != peer || peer == r->self) {
+            continue;
+        }
+        if (b->urgent) {
+            batch_due(r, b);
+        } else {
             b->overdue = true;
             r->forwarding.overdue = true;
             r->forwarding.probe_due = true;

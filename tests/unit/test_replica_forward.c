@@ -136,6 +136,18 @@ TEST(test_forward_after_a_reported_loss_only_the_lost_batches_are_sent_again)
     assert_null(forwarded());
 }
 
+TEST(test_forward_after_a_reported_loss_a_renewal_waits_for_no_probe)
+{
+    start_as_follower();
+    keep_alive(1);
+    const struct value *renewal = forwarded();
+    assert_non_null(renewal);
+    replica_link_lost(node.replica, LEADER);
+    node_turn();
+    assert_ptr_equal(forwarded(), renewal);
+    assert_null(forwarded());
+}
+
 TEST(test_forward_follows_the_hint_in_the_refusal_of_a_probe)
 {
     start_as_follower();

@@ -123,6 +123,14 @@ TEST(test_replica_log_exceeds_its_bytes_for_a_receiver_while_the_disk_has_room)
     }
 }
 
+TEST(test_replica_log_exceeds_its_bytes_for_a_receiver_also_without_a_reserve)
+{
+    assert_int_equal(node.options.space.log_bytes, 0);
+    snapshot_begins();
+    replica_disk_measured(node.replica, &(struct disk_measure){.free = DISK_BYTES, .log = 1000});
+    assert_int_equal(kept_after(250), 250);
+}
+
 TEST(test_replica_log_stays_only_for_a_receiver_that_makes_progress)
 {
     snapshot_begins_on_a_measured_disk();

@@ -195,7 +195,7 @@ struct scenario_step {
     X(TRIM_KEEP, "trim-keep", COUNT, 0, 1000000000, trim_keep)                                     \
     X(TRIM_KEEP_BYTES, "trim-keep-bytes", BYTES, 0, SCENARIO_TERA, trim_keep_bytes)                \
     X(LOG_MEMORY, "log-memory", BYTES, 1, SCENARIO_TERA, log_memory_max)                           \
-    X(SNAPSHOT_RATE, "snapshot-rate", BYTES, 1, SCENARIO_TERA, snapshot_rate)                      \
+    X(SNAPSHOT_RATE, "snapshot-rate", BYTES, 0, SCENARIO_TERA, snapshot_rate)                      \
     X(LOG_SLOTS, "log-slots", COUNT, 1, 1 << 24, log_slots_max)                                    \
     X(BATCH_COMMANDS, "batch-commands", COUNT, 1, 8192, batch_commands_max)                        \
     X(BATCH_BYTES, "batch-bytes", BYTES, 1, 1 << 30, batch_bytes_max)                              \
@@ -224,12 +224,14 @@ struct scenario_step {
 
 /* And the simulator around it: when a model disk begins a new log file; whether messages travel as
  * bytes of proto/wire_peer, else as objects; the percentage of each disk that the state takes
- * (sim_space.c), 0 for endless disks; how many bytes each lane of a link queues; whether N1 is
- * checked. Both worlds: whether nodes have `heal: auto`. */
+ * (sim_space.c), 0 for endless disks; how much free space nodes measure on endless disks, 0 for no
+ * measurement; how many bytes each lane of a link queues; whether N1 is checked. Both worlds:
+ * whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
     X(DISK_BUFFER, "disk-buffer", BYTES, 1, SCENARIO_TERA, )                                       \
     X(DISK_FILL, "disk-fill", COUNT, 0, 75, )                                                      \
+    X(DISK_FREE, "disk-free", BYTES, 0, SCENARIO_TERA, )                                           \
     X(WIRE, "wire", FLAG, 0, 1, )                                                                  \
     X(PEER_QUEUE, "peer-queue", BYTES, 1, SCENARIO_TERA, )                                         \
     X(WASTE_CHECK, "waste-check", FLAG, 0, 1, )                                                    \

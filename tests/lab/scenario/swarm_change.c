@@ -182,6 +182,7 @@ static void shorten_logs(struct swarm *w)
         s->options[OPTION_MESSAGE_BYTES] = 256 + state_bytes / swarm_magnitude(w, 16, 128);
         s->options[OPTION_SNAPSHOT_RATE] =
             state_bytes * 1000000 / (w->election_us * swarm_magnitude(w, 1, 16));
+        s->options[OPTION_DISK_FREE] = swarm_chance(w, 30) ? SCENARIO_TERA : 0;
     }
 }
 

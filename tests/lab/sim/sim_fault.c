@@ -97,7 +97,8 @@ static bool reload(struct sim *sim, struct node *n)
     if (n->limited) {
         o.call_bytes_max = UINT64_C(1) << rng_below(rng, 12);
         o.apply_lag_max = UINT64_C(1) << rng_below(rng, 6);
-        o.snapshot_rate = u64_max(o.snapshot_rate >> rng_below(rng, 12), 1);
+        uint64_t rate = o.snapshot_rate != 0 ? o.snapshot_rate : 16 << 20;
+        o.snapshot_rate = u64_max(rate >> rng_below(rng, 12), 1);
         o.compaction.keep_us >>= rng_below(rng, 8);
     }
     sim_node_enter(sim, n);

@@ -5,6 +5,9 @@
  * With `option disk-fill N`, every disk grows with the largest state in the cluster, so that this
  * state takes N percent of it. Above 50, a disk always holds one state with its reserve, and never
  * two. Only states take space in this model: the node's own, a snapshot, and the evidence.
+ *
+ * Otherwise disks never fill. With `option disk-free BYTES`, nodes always measure that much free
+ * space, so they keep their logs for the receivers of their snapshots.
  */
 #include <inttypes.h>
 
@@ -42,10 +45,25 @@ static uint64_t free_bytes(const struct sim *sim, const struct node *n)
     return capacity(sim) - u64_min(capacity(sim), s->state + s->spare + s->evidence);
 }
 
+static void endless_disk_measure(const struct sim *sim, struct node *n)
+{
+    uint64_t bytes = sim->scenario->options[OPTION_DISK_FREE];
+    if (bytes == 0 || sim->now_us < n->space.measure_us) {
+        return;
+    }
+    n->space.measure_us = sim->now_us + MEASURE_US;
+    const struct disk_measure disk = {.free = bytes,
+                                      .log = BUFFER_BYTES,
+                                      .state = state_size_in_use(replica_state(n->replica)),
+                                      .flushed = replica_flushed_bytes(n->replica)};
+    replica_disk_measured(n->replica, &disk);
+}
+
 void sim_space_turn(struct sim *sim, struct node *n)
 {
     struct sim_space *s = &n->space;
     if (fill_percent(sim) == 0) {
+        endless_disk_measure(sim, n);
         return;
     }
     const struct state *state = replica_state(n->replica);
