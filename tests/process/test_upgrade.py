@@ -26,6 +26,7 @@ SOURCES = ["Makefile", "scripts/install-deps", "base", "consensus", "proto", "ne
 BUILDS = Path(ROOT, "build", "upgrade")
 NOW = int(re.search(r"define FORMAT_NEWEST (\d+)", Path(ROOT, "base/version.h").read_text())[1])
 NEXT = NOW + 1
+WITHOUT_PRIORITIES = "6d4107040dce0b578548ffab8c7911d16579160a"  # release 1.0.0
 LACKED = f"the cluster runs format {NEXT}, and this program knows formats up to {NOW}"
 NEXT_FORMAT = {
     "base/version.h": (r"(define FORMAT_NEWEST) \d+", rf"\1 {NEXT}"),
@@ -43,8 +44,8 @@ def make(folder):
 
 
 @functools.cache
-def old():
-    commit = Path(ROOT, "tests/upgrade-from").read_text().split()[-1]
+def old(commit=None):
+    commit = commit or Path(ROOT, "tests/upgrade-from").read_text().split()[-1]
     folder = BUILDS / commit
     if not folder.exists():
         archive = subprocess.run(["git", "archive", commit, *SOURCES], cwd=ROOT, capture_output=True)
@@ -187,6 +188,44 @@ def test_old_and_present_under_multipaxos():
 
 def test_old_and_present_under_paxos():
     up_and_back(old(), SYNOD, "paxos")
+
+
+def priorities_beside_the_old_program(engine):
+    def leads(name):
+        wait_for(lambda: c.cli("status").stdout.decode().endswith(f"leader {name}\n"), f"{name} to lead")
+
+    def priorities(number):
+        return [m.get("priority", 0) for m in json.loads(run(c, "member list -w json", node=number))["members"]]
+
+    before = old(WITHOUT_PRIORITIES)
+    with cluster(SYNOD, engine) as c:
+        c.start()
+        with writing(c):
+            run(c, "member update n1 --priority 50")
+            leads("n1")
+            install(c, before, 3)  # it reads the priority from its log,
+            for number in 1, 3:
+                assert "member 3 runs synod 1.0.0" in run(c, "member update n2 --priority 7", REFUSED, node=number)
+            run(c, f"cluster engine {'raft' if engine == 'multipaxos' else 'multipaxos'}", node=1)
+            snapshot(c, 2, 3, before)  # and from a snapshot
+            install(c, SYNOD, 3)
+            assert priorities(3) == [50, 0, 0]
+            leads("n1")
+
+            install(c, before, 3)
+            lead(c, 3)
+            run(c, f"cluster engine {engine}", node=3)  # all nodes forget the priority together
+            install(c, SYNOD, 3)
+            wait_for(lambda: all(priorities(i) == [0, 0, 0] for i in c.ids), "no priorities")
+        assert not any("heal" in c[i].log() or "not decode" in c[i].log() for i in c.ids)
+
+
+def test_priorities_beside_the_old_program_under_raft():
+    priorities_beside_the_old_program("raft")
+
+
+def test_priorities_beside_the_old_program_under_multipaxos():
+    priorities_beside_the_old_program("multipaxos")
 
 
 def test_present_and_next():
