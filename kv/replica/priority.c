@@ -140,14 +140,15 @@ bool priority_outranks(const struct priority *p, const struct priority_record *r
            !held_back(p, record, rival);
 }
 
-bool priority_due(struct priority *p, uint64_t commit)
+bool priority_due(struct priority *p, struct priority_lead lead)
 {
-    if (p->leader != PRIORITY_LEADER_SELF || p->now_us < p->sample_us) {
+    bool first = p->sample_us == 0 || lead.epoch != p->epoch;
+    if (p->leader != PRIORITY_LEADER_SELF || (!first && p->now_us < p->sample_us)) {
         return false;
     }
-    bool first = p->sample_us == 0;
+    p->epoch = lead.epoch;
     p->sample_us = p->now_us + p->patience_us / 2;
-    p->last_commit = first ? commit : p->next_commit;
-    p->next_commit = commit;
+    p->last_commit = first ? lead.commit : p->next_commit;
+    p->next_commit = lead.commit;
     return !first;
 }

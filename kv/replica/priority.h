@@ -73,10 +73,13 @@ struct priority {
     uint64_t hold_since_us; /* when an operator chose this node; 0: no choice holds */
     uint32_t chosen;        /* the member that an operator last asked this node to make leader, */
     uint64_t chosen_us;     /* and when */
+    uint64_t epoch;         /* in which the leader last looked for a successor */
     uint64_t sample_us;     /* when the leader next looks for a successor */
     uint64_t next_commit;   /* its commit index when it last looked, */
     uint64_t last_commit;   /* and the time before */
     uint64_t hand_overs;    /* how many this node has begun because of priorities */
+    uint32_t successor;       /* of such a hand-over that is under way; 0: none is */
+    uint64_t successor_match; /* how much of the log the successor had in the last round */
 };
 
 void priority_init(struct priority *p, uint64_t patience_us);
@@ -97,7 +100,12 @@ bool priority_outranks(const struct priority *p, const struct priority_record *r
                        const struct priority_record *rival);
 
 /* Whether the leader should look for a successor in this round. Writes wait while a successor
- * catches up, so its log must hold last_commit, which was committed a short while ago. */
-bool priority_due(struct priority *p, uint64_t commit);
+ * catches up, so its log must hold last_commit, which was committed a short while ago. In a new
+ * epoch, nothing is known about the followers yet, so the wait begins again. */
+struct priority_lead {
+    uint64_t epoch;
+    uint64_t commit;
+};
+bool priority_due(struct priority *p, struct priority_lead lead);
 
 #endif

@@ -105,16 +105,44 @@ static uint32_t best_above(const struct replica *r, const struct peer *rival)
     return best == NULL ? 0 : best->id;
 }
 
+static uint64_t match_of(const struct replica *r, uint32_t voter)
+{
+    struct consensus_status status;
+    consensus_status(r->consensus, &status);
+    int rank = membership_rank(&r->roster.voters, voter);
+    return rank < 0 ? 0 : status.match[rank];
+}
+
+/* Raft gives up a hand-over after an election timeout, but a saturated link may need longer for the
+ * entries in flight. So the time starts again while the successor gains entries. That ends soon,
+ * because the log does not grow during a hand-over. */
+static void prolong_hand_over(struct replica *r)
+{
+    struct priority *p = &r->priority;
+    if (p->successor == 0 || p->successor != r->successor || !replica_handing_over(r)) {
+        p->successor = 0;
+        return;
+    }
+    uint64_t match = match_of(r, p->successor);
+    if (match > p->successor_match && replica_hand_over(r, p->successor)) {
+        p->successor_match = match;
+    }
+}
+
 void replica_priority_tick(struct replica *r)
 {
+    const struct priority_lead lead = {.epoch = r->epoch, .commit = log_commit(r->log)};
     observe(r);
-    if (!priority_due(&r->priority, log_commit(r->log)) || r->stopping || replica_handing_over(r) ||
+    prolong_hand_over(r);
+    if (!priority_due(&r->priority, lead) || r->stopping || replica_handing_over(r) ||
         r->change != NULL || r->roster.newest.number != r->configuration) {
         return;
     }
     uint32_t to = best_above(r, replica_peer(r, r->self));
     if (to != 0 && replica_hand_over(r, to)) {
         r->priority.hand_overs++;
+        r->priority.successor = to;
+        r->priority.successor_match = match_of(r, to);
         r->dirty = true;
         replica_mark(r, MARK_PRIORITY_HANDS_OVER);
     }
