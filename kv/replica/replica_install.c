@@ -154,7 +154,8 @@ static void begin(struct replica *r, uint32_t sender)
     }
 }
 
-/* Whether the voters that this node hears are a quorum only with those that have to catch up. */
+/* Whether the voters that this node hears are a quorum only with those that have to catch up. Just
+ * after a start, a voter that has not had time to speak counts as up to date. */
 static bool quorum_waits(const struct replica *r, const struct peer *sender)
 {
     uint64_t own = 0;
@@ -167,6 +168,8 @@ static bool quorum_waits(const struct replica *r, const struct peer *sender)
         } else if (replica_present(r, peer)) {
             heard |= peer->vote;
             current |= peer->applied >= sender->trimmed ? peer->vote : 0;
+        } else if (peer->gossip_life == 0 && !replica_silent(r, peer)) {
+            current |= peer->vote;
         }
     }
     return own != 0 && quorum_reached(&r->roster.voters, heard | own) &&

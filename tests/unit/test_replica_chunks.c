@@ -251,5 +251,16 @@ TEST(test_chunks_keep_to_a_configured_rate_in_an_idle_cluster)
 TEST(test_chunks_are_not_throttled_while_the_quorum_needs_the_receiver)
 {
     set_rate(CHUNK_MAX / 4);
+    node_pass(2 * node.options.consensus.election_us);
     assert_int_equal(acknowledged_after_ms((struct cluster) {.leader_is_down = true}, 2), 2);
+}
+
+TEST(test_chunks_are_throttled_while_a_voter_has_not_had_time_to_connect)
+{
+    node_make(&scripted_leader_ops, 3);
+    node.options.gossip_us = ROUND_US;
+    node.options.consensus.election_us = UINT64_C(10) * ROUND_US;
+    node.options.snapshot_rate = UINT64_C(20) * CHUNK_MAX;
+    node_start();
+    assert_int_equal(acknowledged_after_ms((struct cluster) {.leader_is_down = true}, 2), 50);
 }
