@@ -98,10 +98,12 @@ void replica_gossip_vouch(struct replica *r)
     r->vouched = r->started ? confirmed_to(r) : 0;
 }
 
-/* The window towards a peer that is gone fills up, too, which says nothing about the link. */
+/* The window towards a peer that is gone fills up, too, and that of a former leader may stay full.
+ * Neither says anything about the link. */
 static void sample_window(const struct replica *r, struct peer *peer)
 {
-    bool full = replica_present(r, peer) && consensus_window_full(r->consensus, peer->id);
+    bool sends = r->role == ROLE_LEADER || r->role == ROLE_PROPOSER;
+    bool full = sends && replica_present(r, peer) && consensus_window_full(r->consensus, peer->id);
     peer->full_rounds = (uint16_t) (peer->full_rounds << 1 | full);
 }
 

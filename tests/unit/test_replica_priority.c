@@ -234,3 +234,30 @@ TEST(test_replica_priority_is_not_set_beside_a_node_of_1_0_0)
     assert_ok(replica_priority(node.replica, 2, &priority));
     assert_int_equal(priority, 1);
 }
+
+static struct replica_peer_status status_of(uint32_t id)
+{
+    const struct replica_status status = node_status();
+    uint32_t i = 0;
+    while (i < status.peers_count && status.peers[i].id != id) {
+        i++;
+    }
+    assert_true(i < status.peers_count);
+    return status.peers[i];
+}
+
+TEST(test_replica_priority_former_leader_reports_no_saturated_link)
+{
+    struct flow *towards_second = &node.engine.engine.flows[1];
+    start(0, 0);
+    towards_second->bytes = towards_second->window;
+    assert_int_equal(run(SECOND_US), 0);
+    assert_false(status_of(2).saturated);
+    assert_int_equal(run(3 * SECOND_US), 0);
+    assert_true(status_of(2).saturated);
+    assert_false(status_of(3).saturated);
+    node_lead(3);
+    assert_int_equal(run(2 * SECOND_US), 0);
+    assert_false(status_of(2).saturated);
+    towards_second->bytes = 0;
+}
