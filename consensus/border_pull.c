@@ -260,9 +260,10 @@ static void on_pull(struct consensus *c, struct border_peer *peer, const struct 
     flow_acked(&s->flow, (struct flow_ack){.position = commit, .now_us = c->engine->now_us});
     if (m->ctx != s->id && s->flow.count > 0) {
         flow_lost(&s->flow);
+        s->open = true;
     }
     s->endless = m->last != 0;
-    s->open |= m->reject || m->ctx != s->id || m->ctx == 0 || s->endless;
+    s->open |= m->reject || m->ctx == 0 || s->endless;
     s->id = m->ctx;
     s->grant = m->ctx == 0 ? LOG_INDEX_MAX : m->hint.index;
     s->heard_us = c->engine->now_us;
@@ -425,8 +426,9 @@ void border_pull(struct consensus *c)
         struct border_peer *peer = &c->border.peers[i];
         if (peer->stream.open) {
             uint64_t sent = peer->stream.sent;
+            uint64_t tell_us = peer->tell_us; /* what it awaits may be the stop-sign */
             stream_fill(c, peer);
-            if (peer->stream.sent > sent) {
+            if (peer->stream.sent > sent || peer->tell_us > tell_us) {
                 engine_mark(e, MARK_MEMBER_PULL_AWAITED);
             }
         }

@@ -90,7 +90,7 @@ void flow_sent(struct flow *f, uint64_t now_us, struct flow_message message)
  */
 static void measure(struct flow *f, const struct flow_record *record, uint64_t now_us)
 {
-    uint64_t took_us = u64_min(u64_max(now_us - record->sent_us, 1), ROUND_MAX_US);
+    uint64_t took_us = u64_min(now_us - record->sent_us, ROUND_MAX_US);
     f->round_us = flow_smooth(f->round_us, took_us);
     if (record->ahead == 0 || f->shortest_us == 0 || took_us < f->shortest_us) {
         f->shortest_us = took_us;
@@ -111,7 +111,7 @@ void flow_acked(struct flow *f, struct flow_ack ack)
 {
     while (f->count > 0 && record_at(f, 0)->position <= ack.position) {
         const struct flow_record *record = record_at(f, 0);
-        if (!record->repeated && record->bytes > 0) {
+        if (!record->repeated && record->bytes > 0 && ack.now_us > record->sent_us) {
             measure(f, record, ack.now_us);
         }
         pop(f);

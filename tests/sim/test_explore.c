@@ -188,7 +188,11 @@ TEST(test_explore_one_change_of_members_is_walked_to_the_end)
         /* Old and new quorums need not meet: 1 becomes 1 2 3; 1 becomes 2; 1 2 3 become 2 3 4. */
         {"led-bare+fifo+instant-n3c1r0t0x0d0p1-raft1s2m0", SHORT, SHORT, SERVED | AWAITED},
         {"led-bare-n3c0r0t0x1d0p1-raft1s2m0", LONG, SHORT, RESTARTED},
-        {"led-bare-n3c1r0t1x1d0p2-raft1s2m1", SHORT, SHORT, SERVED | AWAITED | CUT},
+        /* A time-out sends each observer a probe. With a command, a crash and any order of messages
+         * as well, there are too many states, so each of these three goes without one of those. */
+        {"led-bare-n3c1r0t0x1d0p2-raft1s2m1", SHORT, SHORT, SERVED | AWAITED | CUT},
+        {"led-bare-n3c0r0t1x1d0p2-raft1s2m1", SHORT, SHORT, 0},
+        {"led-bare+fifo-n3c1r0t1x1d0p2-raft1s2m1", LONG, LONG, SERVED | AWAITED | CUT},
         {"led-bare+fifo+instant-n4c0r0t0x0d0p1-raft1s1m1", SHORT, SHORT, AWAITED},
     };
     for (uint32_t k = 0; k < ARRAY_SIZE(cases); k++) {

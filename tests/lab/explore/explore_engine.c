@@ -24,6 +24,12 @@ static void message_words(const struct ex_instance *i, const struct message *m, 
     ex_message_words(i->x, m, w);
 }
 
+/* No log is longer than EX_SLOTS, so all higher grants of a pull allow the same. */
+static uint64_t grant_word(uint64_t grant)
+{
+    return u64_min(grant, EX_SLOTS);
+}
+
 void ex_message_words(const struct explorer *x, const struct message *m, struct ex_words *w)
 {
     const uint64_t fixed[] = {
@@ -35,7 +41,7 @@ void ex_message_words(const struct explorer *x, const struct message *m, struct 
         m->pos.epoch,
         m->last,
         m->commit,
-        m->hint.index,
+        m->type == MSG_PULL ? grant_word(m->hint.index) : m->hint.index,
         m->hint.epoch,
         m->ctx,
         m->seen,
@@ -101,7 +107,8 @@ static void log_words(const struct ex_instance *i, struct ex_words *w)
 
 static void flow_words(const struct flow *f, struct ex_words *w)
 {
-    const uint64_t fixed[] = {f->count,       f->draining, f->window, f->highest,
+    uint64_t window = f->window == 0 ? FLOW_WINDOW_FIRST : f->window; /* 0: no peer yet */
+    const uint64_t fixed[] = {f->count,       f->draining, window,          f->highest,
                               f->shortest_us, f->round_us, flow_deadline(f)};
     ex_words_raw(w, fixed, sizeof fixed);
     for (uint32_t k = 0; k < f->count; k++) {
@@ -109,6 +116,18 @@ static void flow_words(const struct flow *f, struct ex_words *w)
         const uint64_t record[] = {r->position, r->bytes, r->sent_us, r->ahead, r->repeated};
         ex_words_raw(w, record, sizeof record);
     }
+}
+
+/* The pull that opens a stream sets most fields anew, so those of an idle one are left out. */
+static void stream_words(const struct pull_stream *s, struct ex_words *w)
+{
+    bool busy = s->open || s->flow.count > 0;
+    const uint64_t fixed[] = {s->open, s->load_id, busy ? s->id : 0, busy ? s->sent : 0};
+    ex_words_raw(w, fixed, sizeof fixed);
+    ex_word(w, s->open ? grant_word(s->grant) : 0);
+    ex_word(w, s->open && s->endless);
+    ex_word(w, s->flow.count > 0 ? s->heard_us : 0);
+    flow_words(&s->flow, w);
 }
 
 static void items_words(const struct ex_instance *i, const struct list *items, struct ex_words *w)
@@ -154,8 +173,10 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
             return; /* no pull crosses the border, and border_announce resets the rest */
         }
     }
-    const uint64_t taker[] = {b->giver, b->giver != 0 && b->acknowledges, b->source, b->source_us,
-                              b->waited_us};
+    /* Only a giver of 1.0.0 makes waited_us matter. */
+    bool pulls = engine_pulls(c->engine);
+    const uint64_t taker[] = {b->giver, b->giver != 0 && b->acknowledges, pulls ? b->source : 0,
+                              pulls ? b->source_us : 0};
     ex_words_raw(w, taker, sizeof taker);
     uint64_t ahead = b->pull_write > c->out.write_id; /* writes that hold up the next pull */
     LIST_FOR_EACH(&c->out.outstanding, node) {
@@ -167,11 +188,12 @@ static void facade_words(const struct ex_instance *i, struct ex_words *w)
         for (uint32_t k = 0; k < b->peers_met; k++) {
             p = b->peers[k].id == id ? b->peers[k] : p;
         }
-        const struct pull_stream *s = &p.stream;
-        const uint64_t peer[] = {p.id,    p.number, p.tell_us,  p.pull_us,   p.gaps,  s->id,
-                                 s->sent, s->grant, s->load_id, s->heard_us, s->open, s->endless};
+        const uint64_t peer[] = {p.id, p.number, p.tell_us, p.pull_us, p.gaps};
         ex_words_raw(w, peer, sizeof peer);
-        flow_words(&s->flow, w);
+        stream_words(&p.stream, w);
+        if (engine_number(c->engine->protocol) == ENGINE_RAFT) {
+            ex_word(w, engine_pull_progress(c->engine, id).sent);
+        }
     }
 }
 
@@ -182,9 +204,6 @@ static void base_words(const struct engine *e, struct ex_words *w)
     ex_word(w, e->heard_start_us);
     ex_word(w, e->flush_wanted);
     ex_words_raw(w, e->heard_us, e->options.members.count * sizeof e->heard_us[0]);
-    for (uint32_t rank = 0; rank < e->options.members.count; rank++) {
-        flow_words(&e->flows[rank], w);
-    }
 }
 
 static void raft_words(struct engine *e, struct ex_words *w)
@@ -263,6 +282,9 @@ static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
     copy.elections = 0;
     copy.leader_changes = 0;
     copy.dropped = 0;
+    if (mp->notice.last <= log_commit(mp->e.log)) {
+        copy.notice = (struct notice){0}; /* it has no more to say */
+    }
     size_t rest = offsetof(struct multipaxos, accepts) + sizeof copy.accepts;
     ex_words_raw(w, (const uint8_t *) &copy + sizeof copy.e,
                  offsetof(struct multipaxos, accepts) - sizeof copy.e);
@@ -307,6 +329,9 @@ void ex_instance_words(const struct ex_instance *i, struct ex_words *w)
     facade_words(i, w);
     if (i->c->phase == PHASE_ENDED || i->c->engine->self_rank < 0) {
         return; /* the engine gets no more calls, or has no fields of its own */
+    }
+    for (uint32_t rank = 0; rank < i->c->engine->options.members.count; rank++) {
+        flow_words(&i->c->engine->flows[rank], w);
     }
     switch (engine_number(i->c->engine->ops)) {
     case ENGINE_RAFT:

@@ -469,7 +469,9 @@ void ex_instance_give(struct ex_instance *i, uint32_t input)
         store(i);
         break;
     case EX_TIMEOUT:
-        i->now_us = u64_max(i->now_us, consensus_deadline(i->c));
+        if (consensus_deadline(i->c) != UINT64_MAX) { /* a lone voter may have none */
+            i->now_us = u64_max(i->now_us, consensus_deadline(i->c));
+        }
         consensus_tick(i->c, i->now_us);
         break;
     case EX_PROPOSE:
