@@ -40,6 +40,8 @@ def test_frames_agree_with_the_trace_of_the_run_in_any_order():
     expect(sim("run", "--scenario", script, "-e", "raft", "--trace", path("trace")), GREEN)
     with open(path("trace"), encoding="utf-8") as f:
         events = [json.loads(line) for line in f]
+    # A node that is told of a stop-sign commits it without an event "commit".
+    events = [{**e, "event": "commit"} if e["event"] == "end" else e for e in events]
     told = [e for e in events if e["event"] in ("commit", "apply", "became_leader")]
     told = list({(e["t"], e["node"], e["event"]): e for e in told}.values())  # the last of a moment
     assert len(told) > 200
