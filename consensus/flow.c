@@ -70,6 +70,7 @@ void flow_sent(struct flow *f, uint64_t now_us, struct flow_message message)
     }
     if (f->count == 0) {
         f->probe_us = now_us + flow_timeout_us(f);
+        f->drained = f->draining;
         f->draining = false;
     }
     *record_at(f, f->count++) = (struct flow_record){
@@ -92,10 +93,14 @@ static void measure(struct flow *f, const struct flow_record *record, uint64_t n
 {
     uint64_t took_us = u64_min(now_us - record->sent_us, ROUND_MAX_US);
     f->round_us = flow_smooth(f->round_us, took_us);
-    if (record->ahead == 0 || f->shortest_us == 0 || took_us < f->shortest_us) {
+    /* A large message after a pause is slow because of TCP's slow start, and says little about the
+     * path. So it may raise the shortest round only if the flow was drained to measure that. */
+    bool alone = record->ahead == 0 && (f->drained || record->bytes <= FLOW_WINDOW_MIN / 4);
+    if (alone || f->shortest_us == 0 || took_us < f->shortest_us) {
         f->shortest_us = took_us;
     }
-    uint64_t allowed_us = 2 * f->shortest_us + FLOW_QUEUE_US;
+    /* A router often queues only one round trip of data. If that is full, heartbeats are lost. */
+    uint64_t allowed_us = f->shortest_us * 11 / 8 + FLOW_QUEUE_US;
     uint64_t target = (record->ahead + record->bytes) * allowed_us / took_us;
     if (took_us <= allowed_us) {
         target = u64_max(target, f->window);

@@ -4,7 +4,7 @@
  * The sender gives each message with a payload a position, such as its last log index or a serial
  * number, and the peer acknowledges positions. From that, a flow knows three things:
  *
- *   window   How many bytes may be in flight. It is what the link delivers in twice its shortest
+ *   window   How many bytes may be in flight. It is what the link delivers in 11/8 of its shortest
  *            round time plus FLOW_QUEUE_US, so it fills a long link and keeps a slow link's queue
  *            short. A round lasts from sending to the answer, and includes the peer's disk.
  *   timeout  How long an answer may take before the sender asks what became of it.
@@ -54,6 +54,7 @@ struct flow {
     uint32_t capacity;
     uint32_t head;
     uint32_t count;       /* messages in flight */
+    bool drained;         /* the flow was draining before the present run of messages */
     bool draining;        /* nothing more is sent until nothing is in flight */
     uint64_t bytes;       /* in flight */
     uint64_t window;      /* in bytes */

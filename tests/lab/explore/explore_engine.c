@@ -111,6 +111,7 @@ static void flow_words(const struct flow *f, struct ex_words *w)
     const uint64_t fixed[] = {f->count,       f->draining, window,          f->highest,
                               f->shortest_us, f->round_us, flow_deadline(f)};
     ex_words_raw(w, fixed, sizeof fixed);
+    ex_word(w, f->drained);
     for (uint32_t k = 0; k < f->count; k++) {
         const struct flow_record *r = &f->records[(f->head + k) % f->capacity];
         const uint64_t record[] = {r->position, r->bytes, r->sent_us, r->ahead, r->repeated};
