@@ -49,7 +49,7 @@ TEST(test_priority_crash_counts_although_the_member_is_elected_again)
     observe_after(1, true);
     observe_after(MINUTE_US, true);
     assert_int_equal(record.failures, 0);
-    priority_observe(&p, &record, &(struct priority_facts){.incarnation = 2, .leads = true});
+    priority_observe(&p, &record, &(struct priority_facts) {.incarnation = 2, .leads = true});
     assert_int_equal(record.failures, 1);
 }
 
