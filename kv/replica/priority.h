@@ -70,14 +70,14 @@ struct priority {
     uint64_t now_us;
     uint64_t patience_us; /* a peer that is silent for this long counts as gone */
     enum priority_leader leader;
-    uint64_t hold_since_us; /* when an operator chose this node; 0: no choice holds */
-    uint32_t chosen;        /* the member that an operator last asked this node to make leader, */
-    uint64_t chosen_us;     /* and when */
-    uint64_t epoch;         /* in which the leader last looked for a successor */
-    uint64_t sample_us;     /* when the leader next looks for a successor */
-    uint64_t next_commit;   /* its commit index when it last looked, */
-    uint64_t last_commit;   /* and the time before */
-    uint64_t hand_overs;    /* how many this node has begun because of priorities */
+    uint64_t hold_since_us;   /* when an operator chose this node; 0: no choice holds */
+    uint32_t chosen;          /* the member that an operator last asked this node to make leader, */
+    uint64_t chosen_us;       /* and when */
+    uint64_t epoch;           /* in which the leader last looked for a successor */
+    uint64_t sample_us;       /* when the leader next looks for a successor */
+    uint64_t next_commit;     /* its commit index when it last looked, */
+    uint64_t last_commit;     /* and the time before */
+    uint64_t hand_overs;      /* how many this node has begun because of priorities */
     uint32_t successor;       /* of such a hand-over that is under way; 0: none is */
     uint64_t successor_match; /* how much of the log the successor had in the last round */
 };
