@@ -16,12 +16,14 @@ enum {
 
 static struct accept_item *item_of(struct list_node *node)
 {
+    /* NOLINTNEXTLINE(bugprone-casting-through-void): that is how list_entry works. */
     return node == NULL ? NULL : list_entry(node, struct accept_item, node);
 }
 
-static void item_free(struct accept_item *item)
+static void item_free(const struct list *items, struct accept_item *item)
 {
     list_remove(&item->node);
+    ASSERT(items->head.next != &item->node); /* the static analyzer cannot work that out */
     value_unref(item->entry.value);
     free(item);
 }
@@ -29,14 +31,14 @@ static void item_free(struct accept_item *item)
 static void items_free(struct list *items)
 {
     LIST_FOR_EACH_SAFE(items, node, after) {
-        item_free(item_of(node));
+        item_free(items, item_of(node));
     }
 }
 
 void accept_queue_init(struct accept_queue *q)
 {
     for (uint32_t rank = 0; rank < NODES_MAX; rank++) {
-        q->peers[rank] = (struct accept_peer){0};
+        q->peers[rank] = (struct accept_peer) {0};
         list_init(&q->peers[rank].waiting);
         list_init(&q->peers[rank].flying);
     }
@@ -55,7 +57,7 @@ void accept_queue_add(struct accept_queue *q, struct engine *e, const struct ent
     for (uint32_t rank = 0; rank < e->options.members.count; rank++) {
         if ((int) rank != e->self_rank) {
             struct accept_item *item = xmalloc(sizeof *item);
-            *item = (struct accept_item){.entry = *entry, .added_us = e->now_us};
+            *item = (struct accept_item) {.entry = *entry, .added_us = e->now_us};
             item->entry.value = value_ref(entry->value);
             list_push_back(&q->peers[rank].waiting, &item->node);
         }
@@ -100,7 +102,7 @@ static void drop_chosen(struct accept_peer *peer, const struct log *l)
         if (!is_chosen(l, item_of(node)->entry.index) && !item_of(node)->withdrawn) {
             return;
         }
-        item_free(item_of(node));
+        item_free(&peer->waiting, item_of(node));
     }
 }
 
@@ -137,7 +139,7 @@ static struct message *take_waiting(struct accept_queue *q, struct engine *e, ui
         struct accept_item *item = item_of(node);
         const struct entry *entry = &item->entry;
         if (is_obsolete(e->log, item)) {
-            item_free(item);
+            item_free(&peer->waiting, item);
             continue;
         }
         bool fits = m == NULL ? room > 0
@@ -154,7 +156,7 @@ static struct message *take_waiting(struct accept_queue *q, struct engine *e, ui
         list_push_back(&peer->flying, node);
     }
     if (m != NULL) {
-        flow_sent(flow, e->now_us, (struct flow_message){.position = m->ctx, .bytes = m->bytes});
+        flow_sent(flow, e->now_us, (struct flow_message) {.position = m->ctx, .bytes = m->bytes});
     }
     return m;
 }
@@ -199,8 +201,7 @@ struct message *accept_queue_next(struct accept_queue *q, struct engine *e, uint
 static void requeue_lost(struct accept_peer *peer, struct engine *e, struct flow *flow,
                          uint64_t serial)
 {
-    struct list again;
-    list_init(&again);
+    struct list_node *front = peer->waiting.head.next;
     uint64_t lost = 0;
     LIST_FOR_EACH_SAFE(&peer->flying, node, after) {
         struct accept_item *item = item_of(node);
@@ -209,16 +210,14 @@ static void requeue_lost(struct accept_peer *peer, struct engine *e, struct flow
         }
         lost = item->serial;
         if (is_chosen(e->log, item->entry.index)) {
-            item_free(item); /* if the peer lacks the value, its learner asks */
+            item_free(&peer->flying, item); /* if the peer lacks the value, its learner asks */
         } else {
             list_remove(node);
-            list_push_back(&again, node);
+            list_insert_between(front->prev, node, front);
         }
     }
     if (lost != 0) {
         flow_lost_to(flow, lost);
-        list_splice_back(&again, &peer->waiting);
-        list_splice_back(&peer->waiting, &again);
     }
 }
 
@@ -232,7 +231,7 @@ static void on_answer(struct accept_peer *peer, struct engine *e, struct flow *f
         }
         if (item->entry.epoch == m->epoch && item->entry.index >= m->pos.index &&
             item->entry.index <= m->last) {
-            item_free(item);
+            item_free(&peer->flying, item);
         }
     }
     /* A refusal does not wait for the disk, so it may overtake earlier answers. */
@@ -241,7 +240,7 @@ static void on_answer(struct accept_peer *peer, struct engine *e, struct flow *f
     }
     const struct accept_item *oldest = item_of(list_first(&peer->flying));
     uint64_t answered = oldest == NULL ? peer->serial : oldest->serial - 1;
-    flow_acked(flow, (struct flow_ack){.position = answered, .now_us = e->now_us});
+    flow_acked(flow, (struct flow_ack) {.position = answered, .now_us = e->now_us});
     peer->timeouts = 0;
     e->flush_wanted |= !list_empty(&peer->waiting);
 }

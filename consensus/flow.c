@@ -15,13 +15,13 @@ void flow_init(struct flow *f, struct flow_limits limits)
 {
     ASSERT(limits.messages_max > 0);
     ASSERT(limits.timeout_min_us > 0);
-    *f = (struct flow){.limits = limits, .window = FLOW_WINDOW_FIRST};
+    *f = (struct flow) {.limits = limits, .window = FLOW_WINDOW_FIRST};
 }
 
 void flow_release(struct flow *f)
 {
     free(f->records);
-    *f = (struct flow){0};
+    *f = (struct flow) {0};
 }
 
 uint64_t flow_room(const struct flow *f)
@@ -73,7 +73,7 @@ void flow_sent(struct flow *f, uint64_t now_us, struct flow_message message)
         f->drained = f->draining;
         f->draining = false;
     }
-    *record_at(f, f->count++) = (struct flow_record){
+    *record_at(f, f->count++) = (struct flow_record) {
         .position = message.position,
         .bytes = message.bytes,
         .sent_us = now_us,

@@ -11,7 +11,8 @@ enum { TIMEOUT_US = 150000, MESSAGES_MAX = 1024, MESSAGE_BYTES = 65536 };
 static struct flow flow_new(void)
 {
     struct flow f;
-    flow_init(&f, (struct flow_limits){.messages_max = MESSAGES_MAX, .timeout_min_us = TIMEOUT_US});
+    flow_init(&f,
+              (struct flow_limits) {.messages_max = MESSAGES_MAX, .timeout_min_us = TIMEOUT_US});
     return f;
 }
 
@@ -25,7 +26,7 @@ struct link {
 static void saturate(struct link link)
 {
     const uint64_t wire_us = MESSAGE_BYTES * UINT64_C(1000000) / link.rate;
-    uint64_t answer_us[MESSAGES_MAX];
+    uint64_t answer_us[MESSAGES_MAX] = {0};
     uint64_t now_us = 0;
     uint64_t free_us = 0;
     uint64_t sent = 0;
@@ -35,14 +36,14 @@ static void saturate(struct link link)
         while (flow_room(&f) > 0) {
             free_us = u64_max(free_us, now_us) + wire_us;
             answer_us[++sent % MESSAGES_MAX] = free_us + link.round_trip_us;
-            flow_sent(&f, now_us, (struct flow_message){sent, MESSAGE_BYTES});
+            flow_sent(&f, now_us, (struct flow_message) {sent, MESSAGE_BYTES});
         }
         if (now_us > 20000000) {
             bytes += MESSAGE_BYTES;
             assert_true(free_us - now_us < link.round_trip_us + 2 * (FLOW_QUEUE_US + wire_us));
         }
         now_us = answer_us[acked % MESSAGES_MAX];
-        flow_acked(&f, (struct flow_ack){.position = acked, .now_us = now_us});
+        flow_acked(&f, (struct flow_ack) {.position = acked, .now_us = now_us});
     }
     assert_true(bytes >= 9 * link.rate);
     flow_release(&f);
@@ -53,7 +54,7 @@ TEST(test_flow_fills_each_link_and_keeps_its_queue_short)
     static const uint64_t round_trips_us[] = {200, 20000, 200000};
     for (uint64_t rate = 1250000; rate <= 125000000; rate *= 10) {
         for (size_t i = 0; i < ARRAY_SIZE(round_trips_us); i++) {
-            saturate((struct link){.rate = rate, .round_trip_us = round_trips_us[i]});
+            saturate((struct link) {.rate = rate, .round_trip_us = round_trips_us[i]});
         }
     }
 }
@@ -62,14 +63,14 @@ TEST(test_flow_probe_is_due_after_a_timeout_or_a_reported_loss)
 {
     struct flow f = flow_new();
     assert_int_equal(flow_deadline(&f), UINT64_MAX);
-    flow_sent(&f, 0, (struct flow_message){1, MESSAGE_BYTES});
+    flow_sent(&f, 0, (struct flow_message) {1, MESSAGE_BYTES});
     assert_false(flow_probe(&f, TIMEOUT_US - 1));
     assert_true(flow_probe(&f, TIMEOUT_US));
     assert_false(flow_probe(&f, TIMEOUT_US + 1));
     flow_suspect(&f);
     assert_true(flow_probe(&f, TIMEOUT_US + 1));
     assert_int_equal(f.bytes, MESSAGE_BYTES);
-    flow_acked(&f, (struct flow_ack){.position = 1, .now_us = 300000});
+    flow_acked(&f, (struct flow_ack) {.position = 1, .now_us = 300000});
     assert_int_equal(flow_deadline(&f), UINT64_MAX);
     assert_int_equal(flow_timeout_us(&f), 600000);
     flow_release(&f);
@@ -78,13 +79,13 @@ TEST(test_flow_probe_is_due_after_a_timeout_or_a_reported_loss)
 TEST(test_flow_loss_halves_the_window_and_a_copy_is_not_timed)
 {
     struct flow f = flow_new();
-    flow_sent(&f, 0, (struct flow_message){1, MESSAGE_BYTES});
-    flow_sent(&f, 0, (struct flow_message){2, MESSAGE_BYTES});
+    flow_sent(&f, 0, (struct flow_message) {1, MESSAGE_BYTES});
+    flow_sent(&f, 0, (struct flow_message) {2, MESSAGE_BYTES});
     flow_lost_to(&f, 1);
     assert_int_equal(flow_room(&f), FLOW_WINDOW_FIRST / 2 - MESSAGE_BYTES);
     flow_reset(&f);
-    flow_sent(&f, 1000, (struct flow_message){2, MESSAGE_BYTES});
-    flow_acked(&f, (struct flow_ack){.position = 2, .now_us = 2000});
+    flow_sent(&f, 1000, (struct flow_message) {2, MESSAGE_BYTES});
+    flow_acked(&f, (struct flow_ack) {.position = 2, .now_us = 2000});
     assert_int_equal(f.count, 0);
     assert_int_equal(f.round_us, 0);
     flow_release(&f);
@@ -94,10 +95,10 @@ TEST(test_flow_loss_halves_the_window_and_a_copy_is_not_timed)
 TEST(test_flow_slow_start_does_not_raise_the_shortest_round)
 {
     struct flow f = flow_new();
-    flow_sent(&f, 0, (struct flow_message){1, 100});
-    flow_acked(&f, (struct flow_ack){.position = 1, .now_us = 300000});
-    flow_sent(&f, 1000000, (struct flow_message){2, FLOW_WINDOW_FIRST / 4});
-    flow_acked(&f, (struct flow_ack){.position = 2, .now_us = 2500000});
+    flow_sent(&f, 0, (struct flow_message) {1, 100});
+    flow_acked(&f, (struct flow_ack) {.position = 1, .now_us = 300000});
+    flow_sent(&f, 1000000, (struct flow_message) {2, FLOW_WINDOW_FIRST / 4});
+    flow_acked(&f, (struct flow_ack) {.position = 2, .now_us = 2500000});
     assert_int_equal(f.shortest_us, 300000);
     flow_release(&f);
 }
