@@ -34,7 +34,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 1", "line 1: `1`: this version of the format is unknown; 2 is known"},
         {"scenario 2\nnods 3",
          "line 2: `nods`: unknown line; one of scenario, engine, mode, at, when, expect, "
-         "priorities, nodes, seed, length, option, clients, mix, network, disk"},
+         "priorities, require, nodes, seed, length, option, clients, mix, network, disk"},
         {"scenario 2\n\nengine zab",
          "line 3: `zab`: unknown engine; one of paxos, multipaxos, raft, any"},
         {"scenario 2\nnodes", "line 2: the line ends where a whole number is expected"},
@@ -99,7 +99,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s clock 1 hang",
          "line 2: `hang`: unknown fault; one of jump, stop, drift"},
         {"scenario 2\nat 1s power-loss 8",
-         "line 2: `8`: a node is expected: 1 to 7, leader, all or it"},
+         "line 2: `8`: a node is expected: 1 to 7, leader, follower, follower1 to follower6, "
+         "all or it"},
         {"scenario 2\nat 1s power-loss 2 3 2", "line 2: `2`: each node is named once"},
         {"scenario 2\nat 1s restart 1 for 2s",
          "line 2: `for`: not expected here; the line is complete without it"},
@@ -154,7 +155,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 3: `red`: a red run cannot be expected to be safe or available"},
         {"scenario 2\n\x01\xff",
          "line 2: `\?\?`: unknown line; one of scenario, engine, mode, at, when, expect, "
-         "priorities, nodes, seed, length, option, clients, mix, network, disk"},
+         "priorities, require, nodes, seed, length, option, clients, mix, network, disk"},
         {"scenario 2\npriorities 1 51", "line 2: priorities: 51 is outside of 0 to 50"},
         {"scenario 2\npriorities 1 0 0 1", "priorities: there are more of them than nodes"},
         {"scenario 2\nnodes 0", "line 2: nodes: 0 is outside of 1 to 7"},
@@ -193,7 +194,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 5\nat 1s partition 1 | 7",
          "`at 1s partition 1 | 7`: node 7 is not there; nodes 1 to 5 are"},
         {"scenario 2\nnodes 5\nat 1s transfer leader",
-         "`at 1s transfer leader`: this one takes a node's number, 1 to 5"},
+         "`at 1s transfer leader`: this one takes a follower, or a node's number, 1 to 5"},
         {"scenario 2\nnodes 5\nat 1s restart leader",
          "`at 1s restart leader`: this one takes a node's number, 1 to 5"},
         {"scenario 2\nnodes 5\nat 1s disk all wipe",

@@ -141,7 +141,9 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
                                     .quiet = cmd_given(args, "quiet"),
                                     .counts = cmd_given(args, "counts")};
         story_print(&story, &result, stdout);
-        err = run_as_expected(&scenario, &result) ? CMD_GREEN : CMD_RED;
+        err = run_is_void(&result)                  ? CMD_USAGE
+              : run_as_expected(&scenario, &result) ? CMD_GREEN
+                                                    : CMD_RED;
     }
 out:
     scenario_release(&scenario);
@@ -160,7 +162,7 @@ static int run_engines(const struct cmd_args *args, struct cmd_target *target, s
     for (uint32_t i = 0; engine_at(i) != NULL && result >= 0; i++) {
         target->engine = engine_at(i);
         int one = run_one(args, target, r, error);
-        result = one < 0 || one > result ? one : result;
+        result = one < 0 || (one != CMD_GREEN && result != CMD_RED) ? one : result; /* red > void */
     }
     return result;
 }
@@ -225,9 +227,10 @@ const struct cmd cmd_run = {
              "\n"
              "Anything you leave out of a scenario takes its production default. Errors name\n"
              "the line, the word and the allowed values. A file with `expect red` is a\n"
-             "control: green only if the run is red.\n"
+             "control: green only if the run is red. A run that misses a `require` line is\n"
+             "void: it has broken no property, but its script has not done what it says.\n"
              "\n"
-             "Exit codes: 0 green; 1 red; 2 wrong usage or bad input.\n",
+             "Exit codes: 0 green; 1 red; 2 wrong usage, bad input or a void run.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
     .run = run,

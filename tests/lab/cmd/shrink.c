@@ -380,6 +380,7 @@ uint32_t shrink_scenario(const struct scenario *from, const struct shrink_option
     struct shrinker sh = {.options = options};
     ASSERT(scenario_check(from, NULL) == OK);
     scenario_copy(&sh.best, from);
+    sh.best.requirements_count = 0; /* they are about steps that may go */
     sh.what = "length";
     cut_behind_red(&sh);
     do {

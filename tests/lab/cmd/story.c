@@ -143,6 +143,7 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
 {
     const struct scenario *s = story->scenario;
     bool good = run_as_expected(s, r);
+    const char *verdict = good ? "green" : run_is_void(r) ? "VOID " : "RED  ";
     char name[CMD_NAME_MAX];
     char took[REPORT_TIME_MAX];
     cmd_target_name(story->target, name);
@@ -152,15 +153,18 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
                        r->red ? "  red as expected: " : "", r->red ? r->property : "");
         return;
     }
-    (void) fprintf(out, "%s  %s  %u node%s of %s, %s of %s time: %s\n", good ? "green" : "RED  ",
-                   name, s->nodes, s->nodes == 1 ? "" : "s", engine_name(s->engine), took,
+    (void) fprintf(out, "%s  %s  %u node%s of %s, %s of %s time: %s\n", verdict, name, s->nodes,
+                   s->nodes == 1 ? "" : "s", engine_name(s->engine), took,
                    story->real ? "real" : "virtual",
-                   good && r->red  ? "red, as it should be"
-                   : good          ? "every check passed"
-                   : s->expect_red ? "it should break a property"
-                                   : "a property was violated");
+                   good && r->red   ? "red, as it should be"
+                   : good           ? "every check passed"
+                   : run_is_void(r) ? "the script has not done what it says"
+                   : s->expect_red  ? "it should break a property"
+                                    : "a property was violated");
     if (r->red) {
         print_red(story, r, out);
+    } else if (run_is_void(r)) {
+        (void) fprintf(out, "  missed     %s\n", r->unmet);
     }
     print_clients(r, out);
     if (scenario_coordinates(s)) {

@@ -442,15 +442,16 @@ static void release(struct real *r)
 static struct real *real_new(const struct scenario *scenario)
 {
     struct real *r = xcalloc(1, sizeof *r);
-    r->world = (struct world){.ops = &ops,
-                              .link = real_link_default(scenario),
-                              .settle = 40,
-                              .quiet = 3,
-                              .grace = 10,
-                              .strict = 10,
-                              .strict_timeout_min_us = 5000000,
-                              .slack_us = HANG_US,
-                              .ask_us = 50000};
+    r->world = (struct world) {.ops = &ops,
+                               .link = real_link_default(scenario),
+                               .real = true,
+                               .settle = 40,
+                               .quiet = 3,
+                               .grace = 10,
+                               .strict = 10,
+                               .strict_timeout_min_us = 5000000,
+                               .slack_us = HANG_US,
+                               .ask_us = 50000};
     r->scenario = scenario;
     r->run_us = UINT64_MAX;
     r->up_us = uv_hrtime() / 1000 + HANG_US;

@@ -308,6 +308,31 @@ void real_ask_members(struct real *r, uint32_t node)
         API_NEW(ConfigurationRequest, configuration_request, .local = true), on_members);
 }
 
+/* The traces show whether the lead has moved, so the answer does not matter. */
+static void on_transferred(void *ctx, const struct client_result *result)
+{
+    (void) ctx;
+    (void) result;
+}
+
+bool real_transfer(struct real *r, uint32_t to)
+{
+    uint32_t leader = run_leader(r->run);
+    if (!engine_has_leader(run_engine(r->run)) || leader == 0 || leader == to) {
+        return false;
+    }
+    const struct client_request request = {
+        .path = CLIENT_LEAD,
+        .message =
+            pb_blob(&API_NEW(LeadRequest, lead_request, .member = r->nodes[to].member)->base),
+        .timeout_ms = ASK_TIMEOUT_MS,
+        .endpoint = (int32_t) leader - 1,
+        .on_done = on_transferred};
+    ERR_IGNORE((int) client_call(r->asker, &request)); /* its number: never cancelled */
+    blob_unref(request.message);
+    return true;
+}
+
 /* Ready. */
 
 static void on_read(void *ctx, const struct client_result *result)

@@ -131,6 +131,8 @@ void real_start(struct world *w, uint32_t node);
 void real_stop(struct world *w, uint32_t node, bool power);
 void real_ask(struct world *w, uint32_t node);
 void real_ask_members(struct real *r, uint32_t node); /* raises `listed` if the node answers */
+/* Asks the leader to hand over. False: nobody leads, or `to` does. */
+bool real_transfer(struct real *r, uint32_t to);
 bool real_disk_failed(struct real *r, uint32_t node); /* as it was told to: the node is to stop */
 
 /* real_member.c */

@@ -15,8 +15,6 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
         return "only etcd's calls do that, and an operator cannot repeat those safely";
     }
     switch (step->kind) {
-    case STEP_TRANSFER:
-        return "a process cannot be asked to hand over the lead";
     case STEP_RELOAD:
         return "the processes share one file of settings";
     case STEP_UPGRADE:

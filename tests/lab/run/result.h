@@ -100,6 +100,7 @@ struct run_result {
     char property[8]; /* "R6"; "" when it is none of the table: a node that stopped for no reason
                          ... */
     char text[768];   /* one line */
+    char unmet[256];  /* the first `require` line that the run has missed, and why; "": none */
     uint64_t at_us;   /* of the violation */
     uint64_t seen_us; /* if it is found at the end: when a client got the wrong answer; else 0 */
     uint8_t engine;   /* enum engine_id, of the last configuration */
@@ -114,6 +115,13 @@ struct run_result {
     uint64_t cpu_leader_us; /* of each node while it led; 0 in the simulator */
     uint64_t marks[MARKS];
 };
+
+/* A void run has broken no property, but has missed what its script requires. That is an error of
+ * the script, and the run does not count. A red run is never void. */
+static inline bool run_is_void(const struct run_result *result)
+{
+    return result->unmet[0] != '\0';
+}
 
 /* Where a picture of a red run shows the violation. */
 static inline uint64_t run_shown_us(const struct run_result *result)
@@ -140,7 +148,7 @@ struct run_hooks {
 };
 
 /* Is this what the scenario expects? A control (`expect red`) must be red, and by the property it
- * names, if it names one; everything else must not. */
+ * names, if it names one; everything else must not. No run may be void. */
 bool run_as_expected(const struct scenario *scenario, const struct run_result *result);
 
 #endif

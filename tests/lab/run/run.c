@@ -32,7 +32,7 @@ const char *run_count_text(uint32_t count)
 bool run_as_expected(const struct scenario *scenario, const struct run_result *result)
 {
     if (!scenario->expect_red || !result->red) {
-        return scenario->expect_red == result->red;
+        return scenario->expect_red == result->red && !run_is_void(result);
     }
     return scenario->expect_property[0] == '\0' ||
            strcmp(scenario->expect_property, result->property) == 0;
@@ -75,15 +75,6 @@ const char *run_phase_name(const struct run *r)
     return names[r->phase];
 }
 
-static void take_steps(struct run *r, uint64_t now)
-{
-    struct trigger_due due;
-    while (!run_over(r) && trigger_next(&r->trigger, now, &due)) {
-        run_count(r, COUNT_EVENTS);
-        run_step(r, &due.step);
-    }
-}
-
 static void restart_nodes(struct run *r, uint64_t now)
 {
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
@@ -112,7 +103,7 @@ void run_turn(struct run *r)
     uint64_t now = run_now(r);
     r->due_us = UINT64_MAX;
     if (r->phase == PHASE_FAULTS) {
-        take_steps(r, u64_min(now, r->length_us));
+        run_take_steps(r, u64_min(now, r->length_us));
         if (r->hooks->steer != NULL && r->hooks->steer(r->hooks->steer_ctx, r, now)) {
             r->length_us = u64_min(r->length_us, now);
             r->deadline_us = r->length_us;
@@ -144,6 +135,7 @@ void run_fail(struct run *r, const char *property, const char *format, ...)
         return;
     }
     result->red = true;
+    result->unmet[0] = '\0';
     result->at_us = run_now(r);
     (void) snprintf(result->property, sizeof result->property, "%s", property);
     va_start(args, format);
@@ -333,6 +325,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     run_ledger_begin(r);
     rights_init(&r->rights);
     trigger_init(&r->trigger, scenario);
+    r->steps.done = xcalloc(u64_max(scenario->steps_count, 1), sizeof *r->steps.done);
     rng_init(&r->rate_rng, scenario->seed ^ UINT64_C(0x72617465));
     map_init(&r->seen, SEEN_MAX);
     buf_init(&r->request, SIZE_MAX / 4);
@@ -385,6 +378,7 @@ void run_free(struct run *r)
     rights_release(&r->rights);
     run_clients_release(r);
     trigger_release(&r->trigger);
+    free(r->steps.done);
     map_release(&r->seen);
     buf_release(&r->request);
     for (uint32_t i = 0; i < ARRAY_SIZE(r->values); i++) {

@@ -152,6 +152,7 @@ struct world {
     /* Calls carry names (session, sequence), under which a client repeats them. False: the world
      * repeats them at other nodes, as `retry` has it, and names them itself. */
     bool names;
+    bool real;                      /* it counts less than the simulator */
     bool shows_log;                 /* by run_log_revision and run_log_compacted */
     uint32_t settle;                /* to agree, above what calls may take */
     uint32_t quiet;                 /* how long a minority is watched doing nothing */
@@ -170,8 +171,9 @@ void run_turn(struct run *r);
 bool run_over(const struct run *r); /* finished, or red */
 const char *run_phase_name(const struct run *r);
 void run_free(struct run *r); /* NULL is legal */
-/* Carries out a step now. One about the leader does nothing while run_leader is 0. */
-void run_step(struct run *r, const struct scenario_step *step);
+/* Carries out a step now. Returns false if it has not happened, because nobody has its role or
+ * there was nothing to break. */
+bool run_step(struct run *r, const struct scenario_step *step);
 
 /* Reports of the world. */
 

@@ -95,6 +95,9 @@ static void finish(struct run *r)
         run_count(r, COUNT_UNDECIDED);
     }
     check_totals(r);
+    if (!r->result->red) {
+        run_check_requirements(r);
+    }
 }
 
 static void drain(struct run *r, bool late)

@@ -4,6 +4,7 @@
  *     run.c         verdict, trace, time, nodes
  *     run_step.c    steps of the scenario
  *     run_end.c     how a run ends, and what must be true then
+ *     run_require.c what must have happened for the run to count
  *     run_client.c  clients: when they call, whom, what, and what they do without an answer
  *     run_change.c  operators, who change the configuration
  *     run_member.c  who is a member, and what that makes due
@@ -229,12 +230,19 @@ struct run_user {
     struct arena arena; /* of its request */
 };
 
+/* What has become of the scenario's steps. */
+struct run_steps {
+    uint32_t *done;       /* by step: how often it has happened */
+    uint32_t disk_errors; /* how many calls of disks were set to fail */
+};
+
 struct run {
     const struct scenario *scenario;
     struct world *world;
     const struct run_hooks *hooks;
     struct run_result *result;
     struct trigger trigger;
+    struct run_steps steps;
     uint8_t phase;        /* enum run_phase */
     uint64_t deadline_us; /* of the phase */
     uint64_t length_us;   /* when the faults end: as in the scenario, or earlier by hooks.steer */
@@ -300,6 +308,7 @@ static inline void run_count(struct run *r, enum run_counter count)
 }
 
 /* run_step.c */
+void run_take_steps(struct run *r, uint64_t now); /* carries out those that are due */
 /* Ends what is wrong with the nodes and links of the core, or with all, and starts the nodes. */
 void run_heal(struct run *r, bool all);
 void run_start_node(struct run *r, uint32_t node); /* unless it is up or out */
@@ -308,6 +317,9 @@ void run_start_node(struct run *r, uint32_t node); /* unless it is up or out */
 uint64_t run_elections(const struct run *r, uint64_t count); /* the longest time-outs, in us */
 void run_end_turn(struct run *r, uint64_t now);
 void run_end_event(struct run *r, const struct trace_event *event); /* notes who catches up */
+
+/* run_require.c */
+void run_check_requirements(struct run *r); /* at the end of a run that is not red */
 
 /* run_change.c */
 /* An operator begins the step, which names this node. False: all of them are busy. */

@@ -4,6 +4,7 @@
  * A new fault of nodes or disks is a line in `faults` and a case in the `fault` of each world.
  */
 #include "tests/lab/run/run_internal.h"
+#include "tests/lab/scenario/roles.h"
 
 enum need { ANY_NODE, NODE_UP, NODE_DOWN };
 
@@ -128,41 +129,46 @@ void run_start_node(struct run *r, uint32_t node)
     }
 }
 
-static void stop_node(struct run *r, const struct scenario_step *step, uint32_t node)
+static bool stop_node(struct run *r, const struct scenario_step *step, uint32_t node)
 {
     bool power = step->kind == STEP_POWER_LOSS;
-    if (r->nodes[node].up) {
-        note(r, node, step, power ? COUNT_POWER_LOSSES : COUNT_CRASHES);
-        r->world->ops->stop(r->world, node, power);
+    if (!r->nodes[node].up) {
+        return false;
     }
+    note(r, node, step, power ? COUNT_POWER_LOSSES : COUNT_CRASHES);
+    r->world->ops->stop(r->world, node, power);
+    return true;
 }
 
-static void fault(struct run *r, const struct scenario_step *step, uint32_t node)
+static bool fault(struct run *r, const struct scenario_step *step, uint32_t node)
 {
     uint8_t need = faults[step->kind].need;
     bool possible = need == ANY_NODE || (need == NODE_UP) == r->nodes[node].up;
     bool ends = (step->kind == STEP_DISK_SLOW && step->amount == 1) || /* see scenario_undo */
                 (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
-    if (possible && r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
-        note(r, node, step, ends ? 0 : faults[step->kind].count);
-        r->nodes[node].reasons |= faults[step->kind].reason;
-        if (step->kind == STEP_CLOCK_JUMP || step->kind == STEP_CLOCK_DRIFT) {
-            run_clock_fault(r, node, step);
-        }
+    if (!possible || !r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
+        return !scenario_step_harms(step->kind); /* a transfer to the leader has nothing to do */
     }
+    note(r, node, step, ends ? 0 : faults[step->kind].count);
+    r->nodes[node].reasons |= faults[step->kind].reason;
+    r->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
+    if (step->kind == STEP_CLOCK_JUMP || step->kind == STEP_CLOCK_DRIFT) {
+        run_clock_fault(r, node, step);
+    }
+    return true;
 }
 
-static void step_node(struct run *r, const struct scenario_step *step, uint32_t node)
+/* Returns whether the step has happened to this node. */
+static bool step_node(struct run *r, const struct scenario_step *step, uint32_t node)
 {
     switch (step->kind) {
     case STEP_ISOLATE:
     case STEP_REJOIN:
         link_step(r, step, node);
-        break;
+        return true;
     case STEP_POWER_LOSS:
     case STEP_CRASH:
-        stop_node(r, step, node);
-        break;
+        return stop_node(r, step, node);
     case STEP_CHANGE:
     case STEP_ADD:
     case STEP_REMOVE:
@@ -171,45 +177,75 @@ static void step_node(struct run *r, const struct scenario_step *step, uint32_t 
     case STEP_PROMOTE:
     case STEP_PRIORITIZE:
     case STEP_RAISE:
-        if (run_change(r, node, step)) {
-            note(r, node, step, 0);
+        if (!run_change(r, node, step)) {
+            return false;
         }
-        break;
+        note(r, node, step, 0);
+        return true;
     case STEP_RESTART:
         run_start_node(r, node);
-        break;
+        return true;
     default:
-        fault(r, step, node);
-        break;
+        return fault(r, step, node);
     }
 }
 
-void run_step(struct run *r, const struct scenario_step *step)
+/* Steps. */
+
+static struct roles roles_now(const struct run *r)
 {
-    uint32_t node = step->a == SCENARIO_NODE_LEADER ? run_leader(r) : step->a;
-    if (step->a == SCENARIO_NODE_LEADER && node == 0) {
-        return; /* nobody leads */
+    bool voters[SCENARIO_NODES_MAX + 1] = {false};
+    uint32_t leader = run_leader(r);
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        voters[i] = r->nodes[i].up && run_is_member(r, i) && run_votes(run_member(r, i));
     }
-    switch (step->kind) {
-    case STEP_CUT:
-    case STEP_JOIN:
-    case STEP_CLOG:
-    case STEP_QUALITY:
-        link_step(r, step, step->a);
-        break;
-    case STEP_PARTITION:
-    case STEP_HEAL:
-        link_step(r, step, 0);
-        break;
-    default:
+    return roles_assign(voters, leader != 0 ? leader : r->trigger.last_leader, leader != 0);
+}
+
+static bool take_step(struct run *r, const struct roles *roles, const struct scenario_step *named)
+{
+    struct scenario_step step;
+    if (!roles_resolve(roles, named, r->scenario->nodes, &step)) {
+        return false;
+    }
+    bool happened = scenario_step_names_link(step.kind) || step.kind == STEP_PARTITION ||
+                    step.kind == STEP_HEAL;
+    if (happened) {
+        link_step(r, &step, step.a);
+    } else {
         for (uint32_t i = 1; i <= r->scenario->nodes && !run_over(r); i++) {
-            if (i == node || node == SCENARIO_NODE_ALL) {
-                step_node(r, step, i);
+            if (i == step.a || step.a == SCENARIO_NODE_ALL) {
+                happened = step_node(r, &step, i) || happened;
             }
         }
-        break;
     }
-    trigger_undo(&r->trigger, step, node, run_now(r));
+    trigger_undo(&r->trigger, &step, step.a, run_now(r));
+    return happened;
+}
+
+bool run_step(struct run *r, const struct scenario_step *step)
+{
+    const struct roles roles = roles_now(r);
+    return take_step(r, &roles, step);
+}
+
+/* Steps that are due at the same moment see the same roles, so that several lines can describe one
+ * topology, and `crash leader follower1` hits the two nodes that had these roles before it. */
+void run_take_steps(struct run *r, uint64_t now)
+{
+    struct trigger_due due;
+    struct roles roles = {{0}};
+    uint64_t roles_us = UINT64_MAX;
+    while (!run_over(r) && trigger_next(&r->trigger, now, &due)) {
+        if (due.at_us != roles_us) {
+            roles = roles_now(r);
+            roles_us = due.at_us;
+        }
+        run_count(r, COUNT_EVENTS);
+        if (take_step(r, &roles, &due.step) && due.origin != TRIGGER_END) {
+            r->steps.done[due.origin]++;
+        }
+    }
 }
 
 void run_heal(struct run *r, bool all)

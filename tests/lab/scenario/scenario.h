@@ -11,6 +11,7 @@
  *     clients 8 keys 5 think 0..200ms timeout 5s retry 50%
  *     at 1.5s crash leader for 2s          with `for`, the step that ends it comes by itself
  *     when commit 500 from 2s isolate leader for 1.5 election-timeouts
+ *     require leader changes from 2s       otherwise the run does not count
  *     expect available within 4 election-timeouts
  *
  * A new fault, condition, option or operation of clients is a line of the maps below, and a new
@@ -39,9 +40,12 @@ enum {
     SCENARIO_USERS_MAX = 8,
     SCENARIO_KEYS_MAX = 64,
     SCENARIO_STEPS_MAX = 4096,
-    SCENARIO_NODE_IT = 0xfffd,     /* the node that made the step's condition true */
-    SCENARIO_NODE_ALL = 0xfffe,    /* in scenario_step.a */
-    SCENARIO_NODE_LEADER = 0xffff, /* the leader at that time; without one nothing happens */
+    SCENARIO_REQUIREMENTS_MAX = 16,
+    SCENARIO_ROLES = SCENARIO_NODES_MAX, /* the leader and its followers; see roles.h */
+    SCENARIO_NODE_FOLLOWER = 0xff00,     /* `follower1`; the next followers have the next numbers */
+    SCENARIO_NODE_IT = 0xfffd,           /* the node that made the step's condition true */
+    SCENARIO_NODE_ALL = 0xfffe,          /* in scenario_step.a */
+    SCENARIO_NODE_LEADER = 0xffff,       /* the leader at that time; without one nothing happens */
 };
 
 /* A span that values are drawn from, both ends included. */
@@ -57,9 +61,9 @@ struct scenario_span {
  *           `crash 1 3` is two steps
  *   note    what the trace says when the step is carried out (TRACE_FAULT)
  *   end     the step that ends this one, which `for 3s` behind it adds; NONE: nothing ends it
- *   traits  HARMS: it breaks something; the others mend or move. LEADER: NODE may also be `leader`
- *           or `all`. ALL: NODE may be `all`. DOWN: the node must be down.
- *           With LEADER or ALL it may be `it`, too
+ *   traits  HARMS: it breaks something; the others mend or move. LEADER: NODE may also be a role
+ *           or `all`. FOLLOWER: NODE may be a follower. ALL: NODE may be `all`. DOWN: the node
+ *           must be down. With LEADER or ALL it may be `it`, too
  */
 #define SCENARIO_STEP_MAP(X)                                                                       \
     X(POWER_LOSS, "power-loss NODE", "power loss", RESTART, HARMS | LEADER)                        \
@@ -67,7 +71,7 @@ struct scenario_span {
     X(RESTART, "restart NODE", "restart", NONE, ALL)         /* if it is down and not out */       \
     X(PAUSE, "pause NODE FOR", "pause", NONE, HARMS | LEADER)                                      \
     X(SLOW, "slow NODE turn TIME FOR", "slow", NONE, HARMS | LEADER)                               \
-    X(TRANSFER, "transfer NODE", "transfer", NONE, 0) /* the leader is asked to hand over */       \
+    X(TRANSFER, "transfer NODE", "transfer", NONE, FOLLOWER)   /* the leader hands over */         \
     X(CHANGE, "change NODE to ENGINE", "change", NONE, LEADER) /* NODE is asked first */           \
     X(ADD, "add NODE as SUFFRAGE HOW", "add", NONE, 0)         /* it joins with an empty disk */   \
     X(REMOVE, "remove NODE HOW", "remove", NONE, LEADER)       /* it ends by itself */             \
@@ -174,6 +178,26 @@ struct scenario_step {
     uint64_t rate;                         /* QUALITY: bytes a second; 0: the network's */
     uint8_t reorder;                       /* QUALITY: enum scenario_reorder */
     uint8_t group[SCENARIO_NODES_MAX + 1]; /* PARTITION: by node; 0: alone */
+    uint8_t role_group[SCENARIO_ROLES];    /* PARTITION: by role_index; 0: it is not named */
+    uint8_t rest_group;                    /* PARTITION: the group of `rest`, the unnamed nodes */
+};
+
+enum scenario_requirement_kind {
+    REQUIRE_FAULTS,       /* every step has happened, and every disk error has hit a write */
+    REQUIRE_CONDITION,    /* `when` has become true within the span, when.times times */
+    REQUIRE_LEADER_STAYS, /* one node leads throughout the span */
+    REQUIRE_LEADER_AT,    /* when.node leads just before from_us */
+    REQUIRE_COUNT,        /* the count `what` of REQUIRED_COUNT_MAP has reached when.times */
+    REQUIRE_MARK,         /* a node has taken the rare path `what`, an enum mark */
+};
+
+/* What must have happened for a run to count. */
+struct scenario_requirement {
+    uint8_t kind; /* enum scenario_requirement_kind */
+    uint32_t what;
+    struct scenario_when when;
+    uint64_t from_us;
+    uint64_t to_us; /* 0: the span lasts until the run ends */
 };
 
 #define SCENARIO_HOUR_US UINT64_C(3600000000)
@@ -308,6 +332,8 @@ struct scenario {
     struct scenario_step *steps; /* ascending by time; owned */
     uint32_t steps_count;
     uint32_t steps_capacity;
+    struct scenario_requirement requirements[SCENARIO_REQUIREMENTS_MAX];
+    uint32_t requirements_count;
     uint32_t gap_elections; /* expect gap, available: after scenario_start_us; 0: none */
     uint64_t answers_us;    /* expect answers: clients begin then, no call may fail; 0: no */
     uint32_t voters; /* expect voters: so many run at the end, and no other is left; 0: any */
@@ -342,6 +368,8 @@ bool scenario_undo(const struct scenario_step *step, uint32_t node, struct scena
 const char *scenario_step_note(uint8_t kind);
 bool scenario_step_harms(uint8_t kind);
 bool scenario_note_harms(const char *note);
+
+bool scenario_step_names_link(uint8_t kind); /* does its form have a LINK? */
 
 /* Time to get going: a cluster that has answered no write until then is counted as down from then
  * on. Eight election time-outs, or until the clients begin. */

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/parse.h"
-#include "tests/lab/scenario/scenario_step.h"
+#include "tests/lab/scenario/scenario_require.h"
 
 static int check_mode(const struct scenario *s, struct buf *error)
 {
@@ -242,5 +242,8 @@ int scenario_check(const struct scenario *s, struct buf *error)
     if (err == OK) {
         err = check_pairs(s, error);
     }
-    return err != OK ? err : check_steps(s, error);
+    if (err == OK) {
+        err = check_steps(s, error);
+    }
+    return err != OK ? err : scenario_check_requirements(s, error);
 }

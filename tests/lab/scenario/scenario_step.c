@@ -12,11 +12,12 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/parse.h"
+#include "tests/lab/scenario/roles.h"
 
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 /* Traits of steps. */
-enum { HARMS = 1, LEADER = 2, ALL = 4, DOWN = 8 };
+enum { HARMS = 1, LEADER = 2, ALL = 4, DOWN = 8, FOLLOWER = 16 };
 
 static const char *const STEP_FORMS[] = {
 #define X(name, form, note, end, traits) [STEP_##name] = form,
@@ -50,6 +51,11 @@ bool scenario_step_harms(uint8_t kind)
 {
     ASSERT(kind < STEP_KINDS);
     return (STEPS[kind].traits & HARMS) != 0;
+}
+
+bool scenario_step_names_link(uint8_t kind)
+{
+    return kind == STEP_CUT || kind == STEP_JOIN || kind == STEP_CLOG || kind == STEP_QUALITY;
 }
 
 bool scenario_note_harms(const char *note)
@@ -103,16 +109,15 @@ static bool is_operand(struct bytes word)
 struct draft {
     struct scenario *scenario;
     struct scenario_step step;
-    uint32_t nodes[SCENARIO_NODES_MAX + 3]; /* `leader`, `all` and `it` are three more */
+    uint32_t nodes[SCENARIO_NODES_MAX + SCENARIO_ROLES + 2]; /* `all` and `it` are two more */
     uint32_t nodes_count;
 };
 
 static bool node_of(struct bytes word, uint32_t *ret_node)
 {
-    uint64_t node = word_is(word, "leader") ? SCENARIO_NODE_LEADER
-                    : word_is(word, "all")  ? SCENARIO_NODE_ALL
-                    : word_is(word, "it")   ? SCENARIO_NODE_IT
-                                            : 0;
+    uint64_t node = word_is(word, "all")  ? SCENARIO_NODE_ALL
+                    : word_is(word, "it") ? SCENARIO_NODE_IT
+                                          : role_by_name(word);
     bool good =
         node != 0 || (parse_digits(word, &node) == OK && node >= 1 && node <= SCENARIO_NODES_MAX);
     *ret_node = (uint32_t) node;
@@ -126,8 +131,10 @@ static int read_nodes(struct reader *r, struct draft *d)
     do {
         int err = reader_next(r, "a node", &word);
         if (err == OK && !node_of(word, &node)) {
-            err = reader_bad(r, word, "a node is expected: 1 to %d, leader, all or it",
-                             SCENARIO_NODES_MAX);
+            err = reader_bad(r, word,
+                             "a node is expected: 1 to %d, leader, follower, follower1 to "
+                             "follower%d, all or it",
+                             SCENARIO_NODES_MAX, SCENARIO_ROLES - 1);
         }
         for (uint32_t i = 0; i < d->nodes_count && err == OK; i++) {
             if (d->nodes[i] == node) {
@@ -142,7 +149,7 @@ static int read_nodes(struct reader *r, struct draft *d)
     return OK;
 }
 
-/* `1->2` or `1<->2`. */
+/* `1->2`, `1<->2` or `leader->follower`. */
 static int read_link(struct reader *r, struct scenario_step *step)
 {
     struct bytes word;
@@ -150,14 +157,27 @@ static int read_link(struct reader *r, struct scenario_step *step)
     if (err != OK) {
         return err;
     }
-    step->both = word.size == 5;
-    if (word.size < 4 ||
-        !word_is(bytes_of(word.data + 1, word.size - 2), step->both ? "<->" : "->") ||
-        !node_of(bytes_of(word.data, 1), &step->a) ||
-        !node_of(bytes_of(word.data + word.size - 1, 1), &step->b)) {
+    const uint8_t *arrow = memmem(word.data, word.size, "->", 2);
+    size_t before = arrow == NULL ? 0 : (size_t) (arrow - word.data);
+    step->both = before > 0 && word.data[before - 1] == '<';
+    if (arrow == NULL || !node_of(bytes_of(word.data, before - (step->both ? 1 : 0)), &step->a) ||
+        !node_of(bytes_of(arrow + 2, word.size - before - 2), &step->b)) {
         return reader_bad(r, word, "a link is expected: 1->2, or 1<->2 for both directions");
     }
     return OK;
+}
+
+/* Returns where the step keeps the group of the nodes that the word names; NULL if it names none.
+ */
+static uint8_t *group_of(struct scenario_step *step, struct bytes word)
+{
+    uint32_t node = 0;
+    if (!node_of(word, &node)) {
+        return word_is(word, "rest") ? &step->rest_group : NULL;
+    }
+    return is_role(node)                ? &step->role_group[role_index(node)]
+           : node <= SCENARIO_NODES_MAX ? &step->group[node]
+                                        : NULL;
 }
 
 static int read_groups(struct reader *r, struct scenario_step *step)
@@ -166,12 +186,12 @@ static int read_groups(struct reader *r, struct scenario_step *step)
     bool empty = true;
     while (reader_more(r) && !reader_peek(r, "for")) {
         struct bytes word = r->words[r->at++];
-        uint32_t node = 0;
+        uint8_t *member = group_of(step, word);
         if (word_is(word, "|") && !empty) {
             group++;
             empty = true;
-        } else if (node_of(word, &node) && node <= SCENARIO_NODES_MAX && step->group[node] == 0) {
-            step->group[node] = group;
+        } else if (member != NULL && *member == 0) {
+            *member = group;
             empty = false;
         } else {
             return reader_bad(r, word, "groups of nodes are expected, each node once: 1 2 | 3 4 5");
@@ -295,6 +315,18 @@ static int read_form(struct reader *r, const char *what, const char *const *form
     }
 }
 
+int scenario_read_condition(struct reader *r, struct scenario_when *ret_when)
+{
+    struct draft d = {0};
+    uint32_t kind = 0;
+    int err = read_form(r, "condition", WHEN_FORMS + 1, WHEN_KINDS - 1, &d, &kind);
+    if (err == OK) {
+        *ret_when = d.step.when;
+        ret_when->kind = (uint8_t) (kind + 1);
+    }
+    return err;
+}
+
 int scenario_read_step(struct reader *r, struct scenario *s, bool when)
 {
     struct draft d = {.scenario = s};
@@ -302,8 +334,7 @@ int scenario_read_step(struct reader *r, struct scenario *s, bool when)
     uint32_t kind = WHEN_TIME;
     int err;
     if (when) {
-        err = read_form(r, "condition", WHEN_FORMS + 1, WHEN_KINDS - 1, &d, &kind);
-        d.step.when.kind = (uint8_t) (kind + 1);
+        err = scenario_read_condition(r, &d.step.when);
         if (err == OK) {
             err = reader_fields(r, step_fields, "when", &d.step, &seen);
         }
@@ -356,9 +387,10 @@ void printer_fields(struct printer *p, const struct field *table, const char *li
 static void put_node(struct printer *p, uint32_t node)
 {
     if (node > SCENARIO_NODES_MAX) {
-        printer_put(p, node == SCENARIO_NODE_ALL  ? "all"
-                       : node == SCENARIO_NODE_IT ? "it"
-                                                  : "leader");
+        printer_put(p, "%s",
+                    node == SCENARIO_NODE_ALL  ? "all"
+                    : node == SCENARIO_NODE_IT ? "it"
+                                               : role_name(node));
     } else {
         printer_put(p, "%u", node);
     }
@@ -373,6 +405,16 @@ static void put_groups(struct printer *p, const struct scenario_step *step)
                 printer_put(p, "%s%u", between, node);
                 between = " ";
             }
+        }
+        for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {
+            if (step->role_group[i] == group) {
+                printer_put(p, "%s%s", between, role_name(role_at(i)));
+                between = " ";
+            }
+        }
+        if (step->rest_group == group) {
+            printer_put(p, "%srest", between);
+            between = " ";
         }
         between = between[0] == '\0' ? "" : " | ";
     }
@@ -396,7 +438,9 @@ static void put_form(struct printer *p, const char *form, const struct scenario_
         } else if (word_is(word, "NODE")) {
             put_node(p, step->a);
         } else if (word_is(word, "LINK")) {
-            printer_put(p, "%u%s%u", step->a, step->both ? "<->" : "->", step->b);
+            put_node(p, step->a);
+            printer_put(p, step->both ? "<->" : "->");
+            put_node(p, step->b);
         } else if (word_is(word, "GROUPS")) {
             put_groups(p, step);
         } else {
@@ -404,6 +448,11 @@ static void put_form(struct printer *p, const char *form, const struct scenario_
             printer_put(p, "%s%s", word_is(word, "FOR") ? "for " : "", text);
         }
     }
+}
+
+void scenario_put_condition(struct printer *p, const struct scenario_when *when)
+{
+    put_form(p, WHEN_FORMS[when->kind], &(struct scenario_step) {.when = *when});
 }
 
 void scenario_put_step(struct printer *p, const struct scenario_step *step)
@@ -438,6 +487,21 @@ static int check_peer(const struct scenario *s, uint32_t node, struct buf *error
                : scenario_error(error, "node %u is not there; nodes 1 to %u are", node, s->nodes);
 }
 
+static int check_target(const struct scenario *s, uint32_t target, struct buf *error)
+{
+    if (target == SCENARIO_NODE_ALL || target == SCENARIO_NODE_IT) {
+        return scenario_error(error, "this one takes a role, or a node's number, 1 to %u",
+                              s->nodes);
+    }
+    if (!is_role(target)) {
+        return check_peer(s, target, error);
+    }
+    return role_index(target) < s->nodes
+               ? OK
+               : scenario_error(error, "there is no %s in a cluster of %u", role_name(target),
+                                s->nodes);
+}
+
 static int check_node(const struct scenario *s, const struct scenario_step *step, struct buf *error)
 {
     uint8_t traits = STEPS[step->kind].traits;
@@ -445,20 +509,27 @@ static int check_node(const struct scenario *s, const struct scenario_step *step
     if (it && (step->when.kind == WHEN_TIME || step->when.kind == WHEN_WRITES)) {
         return scenario_error(error, "`it` needs a condition that a node makes true");
     }
-    if ((step->a == SCENARIO_NODE_LEADER && (traits & LEADER) != 0) ||
-        ((it || step->a == SCENARIO_NODE_ALL) && (traits & (LEADER | ALL)) != 0)) {
+    if ((it || step->a == SCENARIO_NODE_ALL) && (traits & (LEADER | ALL)) != 0) {
         return OK;
     }
-    return step->a >= SCENARIO_NODE_IT
-               ? scenario_error(error, "this one takes a node's number, 1 to %u", s->nodes)
+    if (is_role(step->a) &&
+        ((traits & LEADER) != 0 || ((traits & FOLLOWER) != 0 && step->a != SCENARIO_NODE_LEADER))) {
+        return check_target(s, step->a, error);
+    }
+    return step->a >= SCENARIO_NODE_FOLLOWER
+               ? scenario_error(error, "this one takes %sa node's number, 1 to %u",
+                                (traits & FOLLOWER) != 0 ? "a follower, or " : "", s->nodes)
                : check_peer(s, step->a, error);
 }
 
 static int check_link(const struct scenario *s, const struct scenario_step *step, struct buf *error)
 {
-    int err = check_peer(s, step->a, error);
+    int err = check_target(s, step->a, error);
     if (err == OK) {
-        err = check_peer(s, step->b, error);
+        err = check_target(s, step->b, error);
+    }
+    if (err == OK && step->a == step->b && is_role(step->a)) {
+        return scenario_error(error, "a link joins two nodes; this names one role twice");
     }
     return err != OK || step->a != step->b
                ? err
@@ -470,11 +541,20 @@ static int check_groups(const struct scenario *s, const struct scenario_step *st
 {
     int err = OK;
     bool named = false;
+    bool by_role = false;
     for (uint32_t i = 1; i <= SCENARIO_NODES_MAX && err == OK; i++) {
         err = step->group[i] != 0 ? check_peer(s, i, error) : OK;
         named = named || step->group[i] != 0;
     }
-    return err != OK || named
+    for (uint32_t i = 0; i < SCENARIO_ROLES && err == OK; i++) {
+        err = step->role_group[i] != 0 ? check_target(s, role_at(i), error) : OK;
+        by_role = by_role || step->role_group[i] != 0;
+    }
+    if (err == OK && named && by_role) {
+        return scenario_error(error, "a partition names nodes by number or by role, not both, "
+                                     "because a node could then be on two sides");
+    }
+    return err != OK || named || by_role
                ? err
                : scenario_error(error, "no node is named; to cut everybody off use isolate all");
 }

@@ -14,6 +14,9 @@ MUST_USE int scenario_read_step(struct reader *r, struct scenario *s, bool when)
 MUST_USE int scenario_check_step(const struct scenario *s, const struct scenario_step *step,
                                  struct buf *error);
 
+/* Reads a condition other than a time. Errors: ERR_INVALID, described in r->error. */
+MUST_USE int scenario_read_condition(struct reader *r, struct scenario_when *ret_when);
+
 /* Is it a fault of a disk whose node must be down? */
 bool scenario_step_needs_down(uint8_t kind);
 
@@ -29,5 +32,6 @@ void printer_put(struct printer *p, const char *format, ...) __attribute__((form
 void printer_fields(struct printer *p, const struct field *table, const char *line,
                     const void *base);
 void scenario_put_step(struct printer *p, const struct scenario_step *step);
+void scenario_put_condition(struct printer *p, const struct scenario_when *when);
 
 #endif

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/unicode.h"
-#include "tests/lab/scenario/scenario_step.h"
+#include "tests/lab/scenario/scenario_require.h"
 
 enum {
     ABOUT_COLUMNS = 98,
@@ -177,15 +177,24 @@ static int parse_when(struct parser *p)
     return scenario_read_step(&p->r, p->s, true);
 }
 
+static int parse_require(struct parser *p)
+{
+    return scenario_read_requirement(&p->r, p->s);
+}
+
 static const struct {
     const char *word;
     int (*parse)(struct parser *p);
     bool repeats;
 } LINES[] = {
-    {"scenario", parse_version, false}, {"engine", parse_engine, false},
-    {"mode", parse_mode, false},        {"at", parse_at, true},
-    {"when", parse_when, true},         {"expect", parse_expect, true},
+    {"scenario", parse_version, false},
+    {"engine", parse_engine, false},
+    {"mode", parse_mode, false},
+    {"at", parse_at, true},
+    {"when", parse_when, true},
+    {"expect", parse_expect, true},
     {"priorities", parse_priorities, false},
+    {"require", parse_require, true},
 };
 
 /* Is it a line of fields and nothing else? */
@@ -402,6 +411,10 @@ int scenario_print(const struct scenario *s, struct buf *out)
     put_priorities(&p, s);
     for (uint32_t i = 0; i < s->steps_count; i++) {
         scenario_put_step(&p, &s->steps[i]);
+        printer_put(&p, "\n");
+    }
+    for (uint32_t i = 0; i < s->requirements_count; i++) {
+        scenario_put_requirement(&p, &s->requirements[i]);
         printer_put(&p, "\n");
     }
     if (s->gap_elections != 0) {

@@ -25,6 +25,9 @@ void trigger_init(struct trigger *t, const struct scenario *scenario)
     for (uint32_t i = 0; i < scenario->steps_count; i++) {
         t->conditions[scenario->steps[i].when.kind]++;
     }
+    for (uint32_t i = 0; i < scenario->requirements_count; i++) {
+        t->conditions[scenario->requirements[i].when.kind]++;
+    }
     skip_conditions(t);
 }
 
@@ -37,7 +40,7 @@ void trigger_release(struct trigger *t)
 }
 
 /* Behind those of the same time. */
-static void add(struct trigger *t, const struct scenario_step *step, uint64_t at_us)
+static void add(struct trigger *t, const struct trigger_due *due)
 {
     if (t->pending_count == TRIGGER_PENDING_MAX) {
         t->dropped++;
@@ -47,10 +50,10 @@ static void add(struct trigger *t, const struct scenario_step *step, uint64_t at
         t->pending = xcalloc(TRIGGER_PENDING_MAX, sizeof *t->pending);
     }
     uint32_t at = t->pending_count++;
-    for (; at > 0 && t->pending[at - 1].at_us <= at_us; at--) {
+    for (; at > 0 && t->pending[at - 1].at_us <= due->at_us; at--) {
         t->pending[at] = t->pending[at - 1];
     }
-    t->pending[at] = (struct trigger_due){.at_us = at_us, .step = *step};
+    t->pending[at] = *due;
 }
 
 static uint64_t step_due(const struct trigger *t)
@@ -75,7 +78,7 @@ bool trigger_next(struct trigger *t, uint64_t now_us, struct trigger_due *ret_du
         return true;
     }
     /* Of equal times the step of the scenario goes first. */
-    *ret_due = (struct trigger_due){.at_us = at_us, .step = t->scenario->steps[t->next]};
+    *ret_due = (struct trigger_due) {at_us, t->scenario->steps[t->next], t->next};
     t->next++;
     skip_conditions(t);
     return true;
@@ -107,6 +110,30 @@ static bool holds(const struct scenario_when *when, const struct happened *h, ui
     }
 }
 
+static void see(struct trigger *t, uint32_t requirement, uint64_t now_us)
+{
+    const struct scenario_requirement *q = &t->scenario->requirements[requirement];
+    struct trigger_seen *seen = &t->seen[requirement];
+    if (now_us >= q->from_us && (q->to_us == 0 || now_us <= q->to_us) && seen->times++ == 0) {
+        seen->first_us = now_us;
+    }
+}
+
+/* A span that begins at 0 begins with the first leader. */
+static void set_leader(struct trigger *t, uint32_t node, uint64_t now_us)
+{
+    for (uint32_t i = 0; i < t->scenario->requirements_count; i++) {
+        const struct scenario_requirement *q = &t->scenario->requirements[i];
+        if (now_us < q->from_us || (q->from_us == 0 && t->last_leader == 0)) {
+            t->seen[i].leader = node;
+        } else if (q->kind == REQUIRE_LEADER_STAYS) {
+            see(t, i, now_us);
+        }
+    }
+    t->leader = node;
+    t->last_leader = node != 0 ? node : t->last_leader;
+}
+
 static void fire(struct trigger *t, uint8_t kind, const struct happened *h)
 {
     const struct scenario *s = t->scenario;
@@ -117,10 +144,16 @@ static void fire(struct trigger *t, uint8_t kind, const struct happened *h)
         const struct scenario_step *step = &s->steps[i];
         if (step->when.kind == kind && t->fired[i] < u64_max(step->when.times, 1) &&
             holds(&step->when, h, t->fired[i])) {
-            struct scenario_step due = *step;
-            due.a = step->a == SCENARIO_NODE_IT ? h->node : step->a;
+            struct trigger_due due = {h->now_us + step->when.after_us, *step, i};
+            due.step.a = step->a == SCENARIO_NODE_IT ? h->node : step->a;
             t->fired[i]++;
-            add(t, &due, h->now_us + step->when.after_us);
+            add(t, &due);
+        }
+    }
+    for (uint32_t i = 0; i < s->requirements_count; i++) {
+        const struct scenario_when *when = &s->requirements[i].when;
+        if (when->kind == kind && holds(when, h, t->seen[i].times)) {
+            see(t, i, h->now_us);
         }
     }
 }
@@ -152,7 +185,7 @@ static void on_leader(struct trigger *t, const struct trace_event *e)
         return; /* of the past: another leads already */
     }
     t->epoch = e->epoch;
-    t->leader = e->node;
+    set_leader(t, e->node, e->time_us);
     if (!first) {
         fire(t, WHEN_LEADER_CHANGES, &h);
     }
@@ -163,7 +196,7 @@ static void leads_no_more(struct trigger *t, uint32_t node, uint64_t now_us)
 {
     stop_standing(t, node);
     if (t->leader != 0 && t->leader == node) {
-        t->leader = 0;
+        set_leader(t, 0, now_us);
         fire(t, WHEN_NO_LEADER, &(struct happened){.now_us = now_us, .node = node});
     }
 }
@@ -241,7 +274,7 @@ void trigger_undo(struct trigger *t, const struct scenario_step *step, uint32_t 
     struct scenario_step end;
     if (scenario_undo(step, node, &end)) {
         end.at_us = now_us + step->for_us;
-        add(t, &end, end.at_us);
+        add(t, &(struct trigger_due) {end.at_us, end, TRIGGER_END});
     }
 }
 

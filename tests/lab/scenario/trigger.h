@@ -2,7 +2,8 @@
  * trigger.h - decides when the steps of a scenario are due, for both back ends.
  *
  * Steps at a time are due by the clock alone; steps with a condition are due when what the trace
- * and the clients show makes it true. Also known here, from the trace alone: who leads.
+ * and the clients show makes it true. Also known here, from the trace alone: who leads, and
+ * what has happened of the conditions that the scenario requires.
  *
  *     trigger_init(&t, &scenario);
  *     trigger_event(&t, &event);            every event of every node, in order
@@ -43,12 +44,20 @@
 #include "consensus/trace.h"
 #include "tests/lab/scenario/scenario.h"
 
-enum { TRIGGER_PENDING_MAX = 4096 };
+enum { TRIGGER_PENDING_MAX = 4096, TRIGGER_END = SCENARIO_STEPS_MAX };
 
 /* due by time: later ones are dropped beyond TRIGGER_PENDING_MAX, and counted */
 struct trigger_due {
     uint64_t at_us;
     struct scenario_step step; /* a copy, with a node's number in place of `it` */
+    uint32_t origin;           /* its index in the scenario; TRIGGER_END if it ends another step */
+};
+
+/* What has happened within the span of a requirement. */
+struct trigger_seen {
+    uint32_t times;    /* how often its condition became true, or the leader came or went */
+    uint64_t first_us; /* when that happened first */
+    uint32_t leader;   /* who led when the span began; 0: nobody */
 };
 
 struct trigger {
@@ -57,14 +66,16 @@ struct trigger {
     struct trigger_due *pending; /* what conditions and ends added: the next one last */
     uint32_t pending_count;
     uint64_t dropped;
-    uint32_t conditions[WHEN_KINDS]; /* steps with each */
+    uint32_t conditions[WHEN_KINDS]; /* steps and requirements with each */
     uint32_t *fired;                 /* by step: how often its condition became true */
     uint64_t writes;
     uint64_t commit;
     uint64_t epoch;                        /* highest that had a leader, or began a configuration */
     uint32_t leader;                       /* who leads in it, 0: it stepped down or went down */
+    uint32_t last_leader;                  /* who leads or led last; 0: nobody has yet */
     bool standing[SCENARIO_NODES_MAX + 1]; /* for election, by node; and in which epoch */
     uint64_t stands_for[SCENARIO_NODES_MAX + 1];
+    struct trigger_seen seen[SCENARIO_REQUIREMENTS_MAX]; /* by requirement */
 };
 
 /* scenario is borrowed until release. */
