@@ -94,7 +94,8 @@ class Mutant:
         for runs, engine in enumerate(self.engines, 1):
             code, text = run([self.program, "run", "--engine", engine, "--scenario", self.scenario], seconds)
             broken = re.search(r"^  property +(\w+)", text, re.M)
-            if code != 0:
+            void = text.startswith("VOID")  # the mutant got in the script's way, but was not found
+            if code != 0 and not void:
                 return {"property": broken and broken[1], "text": text[-400:], "engine": engine,
                         "seed": self.scenario if broken else "?"}, runs
         return None, runs

@@ -530,7 +530,18 @@ TEST(test_scenario_load_names_the_file)
     buf_release(&error);
 }
 
-/* What is kept can be run, and says by itself what it is about. */
+/* A script with steps must require that they happen. One without must require something else. */
+static bool says_when_it_counts(const struct scenario *s)
+{
+    for (uint32_t i = 0; i < s->requirements_count; i++) {
+        if (s->steps_count == 0 || s->requirements[i].kind == REQUIRE_FAULTS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What is kept can be run, and says by itself what it is about and when a run of it counts. */
 TEST(test_scenario_kept_files_are_possible)
 {
     uint32_t count = 0;
@@ -550,6 +561,9 @@ TEST(test_scenario_kept_files_are_possible)
         }
         assert_null(s.engine);
         assert_true(strlen(s.about) > 20);
+        if (!says_when_it_counts(&s)) {
+            fail_msg("%s lacks `require faults`, or without steps any `require` line", path);
+        }
         count++;
         scenario_release(&s);
         buf_release(&error);

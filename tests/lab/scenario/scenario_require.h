@@ -19,6 +19,8 @@
     X(HEALED, "healed-nodes", false)                                                               \
     X(SUPERSEDED, "superseded-changes", false)                                                     \
     X(REFUSED, "refused-changes", false)                                                           \
+    X(SNAPSHOTS, "snapshots", false)                                                               \
+    X(FAILED, "refused-calls", false)                                                              \
     X(MISSED, "skipped-calls", false)                                                              \
     X(WATCHED, "watched-events", false)                                                            \
     X(RENEWED, "lease-renewals", false)                                                            \
