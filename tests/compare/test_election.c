@@ -128,10 +128,13 @@ TEST(test_election_death_lies_within_a_heartbeat)
     assert_true(most >= 145000 && most <= 165000);
 }
 
+/* With the timers of figure E3, and links so fast that whoever stands first wins. */
 TEST(test_election_first_is_who_was_asked_to)
 {
     struct election_options o = plain("multipaxos");
-    election_timeouts(&o, 150000, 1);
+    election_timeouts(&o, 150000, 150000);
+    election_network(&o, &(struct election_delays) {.way_us = 5, .disk_us = 5, .round_us = 20});
+    election_connected(&o);
     o.tail = 50;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         o.first = ELECTION_SHORT_FIRST;

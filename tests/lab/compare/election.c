@@ -20,7 +20,7 @@
 enum {
     PREFIX = 4,           /* entries that all have */
     WARM_HEARTBEATS = 8,  /* before the last: four time-outs, eligibility is then known */
-    ATTEMPTS_MAX = 100,   /* to find a run in which nobody stands before the death */
+    ATTEMPTS_MAX = 100,   /* to find a run that counts; see attempt() */
     SLOTS_SPARE = 4096,   /* for no-ops of leaders and new commands */
     COMMAND = 1000000000, /* the first new one */
 };
@@ -35,7 +35,7 @@ struct trial {
     uint64_t start_us[TEST_NODES_MAX + 1];
     uint32_t link_permille[TEST_NODES_MAX + 1][TEST_NODES_MAX + 1];
     uint32_t clock_permille[TEST_NODES_MAX + 1];
-    uint32_t first;    /* who stands first; 0: any */
+    uint32_t first;    /* who has stood first since the death; 0: nobody yet */
     uint32_t cut_from; /* one_way: nothing gets from here */
     uint32_t cut_to;   /* to here */
     uint64_t died_us;
@@ -149,9 +149,6 @@ static void tune(void *ctx, uint32_t node, struct consensus_options *o)
     o->candidate_us = o->candidate_us * rate / 1000;
     o->candidate_spread_us = o->candidate_spread_us * rate / 1000;
     o->heartbeat_us = o->heartbeat_us * rate / 1000;
-    if (t->first != 0 && node != t->first) {
-        o->election_us = o->election_us * 3 / 2;
-    }
 }
 
 static void draw_network(struct trial *t)
@@ -210,13 +207,8 @@ static void draw_survivors(struct trial *t)
     for (uint32_t i = 0; i < o->long_nodes; i++) {
         t->has_tail[ids[i]] = true;
     }
-    if (o->first == ELECTION_LONG_FIRST) {
-        ASSERT(o->long_nodes > 0);
-        t->first = ids[0];
-    } else if (o->first == ELECTION_SHORT_FIRST) {
-        ASSERT(o->long_nodes < t->survivors);
-        t->first = ids[t->survivors - 1];
-    }
+    ASSERT(o->first != ELECTION_LONG_FIRST || o->long_nodes > 0);
+    ASSERT(o->first != ELECTION_SHORT_FIRST || o->long_nodes < t->survivors);
     if (!o->unequal_terms) {
         return;
     }
@@ -403,11 +395,25 @@ static void set_committed(struct trial *t)
     }
 }
 
+static bool wrong_node_stood_first(struct trial *t)
+{
+    if (t->o->first == ELECTION_ANY) {
+        return false;
+    }
+    for (uint32_t i = 1; i <= t->survivors && t->first == 0; i++) {
+        t->first = test_cluster_status(t->net, i).role != ROLE_FOLLOWER ? i : 0;
+    }
+    return t->first != 0 && t->has_tail[t->first] != (t->o->first == ELECTION_LONG_FIRST);
+}
+
 static bool finished(struct test_cluster *net, void *ctx)
 {
     struct trial *t = ctx;
-    struct view v = look(t);
     (void) net;
+    if (wrong_node_stood_first(t)) {
+        return true;
+    }
+    struct view v = look(t);
     if (v.leader != 0 && v.epoch != t->leader_epoch) {
         t->leader_epoch = v.epoch;
         set_won(t);
@@ -452,7 +458,8 @@ static void serve(struct trial *t)
     (void) test_cluster_run_until(t->net, t->o->limit_us, served, t); /* not: said in the result */
 }
 
-/* One attempt. False: somebody stood before the leader died, which is another experiment. */
+/* One attempt. Returns false if it was another experiment than the options ask for: somebody stood
+ * before the leader died, or the wrong kind of node stood first. */
 static bool attempt(struct trial *t)
 {
     const struct election_options *o = t->o;
@@ -478,7 +485,7 @@ static bool attempt(struct trial *t)
     } else {
         (void) test_cluster_run_until(t->net, o->limit_us, finished, t); /* not: in the result */
     }
-    return true;
+    return leaderless || !wrong_node_stood_first(t);
 }
 
 static void sum_up(struct trial *t, struct outcome *ret)

@@ -18,11 +18,12 @@
 #include "consensus/consensus.h"
 #include "tests/lab/compare/experiment.h"
 
+/* Who must stand first for a trial to count; otherwise it is drawn again. All nodes have the same
+ * timers in each case, because longer ones would also make a node refuse pre-votes for longer. */
 enum election_first {
     ELECTION_ANY = 0,     /* whoever's timer runs out first */
-    ELECTION_SHORT_FIRST, /* one without the tail stands first: the others wait half as long again
-                           */
-    ELECTION_LONG_FIRST,  /* one with the tail does */
+    ELECTION_SHORT_FIRST, /* a node without the tail */
+    ELECTION_LONG_FIRST,  /* a node with the tail */
 };
 
 struct election_options {
