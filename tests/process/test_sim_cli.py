@@ -37,6 +37,17 @@ def red_file(text=ALWAYS_RED):
     return write("red.scenario", text)
 
 
+def test_run_that_misses_a_requirement_is_an_error_of_the_script():
+    script = "scenario 2\nlength 4s\nat 2s crash follower\nrequire leader changes from 2s\n"
+    told = expect(sim("run", "--scenario", red_file(script), "-e", "raft"), USAGE,
+                  r"^VOID .*\n  missed +require leader changes from 2s: never happened\n")
+    assert "  property " not in told.stdout, told.stdout
+    expect(sim("run", "--scenario", red_file(script.replace("follower", "leader"))), GREEN)
+    # Multi-Paxos and Raft are void, and Basic Paxos, which cannot be, is red. Red counts for more.
+    slow = script + "network delay 20ms\nexpect writes 48\nclients 1 think 0\nmix put 1\n"
+    expect(sim("run", "--scenario", red_file(slow)), RED, r"(?s)^RED .*\nVOID .*\nVOID ")
+
+
 # ---- Real processes
 
 def test_real_run_tells_what_it_cannot_do_and_how_to_run_it_again():

@@ -62,7 +62,7 @@ static uint64_t count_of(const struct bench *b, enum run_counter counter)
     return b->record.result.counts[counter];
 }
 
-/* Returns false if the fault is one of the leader, and nobody leads now. */
+/* Returns false if the fault names a role that nobody has now. */
 static bool inject(struct bench *b, struct run *run, const char *fault)
 {
     char text[256];
@@ -70,9 +70,9 @@ static bool inject(struct bench *b, struct run *run, const char *fault)
     (void) snprintf(text, sizeof text, "scenario 2\nnodes %u\nat 0 %s\n", b->scenario.nodes, fault);
     int err = scenario_parse(bytes_str(text), &one, NULL);
     ASSERT(err == OK);
-    bool possible = one.steps[0].a != SCENARIO_NODE_LEADER || run_leader(run) != 0;
+    bool by_role = strstr(fault, "leader") != NULL || strstr(fault, "follower") != NULL;
+    bool possible = run_step(run, &one.steps[0]) || !by_role;
     if (possible) {
-        run_step(run, &one.steps[0]);
         b->fault_us = b->now_us;
     }
     scenario_release(&one);
@@ -93,7 +93,7 @@ static bool steer(void *ctx, struct run *run, uint64_t now_us)
         if (!b->begun || count_of(b, COUNT_WRITES_OK) < b->begun_writes + s->writes ||
             now_us < b->begun_us + s->least_us || (s->until != NULL && !s->until(b))) {
             if (s->repeats && now_us > b->fault_us + REPEAT_US) {
-                (void) inject(b, run, s->fault); /* it names no leader */
+                (void) inject(b, run, s->fault); /* or the next turn tries again */
             }
             return false;
         }
@@ -247,6 +247,32 @@ KEEPS_EVERY_WRITE(multipaxos, 3)
 KEEPS_EVERY_WRITE(multipaxos, 5)
 KEEPS_EVERY_WRITE(paxos, 3)
 KEEPS_EVERY_WRITE(paxos, 5)
+
+static bool lead_was_transferred(const struct bench *b)
+{
+    const uint64_t *marks = b->record.result.marks;
+    return marks[MARK_RAFT_TRANSFER_DONE] + marks[MARK_MULTIPAXOS_TRANSFER] > 0;
+}
+
+/* Whoever leads, the side without it has a majority, and a majority is left after the crash. */
+TEST(test_real_transfer_and_faults_find_their_targets_by_role)
+{
+    static const char *const engines[] = {"raft", "multipaxos"};
+    for (size_t i = 0; i < ARRAY_SIZE(engines); i++) {
+        struct bench b;
+        bench_init(&b, engines[i], "require leader changes\nrequire count joins 1\n");
+        execute(&b, STAGES({.fault = "transfer follower2",
+                            .repeats = true,
+                            .until = lead_was_transferred},
+                           {.fault = "partition leader | rest", .writes = 20}, {.fault = "heal"},
+                           {.fault = "crash follower", .writes = 20}));
+        assert_green(&b);
+        assert_int_equal(count_of(&b, COUNT_PARTITIONS), 1);
+        assert_int_equal(count_of(&b, COUNT_CRASHES), 1);
+        assert_string_equal(b.record.result.unmet, "require count joins 1: never happened");
+        bench_release(&b);
+    }
+}
 
 static bool all_began_once(const struct bench *b)
 {
