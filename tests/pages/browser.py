@@ -34,8 +34,8 @@ except ImportError:
     sys.exit(77)
 
 CHROMIUM, DRIVER = "/usr/bin/chromium", "/usr/bin/chromedriver"
-DESK, PHONE = 1400, 390
-HEIGHTS = {DESK: 900, PHONE: 844}
+DESK, LAPTOP, PHONE = 1400, 1366, 390
+HEIGHTS = {DESK: 900, LAPTOP: 768, PHONE: 844}
 PLAYGROUND = os.path.join(os.path.dirname(SIM), "playground.html")  # of make playground
 
 # The middle of an element, scrolled into the window, and what a finger would hit there.
@@ -99,9 +99,10 @@ class Page:
         self.scheme(dark)
         self.driver.get(address)
 
-    def resize(self, width):
+    def resize(self, width, height=None):
         self.width, self.phone = width, width == PHONE
-        self.devtools("Emulation.setDeviceMetricsOverride", width=width, height=HEIGHTS[width],
+        self.devtools("Emulation.setDeviceMetricsOverride", width=width,
+                      height=height or HEIGHTS[width],
                       deviceScaleFactor=2 if self.phone else 1, mobile=self.phone)
         self.devtools("Emulation.setTouchEmulationEnabled", enabled=self.phone)
 

@@ -70,6 +70,8 @@ def test_three_engines_go_through_the_same_faults():
         assert (nodes("leader"), nodes("absent"), nodes("down")) == (2, 3, 0)
         page.click("button", "Next mark")
         assert (page.js("return stage.track.time;"), nodes("leader"), nodes("down")) == (300000, 0, 3)
+        if not page.phone:
+            page.click(".panes button", "Events")
         assert "is killed" in page.text(".story")
         page.click("#back")
         assert nodes("down") == 0

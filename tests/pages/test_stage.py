@@ -118,7 +118,7 @@ def test_a_put_goes_through_slots_disks_and_counts():
         act(page, 3, "Hold its disk")
         page.click(".caller button", "Put")
         assert slots(page, 1) == ["no-op applied", "x=1 accepted volatile"]
-        assert "Not yet on disk: slot 2" in page.text(".log-row[data-node='1']")
+        assert "Not yet on disk: entry 2" in page.text(".log-row[data-node='1']")
         assert "waits" in page.text(".calls")
         answered(page)
         assert [slots(page, node)[1] for node in (2, 3)] == ["x=1 applied", "x=1 applied volatile"]
@@ -129,7 +129,7 @@ def test_a_put_goes_through_slots_disks_and_counts():
         act(page, 3, "Release its disk")
         act(page, 2, "Put here")
         answered(page)
-        assert "term 1, vote for 1, slots 1–3" in page.text(".log-row[data-node='3']")
+        assert "term 1, voted for 1, entries 1–3" in page.text(".log-row[data-node='3']")
         choose(page, "#at", "at node 3")
         page.click(".caller button", "Get")
         act(page, 2, "Get here")
@@ -144,7 +144,7 @@ def test_a_put_goes_through_slots_disks_and_counts():
 def test_a_message_is_explained_delivered_or_dropped():
     for page in opened(LED + "put 1 7\nrun 5ms\n"):
         to = {m["to"]: m["id"] for m in frame(page)["messages"] if m["type"] == "append"}
-        assert page.text(f"[data-message='{to[2]}']") == "append"
+        assert page.text(f"[data-message='{to[2]}']") == "AppendEntries"
         page.click(f"[data-message='{to[2]}'] .dart")
         assert "Add these entries" in page.text(".menu") and "x=7" in page.text(".menu")
         page.click(".menu button", "Deliver now")
@@ -188,6 +188,46 @@ def test_each_moment_is_what_its_script_gives():
         for engines in (["raft"], ["paxos", "multipaxos"]):
             differs = page.js(WANDER, engines, 120)
             assert differs is None, differs
+
+
+def colours(page, node):
+    return page.js(f"""return [...document.querySelectorAll('.log-row[data-node="{node}"] .slot')]
+        .map(slot => getComputedStyle(slot).borderColor);""")
+
+
+def test_raft_colours_entries_by_term_and_paxos_by_value():
+    puts = "put leader red\nrun until quiet\nput leader blue\nrun until quiet\n"
+    script = LED + puts + "crash 1\ntimeout 2\nrun until leader 2\n" + puts
+    with view(shared("set check_quorum off\n" + script)) as page:
+        page.find(".slot", "term 2")
+        seen = colours(page, 2)
+        assert seen == 3 * seen[:1] + 3 * seen[-1:] and seen[0] != seen[-1], seen
+    with view(shared("engine paxos\n" + 2 * puts)) as page:
+        page.find(".slot.applied")
+        seen = colours(page, 2)
+        assert seen == 2 * seen[:2] and seen[0] != seen[1], seen
+
+
+def test_raft_is_told_in_the_words_of_its_paper():
+    with view(shared(LED + "hold 1>3 AppendEntries\nput 1 7\nrun until quiet\n")) as page:
+        page.find(".log-row[data-node='2']", "nextIndex 3, matchIndex 2")
+        assert "commitIndex 2" in page.text(".log-row[data-node='2']")
+        assert "commitIndex 1" in page.text(".log-row[data-node='3']")
+        assert "matchIndex 1" in page.text(".log-row[data-node='3']")
+        told = page.text(".cluster")
+        for words in ("RequestVote (term 1, lastLogIndex 0, lastLogTerm 0)", "becomes a candidate",
+                      "AppendEntries 2 (prevLogIndex 1, prevLogTerm 1): x=7", "committed",
+                      "advances its commitIndex to 2", "applies entry 2"):
+            assert words in told, (words, told)
+        assert not re.findall(r"slot|chosen|accepted|ballot|vote_request|append_reply", told), told
+
+
+def test_a_node_shows_its_vote_until_it_knows_the_leader():
+    with view(shared("nodes 3\ntimers off\ntimeout 2\nrun until sent 3>2 vote\n")) as page:
+        page.find(".node[data-node='3']", "voted for 2")
+        page.find(".message", "vote granted")
+        answered(page)
+        assert "voted" not in page.text(".ring")
 
 
 def test_heartbeats_can_be_hidden():
@@ -262,7 +302,7 @@ def test_the_keyboard_does_what_the_pointer_does():
         page.press(Keys.TAB, Keys.ENTER, Keys.TAB, Keys.ENTER)
         assert lines(page)[-1] == "crash 2"
         page.press(Keys.TAB, Keys.TAB, Keys.ENTER)
-        page.find(".menu", "append")
+        page.find(".menu", "AppendEntries")
         page.press(Keys.ESCAPE)
         page.js("document.activeElement.blur();")
         page.press(" ")
@@ -310,7 +350,7 @@ def test_a_run_that_the_page_holds_plays_from_its_start():
 def test_an_event_shows_its_rule_and_the_true_line_of_source():
     for page in opened(LED):
         for event, rule, paper in (("votes for node 1", "R1", "Raft paper, section 5.2"),
-                                   ("appends slot 1", "R2", "Raft paper, section 5.3")):
+                                   ("appends entry 1", "R2", "Raft paper, section 5.3")):
             page.click("button.told", event)
             assert page.text(".says").startswith(rule) and page.text(".cite cite") == paper
             file, line = page.text(".cite code").split(":")

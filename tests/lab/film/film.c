@@ -136,11 +136,12 @@ static void on_trace(void *film, const struct trace_event *e)
         say_fault(f, e);
         break;
     case TRACE_APPLY:
-        film_say(f, *e, "", "Node %u applies slot %" PRIu64 ".", e->node, e->index);
+        film_say(f, *e, "", "Node %u applies %s %" PRIu64 ".", e->node, play_slot_noun(e->engine),
+                 e->index);
         break;
     case TRACE_RESTORED:
-        film_say(f, *e, "", "Node %u has the state of the snapshot, up to slot %" PRIu64 ".",
-                 e->node, e->index);
+        film_say(f, *e, "", "Node %u has the state of the snapshot, up to %s %" PRIu64 ".", e->node,
+                 play_slot_noun(e->engine), e->index);
         break;
     case TRACE_SEND: /* the simulator tells more of messages and calls */
     case TRACE_RECEIVE:

@@ -170,7 +170,7 @@ static void write_notes(struct film *f, const struct node *n)
         {n->slow_until_us > now_us, ";slow CPU", 0},
         {n->anchor_us > now_us, ";clock stands", 0},
         {n->ppm != 0, ";clock drifts", 0},
-        {behind, ";commit is at slot %" PRIu64, s->commit},
+        {behind, ";commit is at index %" PRIu64, s->commit},
         {up && n->id != n->number, ";member %" PRIu64, n->id},
         {up && s->configuration != f->sim->newest.number, ";in configuration %" PRIu64,
          s->configuration},

@@ -5,7 +5,7 @@
 'use strict';
 
 const HARM_TITLES = {
-    split: 'Two values are chosen for one slot.',
+    split: 'The nodes disagree about the log.',
     stale: 'A client has read a stale value.',
     lost: 'An acknowledged write is lost.',
 };
@@ -31,14 +31,17 @@ class ClusterView {
         const newest = el(picture, 'p.newest', {'aria-hidden': 'true'});
         this.counts = el(picture, 'dl.counts');
         const [logs, logsHead] = part('logs', 'Logs');
-        addSlotLegend(logsHead);
+        this.legend = el(logsHead, 'ul.key');
         this.logs = el(logs, 'div.logs', {tabindex: 0, role: 'group', 'aria-label': 'Logs'});
         this.calls = el(logs, 'ul.calls', {'aria-label': 'The newest calls of clients'});
         const list = el(part('story', 'What happens')[0], 'ol.story');
         const [rule, ruleHead] = part('rule', 'The rule behind it');
         this.caveat = el(ruleHead, 'span.bad');
         this.story = new Story({list, card: el(rule, 'div.rule'), newest}, stage.rules,
-            () => stage.pause());
+            () => {
+                stage.pause();
+                stage.panes.show('rule');
+            });
     }
 
     draw(frame, events, options) {
@@ -61,6 +64,7 @@ class ClusterView {
         refill(this.alarm, [violation, harm], () => this.fillAlarm(violation, harm));
         this.ring.draw(frame, options);
         drawCounts(this.counts, frame);
+        drawSlotLegend(this.legend, frame);
         drawLogs(this.logs, frame);
         drawCalls(this.calls, frame);
         this.story.draw(events, options.playing);

@@ -84,12 +84,12 @@ function counted(count, noun) {
     return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-/* Ascending numbers as "slot 2" or "slots 1–3, 5". */
-function slotRanges(indexes) {
+/* Ascending numbers as "slot 2" or "slots 1–3, 5", with the nouns `one` and `many`. */
+function slotRanges(indexes, {one, many}) {
     const firsts = indexes.filter((index, i) => indexes[i - 1] !== index - 1);
     const lasts = indexes.filter((index, i) => indexes[i + 1] !== index + 1);
     const ranges = firsts.map((first, i) => first === lasts[i] ? first : `${first}–${lasts[i]}`);
-    return `slot${indexes.length === 1 ? '' : 's'} ${ranges.join(', ')}`;
+    return `${indexes.length === 1 ? one : many} ${ranges.join(', ')}`;
 }
 
 function calm() {

@@ -4,8 +4,19 @@
  */
 const CALLS_SHOWN = 3;
 const VALUE_COLOURS = ['blue', 'red', 'green', 'purple', 'yellow']; /* --c0 to --c4 of page.css */
+const TERM_COLOURS = 8; /* --c0 to --c7 */
 
-/* Equal values have one colour, and values that count upwards differ. "red" is red. */
+/* A ballot has a dot. After a change of engine, one log holds both terms and ballots. */
+function isTerm(epoch) {
+    return /^\d+$/.test(epoch);
+}
+
+/* As in the figures of the Raft paper, the entries of one term have one colour. */
+function termColour(term) {
+    return `var(--c${(term - 1) % TERM_COLOURS})`;
+}
+
+/* In Paxos, equal values have one colour, and values that count upwards differ. "red" is red. */
 function valueColour(slot) {
     const sum = [...slot.value].reduce((total, letter) => total + letter.codePointAt(0), 0);
     const named = VALUE_COLOURS.indexOf(slot.value.split('=')[1]);
@@ -14,16 +25,19 @@ function valueColour(slot) {
 }
 
 function slotWords(node, slot) {
+    const words = logWords(node.engine);
+    const place = `Node ${node.id}, ${words.index} ${slot.index}`;
     if (slot.kind === 'trimmed') {
-        return `Slot ${slot.index} of node ${node.id}: applied, and trimmed from the log.`;
+        return `${place}: applied, and trimmed from the log.`;
     }
-    const epoch = epochWords(node.engine, slot.epoch);
-    const content = slot.state === 'empty' ? 'empty' : `${slot.value}, ${slot.state}, ${epoch}`;
+    const epoch = `${isTerm(slot.epoch) ? 'term' : 'ballot'} ${slot.epoch}`;
+    const content = slot.state === 'empty' ? 'empty'
+        : `${slot.value}, ${words[slot.state] ?? slot.state}, ${epoch}`;
     const promise = slot.promised ? `; promised to ballot ${slot.promised}` : '';
     const instead = slot.disk?.value ? `, which still has ${slot.disk.value}` : '';
     const disk = !slot.durable ? `; not yet on the disk${instead}`
         : slot.value || slot.promised ? '; on the disk' : '';
-    return `Slot ${slot.index} of node ${node.id}: ${content}${promise}${disk}.`;
+    return `${place}: ${content}${promise}${disk}.`;
 }
 
 /* The small line shows a promise while that says more than the ballot of the value. */
@@ -34,28 +48,32 @@ function addSlot(parent, node, slot) {
         ['empty', 'accepted'].includes(slot.state) ? `≥${slot.promised}` : '';
     box.title = words;
     box.classList.toggle('volatile', !slot.durable);
-    box.style.setProperty('--k', valueColour(slot));
+    const term = isTerm(slot.epoch);
+    setAttributes(box, {'data-term': term && slot.epoch});
+    box.style.setProperty('--k', term ? termColour(slot.epoch) : valueColour(slot));
     el(box, 'b', {}, slot.value);
     el(box, 'small', {}, slot.kind === 'trimmed' ? 'trimmed'
-        : [slot.epoch, promise].filter(text => text).join(' '));
+        : term && slot.epoch < 1000 ? `term ${slot.epoch}`
+            : [slot.epoch, promise].filter(text => text).join(' '));
 }
 
 /* [what the disk has, what only the memory has] */
 function diskWords(node) {
+    const nouns = logWords(node.engine);
     const hard = ({epoch, vote}) => node.engine === 'paxos' || node.role === 'proposer' ? [] : [
         node.engine === 'raft' || !epoch ? epochWords(node.engine, epoch) : `promise ${epoch}`,
-        vote ? `vote for ${vote}` : '',
+        vote ? `voted for ${vote}` : '',
     ];
     const slots = (wanted, before = '') => {
         const indexes = node.slots.filter(wanted).map(slot => slot.index);
-        return indexes.length > 0 ? before + slotRanges(indexes) : '';
+        return indexes.length > 0 ? before + slotRanges(indexes, nouns) : '';
     };
     const onDisk = slot => slot.durable ? slot : slot.disk ?? {};
     const open = slot => ['empty', 'accepted'].includes(slot.state);
     const first = node.slots[0]?.index; /* a frame shows only the end of a long log */
     const {last} = node.disk;
     const kept = last > 0 && !node.slots.some(slot => slot.index === last && onDisk(slot).value)
-        ? `slots up to ${last}` : slots(slot => onDisk(slot).value);
+        ? `${nouns.many} up to ${last}` : slots(slot => onDisk(slot).value);
     const promises = (wanted, of) => {
         const ballots = new Set(node.slots.filter(wanted).map(slot => of(slot).promised));
         return [...ballots].filter(ballot => ballot).map(ballot => {
@@ -64,7 +82,7 @@ function diskWords(node) {
     };
     const has = [
         ...hard(node.disk),
-        first > 1 ? kept.replace(`slots ${first}–`, 'slots up to ') : kept,
+        first > 1 ? kept.replace(`${nouns.many} ${first}–`, `${nouns.many} up to `) : kept,
         ...promises(slot => onDisk(slot).promised !== onDisk(slot).epoch && open(slot), onDisk),
     ];
     const lacks = !node.up ? [] : [
@@ -78,7 +96,7 @@ function diskWords(node) {
     return [there || 'nothing', missing || (node.writes > 0 ? counted(node.writes, 'write') : '')];
 }
 
-function addLogRow(table, node) {
+function addLogRow(table, node, frame) {
     const row = el(table, 'div.log-row', {'data-node': node.id, 'data-role': node.role});
     const [has, lacks] = diskWords(node);
     el(el(row, 'span.gutter'), 'span.chip', {'aria-label': `Node ${node.id}`}, node.id);
@@ -88,6 +106,7 @@ function addLogRow(table, node) {
         el(slots, 'span.slot.empty');
     }
     const disk = el(row, 'p.on-disk');
+    raftIndexWords(node, frame).forEach(words => el(disk, 'span.raft-index', {}, words));
     el(disk, 'span.has', {}, `Disk: ${has}`);
     const data = Object.entries(node.data ?? {}).map(([key, value]) => `${key}=${value}`);
     if (data.length > 0) {
@@ -104,28 +123,28 @@ function drawLogs(box, frame) {
     const state = frame.nodes.map(node => ({...node, timeout: 0}));
     const left = box.scrollLeft;
     const follows = box.scrollWidth - box.clientWidth - left < 30;
-    refill(box, state, () => {
+    refill(box, [state, frame.leader, frame.engine], () => {
         const table = el(box, 'div.log-table');
         const head = el(table, 'div.log-row.indexes', {'aria-hidden': 'true'});
         const indexes = frame.nodes[0]?.slots.map(slot => slot.index) ?? [];
-        el(head, 'span.gutter', {}, 'slot');
+        el(head, 'span.gutter', {}, logWords(frame.engine).index);
         const slots = el(head, 'div.slots');
         (indexes.length > 0 ? indexes : [1]).forEach(index => el(slots, 'span', {}, index));
-        frame.nodes.forEach(node => addLogRow(table, node));
+        frame.nodes.forEach(node => addLogRow(table, node, frame));
         box.scrollLeft = follows ? box.scrollWidth : left;
     });
 }
 
-function addSlotLegend(parent) {
-    const legend = el(parent, 'ul.key');
-    [
-        ['accepted', 'accepted'], ['chosen', 'chosen'], ['applied', 'applied'],
+function drawSlotLegend(legend, {engine}) {
+    const {accepted, chosen} = logWords(engine);
+    refill(legend, engine, () => [
+        ['accepted', accepted], ['chosen', chosen], ['applied', 'applied'],
         ['accepted.volatile', 'not yet on disk'],
     ].forEach(([look, words]) => {
         const item = el(legend, 'li');
         el(item, `span.slot.${look}`);
         item.append(words);
-    });
+    }));
 }
 
 function callWords(call) {

@@ -87,6 +87,7 @@ class Menu {
         const state = [roleOf(node, frame), nodeEpochWords(node)];
         this.head(`Node ${id}: ${state.filter(words => words).join(', ')}`,
             `Its disk has ${has}.${lacks && ` Not yet on it: ${lacks}.`}`,
+            ...raftIndexWords(node, frame).map(words => `${words}.`),
             node.notes?.join(', '),
             up && node.timeout && frame.timers !== false &&
                 `Its timer runs out in ${millis(Math.max(0, node.timeout - frame.time))}.`);

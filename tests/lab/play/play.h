@@ -49,6 +49,7 @@
  * NODE is a number, `leader` (Basic Paxos: the first node that runs), or `follower` (the first
  * other node that runs); `all` suits crash, restart, hold and release. MESSAGES is an id (m17), or
  * FROM>TO with an optional type of consensus/message.h: `1>2`, `1>* accept`, `*>leader vote`.
+ * Raft's requests also go by their usual names: RequestVote, AppendEntries and PreVote.
  *
  * A node treats a call as the server does. It proposes a put or forwards it to the leader, repeats
  * that until it has applied the put, and then answers. A put takes effect once.
@@ -71,6 +72,7 @@
  *      "role": "leader",               follower, precandidate, candidate, proposer; down
  *      "epoch": "2", "vote": 1,        in memory; the promise; Basic Paxos: highest ballot seen
  *      "leader": 1, "commit": 1, "applied": 1, "last": 2,
+ *      "followers": [{"id": 2, "next": 3, "match": 1}],      a Raft leader's nextIndex, matchIndex
  *      "timeout": null,                when its election timer or back-off runs out
  *      "held": false, "writes": 1,     its disk; writes that are not durable yet
  *      "disk": {"epoch": "2", "vote": 1, "last": 1},
@@ -86,7 +88,8 @@
  *    "cuts": [[1, 3]],                 each link once
  *    "rules": [{"kind": "hold", "from": 1, "to": 0, "type": "accept"}],    or block; 0, "": any
  *    "messages": [{"id": 17, "from": 1, "to": 2, "type": "append", "epoch": "2",
- *      "words": "append 2: x=7", "reject": false, "sent": 410000, "due": 420000,
+ *      "words": "AppendEntries 2 (prevLogIndex 1, prevLogTerm 2): x=7",
+ *      "reject": false, "sent": 410000, "due": 420000,
  *      "index": 2, "last": 2, "values": ["x=7"],       the slots it speaks of; at most 4 values
  *      "idle": false,                  a heartbeat or the like, which no call waits for
  *      "held": false, "doomed": false}],       doomed: as things stand, it will be lost
@@ -97,7 +100,7 @@
  *    "events": [{"time": 410000, "node": 1, "engine": "raft", "kind": "append", "epoch": "2",
  *      "index": 2, "last": 2, "from": 0, "to": 0, "message": "", "note": "",
  *      "id": 0, "role": "leader",      id of the message or call; role: "" unless the node leads
- *      "text": "Node 1 appends slot 2 in term 2."}],
+ *      "text": "Node 1 appends entry 2 to its log."}],
  *    "skipped": [{"line": 9, "text": "no such message is under way"}],         the newest 8
  *    "counts": {"messages": 14, "idle": 40, "round_trips": 3, "writes": 9, "leaderless": 352000},
  *    "violation": null,                or the first: {"time": 9, "property": "R6", "text": "..."}

@@ -116,9 +116,10 @@ static void check_lost(struct play *p, uint64_t index)
             if (is_acknowledged(put) && put->index == index && has_lost(p, put, node) &&
                 harms(p, PLAY_LOST)) {
                 (void) snprintf(p->harm_text, sizeof p->harm_text,
-                                "Node %u acknowledged %s=%s in slot %" PRIu64
+                                "Node %u acknowledged %s=%s in %s %" PRIu64
                                 ", but node %u has applied another value there: the write is lost.",
-                                put->node, p->keys[put->key], put->value, index, node);
+                                put->node, p->keys[put->key], put->value,
+                                play_slot_noun(p->nodes[node].status.engine), index, node);
             }
         }
     }
@@ -180,10 +181,11 @@ void play_applied(void *play, uint32_t node, const struct entry *entry)
     struct play_call *put = put_of(p, entry->value);
     bool again = put != NULL && has_applied(put, node);
     char label[PLAY_LABEL_SIZE];
+    uint8_t engine = p->nodes[node].status.engine;
     play_label(p, entry->value, label);
-    play_say(p, (struct trace_event){.kind = TRACE_APPLY, .node = node, .index = entry->index}, 0,
-             "Node %u %s slot %" PRIu64 ": %s%s.", node, again ? "skips" : "applies", entry->index,
-             label, again ? " has taken effect before" : "");
+    play_say(p, (struct trace_event) {.kind = TRACE_APPLY, .node = node, .index = entry->index}, 0,
+             "Node %u %s %s %" PRIu64 ": %s%s.", node, again ? "skips" : "applies",
+             play_slot_noun(engine), entry->index, label, again ? " has taken effect before" : "");
     if (put != NULL && !again) {
         put->applied |= 1u << node;
         p->nodes[node].data[put->key] = id_of(p, put);
@@ -199,8 +201,8 @@ void play_applied(void *play, uint32_t node, const struct entry *entry)
         char first[PLAY_LABEL_SIZE];
         play_label_crc(p, p->first[entry->index - 1], first);
         (void) snprintf(p->harm_text, sizeof p->harm_text,
-                        "Two values are chosen for slot %" PRIu64
-                        ": first %s, and now %s at node %u.",
+                        "Two values are %s %" PRIu64 ": first %s, and now %s at node %u.",
+                        engine == ENGINE_RAFT ? "committed at index" : "chosen for slot",
                         entry->index, first, label, node);
     }
     if (p->harm != PLAY_HARMLESS) {

@@ -106,6 +106,22 @@ static uint64_t highest_slot(const struct play *p)
     return highest;
 }
 
+static void followers(struct json *j, const struct play *p, uint32_t leader)
+{
+    json_begin_array(j, "followers");
+    for (uint32_t id = 1; play_runs(p, leader) && id <= p->options.nodes; id++) {
+        struct play_progress progress;
+        if (play_progress_of(p->cluster->nodes[leader].engine.consensus, id, &progress)) {
+            json_begin_object(j, NULL);
+            json_u64(j, "id", id);
+            json_u64(j, "next", progress.next);
+            json_u64(j, "match", progress.match);
+            json_end_object(j);
+        }
+    }
+    json_end_array(j);
+}
+
 static void node(struct json *j, const struct play *p, uint32_t id, uint64_t highest)
 {
     const struct test_node *n = &p->cluster->nodes[id];
@@ -126,6 +142,7 @@ static void node(struct json *j, const struct play *p, uint32_t id, uint64_t hig
     json_u64(j, "commit", up ? s->commit : e->hard.commit);
     json_u64(j, "applied", n->applied);
     json_u64(j, "last", up ? s->last : e->last);
+    followers(j, p, id);
     time_or_null(j, "timeout", up ? play_timer(e->consensus) : UINT64_MAX);
     json_bool(j, "held", e->held);
     json_u64(j, "writes", test_engine_writes(e));

@@ -176,8 +176,13 @@ static int read_type(const char *word, const char **ret_type, struct buf *error)
         MESSAGE_MAP(X)
 #undef X
     };
+    static const uint8_t types[] = {
+#define X(number, name, text) number,
+        MESSAGE_MAP(X)
+#undef X
+    };
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        if (same(word, names[i])) {
+        if (same(word, names[i]) || same(word, play_message_name(types[i]))) {
             *ret_type = names[i];
             return OK;
         }

@@ -95,6 +95,19 @@ uint32_t play_vote(const struct consensus *c)
     return e != NULL && e->ops == &engine_raft_ops ? raft_of(e)->vote : 0;
 }
 
+bool play_progress_of(const struct consensus *c, uint32_t follower,
+                      struct play_progress *ret_progress)
+{
+    struct engine *e = engine_of(c);
+    if (e == NULL || e->ops != &engine_raft_ops || raft_of(e)->role != ROLE_LEADER ||
+        follower == e->options.self) {
+        return false;
+    }
+    const struct raft_peer *peer = &raft_of(e)->peers[raft_rank(raft_of(e), follower)];
+    *ret_progress = (struct play_progress) {.next = peer->next, .match = peer->match};
+    return true;
+}
+
 void play_abandon(struct consensus *c)
 {
     c->busy = false;

@@ -19,6 +19,16 @@ bool play_only_asks(const struct consensus *c);
 /* Raft: for whom it has voted in its term, durably or not. */
 uint32_t play_vote(const struct consensus *c);
 
+/* The nextIndex and matchIndex that a Raft leader keeps for a follower. */
+struct play_progress {
+    uint64_t next;
+    uint64_t match;
+};
+
+/* `follower` is a voter. False: the instance is not a Raft leader, or is that node itself. */
+bool play_progress_of(const struct consensus *c, uint32_t follower,
+                      struct play_progress *ret_progress);
+
 /* After a failed ASSERT: the call that it has left is over, so that one may look at the node. */
 void play_abandon(struct consensus *c);
 

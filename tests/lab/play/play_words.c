@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "consensus/consensus.h"
 #include "consensus/mark.h"
 #include "tests/support/own_engine.h"
@@ -24,17 +25,33 @@ void play_epoch_text(uint8_t engine, uint64_t epoch, char text[PLAY_EPOCH_SIZE])
     }
 }
 
+const char *play_slot_noun(uint8_t engine)
+{
+    return engine == ENGINE_RAFT ? "entry" : "slot";
+}
+
+const char *play_message_name(uint8_t type)
+{
+    static const char *const papers[] = {
+        [MSG_RAFT_PREVOTE] = "PreVote",      [MSG_RAFT_PREVOTE_REPLY] = "PreVote reply",
+        [MSG_RAFT_VOTE] = "RequestVote",     [MSG_RAFT_VOTE_REPLY] = "RequestVote reply",
+        [MSG_RAFT_APPEND] = "AppendEntries", [MSG_RAFT_APPEND_REPLY] = "AppendEntries reply",
+    };
+    return type < ARRAY_SIZE(papers) && papers[type] != NULL ? papers[type] : message_name(type);
+}
+
 /* What follows "Node N " at a rare branch. rules.txt has the rule behind each. */
 static const char *const marks[MARKS] = {
-    [MARK_RAFT_APPEND_REFUSED] = "refuses an append: it lacks the entry before",
-    [MARK_RAFT_PROBE_BACK] = "steps back in a follower's log",
+    [MARK_RAFT_APPEND_REFUSED] =
+        "refuses AppendEntries: it has no entry with that prevLogIndex and prevLogTerm",
+    [MARK_RAFT_PROBE_BACK] = "lowers the nextIndex of the follower that refused",
     [MARK_RAFT_OLD_TERM_NOT_COMMITTED] =
         "does not commit an entry of an older term, though a majority has it",
     [MARK_RAFT_OLD_TERM_REFUSED] = "refuses a request of an older term",
-    [MARK_RAFT_VOTE_REFUSED_LOG] = "refuses its vote: its own log is newer",
-    [MARK_RAFT_VOTE_REFUSED_TAKEN] = "refuses its vote: it has decided for another in this term",
+    [MARK_RAFT_VOTE_REFUSED_LOG] = "refuses its vote: its own log is more up to date",
+    [MARK_RAFT_VOTE_REFUSED_TAKEN] = "refuses its vote: it has voted for another in this term",
     [MARK_RAFT_VOTE_REFUSED_LEADER] = "keeps its term, because it hears a leader",
-    [MARK_RAFT_PREVOTE_REFUSED_LOG] = "would not vote: its own log is newer",
+    [MARK_RAFT_PREVOTE_REFUSED_LOG] = "would not vote: its own log is more up to date",
     [MARK_RAFT_PREVOTE_REFUSED_LEADER] = "would not vote: it hears a leader",
     [MARK_RAFT_MAY_NOT_STAND] = "does not stand: it reaches no majority, or its disk hangs",
     [MARK_RAFT_FETCH] = "asks for the entries that it lacks to be elected",
@@ -67,7 +84,7 @@ static const char *sentence(const struct trace_event *e)
     static const char *const usual[TRACE_KINDS] = {
         [TRACE_BECAME_LEADER] = "becomes the leader of $e",
         [TRACE_BECAME_FOLLOWER] = "follows $t in $e",
-        [TRACE_BECAME_CANDIDATE] = "stands for election in $e",
+        [TRACE_BECAME_CANDIDATE] = "becomes a candidate in $e",
         [TRACE_VOTE] = "votes for $t in $e",
         [TRACE_PROMISE] = "promises $e for $s",
         [TRACE_ACCEPT] = "accepts $v for $s in $e",
@@ -89,6 +106,12 @@ static const char *sentence(const struct trace_event *e)
         [TRACE_PULLED] = "gets $s from $f",
         [TRACE_INSTALL] = "installs a snapshot up to $s",
     };
+    static const char *const of_raft[TRACE_KINDS] = {
+        [TRACE_BECAME_FOLLOWER] = "is a follower of $t in $e",
+        [TRACE_APPEND] = "appends $s to its log",
+        [TRACE_TRUNCATE] = "deletes $s and all that follow it",
+        [TRACE_COMMIT] = "advances its commitIndex to $i",
+    };
     bool raft = e->engine == ENGINE_RAFT;
     if (e->kind == TRACE_MARK) {
         return e->index < MARKS ? marks[e->index] : NULL;
@@ -105,6 +128,8 @@ static const char *sentence(const struct trace_event *e)
                     : "begins to write a ballot to its disk";
     } else if (e->kind == TRACE_START && e->index == 0) {
         return "starts with an empty log";
+    } else if (raft && e->kind < TRACE_KINDS && of_raft[e->kind] != NULL) {
+        return of_raft[e->kind];
     }
     return e->kind < TRACE_KINDS ? usual[e->kind] : NULL;
 }
@@ -119,15 +144,18 @@ static int fill(const struct trace_event *e, char letter, const char *value, cha
                         epoch[0] == '\0' ? "0" : epoch);
     case 's':
         return e->last > e->index
-                   ? snprintf(out, size, "slots %" PRIu64 " to %" PRIu64, e->index, e->last)
-                   : snprintf(out, size, "slot %" PRIu64, e->index);
+                   ? snprintf(out, size, "%s %" PRIu64 " to %" PRIu64,
+                              e->engine == ENGINE_RAFT ? "entries" : "slots", e->index, e->last)
+                   : snprintf(out, size, "%s %" PRIu64, play_slot_noun(e->engine), e->index);
+    case 'i':
+        return snprintf(out, size, "%" PRIu64, e->index);
     case 'f':
     case 't':
         return snprintf(out, size, "node %u", letter == 'f' ? e->from : e->to);
     case 'v':
         return snprintf(out, size, "%s", value == NULL || value[0] == '\0' ? "a value" : value);
     case 'm':
-        return snprintf(out, size, "%s", message_name(e->message));
+        return snprintf(out, size, "%s", play_message_name(e->message));
     case 'g':
         return snprintf(out, size, "%s", engine_name(engine_by_id(e->engine)));
     default:
@@ -179,17 +207,47 @@ struct play_span play_span_of(const struct message *m)
                : (struct play_span){m->entries[0].index, m->entries[m->entries_count - 1].index};
 }
 
+/* Appends the arguments of a Raft message in brackets, under their names in the paper's figure 2.
+ * Other messages get nothing. */
+static void add_raft_arguments(const struct message *m, struct buf *b)
+{
+    uint64_t term = epoch_local(m->epoch);
+    uint64_t log_term = epoch_local(m->pos.epoch);
+    switch (m->type) {
+    case MSG_RAFT_PREVOTE:
+    case MSG_RAFT_VOTE:
+        ERR_IGNORE(
+            buf_printf(b, " (term %" PRIu64 ", lastLogIndex %" PRIu64 ", lastLogTerm %" PRIu64 ")",
+                       term, m->pos.index, log_term));
+        break;
+    case MSG_RAFT_PREVOTE_REPLY:
+    case MSG_RAFT_VOTE_REPLY:
+        ERR_IGNORE(buf_printf(b, " (term %" PRIu64 ")%s", term, m->reject ? "" : ": yes"));
+        break;
+    case MSG_RAFT_APPEND:
+        ERR_IGNORE(buf_printf(b, " (prevLogIndex %" PRIu64 ", prevLogTerm %" PRIu64 ")",
+                              m->pos.index, log_term));
+        break;
+    case MSG_RAFT_APPEND_REPLY:
+        if (!m->reject) {
+            ERR_IGNORE(buf_printf(b, ": success up to %" PRIu64, m->last));
+        }
+        break;
+    default:
+        break;
+    }
+}
+
 void play_message_text(const struct message *m, struct play_labels labels,
                        char words[PLAY_TEXT_SIZE])
 {
     const struct play_span span = play_span_of(m);
     bool ballot = m->type >= MSG_PAXOS_PREPARE && m->type <= MSG_PAXOS_NACK;
-    bool term = m->type <= MSG_RAFT_VOTE_REPLY;
     char part[PLAY_LABEL_SIZE];
     struct buf b;
     buf_init(&b, PLAY_TEXT_SIZE - 1); /* what does not fit is left out */
-    ERR_IGNORE(buf_printf(&b, "%s", message_name(m->type)));
-    if (span.first != 0) {
+    ERR_IGNORE(buf_printf(&b, "%s", play_message_name(m->type)));
+    if (span.first != 0 && m->type != MSG_RAFT_APPEND_REPLY) {
         ERR_IGNORE(buf_printf(&b, " %" PRIu64, span.first));
     }
     if (span.first != 0 && span.last > span.first) {
@@ -197,10 +255,10 @@ void play_message_text(const struct message *m, struct play_labels labels,
     } else if (own_engine_kin(m->engine) == ENGINE_MULTIPAXOS && m->type <= MSG_PAXOS_PROMISE) {
         ERR_IGNORE(buf_printf(&b, ".."));
     }
-    if (ballot || term) {
+    add_raft_arguments(m, &b);
+    if (ballot) {
         play_epoch_text(m->engine, m->epoch, part);
-        ERR_IGNORE(
-            buf_printf(&b, " (%s %s)", ballot ? "ballot" : "term", part[0] == '\0' ? "0" : part));
+        ERR_IGNORE(buf_printf(&b, " (ballot %s)", part[0] == '\0' ? "0" : part));
     }
     for (uint32_t i = 0; i < m->entries_count && i <= PLAY_VALUES_SHOWN && m->type != MSG_STOP_SIGN;
          i++) {

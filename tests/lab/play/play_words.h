@@ -13,6 +13,13 @@ enum { PLAY_EPOCH_SIZE = 24, PLAY_LABEL_SIZE = 26, PLAY_TEXT_SIZE = 200, PLAY_VA
 /* Within its configuration: a term ("3"), a ballot as round.node ("2.1"), or "" for none. */
 void play_epoch_text(uint8_t engine, uint64_t epoch, char text[PLAY_EPOCH_SIZE]);
 
+/* What the engine's papers call one place of the log: "entry" in Raft, otherwise "slot". */
+const char *play_slot_noun(uint8_t engine);
+
+/* The name that a reader sees for a type of message: "AppendEntries" where the Raft paper has a
+ * name, otherwise that of consensus/message.h. It is one word, which " reply" may follow. */
+const char *play_message_name(uint8_t type);
+
 /* "Node 1 votes for node 2 in term 3." `value` names the value whose checksum the event has; NULL
  * or "": it is not known. The text is "" for kinds that no engine emits, and for marks that tell
  * a reader nothing new. */
@@ -31,7 +38,7 @@ struct play_labels {
     void *ctx;
 };
 
-/* "append 2: x=7" */
+/* "accept 2 (ballot 1.1): x=7". The text begins with play_message_name. */
 void play_message_text(const struct message *m, struct play_labels labels,
                        char words[PLAY_TEXT_SIZE]);
 

@@ -5,6 +5,7 @@
  * nothing: it reports a click as onPick({node} or {link} or {message}, element).
  */
 const RING = {width: 440, height: 390, low: 320, node: 24, timer: 30, lane: 7, letter: 7, row: 13};
+const RING_FLATTEST = 260; /* the least height at which the words of seven nodes stay apart */
 const LAYERS = ['links', 'idle', 'trails', 'nodes', 'messages']; /* the lowest first */
 const GLIDE_MS = 260; /* as in stage.css */
 
@@ -17,11 +18,27 @@ class Ring {
         });
         this.layers = Object.fromEntries(LAYERS.map(name => [name, el(this.svg, 'g')]));
         this.messages = new Map();
+        this.room = Infinity;
+        new ResizeObserver(([{contentRect}]) => this.resize(contentRect)).observe(this.svg);
+    }
+
+    /* Where panes.css limits the height, the circle is flattened so that its words stay large. */
+    resize({width, height}) {
+        const limited = getComputedStyle(this.svg).contain === 'size' && width > 0;
+        const room = limited ? 10 * Math.floor(RING.width * height / width / 10) : Infinity;
+        if (room !== this.room) {
+            this.room = room;
+            this.redraw?.();
+        }
     }
 
     /* options: quiet (no idle messages), glide (a step forward has led here) */
     draw(frame, options) {
-        refill(this.layers.nodes, frame.nodes.map(node => node.id), () => this.build(frame.nodes));
+        const ids = frame.nodes.map(node => node.id);
+        const usual = ids.length <= 3 ? RING.low : RING.height;
+        const height = Math.min(usual, Math.max(this.room, RING_FLATTEST));
+        refill(this.layers.nodes, [ids, height], () => this.build(frame.nodes, height, usual));
+        this.redraw = () => this.draw(frame, {...options, glide: false});
         this.svg.classList.toggle('gliding', options.glide);
         frame.nodes.forEach(node => this.drawNode(node, frame));
         this.links.forEach(({link, group}) => {
@@ -49,7 +66,8 @@ class Ring {
         return element;
     }
 
-    build(nodes) {
+    /* A `height` below the `usual` one brings the nodes closer vertically only. */
+    build(nodes, height, usual) {
         const count = nodes.length;
         const units = nodes.map((node, i) => {
             const angle = 2 * Math.PI * (i - (count % 2 === 0 ? 0.5 : 0)) / count;
@@ -57,9 +75,9 @@ class Ring {
         });
         const top = Math.min(...units.map(unit => unit.y));
         const bottom = Math.max(...units.map(unit => unit.y));
-        const height = count <= 3 ? RING.low : RING.height;
-        const tall = Math.min((height - 140) / (bottom - top), 180);
-        const wide = count === 2 ? 140 : Math.min(tall * 1.25, 172);
+        const radius = within => Math.min((within - 140) / (bottom - top), 180);
+        const tall = radius(height);
+        const wide = count === 2 ? 140 : Math.min(radius(usual) * 1.25, 172);
         setAttributes(this.svg, {viewBox: `0 0 ${RING.width} ${height}`});
         this.layers.links.replaceChildren();
         this.nodes = new Map(nodes.map((node, i) => [node.id, this.buildNode(node.id, units[i], {
@@ -128,7 +146,7 @@ class Ring {
         setText(view.writes, node.held ? 'held' : node.writes > 0 ? String(node.writes) : '');
         setText(view.role, role);
         setText(view.epoch, epoch);
-        setText(view.notes, node.notes?.[0] ?? '');
+        setText(view.notes, node.notes?.[0] ?? voteWords(node));
     }
 
     drawMessages(frame, {quiet, glide}) {
@@ -158,11 +176,11 @@ class Ring {
             }
         }
         const taken = [
-            ...[...this.nodes.values()].flatMap(({x, y, words, role, epoch}) => [
+            ...[...this.nodes.values()].flatMap(({x, y, words, role, epoch, notes}) => [
                 {x, y, w: RING.node, h: RING.node},
-                ...[role, epoch].map((text, row) => ({
+                ...[role, epoch, notes].map(text => ({
                     x: x + words.x,
-                    y: y + words.y - 4 + row * RING.row,
+                    y: y + Number(text.getAttribute('y')) - 4,
                     w: text.textContent.length * RING.letter / 2,
                     h: RING.row / 2,
                 })).filter(box => box.w > 0),
@@ -183,7 +201,7 @@ class Ring {
         });
         el(group, 'circle.reach', {r: message.idle ? 9 : 16});
         const shape = message.idle ? 'M3.5 0-2.5 2.5v-5z' : 'M9 0-7 7-4 0-7-7z';
-        const name = message.type.replace(/_/g, ' ');
+        const name = messageLabel(message);
         const label = message.idle ? '' : `${kind.refusal ? '✕ ' : ''}${name}`;
         return {
             group: this.pickable(group, {message: message.id}, !message.idle),

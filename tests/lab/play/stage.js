@@ -23,10 +23,11 @@ const PACE = {
 
 const HOW_TO_READ = 'A filled dart is a request, a hollow one an answer, a small grey one a ' +
     'heartbeat. A pale one will be lost. The arc around a node is its timer. The drum beside it ' +
-    'is its disk, with the number of writes under way. A slot shows its value, and below that ' +
-    'its term or ballot. ≥ marks a promise. Ballot 2.1 is round 2 of node 1. The time line marks ' +
-    'calls ●, faults ✕, repairs ✚ and new leaders ♛. A node that is down shows what its disk ' +
-    'has. Space plays and pauses; ← and → step.';
+    'is its disk, with the number of writes under way. A Raft entry shows its value and its ' +
+    'term, and has the colour of that term. A Paxos slot shows its value and its ballot, and has ' +
+    'the colour of the value. ≥ marks a promise. Ballot 2.1 is round 2 of node 1. The time line ' +
+    'marks calls ●, faults ✕, repairs ✚ and new leaders ♛. A node that is down shows what its ' +
+    'disk has. Space plays and pauses; ← and → step.';
 
 class Stage extends EventTarget {
     constructor() {
@@ -52,6 +53,7 @@ class Stage extends EventTarget {
         this.dock = el(document.body, 'footer.dock');
         this.notice = el(this.dock, 'p.notice', {role: 'status'});
         this.controls = [setup, this.client, this.editor, new Transport(this, this.dock)];
+        this.panes = new Panes(this.dock);
         this.menu = new Menu(this);
         this.listen();
     }

@@ -13,13 +13,14 @@ const MESSAGE_WORDS = {
     prevote: ['elect', 'Would you vote for me? Asking changes no term.'],
     prevote_reply: ['elect answer', 'Yes, I would vote for you.',
         'No: I hear a leader, or your log or your term is older than mine.'],
-    vote_request: ['elect', 'Vote for me in this term. Here is how far my log reaches.'],
+    vote_request: ['elect', 'Vote for me in this term. Here are index and term of my last entry.'],
     vote: ['elect answer', 'You have my one vote of this term. It is on my disk.',
         'No: I have voted for another, or your log or your term is older than mine.'],
-    append: ['log', 'Add these entries to your log, if the entry before them matches mine.'],
+    append: ['log', 'Add these entries to your log, if its entry at prevLogIndex has the term ' +
+        'prevLogTerm.'],
     append_reply: ['log answer', 'My log equals yours up to here, and it is on my disk.',
-        'No: I lack the entry before these, or your term is over.'],
-    heartbeat: ['idle', 'I am alive, and this is how far I know the log to be chosen.'],
+        'No: I have no entry with that prevLogIndex and prevLogTerm, or your term is over.'],
+    heartbeat: ['idle', 'I am alive, and this is how much of the log you may apply.'],
     heartbeat_reply: ['idle answer', 'I hear you, and I still follow you.',
         'No: I know of a newer leader.'],
     alive: ['idle', 'I am alive, and these are the nodes that I hear.'],
@@ -28,7 +29,7 @@ const MESSAGE_WORDS = {
     timeout_now: ['elect', 'Take over from me: stand for election at once.'],
     fetch: ['log', 'Your log is newer than mine. Send me what I lack, so that I can stand.'],
     fetch_reply: ['log answer', 'Here are the entries that you lack.', 'I have nothing for you.'],
-    commit_notice: ['commit', 'A majority has the log up to here. You may apply it.'],
+    commit_notice: ['commit', 'My commitIndex has advanced. You may apply the log up to there.'],
     prepare: ['elect', 'Phase 1: promise to refuse lower ballots, and tell me what you have ' +
         'accepted.'],
     promise: ['elect answer', 'I will refuse lower ballots; that is on my disk. If I have ' +
@@ -60,6 +61,43 @@ const MESSAGE_WORDS = {
     read_point: ['ask answer', 'Apply the log up to here, and then answer your client.'],
     lead: ['elect', 'A client wants another leader. Please hand over.'],
 };
+
+/* The Raft paper and the Paxos papers have different words for the same log. */
+const LOG_WORDS = {
+    raft: {one: 'entry', many: 'entries', index: 'index', accepted: 'appended', chosen: 'committed'},
+    paxos: {one: 'slot', many: 'slots', index: 'slot', accepted: 'accepted', chosen: 'chosen'},
+};
+
+function logWords(engine) {
+    return LOG_WORDS[engine] ?? LOG_WORDS.paxos;
+}
+
+/* In the picture there is no room for "AppendEntries reply": [as a yes, as a refusal]. */
+const REPLY_LABELS = {
+    prevote_reply: ['would vote', 'would not'],
+    vote: ['vote granted', 'no vote'],
+    append_reply: ['success', 'refused'],
+};
+
+/* What stands beside a message in the picture: usually the name with which its words begin. */
+function messageLabel({type, reject, words}) {
+    return REPLY_LABELS[type]?.[reject ? 1 : 0] ?? words.match(/^\w*/)[0].replace(/_/g, ' ');
+}
+
+/* For whom a Raft node has voted, for as long as it does not know who has won. */
+function voteWords(node) {
+    return node.up && node.vote && !node.leader ? `voted for ${node.vote}` : '';
+}
+
+/* A Raft node's commitIndex, and the leader's nextIndex and matchIndex for it (not in a film). */
+function raftIndexWords(node, frame) {
+    const leader = frame.nodes.find(one => one.id === frame.leader);
+    const kept = leader?.followers?.find(follower => follower.id === node.id);
+    return node.engine !== 'raft' ? [] : [
+        node.up && `commitIndex ${node.commit}`,
+        kept && `Leader’s view: nextIndex ${kept.next}, matchIndex ${kept.match}`,
+    ].filter(words => words);
+}
 
 function engineTitle(engine) {
     return ENGINE_TITLES[engine] ?? engine;
