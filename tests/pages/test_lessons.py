@@ -32,6 +32,9 @@ LEARNERS = {
              (".message[data-held][aria-label*='from node 1'] .dart", ""), DELIVER],
     "adopt": [node(3), TIME_OUT],
     "one-prepare": ["nodes role=leader", PUT, ANSWERED, PUT, ANSWERED, PUT],
+    "election": [node(4), TIME_OUT],
+    "split-vote": [],
+    "log-repair": [node(2), TIME_OUT],
     "election-restriction": [node(3), TIME_OUT, "nodes id=2 epoch=2", node(2), TIME_OUT],
     "figure-8": [node(1), (".menu button", "Crash"), node(5), (".menu button", "Restart"),
                  node(5), TIME_OUT, "no messages type=vote_request", node(5), TIME_OUT],
@@ -102,6 +105,12 @@ def test_a_first_visitor_meets_the_primer_and_goes_through_all_answers():
                 play_answer(page, lesson, broken=True)
             page.click(".reached button.primary")
         assert not page.all(".lesson")
+
+
+def test_the_primer_leads_to_the_first_lesson_on_raft():
+    with view(PLAYGROUND) as page:
+        page.click("button", "Begin with Raft")
+        page.find(".lesson h2", "Raft elects a leader")
 
 
 def test_each_hint_leads_to_its_goal():

@@ -248,6 +248,8 @@ class Course {
         const actions = el(sheet, 'div.actions');
         el(actions, 'button.primary', {onclick: () => this.open(this.lessons[0])},
             'Begin with lesson 1');
+        const raft = this.lessons.find(lesson => /^engine raft$/m.test(lesson.start.script));
+        el(actions, 'button', {onclick: () => this.open(raft)}, 'Begin with Raft');
         el(actions, 'button', {
             onclick: () => {
                 this.showSheet(null);
