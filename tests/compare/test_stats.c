@@ -146,3 +146,51 @@ TEST(test_stats_summary_holds_together)
     assert_true(s.sure && s.low == 40 && s.high == 60);
     assert_true(samples[0] == 100); /* not sorted in place */
 }
+
+/* The values of the printed tables of Student's distribution. */
+TEST(test_stats_student_agrees_with_the_tables)
+{
+    assert_true(fabs(stats_student(1, 0.05) - 12.706) < 1e-3);
+    assert_true(fabs(stats_student(2, 0.05) - 4.303) < 1e-3);
+    assert_true(fabs(stats_student(5, 0.05) - 2.571) < 1e-3);
+    assert_true(fabs(stats_student(29, 0.002) - 3.396) < 1e-3);
+    assert_true(fabs(stats_student(120, 0.01) - 2.617) < 1e-3);
+}
+
+/* The seeds differ far more than the systems, so only pairing can show the difference. */
+TEST(test_stats_paired_difference_is_shown_only_if_the_interval_excludes_zero)
+{
+    double a[] = {101, 502, 903, 301, 702, 203};
+    const double b[] = {100, 500, 900, 300, 700, 200};
+    struct stats_paired p = stats_paired(a, b, 6, 1);
+    assert_true(p.shown && near(p.difference, 2) && near(p.mean_b, 450));
+    assert_true(fabs(p.low - 1.0614) < 1e-3 && fabs(p.high - 2.9386) < 1e-3);
+    assert_true(stats_paired(b, a, 6, 1).shown);
+    assert_false(stats_paired(a, b, 6, 50).shown); /* one of many comparisons */
+    assert_false(stats_paired(a, b, 5, 1).shown);  /* too few */
+    assert_false(stats_paired(a, a, 6, 1).shown);
+    a[0] = NAN;
+    p = stats_paired(a, b, 6, 1);
+    assert_true(!p.shown && p.pairs == 0 && isnan(p.difference));
+}
+
+/* Two equal systems with skewed times: at most one table in twenty may claim anything. */
+TEST(test_stats_paired_table_of_equal_systems_seldom_claims_a_difference)
+{
+    enum { TABLES = 400, ROWS = 12, PAIRS = 20 };
+    struct rng rng;
+    uint32_t wrong = 0;
+    rng_init(&rng, 1);
+    for (uint32_t table = 0; table < TABLES; table++) {
+        bool claims = false;
+        for (uint32_t row = 0; row < ROWS; row++) {
+            double times[2 * PAIRS];
+            for (uint32_t i = 0; i < 2 * PAIRS; i++) {
+                times[i] = (double) (500 + rng_below(&rng, 300)) * (rng_chance(&rng, 1, 8) ? 2 : 1);
+            }
+            claims = stats_paired(times, times + PAIRS, PAIRS, ROWS).shown || claims;
+        }
+        wrong += claims;
+    }
+    assert_true(wrong <= TABLES / 20);
+}

@@ -126,3 +126,69 @@ void stats_summary(const double *samples, size_t count, struct stats_summary *re
     s->sure = stats_quantile_range(sorted, s->count, 0.5, &s->low, &s->high);
     free(sorted);
 }
+
+/* The probability that |T| <= sqrt(freedom) * tan(angle), by the finite series for whole degrees of
+ * freedom (Abramowitz and Stegun, 26.7.3 and 26.7.4). */
+static double student_within(size_t freedom, double angle)
+{
+    bool odd = freedom % 2 == 1;
+    double cosine = cos(angle);
+    double term = odd ? cosine : 1;
+    double sum = 0;
+    for (size_t k = odd ? 3 : 2; k <= freedom; k += 2) {
+        sum += term;
+        term *= cosine * cosine * (double) (k - 1) / (double) k;
+    }
+    return odd ? (angle + sin(angle) * sum) / M_PI_2 : sin(angle) * sum;
+}
+
+double stats_student(size_t freedom, double alpha)
+{
+    enum { BISECTIONS = 50 };
+    double low = 0;
+    double high = M_PI_2;
+    ASSERT(freedom > 0);
+    for (uint32_t i = 0; i < BISECTIONS; i++) {
+        double middle = (low + high) / 2;
+        if (student_within(freedom, middle) < 1 - alpha) {
+            low = middle;
+        } else {
+            high = middle;
+        }
+    }
+    return sqrt((double) freedom) * tan(high);
+}
+
+static double mean_of(const double *samples, size_t count)
+{
+    double sum = 0;
+    for (size_t i = 0; i < count; i++) {
+        sum += samples[i];
+    }
+    return count == 0 ? NAN : sum / (double) count;
+}
+
+struct stats_paired stats_paired(const double *a, const double *b, size_t count,
+                                 uint32_t comparisons)
+{
+    struct stats_paired p = {count, mean_of(a, count), mean_of(b, count), .low = NAN, .high = NAN};
+    ASSERT(comparisons > 0);
+    p.difference = p.mean_a - p.mean_b;
+    if (isnan(p.difference)) {
+        return (struct stats_paired){0, NAN, NAN, NAN, NAN, NAN, false};
+    }
+    if (count < STATS_PAIRS_MIN) {
+        return p;
+    }
+    double squares = 0;
+    for (size_t i = 0; i < count; i++) {
+        double deviation = a[i] - b[i] - p.difference;
+        squares += deviation * deviation;
+    }
+    double error = sqrt(squares / (double) (count - 1) / (double) count);
+    double margin = stats_student(count - 1, 2 * tail_share / comparisons) * error;
+    p.low = p.difference - margin;
+    p.high = p.difference + margin;
+    p.shown = p.low > 0 || p.high < 0;
+    return p;
+}
