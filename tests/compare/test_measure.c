@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tests/lab/compare/compare.h"
 #include "tests/lab/compare/loss.h"
 #include "tests/support/test.h"
 
@@ -22,6 +23,7 @@ static struct scenario *scenario_of(const char *engine)
     s.nodes = 3;
     s.length_us = 10000 * MS;
     s.options[OPTION_ELECTION] = 500 * MS;
+    s.options[OPTION_HEARTBEAT] = 50 * MS;
     return &s;
 }
 
@@ -29,6 +31,7 @@ static void begin(struct record *r, const char *engine)
 {
     struct scenario *s = scenario_of(engine);
     record_init(r, s, false);
+    r->warm_up_us = 0;
     scenario_release(s);
 }
 
@@ -57,15 +60,38 @@ static void event(struct record *r, uint64_t at_ms, uint8_t kind, uint32_t node,
     record_event(r, &e);
 }
 
-/* A write every 100 ms but in the given hole. */
+static struct logged_call *call(struct record *r, uint8_t kind, uint32_t node, uint64_t start_ms,
+                                uint64_t end_ms, enum call_outcome outcome)
+{
+    call_log_add(&r->calls, &(struct logged_call){.start_us = start_ms * MS,
+                                                  .end_us = end_ms * MS,
+                                                  .node = (uint8_t) node,
+                                                  .kind = kind,
+                                                  .outcome = (uint8_t) outcome,
+                                                  .writes = kind != SCENARIO_OP_GET});
+    return call_log_newest(&r->calls, 0);
+}
+
+static void put(struct record *r, uint32_t node, uint64_t start_ms, uint64_t end_ms,
+                enum call_outcome outcome)
+{
+    (void) call(r, SCENARIO_OP_PUT, node, start_ms, end_ms, outcome);
+}
+
+/* A write to node 1 every 100 ms, which is answered after `latency_ms`. */
+static void add_steady(struct record *r, uint64_t from_ms, uint64_t to_ms, uint64_t latency_ms)
+{
+    for (uint64_t ms = from_ms; ms < to_ms; ms += 100) {
+        put(r, 1, ms, ms + latency_ms, CALL_ANSWERED);
+    }
+}
+
+/* A write every 100 ms for the whole run. Those in the given hole are refused. */
 static void add_writes(struct record *r, uint64_t hole_from_ms, uint64_t hole_to_ms)
 {
-    char value[16];
     for (uint64_t ms = 0; ms + 10 < 10000; ms += 100) {
-        if (ms < hole_from_ms || ms >= hole_to_ms) {
-            (void) snprintf(value, sizeof value, "v%u", (unsigned) ms);
-            ERR_IGNORE((int) add(r, HIST_PUT, "a", value, ms, ms + 10)->kind);
-        }
+        bool refused = ms >= hole_from_ms && ms < hole_to_ms;
+        put(r, 1, ms, ms + 10, refused ? CALL_REFUSED : CALL_ANSWERED);
     }
 }
 
@@ -214,8 +240,8 @@ TEST(test_measure_nothing_answered_before_the_end_is_one_gap)
 {
     struct record r;
     begin(&r, "raft");
-    (void) add(&r, HIST_PUT, "a", "1", 100, 11000);
-    (void) add(&r, HIST_PUT, "a", "2", 100, 12000);
+    put(&r, 1, 0, 11000, CALL_TIMED_OUT);
+    put(&r, 1, 10500, 10510, CALL_ANSWERED);
     const struct measured *m = measure(&r);
     assert_near(m->values[MEASURE_GAP], 10000.0 * MS);
     assert_near(m->values[MEASURE_DOWN], 10000.0 * MS);
@@ -250,15 +276,151 @@ TEST(test_measure_leaderless_has_no_elections)
     assert_near(m->values[MEASURE_FIRST_COMMIT], 10.0 * MS);
 }
 
-TEST(test_measure_down_time_is_gaps_beyond_an_election_timeout)
+TEST(test_measure_down_time_counts_from_the_first_write_that_was_tried)
 {
     struct record r;
     begin(&r, "raft");
     add_writes(&r, 3000, 3900); /* answers at 2910 and 3910 */
     const struct measured *m = measure(&r);
     assert_near(m->values[MEASURE_GAP], 1000.0 * MS);
-    assert_near(m->values[MEASURE_DOWN], 1000.0 * MS);
+    assert_near(m->values[MEASURE_DOWN], 910.0 * MS);
     assert_near(m->values[MEASURE_WINDOWS], 1);
+}
+
+/* No call fails: the node holds a write until it can go on. */
+TEST(test_measure_outage_shorter_than_an_election_timeout_is_down_time)
+{
+    struct record r;
+    begin(&r, "raft");
+    add_steady(&r, 0, 3000, 10);
+    put(&r, 1, 3000, 3120, CALL_ANSWERED);
+    add_steady(&r, 3200, 10000, 10);
+    assert_near(measure(&r)->values[MEASURE_DOWN], 120.0 * MS);
+}
+
+TEST(test_measure_slow_cluster_is_not_down_until_it_stalls)
+{
+    for (uint64_t stall_ms = 0; stall_ms <= 2000; stall_ms += 2000) {
+        struct record r;
+        begin(&r, "raft");
+        add_steady(&r, 0, 1000, 10);
+        uint64_t ms = 1000;
+        while (ms < 10000) {
+            uint64_t end_ms = ms + 700 + (ms == 3800 ? stall_ms : 0);
+            put(&r, 1, ms, end_ms, CALL_ANSWERED);
+            ms = end_ms;
+        }
+        const struct measured *m = measure(&r);
+        assert_near(m->values[MEASURE_DOWN], stall_ms == 0 ? 0 : 2700.0 * MS);
+        assert_true(m->values[MEASURE_GAP] >= 700.0 * MS);
+    }
+}
+
+TEST(test_measure_gap_without_an_overdue_write_is_no_down_time)
+{
+    struct record r;
+    begin(&r, "raft");
+    add_steady(&r, 0, 2000, 10); /* then nobody asks */
+    add_steady(&r, 3000, 4000, 10);
+    put(&r, 2, 4000, 4000, CALL_REFUSED); /* node 2 is down, and nobody asks another */
+    add_steady(&r, 5000, 6000, 10);
+    put(&r, 1, 6000, 6001, CALL_ABANDONED);
+    add_steady(&r, 7000, 8000, 10);
+    put(&r, 3, 8000, 8500, CALL_TIMED_OUT); /* node 3 is cut off */
+    add_steady(&r, 8300, 10000, 10);
+    const struct measured *m = measure(&r);
+    assert_near(m->values[MEASURE_DOWN], 0);
+    assert_near(m->values[MEASURE_GAP], 1100.0 * MS);
+}
+
+TEST(test_measure_long_wait_at_any_node_is_down_time)
+{
+    struct record r;
+    begin(&r, "raft");
+    add_steady(&r, 0, 3000, 10);
+    put(&r, 2, 3000, 4000, CALL_TIMED_OUT);
+    add_steady(&r, 4000, 10000, 10);
+    assert_near(measure(&r)->values[MEASURE_DOWN], 1010.0 * MS);
+}
+
+TEST(test_measure_run_without_writes_is_judged_by_its_reads)
+{
+    struct record r;
+    begin(&r, "raft");
+    for (uint64_t ms = 0; ms < 10000; ms += 100) {
+        (void) call(&r, SCENARIO_OP_GET, 1, ms, ms + 10, ms == 5000 ? CALL_REFUSED : CALL_ANSWERED);
+    }
+    assert_near(measure(&r)->values[MEASURE_DOWN], 110.0 * MS);
+}
+
+TEST(test_measure_warm_up_is_left_out_of_every_number)
+{
+    struct record r;
+    begin(&r, "raft");
+    r.warm_up_us = UINT64_C(2000) * MS;
+    event(&r, 900, TRACE_BECAME_CANDIDATE, 1, 1, NULL);
+    event(&r, 910, TRACE_BECAME_LEADER, 1, 1, NULL);
+    event(&r, 1500, TRACE_BECAME_LEADER, 2, 2, NULL);
+    put(&r, 1, 0, 1, CALL_REFUSED);
+    put(&r, 1, 0, 10, CALL_ANSWERED);
+    put(&r, 1, 10, 1600, CALL_ANSWERED);
+    add_steady(&r, 1600, 10000, 10);
+    record_event(&r, &(struct trace_event){.time_us = 1, .kind = TRACE_SEND});
+    record_event(&r, &(struct trace_event){.time_us = 1, .kind = TRACE_COMMIT, .index = 20});
+    record_event(&r, &(struct trace_event){.time_us = 9000000, .kind = TRACE_COMMIT, .index = 100});
+    r.result.warm_counts[COUNT_LOG_SYNCS] = 1000;
+    r.result.length_counts[COUNT_LOG_SYNCS] = 1240;
+    const struct measured *m = measure(&r);
+    assert_near(m->values[MEASURE_OK], 80);
+    assert_near(m->values[MEASURE_THROUGHPUT], 10);
+    assert_near(m->values[MEASURE_LATENCY_MAX], 10.0 * MS);
+    assert_near(m->values[MEASURE_GAP], 100.0 * MS);
+    assert_near(m->values[MEASURE_SYNCS], 3);
+    const uint32_t none[] = {MEASURE_FAILED,   MEASURE_UNANSWERED, MEASURE_DOWN,
+                             MEASURE_MESSAGES, MEASURE_LEADERS,    MEASURE_CAMPAIGNS};
+    for (size_t i = 0; i < ARRAY_SIZE(none); i++) {
+        assert_near(m->values[none[i]], 0);
+    }
+}
+
+TEST(test_measure_warm_up_ends_before_the_first_fault)
+{
+    static const struct {
+        const char *text;
+        uint64_t ms;
+    } cases[] = {
+        {"scenario 2\nlength 20s\nat 0 cut 1->2\nat 5s crash 1\n", 2000},
+        {"scenario 2\nlength 4s\n", 1000},
+        {"scenario 2\nlength 20s\nat 1500ms crash 1\n", 1500},
+        {"scenario 2\nlength 20s\nwhen commit 5 crash 1\n", 0},
+        {"scenario 2\nlength 20s\nexpect answers from 3s\n", 5000},
+        {"scenario 2\nlength 20s warm-up 7s\nat 1s crash 1\n", 7000},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct scenario s;
+        assert_int_equal(scenario_parse(bytes_str(cases[i].text), &s, NULL), OK);
+        assert_int_equal(scenario_warm_up_us(&s), cases[i].ms * MS);
+        scenario_release(&s);
+    }
+}
+
+/* Many clients fight over one list, and the harness abandons calls, on a cluster that is well. */
+TEST(test_measure_retries_of_the_harness_are_neither_latency_nor_failures)
+{
+    static const char text[] = "scenario 2\nengine raft\nlength 4s warm-up 2s\nmix append 1\n"
+                               "clients 30 keys 1 think 0 timeout 200ms retry 0%\n"
+                               "network delay 5ms\n";
+    static struct measured m;
+    struct scenario s;
+    assert_int_equal(scenario_parse(bytes_str(text), &s, NULL), OK);
+    compare_trial_sim(&s, &m);
+    assert_false(m.red);
+    assert_true(m.values[MEASURE_CONFLICTS] > 5 * m.values[MEASURE_OK]);
+    assert_near(m.values[MEASURE_FAILED] + m.values[MEASURE_UNKNOWN], 0);
+    assert_true(m.values[MEASURE_APPEND_P50] >= 10.0 * MS);
+    assert_true(m.values[MEASURE_LATENCY_MAX] < 50.0 * MS);
+    assert_true(isnan(m.values[MEASURE_GET_P50]));
+    scenario_release(&s);
 }
 
 /* Nor is a cluster up that takes for ever to begin. */
@@ -271,41 +433,50 @@ TEST(test_measure_down_time_begins_when_the_cluster_should_have)
     assert_near(m->values[MEASURE_DOWN], (9010.0 - 8 * 500) * MS);
 }
 
-/* Short gaps are no down-time, and what never comes back is down until the end. */
+/* What never comes back is down until the end. */
 TEST(test_measure_down_time_ends_with_the_run)
 {
     struct record r;
     begin(&r, "raft");
     add_writes(&r, 6000, 10000);
     const struct measured *m = measure(&r);
-    assert_near(m->values[MEASURE_DOWN], (10000.0 - 5910.0) * MS);
+    assert_near(m->values[MEASURE_DOWN], 4000.0 * MS);
     assert_near(m->values[MEASURE_WINDOWS], 1);
     begin(&r, "raft");
-    m = measure(&r); /* nothing was ever answered */
+    add_writes(&r, 0, 10000); /* nothing was ever answered */
+    m = measure(&r);
     assert_near(m->values[MEASURE_DOWN], 10000.0 * MS);
     assert_true(isnan(m->values[MEASURE_LATENCY_P50]));
 }
 
-TEST(test_measure_operations_by_outcome_without_the_reads_of_the_end)
+TEST(test_measure_operations_count_by_their_last_call)
 {
     struct record r;
     begin(&r, "raft");
-    (void) add(&r, HIST_PUT, "a", "1", 0, 4);
-    (void) add(&r, HIST_GET, "a", "1", 10, 12);
-    add(&r, HIST_PUT, "a", "2", 20, 30)->result = HIST_FAIL;
-    add(&r, HIST_PUT, "a", "3", 20, 0)->result = HIST_UNKNOWN;
-    (void) add(&r, HIST_GET, "a", "1", 10001, 10002);
+    call(&r, SCENARIO_OP_PUT, 1, 0, 500, CALL_TIMED_OUT)->retried = true;
+    put(&r, 1, 550, 554, CALL_ANSWERED);
+    (void) call(&r, SCENARIO_OP_GET, 1, 600, 602, CALL_ANSWERED);
+    (void) call(&r, SCENARIO_OP_CAS, 1, 610, 613, CALL_CONFLICT);
+    put(&r, 1, 620, 630, CALL_REFUSED);
+    call(&r, SCENARIO_OP_PUT, 1, 620, 1120, CALL_TIMED_OUT)->uncertain = true;
+    call(&r, SCENARIO_OP_PUT, 1, 700, 701, CALL_ABANDONED)->uncertain = true;
+    (void) call(&r, SCENARIO_OP_GET, 1, 10001, 10002, CALL_ANSWERED); /* after the faults */
     const struct measured *m = measure(&r);
-    assert_near(m->values[MEASURE_OK], 2);
+    assert_near(m->values[MEASURE_OK], 3);
     assert_near(m->values[MEASURE_FAILED], 1);
     assert_near(m->values[MEASURE_UNKNOWN], 1);
-    assert_near(m->values[MEASURE_THROUGHPUT], 0.2);
+    assert_near(m->values[MEASURE_UNANSWERED], 3);
+    assert_near(m->values[MEASURE_CONFLICTS], 1);
+    assert_near(m->values[MEASURE_THROUGHPUT], 0.3);
     assert_near(m->values[MEASURE_LATENCY_MAX], 4.0 * MS);
+    assert_near(m->values[MEASURE_PUT_P50], 4.0 * MS);
+    assert_near(m->values[MEASURE_GET_P99], 2.0 * MS);
+    assert_near(m->values[MEASURE_CAS_P50], 3.0 * MS);
     uint32_t sum = 0;
     for (uint32_t i = 0; i < m->buckets; i++) {
         sum += m->ok[i];
     }
-    assert_int_equal(sum, 2);
+    assert_int_equal(sum, 3);
 }
 
 /* The same request to several peers, and again, is one round; an append without entries is none. */
@@ -366,9 +537,7 @@ TEST(test_measure_latency_buckets_hold_what_they_count)
     for (uint64_t us = 1; us < UINT64_C(600) * 1000000; us = us * 9 / 8 + 1) {
         struct record r;
         begin(&r, "raft");
-        struct history_op *op = add(&r, HIST_PUT, "a", "1", 0, 1);
-        op->call_ns = 0;
-        op->return_ns = us * 1000;
+        call(&r, SCENARIO_OP_PUT, 1, 0, 0, CALL_ANSWERED)->end_us = us;
         const struct measured *m = measure(&r);
         uint32_t bucket = 0;
         while (m->latencies[bucket] == 0) {
@@ -403,9 +572,11 @@ TEST(test_measure_change_has_its_pause_and_each_bucket_its_latencies)
     struct record r;
     struct trace_event e = {.kind = TRACE_BEGIN, .configuration = 1, .engine = ENGINE_RAFT};
     begin(&r, "paxos");
-    add_writes(&r, 4000, 4300);
-    (void) add(&r, HIST_PUT, "b", "slow", 4000, 4350);
-    (void) add(&r, HIST_PUT, "c", "fast", 4360, 4362);
+    add_steady(&r, 0, 4000, 10);
+    put(&r, 1, 4000, 4350, CALL_ANSWERED);
+    add_steady(&r, 4300, 4400, 10);
+    put(&r, 1, 4360, 4362, CALL_ANSWERED);
+    add_steady(&r, 4400, 10000, 10);
     for (e.node = 1; e.node <= 3; e.node++) {
         e.time_us = (4000 + e.node) * MS;
         record_event(&r, &e);

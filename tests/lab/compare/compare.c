@@ -85,6 +85,7 @@ static const struct measure_of measures[] = {
 #define X(name, word, title, unit) {title, UNIT_##unit},
     MEASURE_MAP(X)
 #undef X
+        [MEASURE_BY_KIND] = {"latency", UNIT_TIME}, /* stands for all kinds of call */
 };
 
 static const struct experiment_kind kind = {

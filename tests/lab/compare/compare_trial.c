@@ -14,7 +14,7 @@ void compare_trial_sim(const struct scenario *scenario, struct measured *ret_mea
 {
     struct record record;
     record_init(&record, scenario, false);
-    const struct run_hooks hooks = {.trace = record_sink(&record), .history = record.history};
+    const struct run_hooks hooks = record_hooks(&record);
     sim_execute(scenario, &hooks, &record.result);
     measure_record(&record, ret_measured);
     record_release(&record);
@@ -41,7 +41,7 @@ void compare_trial_real(const struct scenario *scenario, bool netns, struct meas
     options.netns = netns;
     buf_init(&error, ERROR_MAX);
     record_init(&record, scenario, true);
-    const struct run_hooks hooks = {.trace = record_sink(&record), .history = record.history};
+    const struct run_hooks hooks = record_hooks(&record);
     int err = real_execute(scenario, &options, &hooks, &record.result, &error);
     if (err != OK && !record.result.red) {
         no_verdict(&record, err, &error);

@@ -11,6 +11,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tests/lab/compare/loss.h"
+#include "tests/lab/compare/stats.h"
+#include "tests/lab/run/downtime.h"
 
 enum {
     BUCKET_MIN_US = 10000,
@@ -25,6 +27,11 @@ static const struct {
 } NAMES[] = {
 #define X(name, word, title, unit) [MEASURE_##name] = {word, title, MEASURE_UNIT_##unit},
     MEASURE_MAP(X)
+#undef X
+#define X(name, word)                                                                              \
+    [MEASURE_##name##_P50] = {word "_p50_us", word " latency p50", MEASURE_UNIT_TIME},             \
+    [MEASURE_##name##_P99] = {word "_p99_us", word " latency p99", MEASURE_UNIT_TIME},
+        SCENARIO_OP_MAP(X)
 #undef X
 };
 
@@ -72,18 +79,60 @@ double measured_latency_us(uint32_t bucket)
 
 /* What the clients saw. */
 
-struct calls {
-    uint64_t *latency_us; /* of OK operations */
-    uint64_t *bucketed;   /* the same: bucket << 32 | latency */
-    size_t latencies;
-    uint64_t *write_us; /* when a write was answered */
-    size_t writes;
-    uint64_t first_call_us; /* of a write that was answered, called after the fault: its answer */
-};
-
-static bool is_write(const struct history_op *op)
+static void count_call(const struct logged_call *call, double *values)
 {
-    return op->kind != HIST_GET && (op->kind != HIST_TXN || op->writes_count > 0);
+    values[MEASURE_CONFLICTS] += call->outcome == CALL_CONFLICT;
+    values[MEASURE_UNANSWERED] += call->outcome == CALL_REFUSED || call->outcome == CALL_TIMED_OUT;
+    if (call->retried || call->outcome == CALL_ABANDONED) {
+        return;
+    }
+    bool unknown = call->uncertain || call->outcome == CALL_OPEN;
+    values[call_is_answered(call) ? MEASURE_OK : unknown ? MEASURE_UNKNOWN : MEASURE_FAILED]++;
+}
+
+static void count_calls(const struct record *r, struct measured *m)
+{
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        if (call->start_us >= r->warm_up_us && call->start_us <= record_end_us(r)) {
+            count_call(call, m->values);
+        }
+    }
+}
+
+/* When the first write that started at from_us or later was answered; UINT64_MAX: none was. */
+static uint64_t first_answer_us(const struct record *r, uint64_t from_us)
+{
+    uint64_t first_us = UINT64_MAX;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        if (call->writes && call_is_answered(call) && call->start_us >= from_us &&
+            call->start_us <= r->scenario->length_us) {
+            first_us = u64_min(first_us, call->end_us);
+        }
+    }
+    return first_us;
+}
+
+static void find_latencies(const struct record *r, struct measured *m)
+{
+    struct call_filter filter = {.from_us = r->warm_up_us, .to_us = record_end_us(r)};
+    size_t count;
+    double *sorted = call_log_latencies(&r->calls, &filter, &count);
+    m->values[MEASURE_LATENCY_P50] = stats_quantile(sorted, count, 0.5);
+    m->values[MEASURE_LATENCY_P99] = stats_quantile(sorted, count, 0.99);
+    m->values[MEASURE_LATENCY_MAX] = stats_quantile(sorted, count, 1);
+    for (size_t i = 0; i < count; i++) {
+        m->latencies[latency_bucket((uint64_t) sorted[i])]++;
+    }
+    free(sorted);
+    for (uint32_t kind = 0; kind < SCENARIO_OPS; kind++) {
+        filter.kinds = 1u << kind;
+        sorted = call_log_latencies(&r->calls, &filter, &count);
+        m->values[MEASURE_BY_KIND + 2 * kind] = stats_quantile(sorted, count, 0.5);
+        m->values[MEASURE_BY_KIND + 2 * kind + 1] = stats_quantile(sorted, count, 0.99);
+        free(sorted);
+    }
 }
 
 static int compare_u64(const void *a, const void *b)
@@ -93,61 +142,21 @@ static int compare_u64(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void count_ok(struct measured *m, struct calls *c, const struct history_op *op)
+/* The course of the run, for charts. It includes the warm-up. */
+static void fill_buckets(const struct record *r, struct measured *m)
 {
-    uint64_t return_us = op->return_ns / 1000;
-    uint64_t latency_us = (op->return_ns - op->call_ns) / 1000;
-    uint64_t bucket = return_us / m->bucket_us;
-    m->values[MEASURE_OK]++;
-    m->latencies[latency_bucket(latency_us)]++;
-    c->bucketed[c->latencies] = bucket << 32 | u64_min(latency_us, UINT32_MAX);
-    c->latency_us[c->latencies++] = latency_us;
-    if (bucket < m->buckets) {
-        m->ok[bucket]++;
-    }
-    if (is_write(op)) {
-        c->write_us[c->writes++] = return_us;
-        if (op->call_ns / 1000 >= m->fault_us) {
-            c->first_call_us = u64_min(c->first_call_us, return_us);
+    uint64_t *bucketed = xcalloc(r->calls.count + 1, sizeof *bucketed); /* bucket << 32 | latency */
+    size_t count = 0;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        uint64_t bucket = call->end_us / m->bucket_us;
+        if (call_is_answered(call) && !call->retried && bucket < m->buckets) {
+            m->ok[bucket]++;
+            bucketed[count++] = bucket << 32 | u64_min(call->end_us - call->start_us, UINT32_MAX);
         }
     }
-}
-
-/* The reads of the end are none of the workload. */
-static void count_calls(const struct record *r, struct measured *m, struct calls *c)
-{
-    uint32_t count = history_count(r->history);
-    c->latency_us = xcalloc(count + 1, sizeof *c->latency_us);
-    c->bucketed = xcalloc(count + 1, sizeof *c->bucketed);
-    c->write_us = xcalloc(count + 1, sizeof *c->write_us);
-    c->first_call_us = UINT64_MAX;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct history_op *op = history_get(r->history, i);
-        if (op->call_ns / 1000 > r->scenario->length_us) {
-            continue;
-        }
-        if (op->result == HIST_OK) {
-            count_ok(m, c, op);
-        } else {
-            m->values[op->result == HIST_FAIL ? MEASURE_FAILED : MEASURE_UNKNOWN]++;
-        }
-    }
-    qsort(c->latency_us, c->latencies, sizeof *c->latency_us, compare_u64);
-    qsort(c->bucketed, c->latencies, sizeof *c->bucketed, compare_u64);
-    qsort(c->write_us, c->writes, sizeof *c->write_us, compare_u64);
-}
-
-static double latency_at(const struct calls *c, double share)
-{
-    if (c->latencies == 0) {
-        return NAN;
-    }
-    return (double) c->latency_us[(size_t) (share * (double) (c->latencies - 1) + 0.5)];
-}
-
-static void find_spreads(struct measured *m, const struct calls *c)
-{
-    const uint64_t *at = c->bucketed;
+    qsort(bucketed, count, sizeof *bucketed, compare_u64);
+    const uint64_t *at = bucketed;
     for (uint32_t i = 0; i < m->buckets; at += m->ok[i++]) {
         m->spreads[i] = (struct measured_spread){NAN, NAN, NAN};
         if (m->ok[i] > 0) {
@@ -156,43 +165,31 @@ static void find_spreads(struct measured *m, const struct calls *c)
             m->spreads[i].max_us = (float) (uint32_t) at[m->ok[i] - 1];
         }
     }
+    free(bucketed);
 }
 
-static void note_gap(const struct record *r, struct measured *m, uint64_t from_us, uint64_t to_us)
+static void note_gap(const struct record *r, struct measured *m, const struct gap *gap)
 {
-    uint64_t gap_us = to_us - from_us;
+    uint64_t gap_us = gap->to_us - gap->from_us;
     m->values[MEASURE_GAP] = fmax(m->values[MEASURE_GAP], (double) gap_us);
+    m->values[MEASURE_DOWN] += (double) gap->down_us;
+    m->values[MEASURE_WINDOWS] += gap->down_us > 0;
     for (uint32_t i = 1; i < m->configurations_count; i++) {
         uint64_t at_us = m->configurations[i].at_us;
-        if (to_us >= at_us && from_us <= at_us + r->scenario->options[OPTION_ELECTION]) {
+        if (gap->to_us >= at_us && gap->from_us <= at_us + r->scenario->options[OPTION_ELECTION]) {
             m->configurations[i].pause_us = u64_max(m->configurations[i].pause_us, gap_us);
         }
     }
-    if (gap_us <= DOWN_ELECTIONS * r->scenario->options[OPTION_ELECTION]) {
-        return;
-    }
-    m->values[MEASURE_DOWN] += (double) gap_us;
-    m->values[MEASURE_WINDOWS]++;
 }
 
-static void find_gaps(const struct record *r, struct measured *m, const struct calls *c)
+static void find_gaps(const struct record *r, struct measured *m)
 {
-    uint64_t start_us = scenario_start_us(r->scenario);
-    uint64_t end_us = record_end_us(r);
-    if (c->writes == 0 || c->write_us[0] >= end_us) {
-        note_gap(r, m, 0, end_us);
-        return;
+    size_t count;
+    struct gap *gaps = downtime_gaps(r, &count);
+    for (size_t i = 0; i < count; i++) {
+        note_gap(r, m, &gaps[i]);
     }
-    if (c->write_us[0] > start_us) {
-        note_gap(r, m, start_us, c->write_us[0]);
-    }
-    for (size_t i = 1; i < c->writes; i++) {
-        note_gap(r, m, c->write_us[i - 1], u64_min(c->write_us[i], end_us));
-        if (c->write_us[i] >= end_us) {
-            return;
-        }
-    }
-    note_gap(r, m, u64_min(c->write_us[c->writes - 1], end_us), end_us);
+    free(gaps);
 }
 
 /* What the trace shows. */
@@ -234,23 +231,10 @@ static void note_fault(struct measured *m, const struct trace_event *e, uint64_t
     }
 }
 
-/* When the first write was answered; UINT64_MAX: none was. */
-static uint64_t first_answer_us(const struct record *r)
-{
-    uint64_t first_us = UINT64_MAX;
-    for (uint32_t i = 0; i < history_count(r->history); i++) {
-        const struct history_op *op = history_get(r->history, i);
-        if (op->result == HIST_OK && is_write(op)) {
-            first_us = u64_min(first_us, op->return_ns / 1000);
-        }
-    }
-    return first_us;
-}
-
 /* What is broken before anything worked sets the stage, and is not what is measured. */
 static void find_faults(const struct record *r, struct measured *m)
 {
-    uint64_t from_us = first_answer_us(r);
+    uint64_t from_us = first_answer_us(r, 0);
     m->fault_us = UINT64_MAX;
     for (size_t i = 0; i < r->events_count; i++) {
         if (r->events[i].kind == TRACE_FAULT && r->events[i].time_us <= r->scenario->length_us) {
@@ -288,24 +272,24 @@ static bool begins_to_stand(struct standing *s, const struct trace_event *e)
 static void find_elections(const struct record *r, struct measured *m)
 {
     uint64_t epoch = 0; /* highest that had a leader */
-    uint64_t leaders = 0;
     struct standing standing[SCENARIO_NODES_MAX + 1] = {0};
     double *values = m->values;
     values[MEASURE_CAMPAIGNS] = 0;
+    values[MEASURE_LEADERS] = 0;
     for (size_t i = 0; i < r->events_count; i++) {
         const struct trace_event *e = &r->events[i];
+        bool measured = e->time_us >= r->warm_up_us;
         if (e->node <= SCENARIO_NODES_MAX && begins_to_stand(&standing[e->node], e)) {
-            values[MEASURE_CAMPAIGNS]++;
+            values[MEASURE_CAMPAIGNS] += measured;
         }
         if (e->kind == TRACE_BECAME_CANDIDATE || e->kind == TRACE_STEP_DOWN) {
             first(&values[MEASURE_DETECT], m, e->time_us);
         } else if (e->kind == TRACE_BECAME_LEADER && e->epoch > epoch) {
+            values[MEASURE_LEADERS] += measured && epoch != 0; /* the first one is no change */
             epoch = e->epoch;
-            leaders++;
             first(&values[MEASURE_ELECT], m, e->time_us);
         }
     }
-    values[MEASURE_LEADERS] = leaders == 0 ? 0 : (double) (leaders - 1);
 }
 
 /* Costs. */
@@ -315,16 +299,21 @@ static double share(uint64_t total, double of)
     return of > 0 ? (double) total / of : NAN;
 }
 
+static uint64_t counted(const struct record *r, enum run_counter counter)
+{
+    return r->result.length_counts[counter] - r->result.warm_counts[counter];
+}
+
 static void find_costs(const struct record *r, struct measured *m)
 {
-    const uint64_t *counts = r->result.length_counts;
     double ok = m->values[MEASURE_OK];
-    double commits = (double) r->commits;
+    double commits = (double) (r->commits - r->warm_commits);
+    uint64_t cpu_us = r->result.cpu_leader_us - r->result.warm_cpu_leader_us;
     m->values[MEASURE_ROUNDS] = share(r->rounds, commits);
-    m->values[MEASURE_SYNCS] = share(counts[COUNT_LOG_SYNCS], commits);
+    m->values[MEASURE_SYNCS] = share(counted(r, COUNT_LOG_SYNCS), commits);
     m->values[MEASURE_MESSAGES] = share(r->messages, ok);
-    m->values[MEASURE_BYTES] = share(counts[COUNT_BYTES], ok);
-    m->values[MEASURE_CPU_LEADER] = r->real && leads(r) ? share(r->result.cpu_leader_us, ok) : NAN;
+    m->values[MEASURE_BYTES] = share(counted(r, COUNT_BYTES), ok);
+    m->values[MEASURE_CPU_LEADER] = r->real && leads(r) ? share(cpu_us, ok) : NAN;
 }
 
 /* The run in some 160 stretches of 10, 20, 50, 100 ms ... */
@@ -400,7 +389,6 @@ static void find_missing(const struct record *r, struct measured *m)
 
 void measure_record(const struct record *r, struct measured *m)
 {
-    struct calls calls = {0};
     memset(m, 0, sizeof *m);
     m->skipped = r->skipped;
     m->red = r->result.red;
@@ -413,23 +401,21 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_DETECT] = NAN;
     m->values[MEASURE_ELECT] = NAN;
     find_faults(r, m);
-    count_calls(r, m, &calls);
-    find_spreads(m, &calls);
+    count_calls(r, m);
+    find_latencies(r, m);
+    fill_buckets(r, m);
     find_configurations(r, m);
-    find_gaps(r, m, &calls);
+    find_gaps(r, m);
+    uint64_t commit_us = first_answer_us(r, m->fault_us);
     m->values[MEASURE_FIRST_COMMIT] =
-        calls.first_call_us == UINT64_MAX ? NAN : (double) (calls.first_call_us - m->fault_us);
+        commit_us == UINT64_MAX ? NAN : (double) (commit_us - m->fault_us);
     m->values[MEASURE_LEADERS] = NAN;
     m->values[MEASURE_CAMPAIGNS] = NAN;
     if (leads(r)) {
         find_elections(r, m);
     }
-    m->values[MEASURE_THROUGHPUT] =
-        share((uint64_t) m->values[MEASURE_OK] * 1000000,
-              (double) record_end_us(r) - (double) r->scenario->answers_us);
-    m->values[MEASURE_LATENCY_P50] = latency_at(&calls, 0.5);
-    m->values[MEASURE_LATENCY_P99] = latency_at(&calls, 0.99);
-    m->values[MEASURE_LATENCY_MAX] = latency_at(&calls, 1);
+    m->values[MEASURE_THROUGHPUT] = share((uint64_t) m->values[MEASURE_OK] * 1000000,
+                                          (double) record_end_us(r) - (double) r->warm_up_us);
     m->values[MEASURE_LOST] = known(r, loss_lost(r->history));
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);
@@ -437,7 +423,4 @@ void measure_record(const struct record *r, struct measured *m)
         find_missing(r, m);
     }
     m->done = true;
-    free(calls.latency_us);
-    free(calls.bucketed);
-    free(calls.write_us);
 }

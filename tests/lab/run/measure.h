@@ -1,20 +1,27 @@
 /*
  * measure.h - the numbers of one run, taken from its record alone.
  *
+ * Measurement begins after the warm-up (scenario_warm_up_us) and ends with the faults. A call
+ * counts if it starts in that time, and an operation counts with its last call (call_log.h).
+ *
  * The fault is the first event of kind FAULT that does harm (scenario_note_harms) once a write was
  * answered: what is cut before that only sets the stage. What does not apply (no fault, no election
- * after it) is NAN. Operations count from their first call.
+ * after it) is NAN.
  * A run that turns red before its faults are over is measured until then; what it lost is NAN, as
  * nothing was read back, unless some of it shows.
  *
+ *     ok            operations whose last call was answered, also by a lost compare-and-swap. One
+ *                   that its client abandoned on purpose is neither ok, failed nor unknown
+ *     unanswered    calls that were refused or timed out; no latency includes them
+ *     latency       of single answered calls
  *     detect        fault to the first sign that a node noticed: candidate, step-down
  *     elect         fault to the first leader of a higher epoch than the one at the fault
  *     first_commit  fault to the first answered write that was called after it
  *     campaigns     nodes that began to stand for election, or did again in a higher epoch; a
  *                   pre-vote and the election that follows it are one
- *     gap           longest time without an answered write, from the first one, at the latest from
- *                   scenario_start_us, to the end of faults
- *     down          sum of all such times that are longer than DOWN_ELECTIONS election time-outs
+ *     gap           longest time without an answered write, whatever the reason
+ *     down          sum of the gaps in which writes were overdue (downtime.h)
+ *     windows       the number of these gaps
  *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
  *                   missing from the last read of their list; values of registers that a last read
  *                   does not reflect although nothing was written since
@@ -50,13 +57,20 @@
     X(MESSAGES, "messages_per_op", "messages / op", COUNT)                                         \
     X(BYTES, "bytes_per_op", "bytes / op", COUNT)                                                  \
     X(SYNCS, "syncs_per_commit", "durable writes / commit", COUNT)                                 \
-    X(CPU_LEADER, "cpu_leader_us_per_op", "leader CPU / op", TIME)
+    X(CPU_LEADER, "cpu_leader_us_per_op", "leader CPU / op", TIME)                                 \
+    X(UNANSWERED, "unanswered_calls", "calls without an answer", COUNT)                            \
+    X(CONFLICTS, "cas_conflicts", "compare-and-swap conflicts", COUNT)
 
 enum measure {
 #define X(name, word, title, unit) MEASURE_##name,
     MEASURE_MAP(X)
 #undef X
-        MEASURES
+    /* The latency of each kind of call: MEASURE_PUT_P50, MEASURE_PUT_P99, MEASURE_GET_P50 ... */
+#define X(name, word) MEASURE_##name##_P50, MEASURE_##name##_P99,
+    SCENARIO_OP_MAP(X)
+#undef X
+        MEASURES,
+    MEASURE_BY_KIND = MEASURES - 2 * SCENARIO_OPS, /* the first of these latencies */
 };
 
 enum measure_unit { MEASURE_UNIT_COUNT, MEASURE_UNIT_TIME, MEASURE_UNIT_RATE };
@@ -66,14 +80,13 @@ const char *measure_title(uint32_t measure);
 enum measure_unit measure_unit(uint32_t measure);
 
 enum {
-    DOWN_ELECTIONS = 1,
     MEASURED_BUCKETS = 600,   /* of the run, from its start */
     MEASURED_LATENCIES = 480, /* logarithmic, see measured_latency_us */
     MEASURED_FAULTS = 64,
     MEASURED_CONFIGURATIONS = 8,
 };
 
-/* Latencies of the operations that were answered in a bucket; NAN: none was. */
+/* Latencies of the calls that were answered in a bucket; NAN: none was. */
 struct measured_spread {
     float min_us, median_us, max_us;
 };
@@ -96,7 +109,7 @@ struct measured {
     double values[MEASURES]; /* NAN: does not apply */
     uint64_t bucket_us;
     uint32_t buckets;              /* used */
-    uint32_t ok[MEASURED_BUCKETS]; /* answered writes and reads in each */
+    uint32_t ok[MEASURED_BUCKETS]; /* operations ok in each, also in the warm-up */
     struct measured_spread spreads[MEASURED_BUCKETS];
     struct {
         uint64_t at_us;    /* when the first node began it; of number 0: when the clients began */
@@ -111,7 +124,7 @@ struct measured {
         uint32_t node;
     } faults[MEASURED_FAULTS];
     uint32_t faults_count;
-    uint32_t latencies[MEASURED_LATENCIES]; /* OK operations by latency */
+    uint32_t latencies[MEASURED_LATENCIES]; /* answered calls by latency */
 };
 
 /* The least latency, in us, that is counted in this bucket; the buckets are some 4 % wide. */

@@ -17,6 +17,7 @@ void record_init(struct record *r, const struct scenario *scenario, bool real)
     r->scenario = scenario;
     r->real = real;
     r->history = history_new();
+    r->warm_up_us = scenario_warm_up_us(scenario);
     map_init(&r->requests, ROUNDS_MAX);
 }
 
@@ -24,6 +25,7 @@ void record_release(struct record *r)
 {
     free(r->events);
     history_free(r->history);
+    call_log_release(&r->calls);
     map_release(&r->requests);
     memset(r, 0, sizeof *r);
 }
@@ -43,6 +45,9 @@ static bool is_round(const struct trace_event *e)
 
 static void count_send(struct record *r, const struct trace_event *e)
 {
+    if (e->time_us < r->warm_up_us) {
+        return;
+    }
     r->messages++;
     if (!is_round(e)) {
         return;
@@ -99,6 +104,9 @@ void record_event(struct record *r, const struct trace_event *event)
         count_send(r, event);
     } else if (event->kind == TRACE_COMMIT) {
         r->commits = u64_max(r->commits, event->index);
+        if (event->time_us < r->warm_up_us) {
+            r->warm_commits = u64_max(r->warm_commits, event->index);
+        }
     } else if (is_kept(event->kind)) {
         keep(r, event);
     }
@@ -112,6 +120,11 @@ static void emit(void *ctx, const struct trace_event *event)
 struct trace_sink record_sink(struct record *r)
 {
     return (struct trace_sink){.emit = emit, .ctx = r};
+}
+
+struct run_hooks record_hooks(struct record *r)
+{
+    return (struct run_hooks){.trace = record_sink(r), .history = r->history, .calls = &r->calls};
 }
 
 uint64_t record_end_us(const struct record *r)

@@ -111,8 +111,10 @@ struct run_result {
     uint64_t settle_us;  /* how long the end took */
     uint64_t counts[RUN_COUNTS];
     uint64_t length_counts[RUN_COUNTS]; /* the same, from the start to the end of the faults */
+    uint64_t warm_counts[RUN_COUNTS];   /* the same, from the start to the end of the warm-up */
     uint64_t cpu_us;        /* of all nodes, to the end of the faults; 0 in the simulator */
     uint64_t cpu_leader_us; /* of each node while it led; 0 in the simulator */
+    uint64_t warm_cpu_leader_us; /* the part of cpu_leader_us that falls into the warm-up */
     uint64_t marks[MARKS];
 };
 
@@ -130,6 +132,7 @@ static inline uint64_t run_shown_us(const struct run_result *result)
 }
 
 struct run;
+struct call_log;
 
 /* Optional outputs of a run, and who else steers it. */
 struct run_hooks {
@@ -139,6 +142,7 @@ struct run_hooks {
     void (*message)(void *ctx, const struct message *m, uint64_t send_us, uint64_t arrive_us);
     void *message_ctx;
     struct history *history; /* filled with what clients saw; NULL: kept inside */
+    struct call_log *calls;  /* filled with each call of the clients (call_log.h); may be NULL */
     uint64_t stop_us;        /* ends the run there, unjudged; 0: not */
     /* Called in each turn until the faults end. It may break things by run_step, and ends the
      * faults before the scenario's length by returning true. So a test of real processes can wait

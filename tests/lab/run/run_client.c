@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "kv/state/session.h"
+#include "tests/lab/run/call_log.h"
 #include "tests/lab/run/run_internal.h"
 
 enum {
@@ -220,6 +221,39 @@ static uint32_t choose_node(struct run *r, struct run_client *c)
     return stays ? c->id % r->scenario->nodes + 1 : run_any_node(r, &c->rng);
 }
 
+/* The log of calls. */
+
+static bool is_logged(const struct run *r, const struct run_client *c)
+{
+    return r->hooks->calls != NULL && !c->op.final && c->op.sequence == 0;
+}
+
+static void log_start(struct run *r, const struct run_client *c)
+{
+    if (!is_logged(r, c)) {
+        return;
+    }
+    if (c->op.attempts > 1) {
+        call_log_newest(r->hooks->calls, c->id)->retried = true;
+    }
+    call_log_add(r->hooks->calls, &(struct logged_call){.start_us = run_now(r),
+                                                        .end_us = UINT64_MAX,
+                                                        .client = c->id,
+                                                        .node = (uint8_t) c->node,
+                                                        .kind = c->op.kind,
+                                                        .writes = run_op_writes(&c->op)});
+}
+
+static void log_end(struct run *r, const struct run_client *c, enum call_outcome outcome)
+{
+    if (is_logged(r, c)) {
+        struct logged_call *call = call_log_newest(r->hooks->calls, c->id);
+        call->end_us = run_now(r);
+        call->node = (uint8_t) c->node;
+        call->outcome = (uint8_t) outcome;
+    }
+}
+
 /* Calls. */
 
 static void call(struct run *r, struct run_client *c)
@@ -253,6 +287,7 @@ static void call(struct run *r, struct run_client *c)
              c->abandoned ? rng_between(&c->rng, 0, call.timeout_us / 4)
                           : call.timeout_us + PATIENCE_US);
     run_count(r, COUNT_CALLS);
+    log_start(r, c);
     call.tag = run_op_encode(r, c, local);
     call.request = buf_bytes(&r->request);
     r->world->ops->call(r->world, &call);
@@ -299,10 +334,13 @@ static void new_session(struct run_client *c)
     c->past.sequence = 0;
 }
 
-static void give_up(struct run *r, struct run_client *c)
+/* Ends an operation that has not been carried out, as far as the client knows. */
+static void drop_op(struct run *r, struct run_client *c)
 {
     bool unknown = c->op.unknown;
-    run_count(r, unknown ? COUNT_UNKNOWN : COUNT_FAILED);
+    if (is_logged(r, c)) {
+        call_log_newest(r->hooks->calls, c->id)->uncertain = unknown;
+    }
     run_op_end(r, c, unknown ? HIST_UNKNOWN : HIST_FAIL);
     if (unknown && c->op.sequence == 0) {
         c->name = ++r->names;
@@ -312,6 +350,12 @@ static void give_up(struct run *r, struct run_client *c)
     if (c->wake_us < run_now(r) + RETRY_MIN_US) { /* or it may be refused for ever at one moment */
         sleep_us(r, c, RETRY_MIN_US);
     }
+}
+
+static void give_up(struct run *r, struct run_client *c)
+{
+    run_count(r, c->op.unknown ? COUNT_UNKNOWN : COUNT_FAILED);
+    drop_op(r, c);
 }
 
 static bool may_retry(const struct run *r, struct run_client *c)
@@ -426,8 +470,16 @@ static void leave(struct run *r, struct run_client *c)
     if (c->abandoned) {
         run_count(r, COUNT_ABANDONED);
     }
+    log_end(r, c, c->abandoned ? CALL_ABANDONED : CALL_TIMED_OUT);
     r->world->ops->cancel(r->world, c->id);
     over_badly(r, c, ERR_TIMEOUT, c->abandoned ? "abandoned" : "");
+}
+
+/* Whether a compare-and-swap that has just been answered found another value. */
+static bool lost_swap(const struct run *r, const struct run_op *op)
+{
+    return (op->kind == SCENARIO_OP_CAS || op->kind == SCENARIO_OP_APPEND) &&
+           !history_get(r->history, op->number)->ok;
 }
 
 void run_answered(struct run *r, uint32_t client, const struct run_answer *answer)
@@ -448,15 +500,19 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
     ASSERT(c->state == CLIENT_WAITS);
     c->node = answer->node;
     if (answer->err == ERR_COMPACTED && c->op.kind == SCENARIO_OP_COMPACT) {
+        log_end(r, c, CALL_ANSWERED);
         over_well(r, c); /* somebody else did, that far or further */
         return;
     }
     if (answer->err != OK) {
+        log_end(r, c, answer->err == ERR_TIMEOUT ? CALL_TIMED_OUT : CALL_REFUSED);
         over_badly(r, c, answer->err, answer->text);
         return;
     }
     bool current = !is_local(r, &c->op) && c->op.sequence == 0;
-    switch (run_op_answer(r, c, answer->response, current)) {
+    enum op_end end = run_op_answer(r, c, answer->response, current);
+    log_end(r, c, lost_swap(r, &c->op) ? CALL_CONFLICT : CALL_ANSWERED);
+    switch (end) {
     case OP_DONE:
         over_well(r, c);
         break;
@@ -466,7 +522,7 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
         if (c->op.attempts < ATTEMPTS_MAX && run_list_fits(c)) {
             try_again(r, c);
         } else {
-            give_up(r, c);
+            drop_op(r, c); /* every call was answered, so nothing has failed */
         }
         break;
     default:
@@ -481,6 +537,7 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
 void run_clients_begin(struct run *r)
 {
     r->moment_us = u64_max(run_now(r), r->scenario->answers_us);
+    r->warm_up_us = scenario_warm_up_us(r->scenario);
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         struct run_client *c = &r->clients[i];
         c->id = i;
@@ -522,6 +579,11 @@ void run_clients_release(struct run *r)
 
 void run_clients_turn(struct run *r, uint64_t now)
 {
+    if (now >= r->warm_up_us) {
+        r->warm_up_us = UINT64_MAX;
+        r->result->warm_cpu_leader_us = r->result->cpu_leader_us;
+        run_count_world(r, r->result->warm_counts);
+    }
     while (by_rate(r) && r->moment_us <= now && !run_over(r)) {
         next_moment(r);
         begin_any(r);

@@ -282,6 +282,7 @@ struct run {
     uint64_t strict_timeout_us; /* of calls in PHASE_STRICT */
     struct rng rate_rng;
     uint64_t moment_us; /* with a rate: of the next call */
+    uint64_t warm_up_us; /* when the warm-up ends; UINT64_MAX once it has */
     uint64_t names;     /* of clients in the history */
     uint64_t last_ns;   /* last time written into the history */
     struct history *history;

@@ -13,7 +13,7 @@
 #include "kv/replica/replica.h"
 #include "tests/lab/scenario/scenario_field.h"
 
-enum { START_ELECTIONS = 8 };
+enum { START_ELECTIONS = 8, WARM_UP_ELECTIONS = 4, WARM_UP_PARTS = 4 };
 
 /* Where an option stands in struct replica_options. */
 static const struct {
@@ -39,6 +39,23 @@ void scenario_replica_options(const struct scenario *s, struct replica_options *
 uint64_t scenario_start_us(const struct scenario *s)
 {
     return u64_max(START_ELECTIONS * s->options[OPTION_ELECTION], s->answers_us);
+}
+
+uint64_t scenario_warm_up_us(const struct scenario *s)
+{
+    if (s->warm_up_us != 0) {
+        return s->warm_up_us;
+    }
+    uint64_t end_us = s->answers_us + u64_min(WARM_UP_ELECTIONS * s->options[OPTION_ELECTION],
+                                              (s->length_us - s->answers_us) / WARM_UP_PARTS);
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        const struct scenario_step *step = &s->steps[i];
+        bool sets_stage = step->when.kind == WHEN_TIME && step->at_us <= s->answers_us;
+        if (!sets_stage) {
+            end_us = u64_min(end_us, u64_max(step->at_us, s->answers_us));
+        }
+    }
+    return end_us;
 }
 
 uint32_t scenario_founders(const struct scenario *s)

@@ -300,6 +300,7 @@ struct scenario {
     uint32_t spare; /* the last so many nodes are no founders: they are off until they are added */
     uint64_t seed;
     uint64_t length_us;
+    uint64_t warm_up_us;               /* 0: the default of scenario_warm_up_us */
     uint8_t mode;                      /* enum scenario_mode */
     bool core[SCENARIO_NODES_MAX + 1]; /* LIVENESS: by node */
     uint32_t hub; /* of the core only the links to this node heal: it alone is sure to hear a
@@ -374,6 +375,10 @@ bool scenario_step_names_link(uint8_t kind); /* does its form have a LINK? */
 /* Time to get going: a cluster that has answered no write until then is counted as down from then
  * on. Eight election time-outs, or until the clients begin. */
 uint64_t scenario_start_us(const struct scenario *s);
+
+/* Returns when measurement begins. Unless the script says, that is four election time-outs after
+ * the clients begin, but no later than a quarter of their time, or than a step can first be due. */
+uint64_t scenario_warm_up_us(const struct scenario *s);
 
 /* Nodes 1 to this one found the cluster, each under its number as its id. */
 uint32_t scenario_founders(const struct scenario *s);

@@ -114,6 +114,7 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {s->expect_red && (s->gap_elections != 0 || s->answers_us != 0),
          "expect red: a run that is to be red cannot be expected to be available as well"},
         {s->answers_us >= s->length_us, "expect answers: the time must lie before `length`"},
+        {s->warm_up_us >= s->length_us, "warm-up: it must end before `length`"},
         {!s->expect_red && s->expect_property[0] != '\0', "expect: a property is for `expect red`"},
         {s->expect_property[0] != '\0' && !is_known_property(s->expect_property),
          "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C12, N1"},

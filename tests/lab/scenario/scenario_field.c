@@ -26,6 +26,7 @@ const struct field scenario_fields[] = {
     {"nodes", "spare", UNIT_COUNT, IN(spare), 1, SCENARIO_NODES_MAX - 1, true},
     {"seed", "", UNIT_COUNT, IN(seed), 0, UINT64_MAX, false},
     {"length", "", UNIT_TIME, IN(length_us), 1000, 24 * SCENARIO_HOUR_US, false},
+    {"length", "warm-up", UNIT_TIME, IN(warm_up_us), 1, 24 * SCENARIO_HOUR_US, true},
 #define X(name, word, unit, min, max, member)                                                      \
     {"option", word, UNIT_##unit, IN(options[OPTION_##name]), min, max, false},
     SCENARIO_OPTION_MAP(X)
