@@ -197,7 +197,7 @@ def colours(page, node):
 
 def test_raft_colours_entries_by_term_and_paxos_by_value():
     puts = "put leader red\nrun until quiet\nput leader blue\nrun until quiet\n"
-    script = LED + puts + "crash 1\ntimeout 2\nrun until leader 2\n" + puts
+    script = LED + puts + "crash 1\nrun 20ms\ntimeout 2\nrun until leader 2\n" + puts
     with view(shared("set check_quorum off\n" + script)) as page:
         page.find(".slot", "term 2")
         seen = colours(page, 2)
