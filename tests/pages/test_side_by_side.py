@@ -4,6 +4,7 @@
 import urllib.parse
 
 from browser import LAPTOP, PLAYGROUND, run_cases, view
+
 from synod_sim import GREEN, expect, path, sim
 
 # What is left of 768 pixels under a browser's tabs and address bar, and above a task bar.
