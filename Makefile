@@ -290,11 +290,11 @@ soak: check
 	@SYNOD_SIM=$(BIN)/synod-sim scripts/soak-real $(or $(SECONDS),600)
 
 # Every fault script on every engine, TRIALS of each in the simulator.
-TRIALS ?= 6
+TRIALS ?= $(if $(ALL),6,50)
 compare:
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) all
-	@$(BIN)/synod-sim compare --trials $(TRIALS) --output $(BIN)/compare
+	@$(BIN)/synod-sim compare $(if $(ALL),,--situations) --trials $(TRIALS) --output $(BIN)/compare
 
 # Side by side with etcd. scripts/bench --help says how to choose single rows.
 bench:
@@ -414,7 +414,7 @@ help:
 	@echo 'make bench [ALL=1]      speed, side by side with etcd: 7 minutes, all rows and curves 25'
 	@echo 'make benches            costs of single modules: build/release/tests/bench/*'
 	@echo 'make soak               randomised tests with new seeds, then real processes: SECONDS=600 each'
-	@echo 'make compare            every fault script on every engine, TRIALS=$(TRIALS) each: build/compare.html'
+	@echo 'make compare [ALL=1]    which engine wins where, in TRIALS=$(TRIALS); ALL: every fault script: build/compare.html'
 	@echo 'make figures            reproduces published experiments: build/figures.html'
 	@echo 'make playground         the engines in a page for the browser: build/playground.html'
 	@echo 'make mutants            one broken rule at a time: does the simulator find it?'

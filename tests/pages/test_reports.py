@@ -101,19 +101,22 @@ def saved(page, name):
     return (folder / name).read_text(encoding="utf-8")
 
 
-def test_compare_opens_with_what_differs():
+def test_compare_opens_with_which_engine_wins():
     data = compared()
     down = {s["name"]: [c["measures"]["down_us"]["median"] for c in s["engines"]] for s in data["scripts"]}
-    crashes = sorted(["crash", "pause"], key=lambda name: min(down[name]) - max(down[name]))
+    longest = {s["name"]: max(c["measures"]["down_us"]["max"] for c in s["engines"]) for s in data["scripts"]}
+    crashes = sorted(["crash", "pause"], key=lambda name: -longest[name])
     for page in views(path("compare.html")):
         assert page.js("return [...document.querySelectorAll('main li, figure')].map(e => e.className);") \
-            == ["", "", "", "chart", "table"]
-        assert page.text(".sentences").split() == data["differences"].split()
+            == ["table", "table", "chart", "table"]
+        assert page.text("figcaption span") == "Multi-Paxos against Raft"
+        assert page.js(TABLES)[:2] == [[[cell["text"] for cell in row] for row in m["rows"]] for m in data["matches"]]
+        assert "The advantage of Basic Paxos" in page.text("#differences")
         assert page.text(".badge") == "12 of 12 cells as expected"
         chart, = check(page, data)
         assert chart["groups"] == [*crashes, "cut"], chart
         assert chart["headings"] == [[0, "Crashes"], [2, "Network"], [3, "Clocks: no down-time"]], chart
-        rows = list(csv.reader(saved(page, "differences-down-time-by-fault-the-largest-difference-first.csv").splitlines()))
+        rows = list(csv.reader(saved(page, "down-time-median-down-time-by-fault.csv").splitlines()))
         assert [(engine, name, float(us)) for engine, name, us, _, _ in rows[1:]] \
             == [(engine, name, down[name][e]) for e, engine in enumerate(ENGINES) for name in chart["groups"]], rows
         assert all(float(low) <= float(us) <= float(high) for _, _, us, low, high in rows[1:]), rows
@@ -124,7 +127,7 @@ def test_compare_has_each_script_on_demand():
     data = compared()
     cells = data["scripts"][0]["engines"]
     for page in views(path("compare.html")):
-        page.click("td a", "cut")
+        page.click("th a", "cut")
         for fold in "Commands that make", "Distributions", "One run on raft", "The script":
             page.click("#cut summary", fold)
         assert FAULTS["cut"].split(" for")[0] in page.text("#cut .code")
@@ -139,7 +142,7 @@ def test_compare_has_each_script_on_demand():
         for word in "ok", "down_us", "syncs_per_commit":
             row = rows[data["measures"][word]["title"]]
             assert [float(row[e + " (value)"]) for e in ENGINES] == [c["measures"][word]["median"] for c in cells], row
-            assert [row["measure"], *(row[e] for e in ENGINES)] in page.js(TABLES)[1]
+            assert [row["measure"], *(row[e] for e in ENGINES)] in page.js(TABLES)[3]
 
 
 def test_compare_says_what_went_wrong():
@@ -259,7 +262,7 @@ def test_a_command_exports_files_and_a_pdf():
         assert [m.text.split(",")[0] for m in marks] == ENGINES and "var(" not in svg, svg
         with open(folder / f"while-serving-{name}.csv", encoding="utf-8", newline="") as file:
             assert {row["series"] for row in csv.DictReader(file)} == set(ENGINES)
-    assert (folder / "switch-engine-latency-of-answered-operations.csv").exists()  # it is in a fold
+    assert (folder / "switch-engine-latency-of-answered-calls.csv").exists()  # it is in a fold
     pdf = (folder / "page.pdf").read_bytes()
     assert pdf.startswith(b"%PDF") and len(re.findall(rb"/Type /Page\b", pdf)) > 1 and b"/Subtype /Image" not in pdf
 

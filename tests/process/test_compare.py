@@ -6,10 +6,12 @@ wrong usage; and the same on real processes."""
 import csv
 import filecmp
 import json
+import math
 import os
 import re
 import shutil
 import signal
+import statistics
 import subprocess
 
 from synod_cluster import long, run_cases, wait_for
@@ -85,10 +87,10 @@ def test_compare_replay_command_is_the_same_run():
 def test_control_without_quorum_reads_is_red():
     """S5: the check bites. What is red as expected is a success, what is not is a failure."""
     expect(sim("compare", write("control.fault", CONTROL), "--no-output", "--trials", "3"), GREEN,
-           r"(?s)^Down-time cannot be compared.*red as expected 3/3")
+           r"(?s)^Multi-Paxos against Raft\n.*not compared: meant to be red.*red as expected 3/3")
     honest = CONTROL.replace(" reads local", "")
     r = expect(sim("compare", write("honest.fault", honest), "--no-output", "--trials", "3"), RED,
-               r"(?s)^Not as expected, and so not compared: honest on paxos, and 2 more\.\n.*not red as expected")
+               r"(?s)\nhonest +down-time +not compared: a trial went wrong\n.*not red as expected")
     assert "synod-sim run --scenario" in r.stdout, r.stdout
     r = expect(sim("compare", write("stale.fault", CONTROL.replace("expect red K1\n", "")),
                    "--no-output", "--trials", "2"), RED, r"raft +RED 2/2 \(K1, seed 1\)")
@@ -106,28 +108,65 @@ def test_what_never_happened_is_told():
            "0 of 3 cells as expected, 3 skipped; nothing was run")
 
 
-def test_what_differs_is_said_first():
+def test_a_void_trial_is_an_error_and_no_sample():
+    file = write("void.fault", SHORT + "require leader stays from 1s\n")
+    r = expect(sim("compare", file, "-e", "multipaxos,raft", "--trials", "2", "-o", path("v")), USAGE,
+               r"(?s)not compared: a trial is void.*raft +void 2/2 \(seed 1\).*void on raft: VOID [^\n]*leader stays")
+    assert "0 of 2 cells as expected" in r.stdout, r.stdout[-300:]
+    cell = check_page("v.html", ["void"])["scripts"][0]["engines"][1]
+    assert cell["void"] == 2 and cell["measures"]["ok"]["samples"] == [None, None], cell["measures"]["ok"]
+    assert cell["measures"]["ok"]["median"] is None
+    with open(path("v.csv"), encoding="utf-8", newline="") as f:
+        assert {(row["verdict"], row["ok"]) for row in csv.DictReader(f)} == {("void", "")}
+
+
+def test_the_opening_tables_follow_from_the_samples():
+    r = expect(sim("compare", write("short.fault", SHORT), "--trials", "12", "-o", path("w")), GREEN,
+               "^Multi-Paxos against Raft\n")
+    data = check_page("w.html", ["short"])
+    assert [m["title"] for m in data["matches"]] == ["Multi-Paxos against Raft", "Basic Paxos against Multi-Paxos"]
+    cells = {cell["engine"]: cell["measures"] for cell in data["scripts"][0]["engines"]}
+    student = 2.9809  # 11 degrees of freedom, at 0.05 / 4 on both sides together
+    for match, engines in zip(data["matches"], [("multipaxos", "raft"), ("paxos", "multipaxos")]):
+        for row, word in zip(match["rows"], ["down_us", "put_p50_us"]):
+            differences = [a - b for a, b in zip(*(cells[e][word]["samples"] for e in engines))]
+            mean, margin = statistics.mean(differences), student * statistics.stdev(differences) / math.sqrt(12)
+            assert math.isclose(row[2]["value"], mean, rel_tol=1e-3), (row, mean)
+            assert math.isclose(row[5]["value"], margin, rel_tol=1e-3), (row, margin)
+            winner = match["columns"][3 if mean < 0 else 4]["title"]
+            assert row[2]["text"].startswith(f"{winner} wins by " if abs(mean) > margin else "no difference shown"), row
+            assert row[2]["text"] in r.stdout
+    assert data["matches"][0]["rows"][0][2]["text"] == "no difference shown", data["matches"][0]
+    assert re.search(r"advantage of Basic Paxos .*\(short, down-time: .*price .*\(short, put latency p50: ",
+                     data["differences"]), data["differences"]
+
+
+def test_few_trials_give_no_verdict():
     file = write("short.fault", SHORT)
     calm = write("calm.fault", SHORT.replace("at 2s isolate leader for 1s\n", ""))
-    r = expect(sim("compare", calm, file, "-o", path("j"), "--trials", "2"), GREEN, None)
-    assert re.match(r"Down-time differs most in short: paxos .*\n", r.stdout), r.stdout[:300]
-    assert "(too few trials to rule out chance).\n" in r.stdout, r.stdout[:300]
-    assert re.search(r"^network +short ", r.stdout, re.M), r.stdout[:1500]
-    assert "without down-time or meant to be red: calm" in r.stdout, r.stdout[:1500]
+    r = expect(sim("compare", calm, file, "--no-output", "--trials", "2"), GREEN, r"\nshort +down-time +too few trials")
+    assert "wins by" not in r.stdout and "A verdict needs at least 6 trials" in r.stdout, r.stdout[:2500]
+    assert re.search(r"^network +short ", r.stdout, re.M), r.stdout[:2500]
+    assert "without down-time or meant to be red: calm" in r.stdout, r.stdout[:2500]
     assert re.match(r"12 runs, about \d+ s ", r.stderr), r.stderr[:200]
-    data = check_page("j.html", ["short", "calm"])
-    assert r.stdout.startswith(data["differences"]) and data["differences"].count("\n") == 3, data["differences"]
-
-
-def test_a_difference_within_chance_is_doubted():
-    expect(sim("compare", write("short.fault", SHORT), "--no-output", "--trials", "6"), GREEN,
-           r"^Down-time differs in short: paxos .*ranges overlap\)\.\n.*\nThe number of durable [^(\n]*\.\n")
-
-
-def test_what_does_not_differ_is_said_too():
-    calm = write("calm.fault", SHORT.replace("at 2s isolate leader for 1s\n", ""))
-    expect(sim("compare", calm, "--no-output", "--trials", "1"), GREEN, "^Down-time is the same on all engines")
     expect(sim("compare", calm, "--no-output", "--trials", "1", "-e", "raft"), GREEN, "^Only raft was run")
+
+
+def test_every_standard_situation_has_its_numbers():
+    expect(sim("compare", "--situations", "--trials", "1", "-q", "-o", path("s")), GREEN)
+    data = check_page("s.html", ["no-faults", "crash-leader"])
+    for match in data["matches"]:
+        assert {row[0]["link"] for row in match["rows"]} == {script["name"] for script in data["scripts"]}
+        assert {row[2]["text"] for row in match["rows"]} == {"too few trials"}, match["rows"]
+    assert data["matches"][0]["rows"][0][0]["text"] == "No faults"
+
+
+def test_a_slow_cluster_is_not_down_and_a_short_pause_is():
+    pause = write("pause.fault", SHORT.replace("isolate leader for 1s", "pause leader for 150ms"))
+    expect(sim("compare", "slow-syncs-everywhere", pause, "-e", "raft", "--trials", "2", "-o", path("p")), GREEN)
+    slow, paused = (script["engines"][0]["measures"] for script in check_page("p.html", ["pause"])["scripts"])
+    assert slow["down_us"]["max"] == 0 and slow["gap_us"]["min"] > 2e6, slow["down_us"]
+    assert all(100e3 < us < 200e3 for us in paused["down_us"]["samples"]), paused["down_us"]
 
 
 def test_the_command_of_a_page_makes_it_again():
@@ -165,6 +204,8 @@ def test_wrong_usage_is_one_line():
     expect(sim("compare", file, file), USAGE, "^$", "short is given twice")
     expect(sim("compare", file, "--trials", "0"), USAGE, "^$", "--trials 0")
     expect(sim("compare", file, "--engine", "zab"), USAGE, "^$", 'unknown engine "zab"')
+    expect(sim("compare", file, "--situations"), USAGE, "^$", "--situations chooses the scripts itself")
+    expect(sim("compare", write("late.fault", SHORT.replace("5s", "5s warm-up 5s"))), USAGE, "^$", "warm-up: it must end before")
     expect(sim("compare", file, "--netns"), USAGE, "^$", "add --real")
     expect(sim("compare", file, "-o", "/no/such/place/x"), USAGE, "^$", "cannot write")
     expect(sim("compare", file, "-o", ""), USAGE, "^$", "--output needs a name")
@@ -190,6 +231,7 @@ def test_interrupted_comparison_says_what_was_done():
     out, _ = process.communicate(timeout=120)
     assert process.returncode == INTERRUPTED, (process.returncode, out[-500:])
     assert re.search(r"cells as expected, \d+ skipped; interrupted", out), out[-500:]
+    assert "wins by" not in out, out[:2500]
     with open(path("f.csv"), encoding="utf-8", newline="") as f:
         verdicts = {row["verdict"] for row in csv.DictReader(f)}
     assert "skipped" in verdicts and "died" not in verdicts and "died" not in out, (verdicts, out[-500:])

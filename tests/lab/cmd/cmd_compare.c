@@ -14,6 +14,7 @@
 #include "tests/lab/compare/figure.h"
 #include "tests/lab/compare/library.h"
 #include "tests/lab/compare/pool.h"
+#include "tests/lab/compare/situation.h"
 #include "tests/lab/page/bar.h"
 
 enum {
@@ -47,6 +48,7 @@ static const struct cmd_flag compare_flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE",
      .help = "raft, multipaxos, paxos, several with commas, or all (all)"},
     {"netns", .help = "with --real: cut links by network namespaces (root)"},
+    {"situations", .help = "only the scripts of the opening tables, as in make compare"},
     {"list", .help = "names and what each script is about, and nothing else"},
     {0},
 };
@@ -133,6 +135,11 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
     if (err == OK && cmd_given(args, "netns") && !o->run.real) {
         return cmd_wrong(error, "--netns is for processes: add --real");
     }
+    o->named = args->cli.words_count > 0;
+    if (err == OK && o->named && cmd_given(args, "situations")) {
+        return cmd_wrong(error, "--situations chooses the scripts itself; leave out %.80s",
+                         args->cli.words[0]);
+    }
     o->seed_set = cmd_given(args, "seed");
     o->netns = cmd_given(args, "netns");
     o->run.chunk = 1;
@@ -176,10 +183,11 @@ static int finish_compare(const struct comparison *c, const struct cmd_args *arg
     (void) printf("%s\n", c->stopped            ? "; interrupted"
                           : c->skipped == cells ? "; nothing was run"
                                                 : "");
-    return result != CMD_GREEN                   ? result
-           : c->stopped                          ? CMD_INTERRUPTED
-           : c->wrong > 0 || c->skipped == cells ? CMD_RED
-                                                 : CMD_GREEN;
+    return result != CMD_GREEN                          ? result
+           : c->stopped                                 ? CMD_INTERRUPTED
+           : c->wrong > c->voids || c->skipped == cells ? CMD_RED
+           : c->voids > 0                               ? CMD_USAGE
+                                                        : CMD_GREEN;
 }
 
 static int run_scripts(struct compare_options *o, const struct cmd_args *args, struct buf *error)
@@ -216,7 +224,11 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     struct compare_script *scripts = NULL;
     uint32_t count = 0;
     int result = parse_compare(args, &options, error);
-    if (result == OK) {
+    if (result == OK && cmd_given(args, "situations")) {
+        const char *names[COMPARE_SCRIPTS_MAX];
+        uint32_t wanted = situation_scripts(names);
+        result = library_load((char *const *) names, wanted, &scripts, &count, error);
+    } else if (result == OK) {
         result = library_load(args->cli.words, args->cli.words_count, &scripts, &count, error);
     }
     if (result == OK && cmd_given(args, "list")) {
@@ -239,14 +251,14 @@ const struct cmd cmd_compare = {
              "\n"
              "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
              "judges each run, and prints what it did to the clients and what it cost: first\n"
-             "what differs between the engines. Writes the same as a page, as JSON and CSV.\n"
+             "which engine wins, and by how much. Writes the same as a page, JSON and CSV.\n"
              "SCRIPT is a file, or a name of --list; without one all of the library are run.\n",
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"
              "Exit codes: 0 all as the scripts expect; 1 something was not, or all was\n"
-             "skipped; 2 wrong usage, bad input or output that cannot be written; 130\n"
-             "interrupted.\n",
+             "skipped; 2 wrong usage, bad input, a void trial or output that cannot be\n"
+             "written; 130 interrupted.\n",
     .flags = {compare_flags, both_flags},
     .words_max = UINT32_MAX,
     .run = run_compare,

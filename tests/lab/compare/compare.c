@@ -1,17 +1,15 @@
 /*
- * compare.c - runs the trials of a comparison and says what they amount to. What it looks like is
- * in compare_show.c and compare_data.c.
+ * compare.c - runs the trials of a comparison and judges each cell. ranking.c says which engine
+ * wins, and compare_show.c and compare_data.c print it all.
  */
 #include "tests/lab/compare/compare.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tests/lab/compare/stats.h"
 
 /* ---- Trials ---- */
 
@@ -69,7 +67,7 @@ static void run(const void *input, struct outcome *o)
     } else {
         compare_trial_sim(&scenario, m);
     }
-    if (m->done && !m->skipped) {
+    if (m->done && !m->skipped && !m->is_void) {
         set_values(m, o->values);
     }
     scenario_release(&scenario);
@@ -118,6 +116,7 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
             cell->count++;
             cell->red += m->red;
             cell->undecided += m->undecided;
+            cell->voids += m->is_void;
             cell->missing += m->missing > 0;
             if (m->missing > 0 && cell->first_missing == NULL) {
                 cell->first_missing = m;
@@ -125,7 +124,9 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
         }
         if (!m->done || !compare_expected(scenario, m)) {
             cell->wrong++;
-            cell->first_wrong = cell->first_wrong == NULL ? m : cell->first_wrong;
+            if (cell->first_wrong == NULL || (cell->first_wrong->is_void && !m->is_void)) {
+                cell->first_wrong = m; /* a void trial must not hide a red one */
+            }
         }
     }
 }
@@ -159,6 +160,7 @@ int compare_run(struct comparison *c, const struct compare_options *o, struct bu
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         survey(c, &c->cells[i]);
         c->wrong += c->cells[i].wrong > 0 ? 1 : 0;
+        c->voids += c->cells[i].wrong > 0 && c->cells[i].wrong == c->cells[i].voids ? 1 : 0;
         c->skipped += c->cells[i].count + c->cells[i].broken == 0 ? 1 : 0;
     }
     return OK;
@@ -188,6 +190,9 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
 
 bool compare_expected(const struct scenario *scenario, const struct measured *m)
 {
+    if (m->is_void) {
+        return false;
+    }
     if (!scenario->expect_red) {
         return !m->red && !m->undecided;
     }
@@ -217,6 +222,7 @@ void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_
         *ret_tone = TONE_BAD;
         (void) snprintf(text, COMPARE_VERDICT_MAX, "%s %u/%u (%s%sseed %" PRIu64 ")",
                         !wrong->done                      ? "died"
+                        : wrong->is_void                  ? "void"
                         : wrong->undecided && !wrong->red ? "undecided"
                         : control                         ? "not red as expected"
                                                           : "RED",
@@ -252,107 +258,4 @@ char *compare_trial_command(const struct compare_options *o, const struct compar
                  script->path, engine_name(engine), seed, o->run.real ? " --trials 1" : "");
     ASSERT(size > 0);
     return text;
-}
-
-/* ---- Differences ---- */
-
-/* NAN: the engines cannot be compared in this script. */
-static double spread_of(const struct comparison *c, uint32_t script, uint32_t measure)
-{
-    double least = INFINITY, most = -INFINITY;
-    for (uint32_t e = 0; e < c->options->engines_count; e++) {
-        const struct compare_cell *cell = compare_cell(c, script, e);
-        double value = experiment_value(&c->e, engine_name(cell->engine), cell->script->name,
-                                        (struct number){.measure = measure});
-        bool mixed = compare_trial(c, cell, 0)->configurations_count > 1;
-        if (mixed || cell->script->scenario.expect_red || cell->wrong > 0 || isnan(value)) {
-            return NAN;
-        }
-        least = fmin(least, value);
-        most = fmax(most, value);
-    }
-    return most - least;
-}
-
-double compare_spread(const struct comparison *c, uint32_t script, uint32_t measure)
-{
-    return fmax(spread_of(c, script, measure), 0);
-}
-
-/* Why a difference may be chance. NULL: the 95 % ranges of two engines' medians lie apart. */
-static const char *doubt_of(const struct comparison *c, const char *script, uint32_t measure)
-{
-    double lowest_end = INFINITY, highest_start = -INFINITY;
-    for (uint32_t e = 0; e < c->options->engines_count; e++) {
-        struct stats_summary sum;
-        struct samples s =
-            experiment_samples(&c->e, engine_name(c->options->engines[e]), script, measure);
-        stats_summary(s.values, s.count, &sum);
-        free(s.values);
-        if (!sum.sure) {
-            return "too few trials to rule out chance";
-        }
-        lowest_end = fmin(lowest_end, sum.high);
-        highest_start = fmax(highest_start, sum.low);
-    }
-    return highest_start > lowest_end ? NULL : "this may be chance: the 95 % ranges overlap";
-}
-
-static void say_difference(const struct comparison *c, uint32_t measure, const char *what,
-                           struct buf *out)
-{
-    const struct number n = {.measure = measure};
-    uint32_t script = 0;
-    double most = -1;
-    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
-        double spread = spread_of(c, s, measure);
-        script = spread > most ? s : script;
-        most = fmax(most, spread);
-    }
-    if (most <= 0) {
-        ERR_IGNORE(buf_printf(out, "%s %s.\n", what,
-                              most < 0 ? "cannot be compared in any of these scripts"
-                                       : "is the same on all engines wherever it can be compared"));
-        return;
-    }
-    const char *name = c->options->scripts[script].name;
-    ERR_IGNORE(buf_printf(out, "%s differs%s in %s:", what,
-                          c->options->scripts_count > 1 ? " most" : "", name));
-    for (uint32_t e = 0; e < c->options->engines_count; e++) {
-        const char *engine = engine_name(c->options->engines[e]);
-        char text[TABLE_NUMBER_MAX];
-        experiment_text(&c->e, &n, experiment_value(&c->e, engine, name, n), text);
-        ERR_IGNORE(buf_printf(out, "%s %s %s", e == 0 ? "" : ",", engine, text));
-    }
-    const char *doubt = doubt_of(c, name, measure);
-    ERR_IGNORE(doubt == NULL ? buf_printf(out, ".\n") : buf_printf(out, " (%s).\n", doubt));
-}
-
-/* A run that went wrong is the largest difference of all, and the other sentences leave it out. */
-static void say_wrong(const struct comparison *c, struct buf *out)
-{
-    const struct compare_cell *cell = c->cells;
-    if (c->wrong == 0) {
-        return;
-    }
-    while (cell->wrong == 0) {
-        cell++;
-    }
-    ERR_IGNORE(buf_printf(out, "Not as expected, and so not compared: %s on %s", cell->script->name,
-                          engine_name(cell->engine)));
-    ERR_IGNORE(c->wrong == 1 ? buf_printf(out, ".\n")
-                             : buf_printf(out, ", and %u more.\n", c->wrong - 1));
-}
-
-void compare_differences(const struct comparison *c, struct buf *out)
-{
-    if (c->options->engines_count == 1) {
-        ERR_IGNORE(buf_printf(out, "Only %s was run, so there is nothing to compare.\n",
-                              engine_name(c->options->engines[0])));
-        return;
-    }
-    say_wrong(c, out);
-    say_difference(c, MEASURE_DOWN, "Down-time", out);
-    say_difference(c, MEASURE_LATENCY_P50, "The median latency", out);
-    say_difference(c, MEASURE_SYNCS, "The number of durable writes for a commit", out);
 }

@@ -29,6 +29,7 @@ struct compare_options {
     uint32_t scripts_count;
     const struct engine_ops *engines[COMPARE_ENGINES_MAX];
     uint32_t engines_count;
+    bool named;    /* the user has named the scripts */
     bool seed_set; /* else each script has its own */
     bool netns;    /* real: links by network namespaces */
 };
@@ -43,10 +44,11 @@ struct compare_cell {
     uint32_t red;
     uint32_t wrong; /* not as the script expects, see compare_expected; broken ones too */
     uint32_t undecided;
+    uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
     uint32_t missing; /* trials in which something of the script never happened */
     const char *why_skipped;
     const struct measured *first_missing;
-    const struct measured *first_wrong; /* NULL: none; the trial with the lowest number */
+    const struct measured *first_wrong; /* NULL: none; a void one only if there is no other */
 };
 
 struct comparison {
@@ -55,6 +57,7 @@ struct comparison {
     struct compare_cell *cells; /* scripts * engines */
     bool stopped;               /* progress said so: there may be fewer trials */
     uint32_t wrong;             /* cells that did not come out as their script expects */
+    uint32_t voids;             /* those of them in which only void trials are wrong */
     uint32_t skipped;           /* cells none of whose trials was run */
 };
 
@@ -70,7 +73,7 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
                                      uint32_t trial);
 
 /* Is this what the script expects: green, or red by that property? What the checker could not
- * decide is neither. */
+ * decide is neither, and a void run is never expected. */
 bool compare_expected(const struct scenario *scenario, const struct measured *m);
 
 /* One trial in this process, in the simulator; seed and engine are those of the scenario. */
@@ -88,17 +91,8 @@ char *compare_cell_command(const struct comparison *c, const struct compare_cell
 char *compare_trial_command(const struct compare_options *o, const struct compare_script *script,
                             const struct engine_ops *engine, uint64_t seed);
 
-/* How much the engines differ in the median of a measure: the most less the least. 0 where the
- * script expects red or changes the configuration, or not all engines came out as expected. */
-double compare_spread(const struct comparison *c, uint32_t script, uint32_t measure);
-
-/* Three sentences, a line each: where the engines differ most in down-time, in latency and in
- * durable writes, or that they do not. Each says if its difference may be chance. A line before
- * them names a cell that is not as expected. One sentence if there is nothing to compare. */
-void compare_differences(const struct comparison *c, struct buf *out);
-
 /* Sets up t as the down-time of the scripts that clients noticed or that went wrong, by fault, the
- * largest difference first. Its note names the others, the calm ones. */
+ * longest first. Its note names the others, the calm ones. */
 void compare_overview(const struct comparison *c, struct table *t);
 bool compare_is_calm(const struct comparison *c, uint32_t script);
 

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tests/lab/compare/compare.h"
+#include "tests/lab/compare/ranking.h"
 #include "tests/lab/compare/stats.h"
 #include "tests/lab/page/diagram.h"
 
@@ -60,7 +61,7 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
         if (m->done && !m->skipped) {
-            json_double(j, NULL, m->values[measure]);
+            json_double(j, NULL, m->is_void ? NAN : m->values[measure]);
         }
     }
     json_end_array(j);
@@ -76,7 +77,7 @@ static const struct measured *representative(const struct comparison *c,
                                      (struct number){.measure = MEASURE_GAP});
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
-        if (m->done && !m->skipped &&
+        if (m->done && !m->skipped && !m->is_void &&
             (best == NULL ||
              fabs(m->values[MEASURE_GAP] - median) < fabs(best->values[MEASURE_GAP] - median))) {
             best = m;
@@ -172,6 +173,7 @@ static void put_cell(struct json *j, const struct comparison *c, const struct co
     json_u64(j, "red", cell->red);
     json_u64(j, "undecided", cell->undecided); /* the checker gave up */
     json_u64(j, "missing", cell->missing);     /* trials in which a step never happened */
+    json_u64(j, "void", cell->voids);          /* trials that missed a `require` line */
     put_command(j, compare_cell_command(c, cell));
     if (m != NULL) {
         json_begin_object(j, cell->wrong > 0 ? "first_wrong" : "typical");
@@ -235,6 +237,7 @@ static void put_script(struct json *j, const struct comparison *c, uint32_t scri
     put_text(j, "about", s->scenario.about);
     put_text(j, "fault", compare_fault(&s->scenario));
     json_u64(j, "nodes", s->scenario.nodes);
+    json_u64(j, "warm_up_us", scenario_warm_up_us(&s->scenario));
     diagram_script_json(&s->scenario, j);
     json_begin_array(j, "engines");
     for (uint32_t e = 0; e < o->engines_count; e++) {
@@ -254,15 +257,14 @@ void compare_json(const struct comparison *c, struct json *j)
     static const char *const units[] = {
         [MEASURE_UNIT_COUNT] = "count", [MEASURE_UNIT_TIME] = "us", [MEASURE_UNIT_RATE] = "rate"};
     const struct compare_options *o = c->options;
-    struct buf text;
+    struct ranking ranking;
     struct table overview;
     put_text(j, "back_end", o->run.real ? "processes" : "simulator");
     json_u64(j, "trials", o->run.trials);
     json_bool(j, "interrupted", c->stopped);
-    buf_init(&text, SIZE_MAX);
-    compare_differences(c, &text);
-    json_text(j, "differences", bytes_of(text.data, text.size));
-    buf_release(&text);
+    ranking_init(&ranking, c);
+    ranking_json(&ranking, j);
+    ranking_release(&ranking);
     compare_overview(c, &overview);
     table_json(&overview, j, "overview");
     table_release(&overview);
@@ -290,6 +292,7 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
     const char *verdict = skipped        ? "skipped"
                           : !m->done     ? "died"
                           : m->red       ? "red"
+                          : m->is_void   ? "void"
                           : m->undecided ? "undecided"
                                          : "green";
     bool expected = m->done && compare_expected(&cell->script->scenario, m);
@@ -300,7 +303,7 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
                    : expected ? "yes"
                               : "no");
     for (uint32_t i = 0; i < MEASURES; i++) {
-        double value = m->done && !m->skipped ? m->values[i] : NAN;
+        double value = m->done && !m->skipped && !m->is_void ? m->values[i] : NAN;
         (void) fputc(',', out);
         if (!isnan(value)) {
             (void) fprintf(out, "%.9g", value);

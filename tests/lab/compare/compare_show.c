@@ -1,11 +1,13 @@
 /*
- * compare_show.c - a comparison in the terminal: what differs, a table of all scripts, then each
- * script. compare.js shows the same in a page.
+ * compare_show.c - a comparison in the terminal: which engine wins, a table of all scripts, then
+ * each script. compare.js shows the same in a page.
  */
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "tests/lab/compare/compare.h"
+#include "tests/lab/compare/ranking.h"
 
 enum { TEXT_MAX = 1 << 16 };
 
@@ -27,7 +29,14 @@ static void add_engines(const struct comparison *c, struct table *t)
     }
 }
 
-/* A row for each measure. */
+/* Returns the largest value that a measure has in a script, on any engine; NAN: it has none. */
+static double largest(const struct comparison *c, uint32_t script, uint32_t measure)
+{
+    return experiment_value(&c->e, "*", c->options->scripts[script].name,
+                            (struct number){.measure = measure, .stat = STAT_MAX});
+}
+
+/* A row for each measure, without the kinds of call that the script lacks. */
 static void measures_table(const struct comparison *c, uint32_t script, struct table *t)
 {
     const struct compare_options *o = c->options;
@@ -36,7 +45,8 @@ static void measures_table(const struct comparison *c, uint32_t script, struct t
     add_engines(c, t);
     for (uint32_t m = 0; m < MEASURES; m++) {
         const struct number n = number_of(m);
-        if (!o->run.real && m == MEASURE_CPU_LEADER) {
+        if ((!o->run.real && m == MEASURE_CPU_LEADER) ||
+            (m >= MEASURE_BY_KIND && isnan(largest(c, script, m)))) {
             continue;
         }
         table_row(t);
@@ -81,7 +91,7 @@ bool compare_is_calm(const struct comparison *c, uint32_t script)
     return calm;
 }
 
-/* ---- What differs ---- */
+/* ---- Down-time by fault ---- */
 
 enum fault { FAULT_CRASHES, FAULT_NETWORK, FAULT_DISKS, FAULT_CLOCKS };
 static const char *const fault_names[] = {"crashes", "network", "disks", "clocks"};
@@ -110,20 +120,20 @@ const char *compare_fault(const struct scenario *s)
 struct ranked {
     uint32_t script;
     enum fault fault;
-    double spread;
+    double down_us;
 };
 
 static int by_rank(const void *a, const void *b)
 {
     const struct ranked *x = a;
     const struct ranked *y = b;
-    return x->fault != y->fault     ? (int) x->fault - (int) y->fault
-           : x->spread != y->spread ? (x->spread < y->spread ? 1 : -1)
-                                    : (int) x->script - (int) y->script;
+    return x->fault != y->fault       ? (int) x->fault - (int) y->fault
+           : x->down_us != y->down_us ? (x->down_us < y->down_us ? 1 : -1)
+                                      : (int) x->script - (int) y->script;
 }
 
-/* The scripts that are not calm, by fault, those in which the engines differ most first. Free it.
- * `calm` gets the names of the others. */
+/* The scripts that are not calm, by fault, those with the longest down-time in any trial first.
+ * Free it. `calm` gets the names of the others. */
 static struct ranked *rank(const struct comparison *c, uint32_t *ret_count, struct buf *calm)
 {
     struct ranked *ranked = xcalloc(c->options->scripts_count, sizeof *ranked);
@@ -133,8 +143,8 @@ static struct ranked *rank(const struct comparison *c, uint32_t *ret_count, stru
         if (compare_is_calm(c, s)) {
             ERR_IGNORE(buf_printf(calm, "%s%s", calm->size == 0 ? "" : ", ", script->name));
         } else {
-            ranked[count++] =
-                (struct ranked){s, fault_of(&script->scenario), compare_spread(c, s, MEASURE_DOWN)};
+            double down_us = fmax(largest(c, s, MEASURE_DOWN), 0);
+            ranked[count++] = (struct ranked){s, fault_of(&script->scenario), down_us};
         }
     }
     qsort(ranked, count, sizeof *ranked, by_rank);
@@ -148,7 +158,7 @@ void compare_overview(const struct comparison *c, struct table *t)
     uint32_t count;
     buf_init(&calm, TEXT_MAX);
     struct ranked *ranked = rank(c, &count, &calm);
-    table_init(t, "Down-time by fault, the largest difference first");
+    table_init(t, "Median down-time by fault");
     table_column(t, "fault", false);
     table_column(t, "script", false);
     add_engines(c, t);
@@ -181,10 +191,10 @@ static void print_reds(const struct comparison *c, FILE *out)
         }
         char *command = compare_trial_command(c->options, cell->script, cell->engine, m->seed);
         (void) fprintf(out, "\n%s on %s: %s %s\n  %s\n", cell->script->name,
-                       engine_name(cell->engine), m->property,
-                       !m->done  ? "the run died, or did not end in its time"
-                       : !m->red ? "expected red, came out green"
-                                 : m->text,
+                       engine_name(cell->engine), m->is_void ? "VOID" : m->property,
+                       !m->done                ? "the run died, or did not end in its time"
+                       : !m->red && !m->is_void ? "expected red, came out green"
+                                                : m->text,
                        command);
         free(command);
     }
@@ -194,11 +204,10 @@ void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool co
 {
     const struct compare_options *o = c->options;
     struct table t;
-    struct buf text;
-    buf_init(&text, TEXT_MAX);
-    compare_differences(c, &text);
-    (void) fwrite(text.data, 1, text.size, out); /* ferror tells */
-    buf_release(&text);
+    struct ranking ranking;
+    ranking_init(&ranking, c);
+    ranking_text(&ranking, out, width, colour);
+    ranking_release(&ranking);
     if (o->scripts_count > 1) {
         compare_overview(c, &t);
         (void) fputc('\n', out);

@@ -1,6 +1,6 @@
 /*
  * compare.js - turns the JSON of synod-sim compare (compare_data.c) into the parts of report.js:
- * what differs, as three sentences, one picture and a table; then a fold for each script.
+ * which engine wins; the down-time as a picture and a table; then a fold for each script.
  */
 "use strict";
 
@@ -22,7 +22,15 @@ function runOf(cell) {
     return cell.first_wrong ?? cell.typical;
 }
 
-/* ---- What differs ---- */
+/* ---- Which engine wins ---- */
+
+/* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */
+function winners(data) {
+    return {name: "differences", title: "Which engine wins",
+            parts: [...data.matches ?? [], {kind: "text", text: data.method ?? data.differences}]};
+}
+
+/* ---- Down-time ---- */
 
 /* The median of a cell of the overview, with the range in which it lies. */
 function downTime(data, row, engine) {
@@ -32,17 +40,16 @@ function downTime(data, row, engine) {
 }
 
 function downTimeNote(data, engines) {
-    return "Down-time is the sum of all times without an answered write that are longer than " +
-        "an election time-out. " +
+    return (data.matches ? "Down-time is the sum of the times in which writes were overdue and " +
+                           "none was answered. " : "") +
         (data.trials === 1 ? "" : "A whisker is the 95 % range of the median; below six " +
                                   "trials it spans them all. ") +
-        (engines.includes("paxos") ? "Basic Paxos has no leader to lose: a fault of the leader " +
-            "hits one of its nodes, and the others go on. It pays with two phases for each " +
-            "slot, which this picture does not show. " : "") +
+        (engines.includes("paxos") ? "Basic Paxos has no leader: a fault of the leader hits one " +
+                                     "of its nodes. " : "") +
         "Scripts that are meant to be red are left out.";
 }
 
-/* The first scripts of each fault in the overview, which has the largest difference first. */
+/* The first scripts of each fault in the overview, which has the longest down-time first. */
 function downTimeChart(data) {
     const {columns, rows} = data.overview;
     const timed = rows.filter(row => row.slice(2).some(cell => cell.value !== undefined));
@@ -79,14 +86,12 @@ function verdictOfAll(data) {
         : [`${run} of ${counted(cells.length, "cell")} as expected${skipped}`, "good"];
 }
 
-function differences(data) {
+function downTimeSection(data) {
     const rows = data.overview.rows.map(([fault, script, ...cells]) =>
         [fault, {...script, link: script.text}, ...cells]);
     const table = rows.length === 0 ? {kind: "text", text: data.overview.about}
         : {...data.overview, rows, title: "Down-time in all scripts"};
-    const sentences = {kind: "list", items: data.differences.trim().split("\n")};
-    return {name: "differences", title: "What differs",
-            parts: [sentences, ...data.scripts.length > 1 ? [downTimeChart(data), table] : []]};
+    return {name: "down-time", title: "Down-time", parts: [downTimeChart(data), table]};
 }
 
 /* ---- Another engine while serving ---- */
@@ -146,11 +151,15 @@ function measureCell(cell, word, unit) {
 
 function measuresTable(data, script) {
     const real = data.back_end === "processes";
+    const applies = word => /_p\d+_us$/.test(word) /* the latency of one kind of call */
+        ? script.engines.some(cell => cell.measures[word].max !== null)
+        : real || !word.startsWith("cpu");
     return {
         kind: "table", title: data.trials > 1 ? "Medians over the trials" : "Measures",
+        about: script.warm_up_us > 0 && `Measured after a warm-up of ${duration(script.warm_up_us)}.`,
         columns: [{title: "measure"},
                   ...script.engines.map(c => ({title: c.engine, numbers: true}))],
-        rows: Object.entries(data.measures).filter(([word]) => real || !word.startsWith("cpu"))
+        rows: Object.entries(data.measures).filter(([word]) => applies(word))
             .map(([word, {title, unit}]) =>
                 [{text: title}, ...script.engines.map(cell => measureCell(cell, word, unit))])
     };
@@ -192,8 +201,8 @@ function scriptCharts(data, script) {
          series: series(({profile: p}) => p.rates.map((rate, i) => [(i + 0.5) * p.step_us, rate])
              .filter(([, rate]) => rate !== null))},
         {kind: "fold", title: "Distributions", parts: [
-            {kind: "line", title: "Latency of answered operations", about: "Means of the trials.",
-             x: {title: "share of operations, %", min: 0, max: 100},
+            {kind: "line", title: "Latency of answered calls", about: "Means of the trials.",
+             x: {title: "share of calls, %", min: 0, max: 100},
              y: {title: "latency at most", time: true, min: 0},
              series: series(({profile}) => profile.percentiles_us.map((us, i) => [i, us]))},
             ...data.trials > 1 ? [distribution("Longest gap", "gap_us"),
@@ -242,7 +251,7 @@ function compareReport(data) {
               ". Every engine gets the same script, seeds, clients, log and disks." +
               (data.interrupted ? " Interrupted: not all trials were run." : ""),
         parts: [{kind: "badges", items: [verdictOfAll(data)]}], contents: false,
-        sections: [differences(data),
+        sections: [winners(data), ...data.scripts.length > 1 ? [downTimeSection(data)] : [],
                    ...data.scripts.filter(s => s.while_serving).map(whileServing),
                    scriptsSection(data)]
     };

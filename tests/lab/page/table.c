@@ -137,6 +137,7 @@ static void put_cell(struct json *j, const struct table_cell *cell)
     put_text(j, "tone", table_tone_name(cell->tone));
     put_text(j, "details", cell->details);
     put_text(j, "replay", cell->replay);
+    put_text(j, "link", cell->link);
     json_end_object(j);
 }
 

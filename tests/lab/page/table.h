@@ -16,6 +16,7 @@ struct table_cell {
     char *text;    /* owned */
     char *replay;  /* owned: the command that makes it again; NULL: none */
     char *details; /* owned: distribution and the like, a line; NULL: none */
+    const char *link; /* borrowed: the part of the page that it leads to; NULL: none */
     double value;  /* for JSON; NAN: text is all there is */
     uint8_t tone;  /* enum table_tone */
 };

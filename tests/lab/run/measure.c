@@ -392,10 +392,11 @@ void measure_record(const struct record *r, struct measured *m)
     memset(m, 0, sizeof *m);
     m->skipped = r->skipped;
     m->red = r->result.red;
+    m->is_void = run_is_void(&r->result);
     m->undecided = r->result.counts[COUNT_UNDECIDED] > 0;
     m->seed = r->scenario->seed;
     (void) snprintf(m->property, sizeof m->property, "%s", r->result.property);
-    (void) snprintf(m->text, sizeof m->text, "%s", r->result.text);
+    (void) snprintf(m->text, sizeof m->text, "%s", m->is_void ? r->result.unmet : r->result.text);
     m->bucket_us = bucket_us_of(r->scenario->length_us);
     m->buckets = (uint32_t) (record_end_us(r) / m->bucket_us);
     m->values[MEASURE_DETECT] = NAN;
@@ -419,7 +420,7 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_LOST] = known(r, loss_lost(r->history));
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);
-    if (!r->result.red && !r->skipped) {
+    if (!r->result.red && !r->skipped && !m->is_void) {
         find_missing(r, m);
     }
     m->done = true;

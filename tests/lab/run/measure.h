@@ -97,6 +97,7 @@ struct measured {
     bool skipped;
     bool red;
     bool undecided;
+    bool is_void; /* it missed a `require` line, which `text` names; its numbers do not count */
     /* What should have happened in the run and did not: steps that do harm and were never carried
      * out (a condition that never became true, a leader that was not there), a disk that was set
      * to fail and never used, clients none of which was answered. Such a run proves less than its
