@@ -121,7 +121,8 @@ def test_a_void_trial_is_an_error_and_no_sample():
 
 
 def test_the_opening_tables_follow_from_the_samples():
-    r = expect(sim("compare", write("short.fault", SHORT), "--trials", "12", "-o", path("w")), GREEN,
+    many = SHORT.replace("clients 6", "clients 60")  # a few would soon all wait at the node that is cut off
+    r = expect(sim("compare", write("short.fault", many), "--trials", "12", "-o", path("w")), GREEN,
                "^Multi-Paxos against Raft\n")
     data = check_page("w.html", ["short"])
     assert [m["title"] for m in data["matches"]] == ["Multi-Paxos against Raft", "Basic Paxos against Multi-Paxos"]
