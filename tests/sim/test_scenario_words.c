@@ -34,7 +34,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 1", "line 1: `1`: this version of the format is unknown; 2 is known"},
         {"scenario 2\nnods 3",
          "line 2: `nods`: unknown line; one of scenario, engine, mode, at, when, expect, "
-         "priorities, require, nodes, seed, length, option, clients, mix, network, disk"},
+         "priorities, site, require, nodes, seed, length, option, clients, mix, network, disk"},
         {"scenario 2\n\nengine zab",
          "line 3: `zab`: unknown engine; one of paxos, multipaxos, raft, any"},
         {"scenario 2\nnodes", "line 2: the line ends where a whole number is expected"},
@@ -77,8 +77,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 2: `3ms+-4ms`: a duration such as 250us, 50ms, 1.5s, 0 or 2 "
          "election-timeouts, or two as in A..B or A+-B, is expected"},
         {"scenario 2\nclients 3 speed 4",
-         "line 2: `speed`: not expected here; one of keys, think, rate, value, timeout, "
-         "retry, reads, streams, holders, users"},
+         "line 2: `speed`: not expected here; one of keys, zipf, preload, think, rate, value, "
+         "timeout, retry, reads, streams, holders, users"},
         {"scenario 2\nclients 3 value 1kg",
          "line 2: `1kg`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
          "is expected; the units are B, KiB, MiB, GiB, TiB, KB, MB, GB and TB"},
@@ -155,7 +155,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 3: `red`: a red run cannot be expected to be safe or available"},
         {"scenario 2\n\x01\xff",
          "line 2: `\?\?`: unknown line; one of scenario, engine, mode, at, when, expect, "
-         "priorities, require, nodes, seed, length, option, clients, mix, network, disk"},
+         "priorities, site, require, nodes, seed, length, option, clients, mix, network, disk"},
         {"scenario 2\npriorities 1 51", "line 2: priorities: 51 is outside of 0 to 50"},
         {"scenario 2\npriorities 1 0 0 1", "priorities: there are more of them than nodes"},
         {"scenario 2\nnodes 0", "line 2: nodes: 0 is outside of 1 to 7"},
@@ -178,7 +178,12 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "mode: node 4, the hub, is not of the core"},
         {"scenario 2\nnodes 5\nclients 3 think 2s..1s",
          "line 3: clients think: 2s..1s is outside of 0 to 3600s, the least first"},
-        {"scenario 2\nnodes 5\nclients 3 keys 0", "line 3: clients keys: 0 is outside of 1 to 64"},
+        {"scenario 2\nnodes 5\nclients 3 keys 0",
+         "line 3: clients keys: 0 is outside of 1 to 10000000"},
+        {"scenario 2\nclients 3 keys 65 streams 1",
+         "keys: with streams, holders or users there are at most 64"},
+        {"scenario 2\nclients 3 preload 20s", "preload: the time must lie before `length`"},
+        {"scenario 2\nclients 3 zipf 11", "line 2: clients zipf: 11 is outside of 0 to 10"},
         {"scenario 2\nnodes 5\nmix put 0",
          "mix: the clients have nothing to do; one weight at least is above 0"},
         {"scenario 2\nnodes 5\nexpect red K99",

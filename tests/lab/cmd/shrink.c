@@ -197,6 +197,7 @@ static bool drop_node(struct shrinker *sh, uint32_t gone)
     for (uint32_t i = gone; i <= SCENARIO_NODES_MAX; i++) {
         candidate.core[i] = i < SCENARIO_NODES_MAX && candidate.core[i + 1];
         candidate.priorities[i] = i < SCENARIO_NODES_MAX ? candidate.priorities[i + 1] : 0;
+        candidate.sites.of_node[i] = i < SCENARIO_NODES_MAX ? candidate.sites.of_node[i + 1] : 0;
     }
     candidate.hub = renumbered(candidate.hub, gone);
     for (uint32_t i = 0; i < candidate.steps_count; i++) {
@@ -214,6 +215,12 @@ static bool drop_node(struct shrinker *sh, uint32_t gone)
 static void shrink_nodes(struct shrinker *sh)
 {
     sh->what = "nodes";
+    if (sh->best.sites.count > 0) {
+        struct scenario candidate;
+        scenario_copy(&candidate, &sh->best);
+        candidate.sites = (struct scenario_sites){.count = 0};
+        (void) try_take(sh, &candidate); /* red or not, the nodes are next */
+    }
     for (uint32_t node = sh->best.nodes; node > 0; node--) {
         if (sh->best.nodes > 1) {
             (void) drop_node(sh, node); /* red or not, the next one is next */

@@ -303,7 +303,7 @@ void film_record(const struct scenario *scenario, struct film_window window, str
     f->sim->tap = (struct sim_tap){on_write, film_arrives, film_called, film_answered, f};
     for (uint32_t from = 1; from <= scenario->nodes; from++) {
         for (uint32_t to = 1; to <= scenario->nodes; to++) {
-            f->links[from][to] = f->sim->world.link;
+            f->links[from][to] = run_link_between(scenario, &f->sim->world.link, from, to);
         }
     }
     roll(f, window);

@@ -160,7 +160,9 @@ static enum link_change change_of(const struct film *f, uint32_t from, uint32_t 
     if (same_quality(now, before)) {
         return LINK_SAME;
     }
-    return same_quality(now, &f->sim->world.link) ? LINK_MENDED : LINK_WORSE;
+    const struct link_state usual =
+        run_link_between(f->sim->scenario, &f->sim->world.link, from, to);
+    return same_quality(now, &usual) ? LINK_MENDED : LINK_WORSE;
 }
 
 static void say_links(struct film *f, enum link_change change)

@@ -193,7 +193,8 @@ int real_cluster_new(struct real *r)
     for (uint32_t a = 1; a <= nodes && err == OK; a++) {
         for (uint32_t b = 1; b <= nodes && err == OK; b++) {
             if (a != b) {
-                err = r->links->ops->set(r->links, a, b, &r->world.link);
+                const struct link_state state = run_link_between(r->scenario, &r->world.link, a, b);
+                err = r->links->ops->set(r->links, a, b, &state);
             }
         }
     }

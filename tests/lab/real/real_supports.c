@@ -79,6 +79,10 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
         ERR_IGNORE(buf_printf(error, "expect overhead: only the simulator counts payload"));
         err = ERR_UNSUPPORTED;
     }
+    if (err == OK && scenario->sites.count > 0 && options->netns) {
+        ERR_IGNORE(buf_printf(error, "site: a namespace cannot delay packets; use the proxy"));
+        err = ERR_UNSUPPORTED;
+    }
     if (err == OK && scenario->users > 0) {
         ERR_IGNORE(
             buf_printf(error, "clients users: only the simulator shows the log that judges them"));

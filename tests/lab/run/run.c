@@ -322,6 +322,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->configurations = xcalloc(1, sizeof *r->configurations);
     r->configurations[0].engine = engine_number(scenario->engine);
     r->configurations[0].listed = true;
+    run_keys_init(&r->keys, scenario);
     run_ledger_begin(r);
     rights_init(&r->rights);
     trigger_init(&r->trigger, scenario);
@@ -377,6 +378,7 @@ void run_free(struct run *r)
     free(r->ledger.cells);
     rights_release(&r->rights);
     run_clients_release(r);
+    run_keys_release(&r->keys);
     trigger_release(&r->trigger);
     free(r->steps.done);
     map_release(&r->seen);

@@ -41,6 +41,11 @@ struct link_state {
     uint64_t clog_until_us; /* what is sent before then arrives after it */
 };
 
+/* Returns `state` with the distance between the sites of two nodes added to its delay. The run
+ * passes every link to its world in this form, and a world sets up its links in it. */
+struct link_state run_link_between(const struct scenario *s, const struct link_state *state,
+                                   uint32_t from, uint32_t to);
+
 /* Operators change the configuration, holders have leases, and users have rights. To a world they
  * are clients, numbered behind the others. */
 enum {

@@ -8,11 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "tests/lab/run/run_internal.h"
 #include "tests/support/ask.h"
 
-enum { REVISION_BITS = 48 };
+enum { KEY_BITS = 24, REVISION_BITS = 36 };
+STATIC_ASSERT(SCENARIO_KEYS_MAX <= 1 << KEY_BITS && KEY_SPACES <= 8,
+              "a key and a revision fit into 63 bits");
 
 /* Does it have the parts that were asked for? */
 static bool is_whole(const struct run_op *op, const struct told *told)
@@ -49,7 +52,7 @@ static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *r
 static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t value)
 {
     char text[KEY_SIZE + 1] = "";
-    uint64_t place = (uint64_t) key.space << 8 | key.number;
+    uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
     uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
     uint64_t by_revision = place << REVISION_BITS | (uint64_t) revision;
     uint64_t had = 0;
@@ -261,7 +264,7 @@ enum op_end run_op_answer(struct run *r, struct run_client *c,
         return OP_LOST_A_RACE;
     }
     run_count(r, run_op_writes(&c->op) ? COUNT_WRITES_OK : COUNT_READS_OK);
-    if (run_op_writes(&c->op)) {
+    if (run_op_writes(&c->op) && c->preloads == 0) {
         answered_write(r);
     }
     run_op_end(r, c, HIST_OK);

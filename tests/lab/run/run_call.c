@@ -32,7 +32,9 @@ struct bytes run_key_text(char text[KEY_SIZE], struct run_key key)
 uint32_t run_key_number(struct run *r, struct run_key key)
 {
     char text[KEY_SIZE];
-    return history_key_bytes(r->history, run_key_text(text, key));
+    uint32_t number = history_key_bytes(r->history, run_key_text(text, key));
+    run_keys_called(&r->keys, key, number);
+    return number;
 }
 
 struct run_key run_pair_of(struct run_key key)

@@ -15,6 +15,8 @@
 #include "kv/state/session.h"
 #include "tests/lab/run/call_log.h"
 #include "tests/lab/run/run_internal.h"
+#include "tests/lab/run/zipf.h"
+#include "tests/lab/scenario/site.h"
 
 enum {
     ATTEMPTS_MAX = 12,
@@ -34,7 +36,10 @@ uint32_t run_keys_of(const struct run *r, uint8_t space)
     if (space == KEY_LEASED) {
         return HOLDER_KEYS * r->scenario->holders;
     }
-    return space == KEY_REGISTER ? keys : space == KEY_LIST ? (keys + 1) / 2 : (keys + 3) / 4;
+    if (space == KEY_LIST) {
+        return (uint32_t) u64_min((keys + 1) / 2, LISTS_MAX);
+    }
+    return space == KEY_REGISTER ? keys : (keys + 3) / 4;
 }
 
 bool run_op_writes(const struct run_op *op)
@@ -75,19 +80,35 @@ static bool is_free(const struct run_client *c)
     return c->state == CLIENT_THINKS && c->wake_us == UINT64_MAX;
 }
 
+/* Whether the client has a key to preload or to read back, which it does without a pause. It takes
+ * the next one of the keys that all clients share. */
+static bool has_chore(struct run *r, struct run_client *c)
+{
+    if (c->finals == 0 && r->keys.unread > 0) {
+        c->finals = r->keys.unread--;
+    }
+    if (run_now(r) >= r->scenario->preload_us) {
+        c->preloads = 0; /* if keys are missing, the run is void */
+    } else if (c->preloads == 0 && r->keys.unclaimed > 0) {
+        c->preloads = r->keys.unclaimed--;
+    }
+    return c->finals > 0 || c->preloads > 0;
+}
+
 static void think(struct run *r, struct run_client *c)
 {
     const struct scenario_span *span = &r->scenario->think;
     c->state = CLIENT_THINKS;
     c->wake_us = UINT64_MAX;
     c->again = false;
-    if (c->finals > 0) {
+    if (has_chore(r, c)) {
         sleep_us(r, c, 0);
     } else if (r->stopping) {
         c->state = CLIENT_DONE;
         run_wake(r, run_now(r)); /* it may be the last one */
     } else if (!by_rate(r)) {
-        sleep_us(r, c, rng_between(&c->rng, span->min, span->max));
+        uint64_t idle_us = u64_max(r->scenario->preload_us, run_now(r)) - run_now(r);
+        sleep_us(r, c, idle_us + rng_between(&c->rng, span->min, span->max));
     }
 }
 
@@ -181,7 +202,8 @@ static void choose(struct run *r, struct run_client *c)
         space = KEY_LIST;
     }
     op->key.space = space;
-    op->key.number = (uint32_t) rng_below(&c->rng, run_keys_of(r, space));
+    op->key.number =
+        zipf_draw((struct zipf){run_keys_of(r, space), r->scenario->zipf_hundredths}, &c->rng);
 }
 
 /* The reads of the end: every key once, from the last to the first. */
@@ -189,6 +211,12 @@ static void choose_final(struct run *r, struct run_client *c)
 {
     uint32_t number = --c->finals;
     uint8_t space = 0;
+    if (r->keys.many) {
+        c->op =
+            (struct run_op){.kind = SCENARIO_OP_GET, .final = true, .key = r->keys.called[number]};
+        c->finals = 0;
+        return;
+    }
     while (number >= run_keys_of(r, space)) {
         number -= run_keys_of(r, space++);
         ASSERT(space < KEY_SPACES);
@@ -214,9 +242,18 @@ uint32_t run_any_node(const struct run *r, struct rng *rng)
     return id;
 }
 
-/* Local reads stay with one node. */
+/* Clients stay at their sites until the faults end. */
+static bool at_sites(const struct run *r)
+{
+    return r->scenario->sites.count > 0 && r->phase == PHASE_FAULTS;
+}
+
+/* Local reads stay with one node. A client at a site has chosen its node before it travelled. */
 static uint32_t choose_node(struct run *r, struct run_client *c)
 {
+    if (at_sites(r)) {
+        return c->node;
+    }
     bool stays = c->op.kind == SCENARIO_OP_LOCAL && r->phase != PHASE_STRICT;
     return stays ? c->id % r->scenario->nodes + 1 : run_any_node(r, &c->rng);
 }
@@ -225,7 +262,7 @@ static uint32_t choose_node(struct run *r, struct run_client *c)
 
 static bool is_logged(const struct run *r, const struct run_client *c)
 {
-    return r->hooks->calls != NULL && !c->op.final && c->op.sequence == 0;
+    return r->hooks->calls != NULL && !c->op.final && c->op.sequence == 0 && c->preloads == 0;
 }
 
 static void log_start(struct run *r, const struct run_client *c)
@@ -262,7 +299,7 @@ static void call(struct run *r, struct run_client *c)
     bool ending = r->phase == PHASE_STRICT || r->stopping;
     struct run_call call = {.client = c->id,
                             .node = choose_node(r, c),
-                            .bound = local || ending,
+                            .bound = local || ending || at_sites(r),
                             .writes = run_op_writes(&c->op),
                             .again = run_op_writes(&c->op) && c->op.attempts > 1,
                             .local = local,
@@ -278,6 +315,9 @@ static void call(struct run *r, struct run_client *c)
         call.sequence = c->op.sequence != 0 ? c->op.sequence : c->sequence;
     }
     c->node = call.node;
+    if (c->state != CLIENT_TRAVELS) {
+        log_start(r, c);
+    }
     c->life = r->nodes[call.node].life;
     c->strict = r->phase == PHASE_STRICT;
     c->abandoned =
@@ -287,10 +327,25 @@ static void call(struct run *r, struct run_client *c)
              c->abandoned ? rng_between(&c->rng, 0, call.timeout_us / 4)
                           : call.timeout_us + PATIENCE_US);
     run_count(r, COUNT_CALLS);
-    log_start(r, c);
     call.tag = run_op_encode(r, c, local);
     call.request = buf_bytes(&r->request);
     r->world->ops->call(r->world, &call);
+}
+
+/* A client at a site pays the whole round trip to its node before the call. Its latency is then the
+ * same as if it paid one half each way, and the worlds need not know where clients are. */
+static void travel(struct run *r, struct run_client *c)
+{
+    const struct scenario_sites *sites = &r->scenario->sites;
+    c->node = run_nearest_node(r, c);
+    uint64_t trip_us = sites_round_trip_us(sites, sites_of_client(sites, c->id), c->node);
+    if (trip_us == 0) {
+        call(r, c);
+    } else {
+        c->state = CLIENT_TRAVELS;
+        log_start(r, c);
+        sleep_us(r, c, trip_us);
+    }
 }
 
 static void begin(struct run *r, struct run_client *c)
@@ -299,13 +354,21 @@ static void begin(struct run *r, struct run_client *c)
         if (c->finals > 0) {
             choose_final(r, c);
             run_op_begin(r, c);
+        } else if (c->preloads > 0) {
+            c->op = (struct run_op){.kind = SCENARIO_OP_PUT,
+                                    .key = {KEY_REGISTER, c->preloads - 1}};
+            run_op_begin(r, c);
         } else if (!choose_past(r, c)) {
             choose(r, c);
             run_op_begin(r, c);
         }
     }
     c->op.attempts++;
-    call(r, c);
+    if (at_sites(r)) {
+        travel(r, c);
+    } else {
+        call(r, c);
+    }
 }
 
 /* With a rate: a call takes one of the clients that are free, if there is one. */
@@ -409,6 +472,11 @@ static bool legal(const struct run *r, const struct run_client *c, int err)
 static void over_well(struct run *r, struct run_client *c)
 {
     c->answered++;
+    c->failures = 0;
+    if (c->preloads > 0) {
+        c->preloads = 0;
+        r->keys.unloaded -= run_now(r) <= r->scenario->preload_us ? 1 : 0;
+    }
     if (c->op.final) {
         run_progress(r);
     }
@@ -445,6 +513,7 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
                  c->node, c->last);
         return;
     }
+    c->failures += c->abandoned ? 0 : 1;
     c->answered += err == ERR_FORMAT_OLD; /* a client may do nothing but delete */
     /* Of a session that expired: a second copy of its batch may find the session known again. */
     c->op.unknown = c->op.unknown ||
@@ -536,11 +605,12 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
 
 void run_clients_begin(struct run *r)
 {
-    r->moment_us = u64_max(run_now(r), r->scenario->answers_us);
+    r->moment_us = u64_max(run_now(r), scenario_workload_us(r->scenario));
     r->warm_up_us = scenario_warm_up_us(r->scenario);
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
         struct run_client *c = &r->clients[i];
         c->id = i;
+        c->known = run_keys_known(&r->keys, i);
         c->name = ++r->names;
         rng_init(&c->rng, r->scenario->seed ^ UINT64_C(0x636c69656e74) ^ (uint64_t) i << 50);
         if (r->world->names && rng_chance(&c->rng, 3, 4)) {
@@ -568,7 +638,7 @@ void run_clients_begin(struct run *r)
 void run_clients_release(struct run *r)
 {
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        for (uint32_t key = 0; key < SCENARIO_KEYS_MAX; key++) {
+        for (uint32_t key = 0; key < LISTS_MAX; key++) {
             free(r->clients[i].list_text[key]);
         }
     }
@@ -595,6 +665,8 @@ void run_clients_turn(struct run *r, uint64_t now)
         }
         if (c->state == CLIENT_THINKS) {
             begin(r, c);
+        } else if (c->state == CLIENT_TRAVELS) {
+            call(r, c);
         } else {
             leave(r, c);
         }
@@ -675,6 +747,13 @@ bool run_clients_idle(const struct run *r)
 
 void run_clients_final(struct run *r)
 {
+    if (r->keys.many) {
+        r->keys.unread = r->keys.called_count;
+        for (uint32_t i = 0; i < r->scenario->clients; i++) {
+            think(r, &r->clients[i]);
+        }
+        return;
+    }
     struct run_client *c = &r->clients[0];
     for (uint8_t space = 0; space < KEY_LEASED && r->scenario->clients > 0; space++) {
         c->finals += run_keys_of(r, space);

@@ -6,6 +6,8 @@
  *     run_end.c     how a run ends, and what must be true then
  *     run_require.c what must have happened for the run to count
  *     run_client.c  clients: when they call, whom, what, and what they do without an answer
+ *     run_keys.c    which keys are still to be preloaded, or to be read back
+ *     run_site.c    the distances between sites, and the node that a client there calls
  *     run_change.c  operators, who change the configuration
  *     run_member.c  who is a member, and what that makes due
  *     run_call.c    keys, values, requests, and the begin of an operation in the history
@@ -23,6 +25,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "tests/lab/run/run.h"
+#include "tests/lab/run/run_keys.h"
 #include "tests/lab/run/run_outage.h"
 #include "tests/lab/scenario/trigger.h"
 
@@ -35,7 +38,8 @@ enum {
     PATIENCE_US = 200000, /* beyond the deadline of a call: the node is gone */
     STREAM_WATCHERS = 4,
     HOLDER_KEYS = 2,
-    LEDGER_KEYS_MAX = 2 * SCENARIO_KEYS_MAX + HOLDER_KEYS * SCENARIO_HOLDERS_MAX + RIGHTS_KEYS,
+    LISTS_MAX = SCENARIO_FEW_KEYS / 2,
+    LEDGER_KEYS_MAX = 2 * SCENARIO_FEW_KEYS + HOLDER_KEYS * SCENARIO_HOLDERS_MAX + RIGHTS_KEYS,
 };
 
 #define NEVER_RECORDED UINT32_MAX
@@ -69,15 +73,6 @@ struct run_node {
     uint64_t chunk_max; /* the highest chunk of a snapshot that it has asked for since then */
 };
 
-/* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 ..,
- * u0 .. of users */
-enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_LEASED, KEY_USER, KEY_SPACES };
-
-struct run_key {
-    uint8_t space; /* enum key_space */
-    uint32_t number;
-};
-
 enum txn_variant { TXN_WRITE, TXN_READ, TXN_SWAP, TXN_VARIANTS };
 
 /* What a client wants done; lasts over retries. */
@@ -96,7 +91,8 @@ struct run_op {
     uint32_t number;        /* in the history, or NEVER_RECORDED */
 };
 
-enum client_state { CLIENT_THINKS, CLIENT_WAITS, CLIENT_DONE };
+/* A client travels while it waits out the round trip to a node at another site. */
+enum client_state { CLIENT_THINKS, CLIENT_TRAVELS, CLIENT_WAITS, CLIENT_DONE };
 
 struct run_client {
     uint32_t id;
@@ -113,14 +109,16 @@ struct run_client {
     uint64_t session;   /* 0: it uses none, and repeats no write that may be applied */
     uint64_t sequence;  /* of the next write; a write tried again keeps its own */
     struct run_op past; /* a PUT that was answered, with the sequence it had; sequence 0: none */
-    uint64_t known[SCENARIO_KEYS_MAX];   /* value numbers last seen */
-    int64_t list_mod[SCENARIO_KEYS_MAX]; /* lists as last seen */
-    char *list_text[SCENARIO_KEYS_MAX];  /* malloc'd, "" when NULL */
+    uint64_t *known; /* by register: the number of the value last seen; borrowed from run.keys */
+    int64_t list_mod[LISTS_MAX]; /* lists as last seen */
+    char *list_text[LISTS_MAX];  /* malloc'd, "" when NULL */
     uint32_t local_node;                 /* LOCAL reads: whose state was seen, and how far it was */
     uint64_t local_life;
     int64_t local_revision;
     uint64_t answered;    /* OK answers */
     char last[128];       /* error and text of its last answer */
+    uint32_t failures;    /* calls in a row that got no answer */
+    uint32_t preloads;    /* the register that it has to preload, plus 1; 0: none */
     uint32_t finals;      /* reads of the end still to make */
     uint64_t strict_base; /* `answered` when PHASE_STRICT began */
 };
@@ -278,6 +276,7 @@ struct run {
     uint64_t well_us;                    /* when PHASE_DRAIN began */
 
     struct run_client clients[SCENARIO_CLIENTS_MAX];
+    struct run_keys keys;
     bool stopping;              /* no new operations */
     uint64_t strict_timeout_us; /* of calls in PHASE_STRICT */
     struct rng rate_rng;
@@ -356,8 +355,13 @@ void run_clients_stop(struct run *r); /* no new operations; what is under way is
 void run_clients_think(struct run *r);
 void run_clients_leave(struct run *r);      /* gives up all open calls */
 bool run_clients_idle(const struct run *r); /* the operators, too */
-void run_clients_final(struct run *r);      /* one reads every key once more */
+void run_clients_final(struct run *r);      /* the keys are read once more */
 bool run_op_writes(const struct run_op *op);
+
+/* run_site.c */
+/* Returns the member that a client at a site calls: the nearest one that is up, and after each
+ * failed call the next nearest. Clients spread over nodes that are equally near. */
+uint32_t run_nearest_node(const struct run *r, const struct run_client *c);
 
 /* run_call.c */
 struct bytes run_key_text(char text[KEY_SIZE], struct run_key key);

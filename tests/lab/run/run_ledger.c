@@ -28,6 +28,9 @@ void run_ledger_begin(struct run *r)
 {
     struct ledger *l = &r->ledger;
     l->revision = 1;
+    if (!scenario_coordinates(r->scenario)) {
+        return; /* nobody consults the ledger, and it has no room for a large key space */
+    }
     for (uint8_t space = 0; space < KEY_SPACES; space++) {
         l->first[space] = l->width;
         for (uint32_t i = 0; i < run_keys_of(r, space); i++) {

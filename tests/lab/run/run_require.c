@@ -123,6 +123,11 @@ void run_check_requirements(struct run *r)
     uint64_t counts[RUN_COUNTS];
     struct buf line;
     run_count_world(r, counts);
+    if (r->keys.unloaded > 0) {
+        (void) snprintf(r->result->unmet, sizeof r->result->unmet,
+                        "preload: %" PRIu32 " of %" PRIu32 " keys were not written in time",
+                        r->keys.unloaded, s->keys);
+    }
     buf_init(&line, sizeof r->result->unmet - 1);
     for (uint32_t i = 0; i < s->requirements_count && !run_is_void(r->result); i++) {
         struct printer why = {.out = &line};

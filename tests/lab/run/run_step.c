@@ -63,13 +63,20 @@ static bool concerns(const struct scenario_step *step, uint32_t node, uint32_t f
     }
 }
 
+/* Tells the world what r->links says of this link. */
+static void apply_link(struct run *r, uint32_t from, uint32_t to)
+{
+    struct link_state state = run_link_between(r->scenario, &r->links[from][to], from, to);
+    r->world->ops->link(r->world, from, to, &state);
+    run_outages_update(r);
+}
+
 static void join(struct run *r, uint32_t from, uint32_t to)
 {
     if (r->broken[from][to]) {
         r->broken[from][to] = false;
         r->links[from][to] = r->world->link;
-        r->world->ops->link(r->world, from, to, &r->world->link);
-        run_outages_update(r);
+        apply_link(r, from, to);
     }
 }
 
@@ -98,8 +105,7 @@ static void change_link(struct run *r, const struct scenario_step *step, uint32_
     }
     r->broken[from][to] = true;
     r->outages.links_degraded |= step->kind == STEP_QUALITY;
-    r->world->ops->link(r->world, from, to, state);
-    run_outages_update(r);
+    apply_link(r, from, to);
 }
 
 static void link_step(struct run *r, const struct scenario_step *step, uint32_t node)

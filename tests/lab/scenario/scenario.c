@@ -36,9 +36,14 @@ void scenario_replica_options(const struct scenario *s, struct replica_options *
     }
 }
 
+uint64_t scenario_workload_us(const struct scenario *s)
+{
+    return u64_max(s->answers_us, s->preload_us);
+}
+
 uint64_t scenario_start_us(const struct scenario *s)
 {
-    return u64_max(START_ELECTIONS * s->options[OPTION_ELECTION], s->answers_us);
+    return u64_max(START_ELECTIONS * s->options[OPTION_ELECTION], scenario_workload_us(s));
 }
 
 uint64_t scenario_warm_up_us(const struct scenario *s)
@@ -46,13 +51,14 @@ uint64_t scenario_warm_up_us(const struct scenario *s)
     if (s->warm_up_us != 0) {
         return s->warm_up_us;
     }
-    uint64_t end_us = s->answers_us + u64_min(WARM_UP_ELECTIONS * s->options[OPTION_ELECTION],
-                                              (s->length_us - s->answers_us) / WARM_UP_PARTS);
+    uint64_t begin_us = scenario_workload_us(s);
+    uint64_t end_us = begin_us + u64_min(WARM_UP_ELECTIONS * s->options[OPTION_ELECTION],
+                                              (s->length_us - begin_us) / WARM_UP_PARTS);
     for (uint32_t i = 0; i < s->steps_count; i++) {
         const struct scenario_step *step = &s->steps[i];
-        bool sets_stage = step->when.kind == WHEN_TIME && step->at_us <= s->answers_us;
+        bool sets_stage = step->when.kind == WHEN_TIME && step->at_us <= begin_us;
         if (!sets_stage) {
-            end_us = u64_min(end_us, u64_max(step->at_us, s->answers_us));
+            end_us = u64_min(end_us, u64_max(step->at_us, begin_us));
         }
     }
     return end_us;

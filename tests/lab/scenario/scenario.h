@@ -38,7 +38,10 @@ enum {
     SCENARIO_STREAMS_MAX = 8,
     SCENARIO_HOLDERS_MAX = 8,
     SCENARIO_USERS_MAX = 8,
-    SCENARIO_KEYS_MAX = 64,
+    SCENARIO_KEYS_MAX = 10 * 1000 * 1000,
+    SCENARIO_FEW_KEYS = 64, /* the most keys of a run with streams, holders or users */
+    SCENARIO_SITES_MAX = 8,
+    SCENARIO_SITE_NAME_MAX = 24, /* with the final NUL */
     SCENARIO_STEPS_MAX = 4096,
     SCENARIO_REQUIREMENTS_MAX = 16,
     SCENARIO_ROLES = SCENARIO_NODES_MAX, /* the leader and its followers; see roles.h */
@@ -293,6 +296,20 @@ enum scenario_mode {
 
 enum { SCENARIO_ABOUT_MAX = 512, SCENARIO_PROPERTY_MAX = 8 };
 
+/* A place with nodes, clients or both. site.h has the syntax and the functions. */
+struct scenario_site {
+    char name[SCENARIO_SITE_NAME_MAX];
+    uint32_t clients;
+    uint32_t delays_count;
+    uint64_t delays_us[SCENARIO_SITES_MAX]; /* one way, to each site */
+};
+
+struct scenario_sites {
+    struct scenario_site at[SCENARIO_SITES_MAX];
+    uint32_t count;                          /* 0: everything is in one place */
+    uint8_t of_node[SCENARIO_NODES_MAX + 1]; /* by node: the index of its site, plus 1 */
+};
+
 struct scenario {
     char about[SCENARIO_ABOUT_MAX];  /* the comment above the first line, as one line; may be cut */
     const struct engine_ops *engine; /* of configuration 0; NULL: any */
@@ -311,7 +328,10 @@ struct scenario {
     uint32_t streams; /* further clients, which watch */
     uint32_t holders; /* and which hold leases */
     uint32_t users;   /* and whose rights change; the first one changes them */
+    struct scenario_sites sites;
     uint32_t keys;
+    uint32_t zipf_hundredths; /* the exponent of the keys' popularity, times 100; 0: uniform */
+    uint64_t preload_us; /* clients put every key once, and begin their mix then; 0: no preload */
     struct scenario_span think; /* between two calls of a client; not looked at with a rate */
     uint32_t rate; /* calls a second of all clients together, begun at random moments that do
                       not depend on answers (a client has one open at a time); 0: think */
@@ -371,6 +391,9 @@ bool scenario_step_harms(uint8_t kind);
 bool scenario_note_harms(const char *note);
 
 bool scenario_step_names_link(uint8_t kind); /* does its form have a LINK? */
+
+/* Returns when the clients begin their mix: at once, or as `expect answers` or `preload` says. */
+uint64_t scenario_workload_us(const struct scenario *s);
 
 /* Time to get going: a cluster that has answered no write until then is counted as down from then
  * on. Eight election time-outs, or until the clients begin. */

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "tests/lab/scenario/scenario_require.h"
+#include "tests/lab/scenario/site.h"
 
 static int check_mode(const struct scenario *s, struct buf *error)
 {
@@ -106,6 +107,10 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {surplus != 0, "priorities: there are more of them than nodes"},
         {s->renewal_us != 0 && s->holders == 0, "expect renewals: there are no holders of leases"},
         {s->rate != 0 && s->clients == 0, "rate: nobody calls: there are no clients"},
+        {s->preload_us != 0 && s->clients == 0, "preload: there are no clients to put the keys"},
+        {s->preload_us >= s->length_us, "preload: the time must lie before `length`"},
+        {s->keys > SCENARIO_FEW_KEYS && scenario_coordinates(s),
+         "keys: with streams, holders or users there are at most 64"},
         {s->reads_local && s->clients == 0, "reads local: nobody reads: there are no clients"},
         {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,
          "reads local: there are no gets in the mix"},
@@ -242,6 +247,9 @@ int scenario_check(const struct scenario *s, struct buf *error)
     }
     if (err == OK) {
         err = check_pairs(s, error);
+    }
+    if (err == OK) {
+        err = sites_check(s, error);
     }
     if (err == OK) {
         err = check_steps(s, error);

@@ -33,6 +33,8 @@ const struct field scenario_fields[] = {
 #undef X
         {"clients", "", UNIT_COUNT, IN(clients), 0, SCENARIO_CLIENTS_MAX, false},
     {"clients", "keys", UNIT_COUNT, IN(keys), 1, SCENARIO_KEYS_MAX, false},
+    {"clients", "zipf", UNIT_HUNDREDTHS, IN(zipf_hundredths), 0, 1000, true},
+    {"clients", "preload", UNIT_TIME, IN(preload_us), 1, 24 * SCENARIO_HOUR_US, true},
     {"clients", "think", UNIT_TIME, IN(think), 0, SCENARIO_HOUR_US, false},
     {"clients", "rate", UNIT_COUNT, IN(rate), 1, 100000, true},
     {"clients", "value", UNIT_BYTES, IN(value), 1, 1 << 20, true},
@@ -111,6 +113,7 @@ static const struct notation {
                     {NULL}},
     [UNIT_SHARE] = {"a share such as 0.05%", {{"%", 100}}, {NULL}},
     [UNIT_PERCENT] = {"a whole share such as 50%", {{"%", 1}}, {NULL}},
+    [UNIT_HUNDREDTHS] = {"a number with up to two decimals, such as 0.99", {{"", 100}}, {NULL}},
     [UNIT_PPM] = {"a drift in parts per million such as -200ppm", {{"ppm", 1}}, {NULL}},
     [UNIT_FLAG] = {"`on` or `off`", {{NULL, 0}}, {"off", "on"}},
     [UNIT_REORDER] = {"`on` or `off`", {{NULL, 0}}, {NULL, "off", "on"}},
@@ -349,7 +352,7 @@ void list_add(char *list, size_t size, struct bytes text)
 
 /* ---- Values ---- */
 
-/* A share or a drift: a number and its suffix. */
+/* A share, a drift or an exponent: a number and its suffix. */
 static bool suffixed_of(struct bytes word, uint8_t unit, uint64_t *ret_number, const char **cause)
 {
     const struct notation *n = &NOTATIONS[unit];

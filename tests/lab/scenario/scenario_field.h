@@ -22,6 +22,7 @@ enum unit {
     UNIT_BYTES,
     UNIT_SHARE, /* of 10,000: `0.05%` */
     UNIT_PERCENT,
+    UNIT_HUNDREDTHS, /* `0.99` */
     UNIT_PPM, /* signed */
     UNIT_FLAG,
     UNIT_REORDER,  /* enum scenario_reorder */

@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "base/unicode.h"
 #include "tests/lab/scenario/scenario_require.h"
+#include "tests/lab/scenario/site.h"
 
 enum {
     ABOUT_COLUMNS = 98,
@@ -167,6 +168,11 @@ static int parse_expect(struct parser *p)
     return err;
 }
 
+static int parse_site(struct parser *p)
+{
+    return sites_read(&p->r, &p->s->sites);
+}
+
 static int parse_at(struct parser *p)
 {
     return scenario_read_step(&p->r, p->s, false);
@@ -194,6 +200,7 @@ static const struct {
     {"when", parse_when, true},
     {"expect", parse_expect, true},
     {"priorities", parse_priorities, false},
+    {"site", parse_site, true},
     {"require", parse_require, true},
 };
 
@@ -408,6 +415,7 @@ int scenario_print(const struct scenario *s, struct buf *out)
             printer_put(&p, "\n");
         }
     }
+    sites_print(&p, &s->sites);
     put_priorities(&p, s);
     for (uint32_t i = 0; i < s->steps_count; i++) {
         scenario_put_step(&p, &s->steps[i]);

@@ -241,7 +241,8 @@ static void start(struct sim *sim)
     buf_init(&sim->head, SIZE_MAX / 4);
     for (uint32_t a = 1; a <= s->nodes; a++) {
         for (uint32_t b = 1; b <= s->nodes; b++) {
-            link_init(&sim->links[a][b], &sim->world.link);
+            const struct link_state state = run_link_between(s, &sim->world.link, a, b);
+            link_init(&sim->links[a][b], &state);
         }
         sim_node_init(sim, a);
     }
