@@ -26,9 +26,17 @@ extern const struct figure_ops figure_e4;
 extern const struct figure_ops figure_e8;
 extern const struct figure_ops figure_e9;
 extern const struct figure_ops figure_e10;
+extern const struct figure_ops figure_sites;
+extern const struct figure_ops figure_ycsb;
+extern const struct figure_ops figure_bandwidth;
+extern const struct figure_ops figure_reconfiguration;
+extern const struct figure_ops figure_snapshots;
+extern const struct figure_ops figure_worlds;
 
 static const struct figure_ops *const FIGURES[] = {
     &figure_e1, &figure_e2, &figure_e3, &figure_e4, &figure_e8, &figure_e9, &figure_e10,
+    &figure_sites, &figure_ycsb, &figure_bandwidth, &figure_reconfiguration, &figure_snapshots,
+    &figure_worlds,
 };
 
 const struct figure_ops *figure_at(uint32_t i)
