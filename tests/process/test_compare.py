@@ -120,6 +120,13 @@ def test_a_void_trial_is_an_error_and_no_sample():
         assert {(row["verdict"], row["ok"]) for row in csv.DictReader(f)} == {("void", "")}
 
 
+def test_a_script_with_sites_has_results_by_site():
+    expect(sim("compare", "two-data-centres", "-e", "paxos", "--trials", "1", "-o", path("s")), GREEN,
+           r"(?s)By site.*north +writes p50 +[0-9.]+ ms.*south +calls answered +\d+")
+    table = check_page("s.html", ["two-data-centres"])["scripts"][0]["sites"]
+    assert "north" in json.dumps(table) and '"far"' not in json.dumps(table), table  # far has no clients
+
+
 def test_the_opening_tables_follow_from_the_samples():
     many = SHORT.replace("clients 6", "clients 60")  # a few would soon all wait at the node that is cut off
     r = expect(sim("compare", write("short.fault", many), "--trials", "12", "-o", path("w")), GREEN,
@@ -148,7 +155,7 @@ def test_few_trials_give_no_verdict():
     r = expect(sim("compare", calm, file, "--no-output", "--trials", "2"), GREEN, r"\nshort +down-time +too few trials")
     assert "wins by" not in r.stdout and "A verdict needs at least 6 trials" in r.stdout, r.stdout[:2500]
     assert re.search(r"^network +short ", r.stdout, re.M), r.stdout[:2500]
-    assert "without down-time or meant to be red: calm" in r.stdout, r.stdout[:2500]
+    assert "with a median of 0 or meant to be red: calm" in r.stdout, r.stdout[:2500]
     assert re.match(r"12 runs, about \d+ s ", r.stderr), r.stderr[:200]
     expect(sim("compare", calm, "--no-output", "--trials", "1", "-e", "raft"), GREEN, "^Only raft was run")
 
@@ -245,6 +252,13 @@ def test_interrupted_comparison_says_what_was_done():
 def test_figures_quick_are_made():
     expect(sim("figures", "e4", "e10", "--quick", "--trials", 40, "-o", path("g")), GREEN, "checks, 0 failed")
     check_page("g.html", ["e4", "e10"])
+
+
+@long
+def test_experiments_quick_are_made():
+    names = ["sites", "ycsb", "bandwidth", "reconfiguration", "snapshots", "worlds"]
+    expect(sim("figures", *names, "--quick", "-o", path("x")), GREEN, "checks, 0 failed")
+    check_page("x.html", names)
 
 
 # ---- On real processes

@@ -393,7 +393,7 @@ static void list_figures(void)
 {
     (void) printf("\n");
     for (uint32_t i = 0; figure_at(i) != NULL; i++) {
-        (void) printf("  %-4s %s\n", figure_at(i)->name, figure_at(i)->title);
+        (void) printf("  %-15s %s\n", figure_at(i)->name, figure_at(i)->title);
     }
 }
 
@@ -404,7 +404,8 @@ const struct cmd cmd_figures = {
              "\n"
              "Repeats published experiments on these engines and prints the published value\n"
              "beside ours, with the band in which it passes. Writes the same as a page with\n"
-             "plots, and as JSON. Without a NAME all are made; the names are at the end.\n",
+             "plots, and as JSON. The figures with words as names are experiments of our own.\n"
+             "Without a NAME all are made; the names are at the end.\n",
     .notes = "Exit codes: 0 all pass; 1 something does not; 2 wrong usage or output that\n"
              "cannot be written; 130 interrupted.\n",
     .list = list_figures,

@@ -30,6 +30,7 @@ static void set_values(const struct measured *m, double *values)
     enum { EACH = MEASURED_BUCKETS / COMPARE_RATES_COUNT };
     uint64_t total = 0, below = 0;
     memcpy(values, m->values, sizeof m->values);
+    memcpy(values + COMPARE_SITES, m->sites, sizeof m->sites);
     for (uint32_t i = 0; i < m->buckets / EACH; i++) {
         values[COMPARE_RATES + i] = 0;
         for (uint32_t k = 0; k < EACH; k++) {
@@ -80,10 +81,7 @@ static char *command(const void *input, const struct outcome *o)
 }
 
 static const struct measure_of measures[] = {
-#define X(name, word, title, unit) {title, UNIT_##unit},
-    MEASURE_MAP(X)
-#undef X
-        [MEASURE_BY_KIND] = {"latency", UNIT_TIME}, /* stands for all kinds of call */
+    COMPARE_TITLES{"latency", UNIT_TIME},
 };
 
 static const struct experiment_kind kind = {

@@ -94,6 +94,8 @@ char *compare_trial_command(const struct compare_options *o, const struct compar
 /* Sets up t as the down-time of the scripts that clients noticed or that went wrong, by fault, the
  * longest first. Its note names the others, the calm ones. */
 void compare_overview(const struct comparison *c, struct table *t);
+/* Sets up t as the medians of each site that has clients. The script must have sites. */
+void compare_sites(const struct comparison *c, uint32_t script, struct table *t);
 bool compare_is_calm(const struct comparison *c, uint32_t script);
 
 /* What a script breaks: "crashes", "network", "disks" or "clocks". */
@@ -104,10 +106,17 @@ void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool co
 void compare_json(const struct comparison *c, struct json *j); /* members of an object */
 void compare_csv(const struct comparison *c, FILE *out);       /* a line a trial */
 
-/* Values of an outcome behind the measures: answered operations a second in each part of the run,
- * and latency by the share of operations, in percent. */
+/* The elements of a `struct measure_of` array for the measures, and then for those of the sites. */
+#define COMPARE_TITLE(name, word, title, unit) {title, UNIT_##unit},
+#define COMPARE_KIND_TITLES(name, word) {word " p50", UNIT_TIME}, {word " p99", UNIT_TIME},
+#define COMPARE_TITLES                                                                             \
+    MEASURE_MAP(COMPARE_TITLE) SCENARIO_OP_MAP(COMPARE_KIND_TITLES) SITE_VALUES_MAP(COMPARE_TITLE)
+
+/* Values of an outcome after the measures: those of the sites, answered operations a second in each
+ * part of the run, and latency by the share of operations, in percent. */
 enum {
-    COMPARE_RATES = MEASURES,
+    COMPARE_SITES = MEASURES,
+    COMPARE_RATES = COMPARE_SITES + SITE_VALUES,
     COMPARE_RATES_COUNT = MEASURED_BUCKETS / 4,
     COMPARE_LATENCIES = COMPARE_RATES + COMPARE_RATES_COUNT,
     COMPARE_LATENCIES_COUNT = 100,

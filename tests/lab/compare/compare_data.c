@@ -239,6 +239,12 @@ static void put_script(struct json *j, const struct comparison *c, uint32_t scri
     json_u64(j, "nodes", s->scenario.nodes);
     json_u64(j, "warm_up_us", scenario_warm_up_us(&s->scenario));
     diagram_script_json(&s->scenario, j);
+    if (s->scenario.sites.count > 0) {
+        struct table sites;
+        compare_sites(c, script, &sites);
+        table_json(&sites, j, "sites");
+        table_release(&sites);
+    }
     json_begin_array(j, "engines");
     for (uint32_t e = 0; e < o->engines_count; e++) {
         bool drawn = o->scripts_count <= DRAWN_SCRIPTS ||

@@ -58,6 +58,29 @@ static void measures_table(const struct comparison *c, uint32_t script, struct t
     }
 }
 
+void compare_sites(const struct comparison *c, uint32_t script, struct table *t)
+{
+    const struct compare_options *o = c->options;
+    const struct scenario_sites *sites = &o->scripts[script].scenario.sites;
+    table_init(t, "By site");
+    table_column(t, "site", false);
+    table_column(t, "measure", false);
+    add_engines(c, t);
+    for (uint32_t i = 0; i < sites->count * SITE_MEASURES; i++) {
+        const struct number n = {.measure = COMPARE_SITES + i};
+        if (isnan(largest(c, script, n.measure))) {
+            continue;
+        }
+        table_row(t);
+        (void) table_set(t, 0, "%s", sites->at[i / SITE_MEASURES].name);
+        (void) table_set(t, 1, "%s", experiment_measure(&c->e, n.measure)->title);
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            experiment_cell(&c->e, engine_name(o->engines[e]), o->scripts[script].name, &n, t,
+                            2 + e);
+        }
+    }
+}
+
 /* Down-time, or the verdict where that is not simply green. */
 static void set_down(const struct comparison *c, const struct compare_cell *cell, struct table *t,
                      uint32_t at)
@@ -172,7 +195,7 @@ void compare_overview(const struct comparison *c, struct table *t)
     }
     if (calm.size > 0) {
         table_note(t,
-                   "As expected on every engine, and without down-time or meant to be red: %.*s.",
+                   "As expected on every engine, with a median of 0 or meant to be red: %.*s.",
                    (int) calm.size, (const char *) calm.data);
     }
     free(ranked);
@@ -227,6 +250,12 @@ void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool co
         measures_table(c, s, &t);
         table_text(&t, out, width, colour);
         table_release(&t);
+        if (scenario->sites.count > 0) {
+            compare_sites(c, s, &t);
+            (void) fputc('\n', out);
+            table_text(&t, out, width, colour);
+            table_release(&t);
+        }
     }
     print_reds(c, out);
 }

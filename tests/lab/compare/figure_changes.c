@@ -47,8 +47,6 @@ static const struct change_case CATCH_UPS[] = {
     {"stays down", AWAY},
     {"by log", AWAY "at 18s restart 3\n"},
     {"by snapshot", AWAY SHORT_LOGS "at 18s restart 3\nrequire snapshot installs from 18s\n"},
-    {"by snapshot at 4 MiB/s", AWAY SHORT_LOGS "option snapshot-rate 4MiB\nat 18s restart 3\n"
-                                               "require snapshot installs from 18s\n"},
 };
 
 static void add_cases(struct experiment *e, const struct change_case *cases, uint32_t count)

@@ -121,7 +121,7 @@ static void take_values(const struct record *r, double *values)
     struct measured *m = xmalloc(sizeof *m);
     measure_record(r, m);
     memcpy(values, m->values, sizeof m->values);
-    measure_sites(r, values + SCRIPT_SITES);
+    memcpy(values + SCRIPT_SITES, m->sites, sizeof m->sites);
     for (uint32_t i = 0; i < u64_min(m->buckets, SCRIPT_RATES_COUNT); i++) {
         if (i * m->bucket_us >= r->warm_up_us) {
             values[SCRIPT_RATES + i] = m->ok[i] * 1e6 / (double) m->bucket_us;
@@ -198,11 +198,8 @@ static bool scenario_of(const void *input, const struct outcome *o, struct scena
     return repeats;
 }
 
-#define TITLE(name, word, title, unit) {title, UNIT_##unit},
-#define BY_KIND(name, word) {word " p50", UNIT_TIME}, {word " p99", UNIT_TIME},
 static const struct measure_of MEASURES_OF[] = {
-    MEASURE_MAP(TITLE) SCENARIO_OP_MAP(BY_KIND)
-        SITE_VALUES_MAP(TITLE)[SCRIPT_COMPLETED] = {"time to complete", UNIT_TIME},
+    COMPARE_TITLES[SCRIPT_COMPLETED] = {"time to complete", UNIT_TIME},
     [SCRIPT_FETCHES] = {"disk reads / op", UNIT_COUNT},
     [SCRIPT_RATES] = {"throughput", UNIT_RATE},
 };

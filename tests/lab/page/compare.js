@@ -227,7 +227,7 @@ function runFold(data, cell) {
 function scriptParts(data, script) {
     return [{kind: "text", text: script.about},
             {kind: "badges", items: script.engines.map(c => [`${c.engine}: ${c.verdict}`, c.tone])},
-            measuresTable(data, script), ...scriptCharts(data, script),
+            measuresTable(data, script), script.sites, ...scriptCharts(data, script),
             ...script.engines.filter(runOf).map(cell => runFold(data, cell)),
             script.script && {kind: "fold", title: "The script",
                               parts: [{kind: "code", text: script.script}]}];

@@ -420,6 +420,7 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_LOST] = known(r, loss_lost(r->history));
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);
+    measure_sites(r, m->sites);
     if (!r->result.red && !r->skipped && !m->is_void) {
         find_missing(r, m);
     }

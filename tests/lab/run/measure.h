@@ -30,6 +30,7 @@
 #ifndef SYNOD_TESTS_LAB_RUN_MEASURE_H
 #define SYNOD_TESTS_LAB_RUN_MEASURE_H
 
+#include "tests/lab/run/measure_site.h"
 #include "tests/lab/run/record.h"
 
 /* X(name, word, title, unit): unit COUNT, TIME (microseconds), RATE (a second). A commit is a slot
@@ -108,6 +109,7 @@ struct measured {
     char text[768];
     uint64_t seed;
     double values[MEASURES]; /* NAN: does not apply */
+    double sites[SITE_VALUES];
     uint64_t bucket_us;
     uint32_t buckets;              /* used */
     uint32_t ok[MEASURED_BUCKETS]; /* operations ok in each, also in the warm-up */

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "tests/lab/run/record.h"
 
-/* X(name, word, title, unit), as in MEASURE_MAP. */
+/* X(name, word, title, unit), as in MEASURE_MAP of measure.h. */
 #define SITE_MEASURE_MAP(X)                                                                        \
     X(WRITE_P50, "write_p50_us", "writes p50", TIME)                                               \
     X(WRITE_P99, "write_p99_us", "writes p99", TIME)                                               \
