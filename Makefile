@@ -4,6 +4,7 @@
 #   BUILD=release    (default) -O2 -g; programs at build/synod, build/synod-bench, build/synod-sim
 #   BUILD=debug      -O0 -g3; everything below build/debug/
 #   BUILD=asan       address and undefined behaviour sanitizers; everything below build/asan/
+#   BUILD=tsan       thread sanitizer; everything below build/tsan/
 #
 # Sources are found by wildcard: a new .c file, .proto file, test or fuzz target needs no edit here.
 
@@ -53,10 +54,11 @@ CFLAGS_release := -O2 -g -fPIE $(HARDENING)
 CFLAGS_debug := -O0 -g3
 CFLAGS_asan := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined \
                -fno-omit-frame-pointer
+CFLAGS_tsan := -O1 -g1 -fsanitize=thread
 CFLAGS_fuzz := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined \
                -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 ifeq ($(CFLAGS_$(BUILD)),)
-$(error BUILD=$(BUILD) is unknown: use release, debug or asan)
+$(error BUILD=$(BUILD) is unknown: use release, debug, asan or tsan)
 endif
 # musl gives each thread the stack size that the program names, or else only 128 KiB.
 LDFLAGS_release := -pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,stack-size=8388608
@@ -88,6 +90,7 @@ LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
 # know no messages of the client API see no generated headers. Small tests take longer to optimise
 # than to run. A test that defines open() cannot use the fortified one.
 SMALL_TESTS_release := -O0 -U_FORTIFY_SOURCE
+SMALL_TESTS_asan := -O0
 NO_GEN := base/% consensus/% net/% kv/disk/% kv/replica/% kv/server/% kv/config/%
 flags_for = $(COMMON_FLAGS) $(WARNINGS) \
             $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
@@ -202,7 +205,7 @@ ALL_SRC := $(sort $(ALL_SRC))
 # ---------------------------------------------------------------------------------------------
 # Targets for people
 
-.PHONY: all bench benches deps check test test-unit test-clients test-pages asan-test fuzz soak \
+.PHONY: all bench benches deps check test test-unit test-clients test-pages asan-test tsan-test fuzz soak \
         mutants contract compare figures playground wasm cluster cluster-down install clean help FORCE \
         library install-library deb rpm package-parts test-long browser screenshots lint \
         dev objects portability
@@ -240,7 +243,8 @@ test:
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD)
 
-test-unit: check
+test-unit:
+	@$(SUBMAKE) $(filter $(foreach f,unit contract paper scenario,$(OUT)/tests/$f/%),$(TESTS))
 	@scripts/run-tests --build $(BUILD) --only unit
 
 # Clients that others wrote for etcd. Each test builds its client, or says which tool it misses.
@@ -269,6 +273,15 @@ test-long: browser
 asan-test:
 	@$(SUBMAKE) BUILD=asan check
 	@scripts/run-tests --build asan --only c,sim,process,fuzz
+
+# The C tests that start threads, and process tests that give each thread of a node some work.
+THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/test_store_leveldb \
+              unit/test_transport
+THREADED_PROCESS := backup dead_disk heal large maintenance names rebuild scrub service snapshot \
+                    stop tls users
+tsan-test:
+	@$(SUBMAKE) BUILD=tsan $(addprefix build/tsan/,synod synod-bench shim_preload.so $(THREADED_C:%=tests/%))
+	@scripts/run-tests --build tsan $(THREADED_C:%=%.c) $(THREADED_PROCESS:%=process/test_%.py)
 
 # The compilers of conda-forge bring an old C library of their own, and look for no other headers.
 SYSTEM_HEADERS = --sysroot=/ -idirafter /usr/include/$(shell $(CC) -print-multiarch)
@@ -407,7 +420,8 @@ help:
 	@echo 'make test-pages         clicks through the pages in Chromium, at 1400 and 390 pixels; installs it'
 	@echo 'make test-long          both of these, and what else takes too long for make test'
 	@echo 'make screenshots        pictures of the pages, or of SCENES="live compare", in build/screenshots'
-	@echo 'make asan-test          C, simulator, process and fuzz tests under the sanitizers'
+	@echo 'make asan-test          C, simulator, process and fuzz tests under ASan and UBSan'
+	@echo 'make tsan-test          the tests that use threads, under ThreadSanitizer'
 	@echo 'make lint [FIX=1]       the linters, on the files added since 1.0.0; FIX=1 also reformats them'
 	@echo 'make portability        compiles everything with newer compilers, for musl and for arm64'
 	@echo 'make fuzz               each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
@@ -427,7 +441,7 @@ help:
 	@echo 'make rpm                and in packages for RHEL 9 and Fedora: main, devel and static'
 	@echo 'make compile_commands.json   for editors'
 	@echo 'make clean              remove build/'
-	@echo 'BUILD=release|debug|asan     which build; now $(BUILD)'
+	@echo 'BUILD=release|debug|asan|tsan   which build; now $(BUILD)'
 
 # ---------------------------------------------------------------------------------------------
 # Rules
@@ -512,7 +526,9 @@ $(FUZZERS): $(OUT)/%: $(OBJ)/%.o $(if $(filter fuzz,$(BUILD)),,$(OBJ)/tests/fuzz
 $(TESTS) $(BROKEN): private MORE_LIBS = $(CMOCKA_LIBS)
 $(FUZZERS): MORE_LIBS = $(if $(filter fuzz,$(BUILD)),-fsanitize=fuzzer)
 # There are 200 of these, and gold links them three times as fast.
-$(TESTS) $(FUZZERS): private LDFLAGS_release += $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
+GOLD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
+$(TESTS) $(FUZZERS): private LDFLAGS_release += $(GOLD)
+$(TESTS): private LDFLAGS_asan += $(GOLD)
 
 $(PROGRAMS) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN):
 	@mkdir -p $(@D)
