@@ -75,7 +75,7 @@ PACKAGES := libuv libprotobuf-c libnghttp2 openssl yaml-0.1 jansson zlib
 PKG_CFLAGS = $(eval PKG_CFLAGS := $$(shell $(PKG_CONFIG) --cflags $(PACKAGES)))$(PKG_CFLAGS)
 PKG_LIBS = $(eval PKG_LIBS := $$(shell $(PKG_CONFIG) --libs $(PACKAGES)))$(PKG_LIBS)
 CMOCKA_LIBS = $(eval CMOCKA_LIBS := $$(shell $(PKG_CONFIG) --libs cmocka))$(CMOCKA_LIBS)
-# LevelDB's archive lets kv/disk/store_leveldb.c choose checksums and reads. Its shared library works, too.
+# LevelDB's archive lets kv/disk/leveldb/store_leveldb.c choose checksums and reads. Its shared library works, too.
 # $(call if_links,SYMBOL,LIBRARIES): these libraries, if a program that needs the symbol links with them.
 if_links = $(shell echo 'int main(void) { return 0; }' | \
              $(CC) $(LDFLAGS) -pie -fPIE -pthread -u $1 -o /dev/null -x c - -x none $2 -lm 2>/dev/null && echo $2)
@@ -91,7 +91,8 @@ LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
 # than to run. A test that defines open() cannot use the fortified one.
 SMALL_TESTS_release := -O0 -U_FORTIFY_SOURCE
 SMALL_TESTS_asan := -O0
-NO_GEN := base/% consensus/% net/% kv/disk/% kv/replica/% kv/server/% kv/config/%
+NO_GEN := base/% consensus/% net/% kv/disk/% kv/index/% kv/membership/% kv/replica/% \
+          kv/datadir/% kv/server/% kv/offline/% kv/config/%
 flags_for = $(COMMON_FLAGS) $(WARNINGS) \
             $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
             $(if $(filter tests/unit/% tests/paper/% tests/scenario/%,$1),$(SMALL_TESTS_$(BUILD))) \
@@ -103,17 +104,19 @@ flags_for = $(COMMON_FLAGS) $(WARNINGS) \
 # What there is to build
 
 FOLDERS := kv net proto consensus base
+# $(call below,FOLDERS,PATTERN): the files that match, in these folders and two levels below them.
+below = $(wildcard $(foreach folder,$1,$(folder)/$2 $(folder)/*/$2 $(folder)/*/*/$2))
 MAINS := kv/main.c kv/bench/bench_main.c tests/lab/main.c
 PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 GEN_H := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
 # The build for libFuzzer leaves out what no fuzz target calls: half of the lines.
-UNUSED_fuzz := kv/cli/% kv/bench/% kv/client/% \
+UNUSED_fuzz := kv/cli/% kv/bench/% kv/client/% kv/config/cli_options.c \
                $(filter-out tests/lab/sim/disk%,$(wildcard tests/lab/*/*.c))
 LEFT_OUT := $(MAINS) $(UNUSED_$(BUILD))
 
-$(foreach f,$(FOLDERS),$(eval SRC_$f := $(filter-out $(LEFT_OUT),$(wildcard $f/*.c $f/*/*.c))))
+$(foreach f,$(FOLDERS),$(eval SRC_$f := $(filter-out $(LEFT_OUT),$(call below,$f,*.c))))
 $(foreach f,$(FOLDERS),$(eval OBJ_$f := $(SRC_$f:%.c=$(OBJ)/%.o)))
 OBJ_proto += $(GEN_C:$(GEN)/%.c=$(OBJ)/gen/%.o)
 
@@ -143,9 +146,9 @@ EMBED_play_script := $(sort $(wildcard tests/lab/play/*.js))
 EMBED_play_rules := $(GEN)/play/rules.json
 EMBED_play_lessons := $(GEN)/play/lessons.json
 LESSONS := $(wildcard docs/lessons/*.lesson)
-EMBED_live_html := kv/api/page/live.html
-EMBED_live_style := kv/api/page/live.css
-EMBED_live_script := $(addprefix kv/api/page/,text.js cluster.js picture.js charts.js data.js live.js)
+EMBED_live_html := kv/api/http/page/live.html
+EMBED_live_style := kv/api/http/page/live.css
+EMBED_live_script := $(addprefix kv/api/http/page/,text.js cluster.js picture.js charts.js data.js live.js)
 EMBEDDED := $(sort $(patsubst EMBED_%,%,$(filter EMBED_%,$(.VARIABLES))))
 OBJ_kv += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter live_%,$(EMBEDDED)))
 OBJ_testsupport += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter-out live_%,$(EMBEDDED)))
@@ -195,7 +198,7 @@ COST_SRC := $(wildcard tests/bench/bench_*.c)
 TESTS := $(TEST_SRC:%.c=$(OUT)/%)
 COSTS := $(COST_SRC:%.c=$(OUT)/%)
 FUZZERS := $(FUZZ_SRC:%.c=$(OUT)/%)
-HEADERS := $(wildcard $(addsuffix /*.h,$(FOLDERS)) $(addsuffix /*/*.h,$(FOLDERS)) tests/*/*.h tests/*/*/*.h)
+HEADERS := $(call below,$(FOLDERS) tests,*.h)
 HEADER_CHECKS := $(HEADERS:%=$(OUT)/headers/%.ok)
 
 ALL_SRC := $(foreach f,$(FOLDERS) testsupport,$(SRC_$f)) $(SHIM_SRC) $(MAINS) \

@@ -3,7 +3,7 @@
  * the engine that they run (docs/configurations.md).
  *
  * The founding members agree on number 0 before anything else (formation.h), and it is on the disk
- * of each (kv/disk/logstore.h). From then on a message counts only if it came from the key that
+ * of each (kv/disk/log/logstore.h). From then on a message counts only if it came from the key that
  * stands beside its sender's id.
  */
 #ifndef SYNOD_CONSENSUS_CONFIGURATION_H

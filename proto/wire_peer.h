@@ -1,7 +1,7 @@
 /*
  * wire_peer.h - consensus messages <-> bytes between nodes: the border that validates.
  *
- * Body of a frame (net/frame.h adds the length):
+ * Body of a frame (net/peer/frame.h adds the length):
  *
  *     head_size u32 LE | head: PeerMessage of proto/peer.proto (head_size bytes) |
  *     value bytes of each entry, one after another
@@ -38,7 +38,7 @@ struct envelope {
     uint64_t echo_us;
 };
 
-/* Why a node without an id should get one (kv/replica/join.h). */
+/* Why a node without an id should get one (kv/membership/join.h). */
 struct peer_claim {
     struct node_key proof;             /* a ticket, the node's old key, or none */
     uint8_t signature[SIGNATURE_SIZE]; /* by `proof`, of the node's new key */

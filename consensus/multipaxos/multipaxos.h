@@ -9,11 +9,11 @@
 #ifndef SYNOD_CONSENSUS_MULTIPAXOS_MULTIPAXOS_H
 #define SYNOD_CONSENSUS_MULTIPAXOS_MULTIPAXOS_H
 
-#include "consensus/accept_queue.h"
-#include "consensus/acceptor.h"
 #include "consensus/engine.h"
-#include "consensus/learner.h"
 #include "consensus/reach.h"
+#include "consensus/roles/accept_queue.h"
+#include "consensus/roles/acceptor.h"
+#include "consensus/roles/learner.h"
 
 enum {
     /* questions whose answers still count; one takes a quarter time-out or more */

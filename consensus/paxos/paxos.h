@@ -8,11 +8,11 @@
 #ifndef SYNOD_CONSENSUS_PAXOS_PAXOS_H
 #define SYNOD_CONSENSUS_PAXOS_PAXOS_H
 
-#include "consensus/accept_queue.h"
-#include "consensus/acceptor.h"
 #include "consensus/engine.h"
-#include "consensus/learner.h"
 #include "consensus/reach.h"
+#include "consensus/roles/accept_queue.h"
+#include "consensus/roles/acceptor.h"
+#include "consensus/roles/learner.h"
 
 enum px_phase {
     PX_PREPARE = 0,

@@ -16,7 +16,7 @@
 #include "base/spare.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
-#include "kv/state/auth.h"
+#include "kv/state/auth/auth.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"

@@ -17,8 +17,8 @@
 
 #include "base/list.h"
 #include "kv/replica/replica.h"
-#include "net/grpc.h"
-#include "net/http1.h"
+#include "net/http/grpc.h"
+#include "net/http/http1.h"
 #include "net/metrics.h"
 
 struct api;

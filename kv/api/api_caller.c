@@ -19,7 +19,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
-#include "kv/state/auth.h"
+#include "kv/state/auth/auth.h"
 
 enum {
     LOGIN_AT = 8,

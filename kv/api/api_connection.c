@@ -16,8 +16,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/api/api_gateway.h"
 #include "kv/api/api_internal.h"
+#include "kv/api/http/api_gateway.h"
 
 /* An output that brings away so much shows a client that reads a large answer. */
 #define PROGRESS_BYTES ((size_t) 32 * 1024)

@@ -7,7 +7,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "proto/refusal.h"
 
 static const struct {

@@ -320,7 +320,7 @@ MUST_USE int api_admit(struct api_call *call);
 /* Whether the caller is root now. Errors: those of auth_check_root. */
 MUST_USE int api_check_root(const struct api_call *call);
 
-/* ---- api_wire.c: as their namesakes in net/grpc.h, for whatever protocol c speaks ---- */
+/* ---- api_wire.c: as their namesakes in net/http/grpc.h, for whatever protocol c speaks ---- */
 
 void api_wire_reply(struct api_connection *c, uint32_t call, struct blob *message);
 void api_wire_finish(struct api_connection *c, uint32_t call, int status, const char *text);

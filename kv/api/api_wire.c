@@ -3,8 +3,8 @@
  * JSON gateway, which has one call at a time and acts when it is asked for output.
  */
 #include "base/mem.h"
-#include "kv/api/api_gateway.h"
 #include "kv/api/api_internal.h"
+#include "kv/api/http/api_gateway.h"
 
 /* A call that is gone was removed by on_end. What is left to fail is the output limit, which ends
  * the connection. */

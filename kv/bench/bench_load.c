@@ -20,7 +20,7 @@
 #include "base/text.h"
 #include "kv/bench/bench_watch.h"
 #include "kv/client/client.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 

@@ -23,7 +23,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "kv/bench/bench_histogram.h"
-#include "net/tls_channel.h"
+#include "net/tls/tls_channel.h"
 
 enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH, BENCH_LEASE, BENCH_GRANT };
 enum { BENCH_KEY_SIZE_MAX = 1024 };

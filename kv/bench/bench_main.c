@@ -14,8 +14,8 @@
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
 #include "kv/bench/bench_show.h"
-#include "kv/cli/cli_login.h"
-#include "kv/cli/cli_options.h"
+#include "kv/client/cli_login.h"
+#include "kv/config/cli_options.h"
 #include "kv/client/endpoints.h"
 #include "kv/client/client.h"
 

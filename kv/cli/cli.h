@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "net/tls_channel.h"
+#include "net/tls/tls_channel.h"
 
 enum cli_exit {
     CLI_OK = 0,          /* also a get of a key that is not there */

@@ -8,7 +8,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
 #include "proto/refusal.h"

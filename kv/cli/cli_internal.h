@@ -15,9 +15,9 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "kv/cli/cli.h"
-#include "kv/cli/cli_login.h"
-#include "kv/cli/cli_options.h"
+#include "kv/client/cli_login.h"
 #include "kv/client/client.h"
+#include "kv/config/cli_options.h"
 
 enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
 

@@ -1,5 +1,5 @@
 /*
- * client.h - an etcd v3 client over net/grpc and libuv: several endpoints, deadlines, retry.
+ * client.h - an etcd v3 client over net/http/grpc and libuv: several endpoints, deadlines, retry.
  *
  * Calls are asynchronous; struct client_blocking below wraps them for programs that do one thing at
  * a time. It knows paths and bytes, not messages: encode and decode with proto/pb.
@@ -46,7 +46,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/err.h"
-#include "net/tls_channel.h"
+#include "net/tls/tls_channel.h"
 
 struct uv_loop_s;
 struct client;

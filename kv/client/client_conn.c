@@ -18,7 +18,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "net/address.h"
-#include "net/tls_channel.h"
+#include "net/tls/tls_channel.h"
 
 enum { READ_SIZE = 64 * 1024, REASON_MAX = 256 };
 

@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 struct uv_loop_s;
 struct client_conn;

@@ -59,7 +59,7 @@ static void attempt_failed(struct client_op *op, bool refused)
 static bool refused_first(const char *text)
 {
     return refusal_begins(text, REFUSAL_ETCD) || refusal_begins(text, REFUSAL_OWN) ||
-           refusal_begins(text, "grpc: received message larger"); /* as net/grpc.h promises */
+           refusal_begins(text, "grpc: received message larger"); /* as net/http/grpc.h promises */
 }
 
 /* The server answered with a status that is not OK. */

@@ -1,7 +1,7 @@
 /*
  * store.h - the seam to an ordered map on disk, for the state database and for the log.
  *
- * An implementation is one file (kv/disk/store_*.c, with store_internal.h) that ends in a `const
+ * An implementation is one file (store_*.c, with store_internal.h) that ends in a `const
  * struct store_ops` listed in store.c; the contract suite runs over each. Calls may block on the
  * disk, so none is made on the event loop. Threads: one writer and any number of readers at the
  * same time; an iterator is for one thread at a time.

@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/replica/replica_internal.h"
-#include "kv/state/lease.h"
+#include "kv/state/lease/lease.h"
 
 enum {
     DEFAULT_MEMORY = 64 * 1024 * 1024,

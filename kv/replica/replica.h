@@ -32,8 +32,8 @@
 #include <stdint.h>
 
 #include "consensus/consensus.h"
-#include "kv/disk/logstore.h"
-#include "kv/replica/formation.h"
+#include "kv/disk/log/logstore.h"
+#include "kv/membership/formation.h"
 #include "kv/replica/snapshot_job.h"
 #include "kv/replica/stages.h"
 #include "kv/state/alarm.h"
@@ -279,7 +279,7 @@ uint32_t replica_format_lacking(const struct replica *r, uint16_t format);
  * for it, and it has not told this node its own). */
 MUST_USE int replica_priority(const struct replica *r, uint32_t member, uint8_t *ret_priority);
 
-/* What is applied here, for the questions of kv/state/auth.h. Valid until the next input. */
+/* What is applied here, for the questions of kv/state/auth/auth.h. Valid until the next input. */
 const struct state *replica_state(const struct replica *r);
 
 /* Whether auth is off in that state, and a peer has told of a later one in which it is on. */

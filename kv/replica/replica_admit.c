@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "kv/replica/join.h"
+#include "kv/membership/join.h"
 #include "kv/replica/replica_internal.h"
 
 /* The member whose place the claim is good for; 0: none. */

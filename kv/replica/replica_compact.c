@@ -6,7 +6,7 @@
  */
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
-#include "kv/state/auth.h"
+#include "kv/state/auth/auth.h"
 #include "kv/state/timeline.h"
 
 enum {

@@ -8,7 +8,7 @@
  * byte hold the size of its snapshot, and `pos.epoch` the index of its durable state; version 1.0.0
  * leaves both at 0, and ignores them. While auth is on in its state, `commit` repeats the applied
  * index. The upper half of `ctx` is a struct priority_report, which version 1.0.0 ignores, too.
- * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease.h).
+ * Its one entry, if there are leases, holds the ages of some of them (kv/state/lease/lease.h).
  * It is not part of any protocol: losing it costs time only.
  *
  * Whose state is right (R5, P9)? The hash is over all changes since the beginning: two nodes that
@@ -37,8 +37,8 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
-#include "kv/state/auth.h"
-#include "kv/state/lease.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/lease/lease.h"
 
 enum { HASH_MASK = HASH_RING_SIZE - 1, FLAW_BITS = 8, REPORT_SHIFT = 32 };
 

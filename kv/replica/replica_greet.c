@@ -1,6 +1,6 @@
 /*
  * replica_greet.c - the first word on every connection: who may connect, what is said to those who
- * may not, and how the cluster begins (kv/replica/formation.h).
+ * may not, and how the cluster begins (kv/membership/formation.h).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/remedy.h"
-#include "kv/replica/join.h"
+#include "kv/membership/join.h"
 #include "kv/replica/replica_internal.h"
 
 void replica_hello(const struct replica *r, uint32_t to, struct peer_hello *ret_hello)

@@ -40,11 +40,11 @@
 #include "base/timer_wheel.h"
 #include "consensus/flow.h"
 #include "consensus/mark.h"
+#include "kv/membership/formation.h"
 #include "kv/replica/chunk_ring.h"
-#include "kv/replica/formation.h"
 #include "kv/replica/priority.h"
 #include "kv/replica/replica.h"
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "kv/watch/watch_feed.h"
 
 enum {

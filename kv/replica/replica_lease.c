@@ -7,8 +7,8 @@
  */
 #include "base/mem.h"
 #include "kv/replica/replica_internal.h"
-#include "kv/state/auth.h"
-#include "kv/state/lease.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/lease/lease.h"
 
 enum {
     RENEW_IDS_MAX = 2048,

@@ -14,7 +14,8 @@
  * here. A batch is sent again if the leader changes or refuses it, or if it is overdue and
  * something that was forwarded after it has been applied. Otherwise its timer only forwards a
  * probe. That is a batch with one empty command, whose sequence lies beyond any session's window:
- * a leader of any version proposes it, and every node skips it as a duplicate (kv/state/session.h).
+ * a leader of any version proposes it, and every node skips it as a duplicate
+ * (kv/state/session/session.h).
  *
  * Not here: what a command means (kv/state/), and how a value gets chosen (consensus/).
  */
@@ -560,8 +561,8 @@ static bool leading(const struct replica *r)
 }
 
 /* Are the commands in the sender's own name of this life, or a client's? One in the name of a later
- * life of another node would make that node's commands old for ever (kv/state/session.h), and one
- * that the format lacks would stop nodes. */
+ * life of another node would make that node's commands old for ever (kv/state/session/session.h),
+ * and one that the format lacks would stop nodes. */
 static bool commands_are_good(const struct replica *r, const struct value *value, uint64_t session)
 {
     struct command command;

@@ -31,7 +31,7 @@
 #include "base/version.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 enum {
     TURN_ROUNDS_MAX = 16,

@@ -14,13 +14,13 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "kv/api/api.h"
-#include "kv/disk/logstore.h"
+#include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 #include "kv/replica/replica.h"
 #include "kv/replica/space_plan.h"
 #include "kv/server/ticket.h"
-#include "net/tls_channel.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
+#include "net/tls/tls_channel.h"
 
 /* The file in a data directory that a node has made while it waited for the order to begin. */
 #define SERVER_NEEDS_INIT "needs-init"

@@ -1,5 +1,5 @@
 /*
- * server_claim.c - a node without an id asks members for one (kv/replica/join.h), and fills
+ * server_claim.c - a node without an id asks members for one (kv/membership/join.h), and fills
  * DIR/joining with the answer (node_dir.h). It touches nothing else in the directory.
  */
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "kv/replica/join.h"
+#include "kv/membership/join.h"
 #include "kv/server/server_internal.h"
 
 enum {

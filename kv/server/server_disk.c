@@ -12,8 +12,8 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/datadir/node_evidence.h"
 #include "kv/disk/remedy.h"
-#include "kv/server/node_evidence.h"
 #include "kv/server/server_internal.h"
 
 enum {

@@ -8,11 +8,11 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/datadir/node_evidence.h"
+#include "kv/datadir/node_move.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
-#include "kv/replica/heal.h"
-#include "kv/server/node_evidence.h"
-#include "kv/server/node_move.h"
+#include "kv/membership/heal.h"
 #include "kv/server/server_internal.h"
 
 bool server_ticket_unspent(const struct server *s)

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/remedy.h"
-#include "kv/replica/repair.h"
+#include "kv/membership/repair.h"
 #include "kv/server/server_internal.h"
 
 STATIC_ASSERT((int) SIGNATURE_SIZE == (int) TLS_SIGNATURE_SIZE, "a node signs with its TLS key");

@@ -13,7 +13,7 @@
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_link.h"
 #include "kv/server/server_internal.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "proto/refusal.h"
 #include "proto/wire_peer.h"
 

@@ -8,8 +8,8 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/datadir/node_evidence.h"
 #include "kv/disk/store_dir.h"
-#include "kv/server/node_evidence.h"
 #include "kv/server/server_internal.h"
 
 enum { MIB = 1 << 20 };

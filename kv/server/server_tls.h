@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "net/tls_channel.h"
+#include "net/tls/tls_channel.h"
 
 enum { SERVER_TLS_WARN_S = 14 * 24 * 3600 }; /* before the certificate expires */
 

@@ -14,7 +14,7 @@
 #include "base/buf.h"
 #include "consensus/configuration.h"
 #include "net/address.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 enum { TICKET_PINS_MAX = 3, TICKET_PIN_SIZE = 12 };
 

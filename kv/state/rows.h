@@ -10,7 +10,7 @@
  *     's' id be64                  session
  *     't' kind u8, be64            leases: see lease_rows.c
  *     'u'                          users and roles, once there was one: see auth_table.c
- *     '~'                          taken by the store, which hides it: see kv/disk/store_series.c
+ *     '~'                          taken by the store, which hides it: see store_series.c
  *
  * Every value begins with
  *
@@ -24,7 +24,7 @@
  *    21  compact revision u64 two's complement; -1: never compacted
  *    29  swept revision u64   compactions up to here have released their space; two's complement
  *    37  hash u64             state hash
- *    45  session clock u64    see kv/state/session.h
+ *    45  session clock u64    see kv/state/session/session.h
  *    53  records u64          how many record rows there are: one that lacks is noticed.
  *                             Bit 63: the revision was raised, and so has no record
  *    61  sessions u32         the same of session rows
@@ -37,7 +37,8 @@
  *        put only: create revision varint, version varint, lease varint (two's complement
  *        as u64), then the value up to the row's end
  *
- * The mod revision of a record is its row key. A session row's rest is in kv/state/session.h.
+ * The mod revision of a record is its row key. A session row's rest is in
+ * kv/state/session/session.h.
  */
 #ifndef SYNOD_KV_STATE_ROWS_H
 #define SYNOD_KV_STATE_ROWS_H
@@ -51,7 +52,7 @@
 #include "base/bytes.h"
 #include "base/enc.h"
 #include "base/err.h"
-#include "kv/state/revision.h"
+#include "kv/index/revision.h"
 
 enum {
     ROW_FORMAT = 1,

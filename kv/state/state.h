@@ -24,8 +24,8 @@
 #include "base/err.h"
 #include "base/list.h"
 #include "consensus/value.h"
+#include "kv/index/revision.h"
 #include "kv/state/request.h"
-#include "kv/state/revision.h"
 
 struct Api__ResponseHeader;
 struct store_batch;
@@ -124,7 +124,7 @@ struct state_counts state_counts(const struct state *s);
  * Applies one command of the entry at `index` = state_applied() + 1 (entries in order, commands in
  * order). Decides duplicates by (session, sequence); session 0 is none, such a command is always
  * applied. A command that was applied before changes nothing and is answered as it was then: a
- * client session's for as long as its answer is kept (kv/state/session.h), all others with
+ * client session's for as long as its answer is kept (kv/state/session/session.h), all others with
  * ERR_SESSION_EXPIRED, which says "outcome not known here". want_result: give an answer (only the
  * node that owes it asks); *ret_result is never NULL then, and always NULL without. A command that
  * fails by its own rules (lease not found, or bytes that no border lets in) is applied as "failed",
@@ -143,7 +143,8 @@ enum { STATE_AHEAD_MAX = 16 };
  * brings what they need into the CPU's cache together, and changes no result. */
 void state_look_ahead(struct state *s, const struct command *commands, uint32_t count);
 
-/* What the sessions said of the command applied last: enum session_verdict (kv/state/session.h). */
+/* What the sessions said of the command applied last: enum session_verdict
+ * (kv/state/session/session.h). */
 uint8_t state_verdict(const struct state *s);
 
 /* Would this command be a duplicate? `session` is not 0. */

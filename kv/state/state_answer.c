@@ -1,7 +1,8 @@
 /*
- * state_answer.c - the answers that client sessions keep (kv/state/session.h): a single record by
- * its revision, a range by what was asked. So keeping one costs little, however large it is. A
- * retry reads the history again; if a compaction has taken that, the retry is answered as expired.
+ * state_answer.c - the answers that client sessions keep (kv/state/session/session.h): a single
+ * record by its revision, a range by what was asked. So keeping one costs little, however large it
+ * is. A retry reads the history again; if a compaction has taken that, the retry is answered as
+ * expired.
  *
  *     released varint | size varint, the response without its records |
  *     for each range, put and delete in it, in order:

@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 #include "kv/state/alarm.h"
-#include "kv/state/auth_internal.h"
-#include "kv/state/mvcc.h"
-#include "kv/state/session.h"
+#include "kv/state/auth/auth_internal.h"
+#include "kv/state/mvcc/mvcc.h"
+#include "kv/state/session/session.h"
 
 /* Decodes and plans. Errors: ERR_AGAIN (values are wanted), ERR_VERSION, ERR_CORRUPT; all others
  * are the request's own outcome. */

@@ -20,8 +20,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/state/lease_internal.h"
-#include "kv/state/mvcc.h"
+#include "kv/state/lease/lease_internal.h"
+#include "kv/state/mvcc/mvcc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 

@@ -14,7 +14,7 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/list.h"
-#include "kv/state/index.h"
+#include "kv/index/index.h"
 #include "kv/state/part.h"
 
 struct Api__KeyValue;

@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/state/mvcc.h"
+#include "kv/state/mvcc/mvcc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/secret.h"
-#include "kv/state/auth.h"
-#include "kv/state/history.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/mvcc/history.h"
 #include "kv/watch/watch_internal.h"
 
 enum {

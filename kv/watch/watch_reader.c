@@ -7,7 +7,7 @@
  */
 #include <stdlib.h>
 
-#include "kv/state/history.h"
+#include "kv/state/mvcc/history.h"
 #include "kv/watch/watch_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

@@ -20,7 +20,7 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "base/err.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 struct bench {
     struct grpc *server;

@@ -19,7 +19,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
-#include "kv/disk/logstore.h"
+#include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 #include "tests/support/entries.h"
 

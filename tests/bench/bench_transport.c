@@ -16,8 +16,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "net/tls.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
+#include "net/tls/tls.h"
 
 struct node {
     struct transport *t;

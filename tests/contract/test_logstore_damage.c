@@ -12,7 +12,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
-#include "kv/disk/logrow.h"
+#include "kv/disk/log/logrow.h"
 #include "tests/support/entries.h"
 #include "tests/support/test.h"
 #include "tests/support/test_logstore.h"

@@ -6,9 +6,9 @@
  *
  * docs/own-engine.md explains the steps, and docs/properties.md ids such as P6.
  *
- * Every node plays the three roles of Paxos Made Simple. The acceptor (consensus/acceptor.h) and
- * the learner (consensus/learner.h) are those of the server. The proposer is here. It works on the
- * lowest slot that this node does not know to be chosen:
+ * Every node plays the three roles of Paxos Made Simple. The acceptor (consensus/roles/acceptor.h)
+ * and the learner (consensus/roles/learner.h) are those of the server. The proposer is here. It
+ * works on the lowest slot that this node does not know to be chosen:
  *
  *     RESTING --there is work--> PREPARING --a quorum promised--> ACCEPTING --a quorum accepted--+
  *        ^                           | refused                        | refused                  |
@@ -21,9 +21,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "consensus/acceptor.h"
-#include "consensus/learner.h"
 #include "consensus/reach.h"
+#include "consensus/roles/acceptor.h"
+#include "consensus/roles/learner.h"
 #include "tests/support/own_engine.h"
 
 enum { ROUNDS_RESERVED = 1000 };

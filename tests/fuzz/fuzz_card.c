@@ -12,7 +12,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "kv/server/node_dir.h"
+#include "kv/datadir/node_dir.h"
 #include "kv/server/ticket.h"
 #include "tests/support/tempdir.h"
 

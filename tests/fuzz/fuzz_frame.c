@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 #define BODY_MAX 65536
 

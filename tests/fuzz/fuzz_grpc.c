@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/err.h"
 #include "base/map.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 #define CALLS_MAX 4096
 

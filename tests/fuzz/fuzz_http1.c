@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
-#include "net/http1.h"
+#include "net/http/http1.h"
 
 #define HEAD_MAX 1000
 

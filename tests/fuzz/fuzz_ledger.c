@@ -8,7 +8,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
-#include "kv/server/node_dir.h"
+#include "kv/datadir/node_dir.h"
 #include "kv/state/rows.h"
 #include "tests/support/tempdir.h"
 

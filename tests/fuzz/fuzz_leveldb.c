@@ -13,9 +13,9 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "kv/disk/leveldb_check.h"
-#include "kv/disk/leveldb_table.h"
-#include "kv/server/node_dir.h"
+#include "kv/disk/leveldb/leveldb_check.h"
+#include "kv/disk/leveldb/leveldb_table.h"
+#include "kv/datadir/node_dir.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/dumped.h"
 

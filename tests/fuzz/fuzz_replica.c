@@ -11,7 +11,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "tests/support/test_replica.h"
 
 enum { STEPS_MAX = 100 };

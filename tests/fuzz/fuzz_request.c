@@ -7,7 +7,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "kv/state/state.h"
 #include "kv/state/state_show.h"
 #include "proto/rpc.pb-c.h"

@@ -19,7 +19,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "kv/disk/segments.h"
+#include "kv/disk/segments/segments.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/dumped.h"
 

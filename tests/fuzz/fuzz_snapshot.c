@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/server/node_data.h"
+#include "kv/datadir/node_data.h"
 #include "tests/support/damaged_rows.h"
 
 static struct snapshot_job run(struct node_data *node, struct snapshot_job job)

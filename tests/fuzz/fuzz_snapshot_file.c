@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "kv/server/node_data.h"
-#include "kv/server/snapshot_file.h"
+#include "kv/datadir/node_data.h"
+#include "kv/offline/snapshot_file.h"
 #include "tests/support/damaged_rows.h"
 
 /* Without the checksum. */

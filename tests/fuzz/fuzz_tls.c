@@ -14,8 +14,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "net/tls.h"
-#include "net/tls_issue.h"
+#include "net/tls/tls.h"
+#include "net/tls/tls_issue.h"
 
 static struct tls_identity *identity;
 static struct tls_context *context;

@@ -10,7 +10,7 @@
 
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
-#include "kv/state/auth.h"
+#include "kv/state/auth/auth.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"
 #include "tests/support/test_api.h"

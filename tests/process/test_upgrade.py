@@ -31,8 +31,8 @@ LACKED = f"the cluster runs format {NEXT}, and this program knows formats up to 
 NEXT_FORMAT = {
     "base/version.h": (r"(define FORMAT_NEWEST) \d+", rf"\1 {NEXT}"),
     "kv/state/request.c": (r"(\[TAG_DELETE\] = \d+,)", rf"\1 [127] = {NEXT},"),
-    "kv/state/mvcc.c": (r"\{TAG_DELETE(, [^}]*\},)", r"\g<0> {127\1"),
-    "kv/api/api_kv.c": (r"(/DeleteRange.*)TAG_DELETE", r"\g<1>127"),
+    "kv/state/mvcc/mvcc.c": (r"\{TAG_DELETE(, [^}]*\},)", r"\g<0> {127\1"),
+    "kv/api/services/api_kv.c": (r"(/DeleteRange.*)TAG_DELETE", r"\g<1>127"),
 }
 
 

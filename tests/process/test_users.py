@@ -135,7 +135,7 @@ def forbidden_calls():
     yield from (("watch", {"create_request": {**r, "start_revision": 1}}) for r in beyond)
     yield "kv/compaction", {"revision": 2}
     yield "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
-    routes = re.findall(r'\{"((?:auth|cluster|maintenance)/.*?|live/process)",', Path(ROOT, "kv/api/api_gateway.c").read_text())
+    routes = re.findall(r'\{"((?:auth|cluster|maintenance)/.*?|live/process)",', Path(ROOT, "kv/api/http/api_gateway.c").read_text())
     everything = {"name": "root", "user": "ada", "role": "root", "password": "x", "ID": 1, "targetID": 1,
                   "perm": THEIRS, **THEIRS, "peerURLs": ["http://127.0.0.1:1"]}
     yield from ((path, everything) for path in routes if path not in (

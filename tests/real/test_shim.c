@@ -29,7 +29,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "kv/disk/logstore.h"
+#include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 #include "tests/lab/real/process_internal.h"
 #include "tests/support/tempdir.h"

@@ -19,7 +19,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "kv/disk/logstore.h"
+#include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 
 enum {

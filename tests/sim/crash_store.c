@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
-#include "kv/server/node_data.h"
+#include "kv/datadir/node_data.h"
 #include "tests/sim/crash_points.h"
 #include "tests/support/entries.h"
 

@@ -17,7 +17,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "kv/disk/leveldb_check.h"
+#include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/store.h"
 #include "tests/lab/sim/disk_internal.h"
 #include "tests/support/test.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "kv/replica/repair.h"
+#include "kv/membership/repair.h"
 #include "tests/lab/scenario/swarm.h"
 #include "tests/lab/sim/sim_internal.h"
 #include "tests/support/entries.h"

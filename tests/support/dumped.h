@@ -4,7 +4,7 @@
 #ifndef SYNOD_TESTS_SUPPORT_DUMPED_H
 #define SYNOD_TESTS_SUPPORT_DUMPED_H
 
-#include "kv/server/dump.h"
+#include "kv/offline/dump.h"
 
 static inline bool dumped_drop(void *lines_left, struct bytes line)
 {

@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 

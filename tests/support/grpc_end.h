@@ -11,7 +11,7 @@
 
 #include "base/blob.h"
 #include "base/buf.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 enum end_mode {
     MODE_MANUAL,       /* the test answers */

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "kv/disk/logstore.h"
+#include "kv/disk/log/logstore.h"
 #include "tests/support/test_store.h"
 
 struct test_logstore {

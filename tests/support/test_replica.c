@@ -12,7 +12,7 @@
 #include "tests/support/test_signer.h"
 #include "kv/disk/store.h"
 #include "tests/lab/sim/disk.h"
-#include "kv/server/node_data.h"
+#include "kv/datadir/node_data.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 

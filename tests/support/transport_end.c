@@ -16,7 +16,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 enum {
     NODES_AT_ONCE = 4,

@@ -9,8 +9,8 @@
 #define SYNOD_TESTS_SUPPORT_TRANSPORT_END_H
 
 #include "base/buf.h"
-#include "net/tls.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
+#include "net/tls/tls.h"
 
 enum { FRAME_MAX = 4 * 1024 * 1024, STRANGERS_MAX = 64, KEYS_COUNT = 4 };
 

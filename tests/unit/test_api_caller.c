@@ -6,8 +6,8 @@
 
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
-#include "kv/server/node_data.h"
-#include "kv/state/auth.h"
+#include "kv/datadir/node_data.h"
+#include "kv/state/auth/auth.h"
 #include "proto/live.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "kv/client/client.h"
-#include "kv/server/node_data.h"
+#include "kv/datadir/node_data.h"
 #include "kv/state/rows.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

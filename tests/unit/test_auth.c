@@ -2,8 +2,8 @@
  * test_auth.c - users and roles in the state machine: the rules, the row, and sessions.
  */
 #include "base/rng.h"
-#include "kv/state/auth.h"
-#include "kv/state/session.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/session/session.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"
 #include "tests/support/test.h"

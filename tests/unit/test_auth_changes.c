@@ -2,7 +2,7 @@
  * test_auth_changes.c - what changes of users and roles must take away, and what they must leave
  * (docs/auth.md).
  */
-#include "kv/state/auth.h"
+#include "kv/state/auth/auth.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"
 #include "tests/support/test.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "kv/cli/cli_options.h"
+#include "kv/config/cli_options.h"
 #include "tests/support/test.h"
 
 enum { PREFIX, LIMIT, ORDER, TIMEOUT, FILE_NAME, FLAGS_COUNT };

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "kv/cli/cli_top_internal.h"
+#include "kv/cli/top/cli_top_internal.h"
 #include "proto/live.pb-c.h"
 #include "tests/support/test.h"
 

@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "kv/cli/cli_txn_parse.h"
+#include "kv/cli/keys/cli_txn_parse.h"
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/guard.h"

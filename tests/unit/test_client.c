@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "kv/client/client.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "tests/support/fake_etcd.h"
 #include "tests/support/test.h"
 

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/rng.h"
 #include "base/version.h"
-#include "kv/replica/formation.h"
+#include "kv/membership/formation.h"
 #include "tests/support/test.h"
 
 enum { NODES = 5, FLIGHTS = 4096, STEPS = 20 };

@@ -9,7 +9,7 @@
 #include "base/crc32c.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
-#include "kv/disk/logrow.h"
+#include "kv/disk/log/logrow.h"
 #include "kv/state/state_internal.h"
 #include "proto/peer.pb-c.h"
 #include "tests/support/test.h"

@@ -2,7 +2,7 @@
  * test_frame.c - frames are cut out of any split of the stream, and garbage is refused.
  */
 
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * and what a decent client does not send, is in test_grpc_wire.c.
  */
 
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 #include <stdio.h>
 #include <stdlib.h>

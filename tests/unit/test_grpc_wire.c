@@ -3,7 +3,7 @@
  * does not and sees frames; and the texts inside the headers.
  */
 
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "net/grpc_text.h"
+#include "net/http/grpc_text.h"
 #include "tests/support/grpc_end.h"
 #include "tests/support/test.h"
 

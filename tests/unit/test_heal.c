@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "kv/replica/heal.h"
+#include "kv/membership/heal.h"
 #include "tests/support/test.h"
 
 static struct heal_facts healthy_cluster(int cause)

@@ -3,7 +3,7 @@
  * and what is no request ends the connection.
  */
 
-#include "net/http1.h"
+#include "net/http/http1.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * test_index.c - the key index, against a naive model under random operations. K4.
  */
 
-#include "kv/state/index.h"
+#include "kv/index/index.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
-#include "kv/state/index_slab.h"
+#include "kv/index/index_slab.h"
 #include "tests/support/test.h"
 
 /* The model: every key that may ever occur, in order, with all its revisions. */

@@ -2,7 +2,7 @@
  * test_join.c - which join requests a member refuses, and which responses a joining node refuses
  * (docs/members.md, "Joining").
  */
-#include "kv/replica/join.h"
+#include "kv/membership/join.h"
 
 #include "tests/support/stop_signs.h"
 #include "tests/support/test.h"

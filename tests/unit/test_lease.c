@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "kv/state/lease_internal.h"
-#include "kv/state/session.h"
+#include "kv/state/lease/lease_internal.h"
+#include "kv/state/session/session.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 #include "tests/support/test.h"

@@ -9,7 +9,7 @@
 
 #include "base/enc.h"
 #include "base/rng.h"
-#include "kv/server/dump.h"
+#include "kv/offline/dump.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 

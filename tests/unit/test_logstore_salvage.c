@@ -1,7 +1,7 @@
 /*
  * test_logstore_salvage.c - what is left of a log with a flipped bit, on both kinds of store (D14).
  */
-#include "kv/disk/logstore_salvage.h"
+#include "kv/disk/log/logstore_salvage.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * test_migrate_slot.c - which value `synod migrate` takes from the logs of stopped nodes.
  */
 #include "base/rng.h"
-#include "kv/server/migrate_slot.h"
+#include "kv/offline/migrate_slot.h"
 #include "tests/support/entries.h"
 #include "tests/support/test.h"
 

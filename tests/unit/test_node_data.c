@@ -8,7 +8,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "consensus/consensus.h"
-#include "kv/server/node_data.h"
+#include "kv/datadir/node_data.h"
 #include "tests/lab/sim/disk.h"
 #include "tests/support/test.h"
 

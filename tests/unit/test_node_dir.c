@@ -1,7 +1,7 @@
 /*
  * test_node_dir.c - the small files of a data directory.
  */
-#include "kv/server/node_dir.h"
+#include "kv/datadir/node_dir.h"
 
 #include <signal.h>
 #include <sys/resource.h>

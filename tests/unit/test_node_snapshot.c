@@ -2,7 +2,7 @@
  * test_node_snapshot.c - the chunks that a node makes of its rows, and those that it refuses.
  */
 #include "base/mem.h"
-#include "kv/server/node_data.h"
+#include "kv/datadir/node_data.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

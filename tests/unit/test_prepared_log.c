@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "kv/datadir/node_dir.h"
 #include "kv/disk/store_dir.h"
-#include "kv/server/node_dir.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 

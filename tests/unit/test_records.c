@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "kv/state/records.h"
+#include "kv/state/mvcc/records.h"
 #include "kv/state/request.h"
 #include "kv/state/rows.h"
 #include "tests/support/test.h"

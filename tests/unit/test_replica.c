@@ -458,7 +458,7 @@ TEST(test_replica_forwards_in_flight_are_bounded)
 
 /* Deadlines. */
 
-/* K3: ERR_NO_LEADER means never applied; and sequences have no holes (kv/state/session.h). */
+/* K3: ERR_NO_LEADER means never applied; and sequences have no holes (session.h). */
 TEST(test_replica_command_that_never_left_is_taken_out)
 {
     node_start();

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "kv/replica/join.h"
+#include "kv/membership/join.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 

@@ -1,7 +1,7 @@
 /*
  * test_replica_roster.c - what hellos can tell a replica about its members, and what they cannot.
  */
-#include "kv/replica/join.h"
+#include "kv/membership/join.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 #include "tests/support/test_signer.h"

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 #include "tests/support/test.h"

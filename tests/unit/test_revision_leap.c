@@ -1,7 +1,7 @@
 /*
  * test_revision_leap.c - the revision at which a restored or repaired cluster goes on.
  */
-#include "kv/server/revision_leap.h"
+#include "kv/offline/revision_leap.h"
 #include "kv/state/request.h"
 #include "tests/support/test.h"
 

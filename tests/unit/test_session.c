@@ -2,7 +2,7 @@
  * test_session.c - the exactly-once table. K2.
  */
 
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 
 #include <string.h>
 

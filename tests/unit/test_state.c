@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "kv/state/rows.h"
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 #include "tests/support/test_state.h"

@@ -26,7 +26,7 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "kv/disk/leveldb_check.h"
+#include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "tests/support/test.h"

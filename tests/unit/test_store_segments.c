@@ -10,7 +10,7 @@
 
 #include "base/crc32c.h"
 #include "base/enc.h"
-#include "kv/disk/segments.h"
+#include "kv/disk/segments/segments.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 

@@ -3,7 +3,7 @@
  * a node would not do what it does.
  */
 
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include <openssl/x509.h>
 
 #include "base/mem.h"
-#include "net/tls_internal.h"
+#include "net/tls/tls_internal.h"
 #include "tests/support/test.h"
 
 static EVP_PKEY *key; /* of both ends */

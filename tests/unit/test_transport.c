@@ -3,7 +3,7 @@
  * lost or closed. Strangers are in test_transport_strangers.c.
  */
 
-#include "net/transport.h"
+#include "net/peer/transport.h"
 
 #include <netdb.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * test_transport_lanes.c - the two lanes of a link, and the reports of lost frames.
  */
 
-#include "net/transport.h"
+#include "net/peer/transport.h"
 
 #include <string.h>
 #include <sys/socket.h>

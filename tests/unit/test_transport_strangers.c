@@ -9,7 +9,7 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "tests/support/test.h"
 #include "tests/support/transport_end.h"
 

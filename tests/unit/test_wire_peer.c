@@ -15,7 +15,7 @@
 #include "base/rng.h"
 #include "tests/support/death.h"
 #include "tests/support/guard.h"
-#include "net/transport.h"
+#include "net/peer/transport.h"
 #include "tests/support/hex.h"
 #include "tests/support/wire_fixture.h"
 #include "tests/support/test.h"

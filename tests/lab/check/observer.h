@@ -32,7 +32,7 @@
 #define SYNOD_TESTS_LAB_CHECK_OBSERVER_H
 
 #include "consensus/consensus.h"
-#include "kv/disk/logstore.h"
+#include "kv/disk/log/logstore.h"
 
 enum { OBSERVER_ID_MAX = 255 }; /* a run must not use more ids (asserted) */
 

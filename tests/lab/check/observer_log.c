@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "kv/state/request.h"
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "tests/lab/check/observer_internal.h"
 
 enum { SIZE_MIN = 1024 };

@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/json.h"
-#include "kv/cli/cli_options.h"
+#include "kv/config/cli_options.h"
 #include "tests/lab/scenario/scenario.h"
 #include "tests/lab/scenario/swarm.h"
 

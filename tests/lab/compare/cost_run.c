@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "proto/wire_peer.h"
 #include "tests/lab/compare/compare.h"
 #include "tests/lab/play/play_tally.h"

@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "base/suggest.h"
-#include "kv/cli/cli_options.h"
+#include "kv/config/cli_options.h"
 
 enum { PATH_TEXT_MAX = 4096 };
 

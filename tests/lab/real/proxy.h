@@ -3,7 +3,7 @@
  *
  * A listener on 127.0.0.1 for each ordered pair (from, to): the shim makes node `from` dial it
  * instead of node `to`. Nodes send their messages on the connections they open and only there
- * (net/transport.h); what comes back on those are answers to the connection itself, as of a
+ * (net/peer/transport.h); what comes back on those are answers to the connection itself, as of a
  * handshake. What the bytes say is not looked at.
  *
  * A connection is under the state of the link it was dialled on, both ways. While from -> to is cut

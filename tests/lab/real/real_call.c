@@ -11,7 +11,7 @@
 #include "base/rng.h"
 #include "kv/client/client.h"
 #include "kv/state/request.h"
-#include "net/grpc.h"
+#include "net/http/grpc.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

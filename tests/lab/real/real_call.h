@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "net/tls_channel.h"
+#include "net/tls/tls_channel.h"
 #include "tests/lab/run/run.h"
 
 struct uv_loop_s;

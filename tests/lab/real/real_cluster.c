@@ -10,7 +10,7 @@
 
 #include "base/blob.h"
 #include "kv/cli/cli.h"
-#include "net/tls_issue.h"
+#include "net/tls/tls_issue.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "kv/server/node_dir.h"
+#include "kv/datadir/node_dir.h"
 #include "proto/configuration.pb-c.h"
 #include "tests/lab/real/real_internal.h"
 

@@ -13,7 +13,7 @@
 #define RUN_COUNT_MAP(X)                                                                           \
     X(EVENTS, "events")                                                                            \
     X(MESSAGES, "messages sent")                                                                   \
-    X(BYTES, "bytes sent") /* as frames of net/frame.h, also when messages travel as objects */    \
+    X(BYTES, "bytes sent") /* as frames of frame.h, also when messages travel as objects */        \
     X(PAYLOAD, "bytes of payload, once for each link") /* these three: check/waste.h */            \
     X(REPEATED, "bytes of payload sent again")                                                     \
     X(WASTED, "bytes sent again without a loss")                                                   \

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "kv/state/session.h"
+#include "kv/state/session/session.h"
 #include "tests/lab/run/call_log.h"
 #include "tests/lab/run/run_internal.h"
 #include "tests/lab/run/zipf.h"

@@ -10,8 +10,8 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "kv/state/auth.h"
-#include "kv/state/session.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/session/session.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/lab/run/run_internal.h"

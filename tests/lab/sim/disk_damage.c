@@ -38,7 +38,7 @@ static int bad(struct buf *error, const char *path, const char *what)
     return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: %s; " REMEDY, path, what);
 }
 
-/* As check_logs in kv/disk/leveldb_check.c, from the newest file to the oldest. */
+/* As check_logs in kv/disk/leveldb/leveldb_check.c, from the newest file to the oldest. */
 static int check_wals(const struct sim_files *f, const char *path, struct buf *error)
 {
     bool newer_written = false;

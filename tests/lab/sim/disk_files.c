@@ -319,8 +319,8 @@ bool sim_files_recover(struct sim_files *f)
  * Every write-ahead file is cut on its own. If a part of the older one goes and records of the
  * newer one stay, there is a hole. Cut at the end of a record it shows nowhere. Cut inside a
  * record: LevelDB, which takes the end of any file for the end of what was written, would drop the
- * torn record and go on with the newer file; kv/disk/leveldb_check refuses that with ERR_CORRUPT
- * (sim_files_check), as the older file was complete before the newer one was begun.
+ * torn record and go on with the newer file; kv/disk/leveldb/leveldb_check refuses that with
+ * ERR_CORRUPT (sim_files_check), as the older file was complete before the newer one was begun.
  */
 void sim_files_crash(struct sim_files *f, struct sim_disk *d)
 {

@@ -172,7 +172,7 @@ uint64_t sim_files_size(const struct sim_files *f);
 
 /* ---- disk_damage.c ---- */
 
-/* What kv/disk/store_dir, kv/disk/leveldb_check and LevelDB say when the files are opened. */
+/* What kv/disk/store_dir, leveldb_check and LevelDB say when the files are opened. */
 MUST_USE int sim_files_check(const struct sim_files *f, const char *path, struct buf *error);
 
 bool sim_db_flip(struct sim_db *db, enum sim_class class); /* false: no byte of that kind */

@@ -1,6 +1,7 @@
 /*
- * sim_greet.c - connections between nodes, as net/transport makes them: each node dials every peer,
- * both ends say a hello, and the newest connection of a pair takes the place of the one before.
+ * sim_greet.c - connections between nodes, as net/peer/transport makes them: each node dials every
+ * peer, both ends say a hello, and the newest connection of a pair takes the place of the one
+ * before.
  *
  * A hello may be old when it arrives: who sent it may be gone, and even its disk. Messages do not
  * wait for connections here; sim_network.c delivers them as soon as the receiver is up.

@@ -2,7 +2,7 @@
  * sim_member.c - how a machine gets an id and loses it: what `synod serve` does around a replica.
  *
  * A machine's name and addresses are its number. A node without an id shows its claim to one
- * machine after the other, in the hellos of kv/replica/join.h.
+ * machine after the other, in the hellos of kv/membership/join.h.
  */
 #include "base/assert.h"
 #include "base/enc.h"

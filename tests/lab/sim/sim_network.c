@@ -15,7 +15,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/replica/replica_link.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "proto/wire_peer.h"
 #include "tests/lab/sim/sim_internal.h"
 #include "tests/support/own_engine.h"

@@ -11,7 +11,7 @@
  */
 #include <inttypes.h>
 
-#include "kv/replica/heal.h"
+#include "kv/membership/heal.h"
 #include "tests/lab/sim/sim_internal.h"
 
 enum {

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "kv/state/auth.h"
-#include "kv/state/session.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/session/session.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

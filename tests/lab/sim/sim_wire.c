@@ -1,10 +1,11 @@
 /*
  * sim_wire.c - how many bytes a message is between real nodes, without encoding it: a frame of
- * net/frame.h around a body of proto/wire_peer.h, whose head is PeerMessage of proto/peer.proto.
- * Encoding every message to count its bytes would cost a simulated run a third more.
+ * net/peer/frame.h around a body of proto/wire_peer.h, whose head is PeerMessage of
+ * proto/peer.proto. Encoding every message to count its bytes would cost a simulated run a third
+ * more.
  */
 #include "base/enc.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "tests/lab/sim/sim_internal.h"
 
 enum {

@@ -28,7 +28,7 @@ import (
 func TestErrorTextsAndCodesAreInEtcdsTable(t *testing.T) {
 	pair := regexp.MustCompile(`GRPC_([A-Z_]+),\s*"(etcdserver: [^"]*)"`)
 	count := 0
-	for _, file := range must(filepath.Glob("kv/api/*.c")) {
+	for _, file := range append(must(filepath.Glob("kv/api/*.c")), must(filepath.Glob("kv/api/*/*.c"))...) {
 		for _, found := range pair.FindAllStringSubmatch(string(must(os.ReadFile(file))), -1) {
 			var code codes.Code
 			must(0, code.UnmarshalJSON(fmt.Appendf(nil, "%q", found[1])))

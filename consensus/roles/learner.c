@@ -1,0 +1,342 @@
+/*
+ * learner.c - notices, values and questions about chosen slots (Paxos Made Simple 2.3). See
+ * learner.h.
+ */
+#include "consensus/roles/learner.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+void learner_note_commit(struct learner *n, const struct engine *e, const struct message *m)
+{
+    int rank = membership_rank(&e->options.members, m->from);
+    if (m->type == MSG_PULL_REPLY) {
+        return; /* it names no commit, and its giver may be no voter */
+    }
+    ASSERT(rank >= 0);
+    /* The newest heartbeat counts, whatever was said before it: a wrong number does not last. */
+    uint64_t known = m->type == MSG_PAXOS_HEARTBEAT ? 0 : n->peer_commit[rank];
+    n->peer_commit[rank] = u64_max(known, m->commit);
+    if (m->type == MSG_PAXOS_HEARTBEAT) {
+        uint64_t bit = UINT64_C(1) << rank;
+        n->peers[rank] = (struct learner_peer){.sending = m->hint.index, .commit = m->commit};
+        n->deaf = (m->seen >> e->self_rank & 1) != 0 ? n->deaf & ~bit : n->deaf | bit;
+    }
+}
+
+/* Bitmap by rank of the peers that this node hears, and that hear it. */
+static uint64_t linked(const struct learner *n, const struct engine *e)
+{
+    return engine_heard(e, e->options.election_us) & ~n->deaf;
+}
+
+/* The first slot whose value a peer is sending; LOG_INDEX_MAX: none. */
+static uint64_t first_coming(const struct learner *n, const struct engine *e)
+{
+    uint64_t peers = linked(n, e);
+    uint64_t first = LOG_INDEX_MAX;
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        if ((peers >> r & 1) != 0 && n->peers[r].sending != 0) {
+            first = u64_min(first, n->peers[r].sending);
+        }
+    }
+    return first;
+}
+
+bool learner_expects(const struct learner *n, const struct engine *e)
+{
+    return (n->asked & linked(n, e)) != 0 || engine_pulls(e) ||
+           first_coming(n, e) <= log_commit(e->log) + 1;
+}
+
+uint64_t learner_known_commit(const struct learner *n, const struct engine *e)
+{
+    uint64_t known = log_commit(e->log);
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        if (n->peer_commit[r] > known &&
+            (engine_heard(e, e->options.election_us) & (UINT64_C(1) << r)) != 0) {
+            known = n->peer_commit[r];
+        }
+    }
+    return known;
+}
+
+void learner_choose(struct learner *n, struct engine *e, const struct entry *entry)
+{
+    struct log *l = e->log;
+    if (entry->index <= log_commit(l) || !log_has_room(l, entry->index)) {
+        return;
+    }
+    const struct slot *s = log_slot(l, entry->index);
+    if (s != NULL && s->state == SLOT_CHOSEN) {
+        return;
+    }
+    struct entry chosen = *entry;
+    /* What is accepted here under the same or a higher ballot is this value (P6), and is written.
+     */
+    bool held = s != NULL && s->state == SLOT_ACCEPTED && s->epoch >= entry->epoch;
+    if (held) {
+        chosen.epoch = s->epoch;
+    }
+    if (s != NULL && s->state == SLOT_ACCEPTED && s->value->crc != chosen.value->crc) {
+        engine_mark(e, MARK_CHOSEN_IS_ANOTHER);
+    }
+    uint64_t commit = log_commit(l);
+    if (log_choose(l, &chosen) != OK) {
+        return;
+    }
+    if (!held) {
+        engine_write_entry(e, &chosen);
+    }
+    n->chosen_count++;
+    engine_trace(e, (struct trace_event){.kind = TRACE_CHOSEN,
+                                         .epoch = chosen.epoch,
+                                         .index = chosen.index,
+                                         .hash = chosen.value->crc});
+    if (log_commit(l) > commit) {
+        engine_trace(e, (struct trace_event){.kind = TRACE_COMMIT, .index = log_commit(l)});
+    }
+}
+
+uint64_t learner_choose_notice(struct learner *n, struct engine *e, struct notice notice)
+{
+    uint64_t i = u64_max(notice.first, log_commit(e->log) + 1);
+    for (; i <= notice.last; i++) {
+        const struct slot *s = log_slot(e->log, i);
+        if (s == NULL || s->state == SLOT_EMPTY) {
+            break;
+        }
+        if (s->state == SLOT_CHOSEN) {
+            continue;
+        }
+        if (s->epoch < notice.ballot) {
+            break; /* may be another value: it must be learned */
+        }
+        const struct entry entry = {i, s->epoch, s->value};
+        learner_choose(n, e, &entry);
+    }
+    return i;
+}
+
+void learner_on_chosen(struct learner *n, struct engine *e, const struct message *m)
+{
+    learner_note_commit(n, e, m);
+    for (uint32_t k = 0; k < m->entries_count; k++) {
+        learner_choose(n, e, &m->entries[k]);
+    }
+    if (m->entries_count > 0 || m->pos.index == 0 || m->epoch == 0) {
+        return;
+    }
+    uint64_t i = m->pos.index;
+    uint64_t last = u64_min(m->last, log_last(e->log)); /* bounds the loop, whatever was sent */
+    while (i <= last) {
+        i = learner_choose_notice(n, e, (struct notice){i, last, m->epoch}) + 1;
+    }
+}
+
+static void reply_from_memory(struct engine *e, const struct message *m, struct message *reply)
+{
+    for (uint64_t i = m->pos.index; i <= m->last; i++) {
+        const struct slot *s = log_slot(e->log, i);
+        if (s == NULL || s->state != SLOT_CHOSEN) {
+            return;
+        }
+        uint64_t bytes = reply->bytes + s->value->bytes.size;
+        if (reply->entries_count > 0 && bytes > e->options.message_bytes_max) {
+            reply->hint.index = i;
+            return;
+        }
+        const struct entry entry = {i, s->epoch, s->value};
+        message_add_entry(reply, &entry);
+    }
+}
+
+void learner_on_learn(struct engine *e, const struct message *m)
+{
+    if (m->pos.index < log_mem_first(e->log)) {
+        engine_offer(e, m->from);
+        if (!m->reject) {
+            return; /* if the pull does not help, the empty answer to a probe sends it elsewhere */
+        }
+    }
+    struct message *reply = message_new(MSG_PAXOS_LEARN_REPLY, m->from);
+    const struct slot *first = log_slot(e->log, m->pos.index);
+    reply->pos.index = m->pos.index;
+    reply->commit = log_commit(e->log);
+    reply->ctx = m->ctx;
+    reply->reject = m->reject && first != NULL && first->state == SLOT_CHOSEN;
+    if (!m->reject) {
+        reply_from_memory(e, m, reply);
+    }
+    engine_send_now(e, reply);
+}
+
+void learner_on_learn_reply(struct learner *n, struct engine *e, const struct message *m)
+{
+    int rank = membership_rank(&e->options.members, m->from);
+    ASSERT(rank >= 0);
+    learner_note_commit(n, e, m);
+    uint64_t before = log_commit(e->log);
+    for (uint32_t k = 0; k < m->entries_count; k++) {
+        learner_choose(n, e, &m->entries[k]);
+    }
+    if (n->asked == 0 || m->pos.index != n->asked_first || (m->ctx != 0 && m->ctx != n->question)) {
+        return; /* an answer to an older question */
+    }
+    n->asked = 0;
+    n->ask_us = e->now_us; /* more of the same at once, or the next peer */
+    if (log_commit(e->log) == before && !m->reject) {
+        n->tried |= UINT64_C(1) << rank;
+    } else if (m->hint.index != 0) {
+        engine_pull(e, m->from); /* a window of replies fills a long link, and one does not */
+        n->watch_index = 0;
+        n->pull_us = e->now_us + e->options.election_us;
+    }
+}
+
+/* Whom to ask for slot `index`: `prefer` if it knows, else the next one that does and was not
+ * tried. */
+static int pick_peer(const struct learner *n, const struct engine *e, uint64_t index, int prefer)
+{
+    uint32_t count = e->options.members.count;
+    uint64_t heard = engine_heard(e, e->options.election_us);
+    int fallback = -1;
+    for (uint32_t k = 0; k <= count; k++) {
+        /* First the preferred one; the others follow from our own rank on, to spread the load. */
+        uint32_t rank = ((uint32_t) e->self_rank + k) % count;
+        if (k == 0) {
+            if (prefer < 0) {
+                continue;
+            }
+            rank = (uint32_t) prefer;
+        }
+        uint64_t bit = UINT64_C(1) << rank;
+        if ((int) rank == e->self_rank || n->peer_commit[rank] < index || (n->tried & bit) != 0) {
+            continue;
+        }
+        if ((heard & bit) != 0) {
+            return (int) rank;
+        }
+        fallback = fallback < 0 ? (int) rank : fallback;
+    }
+    return fallback;
+}
+
+/* The last slot that no peer is sending, as far as their heartbeats are new enough to tell. */
+static uint64_t last_missing(const struct learner *n, const struct engine *e)
+{
+    uint64_t peers = linked(n, e);
+    uint64_t last = first_coming(n, e) - 1;
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        if ((peers >> r & 1) != 0 && n->peers[r].sending != 0) {
+            last = u64_min(last, u64_max(n->peers[r].commit, n->settled));
+        }
+    }
+    return last;
+}
+
+/* Lowers the end of a question over the slots whose values this node has. If the first slot is
+ * empty, later accepted values are probably the chosen ones, and a notice will say so. */
+static uint64_t without_held(const struct log *l, uint64_t last)
+{
+    uint64_t first = log_commit(l) + 1;
+    const struct slot *s = log_slot(l, first);
+    uint8_t held = s == NULL || s->state == SLOT_EMPTY ? SLOT_ACCEPTED : SLOT_CHOSEN;
+    while (last > first && (s = log_slot(l, last)) != NULL && s->state >= held) {
+        last--;
+    }
+    return last;
+}
+
+static void send_question(struct learner *n, struct engine *e, uint32_t rank, bool probe)
+{
+    struct message *m = message_new(MSG_PAXOS_LEARN, e->options.members.ids[rank]);
+    m->pos.index = n->asked_first;
+    m->last = n->asked_last;
+    m->commit = log_commit(e->log);
+    m->ctx = n->question;
+    m->reject = probe;
+    engine_send_now(e, m);
+    /* A node of 1.0.0 answers a probe with the values, so it is asked ever more rarely. */
+    uint64_t waited_us = n->peers[rank].sending == 0 ? e->now_us - n->asked_us : 0;
+    n->ask_us = e->now_us + u64_max(e->options.resend_us, waited_us);
+}
+
+/* The answer is late. Returns whether it is worth waiting for, and then sends a probe. */
+static bool probe(struct learner *n, struct engine *e)
+{
+    if ((n->asked & linked(n, e)) == 0 || e->now_us - n->asked_us > engine_payload_timeout(e)) {
+        return false;
+    }
+    uint32_t rank = 0;
+    while (n->asked >> rank != 1) {
+        rank++;
+    }
+    send_question(n, e, rank, true);
+    return true;
+}
+
+static void ask(struct learner *n, struct engine *e, int prefer)
+{
+    uint64_t last = last_missing(n, e);
+    n->tried |= n->asked; /* no answer in time */
+    n->asked = 0;
+    if (last < n->watch_index || engine_pulls(e) || e->now_us < n->pull_us) {
+        n->ask_us = e->now_us + u64_max(e->options.heartbeat_us / 4, 1);
+        return;
+    }
+    int rank = pick_peer(n, e, n->watch_index, prefer);
+    if (rank < 0) {
+        n->tried = 0; /* nobody left: the round begins anew after a pause */
+        n->ask_us = e->now_us + e->options.resend_us;
+        return;
+    }
+    n->question++;
+    n->asked = UINT64_C(1) << rank;
+    n->asked_first = n->watch_index;
+    n->asked_last = without_held(e->log, u64_min(last, n->peer_commit[rank]));
+    n->asked_us = e->now_us;
+    engine_mark(e, MARK_LEARN_ASKED);
+    send_question(n, e, (uint32_t) rank, false);
+}
+
+/* Notes which slots have been known as chosen for longer than the pause between two heartbeats. */
+static void settle(struct learner *n, const struct engine *e, uint64_t known)
+{
+    if (e->now_us >= n->settle_us) {
+        n->settled = n->settling;
+        n->settling = known;
+        n->settle_us = e->now_us + e->options.heartbeat_us + e->options.heartbeat_us / 4;
+    }
+}
+
+uint64_t learner_poll(struct learner *n, struct engine *e, int prefer)
+{
+    uint64_t want = log_commit(e->log) + 1;
+    uint64_t known = learner_known_commit(n, e);
+    if (known < want || !log_has_room(e->log, want)) {
+        n->watch_index = 0;
+        n->asked = 0;
+        n->pull_us = 0;
+        n->settle_us = 0;
+        n->settling = 0;
+        return UINT64_MAX;
+    }
+    settle(n, e, known);
+    if (n->watch_index != want && n->asked != 0 && want <= n->asked_last) {
+        n->watch_index = want; /* the answer that is awaited has this slot, too */
+    } else if (n->watch_index != want) {
+        /* Newly behind. Far behind: ask at once. A little: the value is probably on its way. When
+         * our last question brought us here, go on without a pause. */
+        bool flowing = n->watch_index != 0 && n->ask_us <= e->now_us && n->asked == 0;
+        bool far = known - want >= e->options.inflight_max;
+        n->watch_index = want;
+        n->tried = 0;
+        n->asked = 0;
+        n->ask_us = far || flowing ? e->now_us : e->now_us + e->options.resend_us / 2;
+    }
+    if (n->ask_us <= e->now_us && (engine_pulls(e) || !probe(n, e))) {
+        ask(n, e, prefer);
+    }
+    return n->ask_us;
+}

@@ -1,0 +1,334 @@
+/*
+ * api_auth.c - etcdserverpb.Auth. Most methods are plain requests to the state machine.
+ *
+ * Three have a password. bcrypt takes 50 ms or more for it, so another thread hashes one at a time,
+ * and addresses and connections take turns. Only the hash goes into the log.
+ */
+#include <crypt.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kv/api/api_internal.h"
+#include "kv/state/auth/auth.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    PASSWORD_SIZE_MAX = 72, /* bcrypt ignores what follows */
+    HASH_SIZE = 60,
+    SALT_DIGITS = 22,
+    COST = 10, /* as etcd; each step doubles the time */
+    COST_MAX = 14,
+    WAITING_MAX = 512,
+    ADDRESS_WAITING_MAX = 384,
+    CONNECTION_WAITING_MAX = 128,
+};
+
+/* The password that is being hashed. The other thread has it until api_password_done. */
+struct api_password {
+    uint64_t call;
+    struct caller caller; /* of a login; user 0: it fails */
+    char text[PASSWORD_SIZE_MAX + 1];
+    char known[HASH_SIZE + 1]; /* of a login; empty: hash with a new salt */
+    char hash[HASH_SIZE + 1];  /* empty: libcrypt has failed */
+    struct crypt_data room;
+};
+
+/* The three requests begin alike. */
+struct credentials {
+    const char *name;
+    const char *password;
+};
+
+static struct credentials credentials_of(const struct api_call *call, const void *request)
+{
+    const Api__AuthUserAddRequest *add = request;
+    const Api__AuthUserChangePasswordRequest *change = request;
+    const Api__AuthenticateRequest *login = request;
+    return call->tag == TAG_USER_ADD        ? (struct credentials){add->name, add->password}
+           : call->tag == TAG_USER_PASSWORD ? (struct credentials){change->name, change->password}
+                                            : (struct credentials){login->name, login->password};
+}
+
+/* Of a call that waits; in the arena. */
+static struct credentials credentials_kept(const struct api_call *call)
+{
+    struct ProtobufCMessage *request;
+    arena_reset(&call->api->arena);
+    int err =
+        pb_unpack(call->method->request, blob_bytes(call->message), &call->api->arena, &request);
+    ASSERT(err == OK); /* as it did before */
+    return credentials_of(call, request);
+}
+
+/* Goes on with this request in place of the client's. */
+static int execute_instead(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    api_retain(call, &call->message, pb_blob(request));
+    return api_execute(call, NULL);
+}
+
+static int password_set(struct api_call *call, const char *name, const char *hash)
+{
+    Api__AuthUserAddRequest add = API__AUTH_USER_ADD_REQUEST__INIT;
+    Api__AuthUserChangePasswordRequest change = API__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    struct bytes old;
+    if (call->tag == TAG_USER_PASSWORD &&
+        auth_login(replica_state(call->api->replica), bytes_str(name), &old).user != 0 &&
+        bytes_empty(old)) { /* the state machine would change nothing, and say OK */
+        return api_refuse(call, GRPC_FAILED_PRECONDITION,
+                          "this user was added with --no-password and can get none; nothing was "
+                          "changed; give its roles to a new user, made with 'synod user add NAME'");
+    }
+    add.name = change.name = PB_TEXT(name);
+    add.hashedpassword = change.hashedpassword = PB_TEXT(hash);
+    return execute_instead(call, call->tag == TAG_USER_ADD ? &add.base : &change.base);
+}
+
+/* ---- The queue */
+
+static bool is_login(const struct api_call *call)
+{
+    return call->method->access == API_LOGIN;
+}
+
+/* The address that had the last turn comes last. Else the connection that has been without a turn
+ * longest comes first. */
+static uint64_t rank(const struct api_connection *c)
+{
+    return c->hashed + (c->address == c->api->hashed_address ? c->api->hashes + 1 : 0);
+}
+
+/* Ends the calls that have waited too long. Of the others, gives the oldest of the first rank; or
+ * NULL. */
+static struct api_call *next_in_turn(struct api *a)
+{
+    struct api_call *next = NULL;
+    LIST_FOR_EACH_SAFE(&a->passwords, node, after) {
+        struct api_call *call = list_entry(node, struct api_call, node);
+        if (a->clock_us > call->deadline_us) {
+            api_fail(call, ERR_TOO_MANY_REQUESTS);
+        } else if (next == NULL || rank(call->connection) < rank(next->connection)) {
+            next = call;
+        }
+    }
+    return next;
+}
+
+/* A login without a user is hashed like any other, so its time does not tell which names exist. */
+static void hash_next(struct api *a)
+{
+    struct api_call *call = a->password == NULL ? next_in_turn(a) : NULL;
+    if (call == NULL) {
+        return;
+    }
+    list_remove(&call->node);
+    call->connection->hashed = ++a->hashes;
+    a->hashed_address = call->connection->address;
+    const struct credentials given = credentials_kept(call);
+    struct api_password *p = xcalloc(1, sizeof *p);
+    p->call = call->id;
+    bool fits = snprintf(p->text, sizeof p->text, "%s", given.password) <= PASSWORD_SIZE_MAX;
+    if (is_login(call) && fits) {
+        struct bytes known;
+        struct caller caller = auth_login(replica_state(a->replica), bytes_str(given.name), &known);
+        if (known.size == HASH_SIZE) {
+            memcpy(p->known, known.data, HASH_SIZE);
+            p->caller = caller;
+        }
+    }
+    a->password = p;
+    a->options.hash(a->options.ctx);
+}
+
+static int hash_later(struct api_call *call)
+{
+    uint32_t all = 0;
+    uint32_t near = 0;
+    uint32_t own = 0;
+    LIST_FOR_EACH(&call->api->passwords, node) {
+        const struct api_connection *c = list_entry(node, struct api_call, node)->connection;
+        all++;
+        near += c->address == call->connection->address;
+        own += c == call->connection;
+    }
+    if (all >= WAITING_MAX || near >= ADDRESS_WAITING_MAX || own >= CONNECTION_WAITING_MAX) {
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    list_push_back(&call->api->passwords, &call->node);
+    hash_next(call->api);
+    return OK;
+}
+
+/* Writes bcrypt's prefix and a random salt to `setting`, because musl has no crypt_gensalt.
+ * Returns `setting`, or NULL if the system has no random bytes. */
+static const char *new_setting(char setting[HASH_SIZE + 1])
+{
+    static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    uint8_t salt[SALT_DIGITS];
+    if (RAND_bytes(salt, sizeof salt) != 1) {
+        return NULL;
+    }
+    salt[SALT_DIGITS - 1] &= 0x30; /* A salt has 128 bits, so its last digit holds only two. */
+    char *to = setting + snprintf(setting, HASH_SIZE + 1, "$2b$%02d$", COST);
+    for (size_t i = 0; i < SALT_DIGITS; i++) {
+        *to++ = digits[salt[i] % 64];
+    }
+    *to = '\0';
+    return setting;
+}
+
+void api_password_hash(struct api *a)
+{
+    struct api_password *p = a->password;
+    char fresh[HASH_SIZE + 1];
+    const char *setting = p->known[0] != '\0' ? p->known : new_setting(fresh);
+    const char *hash = setting == NULL ? NULL : crypt_r(p->text, setting, &p->room);
+    if (hash != NULL && strlen(hash) == HASH_SIZE) {
+        memcpy(p->hash, hash, HASH_SIZE);
+    }
+    OPENSSL_cleanse(p->text, sizeof p->text);
+}
+
+/* The token is as old as the hash that it was checked against. So a change of the password ends it,
+ * even one that this node has not seen yet. */
+static int login_answer(struct api_call *call, const struct api_password *p)
+{
+    const struct state *s = replica_state(call->api->replica);
+    char token[API_TOKEN_TEXT_SIZE + 1];
+    if (!auth_enabled(s)) {
+        return ERR_AUTH_OFF;
+    }
+    if (CRYPTO_memcmp(p->hash, p->known, HASH_SIZE) != 0 || auth_check_user(s, p->caller) != OK) {
+        return ERR_AUTH_FAILED;
+    }
+    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
+    Api__AuthenticateResponse response = API__AUTHENTICATE_RESPONSE__INIT;
+    api_token_make(call->api, p->caller, token);
+    header.revision = state_revision(s);
+    response.header = &header;
+    response.token = token;
+    api_answer(call, &header, &response.base);
+    return OK;
+}
+
+void api_password_done(struct api *a)
+{
+    struct api_password *p = a->password;
+    struct api_call *call = map_get(&a->calls, p->call);
+    int err = OK;
+    if (call != NULL && is_login(call)) {
+        err = login_answer(call, p);
+    } else if (call != NULL && p->hash[0] == '\0') {
+        api_refuse(call, GRPC_INTERNAL, "the libcrypt of this node cannot hash with bcrypt");
+    } else if (call != NULL) {
+        err = password_set(call, credentials_kept(call).name, p->hash);
+    }
+    if (err != OK) {
+        api_fail(call, err);
+    }
+    free(p);
+    a->password = NULL;
+    hash_next(a);
+}
+
+/* ---- Methods */
+
+/* After ERR_AUTH_OFF, a client that was given a user name goes on without a token. */
+static int authenticate(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    (void) request; /* it is read when its turn comes */
+    return auth_enabled(replica_state(call->api->replica)) ? hash_later(call) : ERR_AUTH_OFF;
+}
+
+/* Whether this is the base64 of a hash such as "$2b$10$" and 53 characters. */
+static bool hash_decode(const char *text, char ret_hash[HASH_SIZE + 1])
+{
+    static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    char kind[2];
+    char cost[3];
+    int head = 0;
+    ret_hash[HASH_SIZE] = '\0';
+    return strlen(text) == HASH_SIZE / 3 * 4 &&
+           EVP_DecodeBlock((uint8_t *) ret_hash, (const uint8_t *) text, HASH_SIZE / 3 * 4) ==
+               HASH_SIZE &&
+           sscanf(ret_hash, "$2%1[aby]$%2[0-9]$%n", kind, cost, &head) == 2 && head == 7 &&
+           strspn(ret_hash + head, digits) == HASH_SIZE - 7 && strtol(cost, NULL, 10) >= 4 &&
+           strtol(cost, NULL, 10) <= COST_MAX;
+}
+
+static int password_take(struct api_call *call, const void *request, const char *hashed)
+{
+    const struct credentials given = credentials_of(call, request);
+    char hash[HASH_SIZE + 1];
+    if (strlen(given.password) > PASSWORD_SIZE_MAX) {
+        return api_refuse(call, GRPC_INVALID_ARGUMENT, "a password has at most %d bytes",
+                          PASSWORD_SIZE_MAX);
+    }
+    if (given.password[0] != '\0' || hashed[0] == '\0') {
+        return hash_later(call);
+    }
+    if (!hash_decode(hashed, hash)) {
+        return api_refuse(call, GRPC_INVALID_ARGUMENT,
+                          "hashedPassword must be the base64 of a bcrypt hash of cost 4 to %d",
+                          COST_MAX);
+    }
+    return password_set(call, given.name, hash);
+}
+
+static int user_add(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__AuthUserAddRequest *r = (const Api__AuthUserAddRequest *) message;
+    bool none = r->options != NULL && r->options->no_password;
+    return none ? password_set(call, r->name, "") : password_take(call, r, r->hashedpassword);
+}
+
+static int user_change_password(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__AuthUserChangePasswordRequest *r =
+        (const Api__AuthUserChangePasswordRequest *) message;
+    return password_take(call, r, r->hashedpassword);
+}
+
+static int auth_enable(struct api_call *call, const struct ProtobufCMessage *none)
+{
+    Api__AuthEnableRequest request = API__AUTH_ENABLE_REQUEST__INIT;
+    uint8_t key[AUTH_KEY_SIZE];
+    (void) none;
+    if (RAND_bytes(key, sizeof key) != 1) {
+        return api_refuse(call, GRPC_INTERNAL, "this node gets no random bytes from its system");
+    }
+    request.synod_key = PB_DATA(bytes_of(key, sizeof key));
+    return execute_instead(call, &request.base);
+}
+
+const struct api_method api_auth_methods[] = {
+    {"/etcdserverpb.Auth/AuthEnable", auth_enable, NULL, TAG_AUTH_ENABLE, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/AuthDisable", api_execute, NULL, TAG_AUTH_DISABLE, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/AuthStatus", api_execute, NULL, TAG_AUTH_STATUS, NULL, API_OPEN},
+    {"/etcdserverpb.Auth/Authenticate", authenticate, &api__authenticate_request__descriptor, 0,
+     NULL, API_LOGIN},
+    {"/etcdserverpb.Auth/UserAdd", user_add, &api__auth_user_add_request__descriptor, TAG_USER_ADD,
+     NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/UserChangePassword", user_change_password,
+     &api__auth_user_change_password_request__descriptor, TAG_USER_PASSWORD, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/UserDelete", api_execute, NULL, TAG_USER_DELETE, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/UserGrantRole", api_execute, NULL, TAG_USER_GRANT, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/UserRevokeRole", api_execute, NULL, TAG_USER_REVOKE, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/UserGet", api_execute, NULL, TAG_USER_GET, NULL, API_USER},
+    {"/etcdserverpb.Auth/UserList", api_execute, NULL, TAG_USER_LIST, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/RoleAdd", api_execute, NULL, TAG_ROLE_ADD, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/RoleDelete", api_execute, NULL, TAG_ROLE_DELETE, NULL, API_ROOT_HERE},
+    {"/etcdserverpb.Auth/RoleGrantPermission", api_execute, NULL, TAG_ROLE_GRANT, NULL,
+     API_ROOT_HERE},
+    {"/etcdserverpb.Auth/RoleRevokePermission", api_execute, NULL, TAG_ROLE_REVOKE, NULL,
+     API_ROOT_HERE},
+    {"/etcdserverpb.Auth/RoleGet", api_execute, NULL, TAG_ROLE_GET, NULL, API_USER},
+    {"/etcdserverpb.Auth/RoleList", api_execute, NULL, TAG_ROLE_LIST, NULL, API_ROOT_HERE},
+    {0},
+};

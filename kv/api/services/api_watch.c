@@ -1,0 +1,107 @@
+/*
+ * api_watch.c - etcdserverpb.Watch: requests into the hub (kv/watch/watch.h), responses out of it.
+ *
+ * A client that has sent its last request keeps getting events, as in etcd.
+ */
+#include "base/enc.h"
+#include "kv/api/api_error.h"
+#include "kv/api/api_internal.h"
+#include "kv/state/auth/auth.h"
+#include "kv/watch/watch.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+static int watch_request(struct api_call *call, const struct ProtobufCMessage *message)
+{
+    const Api__WatchRequest *request = (const Api__WatchRequest *) message;
+    struct watch_stream *watchers = api_watchers(call);
+    switch (request->request_union_case) {
+    case API__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
+        watch_stream_deny(watchers,
+                          auth_check_user(replica_state(call->api->replica), call->caller));
+        return watch_create(watchers, request->create_request);
+    case API__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
+        watch_cancel(watchers, request->cancel_request->watch_id);
+        return OK;
+    case API__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
+        watch_request_progress(watchers);
+        return OK;
+    default:
+        return OK; /* of a newer client, perhaps: its watchers go on */
+    }
+}
+
+static const char *cancel_reason(int refusal)
+{
+    switch (refusal) {
+    case ERR_PERMISSION:
+        return "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+    case ERR_AUTH_TOKEN:
+        return "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+    case ERR_USER_EMPTY:
+        return "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";
+    case OK:
+        return "";
+    case ERR_EXISTS:
+        return "mvcc: duplicate watch ID provided on the WatchStream";
+    case ERR_INVALID:
+        return "mvcc: watcher range is empty";
+    default:
+        return api_error_of(refusal).text;
+    }
+}
+
+/* Writes a varint field, unless it is zero; returns its end. */
+static uint8_t *put_field(uint8_t *at, uint8_t number, uint64_t value)
+{
+    if (value == 0) {
+        return at;
+    }
+    *at++ = (uint8_t) (number << 3);
+    return at + enc_put_varint(at, value);
+}
+
+/* Encoded by hand, with the numbers of rpc.proto: protobuf-c took an eighth of an event's cost. */
+static int send_events(struct api_call *call, const struct watch_response *r)
+{
+    enum { HEADER_TAG = 1 << 3 | 2, WATCH_ID = 2, FRAGMENT = 7 };
+    enum { CLUSTER_ID = 1, MEMBER_ID, REVISION, RAFT_TERM };
+    uint8_t own[2 + 6 * (1 + ENC_VARINT_MAX)] = {HEADER_TAG};
+    uint8_t *at = put_field(own + 2, CLUSTER_ID, call->api->cluster_id);
+    at = put_field(at, MEMBER_ID, call->api->self);
+    at = put_field(at, REVISION, (uint64_t) r->revision);
+    at = put_field(at, RAFT_TERM, call->api->epoch);
+    own[1] = (uint8_t) (at - own - 2);
+    at = put_field(at, WATCH_ID, (uint64_t) r->id);
+    at = put_field(at, FRAGMENT, r->fragment);
+    return api_send_encoded(call, bytes_of(own, (size_t) (at - own)), r->pieces, r->pieces_count);
+}
+
+static int watch_pull(struct api_call *call)
+{
+    struct watch_response next;
+    if (!watch_stream_next(api_watchers(call), &next)) {
+        return ERR_AGAIN;
+    }
+    if (next.pieces_count > 0) {
+        return send_events(call, &next);
+    }
+    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
+    Api__WatchResponse response = API__WATCH_RESPONSE__INIT;
+    header.revision = next.revision;
+    response.header = &header;
+    response.watch_id = next.id;
+    response.created = next.created;
+    response.canceled = next.canceled;
+    response.compact_revision = next.compact_revision;
+    response.cancel_reason = PB_TEXT(cancel_reason(next.refusal));
+    return api_send(call, &header, &response.base);
+}
+
+static const struct api_stream_ops watch_ops = {.requests = true, .pull = watch_pull};
+
+const struct api_method api_watch_methods[] = {
+    {"/etcdserverpb.Watch/Watch", watch_request, &api__watch_request__descriptor, 0, &watch_ops,
+     API_WATCHER},
+    {0},
+};

@@ -1,0 +1,112 @@
+/*
+ * cli_txn.c - txn: a transaction in etcdctl's text format from stdin.
+ */
+#include "base/text.h"
+#include "base/unicode.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/cli/keys/cli_txn_parse.h"
+#include "proto/rpc.pb-c.h"
+
+enum { STDIN_MAX = 64 * 1024 * 1024, REMARKS_MAX = 1024 * 1024 };
+
+/* Whether it can change nothing; such a one is a read for the client, too. */
+static bool only_reads(struct Api__RequestOp *const *ops, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i]->request_case != API__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool only_counts(const struct Api__RequestOp *op)
+{
+    return op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE &&
+           op->request_range->count_only;
+}
+
+static void print_txn(struct cli *cli, const struct Api__TxnRequest *asked,
+                      const struct Api__TxnResponse *txn)
+{
+    struct Api__RequestOp *const *ops = txn->succeeded ? asked->success : asked->failure;
+    size_t count = txn->succeeded ? asked->n_success : asked->n_failure;
+    cli_print(cli, "%s\n", txn->succeeded ? "SUCCESS" : "FAILURE");
+    for (size_t i = 0; i < txn->n_responses && i < count; i++) {
+        const struct Api__ResponseOp *op = txn->responses[i];
+        cli_print(cli, "\n");
+        bool range = op->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
+        if (range && only_counts(ops[i])) {
+            cli_print(cli, "%lld\n", (long long) op->response_range->count);
+        } else if (range) {
+            cli_print_kvs(cli, op->response_range->kvs, op->response_range->n_kvs);
+        } else if (op->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_PUT) {
+            cli_print_put(cli, op->response_put);
+        } else if (op->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE) {
+            cli_print_del(cli, op->response_delete_range);
+        }
+    }
+}
+
+static int run_txn(struct cli *cli, const struct cli_args *args)
+{
+    struct Api__TxnRequest txn = API__TXN_REQUEST__INIT;
+    struct ProtobufCMessage *answer = NULL;
+    struct buf text;
+    int err = cli_read_stdin(STDIN_MAX, &text);
+    int code;
+    (void) args;
+    if (err != OK) {
+        return cli_fail(cli, CLI_LOCAL, "cannot read the transaction from stdin: %s",
+                        err_text(err));
+    }
+    struct buf remarks;
+    buf_init(&remarks, REMARKS_MAX);
+    if (cli_txn_parse(buf_bytes(&text), &cli->arena, &txn, &remarks) == OK) {
+        for (struct bytes rest = buf_bytes(&remarks); rest.size > 0;) {
+            const struct bytes line = unicode_next_line(&rest);
+            cli_note("synod txn: warning: %.*s", (int) line.size, (const char *) line.data);
+        }
+        bool write =
+            !only_reads(txn.success, txn.n_success) || !only_reads(txn.failure, txn.n_failure);
+
+        code = cli_call(cli, CLIENT_TXN, write, &txn.base, &api__txn_response__descriptor, &answer);
+    } else {
+        text_add(&cli->error, "%.*s; see 'synod txn --help'", (int) remarks.size,
+                 (const char *) remarks.data);
+        code = cli_fail_error(cli, CLI_USAGE);
+    }
+    if (answer != NULL) {
+        print_txn(cli, &txn, (struct Api__TxnResponse *) answer);
+    }
+    buf_release(&remarks);
+    buf_release(&text);
+    return code;
+}
+
+const struct cli_command cli_txn = {
+    .group = "Keys and values",
+    .name = "txn",
+    .summary = "read a transaction from stdin and run it",
+    .description =
+        "A transaction has three parts, and an empty line ends each: compares; operations if all\n"
+        "of them hold; operations if not. Prints SUCCESS or FAILURE and the answer of each\n"
+        "operation. FAILURE means that a compare did not hold; it is no error.\n"
+        "\n"
+        "  compares    mod, create, version, lease or value of a key: = != < >\n"
+        "              mod(\"key\") > \"0\"      create(\"key\") = \"0\": the key does not exist\n"
+        "  operations  put KEY VALUE [--prev-kv] [--lease ID]\n"
+        "              get KEY [RANGE_END] [--prefix] [--from-key] [--limit N] [--rev N]\n"
+        "                  [--keys-only] [--count-only]\n"
+        "              del KEY [RANGE_END] [--prefix] [--from-key] [--prev-kv]\n"
+        "  words       bare, 'as it is', or \"with \\n \\t \\\\ \\\" \\x00 \\u00e9\"\n",
+    .examples = "  synod txn <<'END'\n"
+                "  create(\"lock\") = \"0\"\n"
+                "\n"
+                "  put lock mine\n"
+                "\n"
+                "  get lock\n"
+                "  END\n",
+    .client = true,
+    .run = run_txn,
+};

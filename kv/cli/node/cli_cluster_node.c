@@ -1,0 +1,46 @@
+/*
+ * cli_cluster_node.c - how a node of a local cluster runs `synod cluster start` and `stop` for the
+ * buttons of the live page.
+ *
+ * The node does not do that work itself. It must not block, and it would lose the lock on its
+ * directory if it looked at the locks of the nodes: closing any descriptor of a file ends them.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "kv/cli/node/cli_cluster.h"
+#include "kv/server/server.h"
+
+void cluster_buttons_init(struct cluster_buttons *b, const struct cli_env *env, const char *dir)
+{
+    *b = (struct cluster_buttons){.env = env, .dir = dir};
+    (void) signal(SIGCHLD, SIG_IGN); /* so no command stays as a zombie; the signal exists */
+}
+
+int cluster_buttons_press(void *buttons, const struct api_process *order)
+{
+    struct cluster_buttons *b = buttons;
+    char id[16];
+    size_t i = 0;
+    while (i < ARRAY_SIZE(b->commands) && b->commands[i] != 0 &&
+           waitpid((pid_t) b->commands[i], NULL, WNOHANG) == 0) {
+        i++;
+    }
+    if (i == ARRAY_SIZE(b->commands)) {
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    (void) snprintf(id, sizeof id, "%u", order->member); /* it fits */
+    const char *verb = order->start ? "start" : "stop";
+    const char *args[] = {
+        "synod", "cluster", verb, id, "--dir", b->dir, order->kill ? "--kill" : NULL, NULL};
+    DIAG_INFO("a client asks for: synod cluster %s %s%s", verb, id, order->kill ? " --kill" : "");
+    int err = cluster_spawn(b->env, args, NULL, &b->commands[i]);
+    if (err != 0) {
+        DIAG_WARN("cannot run that command: %s", strerror(err));
+    }
+    return err == 0 ? OK : ERR_IO;
+}

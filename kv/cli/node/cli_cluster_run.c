@@ -1,0 +1,572 @@
+/*
+ * cli_cluster_run.c - the processes of a local cluster: start, wait until ready, watch, stop.
+ *
+ * One loop of waiting for signals, SIGCHLD among them: this command does nothing else. Nodes get a
+ * session of their own, so that a Ctrl-C in the terminal reaches only us and they are stopped once.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "kv/cli/node/cli_cluster.h"
+#include "net/address.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    STOP_MS = 10000, /* longer than a node's own patience with open requests, timing.grace_ms */
+    KILL_MS = 5000,
+    POLL_MS = 50,
+    ASK_MS = 500,
+    ADOPT_MS = 1000,
+    FREE_POLLS = 20, /* a node that was killed lets go of its lock a moment before its ports */
+};
+
+struct node {
+    const char *name;
+    uint32_t id;
+    int64_t pid; /* 0: it does not run */
+    bool ours;   /* a child of this process */
+    bool ready;
+    char answer[256];          /* why not */
+    const char *listen_client; /* a node that was moved while it was down must be told */
+    const char *listen_peer;
+};
+
+struct run {
+    struct cluster *cluster;
+    struct node nodes[NODES_MAX];
+    uint32_t count;
+    sigset_t signals;
+    const char *question; /* the path of the call that a node answers when it is ready */
+    bool is_new;          /* no node of the folder has data */
+    bool stopping;
+    bool failed; /* a node ended that should not */
+};
+
+/* ---- Waiting ---- */
+
+/* The next signal to this process, or 0 when none comes in time. */
+static int wait_signal(const struct run *r, uint64_t ms)
+{
+    const struct timespec t = {(time_t) (ms / 1000), (long) (ms % 1000) * 1000000};
+    int number = sigtimedwait(&r->signals, NULL, &t);
+    return number > 0 ? number : 0;
+}
+
+static void tell_end(const struct run *r, const struct node *n, int status)
+{
+    const char *line = cluster_last_log(r->cluster, n->name);
+    if (r->stopping) {
+        cli_note("%s (process %" PRId64 ") stopped", n->name, n->pid);
+    } else if (WIFSIGNALED(status)) {
+        cli_note("%s (node %u) was ended by signal %d (%s); the last line of its log: %.1000s",
+                 n->name, n->id, WTERMSIG(status), strsignal(WTERMSIG(status)), line);
+    } else {
+        cli_note("%s (node %u) exited with code %d; the last line of its log: %.1000s", n->name,
+                 n->id, WEXITSTATUS(status), line);
+    }
+}
+
+/* Notices nodes that have ended; gives how many run, of all or of ours. */
+static uint32_t look(struct run *r, bool ours)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        struct node *n = &r->nodes[i];
+        int status = 0;
+        bool ended = n->ours ? waitpid((pid_t) n->pid, &status, WNOHANG) != 0
+                             : cluster_pid(r->cluster, n->name) != n->pid;
+        if (n->pid != 0 && ended) {
+            tell_end(r, n, status);
+            r->failed = r->failed || (!r->stopping && status != 0);
+            n->pid = 0;
+            n->ours = false;
+        }
+        count += n->pid != 0 && (n->ours || !ours);
+    }
+    return count;
+}
+
+/* ---- Stopping ---- */
+
+static void signal_nodes(const struct run *r, bool ours, int number)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct node *n = &r->nodes[i];
+        if (n->pid != 0 && (n->ours || !ours)) {
+            (void) kill((pid_t) n->pid, number); /* gone: the next look notices it */
+        }
+    }
+}
+
+/* Stops all nodes, or only ours, first by this signal. Gives an enum cli_exit. */
+static int stop(struct run *r, bool ours, int number)
+{
+    uint64_t began = cli_now_ms();
+    bool killed = false;
+    r->stopping = true;
+    signal_nodes(r, ours, number);
+    while (look(r, ours) > 0) {
+        /* A script that was interrupted with us may send its SIGTERM after the terminal's SIGINT:
+         * only who presses Ctrl-C again means it. */
+        bool again = wait_signal(r, POLL_MS) == SIGINT;
+        if (!killed && (again || cli_now_ms() - began >= STOP_MS)) {
+            cli_note("some nodes still run: killing them");
+            killed = true;
+            signal_nodes(r, ours, SIGKILL);
+        } else if (cli_now_ms() - began >= STOP_MS + KILL_MS) {
+            return cli_fail(r->cluster->cli, CLI_LOCAL, "some nodes cannot be killed");
+        }
+    }
+    return CLI_OK;
+}
+
+/* ---- Starting ---- */
+
+/* Finds the processes of the named nodes. Gives an enum cli_exit. */
+static int run_begin(struct run *r)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD};
+    const struct cluster *c = r->cluster;
+    for (uint32_t i = 0; i < r->count; i++) {
+        r->nodes[i].pid = cluster_pid(c, r->nodes[i].name);
+        if (r->nodes[i].pid < 0) {
+            return cli_fail(c->cli, CLI_LOCAL,
+                            "%s runs in another container or on another machine: use 'synod "
+                            "cluster' there",
+                            r->nodes[i].name);
+        }
+    }
+    (void) sigemptyset(&r->signals); /* these fail only for a signal that does not exist */
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        (void) sigaddset(&r->signals, numbers[i]);
+    }
+    (void) sigprocmask(SIG_BLOCK, &r->signals, NULL);
+    return CLI_OK;
+}
+
+static bool in_use(const struct config_address *a)
+{
+    struct addresses found;
+    struct address_text own;
+    address_resolve(a->host, a->port, &found);
+    /* Of other trouble the node says what is wrong. */
+    return addresses_own(&found, &own) && address_try(own.text, a->port) == EADDRINUSE;
+}
+
+/* Whoever listens where a node should would answer in its place, and look like this cluster. */
+static int check_addresses(struct run *r, struct node *n)
+{
+    struct cli *cli = r->cluster->cli;
+    struct config *config = r->cluster->config;
+    if (config_set_node(config, n->id, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    n->listen_client = cli_address(cli, "", &config->listen_client);
+    n->listen_peer = cli_address(cli, "", &config->listen_peer);
+    const struct config_address *const addresses[] = {&config->listen_client, &config->listen_peer};
+    for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
+        for (uint32_t polls = 0; in_use(addresses[i]); polls++) {
+            if (polls == FREE_POLLS || wait_signal(r, POLL_MS) != 0) {
+                return cli_fail(cli, CLI_PORT_IN_USE,
+                                "%s cannot listen on %s: the address is in use, perhaps by another "
+                                "cluster; choose other ports with --base-port PORT, or stop that "
+                                "cluster with 'synod cluster down --dir ITS_DIRECTORY'",
+                                n->name, cli_address(cli, "", addresses[i]));
+            }
+        }
+    }
+    return CLI_OK;
+}
+
+int cluster_spawn(const struct cli_env *env, const char *const *args, const char *log,
+                  int64_t *ret_pid)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    pid_t pid = 0;
+    (void) sigemptyset(&none);
+    (void) posix_spawn_file_actions_init(&files); /* all of these fail only without memory */
+    (void) posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
+    if (log != NULL) {
+        (void) posix_spawn_file_actions_addopen(&files, 1, log, O_WRONLY | O_CREAT | O_APPEND,
+                                                0666);
+        (void) posix_spawn_file_actions_adddup2(&files, 1, 2);
+    }
+    (void) posix_spawnattr_init(&attributes);
+    (void) posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    (void) posix_spawnattr_setsigmask(&attributes, &none);
+    int err =
+        posix_spawn(&pid, env->program, &files, &attributes, (char **) (uintptr_t) args, environ);
+    (void) posix_spawn_file_actions_destroy(&files);
+    (void) posix_spawnattr_destroy(&attributes);
+    if (err == 0) {
+        *ret_pid = pid;
+    }
+    return err;
+}
+
+static int spawn(struct run *r, struct node *n)
+{
+    struct cluster *c = r->cluster;
+    const char *args[] = {
+        "synod",
+        "serve",
+        "--config",
+        cluster_path(c, "cluster", ".yaml"),
+        "--node",
+        n->name,
+        "--data-dir",
+        cluster_path(c, n->name, ""),
+        "--listen-client",
+        n->listen_client,
+        "--listen-peer",
+        n->listen_peer,
+        "--local-cluster",
+        c->dir,
+        NULL,
+        NULL,
+        NULL,
+        NULL,
+        NULL,
+    };
+    const char **more = &args[ARRAY_SIZE(args) - 5];
+    if (r->is_new) {
+        *more++ = "--init-delay=0"; /* there is no member that could dial in */
+    }
+    if (c->certs != NULL) {
+        *more++ = "--tls-dir";
+        *more++ = c->certs;
+    }
+    /* Founders that lost their data would begin a second cluster beside the later members. */
+    *more = c->changed ? NULL : "--init";
+    int err = cluster_spawn(c->cli->env, args, cluster_path(c, n->name, ".log"), &n->pid);
+    if (err != 0) {
+        return cli_fail(c->cli, CLI_LOCAL, "cannot start %s: %s", n->name, strerror(err));
+    }
+    n->ours = true;
+    return CLI_OK;
+}
+
+/* Asks each node that has not answered yet. Gives whether all that run are ready. */
+static bool ask(struct run *r, struct blob *question)
+{
+    struct client_request requests[CLIENT_ENDPOINTS_MAX];
+    struct client_result results[CLIENT_ENDPOINTS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (r->nodes[i].pid != 0 && !r->nodes[i].ready) {
+            requests[count++] = (struct client_request){.path = r->question,
+                                                        .message = question,
+                                                        .timeout_ms = ASK_MS,
+                                                        .endpoint = (int32_t) i};
+        }
+    }
+    uint32_t ready = 0;
+    if (count > 0) {
+        client_blocking_call(r->cluster->cli->client, requests, count, results);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        (void) snprintf(r->nodes[requests[i].endpoint].answer, sizeof r->nodes[0].answer, "%s",
+                        results[i].text); /* a longer one is cut */
+        r->nodes[requests[i].endpoint].ready = results[i].outcome == CLIENT_OK;
+        ready += results[i].outcome == CLIENT_OK;
+    }
+    return ready == count;
+}
+
+/* Waits until all nodes serve. One that ends instead is reported; a majority goes on without it,
+ * unless the cluster is new, which begins with all its members. Gives an enum cli_exit.
+ *
+ * A node that lives and does not listen yet can be mistaken for one that serves: when another
+ * cluster took its address after check_addresses, and is ready before this node tries to listen. */
+static int wait_ready(struct run *r, bool is_new_cluster, uint64_t wait_ms)
+{
+    uint64_t began = cli_now_ms();
+    int code = cli_connect(r->cluster->cli);
+    struct blob *question = blob_new(0); /* it has no fields */
+    bool ready = false;
+    while (code == CLI_OK && !ready) {
+        ready = ask(r, question);
+        int number = ready ? 0 : wait_signal(r, POLL_MS);
+        uint32_t running = look(r, false); /* an answer counts only if the node lives */
+        if (number != 0 && number != SIGCHLD) {
+            code = CLI_LOCAL;
+        } else if (running < r->count && (is_new_cluster || running <= r->count / 2)) {
+            code = CLI_LOCAL;
+        } else if (!ready && cli_now_ms() - began >= wait_ms) {
+            code = CLI_TIMED_OUT;
+        }
+    }
+    for (uint32_t i = 0; i < r->count && code == CLI_TIMED_OUT; i++) {
+        if (!r->nodes[i].ready) {
+            cli_note("%s does not answer (%s); the last line of its log: %.1000s", r->nodes[i].name,
+                     r->nodes[i].answer, cluster_last_log(r->cluster, r->nodes[i].name));
+        }
+    }
+    blob_unref(question);
+    return code;
+}
+
+/* The flag that names the directory, if a command needs it. */
+static const char *dir_flag(const struct cluster *c)
+{
+    return strcmp(c->dir, CLUSTER_DIR_DEFAULT) == 0 ? "" : cli_format(c->cli, " --dir %s", c->dir);
+}
+
+/* The engine of the newest configuration that a node shows. */
+static const char *running_engine(const struct cli *cli, const struct cli_node_status *rows)
+{
+    const char *engine = "unknown";
+    uint32_t newest = 0;
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        if (rows[i].outcome == CLIENT_OK && rows[i].status->synod_configuration >= newest) {
+            newest = rows[i].status->synod_configuration;
+            engine = rows[i].status->synod_engine;
+        }
+    }
+    return engine;
+}
+
+/* With its whole path, so that it works in any directory. */
+static void print_file(struct cli *cli, const char *variable, const char *path)
+{
+    char *whole = path == NULL ? NULL : realpath(path, NULL);
+    if (whole != NULL) {
+        cli_print(cli, "\n  export SYNOD_%s='%.3000s'", variable, whole);
+    }
+    free(whole);
+}
+
+/* What the user can do now. */
+static void tell_ready(struct run *r, uint32_t running)
+{
+    const struct cluster *c = r->cluster;
+    struct cli *cli = c->cli;
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    const char *program = cli->env->name;
+    const char *dir = dir_flag(c);
+    int code = cli_ask_status(cli, rows);
+    ASSERT(code == CLI_OK); /* wait_ready has made the client */
+    const char *engine = running_engine(cli, rows);
+    const char *other = strcmp(engine, "raft") == 0 ? "multipaxos" : "raft";
+    cli_print(cli, "\n%u node%s ready, engine %.60s; data and logs are in %s\n\n", running,
+              running == 1 ? " is" : "s are", engine, c->dir);
+    cli_print_status(cli, rows);
+    if (c->engine != NULL && strcmp(c->engine, engine) != 0) {
+        other = c->engine;
+        cli_print(cli,
+                  "\nThe engine is not %s: a cluster that has data keeps the one it ran last.\n",
+                  other);
+    }
+    cli_print(cli, "\nThe live page, for a browser: %s%s/\n",
+              strstr(cli->endpoints[0], "://") == NULL ? "http://" : "", cli->endpoints[0]);
+    cli_print(cli, "\nNext, in any terminal:\n  export SYNOD_ENDPOINTS=");
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        cli_print(cli, "%s%s", i == 0 ? "" : ",", cli->endpoints[i]);
+    }
+    print_file(cli, "CACERT", cli->tls.ca);
+    print_file(cli, "CERT", cli->tls.cert);
+    print_file(cli, "KEY", cli->tls.key);
+    cli_print(cli,
+              "\n  %s put greeting hello\n  %s get greeting\n  %s status\n"
+              "  etcdctl --endpoints $SYNOD_ENDPOINTS%s%s get greeting\n"
+              "  %s cluster engine %s    # changes the engine while the cluster serves\n",
+              program, program, program, cli->tls.ca == NULL ? "" : " --cacert \"$SYNOD_CACERT\"",
+              cli->tls.cert == NULL ? "" : " --cert \"$SYNOD_CERT\" --key \"$SYNOD_KEY\"", program,
+              other);
+    if (running == r->count) {
+        cli_print(cli,
+                  "  kill -9 %" PRId64 "    # %s dies; now put, get and status again\n"
+                  "  %s cluster up --detach%s    # starts it again\n",
+                  r->nodes[0].pid, r->nodes[0].name, program, dir);
+    }
+    cli_print(cli, "  %s cluster down%s    # stops all nodes\n", program, dir);
+    cli_print(cli, "\nTo see how the engines agree, in a browser, run in the source:\n"
+                   "  make playground    # writes build/playground.html\n");
+}
+
+/* Nodes that another command started, also in place of one of ours. */
+static void tell_left(const struct run *r)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        int64_t pid = cluster_pid(r->cluster, r->nodes[i].name);
+        if (pid > 0) {
+            cli_note("%s (process %" PRId64 ") still runs; 'synod cluster down%s' stops it",
+                     r->nodes[i].name, pid, dir_flag(r->cluster));
+        }
+    }
+}
+
+/* A node that one of ours has started for the live page becomes our child (cluster_start), and so
+ * does the command that did it, if its node ends first. Gives how many of ours run. */
+static uint32_t adopt(struct run *r)
+{
+    siginfo_t ended = {0};
+    bool stranger = waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 && ended.si_pid != 0;
+    for (struct node *n = r->nodes; n < r->nodes + r->count; n++) {
+        stranger = stranger && n->pid != ended.si_pid;
+    }
+    if (stranger) {
+        (void) waitpid(ended.si_pid, NULL, 0); /* it has ended */
+    }
+    (void) look(r, true); /* frees the places of those that have ended */
+    for (struct node *n = r->nodes; n < r->nodes + r->count; n++) {
+        int64_t pid = n->pid == 0 ? cluster_pid(r->cluster, n->name) : 0;
+        if (pid > 0 && waitpid((pid_t) pid, NULL, WNOHANG) == 0) {
+            cli_note("%s runs again, as process %" PRId64, n->name, pid);
+            n->pid = pid;
+            n->ours = true;
+        }
+    }
+    return look(r, true);
+}
+
+/* Until the nodes that this process started have ended or a signal comes. */
+static int watch(struct run *r)
+{
+    int number = SIGCHLD;
+    int code = CLI_OK;
+    cli_print(r->cluster->cli, "\nCtrl-C stops the nodes that were started here.\n");
+    cli_flush(r->cluster->cli);
+    while (adopt(r) > 0 && (number == 0 || number == SIGCHLD)) {
+        number = wait_signal(r, ADOPT_MS);
+    }
+    if (number != 0 && number != SIGCHLD) {
+        cli_note("\nstopping the nodes; Ctrl-C once more kills them");
+        code = stop(r, true, SIGTERM);
+    } else {
+        cli_note("all nodes that were started here have ended");
+    }
+    tell_left(r);
+    return code;
+}
+
+int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
+{
+    int code = cluster_use_endpoints(c);
+    /* A linearizable read that needs no login: a node that answers also reaches a quorum. */
+    struct run r = {.cluster = c, .question = CLIENT_AUTH_STATUS};
+    for (; code == CLI_OK && r.count < c->config->cluster.members_count; r.count++) {
+        const struct config_member *m = &c->config->cluster.members[r.count];
+        r.nodes[r.count] = (struct node){.name = m->name, .id = m->id};
+    }
+    if (code == CLI_OK && c->certs != NULL) {
+        code = cli_cert_complete(c->cli, c->certs, c->config);
+        cli_flush(c->cli);
+    }
+    code = code != CLI_OK ? code : run_begin(&r);
+    if (code != CLI_OK) {
+        return code;
+    }
+    r.is_new = cluster_is_new(c);
+    uint32_t started = 0;
+    (void) prctl(PR_SET_CHILD_SUBREAPER, detach ? 0UL : 1UL); /* for adopt; else see tell_left */
+    for (uint32_t i = 0; i < r.count && code == CLI_OK; i++) {
+        code = r.nodes[i].pid == 0 ? check_addresses(&r, &r.nodes[i]) : CLI_OK;
+    }
+    for (uint32_t i = 0; i < r.count && code == CLI_OK; i++) {
+        if (r.nodes[i].pid != 0) {
+            cli_note("%s runs already, as process %" PRId64, r.nodes[i].name, r.nodes[i].pid);
+        } else {
+            cli_note("starting %s", r.nodes[i].name);
+            code = spawn(&r, &r.nodes[i]);
+            started++;
+        }
+    }
+    if (code == CLI_OK) {
+        code = wait_ready(&r, r.is_new, wait_ms);
+    }
+    if (code != CLI_OK) {
+        (void) stop(&r, true, SIGTERM); /* that it failed is said already */
+        return code;
+    }
+    tell_ready(&r, look(&r, false));
+    /* A connection that does not react would delay the nodes' stop. */
+    client_blocking_free(c->cli->client);
+    c->cli->client = NULL;
+    if (!detach && started > 0) {
+        code = watch(&r);
+    }
+    return r.failed ? CLI_LOCAL : code;
+}
+
+int cluster_stop(struct cluster *c)
+{
+    const char *names[NODES_MAX];
+    struct run r = {.cluster = c, .count = cluster_directories(c, names)};
+    for (uint32_t i = 0; i < r.count; i++) {
+        r.nodes[i].name = names[i];
+    }
+    int code = run_begin(&r);
+    if (code == CLI_OK && look(&r, false) == 0) {
+        cli_note("no node of %s runs", c->dir);
+    }
+    return code == CLI_OK ? stop(&r, false, SIGTERM) : code;
+}
+
+/* ---- One node ---- */
+
+/* Makes it the only node of the run, and its address the only endpoint. Gives an enum cli_exit. */
+static int run_begin_one(struct run *r, const char *node)
+{
+    struct cluster *c = r->cluster;
+    int64_t id = 0;
+    int code = cluster_use_endpoints(c);
+    ERR_IGNORE(cli_parse_number(node, &id)); /* else it is a name */
+    for (uint32_t i = 0; code == CLI_OK && i < c->config->cluster.members_count; i++) {
+        const struct config_member *m = &c->config->cluster.members[i];
+        if (m->id == id || strcmp(m->name, node) == 0) {
+            r->nodes[r->count++] = (struct node){.name = m->name, .id = m->id};
+            c->cli->endpoints[0] = c->cli->endpoints[i];
+            c->cli->endpoints_count = 1;
+            return run_begin(r);
+        }
+    }
+    return code != CLI_OK ? code
+                          : cli_fail(c->cli, CLI_USAGE,
+                                     "%s has no node '%.80s'; 'synod cluster status%s' lists them",
+                                     c->dir, node, dir_flag(c));
+}
+
+int cluster_start_one(struct cluster *c, const char *node, uint64_t wait_ms)
+{
+    struct run r = {.cluster = c, .question = CLIENT_STATUS};
+    struct node *n = r.nodes;
+    int code = run_begin_one(&r, node);
+    if (code == CLI_OK && n->pid == 0) {
+        code = check_addresses(&r, n);
+        code = code != CLI_OK ? code : spawn(&r, n);
+    }
+    code = code != CLI_OK ? code : wait_ready(&r, false, n->ours ? wait_ms : c->cli->timeout_ms);
+    if (code == CLI_OK) {
+        cli_note("%s runs as process %" PRId64, n->name, n->pid);
+    } else if (code == CLI_TIMED_OUT) {
+        cli_note("%s has process %" PRId64
+                 "; if that hangs, 'synod cluster stop %s --kill%s' ends it",
+                 n->name, n->pid, n->name, dir_flag(c));
+    }
+    return code;
+}
+
+int cluster_stop_one(struct cluster *c, const char *node, bool kill)
+{
+    struct run r = {.cluster = c};
+    int code = run_begin_one(&r, node);
+    if (code == CLI_OK && r.nodes[0].pid == 0) {
+        cli_note("%s does not run", r.nodes[0].name);
+    }
+    return code == CLI_OK ? stop(&r, false, kill ? SIGKILL : SIGTERM) : code;
+}

@@ -1,0 +1,202 @@
+/*
+ * cli_dump.c - `synod inspect`, `check` and `dump`: looks into a data directory that change
+ * nothing.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/offline/dump.h"
+#include "kv/server/server.h"
+
+enum { FLUSH_SIZE = 64 << 10, KEY_SIZE_MAX = 256 };
+
+/* Each command has the first few of these, but for `dump leveldb`. */
+enum { F_DATA_DIR, F_SECRETS, F_FROM, F_TO };
+enum { F_KEYS = 1, F_VERSIONS, F_TABLE, F_LOOKUP };
+
+static const struct cli_flag flags[] = {
+    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR", "data directory of the stopped node (needed)",
+                    NULL},
+    [F_SECRETS] = {"secrets", 0, FLAG_SWITCH, NULL,
+                   "also show the hashes of passwords, and the key that signs tokens", NULL},
+    [F_FROM] = {"from", 0, FLAG_NUMBER, "INDEX", "the first entry and promise to show", NULL},
+    [F_TO] = {"to", 0, FLAG_NUMBER, "INDEX", "the last one", NULL},
+};
+
+static const struct cli_flag leveldb_flags[] = {
+    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                    "data directory of a node, or one database in it (needed)", NULL},
+    [F_KEYS] = {"keys", 0, FLAG_SWITCH, NULL, "also show each key of each batch and block", NULL},
+    [F_VERSIONS] = {"versions", 0, FLAG_SWITCH, NULL,
+                    "draw the last 20 edits, each with the Version that it makes", NULL},
+    [F_TABLE] = {"table", 0, FLAG_NUMBER, "NUMBER", "draw the blocks of this table", NULL},
+    [F_LOOKUP] = {"lookup", 0, FLAG_TEXT, "HEX", "draw the way of a lookup of this key of LevelDB",
+                  NULL},
+};
+
+static bool write_line(void *ctx, struct bytes line)
+{
+    struct cli *cli = ctx;
+    cli_print_bytes(cli, line);
+    if (cli->out.size >= FLUSH_SIZE) {
+        cli_flush(cli);
+    }
+    return !cli->out_failed;
+}
+
+static int dump(struct cli *cli, const struct cli_args *args, struct dump_options options)
+{
+    options.dir = args->values[F_DATA_DIR].text;
+    options.write = write_line;
+    options.ctx = cli;
+    int err = dump_run(&options, &cli->error);
+    if (err == ERR_CORRUPT) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "the lines of type \"damage\" name damaged files, so other lines may be "
+                        "missing or old; 'synod check --data-dir %s' says what to do",
+                        options.part > DUMP_LEVELDB ? "NODE_DIR" : options.dir);
+    }
+    return err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
+}
+
+static int run_dump(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_value *v = args->values;
+    const struct dump_options options = {
+        .part = cli->command == &cli_dump_log ? DUMP_LOG : DUMP_STATE,
+        .from = (uint64_t) v[F_FROM].number,
+        .to = v[F_TO].set ? (uint64_t) v[F_TO].number : UINT64_MAX,
+        .secrets = v[F_SECRETS].set,
+    };
+    return options.from > options.to
+               ? cli_fail(cli, CLI_USAGE, "--from is above --to; exchange them")
+               : dump(cli, args, options);
+}
+
+static int run_dump_leveldb(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_value *v = args->values;
+    const char *hex = v[F_LOOKUP].set ? v[F_LOOKUP].text : "";
+    const size_t digits = strlen(hex);
+    uint8_t key[KEY_SIZE_MAX];
+    if (v[F_VERSIONS].set + v[F_TABLE].set + v[F_LOOKUP].set > 1) {
+        return cli_fail(cli, CLI_USAGE, "give only one of --versions, --table and --lookup");
+    }
+    if (digits % 2 != 0 || digits > 2 * sizeof key ||
+        strspn(hex, "0123456789abcdefABCDEF") != digits) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--lookup takes up to %d bytes, each as two hexadecimal digits; "
+                        "--keys shows keys in that form",
+                        KEY_SIZE_MAX);
+    }
+    for (size_t i = 0; i < digits / 2; i++) {
+        key[i] = (uint8_t) strtoul((char[]){hex[2 * i], hex[2 * i + 1], 0}, NULL, 16);
+    }
+    const struct dump_options options = {
+        .part = v[F_VERSIONS].set ? DUMP_VERSIONS
+                : v[F_TABLE].set  ? DUMP_TABLE
+                : v[F_LOOKUP].set ? DUMP_LOOKUP
+                                  : DUMP_LEVELDB,
+        .keys = v[F_KEYS].set,
+        .table = (uint64_t) v[F_TABLE].number,
+        .key = bytes_of(key, digits / 2),
+    };
+    return dump(cli, args, options);
+}
+
+static int run_check(struct cli *cli, const struct cli_args *args)
+{
+    int err = server_check(args->values[F_DATA_DIR].text, &cli->out, &cli->error);
+    return err == OK ? CLI_OK : err == ERR_CORRUPT ? CLI_REFUSED : cli_fail_error(cli, CLI_LOCAL);
+}
+
+static int run_inspect(struct cli *cli, const struct cli_args *args)
+{
+    const char *dir = args->words[0];
+    int err = server_inspect(dir, &cli->out, &cli->error);
+    if (err == ERR_NOT_FOUND) {
+        buf_clear(&cli->error);
+        return cli_fail(cli, CLI_LOCAL,
+                        "%s has neither a log nor a state; give the directory of one node, as in: "
+                        "synod inspect synod-data/n1",
+                        dir);
+    }
+    return err == OK ? CLI_OK : err == ERR_CORRUPT ? CLI_REFUSED : cli_fail_error(cli, CLI_LOCAL);
+}
+
+const struct cli_command cli_inspect = {
+    .group = "Data directories",
+    .name = "inspect",
+    .arguments = "DIR",
+    .summary = "tell in words what a node's data directory holds",
+    .description =
+        "Tells whose directory it is, what the node has voted or promised, which slots of its log "
+        "are chosen,\nthe last entries, the first keys, and what each file is for. It changes no "
+        "file, and the node may\nrun. 'synod check' looks for damage, and 'synod dump' prints "
+        "everything.\n",
+    .examples = "  synod inspect synod-data/n1\n",
+    .run = run_inspect,
+};
+
+#define DUMP_TEXT                                                                                  \
+    "\nEach line is a JSON object with a \"type\". No file changes. The dump goes on behind "      \
+    "damage, and then\nexits with 1. docs/inspecting.md explains the lines.\n"
+
+const struct cli_command cli_check = {
+    .group = "Data directories",
+    .name = "check",
+    .summary = "say whether the data of a stopped node is sound",
+    .description =
+        "Reads all that a start and the scrubber would read, and changes no file. It names the "
+        "first damage,\nand says what to do. Exit code 0: sound; 1: damaged, or no node starts "
+        "from it; 5: not checked,\nfor example because the node runs. Only the other nodes can "
+        "tell an old copy of a whole directory.\n",
+    .examples = "  synod check --data-dir /var/lib/synod\n",
+    .flags = flags,
+    .flags_count = F_DATA_DIR + 1,
+    .run = run_check,
+};
+
+const struct cli_command cli_dump_log = {
+    .group = "Data directories",
+    .name = "dump log",
+    .summary = "print the log of a stopped node as JSON lines",
+    .description = "Prints identity, configurations, hard state, entries with their commands, and "
+                   "promises.\n" DUMP_TEXT,
+    .examples = "  synod dump log --data-dir /var/lib/synod --from 100 --to 120\n"
+                "  synod dump log --data-dir /var/lib/synod | jq -c '.commands[]?'\n",
+    .flags = flags,
+    .flags_count = F_TO + 1,
+    .run = run_dump,
+};
+
+const struct cli_command cli_dump_state = {
+    .group = "Data directories",
+    .name = "dump state",
+    .summary = "print the state of a stopped node as JSON lines",
+    .description = "Prints the keys with their history, and the leases, sessions, alarms and "
+                   "users.\n" DUMP_TEXT,
+    .examples =
+        "  synod dump state --data-dir /var/lib/synod | jq -r '.kv.key // empty | @base64d'\n",
+    .flags = flags,
+    .flags_count = F_SECRETS + 1,
+    .run = run_dump,
+};
+
+const struct cli_command cli_dump_leveldb = {
+    .group = "Data directories",
+    .name = "dump leveldb",
+    .summary = "print LevelDB's edits, versions and tables, or draw them",
+    .description =
+        "Prints each VersionEdit of each MANIFEST, the Version that results, the batches "
+        "of the write-ahead\nfiles, and each table with its blocks. The node may "
+        "run.\n" DUMP_TEXT "\n--versions, --table and --lookup draw one database in text instead. "
+        "docs/leveldb.md explains them.\n",
+    .examples =
+        "  synod dump leveldb --data-dir /var/lib/synod | jq 'select(.type == \"version\")'\n"
+        "  synod dump leveldb --data-dir /var/lib/synod/state/series --versions\n",
+    CLI_FLAGS(leveldb_flags),
+    .run = run_dump_leveldb,
+};

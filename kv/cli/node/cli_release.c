@@ -1,0 +1,93 @@
+/*
+ * cli_release.c - `synod release`: lets a node that condemned its own log (D9) take part again.
+ */
+#include <inttypes.h>
+
+#include "kv/cli/cli_internal.h"
+#include "kv/datadir/node_dir.h"
+#include "kv/disk/log/logstore.h"
+
+enum { RELEASE_DATA_DIR, RELEASE_ACCEPT_LOSS };
+
+static const struct cli_flag release_flags[] = {
+    [RELEASE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                          "data directory of the stopped node (needed)", NULL},
+    [RELEASE_ACCEPT_LOSS] = {"accept-loss", 0, FLAG_SWITCH, NULL,
+                             "release the node; without it, only show what can be lost", NULL},
+};
+
+/* Two that forgot the same are a majority of three, and would go on without what the third has. */
+#define ONE_BY_ONE                                                                                 \
+    "Start all other nodes that can run first. If several are kept out, release one, start "       \
+    "it, and\nwait until 'synod status' shows that it has applied as much as the others; then "    \
+    "the next.\n"
+
+/* What is missing, and what can come of it. */
+static void tell(struct cli *cli, const char *dir, const struct identity *identity,
+                 const struct logstore_recovery *recovery)
+{
+    cli_print(cli, "node %u of cluster %s is kept out: the others have seen ", identity->node,
+              identity->name);
+    cli_print(cli, "%" PRIu64 " writes of its log, and %" PRIu64 " are in ", recovery->seen,
+              recovery->written);
+    cli_print_bytes(cli, bytes_str(dir));
+    cli_print(cli, ".\nIn the others it may have voted, promised, or stored what was acknowledged "
+                   "to clients. If it takes\npart again, acknowledged writes can be lost, and "
+                   "nodes can differ for ever.\nAs long as a majority of the other nodes runs, "
+                   "leave this one stopped: that loses nothing.\nA copy of the directory made "
+                   "after the node last ran loses nothing either.\n" ONE_BY_ONE);
+}
+
+static int release(struct cli *cli, const char *dir, struct logstore *log, bool accepted)
+{
+    const struct identity *identity = logstore_identity(log);
+    struct logstore_recovery recovery = {0};
+    int code = CLI_OK;
+    if (logstore_recover(log, UINT64_MAX, &recovery, &cli->error) != OK) {
+        code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be read: %.*s", dir,
+                        (int) cli->error.size, (const char *) cli->error.data);
+    } else if (!recovery.condemned) {
+        cli_print(cli, "node %u is not kept out by its log; nothing to release\n", identity->node);
+    } else if (!accepted) {
+        tell(cli, dir, identity, &recovery);
+        code = cli_fail(cli, CLI_REFUSED,
+                        "nothing was changed; --accept-loss releases the node in spite of that");
+    } else if (logstore_release(log) != OK) {
+        code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be written: %s", dir,
+                        logstore_last_error(log));
+    } else {
+        cli_print(cli, "node %u is released: start it as usual\n", identity->node);
+    }
+    logstore_recovery_release(&recovery);
+    return code;
+}
+
+static int run_release(struct cli *cli, const struct cli_args *args)
+{
+    const char *dir = args->values[RELEASE_DATA_DIR].text;
+    const struct logstore_options options = {.condemned = true};
+    struct logstore *log = NULL;
+    if (node_dir_stopped(dir, &cli->error) != OK ||
+        logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options, &log,
+                      &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    int code = release(cli, dir, log, args->values[RELEASE_ACCEPT_LOSS].set);
+    logstore_close(log);
+    return code;
+}
+
+const struct cli_command cli_release = {
+    .group = "Nodes and clusters",
+    .name = "release",
+    .summary = "let a node that lost writes of its log take part again",
+    .description =
+        "A node gives up its id when other nodes have seen writes that its log lacks: somebody "
+        "restored an\nold copy, or the disk lost synced writes. This command shows what is "
+        "missing. With --accept-loss it\nlets the node start again. Use that only when the "
+        "cluster cannot go on without the node:\nacknowledged writes may be lost with the missing "
+        "ones.\n" ONE_BY_ONE,
+    .examples = "  synod release --data-dir /var/lib/synod\n",
+    CLI_FLAGS(release_flags),
+    .run = run_release,
+};

@@ -1,0 +1,243 @@
+/*
+ * cli_repair.c - `synod repair plan` and `apply` (docs/repair.md).
+ *
+ * A plan is no file: its id is a hash of the survivors' logs, and `apply` works it out again.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "consensus/consensus.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/offline/node_repair.h"
+#include "kv/server/server.h"
+
+enum { REPAIR_DATA_DIR, REPAIR_PLAN, REPAIR_YES };
+
+static const struct cli_flag repair_flags[] = {
+    [REPAIR_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                         "data directory of the survivor that goes on (needed)", NULL},
+    [REPAIR_PLAN] = {"plan", 0, FLAG_TEXT, "ID", "as 'synod repair plan' has printed it (needed)",
+                     NULL},
+    [REPAIR_YES] = {"yes", 0, FLAG_SWITCH, NULL, "accept the loss without being asked", NULL},
+};
+
+static void tell_members(struct cli *cli, const struct node_repair *n)
+{
+    const struct configuration *last = &n->repair.last;
+    struct membership voters;
+    configuration_voters(last, &voters);
+    cli_print(cli, "cluster %s, configuration %u (%s): %u of %u voters survive, %u are needed\n",
+              n->survivors[0].identity.name, last->number, engine_name(engine_by_id(last->engine)),
+              n->repair.voters_left, voters.count, voters.count / 2 + 1);
+    uint64_t lost = membership_set(&last->members);
+    for (uint32_t i = 0; i < n->count; i++) {
+        const struct survivor *s = &n->survivors[i];
+        int rank = membership_rank(&last->members, survivor_id(s));
+        lost &= rank < 0 ? lost : ~(UINT64_C(1) << rank);
+        cli_print(cli, "member %u %s: entries up to %" PRIu64 ", chosen up to %" PRIu64 "%s\n",
+                  survivor_id(s), i == 0 ? "goes on alone" : "gives its log", s->log.last,
+                  survivor_chosen(s), s->damaged ? "; its log is damaged" : "");
+    }
+    for (uint64_t rest = lost; rest != 0; rest &= rest - 1) {
+        cli_print(cli, "member %u is given up\n", last->members.ids[__builtin_ctzll(rest)]);
+    }
+    if (lost != 0) {
+        cli_print(cli, "A member that is given up may hold later writes. If its directory still "
+                       "exists, add it to this\ncommand, even if the node does not start because "
+                       "its log is damaged.\n");
+    }
+}
+
+static void tell(struct cli *cli, const struct node_repair *n)
+{
+    const struct repair *r = &n->repair;
+    tell_members(cli, n);
+    cli_print(cli, "kept:        all entries up to index %" PRIu64 "\n", r->chosen);
+    if (r->held > r->chosen) {
+        cli_print(cli,
+                  "in doubt:    %" PRIu64 " to %" PRIu64 "; what survivors hold there takes "
+                  "effect, but the lost members may have given those revisions to other writes\n",
+                  r->chosen + 1, r->held);
+    }
+    if (r->holes > 0) {
+        cli_print(cli, "             of these, no survivor holds %" PRIu64 "\n", r->holes);
+    }
+    if (r->rivals > 0) {
+        cli_print(cli,
+                  "rivals:      %" PRIu64
+                  " other entries for those indexes take effect afterwards, and may overwrite "
+                  "later writes\n",
+                  r->rivals);
+    }
+    cli_print(
+        cli,
+        "may be lost: every index from %" PRIu64 " on, with writes that were acknowledged\n"
+        "revisions:   leap ahead by the clock, at least by a billion; the history is compacted\n",
+        r->held + 1);
+}
+
+static int fail(struct cli *cli, int err)
+{
+    bool local = err == ERR_NOT_FOUND || (err_is_fatal(err) && err != ERR_EMPTY);
+    return cli_fail_error(cli, local ? CLI_LOCAL : CLI_REFUSED);
+}
+
+static int plan(struct cli *cli, const struct cli_args *args, struct node_repair *n)
+{
+    int err = node_repair_read(n, &cli->error);
+    err = err != OK ? err : node_repair_plan(n, &cli->error);
+    if (err != OK) {
+        return fail(cli, err);
+    }
+    tell(cli, n);
+    cli_print(cli,
+              "Nothing was changed. If no other member can be brought back, run:\n"
+              "synod repair apply --plan %016" PRIx64 " --data-dir %s",
+              n->repair.id, n->dirs[0]);
+    for (uint32_t i = 0; i < args->words_count; i++) {
+        cli_print(cli, " %s", args->words[i]);
+    }
+    cli_print(cli, "\n");
+    return CLI_OK;
+}
+
+static int confirm(struct cli *cli)
+{
+    char answer[8];
+    cli_flush(cli);
+    if (!isatty(STDIN_FILENO)) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "nothing was changed, because there is no terminal to ask at; --yes "
+                        "accepts the loss");
+    }
+    (void) fputs("Type yes to accept the loss: ", stderr);
+    bool yes = fgets(answer, sizeof answer, stdin) != NULL && strcmp(answer, "yes\n") == 0;
+    return yes ? CLI_OK : cli_fail(cli, CLI_REFUSED, "nothing was changed");
+}
+
+static int apply_locked(struct cli *cli, const struct cli_args *args, struct node_repair *n)
+{
+    uint64_t id = strtoull(args->values[REPAIR_PLAN].text, NULL, 16);
+    n->plan = id;
+    int err = node_repair_read(n, &cli->error);
+    if (n->key != NULL && node_repair_done(n, id)) {
+        cli_print(cli, "this plan is applied already: start the node as usual\n");
+        return CLI_OK;
+    }
+    err = err != OK ? err : node_repair_plan(n, &cli->error);
+    if (err != OK) {
+        return fail(cli, err);
+    }
+    if (n->repair.id != id) {
+        return cli_fail(cli, CLI_REFUSED,
+                        "the plan was made for other directories, or one has changed since; "
+                        "nothing was changed; run 'synod repair plan' again");
+    }
+    tell(cli, n);
+    int code = args->values[REPAIR_YES].set ? CLI_OK : confirm(cli);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (node_repair_apply(n, &cli->error) != OK) {
+        ERR_IGNORE(buf_printf(&cli->error, "; mend that, and run this command again"));
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    cli_print(cli,
+              "member %u is the only one of the forced configuration %u; its old log is in %s\n"
+              "Start it as usual. Then 'synod member add' brings in others, also the survivors.\n",
+              survivor_id(n->survivors), n->repair.last.number + 1, node_repair_kept(n).text);
+    return CLI_OK;
+}
+
+static int apply(struct cli *cli, const struct cli_args *args, struct node_repair *n)
+{
+    const char *id = args->values[REPAIR_PLAN].text;
+    struct stat dir;
+    int lock = -1;
+    if (strlen(id) != 16 || strspn(id, "0123456789abcdef") < 16) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--plan ID is needed, with all 16 digits that 'synod repair plan' prints");
+    }
+    if (stat(n->dirs[0], &dir) == 0 && dir.st_uid != geteuid() && geteuid() == 0) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "the node could not use files that root makes in %s; run this command as "
+                        "the owner: sudo -u '#%u' synod repair apply ...",
+                        n->dirs[0], (unsigned) dir.st_uid);
+    }
+    int err = node_dir_lock(n->dirs[0], &lock, &cli->error);
+    if (err != OK) {
+        return fail(cli, err);
+    }
+    int code = apply_locked(cli, args, n);
+    (void) close(lock); /* nothing was written */
+    return code;
+}
+
+static int run_repair(struct cli *cli, const struct cli_args *args)
+{
+    if (args->words_count >= NODES_MAX) {
+        return cli_fail(cli, CLI_USAGE, "give at most %d copies", NODES_MAX - 1);
+    }
+    const char *dir = args->values[REPAIR_DATA_DIR].text;
+    int err = node_dir_stopped(dir, &cli->error);
+    if (err == ERR_LOCKED) {
+        buf_clear(&cli->error);
+        return cli_fail(cli, CLI_REFUSED,
+                        "the node of %s still runs; stop it only if 'synod status' shows that no "
+                        "quorum is left",
+                        dir);
+    }
+    if (err != OK) {
+        return fail(cli, err);
+    }
+    struct node_repair *n = xcalloc(1, sizeof *n);
+    n->random = cli->env->seed;
+    n->clock_us = server_wall_us();
+    n->dirs[n->count++] = dir;
+    for (uint32_t i = 0; i < args->words_count; i++) {
+        n->dirs[n->count++] = args->words[i];
+    }
+    int code = cli->command == &cli_repair_plan ? plan(cli, args, n) : apply(cli, args, n);
+    node_repair_release(n);
+    free(n);
+    return code;
+}
+
+const struct cli_command cli_repair_plan = {
+    .group = "Data directories",
+    .name = "repair plan",
+    .arguments = "[COPY...]",
+    .summary = "a quorum is lost for good: show what going on without it can lose",
+    .description =
+        "Stop all nodes that are left. Choose one to go on, and copy the data directories of the "
+        "others to its\nmachine. This command merges their logs, says which indexes may be lost, "
+        "and prints the command that\ndoes it. It changes nothing. It refuses if the survivors "
+        "are a quorum, or if a member still runs.\nIf a lost member can be brought back, do that "
+        "instead: it loses nothing.\nA node whose log is damaged is a survivor, too: it gives its "
+        "state and the rest of its log.\n",
+    .examples = "  synod repair plan --data-dir /var/lib/synod\n"
+                "  synod repair plan --data-dir /var/lib/synod /tmp/n2\n",
+    .flags = repair_flags,
+    .flags_count = REPAIR_PLAN,
+    .run = run_repair,
+};
+
+const struct cli_command cli_repair_apply = {
+    .group = "Data directories",
+    .name = "repair apply",
+    .arguments = "[COPY...]",
+    .summary = "make one survivor the whole cluster, as planned",
+    .description =
+        "Shows the plan again and asks, because acknowledged writes may be lost. Then it copies "
+        "the log in\n--data-dir, and changes it by one atomic write, or replaces it if it is "
+        "damaged. After a crash, run the\nsame command again. It refuses if a log has changed "
+        "since 'synod repair plan'.\n",
+    .examples = "  synod repair apply --plan 5f0e1c9a7b3d2e48 --data-dir /var/lib/synod /tmp/n2\n",
+    CLI_FLAGS(repair_flags),
+    .run = run_repair,
+};

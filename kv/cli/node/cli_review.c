@@ -1,0 +1,261 @@
+/*
+ * cli_review.c - see cli_review.h: the findings, and those that need no running node.
+ */
+#include "kv/cli/node/cli_review.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <uv.h>
+
+#include "base/mem.h"
+#include "kv/config/config.h"
+#include "kv/datadir/node_dir.h"
+#include "kv/server/server.h"
+#include "kv/server/server_tls.h"
+#include "net/address.h"
+
+enum { TMPFS = 0x01021994 /* statfs(2) */ };
+
+/* ---- Certificates ---- */
+
+void review_expiry(struct review *r, const char *who, int64_t expiry_s)
+{
+    int64_t now_s = (int64_t) server_wall_us() / 1000000;
+    if (expiry_s > 0 && expiry_s - now_s < SERVER_TLS_WARN_S) {
+        findings_add(&r->findings, FINDING_WARNING, who,
+                     "the certificate expires within %d h, and then clients cannot connect; renew "
+                     "it with 'synod cert --renew'",
+                     (int) ((expiry_s - now_s) / 3600 + 1));
+    }
+}
+
+int review_tls(struct review *r, const struct config_member *m, const struct tls_files *files)
+{
+    struct cli *cli = r->cli;
+    struct tls_context *context = NULL;
+    buf_clear(&cli->error);
+    int err = tls_context_open(files, TLS_SERVER, &context, &cli->error);
+    err = err != OK
+              ? err
+              : tls_context_check_dates(context, (int64_t) server_wall_us() / 1000000, &cli->error);
+    if (err == OK) {
+        review_expiry(r, m->name, tls_context_expiry(context).s);
+    }
+    if (err == OK && !tls_context_covers(context, m->client.host)) { /* clients may use another */
+        findings_add(&r->findings, FINDING_WARNING, m->name,
+                     "%s is not for %s, its client address; add it (--hosts in 'synod help cert')",
+                     files->cert, m->client.host);
+    }
+    tls_context_free(context);
+    return err == OK ? CLI_OK
+                     : cli_fail(cli, CLI_LOCAL, "TLS of %s: %.*s%s", m->name, (int) cli->error.size,
+                                (const char *) cli->error.data,
+                                r->data_dir == NULL ? "; --node NAME checks only one node" : "");
+}
+
+/* ---- Addresses ---- */
+
+enum reach { REACH_UNKNOWN, REACH_LOOPBACK, REACH_NETWORK, REACH_WILDCARD };
+
+/* Where the address leads. A name that does not resolve may exist later, or where the nodes run. */
+static enum reach reach_of(struct review *r, const char *who, const struct config_address *a)
+{
+    struct addresses found;
+    char host[ADDRESS_TEXT_SIZE] = "";
+    address_resolve(a->host, a->port, &found);
+    if (found.count == 0) {
+        findings_add(&r->findings, FINDING_WARNING, who,
+                     "%s: %s; check the spelling, unless the name appears later", a->host,
+                     found.why);
+        return REACH_UNKNOWN;
+    }
+    ERR_IGNORE(uv_ip_name((const struct sockaddr *) &found.at[0], host, sizeof host)); /* it fits */
+    if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0) {
+        return REACH_WILDCARD;
+    }
+    return address_is_loopback(host) ? REACH_LOOPBACK : REACH_NETWORK;
+}
+
+/* Of node.listen_peer or node.listen_client; `otherwise` if it is not set. */
+static enum reach reach_of_listener(struct review *r, const char *key, const char *text,
+                                    enum reach otherwise)
+{
+    struct address_text host;
+    struct config_address a = {.host = host.text};
+    return address_split(text, &host, &a.port) == OK ? reach_of(r, key, &a) : otherwise;
+}
+
+/* One address of a member. `spread`: some member is reached over a network. */
+static void review_address(struct review *r, const struct config_member *m, bool peer,
+                           enum reach reach, bool spread)
+{
+    const char *host = peer ? m->peer.host : m->client.host;
+    const char *key = peer ? "peer" : "client";
+    bool literal = address_is_loopback(host) || strcmp(host, "localhost") == 0;
+    if (reach == REACH_WILDCARD) {
+        findings_add(&r->findings, FINDING_PROBLEM, m->name,
+                     "others dial the %s address, and %s leads them to themselves; write the "
+                     "machine's own address or name, and put %s into node.listen_%s",
+                     key, host, host, key);
+    } else if (reach == REACH_LOOPBACK && spread && literal) {
+        findings_add(
+            &r->findings, peer ? FINDING_PROBLEM : FINDING_WARNING, m->name,
+            "the %s address is on loopback, where other machines cannot reach it; write the "
+            "machine's own address or name",
+            key);
+    } else if (reach == REACH_LOOPBACK && spread &&
+               (peer ? r->listen_peer : r->listen_client)[0] == '\0') {
+        findings_add(&r->findings, FINDING_WARNING, m->name,
+                     "%s resolves to loopback here, so other machines could not reach a node that "
+                     "listens there; correct /etc/hosts, or set node.listen_peer and "
+                     "node.listen_client",
+                     host);
+    }
+}
+
+static void review_addresses(struct review *r, bool tls)
+{
+    const struct config *c = r->config;
+    const struct config_member *members = c->cluster.members;
+    uint32_t count = c->cluster.members_count;
+    enum reach *peers = arena_alloc(&r->cli->arena, 2 * sizeof *peers * count);
+    enum reach *clients = peers + count;
+    enum reach listens = REACH_UNKNOWN; /* the furthest, of clients */
+    bool spread = false;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct config_member *m = &members[i];
+        peers[i] = reach_of(r, m->name, &m->peer);
+        clients[i] =
+            strcmp(m->client.host, m->peer.host) == 0 ? peers[i] : reach_of(r, m->name, &m->client);
+        spread = spread || peers[i] == REACH_NETWORK;
+        listens = clients[i] > listens ? clients[i] : listens;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        review_address(r, &members[i], true, peers[i], spread);
+        review_address(r, &members[i], false, clients[i], spread);
+        for (uint32_t k = 0; k < count && peers[i] == REACH_NETWORK; k++) {
+            if (k != i && strcmp(members[i].peer.host, members[k].peer.host) == 0) {
+                findings_add(&r->findings, FINDING_WARNING, members[i].name,
+                             "they share the machine %s, and fail together; give each its own",
+                             members[i].peer.host);
+            }
+        }
+    }
+    (void) reach_of_listener(r, "node.listen_peer", r->listen_peer, REACH_UNKNOWN); /* it warns */
+    if (reach_of_listener(r, "node.listen_client", r->listen_client, listens) >= REACH_NETWORK &&
+        !tls) {
+        findings_add(&r->findings, FINDING_WARNING, c->file,
+                     "clients speak plain text beyond loopback, so others on the network can read "
+                     "and change their traffic; see 'synod help cert', then set tls.cert or give "
+                     "--tls-dir");
+    }
+}
+
+/* ---- Settings ---- */
+
+static void review_settings(struct review *r)
+{
+    const struct config *c = r->config;
+    uint32_t count = c->cluster.members_count;
+    const struct {
+        bool holds;
+        enum severity severity;
+        const char *text;
+    } rules[] = {
+        {count == 2, FINDING_WARNING,
+         "2 members survive no failure, and stop if either fails; list 3"},
+        {count > 2 && count % 2 == 0, FINDING_WARNING,
+         "an even number of members survives no more failures than one member less; list an odd "
+         "number"},
+        {strcmp(c->storage.log, "memory") == 0, FINDING_PROBLEM,
+         "storage.log is memory, so a node that stops loses acknowledged writes; delete that line"},
+        {strcmp(c->storage.state, "memory") == 0, FINDING_PROBLEM,
+         "storage.state is memory, so a node that stops loses its keys; delete that line"},
+        {!c->storage.reserve, FINDING_WARNING,
+         "storage.reserve is false, so all nodes may fill their disks and stop together; delete "
+         "that line"},
+        {c->storage.scrub_bytes_per_second == 0, FINDING_WARNING,
+         "storage.scrub_bytes_per_second is 0, so damage on a disk shows only when the data is "
+         "needed; delete that line"},
+        {!c->consensus.pre_vote || !c->consensus.check_quorum || !c->consensus.quorum_connected,
+         FINDING_WARNING,
+         "consensus.pre_vote, check_quorum or quorum_connected is false, so one node with a bad "
+         "link can keep the cluster from working; delete that line"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(rules); i++) {
+        if (rules[i].holds) {
+            findings_add(&r->findings, rules[i].severity, c->file, "%s", rules[i].text);
+        }
+    }
+    for (const struct config_warning *w = c->warnings; w != NULL; w = w->next) {
+        findings_add(&r->findings, FINDING_WARNING, w->place, "%s", w->text);
+    }
+}
+
+/* The file system that has the data directory, or will get it. */
+static void review_disk(struct review *r)
+{
+    const struct config *c = r->config;
+    char *dir = arena_strdup(&r->cli->arena, r->data_dir);
+    const char *near = dir;
+    uv_fs_t request;
+    while (near == dir && !node_dir_has(dir, ".")) {
+        char *slash = strrchr(dir, '/');
+        near = slash == NULL ? "." : slash == dir ? "/" : dir;
+        *(slash == NULL ? dir : slash) = '\0';
+    }
+    if (uv_fs_statfs(NULL, &request, near, NULL) == 0 &&
+        ((const uv_statfs_t *) request.ptr)->f_type == TMPFS) {
+        findings_add(&r->findings, FINDING_WARNING, c->self->name,
+                     "%s is in memory (tmpfs), so a reboot loses it; choose a directory on a disk",
+                     r->data_dir);
+    }
+    uv_fs_req_cleanup(&request);
+    uint64_t room = node_dir_free(near);
+    if (!node_dir_has(r->data_dir, "log") && room < c->limits.quota_bytes) { /* else it tells */
+        findings_add(&r->findings, FINDING_WARNING, c->self->name,
+                     "the disk of %s has %s free, less than limits.quota_bytes, so it fills up "
+                     "first; choose a larger disk, or lower the quota",
+                     r->data_dir, cli_size(r->cli, (int64_t) room));
+    }
+}
+
+/* Gives how many there are. */
+static uint32_t print_findings(const struct review *r, enum severity severity, const char *word)
+{
+    uint32_t count = 0;
+    for (const struct finding *f = r->findings.at; f < r->findings.at + r->findings.count; f++) {
+        if (f->severity == severity) {
+            cli_note("%s: %s: %s", word, f->who, cli_aimed(r->cli, f->text));
+            count++;
+        }
+    }
+    return count;
+}
+
+int review_run(struct review *r, const struct tls_files *tls)
+{
+    const struct config *c = r->config;
+    bool valid = true;
+    review_settings(r);
+    review_addresses(r, tls->cert != NULL);
+    if (r->data_dir != NULL) {
+        review_disk(r);
+    }
+    for (uint32_t i = 0; i < r->findings.count; i++) {
+        valid = valid && r->findings.at[i].severity != FINDING_PROBLEM;
+    }
+    cli_print(r->cli, "%.3000s %s: cluster '%s', engine %s, %u member%s\n", c->file,
+              valid ? "is valid" : "needs a change", c->cluster.name, c->cluster.engine,
+              c->cluster.members_count, c->cluster.members_count == 1 ? "" : "s");
+    int code = review_nodes(r, tls);
+    uint32_t problems = print_findings(r, FINDING_PROBLEM, "problem");
+    uint32_t warnings = print_findings(r, FINDING_WARNING, "warning");
+    if (code == CLI_OK && r->findings.count == 0) {
+        cli_print(r->cli, "nothing to mend\n");
+    } else if (code == CLI_OK) {
+        cli_print(r->cli, "%u problem%s, %u warning%s\n", problems, problems == 1 ? "" : "s",
+                  warnings, warnings == 1 ? "" : "s");
+    }
+    return code == CLI_OK && problems > 0 ? CLI_REFUSED : code;
+}

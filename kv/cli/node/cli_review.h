@@ -1,0 +1,37 @@
+/*
+ * cli_review.h - `synod serve --check`: what differs or will hurt, in words; private to kv/cli/.
+ *
+ * cli_review.c looks at the file and at this machine, cli_review_nodes.c at the nodes that answer.
+ * They only read, and need neither a login nor a quorum. Both block.
+ */
+#ifndef SYNOD_KV_CLI_NODE_CLI_REVIEW_H
+#define SYNOD_KV_CLI_NODE_CLI_REVIEW_H
+
+#include "kv/cli/cli_internal.h"
+#include "kv/why/findings.h"
+
+struct config_member;
+
+/* The caller sets the first five, which are borrowed, and the arena of the findings. */
+struct review {
+    struct cli *cli;
+    const struct config *config;
+    const char *data_dir;      /* NULL unless the user has chosen a node */
+    const char *listen_peer;   /* HOST:PORT, or "" */
+    const char *listen_client; /* the same */
+    struct findings findings;
+};
+
+/* Whether the member could serve with these files. Gives an exit code, and says why if not. */
+int review_tls(struct review *r, const struct config_member *m, const struct tls_files *files);
+
+/* Warns if this moment, in seconds since 1970, is near. */
+void review_expiry(struct review *r, const char *who, int64_t expiry_s);
+
+/* Does all the rest, and prints the findings. `tls`: the files of a node. Gives the exit code. */
+int review_run(struct review *r, const struct tls_files *tls);
+
+/* The part of that which asks the nodes. It prints the lines that sum their answers up. */
+int review_nodes(struct review *r, const struct tls_files *tls);
+
+#endif

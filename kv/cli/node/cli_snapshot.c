@@ -1,0 +1,425 @@
+/*
+ * cli_snapshot.c - snapshot save, status and restore (docs/backup.md).
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/config/config.h"
+#include "kv/datadir/node_dir.h"
+#include "kv/offline/revision_leap.h"
+#include "kv/offline/snapshot_file.h"
+#include "kv/server/server.h"
+#include "net/http/grpc.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum { SAVE_TRIES = 3 }; /* the node may stop, or take a peer's state */
+
+#define GROUP "Backups"
+
+static void print_file(struct cli *cli, const struct snapshot_file *f)
+{
+    uint64_t format = u64_max(f->cluster_format, FORMAT_FIRST);
+    char cluster[16 + 1];
+    char sum[2 * SNAPSHOT_FILE_SUM_SIZE + 1];
+    (void) snprintf(cluster, sizeof cluster, "%016" PRIx64, f->cluster); /* they fit */
+    for (size_t i = 0; i < SNAPSHOT_FILE_SUM_SIZE; i++) {
+        (void) snprintf(sum + 2 * i, 3, "%02x", f->sum[i]);
+    }
+    if (!cli->json) {
+        cli_print(cli,
+                  "revision  %" PRIu64 "\nkeys      %" PRIu64 "\nsize      %s\nhash      %s\n"
+                  "cluster   %s\nformat    %" PRIu64 "\n",
+                  f->revision, f->keys, cli_size(cli, (int64_t) f->size), sum, cluster, format);
+        return;
+    }
+    struct json j = {.out = &cli->out};
+    json_begin_object(&j, NULL);
+    json_u64(&j, "revision", f->revision);
+    json_u64(&j, "keys", f->keys);
+    json_u64(&j, "size", f->size);
+    json_text(&j, "hash", bytes_str(sum));
+    json_text(&j, "cluster", bytes_str(cluster));
+    json_u64(&j, "format", format);
+    json_end_object(&j);
+    cli_print(cli, "\n");
+}
+
+/* ---- save ---- */
+
+struct save {
+    struct cli *cli;
+    const char *path;
+    const char *dir;
+    const char *part; /* the name before the last */
+    bool named;       /* the file has it */
+    FILE *stream;
+
+    uint64_t call;
+    uint64_t heard_ms; /* 0: no answer yet */
+    bool ended;
+    int number;                  /* errno of a failed write */
+    struct client_result result; /* of the call, without its message */
+};
+
+static int cannot_write(const struct save *s, int number)
+{
+    return cli_fail(s->cli, CLI_LOCAL, "cannot write %s: %s; nothing was saved", s->path,
+                    strerror(number));
+}
+
+/* Where the file system allows it, the file has no name until it is whole. Then not even a kill
+ * leaves a part of it. */
+static int open_part(struct save *s)
+{
+    struct stat st;
+    char *dir = arena_strdup(&s->cli->arena, s->path);
+    char *slash = strrchr(dir, '/');
+    if (slash != NULL) {
+        slash[1] = '\0';
+    }
+    s->dir = slash == NULL ? "." : dir;
+    s->part = cli_format(s->cli, "%s.%016" PRIx64 ".part", s->path, s->cli->env->seed);
+    if (lstat(s->path, &st) == 0 && !S_ISREG(st.st_mode)) {
+        return cli_fail(s->cli, CLI_LOCAL, "%s is no plain file; give the name of one", s->path);
+    }
+    int fd = access("/proc/self/fd", X_OK) == 0 ? open(s->dir, O_TMPFILE | O_RDWR, 0600) : -1;
+    if (fd < 0) {
+        fd = open(s->part, O_CREAT | O_EXCL | O_RDWR, 0600);
+        s->named = fd >= 0;
+    }
+    s->stream = fd < 0 ? NULL : fdopen(fd, "w+");
+    return s->stream != NULL ? CLI_OK : cannot_write(s, errno);
+}
+
+static void on_done(void *ctx, const struct client_result *result)
+{
+    struct save *s = ctx;
+    s->result = *result;
+    s->result.text = arena_strdup(&s->cli->arena, result->text);
+    s->result.message = NULL;
+    s->ended = true;
+    client_blocking_wake(s->cli->client);
+}
+
+/* A message that does not decode leaves a gap, which the check of the file finds. */
+static void on_message(void *ctx, const struct client_result *result)
+{
+    struct save *s = ctx;
+    const Api__SnapshotResponse *part =
+        cli_decode(s->cli, result, &api__snapshot_response__descriptor);
+    if (part != NULL && part->blob.len > 0 &&
+        fwrite(part->blob.data, part->blob.len, 1, s->stream) != 1) {
+        s->number = errno;
+        client_cancel(client_blocking_client(s->cli->client), s->call);
+        on_done(s, result);
+    }
+    s->heard_ms = cli_now_ms();
+}
+
+/* The first answer takes as long as the node needs to read its state. So a linearizable read comes
+ * first: within the usual time-out, it finds a node that has a quorum. A learner refuses that read,
+ * and serves a snapshot all the same. False: there is no such node. */
+static bool download(struct save *s)
+{
+    struct cli *cli = s->cli;
+    struct client *client = client_blocking_client(cli->client);
+    Api__MemberListRequest read = API__MEMBER_LIST_REQUEST__INIT;
+    struct client_request call = {.path = CLIENT_MEMBER_LIST,
+                                  .timeout_ms = cli->timeout_ms,
+                                  .endpoint = CLIENT_ANY};
+    read.linearizable = true;
+    s->result = cli_try(cli, call, &read.base);
+    if (s->result.outcome != CLIENT_OK && strstr(s->result.text, "learner") == NULL) {
+        return false;
+    }
+    call = (struct client_request){.path = CLIENT_SNAPSHOT,
+                                   .message = blob_new(0),
+                                   .timeout_ms = cli->patience_ms,
+                                   .endpoint = s->result.endpoint,
+                                   .once = true,
+                                   .half_close = true,
+                                   .on_message = on_message,
+                                   .on_done = on_done,
+                                   .ctx = s};
+    s->heard_ms = 0;
+    s->ended = false;
+    s->call = client_call(client, &call);
+    blob_unref(call.message);
+    while (!s->ended) {
+        uint64_t heard_ms = s->heard_ms;
+        client_blocking_wait(cli->client, cli->timeout_ms, -1);
+        if (!s->ended && heard_ms != 0 && heard_ms == s->heard_ms) {
+            client_cancel(client, s->call);
+            on_done(s, &(struct client_result){.outcome = CLIENT_TIMED_OUT,
+                                               .status = GRPC_UNAVAILABLE,
+                                               .text = "the node has stopped sending",
+                                               .endpoint = call.endpoint});
+        }
+    }
+    return true;
+}
+
+static int fetch(struct cli *cli, FILE *stream, void *path)
+{
+    struct save *s = &(struct save){.cli = cli, .path = path, .stream = stream};
+    for (uint32_t tries = 1;; tries++) {
+        bool found = download(s);
+        if (s->number != 0 || fflush(s->stream) != 0) {
+            return cannot_write(s, s->number != 0 ? s->number : errno);
+        }
+        if (s->result.outcome == CLIENT_OK) {
+            return CLI_OK;
+        }
+        if (!found || s->result.status != GRPC_UNAVAILABLE || tries == SAVE_TRIES) {
+            ERR_IGNORE(buf_printf(&s->cli->error, "nothing was saved: "));
+            return cli_fail_result(s->cli, &s->result);
+        }
+        rewind(s->stream);
+        if (ftruncate(fileno(s->stream), 0) != 0) {
+            return cannot_write(s, errno);
+        }
+    }
+}
+
+static int publish(struct save *s)
+{
+    struct cli *cli = s->cli;
+    struct snapshot_file file;
+    char self[32];
+    int fd = fileno(s->stream);
+    if (fsync(fd) != 0) {
+        return cannot_write(s, errno);
+    }
+    (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so the check reads from the disk */
+    if (snapshot_file_check(s->stream, "the new snapshot", &file, &cli->error) != OK) {
+        return cli_fail(cli, CLI_LOCAL, "nothing was saved: %.*s", (int) cli->error.size,
+                        (const char *) cli->error.data);
+    }
+    (void) snprintf(self, sizeof self, "/proc/self/fd/%d", fd); /* it fits */
+    s->named = s->named || linkat(AT_FDCWD, self, AT_FDCWD, s->part, AT_SYMLINK_FOLLOW) == 0;
+    if (!s->named || fsync(fd) != 0 || rename(s->part, s->path) != 0) {
+        return cannot_write(s, errno);
+    }
+    s->named = false;
+    if (node_dir_sync(s->dir, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    print_file(cli, &file);
+    return CLI_OK;
+}
+
+int cli_snapshot_write(struct cli *cli, const char *path,
+                       int (*fill)(struct cli *cli, FILE *stream, void *ctx), void *ctx)
+{
+    struct save s = {.cli = cli, .path = path};
+    int code = open_part(&s);
+    code = code != CLI_OK ? code : fill(cli, s.stream, ctx);
+    code = code != CLI_OK ? code : publish(&s);
+    if (s.named) {
+        (void) unlink(s.part); /* the first failure is reported */
+    }
+    if (s.stream != NULL) {
+        (void) fclose(s.stream); /* it is synced, or of no use */
+    }
+    return code;
+}
+
+static int run_save(struct cli *cli, const struct cli_args *args)
+{
+    int code = cli_connect(cli);
+    return code != CLI_OK ? code : cli_snapshot_write(cli, args->words[0], fetch, args->words[0]);
+}
+
+const struct cli_command cli_snapshot_save = {
+    .group = GROUP,
+    .name = "snapshot save",
+    .arguments = "FILE",
+    .summary = "back up a serving cluster in one file",
+    .description =
+        "The file has every write that was acknowledged before the command began, so the cluster "
+        "needs\na quorum. With users, it needs root. FILE is replaced only when the new snapshot "
+        "is complete,\nchecked and on the disk. Only its owner may read it: it has all values and "
+        "the hashes of passwords.\n",
+    .examples = "  synod snapshot save backup.snap\n",
+    .client = true,
+    .run = run_save,
+};
+
+/* ---- status ---- */
+
+static int open_file(struct cli *cli, const char *path, struct snapshot_file *ret_file)
+{
+    FILE *stream = fopen(path, "re");
+    if (stream == NULL) {
+        return cli_fail(cli, CLI_LOCAL, "cannot open %s: %s", path, strerror(errno));
+    }
+    if (snapshot_file_check(stream, path, ret_file, &cli->error) != OK) {
+        (void) fclose(stream); /* nothing was written */
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    return CLI_OK;
+}
+
+static int run_status(struct cli *cli, const struct cli_args *args)
+{
+    struct snapshot_file file = {0};
+    int code = open_file(cli, args->words[0], &file);
+    if (code == CLI_OK) {
+        cli->json = args->values[0].number == 1;
+        print_file(cli, &file);
+        (void) fclose(file.stream); /* nothing was written */
+    }
+    return code;
+}
+
+const struct cli_command cli_snapshot_status = {
+    .group = GROUP,
+    .name = "snapshot status",
+    .arguments = "FILE",
+    .summary = "check a backup, and show what it holds",
+    .description = "Reads the whole file, and needs no cluster. It exits with 0 only if the file "
+                   "can be restored.\n",
+    .examples = "  synod snapshot status backup.snap\n"
+                "  synod snapshot status backup.snap -w json\n",
+    .flags = &cli_common_flags[COMMON_WRITE_OUT],
+    .flags_count = 1,
+    .run = run_status,
+};
+
+/* ---- restore ---- */
+
+static int first_by_clock(struct cli *cli, const struct snapshot_file *file, uint64_t *ret_first)
+{
+    const struct revision_leap leap = {.wall_us = server_wall_us(), .revision = file->revision};
+    uint64_t first = revision_leap_target(leap);
+    uint64_t clock = revision_clock(leap.wall_us);
+    if (first == 0) {
+        return cli_fail(cli, CLI_USAGE,
+                        "%s is at revision %" PRIu64 ", and this machine's clock %s; set the "
+                        "clock, or give a --first-revision above all that the old cluster has "
+                        "reached",
+                        file->name, file->revision,
+                        clock == 0 ? "shows a year before 2026" : "gives no higher one");
+    }
+    if (first != clock) {
+        cli_note("synod %s: warning: the revision of %s is ahead of this machine's clock, so the "
+                 "cluster leaps to %" PRIu64 "; a later restore of an older backup may need "
+                 "--first-revision",
+                 cli->command->name, file->name, first);
+    }
+    if (first >= REVISION_LEAP_LIMIT) {
+        cli_note("synod %s: warning: revisions will have more than 14 digits, which Lua's JSON "
+                 "library rounds%s",
+                 cli->command->name, first == clock ? "; check this machine's clock" : "");
+    }
+    *ret_first = first;
+    return CLI_OK;
+}
+
+int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value *flag,
+                      struct snapshot_file *ret_file, uint64_t *ret_first_revision)
+{
+    uint64_t first = 0;
+    int code = flag == NULL ? CLI_OK : cli_first_revision(cli, flag, &first);
+    code = code != CLI_OK ? code : open_file(cli, path, ret_file);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (flag != NULL && !flag->set) {
+        code = first_by_clock(cli, ret_file, &first);
+    } else if (flag != NULL && first <= ret_file->revision) {
+        code = cli_fail(cli, CLI_USAGE,
+                        "%s is at revision %" PRIu64 ", and --first-revision is only %" PRIu64
+                        "; give a --first-revision above all that the old cluster has reached",
+                        path, ret_file->revision, first);
+    }
+    if (code != CLI_OK) {
+        (void) fclose(ret_file->stream); /* nothing was written */
+        return code;
+    }
+    *ret_first_revision = first;
+    return CLI_OK;
+}
+
+enum { RESTORE_CONFIG, RESTORE_NODE, RESTORE_DATA_DIR, RESTORE_FIRST_REVISION, RESTORE_HISTORY };
+
+static const struct cli_flag restore_flags[] = {
+    [RESTORE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE",
+                        "members of the new cluster (default: a one-node store)", NULL},
+    [RESTORE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME", "member of the configuration, by id or name",
+                      NULL},
+    [RESTORE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                          "new or empty directory (default: as for 'synod serve')", NULL},
+    [RESTORE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
+                                "go on at this revision (default: chosen by the clock)", NULL},
+    [RESTORE_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
+                         "go on at the file's revision; not for clients of the old cluster", NULL},
+};
+
+static int run_restore(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_value *v = args->values;
+    struct snapshot_file file = {0};
+    struct config *c = NULL;
+    uint64_t first = 0;
+    if (v[RESTORE_HISTORY].set && v[RESTORE_FIRST_REVISION].set) {
+        return cli_fail(cli, CLI_USAGE, "give --keep-history or --first-revision, not both");
+    }
+    if (v[RESTORE_NODE].set && !v[RESTORE_CONFIG].set) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--node needs --config FILE: the members of the new cluster");
+    }
+    if (v[RESTORE_CONFIG].set && config_load(v[RESTORE_CONFIG].text, &c, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    int code = cli_snapshot_open(cli, args->words[0],
+                                 v[RESTORE_HISTORY].set ? NULL : &v[RESTORE_FIRST_REVISION], &file,
+                                 &first);
+    if (code == CLI_OK) {
+        code =
+            cli_serve_restore(cli, c, v[RESTORE_NODE].text, v[RESTORE_DATA_DIR].text, &file, first);
+        (void) fclose(file.stream); /* nothing was written */
+    }
+    if (code == CLI_OK) {
+        cli_print(cli, "keys: %" PRIu64 " of revision %" PRIu64 "; first revision: %" PRIu64 "%s\n",
+                  file.keys, file.revision, u64_max(first, file.revision),
+                  c == NULL || c->cluster.members_count == 1 ? ""
+                                                             : ", or the highest of all members");
+    }
+    config_free(c);
+    return code;
+}
+
+const struct cli_command cli_snapshot_restore = {
+    .group = GROUP,
+    .name = "snapshot restore",
+    .arguments = "FILE",
+    .summary = "make a member of a new cluster from a backup",
+    .description =
+        "Restore the same file for every member of the configuration, then start each with 'synod "
+        "serve'\nand the same --config, --node and --data-dir. Names, addresses, engine and the "
+        "number of members\nneed not be those of the old cluster. Stop its nodes first: the new "
+        "cluster refuses them.\n\n"
+        "Keys, leases, users and roles come back. The new cluster goes on above all revisions "
+        "that the old\none has given out, and its history is compacted, so watchers read anew.\n"
+        "Give --first-revision if Synod 1.0.0 restored or repaired the old cluster after the\n"
+        "backup was made.\n\n"
+        "To mend one member of a cluster that still has a quorum, use 'synod member replace' "
+        "instead.\n",
+    .examples =
+        "  synod snapshot restore backup.snap --config cluster.yaml --node 1 --data-dir new/n1\n"
+        "  synod snapshot restore backup.snap && synod serve\n"
+        "  synod cluster up --restore backup.snap --dir /tmp/drill\n",
+    CLI_FLAGS(restore_flags),
+    .run = run_restore,
+};

@@ -1,0 +1,661 @@
+/*
+ * node_data.c - see node_data.h.
+ */
+#include "kv/datadir/node_data.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/crc32c.h"
+#include "base/enc.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/version.h"
+#include "consensus/consensus.h"
+#include "kv/datadir/node_dir.h"
+#include "kv/datadir/node_move.h"
+#include "kv/disk/remedy.h"
+#include "kv/disk/store_dir.h"
+#include "kv/state/rows.h"
+
+#define UNUSED_REMEDY                                                                              \
+    "this directory is unused, as its cluster has never begun: if the configuration is right "     \
+    "now, delete the directory and start the node with --init"
+
+static bool exists(const struct node_data_options *o, const char *path)
+{
+    struct stat st;
+    return o->exists != NULL ? o->exists(o->ctx, path) : stat(path, &st) == 0;
+}
+
+/* Whether it is one; leaves errno alone if not. */
+static bool is_dir(const char *path)
+{
+    int number = errno;
+    struct stat st;
+    bool is = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+    errno = number;
+    return is;
+}
+
+int node_data_make_dirs(const char *dir, struct buf *error)
+{
+    char *path = xstrdup(dir);
+    int err = OK;
+    for (char *p = path + 1;; p++) {
+        char c = *p;
+        if (c != '/' && c != '\0') {
+            continue;
+        }
+        *p = '\0';
+        if (mkdir(path, 0755) == 0) {
+            err = node_dir_sync(node_dir_path(path, "..").text, error);
+        } else if (errno != EEXIST || !is_dir(path)) {
+            err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
+            int number = c == '/' && errno == EEXIST ? ENOTDIR : errno; /* as for `dir` itself */
+            text_add(error, "cannot make the directory %s: %s", dir, strerror(number));
+        }
+        *p = c;
+        if (c == '\0' || err != OK) {
+            break;
+        }
+    }
+    free(path);
+    return err;
+}
+
+/* A snapshot makes a new directory beside the state, and deletes the old one. */
+static int check_plain(const char *path, struct buf *error)
+{
+    if (!node_move_is_elsewhere(path)) {
+        return OK;
+    }
+    return TEXT_FAIL(error, ERR_INVALID,
+                     "%s is a link or a mount point, which a snapshot could not replace; put "
+                     "the directory itself there; to use two disks, put the whole data directory "
+                     "on the disk for the state, and make 'log' a link or a mount point",
+                     path);
+}
+
+static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
+                      struct buf *error)
+{
+    bool second = data->log != NULL && logstore_snapshots(data->log) % 2 == 1;
+    struct store_options options = {
+        .write_buffer_size = o->state_write_buffer,
+        .cache_size = o->state_cache,
+        .filter_bits = o->state_filter_bits,
+        .series = ROW_RECORD,
+        .read_only = o->read_only,
+        .unlocked = o->unlocked,
+        .device = o->device,
+    };
+    data->state_store = o->state_store;
+    data->state_options = options;
+    data->machine_options = *o->machine;
+    data->state_path = xstrdup(node_dir_path(o->dir, second ? "state2" : "state").text);
+    data->spare_path = xstrdup(node_dir_path(o->dir, second ? "state" : "state2").text);
+    options.create = create;
+    int err = o->device == NULL ? check_plain(data->state_path, error) : OK;
+    if (err == OK && o->device == NULL) {
+        err = check_plain(data->spare_path, error);
+    }
+    return err == OK ? store_open(o->state_store, data->state_path, &options, &data->state, error)
+                     : err;
+}
+
+/* `options`: what to create it with, if at all. */
+static int open_log(const struct node_data_options *o, struct logstore_options options,
+                    struct node_data *data, struct buf *error)
+{
+    options.write_buffer_size = o->log_write_buffer;
+    options.read_only = o->read_only;
+    options.unlocked = o->unlocked;
+    options.device = o->device;
+    options.format_max = o->format_max;
+    return logstore_open(o->log_store, node_dir_path(o->dir, "log").text, &options, &data->log,
+                         error);
+}
+
+/* A first start with a wrong file leaves a directory that fits no other file. As long as it holds
+ * no table of the members (formation.h) no cluster can have begun with its key, and it is worth
+ * nothing. */
+static bool is_unused(const struct logstore_recovery *recovery)
+{
+    return recovery->configuration.members.count == 0 && recovery->written == 0;
+}
+
+/* The directory must be that of this node of this cluster. */
+static int check_identity(const struct node_data_options *o, const struct node_data *data,
+                          struct buf *error)
+{
+    const struct identity *want = o->identity;
+    const struct identity *have = logstore_identity(data->log);
+    if (want->name[0] != '\0' && strcmp(have->name, want->name) != 0) {
+        return TEXT_FAIL(error, ERR_MISMATCH,
+                         "data directory %s belongs to cluster '%s', the configuration names "
+                         "cluster '%s'; use that cluster's configuration or another directory",
+                         o->dir, have->name, want->name);
+    }
+    if (want->node != 0 && have->node != want->node) {
+        return TEXT_FAIL(error, ERR_MISMATCH,
+                         "data directory %s belongs to node %u, this is node %u; give each "
+                         "node a directory of its own (--data-dir)",
+                         o->dir, have->node, want->node);
+    }
+    return OK;
+}
+
+/* Once the members have agreed, others may have begun, and the file's engine no longer counts.
+ * Before that, somebody has corrected the file and does not want the old engine. */
+static int check_engine(const struct node_data_options *o, const struct node_data *data,
+                        struct buf *error)
+{
+    const struct engine_ops *have = engine_by_id(logstore_identity(data->log)->engine);
+    const struct engine_ops *want = engine_by_id(o->identity->engine);
+    if (have == NULL) {
+        return TEXT_FAIL(error, ERR_VERSION,
+                         "data directory %s was created with an engine that this version of "
+                         "synod lacks; run the version that wrote it",
+                         o->dir);
+    }
+    if (want != NULL && have != want && is_unused(&data->recovery)) {
+        return TEXT_FAIL(error, ERR_MISMATCH,
+                         "data directory %s was created with engine %s, the configuration "
+                         "says %s; " UNUSED_REMEDY,
+                         o->dir, engine_name(have), engine_name(want));
+    }
+    return OK;
+}
+
+/* What the members have agreed on stays: others may have begun with it, and would not notice that
+ * this node waits for other founders. Once it has begun, the file no longer counts. */
+static int check_members(const struct node_data_options *o, const struct node_data *data,
+                         struct buf *error)
+{
+    const struct membership *agreed = &data->recovery.configuration.members;
+    char theirs[MEMBERSHIP_TEXT_SIZE];
+    char ours[MEMBERSHIP_TEXT_SIZE];
+    if (agreed->count == 0 || data->recovery.configuration.begun || o->members == NULL ||
+        membership_equal(agreed, o->members)) {
+        return OK;
+    }
+    return TEXT_FAIL(error, ERR_MISMATCH,
+                     "data directory %s belongs to a cluster of members %s, the configuration "
+                     "lists %s; correct the configuration: the members stay those that the "
+                     "cluster began with",
+                     o->dir, membership_text(agreed, theirs), membership_text(o->members, ours));
+}
+
+/* See node_data.h for which files may be missing. */
+static int open_key(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    data->id = data->recovery.welcome.id != 0 ? data->recovery.welcome.id
+                                              : logstore_identity(data->log)->node;
+    const struct node_key known = logstore_own_key(&data->recovery, data->id);
+    const struct node_path file = node_dir_path(o->dir, "key");
+    const char *path = file.text;
+    bool there = exists(o, path);
+    int err = OK;
+    if (there || (node_key_none(&known) && !o->read_only)) {
+        err = o->open_key(o->ctx, path, !there, &data->key, error);
+    }
+    if (err == OK && !node_key_none(&known) && !node_key_equal(&known, &data->key)) {
+        if (there) {
+            text_add(error, "%s is not the key that this node had, or %s/log is another node's",
+                     path, o->dir);
+        } else {
+            text_add(error, "%s is missing", path);
+        }
+        text_add(error, "; the other members know this node by its key: restore %s from a copy",
+                 path);
+        err = ERR_CORRUPT;
+    }
+    return err;
+}
+
+/* Feeds every row of the state store to the state machine. */
+static int restore_state(const struct node_data_options *o, struct node_data *data,
+                         struct buf *error)
+{
+    struct store_iter *it = NULL;
+    char newer[96] = "this program lacks its kind";
+    data->machine = state_new(o->machine);
+    int err = store_iter_new(data->state, &it);
+    if (err != OK) {
+        goto out;
+    }
+    for (store_iter_seek(it, (struct bytes){NULL, 0}); store_iter_valid(it); store_iter_next(it)) {
+        err = state_restore_row(data->machine, store_iter_key(it), store_iter_value(it));
+        if (err == ERR_VERSION && store_iter_value(it).data[0] != ROW_FORMAT) {
+            (void) snprintf(newer, sizeof newer, "it has " VERSION_LACKED,
+                            store_iter_value(it).data[0], ROW_FORMAT); /* it fits */
+        }
+        if (err != OK) {
+            goto out;
+        }
+        data->rows++;
+    }
+    err = store_iter_error(it);
+    if (err == OK) {
+        err = state_restore_done(data->machine);
+    }
+out:
+    if (err != OK) {
+        const char *cause = store_last_error(data->state);
+        text_add(error, "%s, row %" PRIu64 ": %s; %s", data->state_path, data->rows + 1,
+                 cause[0] != '\0'     ? cause
+                 : err == ERR_VERSION ? newer
+                                      : "it is damaged, or rows are missing",
+                 store_remedy(err));
+    }
+    store_iter_free(it);
+    return err;
+}
+
+static int log_lost(const struct node_data_options *o, struct buf *error)
+{
+    if (o->device == NULL && node_dir_has(o->dir, "log")) { /* a link, or a mount point */
+        return TEXT_FAIL(error, ERR_CORRUPT,
+                         "data directory %s has no log: if the disk of %s/log is not mounted, "
+                         "mount it and start again. Otherwise the log was lost, and with it this "
+                         "node's votes and promises; " REMEDY,
+                         o->dir, o->dir);
+    }
+    return TEXT_FAIL(error, ERR_CORRUPT,
+                     "data directory %s has no log: it was lost, and with it this node's "
+                     "votes and promises; " REMEDY,
+                     o->dir);
+}
+
+static bool has(const struct node_data_options *o, const char *name)
+{
+    return exists(o, node_dir_path(o->dir, name).text);
+}
+
+/* An empty directory is no store: an operator may have prepared it, or its disk is not mounted. */
+static bool has_store(const struct node_data_options *o, const char *name)
+{
+    return has(o, name) &&
+           (o->device != NULL || !store_dir_is_vacant(node_dir_path(o->dir, name).text));
+}
+
+/* Whether there are files that a node makes only after its log. */
+static bool had_log(const struct node_data_options *o)
+{
+    return has(o, "key") || has(o, "state2") ||
+           (has(o, "log") && (has(o, "written") || has(o, "members")));
+}
+
+/* D3: an empty directory under an old identity would vote and promise again what it has forgotten.
+ */
+static int refuse_to_create(const struct node_data_options *o, struct buf *error)
+{
+    if (has_store(o, "state")) {
+        return log_lost(o, error);
+    }
+    return TEXT_FAIL(error, ERR_NOT_FOUND,
+                     "data directory %s has no data; if its disk is not mounted, mount it; if "
+                     "the cluster is new, start this node with --wait-for-init and run 'synod "
+                     "cluster init', or start it once with --init; if its data was lost, "
+                     "it must not come back empty: " REMEDY,
+                     o->dir);
+}
+
+/* State first, then the log, with the identity. */
+static int create(const struct node_data_options *o, struct logstore_options log,
+                  struct node_data *data, struct buf *error)
+{
+    bool half_made = has_store(o, "state");
+    int err = o->device == NULL ? node_data_make_dirs(o->dir, error) : OK;
+    if (err != OK) {
+        return TEXT_FAIL(error, err, "; give a directory this user can write to (--data-dir)");
+    }
+    err = open_state(o, !half_made, data, error);
+    err = err != OK ? err : restore_state(o, data, error);
+    if (err != OK) {
+        return err;
+    }
+    if (half_made && data->rows > 0) {
+        return log_lost(o, error);
+    }
+    data->created = true;
+    return open_log(o, log, data, error);
+}
+
+/* The log is another node's. If the key is not, the rest of the directory may be this node's. */
+static int explain_mismatch(const struct node_data_options *o, struct node_data *data,
+                            struct buf *error)
+{
+    struct buf line;
+    int err = ERR_MISMATCH;
+    if (logstore_recover(data->log, UINT64_MAX, &data->recovery, NULL) != OK) {
+        return err;
+    }
+    buf_init(&line, error->size_max);
+    if (is_unused(&data->recovery)) {
+        text_add(error, "; " UNUSED_REMEDY);
+    } else if (has(o, "key") && open_key(o, data, &line) == ERR_CORRUPT) {
+        buf_clear(error);
+        ERR_IGNORE(buf_append_bytes(error, buf_bytes(&line)));
+        err = ERR_CORRUPT;
+    }
+    buf_release(&line);
+    return err;
+}
+
+void node_data_cut_advice(struct buf *error)
+{
+    const uint8_t *advice = memmem(error->data, error->size, "; ", 2);
+    buf_truncate(error, advice == NULL ? error->size : (size_t) (advice - error->data));
+}
+
+/* Takes the line out of `error`. */
+static void note_damage(struct node_data *data, struct buf *error)
+{
+    node_data_cut_advice(error);
+    free(data->damage);
+    data->damage = memcpy(xcalloc(error->size + 1, 1), error->data, error->size);
+    buf_clear(error);
+}
+
+/* Damage is no error yet: what can be done depends on the log. */
+static int read_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    int err = open_state(o, false, data, error);
+    if (err == OK) {
+        err = restore_state(o, data, error);
+    }
+    if (err == OK && o->state_damaged && data->rows > 0) {
+        text_add(error, "%s is marked as damaged", data->state_path);
+    } else if (err != ERR_CORRUPT && err != ERR_NOT_FOUND) {
+        return err;
+    }
+    note_damage(data, error);
+    return OK;
+}
+
+static int open_existing(const struct node_data_options *o, struct node_data *data,
+                         struct buf *error)
+{
+    int err = open_log(o, (struct logstore_options){0}, data, error);
+    if (err == ERR_NOT_FOUND) { /* its directory is there, and nothing in it */
+        buf_clear(error);
+        return log_lost(o, error);
+    }
+    if (err != OK) {
+        return err;
+    }
+    err = check_identity(o, data, error);
+    return err == OK ? read_state(o, data, error) : explain_mismatch(o, data, error);
+}
+
+/* An empty state gets the committed entries by loads: all at once might not fit into memory. */
+static int read_log(struct node_data *data, struct buf *error)
+{
+    uint64_t from = data->damage == NULL ? state_applied(data->machine) : 0;
+    if (from == 0) {
+        int err = logstore_recover(data->log, UINT64_MAX, &data->recovery, error);
+        if (err != OK) {
+            return err;
+        }
+        from = u64_max(1, u64_min(data->recovery.hard.commit, data->recovery.last));
+        logstore_recovery_release(&data->recovery);
+    }
+    return logstore_recover(data->log, from, &data->recovery, error);
+}
+
+static bool is_alone(const struct node_data *data)
+{
+    const struct logstore_recovery *recovery = &data->recovery;
+    struct configuration now = recovery->configuration;
+    if (recovery->signs_count > 0) {
+        stop_sign_configuration(&recovery->signs[recovery->signs_count - 1], &now);
+    }
+    for (uint32_t i = 0; i < now.members.count; i++) {
+        if (now.members.ids[i] != data->id && !now.attributes[i].invited) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The spare goes first: without the other one, it would make the log look old. */
+static int renew_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    store_close(data->state);
+    data->state = NULL;
+    state_free(data->machine);
+    data->machine = state_new(o->machine);
+    data->rows = 0;
+    int err = exists(o, data->spare_path) ? o->set_aside(o->ctx, data->spare_path, error) : OK;
+    if (err == OK && exists(o, data->state_path)) {
+        err = o->set_aside(o->ctx, data->state_path, error);
+    }
+    struct store_options options = data->state_options;
+    options.create = true;
+    return err == OK ? store_open(o->state_store, data->state_path, &options, &data->state, error)
+                     : err;
+}
+
+/* The rows do not say whose state they are, because snapshots take them from node to node. */
+enum { OWNER_SIZE = 4 + NODE_KEY_SIZE };
+enum owner { OWNER_UNKNOWN, OWNER_SELF, OWNER_OTHER };
+
+static const char *const databases[] = {".", "series"};
+
+static enum owner owner_of(const char *dir, const struct node_key *key)
+{
+    uint8_t bytes[OWNER_SIZE];
+    if (node_dir_read(dir, "owner", bytes, sizeof bytes) != sizeof bytes ||
+        enc_get_u32(bytes) != crc32c(0, bytes + 4, NODE_KEY_SIZE)) {
+        return OWNER_UNKNOWN;
+    }
+    return memcmp(bytes + 4, key->bytes, NODE_KEY_SIZE) == 0 ? OWNER_SELF : OWNER_OTHER;
+}
+
+bool node_data_is_foreign(const char *path, const struct node_key *key)
+{
+    bool foreign = false;
+    for (size_t i = 0; i < ARRAY_SIZE(databases); i++) {
+        foreign = foreign || owner_of(node_dir_path(path, databases[i]).text, key) == OWNER_OTHER;
+    }
+    return foreign;
+}
+
+static bool on_files(const struct store_ops *store, const void *device)
+{
+    return device == NULL && store_persists(store);
+}
+
+int node_data_own(const struct node_data *data, const char *path, struct buf *error)
+{
+    uint8_t bytes[OWNER_SIZE];
+    int err = OK;
+    enc_put_u32(bytes, crc32c(0, data->key.bytes, NODE_KEY_SIZE));
+    memcpy(bytes + 4, data->key.bytes, NODE_KEY_SIZE);
+    for (size_t i = 0; i < ARRAY_SIZE(databases) && err == OK; i++) {
+        const struct node_path dir = node_dir_path(path, databases[i]);
+        if (on_files(data->state_store, data->state_options.device) &&
+            owner_of(dir.text, &data->key) != OWNER_SELF) {
+            err = node_dir_write(dir.text, "owner", bytes_of(bytes, sizeof bytes), error);
+        }
+    }
+    return err;
+}
+
+/* Another node's state says nothing about the log, so that is read again as for an empty one.
+ * That also holds if the state is damaged, or marked as damaged by the start before. */
+static int check_owner(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(databases) && data->rows > 0; i++) {
+        const struct node_path dir = node_dir_path(data->state_path, databases[i]);
+        if (o->device == NULL && owner_of(dir.text, &data->key) == OWNER_OTHER) {
+            text_add(error, "%s is another node's, as its file 'owner' shows",
+                     i == 0 ? data->state_path : dir.text);
+            note_damage(data, error);
+            state_free(data->machine);
+            data->machine = NULL;
+            logstore_recovery_release(&data->recovery);
+            return read_log(data, error);
+        }
+    }
+    return OK;
+}
+
+static int check_log_end(const struct node_data_options *o, struct node_data *data,
+                         struct buf *error)
+{
+    return on_files(o->log_store, o->device) && !o->unlocked && o->log == NULL
+               ? logstore_witness(data->log, node_dir_path(o->dir, "written").text, &data->key,
+                                  error)
+               : OK;
+}
+
+/* Leaves a state that fits the log, or an empty one. An error moves nothing, unless it is the
+ * disk's. */
+static int mend_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+{
+    const struct logstore_recovery *log = &data->recovery;
+    uint64_t applied = data->machine == NULL ? 0 : state_applied(data->machine);
+    bool hopeless = log->trimmed.index > 0 && is_alone(data);
+    /* A log from before a snapshot names the database that the snapshot has replaced. */
+    if (applied > log->last ||
+        (data->state == NULL && !exists(o, data->state_path) && exists(o, data->spare_path))) {
+        return TEXT_FAIL(error, ERR_CORRUPT,
+                         "%s/log and %s do not fit together: the log is older, and may "
+                         "lack votes and promises; " REMEDY,
+                         o->dir, data->state_path);
+    }
+    if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {
+        text_add(error, "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64,
+                 data->state_path, applied, log->trimmed.index + 1);
+        note_damage(data, error);
+    }
+    if (data->damage == NULL && o->read_only) {
+        return OK;
+    }
+    if (data->damage == NULL) {
+        /* What a crash left of a snapshot, or of the state before it. */
+        return store_destroy(o->state_store, data->spare_path, o->device, error);
+    }
+    if (hopeless) {
+        return TEXT_FAIL(error, ERR_COMPACTED,
+                         "%s; the state cannot be rebuilt, because the log is trimmed and the "
+                         "cluster has no other member; restore %s from a copy that reaches "
+                         "entry %" PRIu64 ", or a backup with 'synod snapshot restore'",
+                         data->damage, data->state_path, log->trimmed.index);
+    }
+    if (o->set_aside == NULL) {
+        return TEXT_FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
+    }
+    return renew_state(o, data, error);
+}
+
+int node_data_open(const struct node_data_options *o, struct node_data *ret_data, struct buf *error)
+{
+    struct node_data data = {0};
+    int err;
+    if (o->log != NULL) {
+        data.log = o->log;
+        err = read_state(o, &data, error);
+    } else if (has_store(o, "log")) {
+        err = open_existing(o, &data, error);
+    } else if (had_log(o)) {
+        err = log_lost(o, error);
+    } else if (o->create) {
+        err = create(o, (struct logstore_options){.create = o->identity}, &data, error);
+    } else {
+        err = refuse_to_create(o, error);
+    }
+    err = err != OK ? err : read_log(&data, error);
+    err = err != OK ? err : check_engine(o, &data, error);
+    err = err != OK ? err : check_members(o, &data, error);
+    err = err != OK ? err : open_key(o, &data, error);
+    err = err != OK ? err : check_log_end(o, &data, error);
+    err = err != OK ? err : check_owner(o, &data, error);
+    err = err != OK ? err : mend_state(o, &data, error);
+    err = err != OK || o->read_only ? err : node_data_own(&data, data.state_path, error);
+    if (err == OK && !o->read_only &&
+        (err = logstore_bump_incarnation(data.log, &data.incarnation)) != OK) {
+        text_add(error, "data directory %s: %s: %s; %s", o->dir, err_text(err),
+                 logstore_last_error(data.log), store_remedy(err));
+    }
+    if (err != OK) {
+        data.log = o->log != NULL ? NULL : data.log;
+        node_data_close(&data);
+        return err;
+    }
+    *ret_data = data;
+    return OK;
+}
+
+int node_data_join(const struct node_data_options *o, const struct configuration *founders,
+                   const struct welcome *welcome, struct buf *error)
+{
+    struct node_data data = {0};
+    const struct logstore_options log = {.create = o->identity,
+                                         .welcome = welcome,
+                                         .founders = founders};
+    int err = create(o, log, &data, error);
+    node_data_close(&data);
+    return err;
+}
+
+int node_data_scrub(const struct node_data *data, struct buf *error)
+{
+    uint64_t bytes = 0;
+    int err;
+    while ((err = logstore_scrub(data->log, &bytes, error)) == ERR_AGAIN) {
+    }
+    if (err != OK) {
+        return err;
+    }
+    while ((err = store_scrub(data->state, &bytes, error)) == ERR_AGAIN) {
+    }
+    return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
+}
+
+void node_data_close(struct node_data *data)
+{
+    logstore_recovery_release(&data->recovery);
+    state_free(data->machine);
+    node_snapshot_close(data);
+    store_close(data->state);
+    free(data->state_path);
+    free(data->spare_path);
+    free(data->damage);
+    logstore_close(data->log);
+    *data = (struct node_data){0};
+}
+
+int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blob **rows)
+{
+    enum { READ_AHEAD_BYTES = 1024 * 1024 };
+    struct buf row;
+    size_t bytes = 0;
+    int err = OK;
+    buf_init(&row, SIZE_MAX / 4);
+    for (uint32_t i = 0; i < fetch->count && err == OK; i++) {
+        uint8_t key[STATE_ROW_KEY_SIZE];
+        if (bytes >= READ_AHEAD_BYTES && fetch->count - i <= fetch->optional) {
+            fetch->count = i;
+            break;
+        }
+        state_row_key(fetch->revisions[i], key);
+        err = store_get(state, bytes_of(key, sizeof key), &row);
+        if (err == OK) {
+            rows[i] = blob_copy(buf_bytes(&row));
+            bytes += row.size;
+        } else if (err == ERR_NOT_FOUND) {
+            err = OK; /* compacted meanwhile; the replica knows what that means */
+        }
+    }
+    buf_release(&row);
+    return err;
+}

@@ -1,0 +1,78 @@
+/*
+ * heal.c - see heal.h.
+ */
+#include "kv/membership/heal.h"
+
+#include <stddef.h>
+
+#include "base/err.h"
+
+#define TOLD_TO_ASK "node.heal is ask"
+#define KEY_LOST "its key is lost"
+#define TOO_OFTEN "it was damaged too often (check the disk, then delete its damaged-*)"
+
+static struct heal_decision unless(const char *obstacle, enum heal_action action)
+{
+    return (struct heal_decision) {.action = obstacle == NULL ? action : HEAL_ASK,
+                                   .obstacle = obstacle};
+}
+
+static const char *rebuild_obstacle(const struct heal_facts *facts)
+{
+    if (!facts->automatic) {
+        return TOLD_TO_ASK;
+    }
+    return facts->evidence_count >= HEAL_EVIDENCE_MAX ? TOO_OFTEN : NULL;
+}
+
+struct heal_decision heal_decide(const struct heal_facts *facts)
+{
+    if (facts->cause == ERR_STATE_DAMAGED) {
+        return unless(rebuild_obstacle(facts), HEAL_REBUILD);
+    }
+    /* D12: after a full disk or an I/O error, the data is as good as after a crash. */
+    if (!heal_is_damage(facts->cause) && facts->cause != ERR_EMPTY) {
+        return (struct heal_decision) {.action = HEAL_STOP};
+    }
+    /* An emptied disk knows only the founders, and the cluster may have grown since. */
+    if (facts->voters == 1 && facts->cause != ERR_EMPTY) {
+        return (struct heal_decision) {.action = HEAL_NEEDS_COPY};
+    }
+    /* The key on an emptied disk is a new one, which proves nothing to the cluster. */
+    return unless(facts->cause == ERR_EMPTY ? KEY_LOST : heal_obstacle(facts), HEAL_REPLACE);
+}
+
+bool heal_is_damage(int cause)
+{
+    return cause == ERR_CORRUPT || cause == ERR_STALE || cause == ERR_DIVERGED;
+}
+
+const char *heal_obstacle(const struct heal_facts *facts)
+{
+    if (!facts->automatic) {
+        return TOLD_TO_ASK;
+    }
+    if (facts->member_file_lost) {
+        return "its file 'members' is lost";
+    }
+    if (facts->key_lost) {
+        return KEY_LOST;
+    }
+    if (facts->in_memory) {
+        return "it keeps its data in memory";
+    }
+    if (facts->log_unmounted) {
+        return "its log seems to be on another disk, which may only need mounting";
+    }
+    if (facts->log_foreign) {
+        return "the disk of its log seems to be the wrong one";
+    }
+    return rebuild_obstacle(facts);
+}
+
+uint32_t heal_voters(const struct configuration *members, uint32_t id)
+{
+    struct membership voters;
+    configuration_voters(members, &voters);
+    return configuration_votes(members, id) ? voters.count : 0;
+}

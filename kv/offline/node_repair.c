@@ -1,0 +1,525 @@
+/*
+ * node_repair.c - see node_repair.h.
+ */
+#include "kv/offline/node_repair.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <uv.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "kv/disk/log/logstore_salvage.h"
+#include "kv/membership/join.h"
+#include "kv/offline/revision_leap.h"
+#include "kv/server/server_internal.h"
+#include "kv/state/rows.h"
+#include "net/tls/tls.h"
+
+enum { PROBE_MS = 2000 };
+
+/* ---- Reading */
+
+static struct node_path kept_path(const char *dir, uint64_t plan, const char *suffix)
+{
+    char name[48];
+    (void) snprintf(name, sizeof name, "before-repair-%016" PRIx64 "%s", plan, suffix); /* fits */
+    return node_dir_path(dir, name);
+}
+
+/* The index up to which the state of this name has applied the log; 0 if it cannot be read. */
+static uint64_t applied_by(const char *dir, const char *name)
+{
+    static const uint8_t key[] = {ROW_META};
+    const struct node_path path = node_dir_path(dir, name);
+    const struct store_options options = {.series = ROW_RECORD, .read_only = true};
+    struct store *state = NULL;
+    struct row_meta meta;
+    struct buf row;
+    buf_init(&row, ROW_META_SIZE);
+    bool known = store_open(store_by_name("leveldb"), path.text, &options, &state, NULL) == OK &&
+                 store_get(state, bytes_of(key, sizeof key), &row) == OK &&
+                 row_meta_parse(buf_bytes(&row), &meta) == OK;
+    buf_release(&row);
+    store_close(state);
+    return known ? meta.applied : 0;
+}
+
+static const char *state_name(uint64_t snapshots)
+{
+    return snapshots % 2 == 1 ? "state2" : "state";
+}
+
+static int open_log(const char *dir, bool read_only, struct logstore **ret_log, struct buf *error)
+{
+    const struct logstore_options options = {.condemned = read_only, .read_only = read_only};
+    return logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options,
+                         ret_log, error);
+}
+
+/* Whether a start or the scrubber would find damage in the log. */
+static bool log_is_damaged(const char *dir)
+{
+    uint64_t bytes = 0;
+    struct buf line;
+    struct logstore *log = NULL;
+    struct logstore_recovery recovery = {0};
+    int err = open_log(dir, true, &log, NULL);
+    err = err != OK ? err : logstore_recover(log, UINT64_MAX, &recovery, NULL);
+    buf_init(&line, DIAG_TEXT_MAX);
+    for (bool more = err == OK; more; more = err == ERR_AGAIN) {
+        err = logstore_scrub(log, &bytes, &line);
+    }
+    buf_release(&line);
+    logstore_recovery_release(&recovery);
+    logstore_close(log);
+    return err == ERR_CORRUPT;
+}
+
+static void load_card(struct node_card *card, const char *dir)
+{
+    node_card_load(card, dir);
+    if (node_card_is_foreign(card, dir)) {
+        memset(card, 0, sizeof *card);
+    }
+}
+
+/* Gives what is left of the log at `path`, from the end of the state in n->dirs[which] on. With a
+ * card, the other directories supply lost rows. The caller closes the log, also after an error. */
+static int salvage(const struct node_repair *n, uint32_t which, const char *path,
+                   const struct node_card *card, struct logstore **log, struct buf *error)
+{
+    const char *dir = n->dirs[which];
+    struct node_path *paths = xcalloc(n->count, sizeof *paths);
+    const char *donors[NODES_MAX];
+    struct logstore_salvage_options options = {.donors = donors};
+    for (uint32_t i = 0; i < n->count && card != NULL; i++) {
+        if (i != which) {
+            paths[i] = node_dir_path(n->dirs[i], "log");
+            donors[options.donors_count++] = paths[i].text;
+        }
+    }
+    options.identity = card != NULL && card->id != 0 ? &card->identity : NULL;
+    int err = logstore_salvage(path, &options, log, error);
+    free(paths);
+    if (err != OK) {
+        return err;
+    }
+    /* The lost write may be the one with which a snapshot replaced the state. */
+    const uint64_t snapshots = logstore_snapshots(*log);
+    if (!node_dir_has(dir, state_name(snapshots)) && node_dir_has(dir, state_name(snapshots + 1))) {
+        const struct log_write *const writes[] = {&(struct log_write){.switches = true}};
+        err = logstore_write(*log, writes, 1);
+    }
+    const uint64_t applied = applied_by(dir, state_name(logstore_snapshots(*log)));
+    return err != OK ? err : logstore_salvage_trim(*log, applied, error);
+}
+
+/* D14: whoever goes on without a directory must know what it holds. */
+static void tell_reach(const char *dir, struct buf *error)
+{
+    const uint64_t applied = u64_max(applied_by(dir, "state"), applied_by(dir, "state2"));
+    if (applied > 0) {
+        text_add(error,
+                 "; the state in %s reaches index %" PRIu64
+                 ", so a plan that keeps less loses writes",
+                 dir, applied);
+    }
+}
+
+static int open_heir(struct node_repair *n, struct buf *error)
+{
+    const struct node_data_options options = {
+        .dir = n->dirs[0],
+        .log_store = store_by_name("segments"),
+        .state_store = store_by_name("leveldb"),
+        .identity = &(struct identity){0},
+        .machine = &(struct state_options){.sessions_max = UINT32_MAX},
+        .open_key = server_peek_key,
+        .read_only = true,
+        .log = n->salvaged,
+        .ctx = &n->key,
+    };
+    struct node_data data;
+    int err = node_data_open(&options, &data, error);
+    if (err != OK) {
+        return err;
+    }
+    n->survivors[0] = (struct survivor){.identity = *logstore_identity(data.log),
+                                        .applied = state_applied(data.machine),
+                                        .log = data.recovery,
+                                        .damaged = n->salvaged != NULL};
+    n->revision = u64_max((uint64_t) state_revision(data.machine),
+                          data.recovery.configuration.first_revision);
+    data.recovery = (struct logstore_recovery){0};
+    data.log = n->salvaged != NULL ? NULL : data.log;
+    node_data_close(&data);
+    return OK;
+}
+
+/* Opens the heir with what is left of the log at `path`. */
+static int salvage_heir(struct node_repair *n, const char *path, struct buf *error)
+{
+    buf_clear(error);
+    tls_identity_free(n->key);
+    n->key = NULL;
+    int err = salvage(n, 0, path, &n->card, &n->salvaged, error);
+    return err != OK ? err : open_heir(n, error);
+}
+
+static int read_heir(struct node_repair *n, struct buf *error)
+{
+    const char *dir = n->dirs[0];
+    if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {
+        return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN,
+                         "%s is of a member that its cluster has removed, or gone on without; "
+                         "give another survivor as --data-dir",
+                         dir);
+    }
+    load_card(&n->card, dir);
+    const bool damaged = log_is_damaged(dir);
+    int err = damaged ? ERR_CORRUPT : open_heir(n, error);
+    const struct node_path kept = kept_path(dir, n->plan, "");
+    if (err == ERR_CORRUPT && node_dir_has(kept.text, ".")) {
+        err = salvage_heir(n, kept.text, error); /* a crash has interrupted replace_log */
+    } else if (damaged) {
+        err = salvage_heir(n, node_dir_path(dir, "log").text, error);
+    }
+    if (err != OK && err != ERR_LOCKED && err != ERR_VERSION) {
+        node_data_cut_advice(error);
+        tell_reach(dir, error);
+        text_add(error, "; --data-dir must be the whole directory of a node %s%s",
+                 err == ERR_STALE ? "that can start; if there is no other, see 'synod help release'"
+                                  : "with its key and a sound state",
+                 damaged ? "; copies of the other nodes may replace what its log has lost" : "");
+        if (err == ERR_CORRUPT && node_dir_count(dir, "before-repair-") > 0) {
+            text_add(error, "; if 'synod repair apply' was interrupted, run that command again");
+        }
+    }
+    return err;
+}
+
+/* Whether the log has the card's key for its node. Rows from another cluster would not. */
+static bool fits_card(const struct survivor *s, const struct node_card *card)
+{
+    const struct node_key logged = logstore_own_key(&s->log, survivor_id(s));
+    return node_key_equal(&logged, configuration_key(&card->members, card->id));
+}
+
+static int read_other(struct node_repair *n, uint32_t i, struct buf *error)
+{
+    const char *dir = n->dirs[i];
+    struct survivor *s = &n->survivors[i];
+    struct logstore *log = NULL;
+    struct node_card *card = xcalloc(1, sizeof *card);
+    s->damaged = log_is_damaged(dir);
+    if (s->damaged) {
+        load_card(card, dir);
+    }
+    int err = s->damaged ? salvage(n, i, node_dir_path(dir, "log").text,
+                                   card->id != 0 ? card : NULL, &log, error)
+                         : open_log(dir, true, &log, error);
+    if (err == OK) {
+        s->identity = *logstore_identity(log);
+        /* The state may know of more chosen entries than the log. */
+        s->applied = applied_by(dir, state_name(logstore_snapshots(log)));
+        err = logstore_recover(log, u64_max(survivor_chosen(n->survivors), 1), &s->log, error);
+    }
+    if (err == OK && card->id != 0 && !fits_card(s, card)) {
+        err = TEXT_FAIL(error, ERR_CORRUPT,
+                        "the damaged log of %s, with the rows that the other directories supply, "
+                        "is not of the node that its file 'members' names",
+                        dir);
+    }
+    free(card);
+    if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
+        node_data_cut_advice(error);
+        tell_reach(dir, error);
+        text_add(error, "; copy that directory again, with its file 'members'; if the original is "
+                        "no better, give it as --data-dir on its machine, or leave it out");
+    }
+    logstore_close(log);
+    return err;
+}
+
+int node_repair_read(struct node_repair *n, struct buf *error)
+{
+    int err = read_heir(n, error);
+    for (uint32_t i = 1; i < n->count && err == OK; i++) {
+        err = read_other(n, i, error);
+    }
+    return err;
+}
+
+bool node_repair_done(const struct node_repair *n, uint64_t id)
+{
+    const struct logstore_recovery *log = &n->survivors[0].log;
+    for (uint32_t i = 0; i < log->signs_count; i++) {
+        struct configuration c;
+        stop_sign_configuration(&log->signs[i], &c);
+        if (configuration_forced(&c) && c.change == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Does a node still run? It answers the hello of a node that has no id. */
+
+struct probe {
+    uint64_t cluster_id;
+    const char *addresses[2 * NODES_MAX]; /* by the number under which it is dialled, from 1 */
+    bool over[2 * NODES_MAX];
+    uint32_t count;
+    uint32_t open;
+    int result;
+    struct buf *error;
+};
+
+static int make_hello(void *ctx, uint32_t to, struct buf *out)
+{
+    struct peer_hello hello;
+    (void) ctx;
+    (void) to;
+    join_hello(&(struct applicant){0}, &hello);
+    return wire_hello_encode(&hello, out);
+}
+
+static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret_peer,
+                    struct buf *why)
+{
+    struct probe *p = ctx;
+    struct peer_hello hello;
+    struct arena arena;
+    (void) ret_peer;
+    (void) why;
+    arena_init(&arena, TRANSPORT_HELLO_MAX, 64 * TRANSPORT_HELLO_MAX);
+    if (p->result == OK && wire_hello_decode(g->body, &arena, &hello) == OK &&
+        hello.configuration.cluster_id == p->cluster_id) {
+        p->result = ERR_LOCKED;
+        text_add(p->error,
+                 "member %u still runs, at %s; if 'synod status' shows that no quorum "
+                 "is left, stop it, and then copy its directory to this machine",
+                 hello.from, p->addresses[g->dialled - 1]);
+    }
+    arena_release(&arena);
+    return ERR_CLOSED;
+}
+
+static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
+{
+    struct probe *p = ctx;
+    (void) up;
+    (void) reason;
+    p->open -= !p->over[peer - 1];
+    p->over[peer - 1] = true;
+}
+
+static void on_timeout(uv_timer_t *timer)
+{
+    ((struct probe *) timer->data)->count = 0;
+}
+
+static void probe_add(struct probe *p, struct transport *t, const struct configuration *c)
+{
+    for (uint32_t i = 0; i < c->members.count; i++) {
+        struct address_text host;
+        uint16_t port;
+        if (address_split(c->attributes[i].peer, &host, &port) == OK) {
+            p->addresses[p->count++] = c->attributes[i].peer;
+            p->open++;
+            server_dial(t, p->count, c->attributes[i].peer);
+        }
+    }
+}
+
+static int probe(const struct node_repair *n, struct buf *error)
+{
+    struct probe p = {.cluster_id = n->repair.last.cluster_id, .error = error};
+    const struct transport_options options = {
+        .queue_bytes_max = 2 * TRANSPORT_HELLO_MAX,
+        .queue_frames_max = 1,
+        .frame_size_max = TRANSPORT_HELLO_MAX,
+        .reconnect_min_ms = PROBE_MS,
+        .reconnect_max_ms = PROBE_MS,
+        .connect_timeout_ms = PROBE_MS,
+        .handshake_timeout_ms = PROBE_MS,
+        .identity = n->key,
+        .make_hello = make_hello,
+        .on_hello = on_hello,
+        .on_link = on_link,
+        .ctx = &p,
+    };
+    struct transport *transport;
+    uv_timer_t timer = {.data = &p};
+    uv_loop_t loop;
+    if (uv_loop_init(&loop) != 0) {
+        return TEXT_FAIL(error, ERR_IO, "cannot ask the members: too many files are open");
+    }
+    ERR_IGNORE(uv_timer_init(&loop, &timer)); /* these cannot fail */
+    ERR_IGNORE(uv_timer_start(&timer, on_timeout, PROBE_MS, 0));
+    p.result = transport_new(&loop, &options, &transport, error);
+    if (p.result == OK) {
+        probe_add(&p, transport, &n->card.members);
+        probe_add(&p, transport, &n->repair.last);
+        while (p.result == OK && p.open > 0 && p.count > 0) {
+            ERR_IGNORE(uv_run(&loop, UV_RUN_ONCE));
+        }
+        transport_close(transport, NULL, NULL);
+    }
+    uv_close((uv_handle_t *) &timer, NULL);
+    ERR_IGNORE(uv_run(&loop, UV_RUN_DEFAULT));
+    ERR_IGNORE(uv_loop_close(&loop));
+    return p.result;
+}
+
+/* ---- The plan */
+
+static void explain(const struct node_repair *n, int err, struct buf *error)
+{
+    const struct repair *r = &n->repair;
+    const char *dir = n->dirs[r->culprit];
+    if (err == ERR_ROOM) {
+        text_add(error,
+                 "the survivors are a quorum of configuration %u, so nothing is lost: "
+                 "start them; 'synod member replace' then replaces the lost members",
+                 r->last.number);
+    } else if (err == ERR_CORRUPT) {
+        text_add(error,
+                 "the damaged log of %s lacks chosen entries that its state has not applied; give "
+                 "another survivor as --data-dir, and this directory as a copy",
+                 dir);
+    } else if (err == ERR_COMPACTED) {
+        text_add(error,
+                 "%s lacks entries that the others have trimmed%s; let member %u go on "
+                 "instead: give its directory (%s) as --data-dir, on its machine",
+                 n->dirs[0], n->survivors[r->culprit].damaged ? ", or hold in a damaged log" : "",
+                 survivor_id(&n->survivors[r->culprit]), dir);
+    } else {
+        text_add(error, "%s %s", dir,
+                 err == ERR_EMPTY    ? "is of a cluster that has not begun; leave it out"
+                 : err == ERR_EXISTS ? "is of the same member as another directory; give each once"
+                 : err == ERR_MISMATCH
+                     ? "is of another cluster than the rest, or of another history "
+                       "of it; leave out those that do not belong"
+                 : err == ERR_LIMIT ? "has used up the numbers of configurations; restore a backup"
+                                    : "has not caught up since it joined or lost its state; give "
+                                      "another survivor as --data-dir, or restore a backup");
+    }
+}
+
+int node_repair_plan(struct node_repair *n, struct buf *error)
+{
+    const struct revision_leap leap = {.wall_us = n->clock_us, .revision = n->revision};
+    struct repair_options options = {.signer = server_signer(n->key),
+                                     .random = n->random,
+                                     .leap_to = revision_leap_target(leap)};
+    if (n->card.id != 0) {
+        options.heir = *configuration_member(&n->card.members, n->card.id);
+    }
+    int err = repair_plan(n->survivors, n->count, &options, &n->repair);
+    if (err != OK) {
+        explain(n, err, error);
+        return err;
+    }
+    return probe(n, error);
+}
+
+/* ---- Applying it */
+
+struct node_path node_repair_kept(const struct node_repair *n)
+{
+    return kept_path(n->dirs[0], n->repair.id, "");
+}
+
+static int copy_log(const char *log, const char *kept, struct buf *error)
+{
+    uv_fs_t list = {0};
+    uv_dirent_t file;
+    int err = node_data_make_dirs(kept, error);
+    int failure = err != OK ? 0 : uv_fs_scandir(NULL, &list, log, 0, NULL);
+    while (err == OK && failure >= 0 && uv_fs_scandir_next(&list, &file) == 0) {
+        const struct node_path from = node_dir_path(log, file.name);
+        const struct node_path to = node_dir_path(kept, file.name);
+        uv_fs_t copy;
+        if (file.type != UV_DIRENT_DIR) { /* lost+found */
+            failure = uv_fs_copyfile(NULL, &copy, from.text, to.text, 0, NULL);
+            uv_fs_req_cleanup(&copy);
+            err = failure < 0 ? OK : node_dir_sync(to.text, error);
+        }
+    }
+    uv_fs_req_cleanup(&list);
+    if (failure < 0) {
+        text_add(error, "cannot copy %s to %s: %s", log, kept, uv_strerror(failure));
+        return failure == UV_ENOSPC ? ERR_NO_SPACE : ERR_IO;
+    }
+    return err != OK ? err : node_dir_sync(kept, error);
+}
+
+/* The copy of a damaged log gets its name when it is complete, because read_heir relies on it. */
+static int keep_damaged_log(const struct node_repair *n, struct buf *error)
+{
+    const struct node_path kept = node_repair_kept(n);
+    const struct node_path partial = kept_path(n->dirs[0], n->repair.id, ".tmp");
+    if (!node_dir_has(kept.text, ".")) {
+        int err = copy_log(node_dir_path(n->dirs[0], "log").text, partial.text, error);
+        if (err != OK) {
+            return err;
+        }
+        if (rename(partial.text, kept.text) != 0) {
+            return TEXT_FAIL(error, ERR_IO, "cannot rename %s: %s", partial.text, strerror(errno));
+        }
+    }
+    return node_dir_sync(n->dirs[0], error);
+}
+
+/* Puts a new log of the same kind in the place of the damaged one. It holds the repair from its
+ * first moment, so no node ever starts on salvaged votes and promises. */
+static int replace_log(const struct node_repair *n, struct buf *error)
+{
+    const struct repair *r = &n->repair;
+    const struct node_path path = node_dir_path(n->dirs[0], "log");
+    int err = keep_damaged_log(n, error);
+    const struct store_ops *kind =
+        store_by_name(node_dir_has(node_repair_kept(n).text, "CURRENT") ? "leveldb" : "segments");
+    /* The counts of writes and starts may be old, so they leap as after `synod release`. */
+    err = err != OK ? err : logstore_release(n->salvaged);
+    if (err == OK) {
+        err = logstore_write(n->salvaged, (const struct log_write *const *) r->writes,
+                             r->writes_count);
+    }
+    err = err != OK ? err : store_destroy(kind, path.text, NULL, error);
+    return err != OK ? err : logstore_salvage_save(n->salvaged, kind, path.text, error);
+}
+
+int node_repair_apply(const struct node_repair *n, struct buf *error)
+{
+    if (n->salvaged != NULL) {
+        return replace_log(n, error);
+    }
+    const struct repair *r = &n->repair;
+    struct logstore *log = NULL;
+    int err = copy_log(node_dir_path(n->dirs[0], "log").text, node_repair_kept(n).text, error);
+    err = err != OK ? err : open_log(n->dirs[0], false, &log, error);
+    if (err == OK) {
+        err = logstore_write(log, (const struct log_write *const *) r->writes, r->writes_count);
+        text_add(error, "%s", logstore_last_error(log));
+    }
+    logstore_close(log);
+    return err;
+}
+
+void node_repair_release(struct node_repair *n)
+{
+    repair_release(&n->repair);
+    for (uint32_t i = 0; i < n->count; i++) {
+        logstore_recovery_release(&n->survivors[i].log);
+    }
+    logstore_close(n->salvaged);
+    tls_identity_free(n->key);
+}

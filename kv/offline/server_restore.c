@@ -1,0 +1,204 @@
+/*
+ * server_restore.c - a founder's data directory from a snapshot file (docs/backup.md).
+ *
+ * It makes a new directory, and installs the rows as a state transfer does (node_snapshot.c). They
+ * count as entry 1 of a log that is trimmed behind it. So a member that lacks them cannot replay
+ * the log from an empty state, and takes a snapshot from its peers.
+ *
+ * The file `restoring` is the first thing in the directory, and its deletion completes the restore.
+ */
+#include <unistd.h>
+
+#include "base/enc.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "kv/disk/store_dir.h"
+#include "kv/offline/snapshot_file.h"
+#include "kv/server/server_internal.h"
+#include "kv/state/rows.h"
+
+enum { CHUNK_BYTES = 4 << 20 }; /* each costs a few syncs */
+
+/* No node can lead in this epoch, because all founders begin in it. */
+static const struct log_pos origin = {.index = 1, .epoch = 1};
+
+struct restore {
+    struct node_data *data;
+    const struct snapshot_file *file;
+    struct buf chunk;
+    struct buf *error;
+};
+
+static int write_chunk(struct restore *r, bool last)
+{
+    struct snapshot_job job = {.kind = SNAPSHOT_WRITE,
+                               .chunk = value_new_chunk(buf_bytes(&r->chunk)),
+                               .last = last};
+    node_snapshot_run(r->data, &job, r->error);
+    value_unref(job.chunk);
+    state_free(job.state);
+    buf_clear(&r->chunk);
+    return job.err;
+}
+
+/* The hash lets founders see that they have the same file (replica_greet.c). */
+static void add_meta(struct restore *r, struct row_meta meta)
+{
+    uint8_t row[ROW_META_SIZE];
+    meta.applied = origin.index;
+    meta.hash = enc_get_be64(r->file->sum);
+    meta.sessions = 0;
+    meta.session_clock = 0;
+    row_meta_encode(&meta, row);
+    node_snapshot_put_row(&r->chunk, bytes_of((uint8_t[]){ROW_META}, 1), bytes_of(row, sizeof row));
+}
+
+static int add_row(void *ctx, struct bytes key, struct bytes value)
+{
+    struct restore *r = ctx;
+    struct row_meta meta = {0};
+    int err = r->chunk.size >= CHUNK_BYTES ? write_chunk(r, false) : OK;
+    switch (key.data[0]) {
+    case ROW_META:
+        err = err != OK ? err : row_meta_parse(value, &meta);
+        add_meta(r, meta);
+        break;
+    case ROW_SESSION:  /* the first writes of new nodes would pass for repetitions */
+    case ROW_ALARMS:   /* they are about the old members and their disks */
+    case ROW_TIMELINE: /* it has not counted the time since */
+        break;
+    default:
+        node_snapshot_put_row(&r->chunk, key, value);
+    }
+    return err;
+}
+
+static int write_state(struct node_data *data, const struct snapshot_file *file, struct buf *error)
+{
+    struct restore r = {.data = data, .file = file, .error = error};
+    buf_init(&r.chunk, SIZE_MAX / 2);
+    if (file->rows_size == 0) { /* of a cluster that had applied nothing */
+        int64_t compacted = file->revision > 1 ? (int64_t) file->revision : -1;
+        add_meta(&r, (struct row_meta){.revision = (int64_t) file->revision,
+                                       .compact_revision = compacted,
+                                       .swept_revision = compacted});
+    }
+    int err = snapshot_file_rows(file, add_row, &r, error);
+    err = err != OK ? err : write_chunk(&r, true);
+    buf_release(&r.chunk);
+    if (err != OK && error->size == 0) {
+        return TEXT_FAIL(error, ERR_CORRUPT, "%s has changed since it was checked", file->name);
+    }
+    return err;
+}
+
+/* A table without members holds what this founder proposes (formation.h). */
+static int begin_log(struct node_data *data, const struct snapshot_file *file,
+                     uint64_t first_revision, struct buf *error)
+{
+    struct snapshot_label label = {.pos = origin};
+    const struct log_write write = {.hard_set = true,
+                                    .hard = {.epoch = origin.epoch, .commit = origin.index},
+                                    .snapshot = &label};
+    const struct log_write *const writes[] = {&write};
+    const struct configuration table = {.format = (uint16_t) file->cluster_format,
+                                        .first_revision = first_revision};
+    int err = logstore_configure(data->log, &table);
+    err = err != OK ? err : logstore_write(data->log, writes, 1);
+    if (err != OK) {
+        return TEXT_FAIL(error, err, "cannot write the log: %s", logstore_last_error(data->log));
+    }
+    struct snapshot_job job = {.kind = SNAPSHOT_SWITCH};
+    node_snapshot_run(data, &job, error);
+    return job.err;
+}
+
+static int fill(const struct server_options *o, const struct snapshot_file *file,
+                uint64_t first_revision, struct buf *error)
+{
+    struct server s = {.options = o, .identity = o->identity, .machine = o->replica.state};
+    server_plan_make(&s, o->replica.file);
+    struct node_data_options options = server_data_options(&s);
+    options.create = true;
+    int err = node_data_open(&options, &s.data, error);
+    err = err != OK ? err : write_state(&s.data, file, error);
+    err = err != OK ? err : begin_log(&s.data, file, first_revision, error);
+    node_data_close(&s.data);
+    tls_identity_free(s.key);
+    return err;
+}
+
+/* Deletes all that `fill` makes, durably. */
+static int clear(const struct server_options *o, struct buf *error)
+{
+    static const char *const stores[] = {"log", "state", "state2"};
+    static const char *const files[] = {"key", "written"};
+    const char *dir = o->data_dir;
+    int err = OK;
+    for (size_t i = 0; i < ARRAY_SIZE(stores) && err == OK; i++) {
+        err = store_destroy(store_by_name(i == 0 ? o->log_store : o->state_store),
+                            node_dir_path(dir, stores[i]).text, NULL, error);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(files) && err == OK; i++) {
+        err = node_dir_has(dir, files[i]) ? node_dir_delete(dir, files[i], error) : OK;
+    }
+    return err != OK ? err : node_dir_sync(dir, error);
+}
+
+static int check_unused(const char *dir, struct buf *error)
+{
+    static const char *const harmless[] = {"lock", "file.tmp", "lost+found"};
+    uint32_t count = node_dir_count(dir, "");
+    for (size_t i = 0; i < ARRAY_SIZE(harmless) && count > 0; i++) {
+        count -= node_dir_has(dir, harmless[i]) ? 1 : 0;
+    }
+    count -= store_dir_is_vacant(node_dir_path(dir, "log").text) ? 1 : 0;
+    if (count == 0 || node_dir_has(dir, "restoring")) {
+        return OK;
+    }
+    return TEXT_FAIL(error, ERR_EXISTS,
+                     "%s is not empty, and a restore overwrites nothing; give another one "
+                     "(--data-dir), or move that directory aside if no node runs from it",
+                     dir);
+}
+
+/* The directory is locked and unused. After a failure the mark stays: else `serve --init` would
+ * take the directory for that of a new, empty store. */
+static int restore(const struct server_options *o, const struct snapshot_file *file,
+                   uint64_t first_revision, struct buf *error)
+{
+    const char *dir = o->data_dir;
+    int err = node_dir_write(dir, "restoring", bytes_str("A restore has not finished.\n"), error);
+    err = err != OK ? err : clear(o, error);
+    err = err != OK ? err : fill(o, file, first_revision, error);
+    err = err != OK ? err : node_dir_sync(dir, error);
+    if (err == OK) {
+        return node_dir_delete(dir, "restoring", error);
+    }
+    node_data_cut_advice(error); /* it is meant for a node */
+    text_add(error, "; nothing was restored; remove the cause, and repeat the command");
+    ERR_IGNORE(clear(o, NULL)); /* the next try does the rest */
+    return err;
+}
+
+int server_restore(const struct server_options *o, const struct snapshot_file *file,
+                   uint64_t first_revision, struct buf *error)
+{
+    int lock = -1;
+    if (!store_persists(store_by_name(o->log_store)) ||
+        !store_persists(store_by_name(o->state_store))) {
+        return TEXT_FAIL(error, ERR_INVALID,
+                         "a store in memory would not keep what is restored; leave "
+                         "storage.log and storage.state at their defaults");
+    }
+    int err = check_unused(o->data_dir, error); /* before the lock makes a file there */
+    err = err != OK ? err : node_data_make_dirs(o->data_dir, error);
+    err = err != OK ? err : node_dir_lock(o->data_dir, &lock, error);
+    if (err != OK) {
+        return err;
+    }
+    err = check_unused(o->data_dir, error);
+    err = err != OK ? err : restore(o, file, first_revision, error);
+    (void) close(lock); /* nothing was written */
+    return err;
+}

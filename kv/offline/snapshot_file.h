@@ -1,0 +1,61 @@
+/*
+ * snapshot_file.h - reads the file that Maintenance.Snapshot sends
+ * (kv/api/services/api_snapshot.c), and completes one that is made offline. docs/storage-format.md
+ * has its format.
+ *
+ * Blocking. Thread: the caller's.
+ */
+#ifndef SYNOD_KV_OFFLINE_SNAPSHOT_FILE_H
+#define SYNOD_KV_OFFLINE_SNAPSHOT_FILE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+
+enum { SNAPSHOT_FILE_SUM_SIZE = 32 };
+
+struct snapshot_file {
+    FILE *stream;     /* borrowed, as the next */
+    const char *name; /* for messages */
+    uint64_t size;
+    uint8_t sum[SNAPSHOT_FILE_SUM_SIZE]; /* SHA-256 of all before it */
+    uint64_t keys;
+    /* The head. */
+    uint64_t format;
+    uint64_t cluster;
+    uint64_t cluster_format; /* 0: FORMAT_FIRST */
+    uint64_t index;
+    uint64_t revision;
+    uint64_t state_hash;
+    uint64_t sessions_max;
+    uint64_t rows_size;
+};
+
+/*
+ * Reads the whole stream from its beginning, and checks it as a node checks its state at a start.
+ * So it needs the memory of the index of keys. `error` gets one line.
+ * Errors: ERR_MALFORMED (no snapshot of Synod), ERR_VERSION (of a newer one), ERR_CORRUPT (cut or
+ * damaged), ERR_IO.
+ */
+MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct snapshot_file *ret_file,
+                                 struct buf *error);
+
+/* Key and value are borrowed for the call. */
+typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
+
+/*
+ * Calls fn for each row. Only OK at the end says that the rows were those of the checksum.
+ * Errors: ERR_CORRUPT, ERR_IO, with one line in `error`; and those of fn, without one.
+ */
+MUST_USE int snapshot_file_rows(const struct snapshot_file *file, snapshot_row_fn *fn, void *ctx,
+                                struct buf *error);
+
+/* Completes a stream that has file->rows_size bytes of rows after the room for its head: writes the
+ * head, the padding and the checksum, and flushes. If it returns false, errno says why. */
+MUST_USE bool snapshot_file_seal(const struct snapshot_file *file, uint32_t member,
+                                 int64_t compact_revision);
+
+#endif

@@ -1,0 +1,268 @@
+/*
+ * auth_rules.c - who may do what (docs/auth.md). A request without a rule here is root's.
+ *
+ * A rule looks at the request, and at no key but those of a lease. So a refusal tells nothing about
+ * which keys exist, or which way a transaction would have gone.
+ */
+
+#include "kv/state/auth/auth_internal.h"
+#include "kv/state/lease/lease_internal.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+/* A caller that has been identified. */
+struct asker {
+    const struct state *state;
+    const struct fact *user; /* NULL: it may do everything */
+};
+
+bool auth_enabled(const struct state *s)
+{
+    return s->auth->enabled;
+}
+
+uint64_t auth_changes(const struct state *s)
+{
+    return s->auth->changes;
+}
+
+struct bytes auth_key(const struct state *s)
+{
+    return bytes_of(s->auth->key, s->auth->enabled ? AUTH_KEY_SIZE : 0);
+}
+
+struct caller auth_login(const struct state *s, struct bytes name, struct bytes *ret_hash)
+{
+    const struct fact *user = fact_find(s->auth, &(struct fact){.kind = FACT_USER, .name = name});
+    *ret_hash = user == NULL ? bytes_of(NULL, 0) : user->hash;
+    return (struct caller){user == NULL ? 0 : user->number, s->auth->changes};
+}
+
+/* Errors: those of auth_check_user. */
+static int identify(const struct state *s, struct caller caller, struct asker *ret_asker)
+{
+    const struct auth *t = s->auth;
+    const struct fact *user = NULL;
+    if (t->enabled && caller.user != CALLER_NODE) {
+        if (caller.user == 0) {
+            return caller.login == 0 ? ERR_USER_EMPTY : ERR_AUTH_TOKEN;
+        }
+        user = map_get(&t->users, caller.user);
+        if (caller.login != 0 &&
+            (user == NULL || caller.login < user->since || caller.login < t->since)) {
+            return ERR_AUTH_TOKEN;
+        }
+        if (user == NULL) {
+            return ERR_PERMISSION;
+        }
+    }
+    bool root = user == NULL || auth_has_role(t, user->name, AUTH_ROOT);
+    *ret_asker = (struct asker){s, root ? NULL : user};
+    return OK;
+}
+
+/* ---- keys ---- */
+
+/* Of the user's permits that begin at this key or before it, the one that ends last; or NULL. */
+static const struct fact *furthest(const struct asker *a, enum access access, struct bytes key)
+{
+    const struct auth *t = a->state->auth;
+    const struct fact grants = {.kind = FACT_GRANT, .name = a->user->name};
+    const struct fact *best = NULL;
+    const struct fact *grant;
+    for (uint32_t i = facts_before(t, &grants); (grant = fact_at(t, i, &grants)) != NULL; i++) {
+        const struct fact like = {.kind = FACT_PERMIT, .name = grant->key, .key = key};
+        const struct fact *permit;
+        uint32_t at = facts_before(t, &like);
+        while ((permit = fact_at(t, at, &like)) != NULL && bytes_equal(permit->key, key)) {
+            at++;
+        }
+        permit = fact_at(t, at - 1, &like);
+        best = permit == NULL ? best : permit_further(permit->furthest[access], best);
+    }
+    return best;
+}
+
+/* Whether the user's permits together cover the range. An empty range counts as its first key. */
+static bool may(const struct asker *a, enum access access, struct bytes key, struct bytes end)
+{
+    bool endless = bytes_equal(end, bytes_of("", 1));
+    do {
+        const struct fact *permit = furthest(a, access, key);
+        if (permit == NULL || bytes_empty(permit_limit(permit))) {
+            return permit != NULL;
+        }
+        if (bytes_compare(permit_limit(permit), key) <= 0) {
+            return false;
+        }
+        key = permit_limit(permit);
+    } while (endless || bytes_compare(key, end) < 0);
+    return true;
+}
+
+static bool may_write(const struct asker *a, struct bytes key, struct bytes end, bool prev_kv)
+{
+    return may(a, ACCESS_WRITE, key, end) && (!prev_kv || may(a, ACCESS_READ, key, end));
+}
+
+/* All keys of the lease, which may be NULL. The last one keeps the verdict for those before it, or
+ * else n puts with one lease would cost n * n. Users and changes are numbered below 2^31. */
+static bool may_lease(const struct asker *a, enum access access, const struct lease *lease)
+{
+    const uint64_t verdict = (a->state->auth->changes << 31 | a->user->number) << 1 | access;
+    struct list_node *last = lease == NULL ? NULL : list_last(&lease->keys);
+    if (last == NULL) {
+        return true;
+    }
+    for (struct list_node *node = last; node != &lease->keys.head; node = node->prev) {
+        const struct attachment *key = list_entry(node, struct attachment, node);
+        if (key->permitted == verdict) {
+            break;
+        }
+        if (!may(a, access, key->key, bytes_of(NULL, 0))) {
+            return false;
+        }
+    }
+    list_entry(last, struct attachment, node)->permitted = verdict;
+    return true;
+}
+
+static bool may_list_leases(const struct asker *a)
+{
+    LIST_FOR_EACH(&a->state->leases->all, node) {
+        if (!may_lease(a, ACCESS_READ, list_entry(node, struct lease, all))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- requests ---- */
+
+static bool may_range(const struct asker *a, const Api__RangeRequest *r)
+{
+    return may(a, ACCESS_READ, PB_BYTES(r->key), PB_BYTES(r->range_end));
+}
+
+static bool may_put(const struct asker *a, const Api__PutRequest *r)
+{
+    return may_write(a, PB_BYTES(r->key), bytes_of(NULL, 0), r->prev_kv) &&
+           may_lease(a, ACCESS_WRITE, lease_find(a->state->leases, r->lease));
+}
+
+static bool may_delete(const struct asker *a, const Api__DeleteRangeRequest *r)
+{
+    return may_write(a, PB_BYTES(r->key), PB_BYTES(r->range_end), r->prev_kv);
+}
+
+/* The recursion is as deep as transactions nest, which mvcc_check_txn bounds. */
+static bool may_txn(const struct asker *a, const Api__TxnRequest *txn)
+{
+    bool all = true;
+    for (size_t i = 0; all && i < txn->n_compare; i++) {
+        const Api__Compare *c = txn->compare[i];
+        all = may(a, ACCESS_READ, PB_BYTES(c->key), PB_BYTES(c->range_end));
+    }
+    for (size_t i = 0; all && i < txn->n_success + txn->n_failure; i++) {
+        const Api__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        switch (op->request_case) {
+        case API__REQUEST_OP__REQUEST_REQUEST_RANGE:
+            all = may_range(a, op->request_range);
+            break;
+        case API__REQUEST_OP__REQUEST_REQUEST_PUT:
+            all = may_put(a, op->request_put);
+            break;
+        case API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+            all = may_delete(a, op->request_delete_range);
+            break;
+        case API__REQUEST_OP__REQUEST_REQUEST_TXN:
+            all = may_txn(a, op->request_txn);
+            break;
+        default:
+            all = false;
+        }
+    }
+    return all;
+}
+
+static bool may_request(const struct asker *a, const struct request *request)
+{
+    const void *m = request->message;
+    const struct leases *leases = a->state->leases;
+    const Api__LeaseTimeToLiveRequest *ttl = m;
+    switch (request->type->tag) {
+    case TAG_RANGE:
+    case TAG_RANGE_PAGE:
+        return may_range(a, m);
+    case TAG_PUT:
+        return may_put(a, m);
+    case TAG_DELETE:
+        return may_delete(a, m);
+    case TAG_TXN:
+        return may_txn(a, m);
+    case TAG_LEASE_GRANT:
+    case TAG_LEASE_RENEW: /* it leaves out the leases that auth_check_lease refuses */
+        return true;
+    case TAG_LEASE_REVOKE:
+        return may_lease(a, ACCESS_WRITE,
+                         lease_find(leases, ((const Api__LeaseRevokeRequest *) m)->id));
+    case TAG_LEASE_TTL:
+        return !ttl->keys || may_lease(a, ACCESS_READ, lease_find(leases, ttl->id));
+    case TAG_LEASE_LIST:
+        return may_list_leases(a);
+    case TAG_ALARM:
+        return request->read;
+    case TAG_USER_GET:
+        return bytes_equal(a->user->name, bytes_str(((const Api__AuthUserGetRequest *) m)->name));
+    case TAG_ROLE_GET:
+        return auth_has_role(a->state->auth, a->user->name,
+                             bytes_str(((const Api__AuthRoleGetRequest *) m)->role));
+    default:
+        return false;
+    }
+}
+
+int auth_admit(const struct state *s, struct caller caller, const struct request *request)
+{
+    struct asker a;
+    uint8_t tag = request->type->tag;
+    /* The first is open to all. No client can send the others. */
+    if (tag == TAG_AUTH_STATUS || tag == TAG_LEASE_EXPIRE || tag == TAG_ALARM_CAUSES ||
+        tag == TAG_TICK || tag == TAG_RAISE) {
+        return OK;
+    }
+    int err = identify(s, caller, &a);
+    return err != OK || a.user == NULL || may_request(&a, request) ? err : ERR_PERMISSION;
+}
+
+int auth_check_user(const struct state *s, struct caller caller)
+{
+    struct asker a;
+    return identify(s, caller, &a);
+}
+
+int auth_check_root(const struct state *s, struct caller caller)
+{
+    struct asker a;
+    int err = identify(s, caller, &a);
+    return err != OK || a.user == NULL ? err : ERR_PERMISSION;
+}
+
+int auth_check_read(const struct state *s, struct caller caller, struct bytes key,
+                    struct bytes range_end)
+{
+    struct asker a;
+    int err = identify(s, caller, &a);
+    return err != OK || a.user == NULL || may(&a, ACCESS_READ, key, range_end) ? err
+                                                                               : ERR_PERMISSION;
+}
+
+int auth_check_lease(const struct state *s, struct caller caller, int64_t lease)
+{
+    struct asker a;
+    int err = identify(s, caller, &a);
+    return err != OK || a.user == NULL || may_lease(&a, ACCESS_WRITE, lease_find(s->leases, lease))
+               ? err
+               : ERR_PERMISSION;
+}

@@ -1,0 +1,24 @@
+/*
+ * history.h - the changes of keys in the order of their revisions, for watchers. Owner's thread.
+ */
+#ifndef SYNOD_KV_STATE_MVCC_HISTORY_H
+#define SYNOD_KV_STATE_MVCC_HISTORY_H
+
+#include "kv/state/state.h"
+
+/* The state has all changes from this revision on, and what those after it have replaced. It
+ * follows the compact revision when state_work begins to sweep. */
+int64_t history_floor(const struct state *s);
+
+/* How many keys a revision has changed; it lies between the floor and the present one. */
+uint32_t history_changes(const struct state *s, int64_t revision);
+
+/* The row of a change (rows.h): the caller's reference. NULL: it is not in memory. */
+struct blob *history_row(struct state *s, struct revision change);
+
+/* The change that a change of this key at `revision` has replaced. False: the key did not exist, or
+ * that change may be compacted. */
+bool history_previous(const struct state *s, struct bytes key, int64_t revision,
+                      struct revision *ret_change);
+
+#endif

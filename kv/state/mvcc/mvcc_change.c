@@ -1,0 +1,132 @@
+/*
+ * mvcc_change.c - put and delete, and the events that they leave.
+ */
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "base/assert.h"
+#include "kv/state/lease/lease_internal.h"
+#include "kv/state/mvcc/mvcc.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+/* One change of a key, which the index has already: writes its row in the history, at the next
+ * revision, and adds it to the hash. The key of the record is the index's copy. */
+static void add_event(struct run *run, const struct row_record *record)
+{
+    struct mvcc *m = run->state->mvcc;
+    size_t row_size = row_record_size(record);
+    uint8_t *row = records_add(&m->records, run->next, row_size);
+    uint32_t crc = row_record_write(run->next, record, row);
+    m->rows_count++;
+    uint32_t size = (uint32_t) (ROW_RECORD_KEY_SIZE + row_size);
+    m->rows_bytes += size;
+    m->puts_bytes += record->tombstone ? 0 : size;
+    index_weigh(m->index, record->key, size);
+    /* The checksum covers revision, key, value and all numbers of the row. */
+    state_mix(run->state, (uint64_t) run->next.main);
+    state_mix(run->state, (uint64_t) run->next.sub << 32 ^ crc);
+    mvcc_history_add(m, run->next);
+    m->revision = run->next.main;
+    run->next.sub++;
+}
+
+int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool in_txn)
+{
+    const Api__PutRequest *r = (const Api__PutRequest *) message;
+    struct index_item item;
+    (void) in_txn;
+    if (r->lease != 0 && lease_find(s->leases, r->lease) == NULL) {
+        return ERR_LEASE_NOT_FOUND;
+    }
+    if (r->ignore_value || r->ignore_lease) {
+        if (!index_get(s->mvcc->index, PB_BYTES(r->key), INDEX_LATEST, &item)) {
+            return ERR_KEY_NOT_FOUND;
+        }
+        if (r->ignore_value) {
+            struct row_record record;
+            int err = mvcc_record(s->mvcc, item.mod, &record);
+            if (err != OK && err != ERR_AGAIN) {
+                return err;
+            }
+        }
+    }
+    return OK;
+}
+
+struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage *message)
+{
+    const Api__PutRequest *r = (const Api__PutRequest *) message;
+    struct mvcc *m = run->state->mvcc;
+    struct index_old old;
+    struct index_item new;
+    struct row_record record = {.key = PB_BYTES(r->key), .value = PB_BYTES(r->value)};
+    struct row_record before;
+    record.lease = r->lease;
+    if (r->ignore_value || r->ignore_lease) {
+        bool found = index_get(m->index, record.key, INDEX_LATEST, &new);
+        ASSERT(found); /* planned, and no op of the same Txn may touch the key */
+        record.lease = r->ignore_lease ? new.lease : r->lease;
+        if (r->ignore_value) {
+            int err = mvcc_record(m, new.mod, &before);
+            ASSERT(err == OK); /* planned */
+            record.value = before.value;
+        }
+    }
+    index_put(m->index, record.key, run->next, record.lease, &old, &new);
+    if (old.lease != new.lease) {
+        lease_detach(run->state->leases, old.lease, new.key);
+        lease_attach(run->state->leases, new.lease, new.key);
+    }
+    m->keys_bytes += old.live ? 0 : new.key.size;
+    record.key = new.key;
+    record.create = new.create;
+    record.version = new.version;
+    add_event(run, &record);
+    run->state->counts.puts++;
+    Api__PutResponse *response = run_response(run, &api__put_response__descriptor);
+    if (response == NULL) {
+        return NULL;
+    }
+    if (r->prev_kv && old.live) {
+        result_record(run->res, result_span(run->res, &response->base, new.mod),
+                      &(struct index_item){.mod = old.mod});
+    }
+    return &response->base;
+}
+
+struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMessage *message)
+{
+    const Api__DeleteRangeRequest *r = (const Api__DeleteRangeRequest *) message;
+    struct mvcc *m = run->state->mvcc;
+    struct index_range range = {PB_BYTES(r->key), PB_BYTES(r->range_end)};
+    struct index_cursor c;
+    struct index_item item;
+    struct index_old old = {0};
+    int64_t deleted = 0;
+    Api__DeleteRangeResponse *response = run_response(run, &api__delete_range_response__descriptor);
+    const struct revision before = run->next;
+    run->state->counts.deletes++;
+    index_seek(m->index, &range, INDEX_LATEST, &c);
+    while (index_next(&c, &item)) {
+        struct row_record record = {.tombstone = true, .key = item.key};
+        bool was_live = index_delete(m->index, item.key, run->next, &old);
+        ASSERT(was_live);
+        m->keys_bytes -= item.key.size;
+        lease_detach(run->state->leases, old.lease, item.key);
+        add_event(run, &record);
+        deleted++;
+    }
+    if (response == NULL) {
+        return NULL;
+    }
+    if (r->prev_kv && deleted == 1) {
+        result_record(run->res, result_span(run->res, &response->base, before),
+                      &(struct index_item){.mod = old.mod});
+    } else if (r->prev_kv && deleted > 1) {
+        result_range(run->res, result_span(run->res, &response->base, before), &range);
+    }
+    response->deleted = deleted;
+    response->header->revision = m->revision;
+    return &response->base;
+}

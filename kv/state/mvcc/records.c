@@ -1,0 +1,234 @@
+/*
+ * records.c - rows in memory, by revision.
+ *
+ * Small rows lie side by side in chunks, so that making one allocates nothing as a rule. A chunk
+ * goes with its last row. Readers get copies of small rows: else a slow one would keep a whole
+ * chunk alive for each row of its answer. A large row is a blob of its own, which readers share.
+ */
+
+#include "kv/state/mvcc/records.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "kv/state/request.h"
+#include "kv/state/rows.h"
+
+enum {
+    CHUNK_SIZE = 32 * 1024,
+    SMALL_MAX = CHUNK_SIZE / 16, /* so much of a chunk may stay unused */
+    RING_MIN = 64,
+    RING_OVERHEAD = 40,     /* of a row in the ring, and */
+    FETCHED_OVERHEAD = 112, /* of one from the store: headers, malloc and slots, about */
+};
+
+struct record {
+    int64_t main;
+    uint32_t sub;
+    uint16_t offset;
+    uint16_t size;     /* 0: the row is the whole blob */
+    struct blob *blob; /* a reference */
+};
+
+struct fetched {
+    struct list_node node;
+    struct revision revision;
+    uint64_t used; /* the end of the ring at its last use */
+    struct blob *row;
+};
+
+/* ---- the ring ---- */
+
+static struct record *ring_at(const struct records *r, uint64_t number)
+{
+    return &r->ring[number & (r->capacity - 1)];
+}
+
+static struct revision record_revision(const struct record *e)
+{
+    return (struct revision){e->main, e->sub};
+}
+
+static struct bytes record_row(const struct record *e)
+{
+    return e->size == 0 ? blob_bytes(e->blob) : bytes_of(e->blob->data + e->offset, e->size);
+}
+
+static void ring_grow(struct records *r)
+{
+    const struct records old = *r;
+    r->capacity = u64_max(2 * old.capacity, RING_MIN);
+    r->ring = xmalloc(r->capacity * sizeof *r->ring);
+    for (uint64_t i = r->first; i < r->end; i++) {
+        *ring_at(r, i) = *ring_at(&old, i);
+    }
+    free(old.ring);
+}
+
+/* Every revision has a row, and most have just one. So its distances from both ends of the ring
+ * leave one place for it as a rule. */
+static const struct record *ring_find(const struct records *r, struct revision revision)
+{
+    if (r->first == r->end) {
+        return NULL;
+    }
+    int64_t before = revision.main - ring_at(r, r->first)->main;
+    int64_t behind = ring_at(r, r->end - 1)->main - revision.main;
+    if (before < 0 || behind < 0) {
+        return NULL;
+    }
+    if ((uint64_t) (before + behind) >= r->end - r->first) {
+        before = behind = 0; /* TAG_RAISE has skipped more revisions than a ring ever holds */
+    }
+    uint64_t low = r->first + (uint64_t) before;
+    uint64_t high = r->end - (uint64_t) behind;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        int order = revision_compare(record_revision(ring_at(r, middle)), revision);
+        if (order == 0) {
+            return ring_at(r, middle);
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    return NULL;
+}
+
+/* ---- rows from the store ---- */
+
+/* Two revisions may have one key. Then the second is not kept. */
+static uint64_t fetched_key(struct revision revision)
+{
+    return (uint64_t) revision.main ^ (uint64_t) revision.sub << 40;
+}
+
+static struct blob *fetched_use(struct records *r, struct revision revision)
+{
+    struct fetched *f = map_get(&r->fetched, fetched_key(revision));
+    if (f == NULL || revision_compare(f->revision, revision) != 0) {
+        return NULL;
+    }
+    list_remove(&f->node);
+    list_push_back(&r->by_use, &f->node);
+    f->used = r->end;
+    return f->row;
+}
+
+static void evict(struct records *r, size_t bytes_max)
+{
+    while (r->clean_bytes > bytes_max) {
+        struct list_node *node = list_first(&r->by_use);
+        struct fetched *f = node == NULL ? NULL : list_entry(node, struct fetched, node);
+        if (f == NULL || r->first < u64_min(f->used, r->durable)) {
+            ASSERT(r->first < r->durable);
+            const struct record *e = ring_at(r, r->first++);
+            r->clean_bytes -= record_row(e).size + RING_OVERHEAD;
+            blob_unref(e->blob);
+        } else {
+            r->clean_bytes -= f->row->size + FETCHED_OVERHEAD;
+            (void) map_remove(&r->fetched, fetched_key(f->revision));
+            list_remove(node);
+            blob_unref(f->row);
+            free(f);
+        }
+    }
+}
+
+/* ---- both ---- */
+
+void records_init(struct records *r, size_t clean_bytes_max)
+{
+    *r = (struct records){.clean_bytes_max = clean_bytes_max};
+    map_init(&r->fetched, clean_bytes_max / FETCHED_OVERHEAD + 1);
+    list_init(&r->by_use);
+}
+
+void records_release(struct records *r)
+{
+    evict(r, 0);
+    for (uint64_t i = r->first; i < r->end; i++) {
+        blob_unref(ring_at(r, i)->blob);
+    }
+    blob_unref(r->chunk);
+    free(r->ring);
+    map_release(&r->fetched);
+}
+
+uint8_t *records_add(struct records *r, struct revision revision, size_t size)
+{
+    ASSERT(size > 0);
+    ASSERT(r->first == r->end || ring_at(r, r->end - 1)->main == revision.main - !revision.sub ||
+           ring_at(r, r->end - 1)->main < revision.main - RAISE_REVISIONS);
+    if (r->end - r->first == r->capacity) {
+        ring_grow(r);
+    }
+    struct record *e = ring_at(r, r->end++);
+    *e = (struct record){.main = revision.main, .sub = (uint32_t) revision.sub};
+    r->pending_bytes += ROW_RECORD_KEY_SIZE + size;
+    if (size > SMALL_MAX) {
+        e->blob = blob_new(size);
+        return e->blob->data;
+    }
+    if (r->chunk == NULL || r->chunk_used + size > CHUNK_SIZE) {
+        blob_unref(r->chunk);
+        r->chunk = blob_new(CHUNK_SIZE);
+        r->chunk_used = 0;
+    }
+    e->blob = blob_ref(r->chunk);
+    e->offset = (uint16_t) r->chunk_used;
+    e->size = (uint16_t) size;
+    r->chunk_used += size;
+    return e->blob->data + e->offset;
+}
+
+void records_cache(struct records *r, struct revision revision, struct blob *row)
+{
+    if (row->size + FETCHED_OVERHEAD > r->clean_bytes_max) {
+        return;
+    }
+    struct fetched *f = xmalloc(sizeof *f);
+    if (map_put(&r->fetched, fetched_key(revision), f) != OK) {
+        free(f); /* another reader has brought it, too */
+        return;
+    }
+    *f = (struct fetched){.revision = revision, .used = r->end, .row = blob_ref(row)};
+    list_push_back(&r->by_use, &f->node);
+    r->clean_bytes += row->size + FETCHED_OVERHEAD;
+    evict(r, r->clean_bytes_max);
+}
+
+struct bytes records_get(struct records *r, struct revision revision)
+{
+    const struct record *e = ring_find(r, revision);
+    return e != NULL ? record_row(e) : blob_bytes(fetched_use(r, revision));
+}
+
+struct blob *records_get_new(struct records *r, struct revision revision)
+{
+    const struct record *e = ring_find(r, revision);
+    if (e == NULL) {
+        return blob_ref(fetched_use(r, revision));
+    }
+    return e->size == 0 ? blob_ref(e->blob) : blob_copy(record_row(e));
+}
+
+void records_flush_begin(struct records *r, struct rows *rows)
+{
+    ASSERT(r->durable == r->flushed);
+    for (; r->flushed < r->end; r->flushed++) {
+        const struct record *e = ring_at(r, r->flushed);
+        row_record_key(record_revision(e), rows_lend(rows, ROW_RECORD_KEY_SIZE, record_row(e)));
+    }
+    r->flushing_bytes = r->pending_bytes;
+    r->pending_bytes = 0;
+}
+
+void records_flush_done(struct records *r)
+{
+    uint64_t count = r->flushed - r->durable;
+    r->clean_bytes += r->flushing_bytes + count * (RING_OVERHEAD - ROW_RECORD_KEY_SIZE);
+    r->flushing_bytes = 0;
+    r->durable = r->flushed;
+    evict(r, r->clean_bytes_max);
+}

@@ -1,0 +1,65 @@
+/*
+ * records.h - rows in memory, by revision.
+ *
+ * The newest rows lie in a ring, in the order in which they were made. Those that are not durable
+ * stay. The others share a limit with the rows that came back from the store, and the oldest go
+ * first: a row of the ring is as old as its change, the others as their last use.
+ *
+ * Owner's thread only.
+ */
+#ifndef SYNOD_KV_STATE_MVCC_RECORDS_H
+#define SYNOD_KV_STATE_MVCC_RECORDS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/blob.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "kv/index/revision.h"
+
+struct record;
+struct rows;
+
+/* Embedded. Rows are numbered as they are made: first <= durable <= flushed <= end. */
+struct records {
+    struct record *ring;
+    uint64_t capacity; /* 0 or a power of two */
+    uint64_t first;
+    uint64_t durable;
+    uint64_t flushed;
+    uint64_t end;
+    struct blob *chunk; /* where the next small row goes */
+    size_t chunk_used;
+    size_t pending_bytes; /* of row keys and rows, as the next */
+    size_t flushing_bytes;
+
+    struct map fetched;
+    struct list by_use; /* of those, least recent first */
+
+    size_t clean_bytes;
+    size_t clean_bytes_max;
+};
+
+void records_init(struct records *r, size_t clean_bytes_max);
+void records_release(struct records *r);
+
+/* Adds a row that is to be written, and returns its `size` bytes for the caller to fill. `revision`
+ * is the change behind that of the last call. */
+uint8_t *records_add(struct records *r, struct revision revision, size_t size);
+
+/* Keeps a row that was read from the store (a reference is taken), if there is room. */
+void records_cache(struct records *r, struct revision revision, struct blob *row);
+
+/* The row, borrowed until the next records_cache or records_flush_done. Empty: not in memory. */
+struct bytes records_get(struct records *r, struct revision revision);
+
+/* The same to keep: the caller's reference, or NULL. It holds no memory but that of this row. */
+struct blob *records_get_new(struct records *r, struct revision revision);
+
+/* Lends all rows that were not handed out yet to `rows`. One flush at a time. */
+void records_flush_begin(struct records *r, struct rows *rows);
+/* They are durable, and may go from now on. */
+void records_flush_done(struct records *r);
+
+#endif

@@ -1,0 +1,225 @@
+/*
+ * grpc_message.c - length-prefixed messages inside DATA frames, both ways.
+ *
+ * A message may span frames and a frame may hold many messages (gRPC over HTTP2, "Requests").
+ */
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <nghttp2/nghttp2.h>
+
+#include "base/assert.h"
+#include "base/enc.h"
+#include "base/mem.h"
+#include "base/spare.h"
+#include "net/http/grpc_internal.h"
+
+#define TEXT_MAX 128
+
+static void message_fail(struct grpc *g, struct grpc_call *call, int status, const char *text)
+{
+    if (g->server) {
+        grpc_server_fail(g, call, status, text);
+    } else {
+        grpc_client_fail(g, call, status, text);
+    }
+}
+
+/* The size that a complete prefix announces. */
+static uint32_t message_announced(const struct grpc_call *call)
+{
+    return enc_get_be32(call->prefix + 1);
+}
+
+/* Looks at a complete prefix; false when the call failed. */
+static bool message_begin(struct grpc *g, struct grpc_call *call)
+{
+    uint32_t size = message_announced(call);
+    if (call->prefix[0] == 1) {
+        message_fail(g, call, GRPC_UNIMPLEMENTED,
+                     "grpc: compressed messages are not supported (identity only)");
+        return false;
+    }
+    if (call->prefix[0] != 0) {
+        message_fail(g, call, GRPC_INTERNAL, "grpc: received unexpected payload format");
+        return false;
+    }
+    if (size > g->limits.message_max) {
+        char text[TEXT_MAX];
+        int n =
+            snprintf(text, sizeof text, "grpc: %s larger than max (%u vs. %u)",
+                     g->server ? "received message" : "the answer is", size, g->limits.message_max);
+        ASSERT(n > 0);
+        GRPC_REFUSED(g, messages);
+        message_fail(g, call, GRPC_RESOURCE_EXHAUSTED, text);
+        return false;
+    }
+    call->message_size = 0;
+    return true;
+}
+
+/* Room for what is there, `more` bytes with it, not for what was announced: that costs the other
+ * end nothing. */
+static void message_reserve(struct grpc *g, struct grpc_call *call, size_t more)
+{
+    size_t old = call->message == NULL ? 0 : call->message->size;
+    size_t need = call->message_size + more;
+    if (call->message == NULL || need > old) {
+        size_t size = u64_min(message_announced(call), u64_max(need, old * 2));
+        call->message = blob_resize(call->message, size);
+        g->received += size - old;
+    }
+}
+
+/* Moves up to `want` bytes of *in to `to`; returns how many. */
+static size_t take(uint8_t *to, size_t want, struct bytes *in)
+{
+    size_t n = want < in->size ? want : in->size;
+    if (n > 0) {
+        memcpy(to, in->data, n);
+        *in = bytes_of(in->data + n, in->size - n);
+    }
+    return n;
+}
+
+void grpc_message_receive(struct grpc *g, struct grpc_call *call, struct bytes in)
+{
+    while (in.size > 0 && !call->ended && !g->broken) {
+        if (call->prefix_size < GRPC_PREFIX_SIZE) {
+            size_t n = take(call->prefix + call->prefix_size,
+                            (size_t) (GRPC_PREFIX_SIZE - call->prefix_size), &in);
+            call->prefix_size = (uint8_t) (call->prefix_size + n);
+            if (call->prefix_size < GRPC_PREFIX_SIZE) {
+                return;
+            }
+            if (!message_begin(g, call)) {
+                return;
+            }
+        }
+        size_t rest = message_announced(call) - call->message_size;
+        message_reserve(g, call, u64_min(rest, in.size));
+        struct blob *message = call->message;
+        call->message_size += take(message->data + call->message_size, rest, &in);
+        if (call->message_size < message_announced(call)) {
+            return;
+        }
+        g->received -= message->size;
+        call->message = NULL;
+        call->prefix_size = 0;
+        if (g->callbacks.on_message != NULL) {
+            g->callbacks.on_message(g->callbacks.ctx, g, call->id, message);
+        }
+        blob_unref(message);
+    }
+}
+
+bool grpc_message_partial(const struct grpc_call *call)
+{
+    return call->prefix_size > 0;
+}
+
+int grpc_message_queue(struct grpc *g, struct grpc_call *call, struct blob *message)
+{
+    ASSERT(message != NULL);
+    ASSERT(message->size <= UINT32_MAX);
+    if (g->queued + g->out.size >= g->limits.output_max) {
+        return ERR_LIMIT;
+    }
+    struct grpc_out *out = spare_alloc(sizeof *out);
+    out->next = NULL;
+    out->blob = blob_ref(message);
+    if (call->out_first == NULL) {
+        call->out_first = out;
+    } else {
+        call->out_last->next = out;
+    }
+    call->out_last = out;
+    call->out_size += GRPC_PREFIX_SIZE + message->size;
+    g->queued += GRPC_PREFIX_SIZE + message->size;
+    g->kept += message->size;
+    return OK;
+}
+
+int grpc_message_pack(struct grpc_call *call, size_t max, size_t *ret_size, bool *ret_last)
+{
+    if (call->out_size == 0 && !call->last) {
+        call->deferred = true;
+        return ERR_AGAIN;
+    }
+    size_t size = call->out_size < max ? call->out_size : max;
+    *ret_size = size;
+    *ret_last = call->last && size == call->out_size;
+    return OK;
+}
+
+void grpc_message_resume(struct grpc *g, struct grpc_call *call)
+{
+    if (call->deferred) {
+        call->deferred = false;
+        grpc_expect(g, nghttp2_session_resume_data(g->session, (int32_t) call->id));
+    }
+}
+
+static void out_pop(struct grpc *g, struct grpc_call *call)
+{
+    struct grpc_out *out = call->out_first;
+    call->out_first = out->next;
+    if (call->out_first == NULL) {
+        call->out_last = NULL;
+    }
+    call->out_offset = 0;
+    g->kept -= out->blob->size;
+    blob_unref(out->blob);
+    spare_free(out);
+}
+
+int grpc_message_write(struct grpc *g, struct grpc_call *call, size_t size)
+{
+    ASSERT(size <= call->out_size);
+    int err = buf_reserve(&g->out, size);
+    if (err != OK) {
+        return err;
+    }
+    uint8_t *to = g->out.data + g->out.size;
+    buf_advance(&g->out, size);
+    call->out_size -= size;
+    g->queued -= size;
+    while (size > 0) {
+        const struct blob *blob = call->out_first->blob;
+        uint8_t prefix[GRPC_PREFIX_SIZE] = {0};
+        enc_put_be32(prefix + 1, (uint32_t) blob->size);
+        struct bytes part;
+        if (call->out_offset < GRPC_PREFIX_SIZE) {
+            part = bytes_of(prefix + call->out_offset, GRPC_PREFIX_SIZE - call->out_offset);
+        } else {
+            size_t offset = call->out_offset - GRPC_PREFIX_SIZE;
+            part = bytes_of(blob->data + offset, blob->size - offset);
+        }
+        size_t n = part.size < size ? part.size : size;
+        memcpy(to, part.data, n);
+        to += n;
+        size -= n;
+        call->out_offset += n;
+        if (call->out_offset == GRPC_PREFIX_SIZE + blob->size) {
+            out_pop(g, call);
+        }
+    }
+    return OK;
+}
+
+void grpc_message_clear(struct grpc *g, struct grpc_call *call)
+{
+    while (call->out_first != NULL) {
+        out_pop(g, call);
+    }
+    g->queued -= call->out_size;
+    call->out_size = 0;
+    if (call->message != NULL) {
+        g->received -= call->message->size;
+        blob_unref(call->message);
+        call->message = NULL;
+    }
+    call->prefix_size = 0;
+}

@@ -1,0 +1,275 @@
+/*
+ * transport.c - the interface: listening, and the table of links.
+ */
+
+#include "net/peer/transport.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "net/peer/transport_internal.h"
+
+/* A node that finds the queue full tries again after a second. */
+#define LISTEN_BACKLOG 1024
+
+struct transport {
+    struct transport_shared shared;
+    uv_tcp_t listener;
+    struct porter *porter;
+    uint16_t port;
+    struct list links; /* struct link */
+    void (*on_closed)(void *ctx);
+    void *on_closed_ctx;
+};
+
+/* ---- Lifetime */
+
+void transport_hold(struct transport_shared *shared)
+{
+    shared->pending++;
+}
+
+void transport_drop(struct transport_shared *shared)
+{
+    ASSERT(shared->pending > 0);
+    shared->pending--;
+    if (shared->pending == 0) {
+        ASSERT(shared->closing);
+        shared->on_idle(shared);
+    }
+}
+
+static void transport_idle(struct transport_shared *shared)
+{
+    struct transport *t = container_of(shared, struct transport, shared);
+    void (*on_closed)(void *ctx) = t->on_closed;
+    void *ctx = t->on_closed_ctx;
+    ASSERT(list_empty(&t->links));
+    buf_release(&shared->out);
+    free(t);
+    if (on_closed != NULL) {
+        on_closed(ctx);
+    }
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct transport *t = handle->data;
+    transport_drop(&t->shared);
+}
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct transport *t = listener->data;
+    if (status == 0 && !t->shared.closing) {
+        porter_connection(t->porter);
+    }
+}
+
+/* ---- Creation */
+
+static void error_text(struct buf *error, const struct transport_options *options, const char *why)
+{
+    if (options->listen_host != NULL) {
+        text_add(error, "cannot listen for peers on %s: %s",
+                 address_text(options->listen_host, options->listen_port).text, why);
+    }
+}
+
+static bool options_valid(const struct transport_options *o)
+{
+    return o->identity != NULL && o->make_hello != NULL && o->on_hello != NULL &&
+           (o->on_frame != NULL || o->listen_host == NULL) && o->queue_bytes_max > 0 &&
+           o->queue_frames_max > 0 && o->frame_size_max > 0 && o->reconnect_min_ms > 0 &&
+           o->reconnect_max_ms >= o->reconnect_min_ms;
+}
+
+static int listen_error(int rv)
+{
+    if (rv == UV_EADDRINUSE) {
+        return ERR_ADDRESS_IN_USE;
+    }
+    return rv == UV_EADDRNOTAVAIL || rv == UV_EINVAL ? ERR_INVALID : ERR_IO;
+}
+
+static int transport_listen(struct transport *t, const struct transport_options *options,
+                            const char **ret_why)
+{
+    struct sockaddr_storage address;
+    if (address_parse(options->listen_host, options->listen_port, &address) != OK) {
+        *ret_why = "not a numeric address";
+        return ERR_INVALID;
+    }
+    int size = sizeof address;
+    int rv = uv_tcp_bind(&t->listener, (const struct sockaddr *) &address, 0);
+    if (rv == 0) {
+        rv = uv_listen((uv_stream_t *) &t->listener, LISTEN_BACKLOG, on_connection);
+    }
+    if (rv == 0) {
+        rv = uv_tcp_getsockname(&t->listener, (struct sockaddr *) &address, &size);
+    }
+    if (rv < 0) {
+        *ret_why = rv == UV_EADDRINUSE
+                       ? "address already in use: another node runs there; end it or "
+                         "choose another port"
+                       : uv_strerror(rv);
+        return listen_error(rv);
+    }
+    t->port =
+        ntohs(address.ss_family == AF_INET6 ? ((const struct sockaddr_in6 *) &address)->sin6_port
+                                            : ((const struct sockaddr_in *) &address)->sin_port);
+    return OK;
+}
+
+int transport_new(struct uv_loop_s *loop, const struct transport_options *options,
+                  struct transport **ret_transport, struct buf *error)
+{
+    if (!options_valid(options)) {
+        error_text(error, options, "the options contradict each other");
+        return ERR_INVALID;
+    }
+    struct transport *t = xcalloc(1, sizeof *t);
+    t->shared.loop = loop;
+    t->shared.options = *options;
+    t->shared.options.listen_host = NULL;
+    t->shared.on_idle = transport_idle;
+    rng_init(&t->shared.rng, options->seed);
+    list_init(&t->links);
+    buf_init(&t->shared.out, SIZE_MAX);
+    t->listener.data = t;
+    if (uv_tcp_init(loop, &t->listener) < 0) {
+        error_text(error, options, "no handle");
+        free(t);
+        return ERR_IO;
+    }
+    transport_hold(&t->shared);
+    t->porter = porter_new(&t->shared, &t->listener);
+    const char *why = "";
+    int err = options->listen_host == NULL ? OK : transport_listen(t, options, &why);
+    if (err != OK) {
+        error_text(error, options, why);
+        transport_close(t, NULL, NULL);
+        return err;
+    }
+    *ret_transport = t;
+    return OK;
+}
+
+uint16_t transport_port(const struct transport *t)
+{
+    return t->port;
+}
+
+/* ---- Peers */
+
+/* A handful of peers: a walk is faster than any table. */
+static struct link *find_link(const struct transport *t, uint32_t peer)
+{
+    LIST_FOR_EACH(&t->links, node) {
+        struct link *link = list_entry(node, struct link, node);
+        if (link->peer == peer) {
+            return link;
+        }
+    }
+    return NULL;
+}
+
+int transport_add_peer(struct transport *t, const struct transport_peer *peer)
+{
+    if (t->shared.closing) {
+        return ERR_CLOSED;
+    }
+    if (peer->id == t->shared.options.self) {
+        return ERR_INVALID;
+    }
+    if (find_link(t, peer->id) != NULL) {
+        return ERR_EXISTS;
+    }
+    struct link *link = link_new(&t->shared, peer);
+    list_push_back(&t->links, &link->node);
+    return OK;
+}
+
+void transport_remove_peer(struct transport *t, uint32_t peer)
+{
+    struct link *link = find_link(t, peer);
+    if (link != NULL) {
+        list_remove(&link->node);
+        link_close(link);
+    }
+    porter_close_peer(t->porter, peer);
+}
+
+int transport_send(struct transport *t, uint32_t peer, enum transport_lane lane, struct bytes head,
+                   const struct bytes *parts, struct blob *const *owners, uint32_t count)
+{
+    struct link *link = find_link(t, peer);
+    if (link == NULL) {
+        return ERR_NOT_FOUND;
+    }
+    return link_send(link, lane, head, parts, owners, count);
+}
+
+void transport_flush(struct transport *t)
+{
+    LIST_FOR_EACH(&t->links, node) {
+        link_flush(list_entry(node, struct link, node));
+        if (t->shared.closing) {
+            return; /* by on_link or on_loss */
+        }
+    }
+}
+
+void transport_redial(struct transport *t)
+{
+    LIST_FOR_EACH(&t->links, node) {
+        link_redial(list_entry(node, struct link, node));
+    }
+}
+
+void transport_hurry(struct transport *t, uint32_t peer)
+{
+    struct link *link = find_link(t, peer);
+    if (link != NULL) {
+        link_hurry(link);
+    }
+}
+
+bool transport_connected(const struct transport *t, uint32_t peer)
+{
+    const struct link *link = find_link(t, peer);
+    return link != NULL && link_connected(link);
+}
+
+bool transport_has_urgent_lane(const struct transport *t, uint32_t peer)
+{
+    const struct link *link = find_link(t, peer);
+    return link != NULL && link_has_urgent_lane(link);
+}
+
+void transport_stats(const struct transport *t, struct transport_stats *ret_stats)
+{
+    *ret_stats = t->shared.stats;
+}
+
+/* ---- The end */
+
+void transport_close(struct transport *t, void (*on_closed)(void *ctx), void *ctx)
+{
+    ASSERT(!t->shared.closing);
+    t->shared.closing = true;
+    t->on_closed = on_closed;
+    t->on_closed_ctx = ctx;
+    for (struct list_node *n = list_pop_front(&t->links); n != NULL;
+         n = list_pop_front(&t->links)) {
+        link_close(list_entry(n, struct link, node));
+    }
+    porter_close(t->porter);
+    uv_close((uv_handle_t *) &t->listener, on_handle_closed);
+}

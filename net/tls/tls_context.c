@@ -1,0 +1,325 @@
+/*
+ * tls_context.c - from PEM files to what one end of a client's connection shows and trusts.
+ */
+#include "base/text.h"
+#include "base/unicode.h"
+#include "net/tls/tls_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+enum {
+    FILE_SIZE_MAX = 1 << 20,
+    CHAIN_SIZE_MAX = 32 * 1024, /* of the other end's certificates */
+    CHAIN_DEPTH_MAX = 8,
+    SECURITY_LEVEL = 2, /* 112 bits: RSA keys of 2048 bits, no SHA-1 */
+};
+
+int tls_fail(struct buf *error, const char *format, ...)
+{
+    char text[1024];
+    va_list args;
+
+    va_start(args, format);
+    (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
+    va_end(args);
+    text_add(error, "%s", text);
+    ERR_clear_error();
+    return ERR_INVALID;
+}
+
+const char *tls_error_text(void)
+{
+    const char *text = ERR_reason_error_string(ERR_peek_error());
+    return text == NULL ? "unknown error" : text;
+}
+
+/* ---- Files */
+
+int tls_file_read(const char *path, struct buf *text, struct buf *error)
+{
+    char piece[4096];
+    ssize_t size = 0;
+    int err = OK;
+    buf_init(text, FILE_SIZE_MAX);
+    if (path == NULL) {
+        return OK;
+    }
+    /* This avoids stdio, because exit() would wait for a thread that hangs inside fread. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return tls_fail(error, "cannot read %s: %s", path, strerror(errno));
+    }
+    while (err == OK && (size = read(fd, piece, sizeof piece)) > 0) {
+        err = buf_append(text, piece, (size_t) size);
+    }
+    if (err != OK || size < 0) {
+        err = tls_fail(error, "cannot read %s: %s", path, strerror(err != OK ? EFBIG : errno));
+    }
+    (void) close(fd); /* nothing was written */
+    return err;
+}
+
+int tls_texts_read(struct tls_texts *t, const struct tls_files *files, struct buf *error)
+{
+    *t = (struct tls_texts){.files = *files};
+    int err = tls_file_read(files->cert, &t->cert, error);
+    err = err != OK ? err : tls_file_read(files->key, &t->key, error);
+    return err != OK ? err : tls_file_read(files->ca, &t->ca, error);
+}
+
+void tls_texts_release(struct tls_texts *t)
+{
+    buf_release(&t->cert);
+    buf_release(&t->key);
+    buf_release(&t->ca);
+}
+
+/* OpenSSL silently skips a block whose first line has a BOM or is indented, and reads neither
+ * UTF-16 nor lines that end in CR. So it gets the lines in UTF-8, without spaces around them. */
+static BIO *reader_new(const struct buf *text)
+{
+    struct buf storage;
+    struct bytes rest = buf_bytes(text);
+    BIO *bio = BIO_new(BIO_s_mem());
+    ASSERT(bio != NULL);
+    buf_init(&storage, SIZE_MAX / 2);
+    ERR_IGNORE(unicode_decode(rest, &storage, &rest)); /* then no PEM is found in it */
+    while (rest.size > 0) {
+        struct bytes line = unicode_trim(unicode_next_line(&rest));
+        int size = (int) line.size;
+        bool written = BIO_write(bio, line.data, size) == size && BIO_write(bio, "\n", 1) == 1;
+        ASSERT(written); /* only memory can lack */
+    }
+    buf_release(&storage);
+    return bio;
+}
+
+STACK_OF(X509) * tls_parse_certificates(const char *path, const struct buf *text, struct buf *error)
+{
+    STACK_OF(X509) *all = sk_X509_new_null();
+    BIO *bio = reader_new(text);
+    for (X509 *x; (x = PEM_read_bio_X509(bio, NULL, tls_no_password, NULL)) != NULL;) {
+        int count = sk_X509_push(all, x);
+        ASSERT(count > 0);
+    }
+    BIO_free(bio);
+    bool whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    ERR_clear_error();
+    if (whole && sk_X509_num(all) > 0) {
+        return all;
+    }
+    sk_X509_pop_free(all, X509_free);
+    ERR_IGNORE(tls_fail(error, "%s %s", path,
+                        whole ? "holds no certificate in PEM" : "is damaged or cut off"));
+    return NULL;
+}
+
+EVP_PKEY *tls_parse_key(const char *path, const struct buf *text, struct buf *error)
+{
+    BIO *bio = reader_new(text);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, tls_no_password, NULL);
+    BIO_free(bio);
+    if (key == NULL) {
+        ERR_IGNORE(
+            tls_fail(error, "%s holds no whole private key in PEM without a password", path));
+    }
+    return key;
+}
+
+/* ---- Dates and names */
+
+struct tls_date tls_date_of(const ASN1_TIME *moment)
+{
+    struct tls_date date = {.text = "an invalid date"};
+    struct tm parts;
+    if (ASN1_TIME_to_tm(moment, &parts) == 1) {
+        (void) strftime(date.text, sizeof date.text, "%Y-%m-%d %H:%M UTC", &parts); /* it fits */
+        date.s = timegm(&parts);
+    }
+    return date;
+}
+
+struct tls_date tls_context_expiry(const struct tls_context *c)
+{
+    return c->end;
+}
+
+int tls_context_check_dates(const struct tls_context *c, int64_t now_s, struct buf *error)
+{
+    if (now_s >= c->end.s) {
+        return tls_fail(error, "the certificate expired at %s; renew it ('synod cert --renew')",
+                        c->end.text);
+    }
+    if (now_s < c->begin.s) {
+        return tls_fail(error, "the certificate is not valid before %s; check the clock",
+                        c->begin.text);
+    }
+    return OK;
+}
+
+bool tls_context_covers(const struct tls_context *c, const char *host)
+{
+    X509 *x = SSL_CTX_get0_certificate(c->context);
+    return X509_check_ip_asc(x, host, 0) == 1 ||
+           X509_check_host(x, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
+/* ---- The context */
+
+static int show(struct tls_context *c, const struct tls_texts *t, struct buf *error)
+{
+    const struct tls_files *f = &t->files;
+    STACK_OF(X509) *chain = tls_parse_certificates(f->cert, &t->cert, error);
+    EVP_PKEY *key = chain == NULL ? NULL : tls_parse_key(f->key, &t->key, error);
+    int err = key == NULL ? ERR_INVALID : OK;
+    if (err == OK && X509_check_private_key(sk_X509_value(chain, 0), key) != 1) {
+        err = tls_fail(error, "%s is not the key of the certificate %s", f->key, f->cert);
+    }
+    for (int i = 0; err == OK && i < sk_X509_num(chain); i++) {
+        X509 *x = sk_X509_value(chain, i);
+        const struct tls_date begin = tls_date_of(X509_get0_notBefore(x));
+        const struct tls_date end = tls_date_of(X509_get0_notAfter(x));
+        c->begin = i == 0 || begin.s > c->begin.s ? begin : c->begin;
+        c->end = i == 0 || end.s < c->end.s ? end : c->end;
+        if (i == 0 ? SSL_CTX_use_cert_and_key(c->context, x, key, NULL, 1) != 1
+                   : SSL_CTX_add1_chain_cert(c->context, x) != 1) {
+            err = tls_fail(error, "%s is of no use for TLS: %s", f->cert, tls_error_text());
+        }
+    }
+    EVP_PKEY_free(key);
+    sk_X509_pop_free(chain, X509_free);
+    return err;
+}
+
+static int trust(struct tls_context *c, const struct tls_texts *t, struct buf *error)
+{
+    STACK_OF(X509) *all = tls_parse_certificates(t->files.ca, &t->ca, error);
+    int err = all == NULL ? ERR_INVALID : OK;
+    for (int i = 0; err == OK && i < sk_X509_num(all); i++) {
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(c->context), sk_X509_value(all, i)) != 1) {
+            err = tls_fail(error, "%s is of no use for TLS: %s", t->files.ca, tls_error_text());
+        }
+    }
+    sk_X509_pop_free(all, X509_free);
+    return err;
+}
+
+/* HTTP/2 carries only gRPC, whose clients offer nothing else. curl and Prometheus offer both. */
+static const uint8_t protocols[] = "\x08http/1.1\x02h2";
+
+static int choose_protocol(SSL *ssl, const uint8_t **ret_name, uint8_t *ret_size,
+                           const uint8_t *offered, unsigned size, void *ctx)
+{
+    (void) ssl;
+    (void) ctx;
+    int found = SSL_select_next_proto((uint8_t **) (uintptr_t) ret_name, ret_size, protocols,
+                                      sizeof protocols - 1, offered, size);
+    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
+/* Almost any function of OpenSSL would load the file, even one that computes a hash. So this one
+ * runs before main. */
+__attribute__((constructor)) void tls_ignore_openssl_cnf(void)
+{
+    int ready = OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
+    ASSERT(ready == 1);
+}
+
+static SSL_CTX *settings_new(void)
+{
+    SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+    ASSERT(ctx != NULL);
+    /* The ciphers are those that HTTP/2 allows (RFC 9113, 9.2.2). With the groups of plain
+     * Diffie-Hellman, a stranger's hello could cost a hundred times as much. An authority counts
+     * also if another one has signed it, as in etcd. */
+    bool good =
+        SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
+        SSL_CTX_set_cipher_list(ctx, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1 &&
+        SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1 &&
+        SSL_CTX_set_num_tickets(ctx, 0) == 1 &&
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN) == 1;
+    ASSERT(good);
+    SSL_CTX_set_security_level(ctx, SECURITY_LEVEL);
+    SSL_CTX_set_verify_depth(ctx, CHAIN_DEPTH_MAX);
+    SSL_CTX_set_max_cert_list(ctx, CHAIN_SIZE_MAX);
+    /* These three return the settings. */
+    (void) SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
+    (void) SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+    (void) SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    return ctx;
+}
+
+int tls_context_new(const struct tls_texts *texts, enum tls_role role,
+                    struct tls_context **ret_context, struct buf *error)
+{
+    const struct tls_files *f = &texts->files;
+    if ((f->cert == NULL) != (f->key == NULL)) {
+        return tls_fail(error, "a certificate and its key go together: give both");
+    }
+    struct tls_context *c = xcalloc(1, sizeof *c);
+    c->context = settings_new();
+    if (role == TLS_CLIENT) {
+        bool good = SSL_CTX_set_alpn_protos(c->context, (const uint8_t *) "\x02h2", 3) == 0 &&
+                    (f->ca != NULL || SSL_CTX_set_default_verify_paths(c->context) == 1);
+        ASSERT(good);
+    } else {
+        SSL_CTX_set_alpn_select_cb(c->context, choose_protocol, NULL);
+    }
+    if (role == TLS_CLIENT || f->ca != NULL) {
+        int strict = role == TLS_SERVER_STRICT ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+        SSL_CTX_set_verify(c->context, SSL_VERIFY_PEER | strict, NULL);
+    }
+    int err = f->cert == NULL ? OK : show(c, texts, error);
+    err = err != OK || f->ca == NULL ? err : trust(c, texts, error);
+    if (err != OK) {
+        tls_context_free(c);
+        return err;
+    }
+    *ret_context = c;
+    return OK;
+}
+
+int tls_context_open(const struct tls_files *files, enum tls_role role,
+                     struct tls_context **ret_context, struct buf *error)
+{
+    struct tls_texts texts;
+    int err = tls_texts_read(&texts, files, error);
+    err = err != OK ? err : tls_context_new(&texts, role, ret_context, error);
+    tls_texts_release(&texts);
+    return err;
+}
+
+struct tls_context *tls_context_copy(const struct tls_context *c)
+{
+    if (c == NULL) {
+        return NULL;
+    }
+    struct tls_context *copy = xmalloc(sizeof *copy);
+    int good = SSL_CTX_up_ref(c->context);
+    ASSERT(good == 1);
+    *copy = *c;
+    return copy;
+}
+
+void tls_context_free(struct tls_context *c)
+{
+    if (c != NULL) {
+        SSL_CTX_free(c->context);
+        free(c);
+    }
+}

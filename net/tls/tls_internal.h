@@ -1,0 +1,66 @@
+/*
+ * tls_internal.h - what the files of net/tls/ share.
+ */
+#ifndef SYNOD_NET_TLS_TLS_INTERNAL_H
+#define SYNOD_NET_TLS_TLS_INTERNAL_H
+
+#include "net/tls/tls.h"
+#include "net/tls/tls_channel.h"
+
+struct asn1_string_st;
+struct bio_st;
+struct evp_pkey_st;
+struct ssl_ctx_st;
+struct stack_st_X509;
+
+struct tls_identity {
+    struct ssl_ctx_st *context; /* of both roles */
+    uint8_t key[TLS_KEY_SIZE];
+};
+
+struct tls_context {
+    struct ssl_ctx_st *context;
+    struct tls_date begin; /* of the time in which all certificates that it shows are valid */
+    struct tls_date end;
+};
+
+/* ---- tls.c */
+
+/* As tls_init, for any context. */
+void tls_attach(struct tls *s, struct ssl_ctx_st *context, bool accepted, struct buf *out);
+
+/* For each message of TLS itself between peers; ctx: the struct tls. */
+void tls_on_message(int writing, int version, int type, const void *data, size_t size,
+                    struct ssl_st *ssl, void *ctx);
+
+/* ---- tls_identity.c */
+
+/* Makes a file of what was written to `text`, a BIO in memory: durable, and whole or not at all.
+ * A secret one is for its owner alone, and never replaces another. False: errno says why. */
+bool tls_file_write(const char *path, struct bio_st *text, bool secret);
+
+/* Without this OpenSSL asks at the terminal for the password of a key that has one. */
+int tls_no_password(char *to, int size, int writing, void *ctx);
+
+/* ---- tls_context.c. What gives a pointer gives NULL after a failure, and a line in `error`. */
+
+/* Keeps OpenSSL from reading openssl.cnf, so that a program behaves alike on every machine. */
+void tls_ignore_openssl_cnf(void);
+
+/* `text` gets the file; the caller releases it. Errors: as tls_texts_read. NULL: an empty one. */
+int tls_file_read(const char *path, struct buf *text, struct buf *error) MUST_USE;
+
+/* All certificates in the text of a file, at least one; or its key. The caller frees them. */
+struct stack_st_X509 *tls_parse_certificates(const char *path, const struct buf *text,
+                                             struct buf *error);
+struct evp_pkey_st *tls_parse_key(const char *path, const struct buf *text, struct buf *error);
+
+struct tls_date tls_date_of(const struct asn1_string_st *moment);
+
+/* Appends a line, forgets OpenSSL's errors, and returns ERR_INVALID. */
+int tls_fail(struct buf *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* What OpenSSL has found first. */
+const char *tls_error_text(void);
+
+#endif
