@@ -5,6 +5,7 @@ WORKDIR /src
 COPY scripts/install-deps scripts/
 RUN scripts/install-deps
 COPY Makefile ./
+COPY mk mk
 COPY base base
 COPY consensus consensus
 COPY kv kv

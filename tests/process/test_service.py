@@ -313,7 +313,7 @@ def test_the_commands_of_compose_make_a_cluster():
 
 def test_the_image_has_the_sources_and_the_libraries():
     text = (SHIPPED / "Dockerfile").read_text()
-    for folder in re.search("^FOLDERS := (.*)", Path(ROOT, "Makefile").read_text(), re.M)[1].split():
+    for folder in re.search("^FOLDERS := (.*)", Path(ROOT, "Makefile").read_text(), re.M)[1].split() + ["mk"]:
         assert f"\nCOPY {folder} {folder}\n" in text
     if not (shutil.which("readelf") and Path("/etc/debian_version").exists()
             and Path("/etc/debian_version").read_text().startswith("12")):

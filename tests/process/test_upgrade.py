@@ -22,7 +22,7 @@ from load import BENCH, check
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, SYNOD, Cluster, free_ports,
                            run_cases, synod, wait_for)
 
-SOURCES = ["Makefile", "scripts/install-deps", "base", "consensus", "proto", "net", "kv"]
+SOURCES = ["Makefile", "mk", "scripts/install-deps", "base", "consensus", "proto", "net", "kv"]
 BUILDS = Path(ROOT, "build", "upgrade")
 NOW = int(re.search(r"define FORMAT_NEWEST (\d+)", Path(ROOT, "base/version.h").read_text())[1])
 NEXT = NOW + 1
@@ -48,7 +48,8 @@ def old(commit=None):
     commit = commit or Path(ROOT, "tests/upgrade-from").read_text().split()[-1]
     folder = BUILDS / commit
     if not folder.exists():
-        archive = subprocess.run(["git", "archive", commit, *SOURCES], cwd=ROOT, capture_output=True)
+        present = subprocess.run(["git", "ls-tree", "--name-only", commit, *SOURCES], cwd=ROOT, capture_output=True)
+        archive = subprocess.run(["git", "archive", commit, *present.stdout.split()], cwd=ROOT, capture_output=True)
         assert archive.returncode == 0, (f"this checkout lacks commit {commit}, which "
                                          "tests/upgrade-from names; run 'git fetch --unshallow'")
         (BUILDS / "part").mkdir(parents=True, exist_ok=True)

@@ -213,7 +213,7 @@ def files(build):
 
 
 def targets(build):
-    makefile = (build.root / "Makefile").read_text()
+    makefile = "".join(path.read_text() for path in [build.root / "Makefile", *build.root.glob("mk/*.mk")])
     rules = {word for line in re.findall(r"^([a-z][\w. -]*):(?!=)", makefile, re.M) for word in line.split()}
     return rules & set(re.findall(r"@echo 'make (\S+)", makefile))
 

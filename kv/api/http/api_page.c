@@ -17,7 +17,7 @@
 
 #define HOST_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"
 
-extern const char live_html[], live_style[], live_script[]; /* EMBED_ in the Makefile */
+extern const char live_html[], live_style[], live_script[]; /* EMBED_ in mk/product.mk */
 
 struct place {
     struct address_text host;

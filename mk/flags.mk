@@ -1,0 +1,64 @@
+# The flags of the compiler and the linker, for each BUILD and each source file.
+
+# What the compiler defines tells which one it is, for which CPU, and what the packager has asked for.
+PREDEFINED := $(shell $(CC) -O2 $(filter-out -MD -MMD -MP -Werror%,$(CPPFLAGS) $(CFLAGS)) -dM -E -x c /dev/null 2>/dev/null)
+defines = $(filter $1,$(PREDEFINED))
+
+# A text as one word for the shell, even if it holds quotes.
+quoted = '$(subst ','\'',$1)'
+
+# CFLAGS and LDFLAGS come later on the command line, so a packager's flags win over these.
+HARDENING ?= $(strip -fstack-protector-strong -fstack-clash-protection \
+  $(if $(call defines,__x86_64__),-fcf-protection) \
+  $(if $(call defines,__aarch64__),-mbranch-protection=standard) \
+  $(if $(call defines,__OPTIMIZE__),$(if $(call defines,_FORTIFY_SOURCE),,-D_FORTIFY_SOURCE=2)))
+
+CFLAGS_release := -O2 -g -fPIE $(HARDENING)
+CFLAGS_debug := -O0 -g3
+CFLAGS_asan := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined \
+               -fno-omit-frame-pointer
+CFLAGS_tsan := -O1 -g1 -fsanitize=thread
+CFLAGS_fuzz := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined \
+               -fno-sanitize-recover=undefined -fno-omit-frame-pointer
+ifeq ($(CFLAGS_$(BUILD)),)
+$(error BUILD=$(BUILD) is unknown: use release, debug, asan or tsan)
+endif
+# musl gives each thread the stack size that the program names, or else only 128 KiB.
+LDFLAGS_release := -pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,stack-size=8388608
+LDFLAGS_asan := -fsanitize=address,undefined
+LDFLAGS_fuzz := -fsanitize=address,undefined
+
+# Enums serve as plain constants here. Newer versions of clang warn of arithmetic on them, as for C++.
+WARNINGS := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wformat-security $(WERROR) \
+            $(if $(call defines,__clang__),-Wno-enum-float-conversion -Wno-enum-enum-conversion)
+COMMON_FLAGS := -std=c11 -D_GNU_SOURCE -I. -pthread $(CFLAGS_$(BUILD))
+
+# pkg-config runs at most once, and only when something is compiled: `make deps` works without it.
+PACKAGES := libuv libprotobuf-c libnghttp2 openssl yaml-0.1 jansson zlib
+PKG_CFLAGS = $(eval PKG_CFLAGS := $$(shell $(PKG_CONFIG) --cflags $(PACKAGES)))$(PKG_CFLAGS)
+PKG_LIBS = $(eval PKG_LIBS := $$(shell $(PKG_CONFIG) --libs $(PACKAGES)))$(PKG_LIBS)
+CMOCKA_LIBS = $(eval CMOCKA_LIBS := $$(shell $(PKG_CONFIG) --libs cmocka))$(CMOCKA_LIBS)
+# LevelDB's archive lets kv/disk/leveldb/store_leveldb.c choose checksums and reads. Its shared library works, too.
+# $(call if_links,SYMBOL,LIBRARIES): these libraries, if a program that needs the symbol links with them.
+if_links = $(shell echo 'int main(void) { return 0; }' | \
+             $(CC) $(LDFLAGS) -pie -fPIE -pthread -u $1 -o /dev/null -x c - -x none $2 -lm 2>/dev/null && echo $2)
+LEVELDB_LIBS ?= $(eval LEVELDB_LIBS := $$(or \
+  $$(call if_links,leveldb_open,-l:libleveldb.a -l:libsnappy.so.1 -l:libstdc++.so.6),-lleveldb))$(LEVELDB_LIBS)
+# The symbols of ncurses have other versions on rpm systems; with its archives one program runs on both.
+NCURSES_LIBS ?= $(eval NCURSES_LIBS := $$(or \
+  $$(call if_links,initscr,-l:libncursesw.a -l:libtinfo.a),$$(shell $(PKG_CONFIG) --libs ncursesw)))$(NCURSES_LIBS)
+LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
+
+# The flags of one source file. base/ and consensus/ see nothing but the C library; the rooms that
+# know no messages of the client API see no generated headers. Small tests take longer to optimise
+# than to run. A test that defines open() cannot use the fortified one.
+SMALL_TESTS_release := -O0 -U_FORTIFY_SOURCE
+SMALL_TESTS_asan := -O0
+NO_GEN := base/% consensus/% net/% kv/disk/% kv/index/% kv/membership/% kv/replica/% \
+          kv/datadir/% kv/server/% kv/offline/% kv/config/%
+flags_for = $(COMMON_FLAGS) $(WARNINGS) \
+            $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
+            $(if $(filter tests/unit/% tests/paper/% tests/scenario/%,$1),$(SMALL_TESTS_$(BUILD))) \
+            $(if $(filter tests/sim/test_crash_points_files.c,$1),-U_FORTIFY_SOURCE) \
+            $(if $(filter tests/lab/main.c,$1),-DSYNOD_COMMIT='"$(COMMIT)"') \
+            $(if $(filter $(NO_GEN),$1),,-I$(GEN)) $(CPPFLAGS) $(CFLAGS)

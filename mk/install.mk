@@ -1,0 +1,46 @@
+# Installs everything, or packs it for Debian and for rpm systems.
+
+.PHONY: install deb rpm package-parts
+
+# $(call install_output,COMMAND,PATH): what the command prints becomes PREFIX/PATH.
+install_output = install -D -m 644 /dev/null '$(DESTDIR)$(PREFIX)/$2' && $1 >'$(DESTDIR)$(PREFIX)/$2'
+
+# The playground comes along if it was built, and is brought up to date first.
+install: all install-library $(wildcard $(WASM)/modules.js)
+	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS)
+	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/lib/synod' $(SHIM)
+	$(if $(wildcard $(WASM)/modules.js),install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/synod/wasm' $(WASM)/modules.js, \
+	  @echo 'install: synod-sim play will show films only; for the playground, run make playground and install again')
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' tests/fault/*.fault
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/docs' docs/*.*
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml
+	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod.service,lib/systemd/system/synod.service)
+	$(call install_output,echo 'u synod - Synod /var/lib/synod',lib/sysusers.d/synod.conf)
+	$(call install_output,$(BIN)/synod help --man synod.1,share/man/man1/synod.1)
+	$(call install_output,scripts/help-to-man $(BIN)/synod-bench $(VERSION) 'load for a cluster of Synod or etcd',share/man/man1/synod-bench.1)
+	$(call install_output,scripts/help-to-man $(BIN)/synod-sim $(VERSION) 'simulate and compare clusters of Synod',share/man/man1/synod-sim.1)
+	$(call install_output,$(BIN)/synod help --man synod.yaml.5,share/man/man5/synod.yaml.5)
+	$(call install_output,$(BIN)/synod completion bash,share/bash-completion/completions/synod)
+	$(call install_output,$(BIN)/synod completion zsh,share/zsh/site-functions/_synod)
+	$(call install_output,$(BIN)/synod completion fish,share/fish/vendor_completions.d/synod.fish)
+
+# Packages (docs/install.md). An rpm from Debian holds the libraries that rpm systems lack, or have in
+# other versions. RHEL 9 has glibc 2.34. Debian's archive of libgcc needs a later one, and so does
+# a part of libstdc++ that nothing calls. Only GNU ld forgets that need when it drops the part.
+RPM_ARCHIVES := uv_a protobuf-c nghttp2 yaml jansson ncursesw tinfo leveldb snappy stdc++
+RPM_LIBS := -fuse-ld=bfd -Wl,--gc-sections,--as-needed $(RPM_ARCHIVES:%=-l:lib%.a) \
+            -shared-libgcc -lssl -lcrypto -lcrypt -lz -lm
+LIBS_rpm = $(if $(wildcard /etc/debian_version),$(RPM_LIBS),$(LIBS))
+LIBS_deb = $(LIBS)
+TOOLS_deb := dpkg-dev
+TOOLS_rpm := rpm libsnappy-dev g++
+
+deb rpm: package-parts
+	@CC='$(CC)' scripts/package $@ '$(PACKAGE_DIR)' $(VERSION) '$(RELEASE)' '$(strip $(LIBS_$@))' \
+	  $(EMBED_chart_licence) $(if $(wildcard $(WASM)/modules.js),/usr/lib/wasm32-wasi/libc.a)
+
+package-parts:
+	$(if $(filter release,$(BUILD)),,$(error a package holds the release build; leave out BUILD=$(BUILD)))
+	@scripts/install-deps $(foreach goal,$(MAKECMDGOALS),$(TOOLS_$(goal)))
+	@$(SUBMAKE) all $(wildcard $(WASM)/modules.js)

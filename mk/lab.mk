@@ -1,0 +1,56 @@
+# The program synod-sim, and the experiments that it runs.
+
+.PHONY: compare figures bench
+
+# What tests/lab/real preloads into the nodes it runs: a library of its own, without sanitizers.
+SHIM_SRC := tests/lab/real/shim_preload.c
+SHIM := $(OUT)/shim_preload.so
+
+# The pages of reports.
+EMBED_page_style := tests/lab/page/page.css
+EMBED_report_style := tests/lab/page/report.css
+EMBED_report_script := $(sort $(wildcard tests/lab/page/*.js))
+# Without Chart.js a page shows the numbers of each chart as a table.
+CHART_JS ?= /usr/share/javascript/chart.js/chart.min.js
+CHART_JS_LICENCE ?= /usr/share/doc/libjs-chart.js/copyright
+EMBED_chart_library := $(wildcard $(CHART_JS))
+EMBED_chart_licence := $(if $(EMBED_chart_library),$(wildcard $(CHART_JS_LICENCE)))
+
+# Engines of one's own (docs/own-engine.md). Nothing calls them, so a program names their objects.
+OWN_SRC := $(sort $(wildcard tests/engines/*.c))
+OWN_OBJ := $(OWN_SRC:%.c=$(OBJ)/%.o)
+
+TEST_LIBRARIES := $(OUT)/libtestsupport.a $(LIBRARIES)
+$(BIN)/synod-sim: $(OBJ)/tests/lab/main.o $(OWN_OBJ) $(TEST_LIBRARIES)
+
+$(SHIM): $(SHIM_SRC) $(OUT)/flags
+	@mkdir -p $(@D) $(OBJ)/$(dir $(SHIM_SRC))
+	@echo '  LINK  $@'
+	@$(CC) -std=c11 -D_GNU_SOURCE -I. -O2 -g -U_FORTIFY_SOURCE -fPIC -shared -pthread $(WARNINGS) \
+	  -MMD -MP -MF $(SHIM_SRC:%.c=$(OBJ)/%.d) -MT $@ -o $@ $<
+
+# Pages name the commit. Only one main holds it, so that a commit does not link every test again.
+COMMIT = $(if $(wildcard .git),$(shell git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null))
+$(OBJ)/tests/lab/main.o: $(OUT)/commit
+$(OUT)/commit: FORCE
+	@mkdir -p $(@D)
+	@commit='$(COMMIT)'; echo "$$commit" | cmp -s - $@ || echo "$$commit" > $@
+
+# Every fault script on every engine, TRIALS of each in the simulator.
+TRIALS ?= $(if $(ALL),6,50)
+compare:
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) all
+	@$(BIN)/synod-sim compare $(if $(ALL),,--situations) --trials $(TRIALS) --output $(BIN)/compare
+
+# Side by side with etcd. scripts/bench --help says how to choose single rows.
+bench:
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) $(PROGRAMS)
+	@SYNOD=$(BIN)/synod SYNOD_SIM=$(BIN)/synod-sim SYNOD_BENCH=$(BIN)/synod-bench scripts/bench $(if $(ALL),all)
+
+# Reproduces published experiments.
+figures:
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) all
+	@$(BIN)/synod-sim figures --real --output $(BIN)/figures

@@ -1,0 +1,59 @@
+# libsynod-consensus and its headers.
+
+.PHONY: library install-library
+
+# The engines for other programs (docs/library.md). Objects of its own, the same for every BUILD.
+LIB := build/lib
+LIB_NAME := libsynod-consensus
+SONAME := $(LIB_NAME).so.$(basename $(VERSION))
+LIB_FLAGS := -std=c11 -D_GNU_SOURCE -I. $(CFLAGS_release) $(WARNINGS) $(CPPFLAGS) $(CFLAGS) \
+             -fPIC -fno-semantic-interposition -fno-lto
+LIB_OBJ := $(patsubst %.c,$(LIB)/obj/%.o,$(SRC_consensus) \
+             $(patsubst %,base/%.c,assert blob buf crc32c diag enc err hash mem rng spare))
+LIB_HEADERS := $(patsubst %,$(LIB)/include/synod/%.h, \
+  $(addprefix base/,assert blob buf bytes err list mem version) \
+  $(addprefix consensus/,change configuration consensus host log message quorum stop_sign trace value))
+
+library: $(LIB)/$(LIB_NAME).so.$(VERSION) $(LIB)/$(LIB_NAME).a $(LIB_HEADERS)
+
+$(LIB)/flags: FORCE
+	@mkdir -p $(@D)
+	@echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)) | cmp -s - $@ || echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)) > $@
+
+$(LIB)/obj/%.o: %.c $(LIB)/flags
+	@mkdir -p $(@D)
+	@echo '  PIC   $<'
+	@$(CC) $(LIB_FLAGS) -MMD -MP -c -o $@ $<
+
+$(LIB)/include/synod/%.h: %.h scripts/public-header
+	@mkdir -p $(@D)
+	@scripts/public-header $< > $@
+
+# One object. What the headers declare gets the name that they ask for, and all else becomes local.
+$(LIB)/consensus.o: $(LIB_OBJ) $(LIB_HEADERS)
+	@sed -n 's/^#pragma redefine_extname //p' $(LIB_HEADERS) > $@.names
+	@$(CC) -r -nostdlib -o $@ $(LIB_OBJ)
+	@$(OBJCOPY) --redefine-syms=$@.names --redefine-sym engine_added=synod_engine_added -w -G 'synod_*' $@
+
+$(LIB)/$(LIB_NAME).a: $(LIB)/consensus.o
+	@echo '  AR    $@'
+	@$(AR) rcsD $@ $<
+
+$(LIB)/$(LIB_NAME).so.$(VERSION): $(LIB)/consensus.o
+	@echo '  LINK  $@'
+	@$(CC) -Wl,-z,relro,-z,now $(CFLAGS) $(LDFLAGS) -shared \
+	  -Wl,-soname,$(SONAME),-z,defs,-Bsymbolic-functions -o $@ $<
+
+install-library: library
+	install -D -m 644 /dev/null '$(DESTDIR)$(LIBDIR)/pkgconfig/synod-consensus.pc'
+	install -D -m 755 -t '$(DESTDIR)$(LIBDIR)' $(LIB)/$(LIB_NAME).so.$(VERSION)
+	install -m 644 -t '$(DESTDIR)$(LIBDIR)' $(LIB)/$(LIB_NAME).a
+	ln -sf $(LIB_NAME).so.$(VERSION) '$(DESTDIR)$(LIBDIR)/$(SONAME)'
+	ln -sf $(SONAME) '$(DESTDIR)$(LIBDIR)/$(LIB_NAME).so'
+	install -D -m 644 -t '$(DESTDIR)$(INCLUDEDIR)/synod/base' $(filter $(LIB)/include/synod/base/%,$(LIB_HEADERS))
+	install -D -m 644 -t '$(DESTDIR)$(INCLUDEDIR)/synod/consensus' $(filter $(LIB)/include/synod/consensus/%,$(LIB_HEADERS))
+	printf '%s\n' 'prefix=$(PREFIX)' 'libdir=$(LIBDIR:$(PREFIX)/%=$${prefix}/%)' \
+	  'includedir=$(INCLUDEDIR:$(PREFIX)/%=$${prefix}/%)' '' 'Name: synod-consensus' \
+	  'Description: Basic Paxos, Multi-Paxos and Raft behind one interface, without I/O' \
+	  'Version: $(VERSION)' 'Cflags: -I$${includedir}' 'Libs: -L$${libdir} -lsynod-consensus' \
+	  > '$(DESTDIR)$(LIBDIR)/pkgconfig/synod-consensus.pc'

@@ -1,0 +1,93 @@
+# The playground, whose engines are WebAssembly, and the mutants: programs with one broken rule.
+
+.PHONY: playground wasm mutants
+
+EMBED_play_style := $(sort $(wildcard tests/lab/play/*.css))
+EMBED_play_script := $(sort $(wildcard tests/lab/play/*.js))
+EMBED_play_rules := $(GEN)/play/rules.json
+EMBED_play_lessons := $(GEN)/play/lessons.json
+LESSONS := $(wildcard docs/lessons/*.lesson)
+
+# The playground's engines: one WebAssembly module, and one for each rule that a lesson may break.
+WASM := build/wasm
+WASM_PACKAGES := clang lld wasi-libc libclang-rt-dev-wasm32
+WASM_FLAGS := --target=wasm32-wasi -std=c11 -D_GNU_SOURCE -I. -Oz
+WASM_LINK := --target=wasm32-wasi -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
+WASM_SRC := $(filter-out base/diag_stderr.c,$(SRC_base)) $(SRC_consensus) $(OWN_SRC) \
+            $(addprefix tests/support/,entries.c own_engine.c test_cluster.c test_cluster_check.c \
+                                       test_engine.c) \
+            $(addprefix tests/lab/play/play,.c _client.c _command.c _frame.c _mutant.c _script.c \
+                                            _tally.c _timer.c _wasm.c _words.c)
+WASM_OBJ := $(WASM_SRC:%.c=$(WASM)/obj/%.o)
+LESSON_MUTANTS := $(sort $(shell sed -n 's/^  *break  *//p' /dev/null $(LESSONS)))
+WASM_MUTANTS := $(sort $(LESSON_MUTANTS) raft_vote_before_write)
+
+# The engines in a page for the browser.
+playground:
+	@scripts/install-deps $(WASM_PACKAGES)
+	@$(SUBMAKE) $(BIN)/synod-sim wasm
+	@$(BIN)/synod-sim play --modules $(WASM)/modules.js --output build/playground.html
+
+wasm: $(WASM)/modules.js
+
+# The simulator must find each broken rule.
+mutants:
+	@scripts/mutants
+
+$(GEN)/play/rules.json: scripts/check-rules tests/lab/play/rules.txt $(wildcard consensus/*.c consensus/*/*.c)
+	@mkdir -p $(@D)
+	@python3 $< --json > $@
+
+$(GEN)/play/lessons.json: scripts/lib/lessons.py docs/from-paxos-to-raft.md $(wildcard docs/primer-*.svg) \
+                          docs/lessons $(LESSONS)
+	@mkdir -p $(@D)
+	@python3 $< > $@
+
+$(WASM)/flags: FORCE
+	@mkdir -p $(@D)
+	@echo '$(WASM_CC) $(WASM_FLAGS)' | cmp -s - $@ || { \
+	  echo 'int main(void) { return 0; }' | $(WASM_CC) $(WASM_FLAGS) -include stdio.h -x c -o $@.wasm - || { \
+	    echo '$(WASM_CC) cannot build WebAssembly. Name another clang by WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
+	    exit 1; }; \
+	  echo '$(WASM_CC) $(WASM_FLAGS)' > $@; }
+
+# -Wconversion is for the 64 bits of the server.
+$(WASM)/obj/%.o: %.c $(WASM)/flags
+	@mkdir -p $(@D)
+	@echo '  WASM  $<'
+	@$(WASM_CC) $(WASM_FLAGS) $(filter-out -Wconversion,$(WARNINGS)) -MMD -MP -c -o $@ $<
+
+$(WASM)/engines.wasm: $(WASM_OBJ)
+	@$(WASM_CC) $(WASM_LINK) -o $@ $^
+
+WASM_PACK := scripts/pack-wasm tests/engines $(WASM)/engines.wasm \
+             $(WASM_MUTANTS:%=$(WASM)/mutants/%.wasm)
+$(WASM)/modules.js: $(WASM_PACK)
+	@$^ > $@
+$(WASM)/mutants/%.js: $(WASM_PACK) $(WASM)/mutants/%.wasm
+	@$^ > $@
+
+# A mutant is a program with patched copies of a few files, beside it in NAME.src, in place of their
+# objects. A patch may leave something unused. $1 compiles; $2 are the sources that may be patched.
+PATCHED = $(shell sed -n 's|^+++ b/\([^[:space:]]*\).*|\1|p' $<)
+MUTATED = $(PATCHED) tests/lab/play/play_mutant.c
+define mutate
+$(if $(filter-out $2,$(or $(PATCHED),nothing)),$(error $< must change .c files of $@, and no others))
+@echo '  BREAK $@'
+@rm -rf $@.src && mkdir -p $@.src && cp --parents $(MUTATED) $@.src
+@patch -s -f -p1 -d $@.src < $<
+@sed -i 's/""/"$*"/' $@.src/tests/lab/play/play_mutant.c
+@$(foreach s,$(MUTATED),$1 -w -fmacro-prefix-map=$@.src/= -c -o $@.src/$(s:.c=.o) $@.src/$s &&) true
+endef
+
+$(WASM)/mutants/%.wasm: tests/mutants/%.patch $(WASM_OBJ)
+	$(call mutate,$(WASM_CC) $(WASM_FLAGS),$(WASM_SRC))
+	@$(WASM_CC) $(WASM_LINK) -o $@ \
+	  $(foreach s,$(WASM_SRC),$(if $(filter $s,$(MUTATED)),$@.src,$(WASM)/obj)/$(s:.c=.o))
+
+# synod-sim; or with MUTANT_TEST=tests/sim/test_repair, that test.
+$(BIN)/mutants/%/$(notdir $(or $(MUTANT_TEST),synod-sim)): tests/mutants/%.patch \
+    $(OBJ)/$(or $(MUTANT_TEST),tests/lab/main).o $(TEST_LIBRARIES)
+	$(call mutate,$(CC) $(call flags_for,),%.c)
+	@$(CC) $(COMMON_FLAGS) $(LDFLAGS_$(BUILD)) $(CFLAGS) $(LDFLAGS) -o $@ \
+	  $(MUTATED:%.c=$@.src/%.o) $(filter %.o %.a,$^) $(if $(MUTANT_TEST),$(CMOCKA_LIBS)) $(LIBS)

@@ -1,0 +1,79 @@
+# How any source becomes an object, an archive or a program. It uses the lists of the other files.
+
+.PHONY: objects
+
+ALL_SRC := $(foreach f,$(FOLDERS) testsupport,$(SRC_$f)) $(SHIM_SRC) $(MAINS) \
+           $(TEST_SRC) $(COST_SRC) $(FUZZ_SRC) tests/fuzz/driver.c
+ALL_SRC := $(sort $(ALL_SRC))
+
+objects: $(ALL_SRC:%.c=$(OBJ)/%.o)
+
+# Asked once for each build folder, so that nobody has to read it from the compiler's errors.
+$(OUT)/packages: scripts/install-deps
+	@CC='$(CC)' CPPFLAGS=$(call quoted,$(CPPFLAGS)) CFLAGS=$(call quoted,$(CFLAGS)) \
+	  PKG_CONFIG='$(PKG_CONFIG)' PROTOC_C='$(filter-out protoc,$(PROTOC_C))' sh $< --check
+	@mkdir -p $(@D)
+	@touch $@
+$(OUT)/flags $(GEN_C) $(GEN_H) compile_commands.json: | $(OUT)/packages
+
+# Holds the compiler and its flags; newer than the objects only if they changed.
+$(OUT)/flags: FORCE
+	@mkdir -p $(@D)
+	@echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)) | cmp -s - $@ || \
+	  echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)) > $@
+
+$(OBJ)/%.o: %.c $(OUT)/flags | $(GEN_H)
+	@mkdir -p $(@D)
+	@echo '  CC    $<'
+	@$(CC) $(call flags_for,$<) -MMD -MP -c -o $@ $<
+
+# What pages hold. The files of EMBED_name, one after another, become `const char name[]`.
+EMBEDDED := $(sort $(patsubst EMBED_%,%,$(filter EMBED_%,$(.VARIABLES))))
+OBJ_kv += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter live_%,$(EMBEDDED)))
+OBJ_testsupport += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter-out live_%,$(EMBEDDED)))
+
+# By content, not by time: a file may leave the list, and a package brings files with old dates.
+$(foreach e,$(EMBEDDED),$(eval $(GEN)/embed/$e.txt: $(EMBED_$e)))
+$(GEN)/embed/%.txt: FORCE
+	@mkdir -p $(@D)
+	@cat /dev/null $(EMBED_$*) | cmp -s - $@ || cat /dev/null $(EMBED_$*) > $@
+
+$(GEN)/embed/%.c: $(GEN)/embed/%.txt
+	@{ echo 'const char $*[] = ""'; od -An -v -to1 $< | sed 's/ /\\/g; s/.*/"&"/'; echo ';'; } > $@
+
+# Generated code is not ours to keep warning-free.
+$(OBJ)/gen/%.o: $(GEN)/%.c $(OUT)/flags | $(GEN_H)
+	@mkdir -p $(@D)
+	@echo '  CC    $<'
+	@$(CC) $(COMMON_FLAGS) $(PKG_CFLAGS) -I$(GEN) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+
+# An archive holds exactly the objects in its list, also after a source was removed.
+define library_rules
+$(OUT)/lib$1.list: FORCE
+	@mkdir -p $$(@D)
+	@echo '$$(OBJ_$1)' | cmp -s - $$@ || echo '$$(OBJ_$1)' > $$@
+$(OUT)/lib$1.a: $$(OBJ_$1) $(OUT)/lib$1.list
+	@echo '  AR    $$@'
+	@rm -f $$@
+	@$$(AR) qcsD $$@ $$(OBJ_$1)
+endef
+$(foreach f,$(FOLDERS) testsupport,$(eval $(call library_rules,$f)))
+
+$(PROGRAMS) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN):
+	@mkdir -p $(@D)
+	@echo '  LINK  $@'
+	@$(CC) $(COMMON_FLAGS) $(LDFLAGS_$(BUILD)) $(CFLAGS) $(LDFLAGS) -o $@ \
+	  $(filter %.o,$^) $(filter %.a,$^) $(MORE_LIBS) $(LIBS)
+
+compile_commands.json: FORCE
+	$(file >$@.tmp,[)
+	$(foreach s,$(ALL_SRC),$(file >>$@.tmp,{"directory":"$(CURDIR)"$(COMMA)"file":"$s"$(COMMA) \
+	  "command":"$(subst ",\",$(CC) $(call flags_for,$s) -c -o $(OBJ)/$(s:.c=.o) $s)"}$(if \
+	  $(filter $s,$(lastword $(ALL_SRC))),,$(COMMA))))
+	$(file >>$@.tmp,])
+	@mv $@.tmp $@
+
+COMMA := ,
+
+-include $(patsubst %.c,$(OBJ)/%.d,$(ALL_SRC)) $(patsubst %.o,%.d,$(filter $(OBJ)/gen/%,$(OBJ_proto)))
+-include $(LIB_OBJ:.o=.d) $(WASM_OBJ:.o=.d) $(HEADER_CHECKS:.ok=.d) $(BROKEN_OBJ:.o=.d)

@@ -1,0 +1,132 @@
+# Builds and runs the tests, the fuzz targets and the linters.
+
+.PHONY: check test test-unit test-clients test-pages test-long asan-test tsan-test fuzz soak \
+        contract benches browser screenshots lint portability
+
+# What tests share: every .c below tests/ that is neither a test, a main, a fuzz target nor a
+# benchmark; all of tests/support, whatever its name.
+TEST_SRC := $(filter-out tests/support/%,$(wildcard tests/*/test_*.c))
+FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
+SRC_testsupport := $(filter-out tests/fuzz/% tests/bench/% %_wasm.c $(LEFT_OUT) $(SHIM_SRC) $(TEST_SRC), \
+                                $(wildcard tests/*/*.c tests/*/*/*.c))
+OBJ_testsupport := $(SRC_testsupport:%.c=$(OBJ)/%.o)
+
+CONTRACT := $(OUT)/tests/contract/test_engine_contract
+# Copies of the template with a broken rule each, in programs of their own.
+BROKEN_OBJ := $(patsubst tests/engines/%.sed,$(OBJ)/$(OUT)/%.o,$(wildcard tests/engines/broken/*.sed))
+BROKEN := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contract
+
+# Costs of single modules, each a program of its own: make benches, then run one.
+COST_SRC := $(wildcard tests/bench/bench_*.c)
+
+TESTS := $(TEST_SRC:%.c=$(OUT)/%)
+COSTS := $(COST_SRC:%.c=$(OUT)/%)
+FUZZERS := $(FUZZ_SRC:%.c=$(OUT)/%)
+HEADERS := $(call below,$(FOLDERS) tests,*.h)
+HEADER_CHECKS := $(HEADERS:%=$(OUT)/headers/%.ok)
+
+benches: $(COSTS)
+
+check: all $(TEST_LIBRARIES) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN) $(HEADER_CHECKS)
+
+# tests/process/test_lessons.py breaks rules.
+check: $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
+
+test:
+	@echo 'make test: about 6 minutes on two cores, and 3 more for the first build'
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) check
+	@scripts/run-tests --build $(BUILD)
+
+test-unit:
+	@$(SUBMAKE) $(filter $(foreach f,unit contract paper scenario,$(OUT)/tests/$f/%),$(TESTS))
+	@scripts/run-tests --build $(BUILD) --only unit
+
+# Clients that others wrote for etcd. Each test builds its client, or says which tool it misses.
+test-clients:
+	@$(SUBMAKE) $(BIN)/synod
+	@scripts/run-tests --build $(BUILD) --only clients
+
+# Every page in headless Chromium, on a desk and on a phone.
+test-pages: browser
+	@scripts/run-tests --build $(BUILD) --only pages
+
+screenshots: browser
+	@SYNOD='$(CURDIR)/$(BIN)/synod' SYNOD_SIM='$(CURDIR)/$(BIN)/synod-sim' \
+	  scripts/screenshots build/screenshots $(SCENES)
+
+browser:
+	@scripts/install-deps chromium chromium-driver python3-selenium
+	@$(SUBMAKE) all
+	@$(SUBMAKE) playground
+
+# One run, so that what computes fills the time in which the rest waits.
+test-long: browser
+	@$(SUBMAKE) check
+	@scripts/run-tests --build $(BUILD) --only clients,long,pages
+
+asan-test:
+	@$(SUBMAKE) BUILD=asan check
+	@scripts/run-tests --build asan --only c,sim,process,fuzz
+
+# The C tests that start threads, and process tests that give each thread of a node some work.
+THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/test_store_leveldb \
+              unit/test_transport
+THREADED_PROCESS := backup dead_disk heal large maintenance names rebuild scrub service snapshot \
+                    stop tls users
+tsan-test:
+	@$(SUBMAKE) BUILD=tsan $(addprefix build/tsan/,synod synod-bench shim_preload.so $(THREADED_C:%=tests/%))
+	@scripts/run-tests --build tsan $(THREADED_C:%=%.c) $(THREADED_PROCESS:%=process/test_%.py)
+
+# The compilers of conda-forge bring an old C library of their own, and look for no other headers.
+SYSTEM_HEADERS = --sysroot=/ -idirafter /usr/include/$(shell $(CC) -print-multiarch)
+lint:
+	@$(MAKE) --no-print-directory deps
+	@$(SUBMAKE) -s $(GEN_H)
+	@scripts/with-tools scripts/lint $(if $(FIX),--fix) \
+	  --cflags="-std=c11 -D_GNU_SOURCE -I. -I$(GEN) $(SYSTEM_HEADERS) $$($(PKG_CONFIG) --cflags $(PACKAGES))"
+
+portability:
+	@scripts/install-deps musl-tools gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
+	@scripts/portability
+
+fuzz:
+	@scripts/fuzz $(or $(SECONDS),20) $(TARGETS)
+
+soak: check
+	@scripts/run-tests --build $(BUILD) --soak $(or $(SECONDS),600)
+	@SYNOD_SIM=$(BIN)/synod-sim scripts/soak-real $(or $(SECONDS),600)
+
+# Which rule does this engine break? See docs/own-engine.md.
+contract:
+	@$(SUBMAKE) -s $(BIN)/synod-sim $(CONTRACT)
+	@SYNOD_SIM=$(BIN)/synod-sim BUILD_DIR=$(OUT) scripts/contract '$(or $(ENGINE),template)' \
+	  $(if $(CASE),--case '$(CASE)') $(if $(SEEDS),--seeds '$(SEEDS)')
+
+$(TESTS) $(COSTS): $(OUT)/%: $(OBJ)/%.o $(TEST_LIBRARIES)
+$(CONTRACT): $(OWN_OBJ)
+$(filter %sim,$(BROKEN)): $(OBJ)/tests/lab/main.o $(BROKEN_OBJ) $(TEST_LIBRARIES)
+$(filter %contract,$(BROKEN)): $(CONTRACT:$(OUT)/%=$(OBJ)/%.o) $(BROKEN_OBJ) $(TEST_LIBRARIES)
+# libFuzzer brings a main of its own.
+$(FUZZERS): $(OUT)/%: $(OBJ)/%.o $(if $(filter fuzz,$(BUILD)),,$(OBJ)/tests/fuzz/driver.o) $(TEST_LIBRARIES)
+
+$(TESTS) $(BROKEN): private MORE_LIBS = $(CMOCKA_LIBS)
+$(FUZZERS): MORE_LIBS = $(if $(filter fuzz,$(BUILD)),-fsanitize=fuzzer)
+# There are 200 of these, and gold links them three times as fast.
+GOLD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
+$(TESTS) $(FUZZERS): private LDFLAGS_release += $(GOLD)
+$(TESTS): private LDFLAGS_asan += $(GOLD)
+
+$(OUT)/broken/%.c: tests/engines/broken/%.sed tests/engines/template.c
+	@mkdir -p $(@D)
+	@sed -f $^ >$@
+
+# The tests of real processes start the program, with that library.
+$(filter $(OUT)/tests/real/%,$(TESTS)): | $(SHIM) $(BIN)/synod
+
+# Each header compiles alone, seen through a source file that includes nothing else.
+$(OUT)/headers/%.ok: % $(OUT)/flags
+	@mkdir -p $(@D)
+	@echo '#include "$<"' | $(CC) $(call flags_for,$<) -MMD -MP -MT $@ -MF $(@:.ok=.d) \
+	  -fsyntax-only -x c -
+	@touch $@
