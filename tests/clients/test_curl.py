@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """curl, on the JSON gateway: curl/client.sh."""
 
 from libraries import need, run_on_each_engine

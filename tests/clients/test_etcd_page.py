@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """docs/etcd.md: its table has every call of etcd, and its commands work."""
 
 import json
@@ -10,9 +9,9 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from libraries import BUILT, HERE, etcd_program, start_etcd  # first: it finds the next two
+from libraries import BUILT, HERE, etcd_program, start_etcd
 from console import NETWORK, blocks, console
-from synod_cluster import PATIENCE, ROOT, Cluster, Skip, run_cases, wait_for
+from synod_cluster import PATIENCE, ROOT, Cluster, Skip, wait_for
 
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
@@ -90,6 +89,3 @@ def test_keys_move_to_synod_and_back():
         written = move(run, TO_SYNOD, 9, 1) + move(run, TO_ETCD, 1, 7)
         found = etcdctl(7, "get", "", "--prefix", "--keys-only").stdout.split()
         assert found == sorted([*written, "moved-to"]), found
-
-
-run_cases(globals())

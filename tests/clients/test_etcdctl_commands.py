@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Every command of etcdctl 3.7.4. tests/process/test_etcdctl.py and test_members.py go deeper into
 keys and members, with Debian's etcdctl."""
 
@@ -10,8 +9,8 @@ import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from libraries import ENGINES, etcd_program, three_nodes  # first: it finds the next one
-from synod_cluster import PATIENCE, Skip, run_cases, wait_for
+from libraries import ENGINES, etcd_program, three_nodes
+from synod_cluster import PATIENCE, Skip, wait_for
 
 ETCDCTL, ETCDUTL = etcd_program("etcdctl"), etcd_program("etcdutl")
 given = set()  # the command lines so far
@@ -200,6 +199,3 @@ def test_no_command_was_left_out():
         raise Skip("a case above was skipped")
     left = [name for name in commands() if not any(line.startswith(name + " ") for line in given)]
     assert not left, left
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """etcd's official Go client, which does not repeat writes: none fails, is lost or is doubled
 (D1, K2). go/main.go is the load, and checks that."""
 
@@ -6,9 +5,9 @@ import contextlib
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from go_tests import build, change_engine  # first: it finds the next two
+from go_tests import build, change_engine
 from commands import Newcomer, wait_members
-from synod_cluster import OK, PATIENCE, STEADY, Cluster, run_cases
+from synod_cluster import OK, PATIENCE, STEADY, Cluster
 
 LOAD = build("go-load", ".", "build")
 # From paxos on, each engine follows each other one once.
@@ -108,6 +107,3 @@ def test_members_change_under_load():
                 go()
                 go(f"{at} remove 1", "2 3")  # the writers are using it
                 c[1].wait()
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Watches, leases, locks and elections, as etcd's official Go client sees them: go/api."""
 
 from go_tests import build, run_tests

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """jetcd, on grpc-java and Netty: java/Jetcd.java."""
 
 from pathlib import Path

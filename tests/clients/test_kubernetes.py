@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Kubernetes' own tests of its storage layer, unchanged. Where they start an etcd, they get three
 nodes whose leader dies: go/kubernetes/server/embed."""
 

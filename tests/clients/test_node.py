@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """etcd3 of npm, on grpc-js: node/client.js."""
 
 import shutil

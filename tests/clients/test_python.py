@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """aetcd, on gRPC's C core: python/client.py."""
 
 from libraries import need, output_folder, prepare, run_on_each_engine

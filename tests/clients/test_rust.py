@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The crate etcd-client, on tonic and h2: rust/client.rs."""
 
 from libraries import need, output_folder, prepare, run_on_each_engine

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Films of synod-sim play: what the page shows is what the simulator did, forwards and back."""
 
 import json
@@ -7,7 +6,7 @@ import re
 import shutil
 import subprocess
 
-from browser import Keys, run_cases, view, views
+from browser import Keys, view, views
 from synod_cluster import ROOT
 from synod_sim import GREEN, SIM, USAGE, expect, path, sim, write
 
@@ -108,6 +107,3 @@ def test_an_installed_program_opens_a_script_of_the_playground():
     with view(path("mine.html")) as page:
         page.find(".node[data-role=down]")
         assert page.text(".cluster h2") == "Multi-Paxos"
-
-
-run_cases(globals())

@@ -1,17 +1,14 @@
-#!/usr/bin/python3
 """The primer and each lesson of the playground, by clicks: as its hint says, and by its answer.
 
 tests/process/test_lessons.py checks what the lessons claim.
 """
 
-import os
-import sys
+import pytest
 
-from browser import DESK, PLAYGROUND, run_cases, view, views
-from synod_cluster import ROOT
+from browser import DESK, PLAYGROUND, view, views
+import lessons
 
-sys.path.insert(0, os.path.join(ROOT, "scripts/lib"))
-import lessons  # noqa: E402
+pytestmark = pytest.mark.needs(PLAYGROUND)
 
 LESSONS = lessons.lessons()
 
@@ -180,6 +177,3 @@ def test_play_shows_the_picture_and_a_paused_step_still_ends():
         end = page.js("stage.speed = 200; stage.restMs = 0; return stage.track.end;")
         page.click("#play")
         page.wait(f"!stage.playing && stage.track.time === {end}")
-
-
-run_cases(globals(), need=(PLAYGROUND,))

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The live page on a real cluster: words, picture, buttons, keys, the login, and foreign pages."""
 
 import base64
@@ -12,7 +11,7 @@ import subprocess
 import threading
 import urllib.request
 
-from browser import DESK, PHONE, Keys, driver, run_cases, view
+from browser import DESK, PHONE, Keys, driver, view
 from selenium.common import StaleElementReferenceException
 from synod_cluster import OK, SYNOD, LocalCluster, free_ports, synod, wait_for
 
@@ -376,6 +375,3 @@ def test_another_page_can_neither_call_nor_frame():
             wait_for(lambda: any("frame-ancestors" in m for m in page.console()), "the frame to be refused")
         server.shutdown()
         assert c.get("foreign") is None and "a client asks for" not in c[1].log()
-
-
-run_cases(globals(), need=(SYNOD,))

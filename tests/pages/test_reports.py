@@ -1,22 +1,17 @@
-#!/usr/bin/python3
 """The pages of compare, figures, show and bench draw their JSON, fit their column, and give files to cite."""
 
 import csv
 import functools
 import json
-import os
 import re
 import subprocess
-import sys
 import xml.etree.ElementTree
 from pathlib import Path
 
-from browser import DESK, PHONE, Keys, run_cases, view, views
+from browser import DESK, PHONE, Keys, view, views
 from synod_cluster import ROOT, wait_for
 from synod_sim import GREEN, RED, expect, path, sim, write
-
-sys.path.insert(0, os.path.join(ROOT, "scripts/lib"))
-from bench_report import Report  # noqa: E402
+from bench_report import Report
 
 SHORT = "scenario 2\nnodes 3\nlength 5s\noption election 300ms\noption heartbeat 30ms\nclients 4 rate 50 timeout 1s\n"
 FAULTS = {"cut": "at 2s isolate leader for 1s\n", "crash": "at 2s crash leader\n", "pause": "at 2s pause leader for 1s\n",
@@ -265,6 +260,3 @@ def test_a_command_exports_files_and_a_pdf():
     assert (folder / "switch-engine-latency-of-answered-calls.csv").exists()  # it is in a fold
     pdf = (folder / "page.pdf").read_bytes()
     assert pdf.startswith(b"%PDF") and len(re.findall(rb"/Type /Page\b", pdf)) > 1 and b"/Subtype /Image" not in pdf
-
-
-run_cases(globals())

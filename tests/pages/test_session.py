@@ -1,11 +1,14 @@
-#!/usr/bin/python3
 """The engines as WebAssembly: they give the frames of the native program, and survive a failed ASSERT."""
 
 import json
 import random
 
-from browser import PLAYGROUND, run_cases, view
+import pytest
+
+from browser import PLAYGROUND, view
 from synod_sim import GREEN, expect, path, sim, write
+
+pytestmark = pytest.mark.needs(PLAYGROUND)
 
 # The frames behind the set-up, as synod-sim frames prints them.
 FRAMES = """
@@ -63,6 +66,3 @@ def test_break_writes_a_page_that_opens_with_the_lost_write():
     expect(sim("break", "vote-ignores-log", "-o", path("broken.html")), GREEN, "Open .*broken.html in a browser")
     with view(path("broken.html")) as page:
         page.wait("document.body.innerText.includes('the write is lost')", "the harm")
-
-
-run_cases(globals(), need=(PLAYGROUND,))

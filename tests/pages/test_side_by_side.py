@@ -1,11 +1,13 @@
-#!/usr/bin/python3
 """Clusters side by side fit a screen of 1366 x 768 pixels, in the playground and in a film."""
 
 import urllib.parse
 
-from browser import LAPTOP, PLAYGROUND, run_cases, view
+import pytest
+from browser import LAPTOP, PLAYGROUND, view
 
 from synod_sim import GREEN, expect, path, sim
+
+pytestmark = pytest.mark.needs(PLAYGROUND)
 
 # What is left of 768 pixels under a browser's tabs and address bar, and above a task bar.
 WINDOW_HEIGHT = 650
@@ -79,6 +81,3 @@ def test_a_film_of_three_engines_fits():
     with view(path("film.html"), LAPTOP) as page:
         page.find(".cluster + .cluster + .cluster")
         assert_fits(page, CLUSTERS, 768)
-
-
-run_cases(globals(), need=(PLAYGROUND,))

@@ -1,7 +1,7 @@
-#!/usr/bin/python3
 """Each control of the playground does what it says, with a mouse and with a finger."""
-from browser import PLAYGROUND, Keys, run_cases, view, views
+import pytest
 
+from browser import PLAYGROUND, Keys, view, views
 import json
 import os
 import re
@@ -9,6 +9,8 @@ import urllib.parse
 
 from selenium.webdriver.support.select import Select
 from synod_sim import write
+
+pytestmark = pytest.mark.needs(PLAYGROUND)
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
 LED = "engine raft\nnodes 3\ntimers off\ntimeout 1\nrun until leader 1\nrun until quiet\n"
@@ -377,6 +379,3 @@ def test_a_violation_stops_time_and_is_shown():
         page.find(".marks [data-kind=violation]")
         page.click("#back")
         assert page.js("return document.querySelector('.alarm').textContent;") == ""
-
-
-run_cases(globals(), need=(PLAYGROUND,))

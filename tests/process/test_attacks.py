@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The known attacks on a server of HTTP and protobuf, and the limits of docs/limits.md. During each
 attack the node's memory stays bounded, and it serves another client."""
 
@@ -13,7 +12,7 @@ import threading
 from raw_grpc import (CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, HELLO, PING,
                       RST_STREAM, SETTINGS, WINDOW_UPDATE, Caller, call, frame, headers, message,
                       put_request)
-from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
+from synod_cluster import PATIENCE, Cluster, wait_for
 
 MIB = 1024 * 1024
 BUDGET = 8 * MIB
@@ -293,6 +292,3 @@ def test_each_limit_counts_what_it_refuses():
         with refused_by("calls_max") as s:
             wait_for(lambda: c[1].metric("synod_calls") == 0, "the end of the last put")
             s.socket.sendall(b"".join(call(i, message(put(1))) for i in (1, 3, 5, 7)))
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """snapshot save, status and restore on real nodes and files (docs/backup.md)."""
 
 import contextlib
@@ -13,10 +12,14 @@ import tempfile
 import time
 from pathlib import Path
 
+import pytest
+
 from commands import Newcomer, curl, etcdctl, intercept, relay, said, wait_members
 from console import blocks, console
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, Skip, free_ports,
-                           run_cases, synod, wait_for)
+                           synod, wait_for)
+
+pytestmark = pytest.mark.needs("etcdctl", "curl")
 
 FILES = tempfile.TemporaryDirectory(prefix="synod-test-")
 
@@ -365,7 +368,3 @@ def test_a_token_of_the_old_cluster_is_refused():
 def test_the_commands_of_the_page():
     with console() as run:
         run("".join(blocks("docs/operations.md")[:1] + blocks("docs/backup.md")))
-
-
-with FILES:
-    run_cases(globals(), need=(SYNOD, "etcdctl", "curl"))

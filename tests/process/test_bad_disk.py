@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """What disks do: a crash tears files (D8), parts of a directory are lost (D5), the disk is full (K8,
 D7) or read-only. test_damage.py has damage to each file. A node either refuses to start, with one line that names the file or what is
@@ -10,9 +9,9 @@ import os
 import re
 import shutil
 
-from load import BENCH, Load, check
+from load import Load, check
 from small_disk import Disk
-from synod_cluster import LOCAL, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import LOCAL, Cluster, wait_for
 
 # Small buffers: many segments, write-ahead files and tables after little data.
 SMALL = {"timing": {"election_ms": 300},
@@ -292,6 +291,3 @@ def test_read_only_disk_is_told():
         c.start()
         assert c.get("a") == "1"
         c.kill()
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What people, configurations and strangers on the network get wrong: each mistake is one clear
 line that names the remedy and the right exit code (kv/cli/cli.h), and nothing that arrives on a port
 harms a node or its other clients.
@@ -12,11 +11,11 @@ import socket
 import struct
 import subprocess
 
-from load import BENCH, Load
+from load import Load
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, PREFACE, RST_STREAM, call,
                       frame, headers, message, put_request)
 from synod_cluster import (LOCAL, PATIENCE, PORT_IN_USE, REFUSED, SYNOD, UNREACHABLE, USAGE,
-                           Cluster, free_ports, run_cases, synod, wait_for)
+                           Cluster, free_ports, synod, wait_for)
 
 MIB = 1024 * 1024
 LOG_LINE = re.compile(r"^\d{4}-\d\d-\d\dT\S+ (ERROR|WARN|INFO|DEBUG) ")
@@ -306,6 +305,3 @@ def test_many_connections_do_not_take_the_files_of_the_store():
         c.cli("del", "again")
         assert c[1].running()
         assert c.stop() == {1: 0}
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

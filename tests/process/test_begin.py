@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How a cluster begins, and who is kept out of it afterwards: a node that comes back empty, a
 directory of another cluster, members that list others, and strangers on the peer port.
 """
@@ -12,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from commands import fails_with
-from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, Cluster, synod, wait_for
 
 ENGINES = ("raft", "multipaxos", "paxos")
 FAST = {"timing": {"election_ms": 300}}
@@ -220,6 +219,3 @@ def test_cluster_up_goes_on_where_a_first_start_ended():
         assert lost.returncode == LOCAL and b"node 1 comes empty" in lost.stderr, lost
         assert b"2 nodes are ready" in lost.stdout, lost
         assert synod(*down).returncode == OK
-
-
-run_cases(globals())

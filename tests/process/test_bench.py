@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """synod-bench: its open loop hides no stall, and it shows its progress. scripts/bench runs."""
 
 import contextlib
@@ -12,9 +11,11 @@ import tempfile
 import time
 from pathlib import Path
 
+import pytest
+
 from commands import intercept, relay
 from load import BENCH
-from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, long, run_cases, wait_for
+from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, wait_for
 
 
 FIRST_KEY = b"0" * 15  # of --sequential
@@ -106,7 +107,7 @@ def test_script_prints_its_rows(words="put get one idle limits", last=""):
         assert json.loads(Path(folder, "bench.json").read_text())["runs"]["get"]["multipaxos"][0]["done"]
 
 
-@long
+@pytest.mark.long
 def test_script_prints_all_that_it_has():
     test_script_prints_its_rows("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
                                 "--set storage.state_write_buffer_bytes=1MiB",
@@ -127,6 +128,3 @@ def test_script_leaves_nothing_behind_when_it_is_ended():
         bench.communicate(timeout=PATIENCE)
         assert len(nodes) == 3 and not any(node.exists() for node in nodes)
         assert not list(Path(folder).glob("data-*"))
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

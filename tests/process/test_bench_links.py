@@ -1,19 +1,14 @@
-#!/usr/bin/env python3
 """The part of scripts/bench that runs over slow links: it runs, its links are slow, and it judges by the targets."""
 
 import json
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
-from load import BENCH
-from synod_cluster import ROOT, SYNOD, Skip, long, run_cases
+import pytest
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(ROOT, "scripts/lib")))
-
-from bench_links_report import LinksReport  # noqa: E402
+from bench_links_report import LinksReport
+from synod_cluster import ROOT, Skip
 
 
 def bench(words):
@@ -38,7 +33,7 @@ def test_burst_takes_at_least_its_time_on_the_wire():
     assert "| 20 Mbit/s, 2 ms | " in tables and " s of 1.6 s" in tables, tables
 
 
-@long
+@pytest.mark.long
 def test_every_measure_has_a_row():
     tables, runs = bench("links --links 100:2 --systems multipaxos --seconds 0.1")
     assert runs["sustained: 100 Mbit/s, 2 ms"]["multipaxos"][0]["wire_per_payload"] > 0, runs
@@ -89,6 +84,3 @@ def test_loopback_is_judged_by_the_baseline():
     systems = {"raft": run(100, 10), "raft@old": run(100, 10), "paxos": run(100, 11), "paxos@old": run(100, 10)}
     row = cells({"loopback: puts": systems})[0]
     assert row[0].endswith("(1.00 x): met") and row[2].endswith("(1.10 x): missed"), row
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """synod-sim break, hunt and frames: a broken rule becomes a short run that loses a write."""
 
 import json
@@ -7,7 +6,9 @@ import re
 import shutil
 import subprocess
 
-from synod_cluster import ROOT, Skip, long, run_cases
+import pytest
+
+from synod_cluster import ROOT, Skip
 from synod_sim import GREEN, RED, SIM, USAGE, expect, path, sim, work, write
 
 
@@ -34,7 +35,7 @@ def test_a_hunt_finds_nothing_in_the_engines(runs=300):
         expect(sim("hunt", "--engine", engine, "--runs", runs), GREEN, "^# None of")
 
 
-@long
+@pytest.mark.long
 def test_nor_does_a_long_hunt():
     test_a_hunt_finds_nothing_in_the_engines(runs=10000)
 
@@ -52,7 +53,7 @@ def test_break_without_the_source_says_so():
            USAGE, err="source, which is not here")
 
 
-@long
+@pytest.mark.long
 def test_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
     need_wasm()
     said = expect(sim("break", "vote-before-sync"), GREEN,
@@ -69,19 +70,16 @@ def test_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
         assert not re.search("a later get .* the write is lost", told.stdout), (lines[gone], told.stdout)
 
 
-@long
+@pytest.mark.long
 def test_a_read_without_a_quorum_is_stale():
     need_wasm()
     expect(sim("break", "multipaxos_read_without_quorum"), GREEN, r"(?s)the read is stale.*gives a client a stale read")
     assert mutant("multipaxos_read_without_quorum", "hunt", "-e", "multipaxos", "--runs", "3000").returncode == RED
 
 
-@long
+@pytest.mark.long
 def test_a_rule_outside_the_engines_becomes_a_film():
     expect(sim("break", "logstore-not-synced", "-o", "film.html"), GREEN,
            r"(?s)The simulator finds it in \w+:\d+.*unbroken program.*Open film.html")
     with open(path("film.html"), encoding="utf-8") as file:
         assert 'id="film"' in file.read()
-
-
-run_cases(globals(), need=(SIM,))

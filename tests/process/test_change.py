@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`synod cluster engine` and `renew`: under load, with nodes that die, and with rival callers."""
 
 import itertools
@@ -9,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 from commands import fails_with, intercept, relay, said
-from load import BENCH, Load, check
+from load import Load, check
 from raw_grpc import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Caller, frame
-from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster,
-                           run_cases, synod, wait_for)
+from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, STEADY, TIMED_OUT, USAGE, Cluster, synod,
+                           wait_for)
 
 FAST = {"timing": {"election_ms": 300}}
 # From paxos on, each engine follows each.
@@ -245,6 +244,3 @@ def test_server_without_the_service_is_named():
             calls += [head[8]] if head[3] == HEADERS else []
         client.sendall(b"".join(frame(HEADERS, END_HEADERS | END_STREAM, i, answer) for i in calls))
         said(caller.result(), REFUSED, "Unimplemented", "Synod cluster with --endpoints")
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

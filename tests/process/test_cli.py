@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The command line: exit codes, stdin, binary values, JSON, wrong usage, help, local clusters."""
 
 import base64
@@ -13,8 +12,8 @@ import socket
 import threading
 
 from commands import fails_with
-from synod_cluster import (Cluster, Skip, run_cases, synod, wait_for, free_ports, SYNOD, OK,
-                           REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE)
+from synod_cluster import (Cluster, Skip, synod, wait_for, free_ports, SYNOD, OK, REFUSED, USAGE,
+                           UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE)
 
 COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
             "cluster engine", "cluster renew", "cluster format", "serve", "status", "member list", "member add",
@@ -598,6 +597,3 @@ def test_zz_close():
     if shared is not None:
         assert shared.stop() == {1: OK}
         shared.close()
-
-
-run_cases(globals())

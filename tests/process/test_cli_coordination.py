@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """synod watch, lease, lock and elect: with each other, with etcdctl, and while nodes fail."""
 
 import json
@@ -13,10 +12,12 @@ import tempfile
 import time
 from contextlib import ExitStack, contextmanager
 
+import pytest
+
 from commands import etcdctl, intercept, said
 from slow_machine import TooSlowError, scaled, within
-from synod_cluster import (Cluster, Skip, free_ports, long, run_cases, synod, wait_for, PATIENCE,
-                           SYNOD, OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
+from synod_cluster import (Cluster, Skip, free_ports, synod, wait_for, PATIENCE, SYNOD, OK, REFUSED,
+                           USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
 
 # Goes on after SIGTERM, and prints the pid of a grandchild that has left its process group.
 STUBBORN = ["sh", "-c", "trap 'echo TERM' TERM; (setsid sleep 99 & echo $!; wait) & wait; wait"]
@@ -126,7 +127,7 @@ def test_watch_prints_events_until_compacted_or_unread():
         assert piped.wait(PATIENCE) == LOCAL
 
 
-@long
+@pytest.mark.long
 def test_watch_of_a_quiet_key_resumes_after_a_compaction():
     with cluster() as c:
         job, client, server = relayed(c, "watch", "quiet", "--rev", "1", spare=c[1].endpoint)
@@ -277,7 +278,7 @@ def test_lock_stops_its_command_before_the_next_holder_begins(scale):
         frozen.ends(TIMED_OUT, "could not renew", by=signal.SIGCONT)
 
 
-@long
+@pytest.mark.long
 @scaled
 def test_lock_counts_from_the_sending_of_a_keep_alive(scale):
     ttl = 3 * scale
@@ -293,7 +294,7 @@ def test_lock_counts_from_the_sending_of_a_keep_alive(scale):
         take_over(c, "late", pid)
 
 
-@long
+@pytest.mark.long
 def test_holders_give_up_without_a_cluster():
     with cluster() as c:
         jobs = [Job(c, "lock", "l", "--ttl", "2", "--", *STUBBORN),
@@ -371,14 +372,11 @@ def test_commands_outlast_a_killed_node():
     outlast("raft", lambda c: c.kill(1))
 
 
-@long
+@pytest.mark.long
 def test_commands_outlast_a_frozen_node():
     outlast("multipaxos", lambda c: c[1].pause())
 
 
-@long
+@pytest.mark.long
 def test_commands_outlast_a_node_that_is_cut_off():
     outlast("paxos", cut_off)
-
-
-run_cases(globals())

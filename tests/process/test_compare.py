@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """synod-sim compare and figures as they are used: the page, JSON and CSV; controls that must be red (S5);
 wrong usage; and the same on real processes."""
@@ -14,7 +13,9 @@ import signal
 import statistics
 import subprocess
 
-from synod_cluster import long, run_cases, wait_for
+import pytest
+
+from synod_cluster import wait_for
 from synod_sim import GREEN, INTERRUPTED, RED, SIM, USAGE, expect, path, sim, work, write
 
 ENGINES = ["paxos", "multipaxos", "raft"]
@@ -248,13 +249,13 @@ def test_interrupted_comparison_says_what_was_done():
 
 # ---- Figures
 
-@long
+@pytest.mark.long
 def test_figures_quick_are_made():
     expect(sim("figures", "e4", "e10", "--quick", "--trials", 40, "-o", path("g")), GREEN, "checks, 0 failed")
     check_page("g.html", ["e4", "e10"])
 
 
-@long
+@pytest.mark.long
 def test_experiments_quick_are_made():
     names = ["sites", "ycsb", "bandwidth", "reconfiguration", "snapshots", "worlds"]
     expect(sim("figures", *names, "--quick", "-o", path("x")), GREEN, "checks, 0 failed")
@@ -303,6 +304,3 @@ def test_interrupted_real_run_leaves_nothing_behind():
     process.send_signal(signal.SIGINT)
     assert process.wait(timeout=60) == INTERRUPTED, process.returncode
     wait_for(lambda: os.listdir(path("tmp")) == [], "the folders are gone")
-
-
-run_cases(globals(), need=(SIM,))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Tab, typed into a real bash, zsh and fish."""
 
 import os
@@ -9,7 +8,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from synod_cluster import SYNOD, Skip, run_cases, synod, wait_for
+from synod_cluster import SYNOD, Skip, synod, wait_for
 
 TYPED = {
     "defr\t--clu\t": "defrag --cluster",
@@ -88,6 +87,3 @@ def test_each_command_and_flag_of_the_help_is_offered():
             flags = synod("help", *group, last).stdout.decode().split("Flags:")[1].split("\n\n")[0]
             flags = [f[6:].split()[0] for f in flags.splitlines() if f[6:8] == "--"]
             assert last == "help" or offered(*group, last, "--") == flags, line
-
-
-run_cases(globals())

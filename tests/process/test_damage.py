@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 """One file or directory of a stopped node is damaged (D5, D8). The node serves what was acknowledged,
 or heals, or ends with one line that names the file and a remedy.
 
 The cluster depends on that node: the last writes are on it and on node 1, which stays down. And all
 nodes were killed, so no peer remembers how far it was.
 
-    CASE=17 tests/process/test_damage.py raft      runs one case of one cluster
+    CASE=17 pytest tests/process/test_damage.py -k raft      runs one case of one cluster
 """
 # run-tests: long
 
@@ -16,8 +15,8 @@ import random
 import re
 import shutil
 
-from load import BENCH, Load, check, read_all
-from synod_cluster import LOCAL, OK, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
+from load import Load, check, read_all
+from synod_cluster import LOCAL, OK, REFUSED, Cluster, synod, wait_for
 
 VICTIM = 3
 LOG_LINE = re.compile(r"^\d{4}-\d\d-\d\dT\S+ (ERROR|WARN|INFO|DEBUG) ")
@@ -233,6 +232,3 @@ def test_a_foreign_card_does_not_say_where_the_node_listens():
         shutil.copy(os.path.join(other[1].data_dir, "members"), c[1].data_dir)
         result = synod("serve", "--data-dir", c[1].data_dir)
         assert result.returncode == LOCAL and b"members" in result.stderr and b"--config" in result.stderr
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

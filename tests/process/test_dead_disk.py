@@ -1,13 +1,12 @@
-#!/usr/bin/env python3
 """Disks that hang (D10), and syncs that fail (D6): docs/disks.md."""
 
 import os
 import re
 
 from commands import fails_with
-from load import BENCH, Load, check
-from shim import SHIM, Shim, start_with_shims
-from synod_cluster import LOCAL, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
+from load import Load, check
+from shim import Shim, start_with_shims
+from synod_cluster import LOCAL, REFUSED, Cluster, synod, wait_for
 
 TIMING = {"timing": {"election_ms": 300, "gossip_ms": 50}}
 IMPATIENT = {"timing": {**TIMING["timing"], "disk_stuck_ms": 600}}
@@ -130,6 +129,3 @@ def test_failed_sync_of_a_snapshot_ends_the_node():
         ends_at_once(shim, "a snapshot")
         c.start(3)
         check(c, load)
-
-
-run_cases(globals(), need=(SYNOD, BENCH, SHIM))

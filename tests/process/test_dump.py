@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """`synod inspect`, `dump` and `check` on the files of real nodes (docs/inspecting.md, docs/leveldb.md).
 
@@ -10,18 +9,19 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import urllib.request
 from base64 import b64decode, b64encode
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from commands import fails_with, said  # noqa: E402
-from console import NETWORK, blocks, console  # noqa: E402
-from load import BENCH, Load  # noqa: E402
-from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip,  # noqa: E402
-                           run_cases, synod, wait_for)
+import pytest
+
+from commands import fails_with, said
+from console import NETWORK, blocks, console
+from load import Load
+from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip,
+                           synod, wait_for)
+
+pytestmark = pytest.mark.needs("jq")
 
 SMALL = {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536, "reserve": "false"}
 LOOKS = (["check"], ["dump", "log"], ["dump", "state"], ["dump", "leveldb", "--keys"])
@@ -343,6 +343,3 @@ data index metaindex
 """)
         finally:
             run("you$ synod cluster down; true\n")
-
-
-run_cases(globals(), need=(SYNOD, BENCH, "jq"))

@@ -1,10 +1,13 @@
-#!/usr/bin/env python3
 """etcdctl, unchanged, against Synod: each engine serves the commands that people use daily."""
 
 import json
 
+import pytest
+
 from commands import etcdctl
-from synod_cluster import Cluster, run_cases, STEADY, SYNOD
+from synod_cluster import Cluster, STEADY
+
+pytestmark = pytest.mark.needs("etcdctl")
 
 
 def session(engine, nodes):
@@ -123,6 +126,3 @@ def test_etcdctl_with_multipaxos():
 
 def test_etcdctl_with_paxos():
     session("paxos", 3)
-
-
-run_cases(globals(), need=(SYNOD, "etcdctl"))

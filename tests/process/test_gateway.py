@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """etcd's JSON gateway on the client port: calls, streams, errors, and clients that misbehave."""
 
 import base64
@@ -12,7 +11,7 @@ import subprocess
 import threading
 
 from console import blocks, console
-from synod_cluster import PATIENCE, Cluster, Skip, run_cases, wait_for
+from synod_cluster import PATIENCE, Cluster, Skip, wait_for
 
 
 def b64(data):
@@ -218,7 +217,3 @@ def test_the_page_works_with_curl():
     with one_node() as n, console() as run:
         for block in blocks("docs/gateway.md"):
             run(block.replace("127.0.0.1:2379", n.endpoint))
-
-
-if __name__ == "__main__":
-    run_cases(globals())

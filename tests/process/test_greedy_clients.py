@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """Clients that take and do not give: what they may cost a node is bounded, and the others go on."""
 
@@ -12,7 +11,7 @@ from pathlib import Path
 
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, HELLO, OPEN_WINDOWS, PING, RST_STREAM,
                       Caller, call, frame, headers, message, put_request, range_request)
-from synod_cluster import PATIENCE, Cluster, run_cases, wait_for
+from synod_cluster import PATIENCE, Cluster, wait_for
 
 MIB = 1024 * 1024
 BUDGET = 96 * MIB
@@ -201,6 +200,3 @@ def test_calls_that_ended_cost_little():
         assert took < 215 * 1024 or os.environ.get("BUILD") == "asan"
         for s in idle:
             s.socket.close()
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Nodes that get a new id: by `serve --join`, or by healing (docs/members.md)."""
 
 import os
@@ -12,7 +11,7 @@ import subprocess
 from commands import when_ready
 from slow_machine import scaled, within
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, SYNOD, USAGE, Cluster, Node, Skip,
-                           free_ports, run_cases, synod, wait_for)
+                           free_ports, synod, wait_for)
 
 FAST = {"timing": {"election_ms": 200, "gossip_ms": 50, "reconnect_max_ms": 100}}
 
@@ -261,7 +260,3 @@ def test_a_member_joins_after_etcdctl():
             n.kill()
             serve(n, *join, "--name", "n2")
             back(c, n, 2)
-
-
-if __name__ == "__main__":
-    run_cases(globals())

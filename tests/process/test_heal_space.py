@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long
 """Healing and snapshots on a disk that cannot hold two states, and a log on a disk that fills."""
 
@@ -10,7 +9,7 @@ from pathlib import Path
 
 from load import BENCH
 from small_disk import Disk
-from synod_cluster import OK, Cluster, run_cases, wait_for
+from synod_cluster import OK, Cluster, wait_for
 
 MIB = 1 << 20
 STATE_MIB = 100
@@ -139,7 +138,3 @@ def test_log_that_has_moved_to_a_small_disk_raises_the_alarm():
             assert c.cli("del", "", "--prefix").returncode == OK
             os.unlink(stranger)
             wait_for(lambda: c.cli("put", "a", "1").returncode == OK, "the alarm to go")
-
-
-if __name__ == "__main__":
-    run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """HTTP/1.1 on the client port, beside gRPC: health, version and metrics as probes ask for them."""
 
 import http.client
@@ -6,7 +5,7 @@ import json
 import socket
 import urllib.request
 
-from synod_cluster import PATIENCE, STEADY, Cluster, run_cases, wait_for
+from synod_cluster import PATIENCE, STEADY, Cluster, wait_for
 
 TRUE = {"health": "true", "reason": ""}
 
@@ -104,6 +103,3 @@ def test_requests_come_in_any_pieces_beside_grpc():
                 s.sendall(hello[i:i + 1])
             assert s.recv(65536)[3] == 4  # the SETTINGS of an HTTP/2 server
         assert c.get("a") == "1"
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """No cluster begins by accident (C13), and no node joins with weaker security (C14): nodes that
 wait for `synod cluster init`, founders that listen, etcd's leftovers, and --join after a restore.
 """
@@ -11,7 +10,7 @@ import urllib.request
 from pathlib import Path
 
 from commands import fails_with, member, said, when_ready
-from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
 
 FAST = {"timing": {"election_ms": 300, "reconnect_max_ms": 100}}
 WAITS = "this node has no data, and waits"
@@ -191,6 +190,3 @@ def test_a_restored_node_follows_a_new_token_and_ignores_an_old_one():
             c.wait_ready()
             assert c.get("a", node=3) == "1" and c[3].log().count("--join does not count") == starts
             c.stop(3)
-
-
-run_cases(globals())

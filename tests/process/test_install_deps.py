@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """scripts/install-deps on systems whose package manager, pkg-config and id are stand-ins."""
 
 import os
@@ -7,7 +6,11 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from synod_cluster import ROOT, run_cases
+import pytest
+
+from synod_cluster import ROOT
+
+pytestmark = pytest.mark.needs("cc")
 
 TOOLS = "cc make cmp awk bash patch timeout xargs flock env grep sed paste sort head readlink"
 INSTALL = {
@@ -84,6 +87,3 @@ def test_flags_of_a_packager_do_not_spoil_the_probes():
     assert done.returncode == 0, done
     done = check_with("-mno-such-option")
     assert done.returncode != 0 and "-mno-such-option" in done.stderr, done
-
-
-run_cases(globals(), need=("cc",))

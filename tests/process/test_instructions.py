@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long
 """A put and a get cost as many instructions as tests/bench/instructions.json says, within 5 %.
 
@@ -18,7 +17,11 @@ import shutil
 import subprocess
 import sys
 
-from synod_cluster import ROOT, run_cases
+import pytest
+
+from synod_cluster import ROOT
+
+pytestmark = pytest.mark.needs("valgrind")
 
 BUILD_DIR = os.environ.get("BUILD_DIR") or os.path.join(ROOT, "build", "release")
 PROGRAM = os.path.join(BUILD_DIR, "tests", "bench", "bench_calls")
@@ -91,4 +94,3 @@ for what, here in this_platform().items() if os.path.exists(PROGRAM) else ():
     if here != recorded()["platform"][what]:
         print(f"skipped: the record is for {what} '{recorded()['platform'][what]}', not '{here}'")
         sys.exit(77)
-run_cases(globals(), need=("valgrind", PROGRAM))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The present build has everything that a release has offered (docs/upgrades.md).
 
 tests/releases/VERSION/interface.txt lists what that release had. Never take a line out: if a test
@@ -7,13 +6,10 @@ here fails, bring the item back.
 
 import contextlib
 import os
-import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "releases"))
 import interface
-
-from synod_cluster import OK, ROOT, SYNOD, Cluster, Timeout, run_cases, synod, wait_for
+from synod_cluster import OK, ROOT, SYNOD, Cluster, Timeout, synod, wait_for
 
 BUILD = interface.Build(ROOT, os.path.dirname(SYNOD))
 RELEASES = {
@@ -119,6 +115,3 @@ def test_members_prints_the_table_of_0_1_0():
             ["ID", "NAME", "PEER", "CLIENT", "LEARNER"],
             ["1", "n1", f"http://127.0.0.1:{c[1].peer_port}", f"http://{c[1].endpoint}", "no"],
         ]
-
-
-run_cases(globals(), need=[str(BUILD.programs / name) for name in ("synod", "synod-bench", "synod-sim")])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Real nodes whose link holds a large value back: urgent messages pass it, and it is sent again if the link breaks."""
 
 import contextlib
@@ -6,7 +5,7 @@ import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from synod_cluster import PATIENCE, STEADY, Cluster, free_ports, run_cases
+from synod_cluster import PATIENCE, STEADY, Cluster, free_ports
 
 VALUE, PASSED_MAX = "v" * 1000000, 200000
 
@@ -68,6 +67,3 @@ def stalled_put(**timing):
 def test_reads_pass_a_stalled_value():
     with stalled_put() as (c, _):
         assert c.get("small", node=c.wait_leader()) == "1"
-
-
-run_cases(globals())

@@ -1,10 +1,9 @@
-#!/usr/bin/env python3
 """Large answers: each way to one, and the pages of `synod get`."""
 
 import json
 import subprocess
 
-from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, Cluster, run_cases
+from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, Cluster
 from turns import Measured, reads
 
 
@@ -74,6 +73,3 @@ def test_get_keeps_its_revision_at_another_node_or_says_that_it_is_gone():
         code, keys, err = get_with_a_pause(c, compact)
         assert code == REFUSED and len(keys) == 16, (code, err)
         assert b"after 16 of 250 keys: a compaction has removed revision 5" in err, err
-
-
-run_cases(globals())

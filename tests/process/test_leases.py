@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 """Many leases, each with a key, are renewed, and then expire at once while puts go on.
 
 It prints what both cost. The figures of docs/leases.md:
 
-    ENGINES="raft multipaxos paxos" LEASES=100000 TTL=60 tests/process/test_leases.py
+    ENGINES="raft multipaxos paxos" LEASES=100000 TTL=60 pytest tests/process/test_leases.py
 """
 
 import json
@@ -14,7 +13,7 @@ import time
 
 from load import BENCH
 from slow_machine import TooSlowError, scaled
-from synod_cluster import CALL_TIMEOUT, PATIENCE, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import CALL_TIMEOUT, PATIENCE, Cluster, wait_for
 
 LEASES = int(os.environ.get("LEASES", 1000))
 TTL = int(os.environ.get("TTL", 4))
@@ -69,6 +68,3 @@ def test_leases_are_renewed_and_expire_at_once(scale):
         with Cluster(nodes=3, engine=engine) as c:
             c.start()
             renew_and_expire(c, TTL * scale)
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

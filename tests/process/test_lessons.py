@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Each lesson of docs/lessons says the truth about the engines, also with its rule broken.
 
 It plays the lessons by `synod-sim frames`, without a browser. tests/pages/test_lessons.py clicks
@@ -9,14 +8,9 @@ import json
 import os
 import re
 import subprocess
-import sys
 
-sys.dont_write_bytecode = True
-from synod_cluster import ROOT, run_cases  # noqa: E402
-from synod_sim import GREEN, RED, SIM, write  # noqa: E402
-
-sys.path.insert(0, os.path.join(ROOT, "scripts/lib"))
-import lessons  # noqa: E402
+from synod_sim import GREEN, RED, SIM, write
+import lessons
 
 
 def holds(condition, frames):
@@ -105,6 +99,3 @@ def test_a_wrong_file_is_refused_with_its_line():
             assert said in str(mistake), mistake
         else:
             assert False, said
-
-
-run_cases(globals(), need=(SIM,))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """libsynod-consensus as it is installed, and docs/udp-example.c on it (docs/library.md).
 
 The library is the same for every BUILD. tests/unit/test_host.c runs its host under the sanitizers.
@@ -11,14 +10,11 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from synod_cluster import ROOT, free_ports, run_cases, wait_for  # noqa: E402
+from synod_cluster import ROOT, free_ports, wait_for
 
 EXAMPLE = Path(ROOT, "docs/udp-example.c")
 TOP = Path(tempfile.mkdtemp(prefix="synod-library-"))
@@ -182,6 +178,3 @@ def test_the_example_keeps_every_answer_through_kills():
     clusters = [Three(engine, free_ports(3)) for engine in ("paxos", "multipaxos", "raft")]
     with ThreadPoolExecutor(3) as pool:
         list(pool.map(Three.run, clusters))
-
-
-run_cases(globals(), need=(f"{ROOT}/build/lib/libsynod-consensus.a",))

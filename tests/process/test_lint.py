@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Each linter of `make lint` finds a fault in a new file, and the exemption follows an old file that moves.
 
 run-tests: long
@@ -9,7 +8,11 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from synod_cluster import ROOT, Skip, run_cases
+import pytest
+
+from synod_cluster import ROOT, Skip
+
+pytestmark = pytest.mark.needs("git")
 
 UNQUOTED = "#!/bin/sh\nrm $1\n"
 UNTYPED = "def twice(number):\n    return 2 * number\n"
@@ -80,6 +83,3 @@ def test_the_exemption_follows_a_file_and_not_its_path():
         assert clone.failing_linters() == []
         (clone.dir / "old.sh").write_text(UNQUOTED)
         assert clone.failing_linters() == ["shellcheck"]
-
-
-run_cases(globals(), need=("git",))

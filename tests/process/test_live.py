@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What the live page asks of a node, who may ask it, and `synod why` (docs/live-page.md)."""
 
 import base64
@@ -13,7 +12,7 @@ import subprocess
 
 from commands import fails_with
 from synod_cluster import (OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, LocalCluster,
-                           run_cases, synod, wait_for)
+                           synod, wait_for)
 
 
 def ask(node, method, path, body=None, **headers):
@@ -239,6 +238,3 @@ def test_users_see_their_own_watchers_and_only_root_has_buttons():
         assert view["auth"] and "synod_state_hash" not in view["status"]
         assert press(c[1], 2, "START", **root)[0] == 200
         wait_for(c[2].ready, "node 2")
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Defragment, hashes and snapshots for clients, on real nodes and disks (docs/maintenance.md)."""
 
 import hashlib
@@ -8,9 +7,13 @@ import os
 from base64 import b64decode
 from pathlib import Path
 
+import pytest
+
 from commands import Newcomer, etcdctl, wait_members
 from console import blocks, console
-from synod_cluster import OK, REFUSED, SYNOD, TIMED_OUT, Cluster, run_cases, wait_for
+from synod_cluster import OK, REFUSED, TIMED_OUT, Cluster, wait_for
+
+pytestmark = pytest.mark.needs("etcdctl")
 
 MB = 1000 * 1000
 
@@ -127,6 +130,3 @@ def test_the_commands_of_the_page():
     with console() as run:
         for block in blocks("docs/operations.md")[:1] + blocks("docs/maintenance.md"):
             run(block)
-
-
-run_cases(globals(), need=(SYNOD, "etcdctl"))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`synod member` and `etcdctl member` (docs/members.md)."""
 
 import functools
@@ -9,8 +8,8 @@ import subprocess
 from commands import Newcomer, done, etcdctl, fails_with, intercept, member, relay, said, wait_members
 from load import BENCH, Load, check
 from raw_grpc import Caller
-from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip, long,
-                           run_cases, synod, wait_for)
+from synod_cluster import (LOCAL, OK, REFUSED, STEADY, TIMED_OUT, USAGE, Cluster, Skip, long, synod,
+                           wait_for)
 
 NOWHERE = ["--peer", "127.0.0.1:1", "--client", "127.0.0.1:2"]
 
@@ -270,6 +269,3 @@ def test_etcdctl_gets_the_rules_and_words_of_etcd(c):
     wait_members(c, [1, 2, 4, 5])
     assert f"5, started, n5, http://{new.peer}, http://{new.endpoint}, false\n" in run("list")
     check(c)
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

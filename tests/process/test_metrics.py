@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """/metrics has what etcd's dashboard and alerts ask for, and the figures follow what happens."""
 
 import re
@@ -7,7 +6,7 @@ import time
 import urllib.request
 
 from raw_grpc import Caller, put_request
-from synod_cluster import OK, STEADY, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import OK, STEADY, SYNOD, Cluster, wait_for
 
 CALL = "grpc_method grpc_service grpc_type"
 # All that contrib/mixin of etcd 3.7 uses, with the type and the labels that etcd gives it.
@@ -181,6 +180,3 @@ def test_figures_follow_peers():
         assert not counts_as_failed("get", "k")
         wait_for(lambda: counts_as_failed("put", "k", "v"), "a put that arrives before its timeout")
         assert Scrape(c[1])("etcd_server_proposals_pending") == 0
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`synod migrate`, and what else meets the data directories or the nodes of release 0.1.0.
 
 tests/releases/record_0_1_0_data.py made the directories with that release, and describes them.
@@ -18,7 +17,7 @@ import tempfile
 from pathlib import Path
 
 from commands import said
-from synod_cluster import LOCAL, OK, ROOT, SYNOD, USAGE, Cluster, LocalCluster, run_cases, synod
+from synod_cluster import LOCAL, OK, ROOT, SYNOD, USAGE, Cluster, LocalCluster, synod
 
 ENGINES = "raft", "multipaxos", "paxos"
 ALL = "behind follower leader"
@@ -243,6 +242,3 @@ def test_cluster_down_stops_the_nodes_of_0_1_0_and_no_other_process():
             c.command("down")
             assert started_by_hand.wait(30) == in_memory.wait(30) == -signal.SIGTERM
             assert other.poll() is None
-
-
-run_cases(globals())

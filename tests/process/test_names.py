@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Host names (docs/host-names.md). The script runs in namespaces of its own, where it has a private
 /etc/hosts, a private network and a name server that never answers.
 """
@@ -11,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Skip, run_cases, synod, wait_for
+from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Skip, synod, wait_for
 
 ETC = {"hosts": "", "host.conf": "multi on\n", "nsswitch.conf": "hosts: files dns\n",
        "resolv.conf": "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n"}
@@ -162,4 +161,3 @@ def test_a_silent_name_server_holds_up_nothing():
 
 
 HOSTS = enter_namespaces()
-run_cases(globals(), need=(SYNOD, SYNOD + "-bench"))

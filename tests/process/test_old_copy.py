@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """An older copy of a node's data directory is put back, or an empty one (D9, D3): the node has
 forgotten what it promised, the others have not, and it stops with one line that says so, as often as
@@ -10,7 +9,7 @@ import re
 import shutil
 import urllib.request
 
-from synod_cluster import LOCAL, OK, REFUSED, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, Cluster, synod, wait_for
 
 LOG_LINE = re.compile(r"^\d{4}-\d\d-\d\dT\S+ (ERROR|WARN|INFO|DEBUG) ")
 VICTIM = 3
@@ -178,6 +177,3 @@ def test_multipaxos_released_one_by_one_nothing_is_lost():
 
 def test_paxos_released_one_by_one_nothing_is_lost():
     released_one_by_one("paxos")
-
-
-run_cases(globals())

@@ -1,8 +1,10 @@
-#!/usr/bin/env python3
 """Runs the commands of docs/operations.md."""
 
+import pytest
+
 from console import blocks, console
-from synod_cluster import SYNOD, run_cases
+
+pytestmark = pytest.mark.needs("curl", "etcdctl")
 
 
 def test_every_command_of_the_page_works():
@@ -18,6 +20,3 @@ def test_the_nightly_backup_keeps_14_files_and_deletes_none_if_it_fails():
         run("you$ mkdir ../backups && touch ../backups/2001-01-{01..20}.snap\n"
             f"you$ ! {night}\n{count}20 2001-01-01.snap\n")
         run(blocks("docs/operations.md")[0] + f"you$ {night}\n{count}14 2001-01-08.snap\n")
-
-
-run_cases(globals(), need=(SYNOD, "curl", "etcdctl"))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The answer to a write that was not acknowledged says whether it may have been applied.
 
 etcd's Go client sends a write again that was answered DeadlineExceeded or Canceled while its own
@@ -10,7 +9,7 @@ import shutil
 import subprocess
 
 from slow_machine import scaled, within
-from synod_cluster import OK, REFUSED, TIMED_OUT, Cluster, Skip, run_cases, wait_for
+from synod_cluster import OK, REFUSED, TIMED_OUT, Cluster, Skip, wait_for
 
 UNAVAILABLE = "14"
 
@@ -104,6 +103,3 @@ def test_done_but_the_answer_is_too_large():
         result = c.cli("txn", stdin="\nput a 1\nget large\n\n\n")
         assert result.returncode == TIMED_OUT and b"outcome is unknown" in result.stderr, result
         assert c.get("a") == "1"
-
-
-run_cases(globals())

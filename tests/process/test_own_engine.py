@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """The template of an engine, and what `make contract` says of it (docs/own-engine.md).
 
@@ -10,7 +9,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from synod_cluster import OK, SYNOD, run_cases, synod
+from synod_cluster import OK, SYNOD, synod
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("BUILD_DIR", ROOT / "build/release"))
@@ -60,6 +59,3 @@ def test_only_the_simulator_knows_it():
         assert code == 2 and advice in text, text
     code, text = run("scripts/contract", "nobody")
     assert code == 1 and "cp tests/engines/template.c" in text, text
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """make deb and make rpm: what the packages hold, and a node's life with each under systemd, from the
 installation to the removal (docs/install.md)."""
 # run-tests: long
@@ -15,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 from container import container
-from synod_cluster import ROOT, Skip, run_cases
+from synod_cluster import ROOT, Skip
 
 WORK = tempfile.TemporaryDirectory()
 
@@ -144,4 +143,3 @@ if os.environ.get("BUILD", "release") != "release" or not os.path.exists("/etc/d
 out("scripts/install-deps", "dpkg-dev", "rpm", "libsnappy-dev", "g++", "systemd-container")
 # First of all: else test_break.py could build it between the packing and the comparison.
 PLAYGROUND = subprocess.run(["flock", "Makefile", "make", "-s", "wasm"], cwd=ROOT, capture_output=True).returncode == 0
-run_cases(globals())

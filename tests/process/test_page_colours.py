@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The colours of pages can be read, in light and dark. tests/pages looks at whole pages."""
 
 import pathlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Nodes on ordinary machines: late addresses, prepared and small disks, unusual file systems, and any openssl.cnf."""
 
 import contextlib
@@ -11,9 +10,11 @@ import socket
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from load import BENCH
 from small_disk import become_root
-from synod_cluster import LOCAL, OK, PATIENCE, SYNOD, Cluster, Skip, long, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, SYNOD, Cluster, Skip, synod, wait_for
 
 MIB = 1 << 20
 FAST = {"timing": {"election_ms": 200, "gossip_ms": 50, "reconnect_max_ms": 100}}
@@ -189,7 +190,7 @@ def test_restore_fills_a_prepared_log():
         assert c.get("a") == "1"
 
 
-@long
+@pytest.mark.long
 def test_mounted_disks_stay_in_use_after_a_join_and_after_healing():
     with Cluster(sections=FAST) as c:
         c.start()
@@ -271,7 +272,7 @@ def test_state_in_the_lower_layer_of_an_overlay_is_rebuilt():
             assert c[1].files("damaged-*/state/series/CURRENT")
 
 
-@long
+@pytest.mark.long
 def test_sectors_larger_than_a_block_are_written_read_and_scrubbed():
     sections = {"storage": {"scrub_pause_ms": 10, "scrub_bytes_per_second": "1GiB"}}
     with Cluster(nodes=1, sections=sections) as c, contextlib.ExitStack() as stack:
@@ -348,7 +349,7 @@ def fill_and_recover(c):
     c.wait_equal()
 
 
-@long
+@pytest.mark.long
 def test_node_on_a_shared_disk_with_256_mib_free_fills_it_and_recovers():
     with Cluster(nodes=1) as c, tmpfs(f"{c.dir}/disk", "384m") as disk:
         with open(disk / "other", "wb") as other:
@@ -357,12 +358,9 @@ def test_node_on_a_shared_disk_with_256_mib_free_fills_it_and_recovers():
         fill_and_recover(c)
 
 
-@long
+@pytest.mark.long
 def test_three_nodes_on_one_disk_of_256_mib_fill_it_and_recover():
     with Cluster() as c, tmpfs(f"{c.dir}/disk", "256m") as disk:
         for i in c.ids:
             c[i].data_dir = f"{disk}/n{i}"
         fill_and_recover(c)
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Leader priorities, and round-trip times in the commands (docs/networks.md)."""
 
 import json
@@ -6,9 +5,11 @@ import re
 import signal
 from pathlib import Path
 
+import pytest
+
 from commands import done, member, said
 from load import Load, check
-from synod_cluster import OK, REFUSED, USAGE, Cluster, long, run_cases, synod, wait_for
+from synod_cluster import OK, REFUSED, USAGE, Cluster, synod, wait_for
 
 FAST = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 100}}
 
@@ -86,14 +87,11 @@ def moves_under_load_and_survives_healing(engine):
         wait_leads(c, f"n{wanted}")
 
 
-@long
+@pytest.mark.long
 def test_raft_moves_the_lead_under_load_and_a_healed_node_keeps_its_priority():
     moves_under_load_and_survives_healing("raft")
 
 
-@long
+@pytest.mark.long
 def test_multipaxos_moves_the_lead_under_load_and_a_healed_node_keeps_its_priority():
     moves_under_load_and_survives_healing("multipaxos")
-
-
-run_cases(globals())

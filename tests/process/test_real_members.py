@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
 # run-tests: long
 """The fault scripts that change members, on real processes and in each engine."""
 
 import re
 from pathlib import Path
 
-from synod_cluster import ROOT, Skip, run_cases
-from synod_sim import GREEN, SIM, expect, sim, write
+from synod_cluster import ROOT, Skip
+from synod_sim import GREEN, expect, sim, write
 
 
 def run_real(script, counts, *flags):
@@ -46,6 +45,3 @@ def test_grow_3_to_5():
 
 def test_watches_and_leases():
     run_real("watches-and-leases", r"[1-9]\d* events watched, [1-9]\d* leases expired.* 1 joined", "--tls")
-
-
-run_cases(globals(), need=(SIM,))

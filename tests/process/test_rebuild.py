@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A node whose state alone is damaged rebuilds it, and keeps its id (docs/state-transfer.md)."""
 
 import os
@@ -8,7 +7,7 @@ import signal
 import subprocess
 
 from load import BENCH, check
-from synod_cluster import LOCAL, OK, PATIENCE, SYNOD, Cluster, Skip, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, SYNOD, Cluster, Skip, synod, wait_for
 
 TRIMS = {"timing": {"election_ms": 300, "gossip_ms": 50}, "limits": {"log_keep_entries": 64}}
 
@@ -120,6 +119,3 @@ def test_a_link_is_refused_and_so_is_a_trimmed_log_without_peers():
         copy.rename(state)
         c.start()
         assert c.get("first") == "kept"
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

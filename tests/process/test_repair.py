@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """`synod repair` (docs/repair.md). tests/sim/test_repair.c judges the merge."""
 
@@ -12,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 from commands import Newcomer, curl, said, wait_members
-from synod_cluster import LOCAL, OK, REFUSED, SYNOD, USAGE, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
 
 FAST = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 200}}
 
@@ -264,7 +263,3 @@ def test_apply_asks_checks_its_plan_and_can_be_repeated():
         assert files(c[1]) == before  # so that takes it back
         repair(c, c[1])
         assert c.get("a", node=1) == "1"
-
-
-if __name__ == "__main__":
-    run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """`synod repair` with nodes whose logs are damaged (D14, docs/repair.md)."""
 
@@ -6,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from commands import said
-from synod_cluster import LOCAL, OK, REFUSED, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, Cluster, synod, wait_for
 from test_repair import FAST, files, grow, plan, planned, repair
 
 KEYS = 12
@@ -139,7 +138,3 @@ def test_apply_goes_on_after_a_crash_while_it_replaced_the_log():
         c.start(1, ready=False)
         wait_for(c[1].ready, "the heir")
         assert has_all(c, 1)
-
-
-if __name__ == "__main__":
-    run_cases(globals())

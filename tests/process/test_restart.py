@@ -1,14 +1,15 @@
-#!/usr/bin/env python3
 """SIGTERM to one node after the other fails no write, and loses or doubles none (D1, K2)."""
 
 import json
 import signal
 import subprocess
 
+import pytest
+
 from load import BENCH, check
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, Caller, call, frame,
                       headers, message, put_request)
-from synod_cluster import CALL_TIMEOUT, OK, PATIENCE, STEADY, SYNOD, UNREACHABLE, Cluster, long, run_cases, wait_for
+from synod_cluster import CALL_TIMEOUT, OK, PATIENCE, STEADY, UNREACHABLE, Cluster, wait_for
 
 PUT = message(put_request(b"a", b"1"))
 
@@ -45,7 +46,7 @@ def test_three_nodes_roll_under_load(nodes=3):
         roll_under_load(engine, nodes)
 
 
-@long
+@pytest.mark.long
 def test_five_nodes_roll_under_load():
     test_three_nodes_roll_under_load(nodes=5)
 
@@ -102,6 +103,3 @@ def test_half_sent_call_has_the_whole_grace_and_no_more():
             slow.socket.sendall(frame(HEADERS, END_HEADERS, 1, headers("/etcdserverpb.KV/Put")))
             slow.ping()
             assert c[1].stop() == OK and "timing.grace_ms" in c[1].log()
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

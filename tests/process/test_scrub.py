@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """The scrubber finds damage in cold files of running nodes, and none where there is none (docs/disks.md)."""
 
@@ -9,8 +8,8 @@ import shlex
 import stat
 import time
 
-from load import BENCH, Load, check
-from synod_cluster import LOCAL, OK, SYNOD, Cluster, run_cases, synod, wait_for
+from load import Load, check
+from synod_cluster import LOCAL, OK, Cluster, synod, wait_for
 
 STORAGE = {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536, "flush_ms": 20,
            "scrub_pause_ms": 50, "scrub_bytes_per_second": "64MiB"}
@@ -166,6 +165,3 @@ def test_rounds_read_the_disk_and_keep_to_their_rate():
         seconds = time.monotonic() - began
         assert 600 * 256 < checked < 1.5 * rate * seconds, (checked, seconds)
         assert from_disk == 0 or from_disk > 0.8 * checked, (from_disk, checked)  # 0: no disk, as on tmpfs
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

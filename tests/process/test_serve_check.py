@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`synod serve --check`: what it says of a file, and of the nodes that run (docs/checking.md)."""
 
 import os
@@ -12,7 +11,7 @@ import threading
 import time
 from pathlib import Path
 
-from synod_cluster import OK, REFUSED, SYNOD, Cluster, Skip, free_ports, run_cases, synod, wait_for
+from synod_cluster import OK, REFUSED, SYNOD, Cluster, Skip, free_ports, synod, wait_for
 
 QUIET = {"limits": {"quota_bytes": "1MiB"}, "timing": {"election_ms": "1s"}}  # on any disk, under any load
 
@@ -197,6 +196,3 @@ def test_tls_and_users_need_no_flags_but_the_nodes_own():
         check(c, OK, soon, "1 of 1 nodes answer", "0 problems, 1 warning", flags=["--tls-dir", certs])
         check(c, OK, soon, "1 of 1 nodes answer", env=files)
         check(c, REFUSED, "problem: n1: it runs, but cannot be asked: it speaks TLS")
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A node as a service: without a file, under a manager, its log in JSON, SIGHUP, and the files that
 we ship for all that (docs/service.md)."""
 
@@ -15,7 +14,7 @@ from pathlib import Path
 
 from commands import when_ready
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, REFUSED, ROOT, SYNOD, USAGE, Cluster,
-                           Skip, need_localhost, run_cases, synod, wait_for)
+                           Skip, need_localhost, synod, wait_for)
 
 SHIPPED = Path(ROOT, "cluster-configs")
 
@@ -322,6 +321,3 @@ def test_the_image_has_the_sources_and_the_libraries():
     owners = run("dpkg", "-S", *(f"*-gnu/{name}" for name in needed)).stdout
     packages = set(re.findall(r"^([^: ]+):", owners, re.M)) - {"libc6", "libgcc-s1"}
     assert packages and packages <= set(text.split()), packages - set(text.split())
-
-
-run_cases(globals())

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """synod-sim as it is used: exit codes, wrong usage, the report of a red run (S5), crashes and
 hangs, Ctrl-C, resuming, shrinking, pictures."""
@@ -12,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 from console import blocks
-from synod_cluster import ROOT, run_cases, wait_for
+from synod_cluster import ROOT, wait_for
 from synod_sim import GREEN, INTERRUPTED, RED, SIM, USAGE, expect, path, sim, work, write
 
 COMMANDS = ["run", "sweep", "shrink", "show", "play", "bench", "page", "check", "explore", "frames", "hunt", "break"]
@@ -451,6 +450,3 @@ def test_play_says_what_is_wrong():
 def test_the_speed_is_measured():
     said = expect(sim("bench", "--length", "5s"), GREEN).stdout
     assert len(re.findall(r"^(raft|multipaxos|paxos) +(steady|faults) ", said, re.M)) == 6, said
-
-
-run_cases(globals(), need=(SIM,))

@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 """The line of a slow request blames slow disks on the disk, and paused peers on the quorum."""
 
 import itertools
 import re
 
-from shim import SHIM, start_with_shims
-from synod_cluster import OK, STEADY, SYNOD, Cluster, run_cases, wait_for
+from shim import start_with_shims
+from synod_cluster import OK, STEADY, Cluster, wait_for
 
 SYNC_MS = 300
 KEYS = (f"k{i}" for i in itertools.count())
@@ -72,6 +71,3 @@ def test_multipaxos():
 
 def test_paxos():
     check("paxos")
-
-
-run_cases(globals(), need=(SYNOD, SHIM))

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """A node that was away beyond the others' logs catches up by a snapshot (docs/state-transfer.md).
 
-    SNAPSHOT_MB=1000 SNAPSHOT_KILLS=20 tests/process/test_snapshot.py random_moments
-    SNAPSHOT_MB=1000 tests/process/test_snapshot.py cost
+    SNAPSHOT_MB=1000 SNAPSHOT_KILLS=20 pytest tests/process/test_snapshot.py -k random_moments
+    SNAPSHOT_MB=1000 pytest tests/process/test_snapshot.py -k cost
 """
 
 import contextlib
@@ -20,8 +19,8 @@ import time
 
 from load import BENCH, Load, check
 from small_disk import Disk
-from synod_cluster import (CALL_TIMEOUT, LOCAL, OK, PATIENCE, SYNOD, Cluster, Node, Skip, free_ports,
-                           run_cases, synod, wait_for)
+from synod_cluster import (CALL_TIMEOUT, LOCAL, OK, PATIENCE, Cluster, Node, Skip, free_ports,
+                           synod, wait_for)
 
 MB = 1000 * 1000
 SIZE = int(os.environ.get("SNAPSHOT_MB", 3)) * MB
@@ -298,7 +297,3 @@ def test_cost_of_a_transfer_with_the_default_settings():
         cost_in_memory(c)
         c.wait_equal(LONG)
         assert ratio <= 2
-
-
-if __name__ == "__main__":
-    run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """The quota, disks that fill up, automatic compaction and the first revision (docs/space.md)."""
 
@@ -12,7 +11,7 @@ import urllib.request
 from commands import done
 from load import BENCH
 from small_disk import Disk
-from synod_cluster import LOCAL, OK, REFUSED, SYNOD, Cluster, run_cases, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, SYNOD, Cluster, synod, wait_for
 
 MIB = 1 << 20
 FAST = {"election_ms": 300, "gossip_ms": 50}
@@ -202,6 +201,3 @@ def test_first_revision_needs_all_founders_and_no_later_flag():
         c.wait_equal()
         assert {s["header"]["revision"] for s in c.status().values()} == {5001}
         assert all(compacted(c, 4999, i) for i in c.ids)
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

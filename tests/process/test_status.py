@@ -1,10 +1,9 @@
-#!/usr/bin/env python3
 """`synod status`: all members from one endpoint, the quorum in its last line and its exit code."""
 
 import json
 import re
 
-from synod_cluster import OK, REFUSED, Cluster, free_ports, run_cases, wait_for
+from synod_cluster import OK, REFUSED, Cluster, free_ports, wait_for
 
 
 def status(c, node, last):
@@ -79,6 +78,3 @@ def test_a_member_behind_the_logs_is_told_and_gets_the_same_size():
             assert row["LAG"] == "0" and row["DB SIZE"].endswith(" MB"), row
         wait_for(lambda: all(re.match(r"\d\.\d MB", row["DB SIZE"]) for row in status(c, 1, "quorum.*")[1].values()),
                  "sizes below 10 MB: during a flush, LevelDB has rows both in a log and in a table")
-
-
-run_cases(globals())

@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 """SIGTERM to all nodes while clients write: each ends by itself with exit code 0, and what was
 acknowledged is there afterwards (D1). At rest, a restart changes nothing (K4)."""
 
 import threading
 
 from load import check
-from synod_cluster import OK, PATIENCE, SYNOD, Cluster, run_cases, wait_for
+from synod_cluster import OK, PATIENCE, Cluster, wait_for
 
 
 class Writer(threading.Thread):
@@ -55,6 +54,3 @@ def test_multipaxos_stops_under_load():
 
 def test_paxos_stops_under_load():
     stop_under_load("paxos")
-
-
-run_cases(globals(), need=(SYNOD,))

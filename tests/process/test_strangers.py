@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Anybody who reaches the port of the peers can connect to it: whatever he says or announces, and
 however often, the nodes go on, their peers get in, and their memory stays."""
 
@@ -10,8 +9,8 @@ import tempfile
 import threading
 import time
 
-from load import BENCH, Load
-from synod_cluster import PATIENCE, SYNOD, Cluster, run_cases
+from load import Load
+from synod_cluster import PATIENCE, Cluster
 
 MIB = 1024 * 1024
 
@@ -214,6 +213,3 @@ def test_flood_of_the_peer_port_takes_little_and_keeps_no_peer_out():
             flooding.join()
         for s in held:
             s.close()
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,10 +1,9 @@
-#!/usr/bin/env python3
 """Streams on real sockets: clients that do not read, a node that stops, a cluster without quorum."""
 
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, OPEN_WINDOWS, RST_STREAM, Caller, frame,
                       headers, message, put_request)
 from slow_machine import scaled, within
-from synod_cluster import Cluster, run_cases, synod, wait_for
+from synod_cluster import Cluster, synod, wait_for
 
 MB = 1000 * 1000
 HAS_LEADER = b"\0\x09hasleader\x04true"
@@ -80,6 +79,3 @@ def test_hasleader_outlasts_changes_of_the_engine_but_not_the_quorum(scale):
             watch(c[1], HAS_LEADER)  # Basic Paxos has no leader: a quorum counts
         c.kill(2, 3)
         assert answer(w) is None
-
-
-run_cases(globals())

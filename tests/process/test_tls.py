@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """TLS at the client port, with synod, etcdctl, curl and Python's ssl as clients (docs/tls.md)."""
 
 import contextlib
@@ -13,10 +12,13 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
+
 from console import blocks, console
 from slow_machine import scaled, within
-from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, Cluster, run_cases,
-                           synod, wait_for)
+from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, Cluster, synod, wait_for
+
+pytestmark = pytest.mark.needs("etcdctl", "curl")
 
 
 def said(result, code, text):
@@ -354,6 +356,3 @@ def test_commands_of_the_page():
     with console() as run_block:
         for block in blocks("docs/tls.md"):
             run_block(block)
-
-
-run_cases(globals(), need=(SYNOD, "etcdctl", "curl"))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`synod top` in a terminal of tmux, and without one (docs/live-page.md)."""
 
 import contextlib
@@ -18,7 +17,7 @@ from pathlib import Path
 
 from shim import SHIM, start_with_shims
 from synod_cluster import (OK, REFUSED, SYNOD, TIMED_OUT, UNREACHABLE, USAGE, Cluster, LocalCluster,
-                           Skip, free_ports, need_localhost, run_cases, synod, wait_for)
+                           Skip, free_ports, need_localhost, synod, wait_for)
 
 HOSTILE = b"\x1b]2;owned\x07\x1b[2J\\\xc2\x9b"
 SHOWN = r"\x1b]2;owned\x07\x1b[2J\x5c\xc2\x9b"
@@ -260,6 +259,3 @@ def test_a_node_without_proc_stat_says_unknown():
         c[1].command_line = lambda *args: hide + line(*args)
         c.start()
         wait_for(lambda: re.search(r"\nn1 +\d+% .*\n\nMACHINE.*\nn1 +unknown", c.cli("top").stdout.decode()), "unknown")
-
-
-run_cases(globals())

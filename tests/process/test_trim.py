@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """One of three nodes is down, and the others are written to as fast as they go. Their logs never
 take more than twice limits.log_keep_bytes, and their memory does not grow with what is written.
 
 With the default settings of a node:
 
-    ENGINES="paxos multipaxos raft" KEEP_MB=256 BUFFER_MB=64 WRITE_MB=2048 tests/process/test_trim.py
+    ENGINES="paxos multipaxos raft" KEEP_MB=256 BUFFER_MB=64 WRITE_MB=2048 pytest tests/process/test_trim.py
 """
 
 import json
@@ -15,7 +14,7 @@ import subprocess
 import threading
 
 from load import BENCH
-from synod_cluster import SYNOD, Cluster, run_cases
+from synod_cluster import Cluster
 
 MB = 1 << 20
 KEEP = int(os.environ.get("KEEP_MB", 64)) * MB
@@ -94,6 +93,3 @@ def test_disk_and_memory_stay_bounded():
     for engine in ENGINES:
         for store in LOGS:
             stays_bounded(engine, store)
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Settings, paths, passwords and endpoints as people type and save them (docs/values.md)."""
 
 import codecs
@@ -10,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from commands import curl
-from synod_cluster import OK, REFUSED, USAGE, Cluster, LocalCluster, run_cases, synod
+from synod_cluster import OK, REFUSED, USAGE, Cluster, LocalCluster, synod
 
 BOM = codecs.BOM_UTF8
 
@@ -167,7 +166,3 @@ def test_saved_certificates_endpoints_and_paths_work_with_a_local_cluster():
         }
         done = synod("snapshot", "save", "~/backup", env=env)
         assert done.returncode == OK and Path(c.dir, "backup").exists(), done
-
-
-if __name__ == "__main__":
-    run_cases(globals())

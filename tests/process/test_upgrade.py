@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Several programs in one cluster, and directories of other programs (docs/upgrades.md).
 
 Beside the present program there are two, which the test builds below build/upgrade:
@@ -19,8 +18,8 @@ import subprocess
 from pathlib import Path
 
 from load import BENCH, check
-from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, SYNOD, Cluster, free_ports,
-                           run_cases, synod, wait_for)
+from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, SYNOD, Cluster, free_ports, synod,
+                           wait_for)
 
 SOURCES = ["Makefile", "mk", "scripts/install-deps", "base", "consensus", "proto", "net", "kv"]
 BUILDS = Path(ROOT, "build", "upgrade")
@@ -404,6 +403,3 @@ def test_file_of_a_newer_version_is_no_damage():
             rest[at] = 9
             path.write_bytes(crc32c(rest) + rest)
             is_refused(c, number, f"{path.name} has version 9, and this program reads version 1")
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Users and roles on real nodes, with synod, etcdctl and the JSON gateway (docs/auth.md)."""
 
 import contextlib
@@ -21,8 +20,7 @@ from commands import Newcomer, etcdctl, fails_with, intercept, relay, said
 from console import blocks, console
 from load import BENCH
 from slow_machine import scaled, within
-from synod_cluster import (OK, PATIENCE, REFUSED, ROOT, SYNOD, USAGE, Cluster, Skip,
-                           run_cases, synod, wait_for)
+from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, USAGE, Cluster, Skip, synod, wait_for
 from test_gateway import answer, b64, post, request, send
 from test_heal import FAST, back, damage
 from test_snapshot import AWAY, bench, cluster, leave_behind
@@ -420,7 +418,3 @@ def test_etcdctl_manages_users_and_is_held_to_them():
         assert NOBODY in etcdctl(c, "get", "old", code=1)
         ctl("root", "auth disable")
         assert etcdctl(c, "get", "old") == ctl("bob", "get old") == "old\nkept\n"
-
-
-if __name__ == "__main__":
-    run_cases(globals(), need=(SYNOD, BENCH))

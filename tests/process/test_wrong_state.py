@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # run-tests: long, but also in asan-test
 """One node has a wrong state on its disk, and a sound log (R5): a majority finds out which one it
 is and goes on; where there is no majority nobody is answered, and nobody stops.
@@ -8,8 +7,8 @@ import os
 import shutil
 
 from commands import fails_with
-from load import BENCH, Load, check
-from synod_cluster import LOCAL, REFUSED, STEADY, SYNOD, TIMED_OUT, Cluster, run_cases, wait_for
+from load import Load, check
+from synod_cluster import LOCAL, REFUSED, STEADY, TIMED_OUT, Cluster, wait_for
 
 ODD = 3
 TIMING = {"timing": {"election_ms": 300}, "node": {"heal": "ask"}}
@@ -125,6 +124,3 @@ def test_multipaxos_one_against_one():
 
 def test_paxos_one_against_one():
     one_against_one("paxos")
-
-
-run_cases(globals(), need=(SYNOD, BENCH))

@@ -36,7 +36,7 @@ type guarded struct {
 
 func TestUsersAndRoles(t *testing.T) {
 	seed := must(strconv.ParseUint(cmp.Or(os.Getenv("SEED"), "1"), 10, 64))
-	t.Logf("SEED=%d ENGINE=%s tests/clients/test_differ.py Users", seed, os.Getenv("ENGINE"))
+	t.Logf("SEED=%d ENGINE=%s pytest tests/clients/test_differ.py -k Users", seed, os.Getenv("ENGINE"))
 	g := &guarded{
 		sequence:  &sequence{Rand: rand.New(rand.NewPCG(seed, 5)), t: t, reached: map[string]int{}},
 		tokens:    map[string][2]string{"forger": {"a.1", "a.1"}},

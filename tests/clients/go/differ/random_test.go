@@ -46,7 +46,7 @@ func TestRandomSequence(t *testing.T) {
 	seed := must(strconv.ParseUint(cmp.Or(os.Getenv("SEED"), "1"), 10, 64))
 	operations := must(strconv.Atoi(cmp.Or(os.Getenv("OPERATIONS"), "34000")))
 	engine := os.Getenv("ENGINE")
-	t.Logf("SEED=%d OPERATIONS=%d ENGINE=%s tests/clients/test_differ.py Random", seed, operations, engine)
+	t.Logf("SEED=%d OPERATIONS=%d ENGINE=%s pytest tests/clients/test_differ.py -k Random", seed, operations, engine)
 	s := &sequence{
 		Rand: rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(engine))))), t: t, revision: 1,
 		renewed: map[int64]time.Time{}, reached: map[string]int{}, seen: map[protoreflect.Descriptor]bool{},
