@@ -1,6 +1,6 @@
 """The clusters that scripts/bench measures: etcd and Synod behind one interface.
 
-Ports, processes and directories are those of tests/process/synod_cluster.py. Every request here is
+Ports, processes and directories are those of tests/support/python/synod_cluster.py. Every request here is
 one that both systems answer alike.
 """
 

@@ -1,46 +1,43 @@
 """Builds the programs of go/, and runs Go tests: each in a process of its own, with new clusters.
 
-Words on the command line choose tests. ENGINE chooses the engine.
+pytest's -k chooses tests, and ENGINE the engine.
 """
 
 import fcntl
+import functools
 import os
 import re
 import select
 import shutil
 import socketserver
 import subprocess
-import sys
-import tempfile
 import threading
 import traceback
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "process"))
+import pytest
 
 from commands import Newcomer, done, wait_members
-from synod_cluster import OK, ROOT, Cluster, synod
+from synod_cluster import OK, ROOT, Cluster, Skip, synod
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 BUILT = os.path.join(ROOT, "build", "clients")
 ENGINES = os.environ.get("ENGINE", "").split() or ("raft", "multipaxos", "paxos")
 QUICKLY = ("-gcflags=all=-l -dwarf=false", "-ldflags=-s")  # there are 1,000 packages to compile
-AT_ONCE = 4  # most of the time a test waits
+VERDICTS = {"PASS": "passed", "FAIL": "failed", "SKIP": "skipped"}
 
 
 def build(name, folder, verb, *words):
     """Runs `go VERB WORDS` in go/FOLDER; gives the path of the program."""
     if not shutil.which("go"):
-        print("skipped: go is not in PATH; install Go 1.26 or later from https://go.dev/dl")
-        sys.exit(77)
+        raise Skip("go is not in PATH; install Go 1.26 or later from https://go.dev/dl")
     program = os.path.join(BUILT, name)
     with open(__file__, "rb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # else the scripts compile the same packages side by side
         command = ["go", verb, "-buildvcs=false", *QUICKLY, "-o", program, *words]
         if subprocess.run(command, cwd=os.path.join(HERE, "go", folder),
                           env={"GOGC": "400", **os.environ}).returncode != 0:
-            sys.exit(f"cannot build {name}: it needs Go 1.26 or later, and a Go module proxy")
+            pytest.fail(f"cannot build {name}: it needs Go 1.26 or later, and a Go module proxy")
     return program
 
 
@@ -119,37 +116,39 @@ class Orders(socketserver.StreamRequestHandler):
         wait_members(self.c, self.c.ids)
 
 
-def run_test(program, test, engine):
-    """Counts the verdicts of its cases: the subtests that have none of their own."""
+def run_test(program, environment, test, engine):
+    """Returns the output if it has failed, and the verdicts of the subtests that have none of their own."""
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Orders) as server:
         server.engine, server.failures = engine, ""
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         result = subprocess.run([program, "-test.v", f"-test.run=^{test}$", "-test.timeout=15m"],
                                 errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                env={**os.environ, "ENGINE": engine,
-                                     "CLUSTERS": "%s:%d" % server.server_address})
+                                cwd=ROOT, env={**os.environ, **environment, "ENGINE": engine,
+                                               "CLUSTERS": "%s:%d" % server.server_address})
         server.shutdown()
-    cases = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+) \((.*)\)", result.stdout, re.MULTILINE)
-    counts = Counter(verdict for verdict, name, _ in cases
-                     if not any(other.startswith(name + "/") for _, other, _ in cases))
-    if result.returncode != 0 or server.failures:
-        counts["FAIL"] = counts["FAIL"] or 1
-        print(f"{result.stdout}{server.failures}failed {test} on {engine}", flush=True)
-    elif cases:
-        print(f"passed {test} on {engine}: {counts['PASS']} in {cases[0][2]}", flush=True)
-    return counts
+    cases = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+) \(", result.stdout, re.MULTILINE)
+    counts = Counter(VERDICTS[verdict] for verdict, name in cases
+                     if not any(other.startswith(name + "/") for _, other in cases))
+    if result.returncode == 0 and not server.failures:
+        return None, counts
+    return result.stdout + server.failures, counts | Counter(failed=1)
 
 
-def run_tests(program, on_every_engine=()):
-    """The engines take turns, but for the tests whose names begin with on_every_engine. Prints and
-    exits as scripts/run-tests wants it."""
+def go_cases(program, on_every_engine=(), **environment):
+    """Returns a case that has the tests of the program as its parameters. The engines take turns,
+    except in the tests whose names begin with on_every_engine."""
     tests = subprocess.check_output([program, "-test.list=^Test"], text=True).split()
     runs = [(test, engine) for i, test in enumerate(reversed(tests))  # those of watches are long
             for engine in ENGINES
-            if test.startswith(on_every_engine) or engine == ENGINES[i % len(ENGINES)]
-            if any(word in test for word in sys.argv[1:] or [""])]
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as memory, ThreadPoolExecutor(AT_ONCE) as pool:
-        tempfile.tempdir = os.environ["TMPDIR"] = memory  # or a busy disk makes an election too long
-        counts = sum(pool.map(lambda run: run_test(program, *run), runs), Counter())
-    print(f"{counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped")
-    sys.exit(1 if counts["FAIL"] or not counts["PASS"] else 0)
+            if test.startswith(on_every_engine) or engine == ENGINES[i % len(ENGINES)]]
+    assert runs, f"{program} has no tests"
+
+    @pytest.mark.parametrize("test, engine", runs)
+    def case(test, engine, go_results, record_property):
+        failure, counts = go_results[test, engine].result()
+        record_property("subtests", counts)
+        if failure is not None:
+            pytest.fail(failure, pytrace=False)
+
+    case.run = functools.partial(run_test, program, environment)
+    return case

@@ -7,25 +7,25 @@ import contextlib
 import os
 import shutil
 import subprocess
-import sys
 
-from go_tests import BUILT, ENGINES, HERE, build  # first: it finds the next one
-from synod_cluster import PATIENCE, Cluster, run_cases
+import pytest
+
+from go_tests import BUILT, ENGINES, HERE, build
+from synod_cluster import PATIENCE, Cluster, Skip
 
 
 def need(package, *tools):
-    """Skips the script unless these tools are there."""
+    """Skips the module unless these tools are there."""
     for tool in tools:
         if not shutil.which(tool):
-            print(f"skipped: {tool} is not in PATH; install {package}")
-            sys.exit(77)
+            raise Skip(f"{tool} is not in PATH; install {package}")
 
 
 def prepare(folder, *command, **environment):
     """Runs a command in a folder of tests/clients, or of the build."""
     if subprocess.run(command, cwd=os.path.join(HERE, folder),
                       env={**os.environ, **environment}).returncode != 0:
-        sys.exit(f"cannot build the client: {' '.join(command)} failed")
+        pytest.fail(f"cannot build the client: {' '.join(command)} failed")
 
 
 def output_folder(name):
@@ -63,10 +63,11 @@ def three_nodes(engine):
         yield c
 
 
-def run_on_each_engine(*command, **environment):
-    """The program gets the endpoints as HOST:PORT, and passes by exit 0."""
+def on_each_engine(*command, **environment):
+    """Returns a case that runs the program, which gets the endpoints as HOST:PORT and passes by exit 0."""
+    @pytest.mark.parametrize("engine", ENGINES)
     def run(engine):
         with three_nodes(engine) as c:
             subprocess.run([*command, *c.endpoints], cwd=HERE, env={**os.environ, **environment},
                            timeout=4 * PATIENCE, check=True)
-    run_cases({f"test_{engine}": lambda engine=engine: run(engine) for engine in ENGINES})
+    return run

@@ -1,5 +1,5 @@
 """Watches, leases, locks and elections, as etcd's official Go client sees them: go/api."""
 
-from go_tests import build, run_tests
+from go_tests import build, go_cases
 
-run_tests(build("go-api", "api", "test", "-c", "-vet=off"), on_every_engine="TestFault")
+test_go = go_cases(build("go-api", "api", "test", "-c", "-vet=off"), on_every_engine="TestFault")

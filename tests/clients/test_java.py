@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from libraries import need, output_folder, prepare, run_on_each_engine
+from libraries import need, on_each_engine, output_folder, prepare
 
 need("maven and default-jdk-headless", "mvn", "javac", "java")
 out = output_folder("java")
@@ -10,4 +10,4 @@ prepare("java", "mvn", "--batch-mode", "--quiet", "--strict-checksums",
         "dependency:build-classpath", "-DexcludeTransitive", f"-Dmdep.outputFile={out}/classpath")
 jars = Path(out, "classpath").read_text()
 prepare("java", "javac", "-d", out, "Jetcd.java", CLASSPATH=jars)
-run_on_each_engine("java", "-XX:TieredStopAtLevel=1", "Jetcd", CLASSPATH=f"{out}:{jars}")
+test_client = on_each_engine("java", "-XX:TieredStopAtLevel=1", "Jetcd", CLASSPATH=f"{out}:{jars}")

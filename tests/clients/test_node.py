@@ -2,9 +2,9 @@
 
 import shutil
 
-from libraries import HERE, need, output_folder, prepare, run_on_each_engine
+from libraries import HERE, need, on_each_engine, output_folder, prepare
 
 need("nodejs and npm", "node", "npm")
 out = shutil.copytree(f"{HERE}/node", output_folder("node"), dirs_exist_ok=True)
 prepare(out, "npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit")
-run_on_each_engine("node", f"{out}/client.js")
+test_client = on_each_engine("node", f"{out}/client.js")

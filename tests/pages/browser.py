@@ -5,7 +5,7 @@
         page.wait("document.querySelector('.leader')", "a leader")
 
 Every view fails on a message in the console, on a request that leaves the page, and on a page that
-is wider than its window. A script has one Chromium, which ends with it.
+is wider than its window. A run of pytest has one Chromium, which ends with it.
 """
 
 import atexit
@@ -16,13 +16,10 @@ import json
 import os
 import pathlib
 import re
-import sys
 import urllib.parse
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../process"))
-import synod_cluster  # noqa: E402
-from synod_sim import SIM  # noqa: E402
+import synod_cluster
+from synod_sim import SIM
 
 try:
     from selenium import webdriver
@@ -30,8 +27,7 @@ try:
     from selenium.webdriver.common.action_chains import ActionChains
     from selenium.webdriver.common.keys import Keys  # noqa: F401, for Page.press
 except ImportError:
-    print("skipped: python3-selenium is not there; make test-pages installs it")
-    sys.exit(77)
+    raise synod_cluster.Skip("python3-selenium is not there; make test-pages installs it") from None
 
 CHROMIUM, DRIVER = "/usr/bin/chromium", "/usr/bin/chromedriver"
 DESK, LAPTOP, PHONE = 1400, 1366, 390
@@ -63,6 +59,8 @@ TOO_WIDE = """
 
 @functools.cache
 def driver():
+    if not (os.path.exists(CHROMIUM) and os.path.exists(DRIVER)):
+        raise synod_cluster.Skip("Chromium or its driver is not there; make test-pages installs them")
     options = webdriver.ChromeOptions()
     options.binary_location = CHROMIUM
     for flag in ("--headless", "--disable-gpu", "--disable-background-networking",
@@ -220,7 +218,3 @@ def views(address):
     for width in (DESK, PHONE):
         with view(address, width, dark=width == PHONE) as page:
             yield page
-
-
-def run_cases(namespace, need=(SIM,)):
-    synod_cluster.run_cases(namespace, need=(CHROMIUM, DRIVER, *need))

@@ -32,6 +32,7 @@ def install_deps(manager, *, user=0, present=None, offered="1.51.0"):
             "id": f"echo {user}",
             "python3": "echo 3.13",
             "protoc-c": "",
+            "pytest": "",
             "pkg-config": f'[ "$2" != libuv ] || exec sed "" {libuv}; echo 99',
             "cc": f'exec env PATH="{os.environ["PATH"]}" cc "$@"',
             manager: f'case "$*" in *libuv*) echo "ran {manager} $*"; {install}; esac',

@@ -1,8 +1,8 @@
 # run-tests: long
 """A put and a get cost as many instructions as tests/bench/instructions.json says, within 5 %.
 
-    tests/process/test_instructions.py            compares
-    tests/process/test_instructions.py --record   writes the file
+    pytest tests/process/test_instructions.py                  compares
+    SYNOD_RECORD=1 pytest tests/process/test_instructions.py   writes the file
 
 Callgrind counts the fixed run of tests/bench/bench_calls.c, and leaves its profiles in
 build/release/callgrind. The counts depend on the compiler, its flags, the libraries and the routines
@@ -13,9 +13,7 @@ import json
 import os
 import platform
 import re
-import shutil
 import subprocess
-import sys
 
 import pytest
 
@@ -26,7 +24,7 @@ pytestmark = pytest.mark.needs("valgrind")
 BUILD_DIR = os.environ.get("BUILD_DIR") or os.path.join(ROOT, "build", "release")
 PROGRAM = os.path.join(BUILD_DIR, "tests", "bench", "bench_calls")
 RECORD = os.path.join(ROOT, "tests", "bench", "instructions.json")
-AGAIN = "tests/process/test_instructions.py --record"
+AGAIN = "SYNOD_RECORD=1 pytest tests/process/test_instructions.py"
 TOLERANCE = 0.05
 
 
@@ -69,7 +67,19 @@ def recorded():
         return json.load(f)
 
 
+def record():
+    subprocess.run(["make", "-s", os.path.relpath(PROGRAM, ROOT)], cwd=ROOT, check=True)
+    text = json.dumps({"platform": this_platform(), "instructions": count()}, indent=2)
+    with open(RECORD, "w", encoding="utf-8") as file:
+        print(text, file=file)
+
+
 def test_calls_cost_what_is_recorded():
+    if os.environ.get("SYNOD_RECORD"):
+        record()
+    for what, here in this_platform().items():
+        if here != recorded()["platform"][what]:
+            pytest.skip(f"the record is for {what} '{recorded()['platform'][what]}', not '{here}'")
     changes = []
     for call, now in count().items():
         changes.append(now / recorded()["instructions"][call] - 1)
@@ -79,18 +89,3 @@ def test_calls_cost_what_is_recorded():
         f"If that is worth it, say why in the commit and run: {AGAIN}")
     assert min(changes) >= -TOLERANCE, (
         f"a call has become cheaper, so the record would let a loss pass. Run: {AGAIN}")
-
-
-if sys.argv[1:] == ["--record"]:
-    if not shutil.which("valgrind"):
-        sys.exit("valgrind is missing; run: apt-get install valgrind")
-    subprocess.run(["make", "-s", os.path.relpath(PROGRAM, ROOT)], cwd=ROOT, check=True)
-    text = json.dumps({"platform": this_platform(), "instructions": count()}, indent=2)
-    with open(RECORD, "w", encoding="utf-8") as file:
-        print(text, file=file)
-    print(text)
-    sys.exit()
-for what, here in this_platform().items() if os.path.exists(PROGRAM) else ():
-    if here != recorded()["platform"][what]:
-        print(f"skipped: the record is for {what} '{recorded()['platform'][what]}', not '{here}'")
-        sys.exit(77)

@@ -1,14 +1,15 @@
 """`synod member` and `etcdctl member` (docs/members.md)."""
 
-import functools
 import json
 import shutil
 import subprocess
 
+import pytest
+
 from commands import Newcomer, done, etcdctl, fails_with, intercept, member, relay, said, wait_members
 from load import BENCH, Load, check
 from raw_grpc import Caller
-from synod_cluster import (LOCAL, OK, REFUSED, STEADY, TIMED_OUT, USAGE, Cluster, Skip, long, synod,
+from synod_cluster import (LOCAL, OK, REFUSED, STEADY, TIMED_OUT, USAGE, Cluster, Skip, synod,
                            wait_for)
 
 NOWHERE = ["--peer", "127.0.0.1:1", "--client", "127.0.0.1:2"]
@@ -18,19 +19,19 @@ def story(engine, nodes=3, steady=False):
     """Gives the test a cluster that serves: of this engine, and in a long case of each other one."""
     sections = {"timing": {"gossip_ms": 50, "reconnect_max_ms": 200, **(STEADY["timing"] if steady else {})},
                 "limits": {"log_keep_bytes": 1 << 20}}
+    engines = [pytest.param(each, marks=() if each == engine else pytest.mark.long)
+               for each in ("raft", "multipaxos", "paxos")]
 
-    def run(test, each):
-        with Cluster(nodes=nodes, engine=each, sections=sections) as c:
-            c.start()
-            c.put("first", "1")
-            wait_members(c, c.ids)
-            test(c)
-
-    def register(test):
-        for other in sorted({"raft", "multipaxos", "paxos"} - {engine}):
-            globals()[f"{test.__name__}_under_{other}"] = long(functools.partial(run, test, other))
-        return functools.partial(run, test, engine)
-    return register
+    def decorate(test):
+        @pytest.mark.parametrize("each", engines)
+        def run(each):
+            with Cluster(nodes=nodes, engine=each, sections=sections) as c:
+                c.start()
+                c.put("first", "1")
+                wait_members(c, c.ids)
+                test(c)
+        return run
+    return decorate
 
 
 def join(c, *words):

@@ -1,37 +1,51 @@
-"""Host names (docs/host-names.md). The script runs in namespaces of its own, where it has a private
+"""Host names (docs/host-names.md). Each case runs in namespaces of its own, where it has a private
 /etc/hosts, a private network and a name server that never answers.
 """
 
 import contextlib
-import os
+import ctypes
+import functools
+import multiprocessing
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
+from concurrent.futures import ProcessPoolExecutor
 
+import pytest
+
+from small_disk import become_root
 from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Skip, synod, wait_for
 
+pytestmark = pytest.mark.needs("ip", "mount")
+
+CLONE_NEWNET = 0x40000000
 ETC = {"hosts": "", "host.conf": "multi on\n", "nsswitch.conf": "hosts: files dns\n",
        "resolv.conf": "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n"}
 
 
-def enter_namespaces():
-    """Runs this script again inside them. There it gives the file that stands for /etc/hosts."""
-    if "SYNOD_TEST_HOSTS" in os.environ:
-        return os.environ["SYNOD_TEST_HOSTS"]
+def run_inside(case):
+    become_root()
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0 or subprocess.call(["ip", "link", "set", "lo", "up"]):
+        raise Skip("needs a network namespace")
+    global HOSTS
     with tempfile.TemporaryDirectory(prefix="synod-test-") as etc:
-        steps = ["ip link set lo up"]
+        HOSTS = f"{etc}/hosts"
         for name, text in ETC.items():
             with open(f"{etc}/{name}", "w", encoding="utf-8") as f:
                 f.write(text)
-            steps.append(f'mount --bind "$0/{name}" /etc/{name}')
-        inside = ["env", f"SYNOD_TEST_HOSTS={etc}/hosts", "unshare", "--map-root-user", "--mount",
-                  "--net", "sh", "-c", " && ".join([*steps, 'exec "$@"']), etc]
-        if subprocess.call([*inside, "true"]) != 0:
-            print("skipped: needs unshare, ip and user namespaces")
-            sys.exit(77)
-        sys.exit(subprocess.call([*inside, sys.executable, *sys.argv]))
+            if subprocess.call(["mount", "--bind", f"{etc}/{name}", f"/etc/{name}"]) != 0:
+                raise Skip(f"cannot mount a private /etc/{name}")
+        case.__wrapped__()
+
+
+def in_namespaces(case):
+    """Runs the case in a child process, because no process can leave a user namespace again."""
+    @functools.wraps(case)
+    def run():
+        with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as child:
+            child.submit(run_inside, run).result()
+    return run
 
 
 def names(**addresses):
@@ -76,6 +90,7 @@ def silent_name_server():
         yield asked
 
 
+@in_namespaces
 def test_names_appear_late_and_a_member_moves():
     names(a="127.0.0.11", c="192.0.2.1")
     with cluster("a", "b", "c") as c:
@@ -105,6 +120,7 @@ def test_names_appear_late_and_a_member_moves():
             load.wait()
 
 
+@in_namespaces
 def test_several_addresses_and_ipv6():
     need_ipv6()
     names(localhost="::1 127.0.0.1", six="192.0.2.1 ::1")
@@ -118,6 +134,7 @@ def test_several_addresses_and_ipv6():
                         ",".join(c.endpoints)], check=True, stdout=subprocess.DEVNULL)
 
 
+@in_namespaces
 def test_a_client_passes_an_address_that_does_not_answer():
     need_ipv6()
     names(a="::1 127.0.0.1")
@@ -129,6 +146,7 @@ def test_a_client_passes_an_address_that_does_not_answer():
                 c.put("k", "v")
 
 
+@in_namespaces
 def test_the_next_address_does_not_hide_a_refusal():
     names(a="127.0.0.11", b="127.0.0.12 127.0.0.13")
     with cluster("a", "b") as c:
@@ -141,6 +159,7 @@ def test_the_next_address_does_not_hide_a_refusal():
                              for line in c[1].log().splitlines()), "the reason")
 
 
+@in_namespaces
 def test_a_silent_name_server_holds_up_nothing():
     names(a="127.0.0.11", b="127.0.0.12", c="127.0.0.13", fourth="127.0.0.14", fifth="127.0.0.15")
     with cluster("a", "b", "c", "fourth", "fifth") as c, silent_name_server() as asked:
@@ -158,6 +177,3 @@ def test_a_silent_name_server_holds_up_nothing():
         assert c.get("k", endpoints=[c[5].endpoint, c[1].endpoint]) == "v"
         assert c.stop() == {1: OK, 2: OK, 3: OK}
         assert not any("left open" in n.log() for n in c.nodes.values())
-
-
-HOSTS = enter_namespaces()

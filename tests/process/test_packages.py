@@ -9,9 +9,10 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
+
+import pytest
 
 from container import container
 from synod_cluster import ROOT, Skip
@@ -23,6 +24,16 @@ def out(*command, **options):
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, **options)
     assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
     return done.stdout
+
+
+@pytest.fixture(scope="module", autouse=True)
+def tools_and_playground():
+    global PLAYGROUND
+    if os.environ.get("BUILD", "release") != "release" or not os.path.exists("/etc/debian_version"):
+        raise Skip("this test needs Debian and the release build")
+    out("scripts/install-deps", "dpkg-dev", "rpm", "libsnappy-dev", "g++", "systemd-container")
+    # First of all: else test_break.py could build it between the packing and the comparison.
+    PLAYGROUND = subprocess.run(["flock", "Makefile", "make", "-s", "wasm"], cwd=ROOT, capture_output=True).returncode == 0
 
 
 @functools.cache
@@ -135,11 +146,3 @@ def test_a_node_from_the_rpm():
     packages("rpm")
     life_of_a_node("rpm --install --nodeps /mnt/*.rpm", "rpm --reinstall --nodeps /mnt/*.rpm",
                    "rpm --erase --nodeps synod synod-devel synod-static", "true")
-
-
-if os.environ.get("BUILD", "release") != "release" or not os.path.exists("/etc/debian_version"):
-    print("skipped: this test needs Debian and the release build")
-    sys.exit(77)
-out("scripts/install-deps", "dpkg-dev", "rpm", "libsnappy-dev", "g++", "systemd-container")
-# First of all: else test_break.py could build it between the packing and the comparison.
-PLAYGROUND = subprocess.run(["flock", "Makefile", "make", "-s", "wasm"], cwd=ROOT, capture_output=True).returncode == 0

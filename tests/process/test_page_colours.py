@@ -12,7 +12,7 @@ def luminance(colour):
     return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05
 
 
-def check_contrast():
+def test_contrast():
     """WCAG 2.2, 1.4.3 and 1.4.11, in light and dark."""
     colours = {name: pair for name, *pair in re.findall(r"--(\w+): light-dark\((#\w{6}), (#\w{6})\)", STYLE)}
     lines = ["c%d" % i for i in range(8)] + ["span"]
@@ -22,6 +22,3 @@ def check_contrast():
         for a, b in zip(colours[one], colours[two]):
             a, b = luminance(a), luminance(b)
             assert max(a, b) / min(a, b) >= least, f"{one} is hard to see on {two}"
-
-
-check_contrast()

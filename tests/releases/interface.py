@@ -20,7 +20,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "process"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support/python"))
 from synod_cluster import OK, PATIENCE, Cluster, wait_for
 
 TXN = 'mod("a") > "0"\n\nput t 1 --prev-kv\nget a\ndel b --prev-kv\n\n'

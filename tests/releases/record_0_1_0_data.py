@@ -27,7 +27,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "process"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support/python"))
 from raw_grpc import message, put_request
 from synod_cluster import OK, TIMED_OUT, Cluster, wait_for
 

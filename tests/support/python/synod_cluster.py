@@ -1,6 +1,6 @@
 """A cluster of real synod processes, for tests: configuration, ports, processes, waiting.
 
-    from synod_cluster import Cluster, run_cases
+    from synod_cluster import Cluster
 
     def test_put_is_seen_by_every_node():
         with Cluster(nodes=3, engine="raft") as c:
@@ -8,8 +8,6 @@
             c.put("a", "1")
             for n in c.ids:
                 assert c.get("a", node=n) == "1"
-
-    run_cases(globals())
 
 Processes are started, signalled and waited for by their pid; nothing is found by name. There is no
 blind sleep: wait_for polls a condition until a deadline. When a test fails, the end of every node's
@@ -32,13 +30,12 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
-import traceback
 from pathlib import Path
+from unittest import SkipTest as Skip  # pytest knows it, and scripts/bench then needs no pytest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+ROOT = str(Path(os.path.abspath(__file__)).parents[3])
 SYNOD = os.environ.get("SYNOD") or os.path.join(ROOT, "build", "synod")
 for variable in "SYNOD_USER", "SYNOD_PASSWORD", "NOTIFY_SOCKET":  # those of whoever runs the tests
     os.environ.pop(variable, None)
@@ -46,7 +43,8 @@ os.environ["SYNOD_INIT_DELAY"] = "0"  # the clusters of tests are new: their fou
 # Exit codes of the program (kv/cli/cli.h).
 OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE = range(7)
 # The sanitizers and a busy machine make everything slower; deadlines are generous, never waited out.
-PATIENCE = 60.0 if os.environ.get("BUILD") == "asan" else 30.0
+SANITIZED = os.environ.get("BUILD") in ("asan", "tsan")
+PATIENCE = 60.0 if SANITIZED else 30.0
 # For one call. It ends before PATIENCE does, so that the program says what it was waiting for.
 CALL_TIMEOUT = f"{PATIENCE - 5:.0f}s"
 # Every cluster has these settings of `timing`, unless its test sets them.
@@ -55,10 +53,6 @@ GENEROUS_TIMING = {"request_timeout_ms": CALL_TIMEOUT, "disk_stuck_ms": CALL_TIM
 # With these sections no delay of the machine causes an election. The first leader still comes soon,
 # and so does the next after a graceful stop; but the cluster takes long to replace a dead one.
 STEADY = {"timing": {"election_ms": "10s", "heartbeat_ms": 100, "candidate_ms": 500}}
-
-
-class Skip(Exception):
-    """Raised by a case that cannot run here; the text says why."""
 
 
 class Timeout(AssertionError):
@@ -458,43 +452,3 @@ class LocalCluster(Cluster):
     def close(self):
         synod("cluster", "down", "--dir", self.dir)
         super().close()
-
-
-# ---- Running cases
-
-def long(case):
-    """Marks a case that `make test` leaves to `make test-long`."""
-    case.length = "long"
-    return case
-
-
-def run_cases(namespace, need=(SYNOD,)):
-    """Runs every test_* function of a script; prints and exits as scripts/run-tests wants it. Words
-    on the command line choose cases, and so do CASES=short and CASES=long."""
-    for program in need:
-        if not (os.path.exists(program) if "/" in program else shutil.which(program)):
-            print(f"skipped: {program} is not there")
-            sys.exit(77)
-    length = os.environ.pop("CASES", "")
-    cases = [(name, f) for name, f in namespace.items()
-             if name.startswith("test_") and callable(f) and length in getattr(f, "length", "short")]
-    chosen = sys.argv[1:]
-    counts = {"passed": 0, "failed": 0, "skipped": 0}
-    for name, case in cases:
-        if chosen and not any(word in name for word in chosen):
-            continue
-        began, used = time.monotonic(), sum(os.times()[:4])
-        try:
-            case()
-            verdict, why = "passed", ""
-        except Skip as skip:
-            verdict, why = "skipped", f" ({skip})"
-        except Exception:  # every other case still runs
-            traceback.print_exc(file=sys.stdout)
-            verdict, why = "failed", ""
-        counts[verdict] += 1
-        print(f"{verdict} {name}{why}  {time.monotonic() - began:.2f} s, "
-              f"CPU {sum(os.times()[:4]) - used:.1f} s", flush=True)
-    skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
-    print(f"{counts['passed']} passed, {counts['failed']} failed{skipped}")
-    sys.exit(1 if counts["failed"] or not any(counts.values()) else 0)  # no case ran: a wrong word

@@ -1,6 +1,6 @@
 """The longest turn of a node's loop, for each way to a large answer.
 
-    python3 tests/process/turns.py KEYS VALUE_BYTES CACHE [WORD...]      for example: 100000 256 64MiB
+    python3 tests/support/python/turns.py KEYS VALUE_BYTES CACHE [WORD...]      for example: 100000 256 64MiB
 
 A preloaded library reads the CPU time of the loop's thread between two waits for I/O.
 """
