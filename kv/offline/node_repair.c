@@ -16,10 +16,12 @@
 #include "base/text.h"
 #include "kv/disk/log/logstore_salvage.h"
 #include "kv/membership/join.h"
+#include "kv/datadir/datadir.h"
 #include "kv/offline/revision_leap.h"
-#include "kv/server/server_internal.h"
 #include "kv/state/rows.h"
+#include "net/address.h"
 #include "net/tls/tls.h"
+#include "net/peer/transport.h"
 
 enum { PROBE_MS = 2000 };
 
@@ -138,9 +140,9 @@ static int open_heir(struct node_repair *n, struct buf *error)
         .dir = n->dirs[0],
         .log_store = store_by_name("segments"),
         .state_store = store_by_name("leveldb"),
-        .identity = &(struct identity){0},
-        .machine = &(struct state_options){.sessions_max = UINT32_MAX},
-        .open_key = server_peek_key,
+        .identity = &(struct identity) {0},
+        .machine = &(struct state_options) {.sessions_max = UINT32_MAX},
+        .open_key = datadir_peek_key,
         .read_only = true,
         .log = n->salvaged,
         .ctx = &n->key,
@@ -329,11 +331,11 @@ static void probe_add(struct probe *p, struct transport *t, const struct configu
 {
     for (uint32_t i = 0; i < c->members.count; i++) {
         struct address_text host;
-        uint16_t port;
-        if (address_split(c->attributes[i].peer, &host, &port) == OK) {
+        struct transport_peer peer = {.id = p->count + 1, .host = host.text};
+        if (address_split(c->attributes[i].peer, &host, &peer.port) == OK) {
             p->addresses[p->count++] = c->attributes[i].peer;
             p->open++;
-            server_dial(t, p->count, c->attributes[i].peer);
+            ERR_IGNORE(transport_add_peer(t, &peer)); /* it is new */
         }
     }
 }
@@ -416,7 +418,7 @@ static void explain(const struct node_repair *n, int err, struct buf *error)
 int node_repair_plan(struct node_repair *n, struct buf *error)
 {
     const struct revision_leap leap = {.wall_us = n->clock_us, .revision = n->revision};
-    struct repair_options options = {.signer = server_signer(n->key),
+    struct repair_options options = {.signer = datadir_signer(n->key),
                                      .random = n->random,
                                      .leap_to = revision_leap_target(leap)};
     if (n->card.id != 0) {

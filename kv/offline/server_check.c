@@ -4,87 +4,89 @@
  * It runs their code on stores that are read-only, so its verdict is theirs.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "base/text.h"
-#include "kv/server/server_internal.h"
-
-int server_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
-{
-    struct tls_identity **key = ctx;
-    (void) create;
-    int err = tls_identity_peek(path, key, error);
-    if (err == OK) {
-        memcpy(ret_key->bytes, tls_identity_key(*key), NODE_KEY_SIZE);
-    }
-    return err;
-}
+#include "kv/disk/remedy.h"
+#include "kv/offline/offline.h"
 
 enum { TRIES_MAX = 10 }; /* beside a running node */
 
 #define SAY(...) text_add(report, __VA_ARGS__)
 
-/* `starts`: only the scrubber has found it. */
-static void explain(struct server *s, int cause, bool starts, struct buf *error, struct buf *report)
+/* Appends what a start would do about a damaged state, and what a person must do. */
+static void foretell_rebuild(const struct datadir *d, struct buf *report)
 {
-    const char *dir = s->options->data_dir;
+    const struct heal_decision decision = datadir_decide_rebuild(d->path, true);
+    bool asks = decision.action == HEAL_ASK;
+    SAY("The log is sound. Start the node: it keeps its id, and rebuilds the state.\n"
+        "%s %s, first run 'touch %s/rebuild'",
+        asks ? "As" : "If", asks ? decision.obstacle : "node.heal is ask", d->path);
+}
+
+/* Appends what a start would do about a damaged log, and what a person must do. */
+static void foretell_healing(struct datadir *d, struct buf *report)
+{
+    const struct heal_facts facts = datadir_heal_facts(d, ERR_CORRUPT);
+    const struct heal_decision decision = heal_decide(&facts);
+    const bool tls = node_dir_has(d->path, "tls");
+    if (decision.action == HEAL_NEEDS_COPY) {
+        SAY("The cluster has no other voter: " REMEDY_ALONE);
+    } else if (facts.voters == 2) {
+        SAY("The node was one of two voters, and the other one alone cannot "
+            "replace it: " REMEDY_COPY "; without one, " REMEDY_REPAIR);
+    } else if (decision.action == HEAL_ASK) {
+        SAY("The node does not heal itself, because %s", decision.obstacle);
+        datadir_advise(d, "", tls, report);
+    } else {
+        SAY("Start the node: it heals, as soon as the others have a quorum.\n"
+            "If node.heal is ask, it ends instead");
+        datadir_advise(d, "", tls, report);
+    }
+}
+
+/* `starts`: only the scrubber has found it. */
+static void explain(struct datadir *d, int cause, bool starts, struct buf *error,
+                    struct buf *report)
+{
+    const char *dir = d->path;
     if (cause != ERR_STATE_DAMAGED && cause != ERR_CORRUPT && cause != ERR_STALE) {
         SAY("A node does not start from %s.\n%.*s\n", dir, (int) error->size, error->data);
         return;
     }
-    server_heal_cut_remedy(cause, error);
+    datadir_cut_remedy(cause, error);
     SAY("%s is damaged.\n%.*s\n", dir, (int) error->size, error->data);
-    if (starts && s->found.members.members.count == 1) {
+    if (starts && d->found.members.members.count == 1) {
         SAY("The node may still start, and no other has its data. So start it, and save the keys "
             "with 'synod snapshot save FILE'.\n");
         return;
     }
     SAY("%s", starts ? "A start may miss this damage; then the scrubber finds it.\n" : "");
-    server_heal_foretell(s, cause, report);
+    if (cause == ERR_STATE_DAMAGED) {
+        foretell_rebuild(d, report);
+    } else {
+        foretell_healing(d, report);
+    }
     SAY(".\n");
-}
-
-static int open_data(struct server *s, bool runs, struct buf *error)
-{
-    struct node_data_options options = server_data_options(s);
-    options.members = NULL;
-    options.open_key = server_peek_key;
-    options.ctx = &s->key;
-    options.state_damaged = node_dir_has(options.dir, "rebuild");
-    options.read_only = true;
-    options.unlocked = runs;
-    if (node_dir_has(options.dir, "joining/members")) {
-        return TEXT_FAIL(error, ERR_AGAIN,
-                         "%s was stopped while new data took the place of the old; "
-                         "start the node, which finishes that",
-                         options.dir);
-    }
-    if (node_dir_has(options.dir, "restoring")) {
-        return server_half_restored(s, error);
-    }
-    return node_dir_has(options.dir, "removed") ? server_was_removed(s, error)
-                                                : node_data_open(&options, &s->data, error);
 }
 
 enum look { LOOK_CHECK, LOOK_STOPPED, LOOK_RUNNING };
 
-static int tell(struct server *s, enum look look, struct buf *report, struct buf *error)
+static int tell(struct datadir *d, enum look look, struct buf *report, struct buf *error)
 {
-    const char *dir = s->options->data_dir;
+    const char *dir = d->path;
     const size_t size = report->size;
     SAY("%s %s.\n", dir,
         look == LOOK_CHECK ? "is sound"
         : look == LOOK_STOPPED
             ? "belongs to a node that is stopped"
             : "belongs to a node that runs. Its memory may be ahead of its disk");
-    int err = server_describe(s, look != LOOK_CHECK, report);
+    int err = offline_describe(d, look != LOOK_CHECK, report);
     if (err != OK) {
         buf_truncate(report, size);
         text_add(error, "cannot read %s: %s", dir, err_text(err));
-    } else if (s->data.recovery.configuration.begun &&
-               (s->found.id == 0 || node_card_is_foreign(&s->found, dir))) {
+    } else if (d->data.recovery.configuration.begun &&
+               (d->found.id == 0 || node_card_is_foreign(&d->found, dir))) {
         SAY("Its file 'members' is missing, damaged or another node's. A start with --config "
             "writes it anew.\n");
     }
@@ -93,33 +95,28 @@ static int tell(struct server *s, enum look look, struct buf *report, struct buf
 
 static int look_at(const char *dir, enum look look, struct buf *report, struct buf *error)
 {
-    const struct server_options options = {
-        .heal = true,
-        .data_dir = dir,
-        .log_store = "segments",
-        .state_store = "leveldb",
-        .api.tls = node_dir_has(dir, "tls"),
-    };
-    struct server *s = xcalloc(1, sizeof *s);
-    s->options = &options;
-    s->machine.sessions_max = INT32_MAX;
-    int err = server_card_load(s, dir, error);
-    err = err != OK ? err : open_data(s, look == LOOK_RUNNING, error);
+    const struct datadir_options options = {.path = dir,
+                                            .heal = true,
+                                            .log_store = "segments",
+                                            .state_store = "leveldb"};
+    const struct replica_options replica = {.state.sessions_max = INT32_MAX};
+    struct datadir *d = xmalloc(sizeof *d);
+    datadir_init(d, &options, &replica);
+    int err = datadir_open_read_only(d, look == LOOK_RUNNING, error);
     const bool starts = err == OK;
-    err = starts && look == LOOK_CHECK ? node_data_scrub(&s->data, error) : err;
-    err = err != OK ? err : tell(s, look, report, error);
+    err = starts && look == LOOK_CHECK ? node_data_scrub(&d->data, error) : err;
+    err = err != OK ? err : tell(d, look, report, error);
     if (err != OK && look != LOOK_RUNNING && err != ERR_LOCKED && err != ERR_IO &&
         err != ERR_VERSION && err != ERR_AGAIN) {
-        explain(s, err, starts, error, report);
+        explain(d, err, starts, error, report);
         err = ERR_CORRUPT;
     }
-    node_data_close(&s->data);
-    tls_identity_free(s->key);
-    free(s);
+    datadir_release(d);
+    free(d);
     return err;
 }
 
-int server_check(const char *dir, struct buf *report, struct buf *error)
+int offline_check(const char *dir, struct buf *report, struct buf *error)
 {
     int err = node_dir_stopped(dir, error);
     return err != OK ? err : look_at(dir, LOOK_CHECK, report, error);
@@ -127,7 +124,7 @@ int server_check(const char *dir, struct buf *report, struct buf *error)
 
 /* A running node replaces files under the reader, which then seem damaged. So that is no verdict.
  */
-int server_inspect(const char *dir, struct buf *report, struct buf *error)
+int offline_inspect(const char *dir, struct buf *report, struct buf *error)
 {
     int err = node_dir_stopped(dir, error);
     if (err != ERR_LOCKED) {

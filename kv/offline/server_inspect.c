@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
-#include "kv/server/server_internal.h"
+#include "kv/offline/offline.h"
 #include "kv/state/alarm.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/lease/lease.h"
@@ -68,12 +68,13 @@ static void say_epoch(const struct node_data *d, uint64_t epoch, struct buf *rep
 
 /* ---- Who it is, and what it has given its word to ---- */
 
-static void say_members(const struct server *s, const struct configuration *c, struct buf *report)
+static void say_members(const struct datadir *dir, const struct configuration *c,
+                        struct buf *report)
 {
     SAY("Members:");
     for (uint32_t i = 0; i < c->members.count; i++) {
         uint32_t id = c->members.ids[i];
-        const struct member_attributes *m = configuration_member(&s->found.members, id);
+        const struct member_attributes *m = configuration_member(&dir->found.members, id);
         SAY("%s node %u", i == 0 ? "" : ",", id);
         if (m != NULL && m->name[0] != '\0') {
             SAY(" (%s)", m->name);
@@ -87,7 +88,7 @@ static void say_members(const struct server *s, const struct configuration *c, s
     if (c->number > 0) {
         SAY("The engine or the members have changed %" PRIu64 " time%s, last at entry %" PRIu64
             ".\n",
-            PLURAL(c->number), s->data.recovery.signs[s->data.recovery.signs_count - 1].index);
+            PLURAL(c->number), dir->data.recovery.signs[dir->data.recovery.signs_count - 1].index);
     }
 }
 
@@ -241,9 +242,9 @@ static void say_files(const char *dir, struct buf *report)
     }
 }
 
-int server_describe(const struct server *s, bool all, struct buf *report)
+int offline_describe(const struct datadir *dir, bool all, struct buf *report)
 {
-    const struct node_data *d = &s->data;
+    const struct node_data *d = &dir->data;
     const struct logstore_recovery *log = &d->recovery;
     const uint64_t applied = state_applied(d->machine);
     const uint64_t chosen =
@@ -258,7 +259,7 @@ int server_describe(const struct server *s, bool all, struct buf *report)
         SAY(", which has not begun.\n");
     }
     if (all && log->configuration.begun) {
-        say_members(s, &now, report);
+        say_members(dir, &now, report);
         SAY("\n");
         say_word(d, &now, chosen, report);
     }
@@ -276,7 +277,7 @@ int server_describe(const struct server *s, bool all, struct buf *report)
     }
     if (all && err == OK) {
         err = say_state(d, report);
-        say_files(s->options->data_dir, report);
+        say_files(dir->path, report);
     }
     return err;
 }

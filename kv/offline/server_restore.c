@@ -13,8 +13,8 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "kv/disk/store_dir.h"
+#include "kv/offline/offline.h"
 #include "kv/offline/snapshot_file.h"
-#include "kv/server/server_internal.h"
 #include "kv/state/rows.h"
 
 enum { CHUNK_BYTES = 4 << 20 }; /* each costs a few syncs */
@@ -113,27 +113,27 @@ static int begin_log(struct node_data *data, const struct snapshot_file *file,
     return job.err;
 }
 
-static int fill(const struct server_options *o, const struct snapshot_file *file,
-                uint64_t first_revision, struct buf *error)
+static int fill(const struct datadir_options *o, const struct replica_options *replica,
+                const struct snapshot_file *file, uint64_t first_revision, struct buf *error)
 {
-    struct server s = {.options = o, .identity = o->identity, .machine = o->replica.state};
-    server_plan_make(&s, o->replica.file);
-    struct node_data_options options = server_data_options(&s);
+    struct datadir d;
+    datadir_init(&d, o, replica);
+    datadir_plan(&d, replica->file);
+    struct node_data_options options = datadir_data_options(&d);
     options.create = true;
-    int err = node_data_open(&options, &s.data, error);
-    err = err != OK ? err : write_state(&s.data, file, error);
-    err = err != OK ? err : begin_log(&s.data, file, first_revision, error);
-    node_data_close(&s.data);
-    tls_identity_free(s.key);
+    int err = node_data_open(&options, &d.data, error);
+    err = err != OK ? err : write_state(&d.data, file, error);
+    err = err != OK ? err : begin_log(&d.data, file, first_revision, error);
+    datadir_release(&d);
     return err;
 }
 
 /* Deletes all that `fill` makes, durably. */
-static int clear(const struct server_options *o, struct buf *error)
+static int clear(const struct datadir_options *o, struct buf *error)
 {
     static const char *const stores[] = {"log", "state", "state2"};
     static const char *const files[] = {"key", "written"};
-    const char *dir = o->data_dir;
+    const char *dir = o->path;
     int err = OK;
     for (size_t i = 0; i < ARRAY_SIZE(stores) && err == OK; i++) {
         err = store_destroy(store_by_name(i == 0 ? o->log_store : o->state_store),
@@ -164,13 +164,13 @@ static int check_unused(const char *dir, struct buf *error)
 
 /* The directory is locked and unused. After a failure the mark stays: else `serve --init` would
  * take the directory for that of a new, empty store. */
-static int restore(const struct server_options *o, const struct snapshot_file *file,
-                   uint64_t first_revision, struct buf *error)
+static int restore(const struct datadir_options *o, const struct replica_options *replica,
+                   const struct snapshot_file *file, uint64_t first_revision, struct buf *error)
 {
-    const char *dir = o->data_dir;
+    const char *dir = o->path;
     int err = node_dir_write(dir, "restoring", bytes_str("A restore has not finished.\n"), error);
     err = err != OK ? err : clear(o, error);
-    err = err != OK ? err : fill(o, file, first_revision, error);
+    err = err != OK ? err : fill(o, replica, file, first_revision, error);
     err = err != OK ? err : node_dir_sync(dir, error);
     if (err == OK) {
         return node_dir_delete(dir, "restoring", error);
@@ -181,8 +181,8 @@ static int restore(const struct server_options *o, const struct snapshot_file *f
     return err;
 }
 
-int server_restore(const struct server_options *o, const struct snapshot_file *file,
-                   uint64_t first_revision, struct buf *error)
+int offline_restore(const struct datadir_options *o, const struct replica_options *replica,
+                    const struct snapshot_file *file, uint64_t first_revision, struct buf *error)
 {
     int lock = -1;
     if (!store_persists(store_by_name(o->log_store)) ||
@@ -191,14 +191,14 @@ int server_restore(const struct server_options *o, const struct snapshot_file *f
                          "a store in memory would not keep what is restored; leave "
                          "storage.log and storage.state at their defaults");
     }
-    int err = check_unused(o->data_dir, error); /* before the lock makes a file there */
-    err = err != OK ? err : node_data_make_dirs(o->data_dir, error);
-    err = err != OK ? err : node_dir_lock(o->data_dir, &lock, error);
+    int err = check_unused(o->path, error); /* before the lock makes a file there */
+    err = err != OK ? err : node_data_make_dirs(o->path, error);
+    err = err != OK ? err : node_dir_lock(o->path, &lock, error);
     if (err != OK) {
         return err;
     }
-    err = check_unused(o->data_dir, error);
-    err = err != OK ? err : restore(o, file, first_revision, error);
+    err = check_unused(o->path, error);
+    err = err != OK ? err : restore(o, replica, file, first_revision, error);
     (void) close(lock); /* nothing was written */
     return err;
 }

@@ -89,20 +89,19 @@ void server_fail_replica(struct server *s, int err)
     if (err == ERR_DIVERGED) {
         server_fail(s, err,
                     "state database in %s: a majority of the members has another state; " REMEDY,
-                    s->options->data_dir);
+                    s->dir.path);
     } else if (err == ERR_CORRUPT) {
-        server_fail(s, ERR_STATE_DAMAGED, "state database in %s: a row is damaged",
-                    s->options->data_dir);
+        server_fail(s, ERR_STATE_DAMAGED, "state database in %s: a row is damaged", s->dir.path);
     } else if (err == ERR_VERSION && status.format > FORMAT_NEWEST) {
-        server_fail(s, err, "data directory %s: " FORMAT_LACKED, s->options->data_dir,
-                    status.format, FORMAT_NEWEST);
+        server_fail(s, err, "data directory %s: " FORMAT_LACKED, s->dir.path, status.format,
+                    FORMAT_NEWEST);
     } else if (err == ERR_FORKED) {
         server_fail(s, err,
                     "data directory %s: another member has another configuration of the same "
                     "number, so the cluster has two histories; this happens when nodes run from "
                     "old copies of their data; keep all directories, and start only the nodes "
                     "of one history: their logs show each configuration",
-                    s->options->data_dir);
+                    s->dir.path);
     } else {
         server_fail(s, err,
                     "the log holds an entry that this version of synod cannot apply: %s; run the "
@@ -123,11 +122,11 @@ static void figures(void *ctx, struct api_figures *ret_figures)
     struct server *s = ctx;
     struct replica_status status;
     replica_status(s->replica, &status);
-    *ret_figures = (struct api_figures){
+    *ret_figures = (struct api_figures) {
         .disk_size = u64_max(s->disk_size, status.size_in_use),
-        .cluster = logstore_identity(s->data.log)->name,
+        .cluster = logstore_identity(s->dir.data.log)->name,
         .settings = s->options->settings,
-        .sessions_max = s->machine.sessions_max,
+        .sessions_max = s->dir.machine.sessions_max,
         .certificate_expiry_s = server_tls_expiry_s(s->process->tls),
         .log_syncs = s->log_syncs,
         .log_sync_bounds = &server_sync_bounds,
@@ -382,12 +381,12 @@ static void close_all(struct server *s)
  * has had nothing to write. */
 static void configure(struct server *s, const struct configuration *configuration)
 {
-    int err = logstore_configure(s->data.log, configuration);
+    int err = logstore_configure(s->dir.data.log, configuration);
     if (err != OK) {
         server_fail(s, err,
                     "log database in %s: write failed: %s: %s; mend the disk and start the "
                     "node again",
-                    s->options->data_dir, err_text(err), logstore_last_error(s->data.log));
+                    s->dir.path, err_text(err), logstore_last_error(s->dir.data.log));
         return;
     }
     if (configuration->begun) {
@@ -544,7 +543,7 @@ void server_take_options(struct server *s)
 {
     server_tls_move(s->process->tls, &s->options->tls);
     if (s->serving) { /* else the start reads them */
-        const struct replica_options replica = server_plan_options(s);
+        const struct replica_options replica = datadir_replica_options(&s->dir);
         replica_reload(s->replica, &replica);
         api_reload(s->api, &s->options->api);
         server_scrub_plan(s);
@@ -555,7 +554,7 @@ void server_take_options(struct server *s)
 /* A command that lacks a flag must not open the port to everybody. */
 static int keep_tls(struct server *s, struct buf *error)
 {
-    const char *dir = s->options->data_dir;
+    const char *dir = s->dir.path;
     bool had = node_dir_has(dir, "tls");
     if (had && !s->options->api.tls) {
         return TEXT_FAIL(error, ERR_INVALID,
@@ -577,9 +576,9 @@ static int start(struct server *s, struct buf *error)
     if (err != OK) {
         return err;
     }
-    s->disk_size = store_disk_size(s->data.state);
+    s->disk_size = store_disk_size(s->dir.data.state);
     server_scrub_start(s);
-    api.seed = s->options->transport.seed + s->data.id + (s->data.incarnation << 32);
+    api.seed = s->options->transport.seed + s->dir.data.id + (s->dir.data.incarnation << 32);
     api.figures = figures;
     api.metrics = server_metrics;
     api.usage = server_usage;
@@ -606,15 +605,15 @@ static void log_start(struct server *s)
     s->handles->configuration = status.consensus.configuration;
     DIAG_INFO("node %u (%s), configuration %u, engine %s, start %" PRIu64 ": %s %s with %" PRIu64
               " keys at revision %" PRId64 ", log up to entry %" PRIu64 ", applied up to %" PRIu64,
-              s->data.id, s->name, status.consensus.configuration, engine, s->data.incarnation,
-              s->data.created ? "created" : "opened", o->data_dir, status.keys, status.revision,
-              status.consensus.last, status.applied);
-    if (o->identity.engine != 0 && status.consensus.engine != o->identity.engine) {
+              s->dir.data.id, s->name, status.consensus.configuration, engine,
+              s->dir.data.incarnation, s->dir.data.created ? "created" : "opened", o->dir.path,
+              status.keys, status.revision, status.consensus.last, status.applied);
+    if (o->dir.identity.engine != 0 && status.consensus.engine != o->dir.identity.engine) {
         DIAG_INFO("the file names engine %s, which counts only for a new cluster; this node goes "
                   "on with %s, as its data says; 'synod cluster engine' changes the engine",
-                  engine_name(engine_by_id(o->identity.engine)), engine);
+                  engine_name(engine_by_id(o->dir.identity.engine)), engine);
     }
-    server_plan_log(s);
+    datadir_log_plan(&s->dir);
     uint64_t first = o->replica.first_revision;
     if (status.begun && first != 0 && first != status.first_revision) {
         DIAG_WARN("first revision %" PRIu64
@@ -642,21 +641,20 @@ static void release(struct server *s)
     if (s->fatal == ERR_STALE) {
         /* Else it would come nearer to what it forgot with each start, and pass at last. If this
          * fails, a peer detects it again at the next start, as a rule. */
-        ERR_IGNORE(logstore_condemn(s->data.log, s->stale_seen, s->stale_configuration));
+        ERR_IGNORE(logstore_condemn(s->dir.data.log, s->stale_seen, s->stale_configuration));
     }
     trace_json_free(s->trace);
-    node_snapshot_abandon(&s->data);
-    node_data_close(&s->data);
+    node_snapshot_abandon(&s->dir.data);
+    datadir_release(&s->dir);
     arena_release(&s->peer_arena);
     buf_release(&s->peer_head);
     buf_release(&s->scrub.error);
-    tls_identity_free(s->key);
     buf_release(&s->error);
 }
 
 static int serve(struct server *s, struct buf *error)
 {
-    const char *dir = s->options->data_dir;
+    const char *dir = s->dir.path;
     int err = start(s, error);
     if (err != OK) {
         return err;
@@ -670,11 +668,14 @@ static int serve(struct server *s, struct buf *error)
         ERR_IGNORE(buf_append(error, s->error.data, s->error.size));
         return s->fatal;
     }
-    err = given_up ? server_give_up(s, error)
-                   : node_dir_write(dir, "removed",
-                                    bytes_str("The cluster has removed this member.\n"), error);
+    struct replica_status status;
+    replica_status(s->replica, &status);
+    err = given_up
+              ? datadir_give_up(&s->dir, replica_members(s->replica), status.consensus.last, error)
+              : node_dir_write(dir, "removed", bytes_str("The cluster has removed this member.\n"),
+                               error);
     bool successor = server_ticket_unspent(s) || node_dir_has(dir, "joining/key");
-    return err == OK && (successor || given_up) ? server_was_removed(s, error) : err;
+    return err == OK && (successor || given_up) ? datadir_was_removed(&s->dir, error) : err;
 }
 
 /* One life. It serves, unless the last one has ended with a `cause`. */
@@ -687,13 +688,15 @@ static int live(struct server *s, int cause, struct buf *error)
                          .process = s->process,
                          .handles = h,
                          .timer = &h->timer};
+    datadir_init(&s->dir, &s->options->dir, &s->options->replica);
     buf_init(&s->error, ERROR_MAX);
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
     server_notify_opening(s);
-    int err = server_open_dir(s, cause == OK, error);
+    int err = datadir_prepare(&s->dir, cause == OK, &s->process->lock_fd, error);
     if (err == OK) {
+        datadir_identify(&s->dir, s->options->self.name);
         err = cause == OK ? serve(s, error) : server_heal(s, cause, error);
     }
     close_all(s);
@@ -722,7 +725,7 @@ int server_run(const struct server_options *options, struct buf *error)
     static const int numbers[] = {SIGINT, SIGTERM};
     uv_loop_t loop;
     uv_signal_t signals[ARRAY_SIZE(numbers)];
-    struct server_process process = {0};
+    struct server_process process = {.lock_fd = -1};
     struct server_loop handles = {0};
     struct server s = {.options = options, .loop = &loop, .process = &process, .handles = &handles};
     if (uv_loop_init(&loop) != 0) {
@@ -755,7 +758,7 @@ int server_run(const struct server_options *options, struct buf *error)
     if (err == OK) {
         DIAG_INFO("stopped");
     }
-    if (process.locked) {
+    if (process.lock_fd >= 0) {
         (void) close(process.lock_fd); /* nothing was written */
     }
     return err;

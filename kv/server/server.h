@@ -14,13 +14,11 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "kv/api/api.h"
-#include "kv/disk/log/logstore.h"
-#include "kv/disk/store.h"
 #include "kv/replica/replica.h"
-#include "kv/replica/space_plan.h"
+#include "kv/datadir/datadir.h"
 #include "kv/server/ticket.h"
-#include "net/peer/transport.h"
 #include "net/tls/tls_channel.h"
+#include "net/peer/transport.h"
 
 /* The file in a data directory that a node has made while it waited for the order to begin. */
 #define SERVER_NEEDS_INIT "needs-init"
@@ -39,22 +37,11 @@ struct server_reload_options {
 
 /* Everything a node needs to know; all strings and arrays are borrowed until server_run returns. */
 struct server_options {
-    struct identity identity;      /* as in the data directory, which fills in what is zero */
+    struct datadir_options dir;
     struct member_attributes self; /* "": not given; the addresses count only for joining */
     const struct ticket *join;     /* NULL legal; counts if the directory holds no sound member */
-    bool heal;                     /* node.heal is auto */
-    const char *data_dir;
-    bool create;           /* the cluster is new: make data_dir if there is none */
-    bool unasked;          /* `create` comes from no --init */
-    const char *log_store; /* names in the table of store.h */
-    const char *state_store;
-    size_t log_write_buffer;
-    size_t state_write_buffer;
-    size_t state_cache;
-    uint32_t state_filter_bits;
-    bool reserve;            /* storage.reserve */
-    uint32_t space_defaults; /* as space_request.defaults: the limits that a small disk lowers */
-    uint64_t scrub_rate;     /* bytes a second; 0: no scrubbing */
+    bool unasked;                  /* dir.create comes from no --init */
+    uint64_t scrub_rate;           /* bytes a second; 0: no scrubbing */
     uint64_t scrub_pause_us;
 
     const char *listen_peer; /* HOST:PORT; "": the member's own address */
@@ -90,30 +77,5 @@ MUST_USE int server_run(const struct server_options *options, struct buf *error)
 
 /* This machine's clock: microseconds since 1970. Any thread. */
 uint64_t server_wall_us(void);
-
-struct snapshot_file;
-
-/*
- * Makes data_dir the directory of a founder of a new cluster, with the state of a file that
- * snapshot_file_check has passed (docs/backup.md). first_revision: what this founder proposes,
- * above that of the file; 0: none. A directory that a crash or a failure leaves does not serve, and
- * the next call may use it. `error` gets one line. Errors: ERR_EXISTS (the directory is not empty),
- * ERR_INVALID (a store keeps nothing), ERR_LOCKED, ERR_CORRUPT (the file has changed),
- * ERR_NO_SPACE, ERR_IO.
- */
-MUST_USE int server_restore(const struct server_options *options, const struct snapshot_file *file,
-                            uint64_t first_revision, struct buf *error);
-
-/*
- * Reads all that a start and the scrubber would read in a stopped node's directory, and changes no
- * file. `report` gets a few lines for a person.
- * Errors: ERR_CORRUPT (the report says what is wrong, and what to do). With a line in `error` and
- * no report: ERR_NOT_FOUND, ERR_LOCKED, ERR_VERSION, ERR_IO, ERR_AGAIN (a start must come first).
- */
-MUST_USE int server_check(const char *dir, struct buf *report, struct buf *error);
-
-/* The same without the scrubber, and `report` tells all that the directory holds. The node may run;
- * then ERR_AGAIN stands for all errors but ERR_VERSION. */
-MUST_USE int server_inspect(const char *dir, struct buf *report, struct buf *error);
 
 #endif

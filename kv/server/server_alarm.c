@@ -38,7 +38,7 @@ static void log_hang(struct server *s, const struct disk_status *disk)
         DIAG_WARN("the disk of the %s in %s hangs: a job has waited for more than "
                   "timing.disk_stuck_ms; if another voter has a better disk, this node does not "
                   "lead; check the disk and the kernel log",
-                  disk->hangs, s->options->data_dir);
+                  disk->hangs, s->dir.path);
     } else if (disk->hangs == NULL && s->alarm.hangs) {
         DIAG_INFO("the disk answers again");
     }
@@ -48,14 +48,14 @@ static void log_hang(struct server *s, const struct disk_status *disk)
 /* Returns the first thing to try when the data directory's disk is short of space. */
 static const char *space_advice(const struct server *s)
 {
-    return node_dir_count(s->options->data_dir, "damaged-") > 0
+    return node_dir_count(s->dir.path, "damaged-") > 0
                ? "delete its damaged-*, or free other space there"
                : "free space there";
 }
 
 static void log_catching_up(struct server *s, const struct space_status *space)
 {
-    const char *dir = s->options->data_dir;
+    const char *dir = s->dir.path;
     if (space->states_dropped != s->alarm.states_dropped) {
         DIAG_WARN("the disk of %s cannot hold a snapshot beside the old state, so this node has "
                   "dropped that state; a quorum of other voters holds a newer one",
@@ -98,8 +98,8 @@ void server_alarm_note(struct server *s, const struct replica_status *status)
         bool log = space->of_log_disk;
         DIAG_WARN("the disk of %s%s is filling up: %" PRIu64 " MB are free, and below %" PRIu64
                   " MB the cluster refuses puts; %s, or %s",
-                  s->options->data_dir, log ? "/log" : "", space->disk_free / MB,
-                  space->disk_reserve / MB, log ? "free space there" : space_advice(s),
+                  s->dir.path, log ? "/log" : "", space->disk_free / MB, space->disk_reserve / MB,
+                  log ? "free space there" : space_advice(s),
                   log ? "lower limits.log_keep_bytes and restart this node"
                       : "drop old revisions with 'synod compact REV'");
     }

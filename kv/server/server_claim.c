@@ -76,7 +76,7 @@ static void add_members(struct claim *c, const struct configuration *members)
 static bool is_trusted(const struct claim *c, const struct node_key *key)
 {
     if (c->ticket == NULL) {
-        return configuration_find(&c->server->found.members, key) != 0;
+        return configuration_find(&c->server->dir.found.members, key) != 0;
     }
     return c->ticket->pins_count == 0 || ticket_pins(c->ticket, key);
 }
@@ -147,7 +147,7 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
 {
     const struct server *s = c->server;
     uint64_t now = uv_now(s->loop);
-    uint32_t since = c->ticket != NULL ? c->ticket->configuration : s->found.members.number;
+    uint32_t since = c->ticket != NULL ? c->ticket->configuration : s->dir.found.members.number;
     if (c->answer.known < since) {
         return TEXT_FAIL(why, ERR_AGAIN, "it has not heard of configuration %u yet", since);
     }
@@ -295,24 +295,25 @@ static int open_new_key(struct claim *c)
 static int fill(struct claim *c)
 {
     struct server *s = c->server;
-    struct node_card *card = &s->card;
+    struct node_card *card = &s->dir.card;
     struct configuration members;
     const char *dir = c->dir.text;
-    uint32_t machine = c->ticket == NULL ? s->found.identity.node : s->options->identity.node;
+    uint32_t machine =
+        c->ticket == NULL ? s->dir.found.identity.node : s->options->dir.identity.node;
     card->id = c->welcome.id;
     card->identity.node = machine != 0 ? machine : card->id;
     card->identity.engine = c->answer.engine;
     memcpy(card->identity.name, c->answer.name, CLUSTER_NAME_SIZE);
     card->sessions_max = c->answer.sessions_max;
-    card->ticket = c->ticket == NULL ? s->found.ticket : c->applicant.proof;
+    card->ticket = c->ticket == NULL ? s->dir.found.ticket : c->applicant.proof;
     stop_sign_configuration(&c->welcome.sign, &members);
     node_card_set(card, &members);
     DIAG_INFO("joined cluster '%s' as node %u (%s)", card->identity.name, card->id,
               configuration_member(&members, card->id)->name);
 
     server_limits_compare(s->options, &c->answer);
-    server_plan_make(s, &members);
-    struct node_data_options o = server_data_options(s);
+    datadir_plan(&s->dir, &members);
+    struct node_data_options o = datadir_data_options(&s->dir);
     o.dir = dir;
     o.identity = &card->identity;
     int err = store_destroy(o.log_store, node_dir_path(dir, "log").text, NULL, c->error);
@@ -332,8 +333,8 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
     struct claim c = {
         .server = s,
         .ticket = ticket,
-        .applicant = {.signer = server_signer(proof), .attributes = *self},
-        .dir = node_dir_path(s->options->data_dir, "joining"),
+        .applicant = {.signer = datadir_signer(proof), .attributes = *self},
+        .dir = node_dir_path(s->dir.path, "joining"),
         .result = ERR_AGAIN,
         .error = error,
     };
@@ -347,16 +348,16 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
         add_contact(&c, ticket->peers[i].text);
     }
     if (ticket == NULL || ticket->pins_count == 0) {
-        add_members(&c, &s->found.members);
+        add_members(&c, &s->dir.found.members);
         add_members(&c, s->options->replica.file);
     }
     /* A secret works once, so all that can fail here comes before it is spent. */
     int err = server_listen_try(s, self, error);
-    err = err != OK ? err : node_dir_check_join(s->options->data_dir, error);
+    err = err != OK ? err : node_dir_check_join(s->dir.path, error);
     err = err != OK ? err : node_data_make_dirs(c.dir.text, error);
-    err = err != OK ? err : server_lock(s, error);
+    err = err != OK ? err : datadir_lock(&s->dir, &s->process->lock_fd, error);
     err = err != OK ? err : open_new_key(&c);
-    err = err != OK ? err : node_dir_sync(s->options->data_dir, error);
+    err = err != OK ? err : node_dir_sync(s->dir.path, error);
     err = err != OK ? err : ask(&c);
     if (err == OK) {
         err = fill(&c);

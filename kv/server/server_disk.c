@@ -104,8 +104,8 @@ static void log_run(void *ctx, struct list *jobs)
         if (err == OK) {
             server_space_pace(s, writes, count);
             uint64_t began_us = server_now_us();
-            err = count > 0 ? logstore_write(s->data.log, writes, count)
-                            : logstore_trim(s->data.log, job->trim);
+            err = count > 0 ? logstore_write(s->dir.data.log, writes, count)
+                            : logstore_trim(s->dir.data.log, job->trim);
             job->sync_us = count > 0 ? u64_max(server_now_us() - began_us, 1) : 0;
         }
         for (uint32_t i = 0; i < (count > 0 ? count : 1); i++) {
@@ -123,7 +123,7 @@ static void log_done(void *ctx, struct job *base)
         server_fail(s, job->err,
                     "log database in %s: write failed: %s: %s; this node has acknowledged "
                     "nothing after it; mend the disk and start the node again",
-                    s->options->data_dir, err_text(job->err), logstore_last_error(s->data.log));
+                    s->dir.path, err_text(job->err), logstore_last_error(s->dir.data.log));
     } else if (job->kind == JOB_WRITE) {
         replica_log_stored(s->replica, job->write->id);
     } else {
@@ -152,7 +152,7 @@ static void state_run(void *ctx, struct list *jobs)
         store_batch_clear(batch);
         state_flush_fill(job->flush, batch);
         uint64_t began_us = server_now_us();
-        job->err = of_state(store_write(s->data.state, batch, true));
+        job->err = of_state(store_write(s->dir.data.state, batch, true));
         job->sync_us = server_now_us() - began_us;
     }
     store_batch_free(batch);
@@ -166,7 +166,7 @@ static void state_done(void *ctx, struct job *base)
         server_fail(s, job->err,
                     "state database in %s: write failed: %s: %s; nothing is lost: the "
                     "log has it; mend the disk and start the node again",
-                    s->options->data_dir, err_text(job->err), store_last_error(s->data.state));
+                    s->dir.path, err_text(job->err), store_last_error(s->dir.data.state));
     }
     metric_observe(&s->state_syncs, &server_sync_bounds, job->sync_us);
     replica_state_flushed(s->replica, job->flush, job->err);
@@ -180,10 +180,10 @@ static void read_run(void *ctx, struct list *jobs)
         struct disk_job *job = job_of(node);
         const struct load *load = &job->load;
         if (job->kind == JOB_LOAD) {
-            job->err = logstore_read(s->data.log, load->first, load->last,
+            job->err = logstore_read(s->dir.data.log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
         } else {
-            job->err = of_state(node_fetch_rows(s->data.state, &job->fetch, job->rows));
+            job->err = of_state(node_fetch_rows(s->dir.data.state, &job->fetch, job->rows));
         }
     }
 }
@@ -195,7 +195,7 @@ static void fetch_done(struct server *s, struct disk_job *job)
         if (err != OK) {
             server_fail(s, of_state(err),
                         "state database in %s: it lacks a row that its index names: %s; " REMEDY,
-                        s->options->data_dir, err_text(err));
+                        s->dir.path, err_text(err));
         }
     }
     for (uint32_t i = 0; i < job->fetch.count; i++) {
@@ -211,8 +211,9 @@ static void read_done(void *ctx, struct job *base)
     if (err_is_fatal(job->err)) {
         bool log = job->kind == JOB_LOAD;
         server_fail(s, job->err, "%s database in %s: read failed: %s: %s; " REMEDY,
-                    log ? "log" : "state", s->options->data_dir, err_text(job->err),
-                    log ? logstore_last_error(s->data.log) : store_last_error(s->data.state));
+                    log ? "log" : "state", s->dir.path, err_text(job->err),
+                    log ? logstore_last_error(s->dir.data.log)
+                        : store_last_error(s->dir.data.state));
     }
     if (job->kind == JOB_FETCH) {
         fetch_done(s, job);
@@ -220,7 +221,7 @@ static void read_done(void *ctx, struct job *base)
         int err = replica_log_loaded(s->replica, job->load.id, job->err, &job->entries);
         if (err != OK) {
             server_fail(s, err, "log database in %s: entries %llu to %llu: %s; " REMEDY,
-                        s->options->data_dir, (unsigned long long) job->load.first,
+                        s->dir.path, (unsigned long long) job->load.first,
                         (unsigned long long) job->load.last, err_text(err));
         }
         entry_list_release(&job->entries);
@@ -230,19 +231,19 @@ static void read_done(void *ctx, struct job *base)
 
 static void measure(const struct server *s, struct disk_job *job)
 {
-    const char *dir = s->options->data_dir;
+    const char *dir = s->dir.path;
     const struct node_path log_path = node_dir_path(dir, "log");
     struct disk_measure *disk = &job->disk;
     struct stat data;
     struct stat log;
-    disk->log = logstore_disk_size(s->data.log);
-    disk->state = store_disk_size(s->data.state);
+    disk->log = logstore_disk_size(s->dir.data.log);
+    disk->state = store_disk_size(s->dir.data.state);
     disk->free = node_dir_free(dir);
     disk->log_apart =
         stat(dir, &data) == 0 && stat(log_path.text, &log) == 0 && data.st_dev != log.st_dev;
     disk->log_free = disk->log_apart ? node_dir_free(log_path.text) : 0;
     uint64_t evidence = node_evidence_size(dir, &job->owner);
-    disk->evidence = s->options->heal ? evidence : 0; /* with 'ask', only a person deletes it */
+    disk->evidence = s->options->dir.heal ? evidence : 0; /* with 'ask', only a person deletes it */
 }
 
 /* This thread replaces the state database, so it also measures and scrubs it. The replica keeps
@@ -257,12 +258,12 @@ static void snapshot_run(void *ctx, struct list *jobs)
         } else if (job->kind == JOB_SCRUB) {
             server_scrub_run(s);
         } else if (job->kind == JOB_CARD) {
-            job->err = node_dir_write(s->options->data_dir, "members",
-                                      bytes_of(job->card, job->size), &job->error);
+            job->err =
+                node_dir_write(s->dir.path, "members", bytes_of(job->card, job->size), &job->error);
         } else if (job->snapshot->kind == SNAPSHOT_DROP_EVIDENCE) {
-            node_evidence_drop(s->options->data_dir, &job->owner);
+            node_evidence_drop(s->dir.path, &job->owner);
         } else {
-            node_snapshot_run(&s->data, job->snapshot, &job->error);
+            node_snapshot_run(&s->dir.data, job->snapshot, &job->error);
         }
     }
 }
@@ -271,16 +272,15 @@ static void defragment_run(void *ctx, struct list *jobs)
 {
     struct server *s = ctx;
     struct disk_job *job = job_of(list_first(jobs)); /* there is only one */
-    node_snapshot_run(&s->data, job->snapshot, &job->error);
-    job->size = store_disk_size(s->data.state);
+    node_snapshot_run(&s->dir.data, job->snapshot, &job->error);
+    job->size = store_disk_size(s->dir.data.state);
 }
 
 static void defragment_note(struct server *s, const struct disk_job *job)
 {
     s->disk_size = job->size;
     if (job->snapshot->err != OK) {
-        DIAG_WARN("cannot defragment: the disk of %s has too little free space",
-                  s->options->data_dir);
+        DIAG_WARN("cannot defragment: the disk of %s has too little free space", s->dir.path);
     } else if (job->snapshot->last) {
         DIAG_INFO("defragmented: the state database takes %.1f MB", (double) job->size / 1e6);
     }
@@ -398,24 +398,24 @@ static void submit(struct server *s, struct worker *w, struct disk_job *job)
         s->log_moved_us = server_now_us();
     }
     if (w == s->snapshot_worker) {
-        job->owner = (struct evidence_owner){.key = s->data.key,
-                                             .repair = replica_members(s->replica)->repair};
+        job->owner = (struct evidence_owner) {.key = s->dir.data.key,
+                                              .repair = replica_members(s->replica)->repair};
     }
     int err = worker_submit(w, &job->job);
     if (err != OK) {
-        server_fail(s, ERR_IO, "the disk of %s is stuck: a queue of %u jobs is full",
-                    s->options->data_dir, worker_pending(w));
+        server_fail(s, ERR_IO, "the disk of %s is stuck: a queue of %u jobs is full", s->dir.path,
+                    worker_pending(w));
         /* Unreachable in practice; the process ends, the job's memory with it. */
     }
 }
 
 void server_disk_save_card(struct server *s)
 {
-    if (s->card_due && !s->card_pending) {
+    if (s->dir.card_due && !s->card_pending) {
         struct disk_job *job = job_new(JOB_CARD);
-        job->card = xmemdup(s->card.bytes, s->card.size);
-        job->size = s->card.size;
-        s->card_due = false;
+        job->card = xmemdup(s->dir.card.bytes, s->dir.card.size);
+        job->size = s->dir.card.size;
+        s->dir.card_due = false;
         s->card_pending = true;
         submit(s, s->snapshot_worker, job);
     }

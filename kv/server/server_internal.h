@@ -10,18 +10,12 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/list.h"
-#include "kv/datadir/node_data.h"
-#include "kv/datadir/node_dir.h"
 #include "kv/server/server.h"
 #include "kv/server/server_tls.h"
 #include "kv/server/trace_json.h"
 #include "kv/server/worker.h"
 #include "net/address.h"
 #include "net/metrics.h"
-
-#define REMEDY_REMOVED                                                                             \
-    "to bring it back, run the command that 'synod member add' or 'replace' prints, "              \
-    "with this --data-dir"
 
 struct uv_loop_s;
 struct uv_timer_s;
@@ -71,10 +65,9 @@ struct server_place {
 /* What lasts from one life of a node to the next in the same process. */
 struct server_process {
     bool signalled;
-    bool locked;       /* the data directory */
     bool restored;     /* the directory holds a founder that was restored, and has not begun */
     bool join_ignored; /* no cluster has taken the token of --join for that founder */
-    int lock_fd;
+    int lock_fd;       /* of the data directory; -1: it is not locked yet */
     uint64_t started_s; /* since 1970 */
     struct server_tls *tls;
     struct server_notify *notify; /* NULL without a service manager */
@@ -85,8 +78,6 @@ struct server_process {
 
 /* Rounds in which the log's space is given back. The atomic ones are shared with the log writer. */
 struct server_space {
-    struct space_request request; /* what `plan` was made from */
-    struct space_plan plan;       /* the limits that count in place of those in the options */
     struct job job;
     int err;                   /* of the job */
     bool ever;                 /* there was a round in this life */
@@ -131,19 +122,14 @@ struct server {
     struct server_loop *handles;
     struct uv_timer_s *timer; /* one of them; free for any wait before the node serves */
     struct server_process *process;
-    struct node_card found;       /* at the start of this life */
-    struct identity identity;     /* of the options, completed from `found` */
-    struct state_options machine; /* the same */
+    struct datadir dir;           /* its machine and recovery are handed to the replica */
     char name[MEMBER_TEXT_SIZE];  /* of this member */
     bool restored_founder;        /* a founder of a cluster that began above the first revision */
     bool serving;                 /* `replica` and `api` may be used */
     const char *doing;            /* else what it waits for, in words; NULL: nothing */
-    struct node_card card;        /* as it is now */
-    bool card_due;                /* to be written */
     bool card_pending;            /* a worker writes one */
     struct server_place peer_place;
     struct server_place client_place;
-    struct node_data data; /* stores; machine and recovery are handed to the replica */
     struct replica *replica;
     struct api *api;
     struct trace_json *trace;
@@ -166,7 +152,6 @@ struct server {
     struct job password_job;
     struct arena peer_arena;  /* decoding of peer messages */
     struct buf peer_head;     /* encoding of peer messages */
-    struct tls_identity *key; /* who this node is to its peers */
     struct server_peer peers[NODES_MAX];
     struct server_news strangers[SERVER_NEWS_STRANGERS];
     uint64_t refused_ms;          /* when the log named a stranger last */
@@ -215,33 +200,8 @@ void server_notify_opening(struct server *s); /* the loop will stand still for a
 MUST_USE int server_reload_start(struct server *s, struct buf *error); /* Errors: ERR_IO */
 void server_reload_stop(struct server *s);
 
-/* server_open.c. Finishes a join, and learns from the card what the options leave open. A
- * life that `serves` ignores another node's card; one that heals judges that itself. */
-MUST_USE int server_open_dir(struct server *s, bool serves, struct buf *error);
-
-/* Loads the card of this directory into s->found. Errors: ERR_VERSION. */
-MUST_USE int server_card_load(struct server *s, const char *dir, struct buf *error);
-
-/* Then opens the data, makes the replica, and finds where to listen. */
+/* server_open.c. Opens the prepared directory, makes the replica, and finds where to listen. */
 MUST_USE int server_open(struct server *s, struct buf *error);
-
-/* C9: the replica has heard of a repair without this node. Marks the directory as removed, with the
- * index at which the node was given up. Errors: ERR_NO_SPACE, ERR_IO. */
-MUST_USE int server_give_up(const struct server *s, struct buf *error);
-
-/* Each says so, with the remedy. They return ERR_MEMBER_UNKNOWN and ERR_INVALID. */
-MUST_USE int server_was_removed(const struct server *s, struct buf *error);
-MUST_USE int server_half_restored(const struct server *s, struct buf *error);
-
-/* Locks the data directory, unless the process has done so. Errors: as node_dir_lock. */
-MUST_USE int server_lock(struct server *s, struct buf *error);
-
-/* Says that the data directory is that of another member. Returns ERR_MISMATCH. */
-MUST_USE int server_not_ours(const struct server *s, const char *name, const char *cluster,
-                             struct buf *error);
-
-struct node_data_options server_data_options(struct server *s);
-struct signer server_signer(struct tls_identity *key);
 
 /* Functions that wait before the node serves run the loop. A signal ends them with ERR_CLOSED. */
 
@@ -257,12 +217,6 @@ MUST_USE int server_listen_try(struct server *s, const struct member_attributes 
  * stands for a removed member. OK: there is new data to serve from. */
 MUST_USE int server_heal(struct server *s, int cause, struct buf *error);
 bool server_heal_may(const struct server *s, int cause); /* whether to call it */
-/* Takes a store's advice off the line, since the server knows better. */
-void server_heal_cut_remedy(int cause, struct buf *error);
-/* Appends what server_heal would do about this damage, and what a person must do. */
-void server_heal_foretell(struct server *s, int cause, struct buf *out);
-/* Whether a node with a damaged state comes back by itself. It reads the directory. */
-bool server_heal_rebuilds(const struct server_options *o);
 bool server_ticket_unspent(const struct server *s); /* the command has a secret that is new here */
 
 /* server_claim.c. Asks the members of the ticket, or (NULL) of the card, until they give a final
@@ -327,29 +281,11 @@ void server_scrub_done(struct server *s);
 void server_scrub_mend(struct server *s); /* ends this life, if there is damage */
 void server_scrub_figures(const struct server *s, struct api_figures *figures);
 
-/* server_plan.c. Fits the limits to the disks, before the stores are opened. `members` may be NULL
- * if they are unknown. */
-void server_plan_make(struct server *s, const struct configuration *members);
-/* Returns the replica's options as they are now, with the planned limits in place. */
-struct replica_options server_plan_options(struct server *s);
-/* Logs the planned limits if they differ from the configured ones. */
-void server_plan_log(const struct server *s);
-
 /* server_space.c. Run and done are those of its worker. */
 void server_space_run(void *ctx, struct list *jobs);
 void server_space_done(void *ctx, struct job *job);
-size_t server_space_write_buffer(const struct server *s); /* of the log: what fits its room */
-struct space_options server_space_options(const struct server *s); /* what the stores need */
 void server_space_consider(struct server *s, bool trimming); /* begins a round if one is due */
 /* Log writer's thread, before these writes: counts them, and may wait. */
 void server_space_pace(struct server *s, const struct log_write *const *writes, uint32_t count);
-
-/* server_check.c. An open_key of node_data.h that changes no file. ctx: where the identity goes. */
-MUST_USE int server_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                             struct buf *error);
-
-/* server_inspect.c. Appends what s->data holds: a few lines, or `all`, for which it reads the
- * stores. Errors: ERR_CORRUPT, ERR_IO. */
-MUST_USE int server_describe(const struct server *s, bool all, struct buf *report);
 
 #endif

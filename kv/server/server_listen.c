@@ -137,7 +137,7 @@ int server_listen_find(struct server *s, const struct member_attributes *self, s
         return TEXT_FAIL(error, ERR_INVALID,
                          "%s/members is lost, or does not say where node %u listens; give a "
                          "--config FILE that lists it, or --listen-peer and --listen-client",
-                         s->options->data_dir, s->data.id);
+                         s->dir.path, s->dir.data.id);
     }
     return err;
 }

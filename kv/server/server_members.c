@@ -25,7 +25,7 @@ struct server_peer *server_peer(struct server *s, uint32_t id)
 const char *server_node_name(struct server *s, uint32_t id)
 {
     const struct server_peer *p = server_peer(s, id);
-    return id == s->data.id ? s->name : p != NULL ? p->name : "removed";
+    return id == s->dir.data.id ? s->name : p != NULL ? p->name : "removed";
 }
 
 void server_dial(struct transport *t, uint32_t id, const char *address)
@@ -98,8 +98,9 @@ static void log_member(const struct server *s, uint32_t id, const struct member_
     } else if (strcmp(was->peer, is->peer) != 0 || strcmp(was->client, is->client) != 0) {
         DIAG_INFO("node %u (%s) has moved: peers reach it at %s, clients at %s", id, is->name,
                   is->peer, is->client);
-        if (id == s->data.id && (!listens(s->options->listen_peer, was->peer, is->peer) ||
-                                 !listens(s->options->listen_client, was->client, is->client))) {
+        if (id == s->dir.data.id &&
+            (!listens(s->options->listen_peer, was->peer, is->peer) ||
+             !listens(s->options->listen_client, was->client, is->client))) {
             DIAG_WARN("this node still listens where it did; restart it at its new addresses");
         }
     }
@@ -135,10 +136,10 @@ static void log_file(const struct configuration *file, const struct configuratio
 void server_members_note(struct server *s)
 {
     const struct configuration *now = replica_members(s->replica);
-    struct node_card *card = &s->card;
+    struct node_card *card = &s->dir.card;
     bool first = card->id == 0;
     if ((!first && now->number == card->members.number) ||
-        configuration_key(now, s->data.id) == NULL) {
+        configuration_key(now, s->dir.data.id) == NULL) {
         return;
     }
     if (first) {
@@ -146,19 +147,19 @@ void server_members_note(struct server *s)
     } else {
         log_change(s, &card->members, now);
     }
-    if (s->options->create && !s->options->unasked &&
+    if (s->options->dir.create && !s->options->unasked &&
         s->options->replica.consensus.members.count == 1 && card->members.members.count <= 1 &&
         now->members.count > 1) {
         DIAG_WARN("do not start this node with --init again: its file lists only itself, so on an "
                   "empty disk it would begin a second cluster");
     }
-    card->id = s->data.id;
-    card->identity = *logstore_identity(s->data.log);
-    card->sessions_max = s->machine.sessions_max;
-    card->ticket = s->found.ticket;
+    card->id = s->dir.data.id;
+    card->identity = *logstore_identity(s->dir.data.log);
+    card->sessions_max = s->dir.machine.sessions_max;
+    card->ticket = s->dir.found.ticket;
     node_card_set(card, now);
-    if (!first ||
-        !bytes_equal(bytes_of(card->bytes, card->size), bytes_of(s->found.bytes, s->found.size))) {
-        s->card_due = true;
+    if (!first || !bytes_equal(bytes_of(card->bytes, card->size),
+                               bytes_of(s->dir.found.bytes, s->dir.found.size))) {
+        s->dir.card_due = true;
     }
 }

@@ -95,7 +95,7 @@ static void write_peers(const struct server *s, struct buf *out)
                 continue;
             }
             if (metrics[i].label == NULL) { /* both fit */
-                (void) snprintf(labels, sizeof labels, "Local=\"%x\",Remote=\"%x\"", s->data.id,
+                (void) snprintf(labels, sizeof labels, "Local=\"%x\",Remote=\"%x\"", s->dir.data.id,
                                 p->id);
             } else {
                 (void) snprintf(labels, sizeof labels, "%s=\"%x\"", metrics[i].label, p->id);

@@ -82,7 +82,7 @@ static void on_refused(void *ctx, const char *address, const char *reason)
 static void log_gate(const struct server *s)
 {
     if (replica_phase(s->replica) == FORMATION_WAITING) {
-        DIAG_WARN("data directory %s: " REFUSAL_WAITING, s->options->data_dir);
+        DIAG_WARN("data directory %s: " REFUSAL_WAITING, s->dir.path);
     } else if (replica_phase(s->replica) == FORMATION_LISTENING) {
         DIAG_INFO("this node has no data; before it begins a new cluster, it listens for %" PRIu64
                   " ms for members of one that exists",
@@ -92,7 +92,7 @@ static void log_gate(const struct server *s)
 
 void server_peer_await(struct server *s, const struct replica_status *status)
 {
-    uint32_t voters = configuration_votes(replica_members(s->replica), s->data.id);
+    uint32_t voters = configuration_votes(replica_members(s->replica), s->dir.data.id);
     uint32_t here = voters;
     uint64_t now = uv_now(s->loop);
     for (uint32_t i = 0; i < status->peers_count; i++) {
@@ -157,7 +157,7 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     err = replica_greet(s->replica, &key, &hello, g->dialled,
                         transport_connected(s->transport, hello.from), why);
     if (err_is_fatal(err)) {
-        server_fail(s, err, "data directory %s: %.*s", s->options->data_dir, (int) why->size,
+        server_fail(s, err, "data directory %s: %.*s", s->dir.path, (int) why->size,
                     (const char *) why->data);
     }
     if (err == OK) {
@@ -250,7 +250,7 @@ static void fail_stale(struct server *s, const struct message *m, const struct e
                 " of this node, and the directory ends at start %" PRIu64 " and write %" PRIu64
                 "; somebody restored an old copy, or the disk lost synced writes; this node has "
                 "forgotten votes and promises, and would break them; " REMEDY,
-                s->options->data_dir, peer, envelope->to_incarnation, envelope->to_seen,
+                s->dir.path, peer, envelope->to_incarnation, envelope->to_seen,
                 ours.from_incarnation, ours.from_written);
 }
 
@@ -306,8 +306,8 @@ int server_peer_start(struct server *s, struct buf *error)
     s->await_ms = uv_now(s->loop) + AWAIT_MS;
     options.listen_host = s->peer_place.host.text;
     options.listen_port = s->peer_place.port;
-    options.self = s->data.id;
-    options.identity = s->key;
+    options.self = s->dir.data.id;
+    options.identity = s->dir.key;
     options.make_hello = make_hello;
     options.on_hello = on_hello;
     options.has_urgent_lane = has_urgent_lane;

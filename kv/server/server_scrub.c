@@ -25,7 +25,7 @@ void server_scrub_start(struct server *s)
     const struct server_options *o = s->options;
     struct server_scrub *c = &s->scrub;
     buf_init(&c->error, REASON_SIZE - 1);
-    c->key_size = node_dir_read(o->data_dir, "key", c->key, sizeof c->key);
+    c->key_size = node_dir_read(o->dir.path, "key", c->key, sizeof c->key);
     c->due_us = UINT64_MAX;
     server_scrub_plan(s);
 }
@@ -61,10 +61,10 @@ static bool uncache(const char *dir, const char *name)
 static int scrub_files(struct server *s)
 {
     struct server_scrub *c = &s->scrub;
-    const char *dir = s->options->data_dir;
+    const char *dir = s->dir.path;
     uint8_t key[sizeof c->key];
     int err = OK;
-    c->rebuilds = server_heal_rebuilds(s->options);
+    c->rebuilds = datadir_decide_rebuild(dir, s->dir.options->heal).action == HEAL_REBUILD;
     if (!uncache(dir, "key") || !uncache(dir, "members")) {
         return OK; /* until the next round */
     }
@@ -87,8 +87,8 @@ void server_scrub_run(struct server *s)
     buf_clear(&c->error);
     c->step_bytes = 0;
     c->err = c->part == PART_FILES ? scrub_files(s)
-             : c->part == PART_LOG ? logstore_scrub(s->data.log, &c->step_bytes, &c->error)
-                                   : store_scrub(s->data.state, &c->step_bytes, &c->error);
+             : c->part == PART_LOG ? logstore_scrub(s->dir.data.log, &c->step_bytes, &c->error)
+                                   : store_scrub(s->dir.data.state, &c->step_bytes, &c->error);
 }
 
 /* ---- The loop */
@@ -126,9 +126,8 @@ static void end_part(struct server *s)
 {
     struct server_scrub *c = &s->scrub;
     if (c->err == ERR_NOT_FOUND) {
-        DIAG_WARN("%s/members is damaged or missing; this node writes it anew",
-                  s->options->data_dir);
-        s->card_due = s->card.id != 0;
+        DIAG_WARN("%s/members is damaged or missing; this node writes it anew", s->dir.path);
+        s->dir.card_due = s->dir.card.id != 0;
     } else if (c->err != OK && c->err != ERR_CORRUPT) {
         DIAG_WARN("the scrubber leaves a part to its next round: %.*s", (int) c->error.size,
                   c->error.data);

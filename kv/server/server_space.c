@@ -17,17 +17,14 @@
 enum {
     ROUND_PARTS = 8,
     ROOM_PARTS = 5,
-    BUFFER_PARTS = 4, /* not full before the next round empties it */
     SETTLE_LOOKS = 1000,
     SETTLE_LOOK_MS = 5,
     PACE_US = 1000 * 1000,
-    COPY_BUFFERS = 12,    /* LevelDB merges so many write buffers at once, at most, */
-    COPY_MORE = 64 << 20, /* and with them files of the next level */
 };
 
 static uint64_t margin(const struct server *s)
 {
-    return s->space.plan.log_margin;
+    return s->dir.plan.log_margin;
 }
 
 static uint64_t round_size(const struct server *s)
@@ -39,9 +36,9 @@ void server_space_run(void *ctx, struct list *jobs)
 {
     struct server *s = ctx;
     (void) jobs; /* there is only one */
-    s->space.err = logstore_reclaim(s->data.log, round_size(s) / 2);
+    s->space.err = logstore_reclaim(s->dir.data.log, round_size(s) / 2);
     /* Nothing tells when the store has settled, and after a failed write it never does. */
-    for (uint32_t i = 0; i < SETTLE_LOOKS && !logstore_settled(s->data.log); i++) {
+    for (uint32_t i = 0; i < SETTLE_LOOKS && !logstore_settled(s->dir.data.log); i++) {
         uv_sleep(SETTLE_LOOK_MS);
     }
     s->space.began_us = 0;
@@ -53,27 +50,8 @@ void server_space_done(void *ctx, struct job *job)
     (void) job;
     if (s->space.err != OK) {
         server_fail(s, s->space.err, "log database in %s: read failed: %s: %s; " REMEDY,
-                    s->options->data_dir, err_text(s->space.err), logstore_last_error(s->data.log));
+                    s->dir.path, err_text(s->space.err), logstore_last_error(s->dir.data.log));
     }
-}
-
-size_t server_space_write_buffer(const struct server *s)
-{
-    return u64_min(s->options->log_write_buffer, margin(s) / BUFFER_PARTS);
-}
-
-struct space_options server_space_options(const struct server *s)
-{
-    const struct server_options *o = s->options;
-    bool reserve = o->reserve && store_persists(store_by_name(o->state_store));
-    const uint64_t *limits = s->space.plan.limits;
-    return (struct space_options){
-        .quota_bytes = o->replica.space.quota_bytes,
-        .log_bytes = reserve ? limits[SPACE_LOG_KEEP] + margin(s) : 0,
-        .buffer_bytes = 2 * limits[SPACE_STATE_BUFFER], /* of two databases */
-        .copy_bytes = COPY_BUFFERS * limits[SPACE_STATE_BUFFER] + COPY_MORE,
-        .neighbours = s->space.plan.neighbours,
-    };
 }
 
 void server_space_consider(struct server *s, bool trimming)

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/offline/dump.h"
-#include "kv/server/server.h"
+#include "kv/offline/offline.h"
 
 enum { FLUSH_SIZE = 64 << 10, KEY_SIZE_MAX = 256 };
 
@@ -108,14 +108,14 @@ static int run_dump_leveldb(struct cli *cli, const struct cli_args *args)
 
 static int run_check(struct cli *cli, const struct cli_args *args)
 {
-    int err = server_check(args->values[F_DATA_DIR].text, &cli->out, &cli->error);
+    int err = offline_check(args->values[F_DATA_DIR].text, &cli->out, &cli->error);
     return err == OK ? CLI_OK : err == ERR_CORRUPT ? CLI_REFUSED : cli_fail_error(cli, CLI_LOCAL);
 }
 
 static int run_inspect(struct cli *cli, const struct cli_args *args)
 {
     const char *dir = args->words[0];
-    int err = server_inspect(dir, &cli->out, &cli->error);
+    int err = offline_inspect(dir, &cli->out, &cli->error);
     if (err == ERR_NOT_FOUND) {
         buf_clear(&cli->error);
         return cli_fail(cli, CLI_LOCAL,

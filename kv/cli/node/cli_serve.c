@@ -17,6 +17,7 @@
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/store_dir.h"
+#include "kv/offline/offline.h"
 #include "kv/server/server.h"
 #include "net/address.h"
 
@@ -210,11 +211,12 @@ static int map_cluster(struct cli *cli, struct serve *s)
     if (c->cluster.members_count == 0) {
         return CLI_OK;
     }
-    o->identity = (struct identity){
+    o->dir.identity = (struct identity) {
         .node = c->self->id,
         .engine = engine_number(engine_by_name(c->cluster.engine)), /* config_check knew it */
     };
-    (void) snprintf(o->identity.name, sizeof o->identity.name, "%s", c->cluster.name); /* it fits */
+    (void) snprintf(o->dir.identity.name, sizeof o->dir.identity.name, "%s",
+                    c->cluster.name); /* it fits */
     for (uint32_t i = 0; i < c->cluster.members_count; i++) {
         const struct config_member *m = &c->cluster.members[i];
         s->file.members.ids[s->file.members.count++] = m->id;
@@ -306,7 +308,7 @@ static void map_limits(const struct config *c, struct server_options *o)
     o->transport.frame_size_max = (uint32_t) c->limits.frame_bytes_max;
 }
 
-/* Returns server_options.space_defaults: the limits that the file leaves to the node. */
+/* Returns datadir_options.space_defaults: the limits that the file leaves to the node. */
 static uint32_t space_defaults(const struct config *c)
 {
     static const char *const keys[SPACE_LIMITS] = {
@@ -336,7 +338,7 @@ static void map_reloaded(const struct config *c, struct server_options *o)
     o->handshakes_max = (uint32_t) c->limits.handshakes_max;
     o->scrub_pause_us = c->storage.scrub_pause_ms * 1000;
     o->scrub_rate = c->storage.scrub_bytes_per_second;
-    o->space_defaults = space_defaults(c);
+    o->dir.space_defaults = space_defaults(c);
     r->apply_lag_max = c->limits.apply_lag_max;
     r->call_bytes_max = c->limits.call_bytes_max;
     r->compaction.interval_us = c->timing.compaction_ms * 1000;
@@ -355,17 +357,18 @@ static void map_places(const struct config *c, const struct cli_args *args,
         .peer = text_or(args, SERVE_PEER, ""),
         .client = text_or(args, SERVE_CLIENT, ""),
     };
-    o->data_dir = text_or(args, SERVE_DATA_DIR, c->data_dir);
-    o->create = (may_found(args) || o->unasked) && o->join == NULL && c->self->id != 0;
-    o->heal = strcmp(c->node.heal, "auto") == 0;
+    o->dir.path = text_or(args, SERVE_DATA_DIR, c->data_dir);
+    o->dir.create = (may_found(args) || o->unasked) && o->join == NULL && c->self->id != 0;
+    o->dir.heal = strcmp(c->node.heal, "auto") == 0;
     o->trace_path = text_or(args, SERVE_TRACE, c->trace_path);
-    o->log_store = c->storage.log;
-    o->state_store = c->storage.state;
-    o->log_write_buffer = c->storage.log_write_buffer_bytes;
-    o->state_write_buffer = c->storage.state_write_buffer_bytes;
-    o->reserve = c->storage.reserve;
-    o->state_cache = c->storage.state_cache_bytes;
-    o->state_filter_bits = (uint32_t) c->storage.state_filter_bits;
+    o->dir.log_store = c->storage.log;
+    o->dir.state_store = c->storage.state;
+    o->dir.log_write_buffer = c->storage.log_write_buffer_bytes;
+    o->dir.state_write_buffer = c->storage.state_write_buffer_bytes;
+    o->dir.request_bytes = c->limits.request_bytes_max;
+    o->dir.reserve = c->storage.reserve;
+    o->dir.state_cache = c->storage.state_cache_bytes;
+    o->dir.state_filter_bits = (uint32_t) c->storage.state_filter_bits;
     o->listen_peer = text_or(args, SERVE_LISTEN_PEER, c->node.listen_peer);
     o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);
 }
@@ -407,7 +410,7 @@ static int map_gate(struct cli *cli, const struct cli_args *args, struct serve *
     o->replica.gate = (struct formation_gate) {
         .listen_us = (uint64_t) ms * 1000,
         .waits = !v[SERVE_INIT].set &&
-                 (v[SERVE_WAIT_FOR_INIT].set || node_dir_has(o->data_dir, SERVER_NEEDS_INIT)),
+                 (v[SERVE_WAIT_FOR_INIT].set || node_dir_has(o->dir.path, SERVER_NEEDS_INIT)),
     };
     o->unasked = !v[SERVE_INIT].set; /* --wait-for-init needs no warning either */
     return CLI_OK;
@@ -547,7 +550,7 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
     code = code != CLI_OK ? code : map_options(cli, args, s);
     struct review r = {.cli = cli,
                        .config = c,
-                       .data_dir = all ? NULL : o->data_dir,
+                       .data_dir = all ? NULL : o->dir.path,
                        .listen_peer = o->listen_peer,
                        .listen_client = o->listen_client,
                        .findings.arena = &cli->arena};
@@ -592,7 +595,7 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
     if (code == CLI_OK) {
         code = map_options(cli, args, s);
     }
-    code = code != CLI_OK ? code : refuse_etcd_directory(cli, s->options.data_dir);
+    code = code != CLI_OK ? code : refuse_etcd_directory(cli, s->options.dir.path);
     if (code != CLI_OK) {
         return code;
     }
@@ -695,7 +698,8 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
         map_limits(s.config, &s.options);
         map_reloaded(s.config, &s.options);
         map_places(s.config, &args, &s.options);
-        err = server_restore(&s.options, file, first_revision, &cli->error);
+        err =
+            offline_restore(&s.options.dir, &s.options.replica, file, first_revision, &cli->error);
         if (err == OK && c == NULL) {
             err = node_dir_write(path, "alone", bytes_str("Restored as a one-node store.\n"),
                                  &cli->error);
@@ -704,7 +708,7 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
     }
     if (code == CLI_OK && c != NULL) {
         cli_print(cli, "restored member %s of the new cluster '%s' in %.1000s\n", c->self->name,
-                  c->cluster.name, s.options.data_dir);
+                  c->cluster.name, s.options.dir.path);
     } else if (code == CLI_OK) {
         cli_print(cli, "restored a one-node store; start it with: synod serve%s%.1000s\n",
                   dir == NULL ? "" : " --data-dir ", dir == NULL ? "" : dir);

@@ -1,5 +1,5 @@
 /*
- * server_plan.c - measures a node's disks at its start, and gets the limits that fit them from
+ * datadir_space.c - measures a node's disks at its start, and gets the limits that fit them from
  * kv/replica/space_plan.h.
  */
 #include <inttypes.h>
@@ -8,11 +8,16 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "kv/datadir/node_evidence.h"
 #include "kv/disk/store_dir.h"
-#include "kv/server/server_internal.h"
+#include "kv/datadir/datadir.h"
+#include "kv/datadir/node_evidence.h"
+#include "net/address.h"
 
-enum { MIB = 1 << 20 };
+enum {
+    MIB = 1 << 20,
+    COPY_BUFFERS = 12,    /* LevelDB merges so many write buffers at once, at most, */
+    COPY_MORE = 64 << 20, /* and with them files of the next level */
+};
 
 /* Returns the free space of the file system that holds `dir`, or that will hold it. */
 static uint64_t free_near(const char *dir)
@@ -64,51 +69,68 @@ static void count_members(const struct configuration *members, struct space_requ
     request->local_members = local == 0 ? 1 : local;
 }
 
-static struct space_plan plan_for(const struct server_options *o, struct space_request *request)
+static struct space_plan plan_for(struct datadir *d)
 {
+    const struct datadir_options *o = d->options;
+    struct space_request *request = &d->request;
     bool reserves = o->reserve && store_persists(store_by_name(o->state_store));
-    request->limits[SPACE_LOG_KEEP] = o->replica.trim_keep_bytes;
-    request->limits[SPACE_CALLS] = o->replica.call_bytes_max;
-    request->limits[SPACE_UNWRITTEN] = o->replica.unwritten_max;
+    request->limits[SPACE_LOG_KEEP] = d->replica->trim_keep_bytes;
+    request->limits[SPACE_CALLS] = d->replica->call_bytes_max;
+    request->limits[SPACE_UNWRITTEN] = d->replica->unwritten_max;
     request->limits[SPACE_STATE_BUFFER] = o->state_write_buffer;
     request->defaults = reserves ? o->space_defaults : 0;
-    request->request_bytes = o->api.request_bytes_max;
-    request->flush_bytes = o->replica.flush_bytes;
+    request->request_bytes = o->request_bytes;
+    request->flush_bytes = d->replica->flush_bytes;
     return space_plan_make(request);
 }
 
-void server_plan_make(struct server *s, const struct configuration *members)
+void datadir_plan(struct datadir *d, const struct configuration *members)
 {
-    const struct server_options *o = s->options;
-    struct space_request *request = &s->space.request;
+    const struct datadir_options *o = d->options;
+    struct space_request *request = &d->request;
     request->log_on_leveldb =
-        strcmp(o->log_store, "leveldb") == 0 || node_dir_has(o->data_dir, "log/CURRENT");
+        strcmp(o->log_store, "leveldb") == 0 || node_dir_has(d->path, "log/CURRENT");
     count_members(members, request);
-    measure_disks(o->data_dir, request);
-    s->space.plan = plan_for(o, request);
+    measure_disks(d->path, request);
+    d->plan = plan_for(d);
 }
 
-struct replica_options server_plan_options(struct server *s)
+/* Returns what the stores need on the disk. */
+static struct space_options space_options(const struct datadir *d)
 {
-    struct replica_options options = s->options->replica;
+    const struct datadir_options *o = d->options;
+    bool reserve = o->reserve && store_persists(store_by_name(o->state_store));
+    const uint64_t *limits = d->plan.limits;
+    return (struct space_options) {
+        .quota_bytes = d->replica->space.quota_bytes,
+        .log_bytes = reserve ? limits[SPACE_LOG_KEEP] + d->plan.log_margin : 0,
+        .buffer_bytes = 2 * limits[SPACE_STATE_BUFFER], /* of two databases */
+        .copy_bytes = COPY_BUFFERS * limits[SPACE_STATE_BUFFER] + COPY_MORE,
+        .neighbours = d->plan.neighbours,
+    };
+}
+
+struct replica_options datadir_replica_options(struct datadir *d)
+{
+    struct replica_options options = *d->replica;
     /* Of the planned limits, only limits.call_bytes_max can change while the node runs. */
-    options.call_bytes_max = plan_for(s->options, &s->space.request).limits[SPACE_CALLS];
-    options.trim_keep_bytes = s->space.plan.limits[SPACE_LOG_KEEP];
-    options.unwritten_max = s->space.plan.limits[SPACE_UNWRITTEN];
-    options.space = server_space_options(s);
+    options.call_bytes_max = plan_for(d).limits[SPACE_CALLS];
+    options.trim_keep_bytes = d->plan.limits[SPACE_LOG_KEEP];
+    options.unwritten_max = d->plan.limits[SPACE_UNWRITTEN];
+    options.space = space_options(d);
     return options;
 }
 
-void server_plan_log(const struct server *s)
+void datadir_log_plan(const struct datadir *d)
 {
-    const struct space_request *request = &s->space.request;
-    const uint64_t *limits = s->space.plan.limits;
-    if (s->space.plan.scaled) {
+    const struct space_request *request = &d->request;
+    const uint64_t *limits = d->plan.limits;
+    if (d->plan.scaled) {
         DIAG_INFO("the disk of %s%s is small (%" PRIu64 " MiB), so this node has lowered its "
                   "defaults: limits.log_keep_bytes is %" PRIu64 " KiB, limits.call_bytes_max "
                   "%" PRIu64 " KiB, limits.state_unwritten_bytes_max %" PRIu64 " KiB, and "
                   "storage.state_write_buffer_bytes %" PRIu64 " KiB",
-                  s->options->data_dir, request->log_capacity < request->capacity ? "/log" : "",
+                  d->path, request->log_capacity < request->capacity ? "/log" : "",
                   u64_min(request->capacity, request->log_capacity) / MIB,
                   limits[SPACE_LOG_KEEP] / 1024, limits[SPACE_CALLS] / 1024,
                   limits[SPACE_UNWRITTEN] / 1024, limits[SPACE_STATE_BUFFER] / 1024);
