@@ -255,6 +255,30 @@ int datadir_open_read_only(struct datadir *d, bool running, struct buf *error)
                                                 : node_data_open(&options, &d->data, error);
 }
 
+/* ---- The member file of a running node */
+
+bool datadir_card_outdated(const struct datadir *d, const struct configuration *now)
+{
+    return (d->card.id == 0 || now->number != d->card.members.number) &&
+           configuration_key(now, d->data.id) != NULL;
+}
+
+void datadir_update_card(struct datadir *d, const struct configuration *now)
+{
+    struct node_card *card = &d->card;
+    const bool first = card->id == 0;
+    ASSERT(datadir_card_outdated(d, now));
+    card->id = d->data.id;
+    card->identity = *logstore_identity(d->data.log);
+    card->sessions_max = d->machine.sessions_max;
+    card->ticket = d->found.ticket;
+    node_card_set(card, now);
+    if (!first ||
+        !bytes_equal(bytes_of(card->bytes, card->size), bytes_of(d->found.bytes, d->found.size))) {
+        d->card_due = true;
+    }
+}
+
 /* ---- Directories that must not serve */
 
 #define GIVEN_UP "the cluster was repaired without this node"

@@ -77,6 +77,12 @@ MUST_USE int datadir_open(struct datadir *d, struct buf *error);
  * of datadir_prepare and datadir_open. */
 MUST_USE int datadir_open_read_only(struct datadir *d, bool running, struct buf *error);
 
+/* Whether `card` lacks this configuration, of which the node is a member. */
+bool datadir_card_outdated(const struct datadir *d, const struct configuration *now);
+
+/* Puts an outdated card right, and sets `card_due` unless the file is as it should be. */
+void datadir_update_card(struct datadir *d, const struct configuration *now);
+
 /* Returns options for node_data_open or node_data_join, with which the key goes into d->key. */
 struct node_data_options datadir_data_options(struct datadir *d);
 

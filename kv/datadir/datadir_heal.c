@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "kv/disk/remedy.h"
-#include "kv/disk/store_dir.h"
 #include "kv/datadir/datadir.h"
 #include "kv/datadir/node_move.h"
+#include "kv/disk/remedy.h"
+#include "kv/disk/store_dir.h"
 #include "net/tls/tls.h"
 
 bool datadir_is_volatile(const struct datadir *d)

@@ -8,9 +8,9 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "kv/disk/store_dir.h"
 #include "kv/datadir/datadir.h"
 #include "kv/datadir/node_evidence.h"
+#include "kv/disk/store_dir.h"
 #include "net/address.h"
 
 enum {

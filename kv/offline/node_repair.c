@@ -14,14 +14,14 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "kv/datadir/datadir.h"
 #include "kv/disk/log/logstore_salvage.h"
 #include "kv/membership/join.h"
-#include "kv/datadir/datadir.h"
 #include "kv/offline/revision_leap.h"
 #include "kv/state/rows.h"
 #include "net/address.h"
-#include "net/tls/tls.h"
 #include "net/peer/transport.h"
+#include "net/tls/tls.h"
 
 enum { PROBE_MS = 2000 };
 

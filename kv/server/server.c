@@ -16,10 +16,6 @@
 
 #include <inttypes.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 #include <uv.h>
@@ -28,16 +24,12 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "base/version.h"
-#include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
-#include "net/tls/tls.h"
 
 enum {
     TURN_ROUNDS_MAX = 16,
     ERROR_MAX = 4096,
     GOODBYE_US = 500 * 1000, /* stopping: clients have this long to leave after the last call */
-    SLEPT_US = 10 * 1000,
     FILES_MIN = 128,
     FILES_OWN = 64, /* stores, threads, listeners; about 25, more to compact or take a snapshot */
 };
@@ -49,98 +41,9 @@ struct server_loop {
     bool removed;
     bool stopping;
     bool closed;
-    uint64_t tick_us; /* the time that the replica knows */
     uint64_t grace_end_us;
     uint64_t goodbye_end_us;
-    uint32_t configuration; /* as last logged, like the next four */
-    uint32_t leader;
-    uint64_t epoch;
-    uint32_t snapshot_from;
-    uint64_t snapshots;
-    uint64_t priority_hand_overs; /* as last logged */
-    bool refusing;                /* as last logged */
 };
-
-uint64_t server_now_us(void)
-{
-    return uv_hrtime() / 1000;
-}
-
-void server_fail(struct server *s, int err, const char *format, ...)
-{
-    char text[DIAG_TEXT_MAX];
-    va_list args;
-
-    if (s->fatal != OK) {
-        return;
-    }
-    va_start(args, format);
-    (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
-    va_end(args);
-    s->fatal = err;
-    s->serving = false;
-    ERR_IGNORE(buf_append(&s->error, (const uint8_t *) text, strlen(text)));
-}
-
-void server_fail_replica(struct server *s, int err)
-{
-    struct replica_status status;
-    replica_status(s->replica, &status);
-    if (err == ERR_DIVERGED) {
-        server_fail(s, err,
-                    "state database in %s: a majority of the members has another state; " REMEDY,
-                    s->dir.path);
-    } else if (err == ERR_CORRUPT) {
-        server_fail(s, ERR_STATE_DAMAGED, "state database in %s: a row is damaged", s->dir.path);
-    } else if (err == ERR_VERSION && status.format > FORMAT_NEWEST) {
-        server_fail(s, err, "data directory %s: " FORMAT_LACKED, s->dir.path, status.format,
-                    FORMAT_NEWEST);
-    } else if (err == ERR_FORKED) {
-        server_fail(s, err,
-                    "data directory %s: another member has another configuration of the same "
-                    "number, so the cluster has two histories; this happens when nodes run from "
-                    "old copies of their data; keep all directories, and start only the nodes "
-                    "of one history: their logs show each configuration",
-                    s->dir.path);
-    } else {
-        server_fail(s, err,
-                    "the log holds an entry that this version of synod cannot apply: %s; run the "
-                    "version that wrote it",
-                    err_text(err));
-    }
-}
-
-uint64_t server_wall_us(void)
-{
-    uv_timeval64_t now = {0};
-    ERR_IGNORE(uv_gettimeofday(&now)); /* cannot fail */
-    return (uint64_t) now.tv_sec * 1000000 + (uint64_t) now.tv_usec;
-}
-
-static void figures(void *ctx, struct api_figures *ret_figures)
-{
-    struct server *s = ctx;
-    struct replica_status status;
-    replica_status(s->replica, &status);
-    *ret_figures = (struct api_figures) {
-        .disk_size = u64_max(s->disk_size, status.size_in_use),
-        .cluster = logstore_identity(s->dir.data.log)->name,
-        .settings = s->options->settings,
-        .sessions_max = s->dir.machine.sessions_max,
-        .certificate_expiry_s = server_tls_expiry_s(s->process->tls),
-        .log_syncs = s->log_syncs,
-        .log_sync_bounds = &server_sync_bounds,
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(s->peers); i++) {
-        const struct server_peer *p = &s->peers[i];
-        ret_figures->links[i] = (struct api_link){.id = p->id,
-                                                  .up = p->linked,
-                                                  .beyond_log = p->beyond_log,
-                                                  .round_trip_us = p->round_trip_us,
-                                                  .error = p->news.reason};
-    }
-    server_scrub_figures(s, ret_figures);
-}
 
 static void on_idle(uv_idle_t *idle)
 {
@@ -150,154 +53,6 @@ static void on_idle(uv_idle_t *idle)
 static void on_timer(uv_timer_t *timer)
 {
     (void) timer; /* wakes the loop; the turn does the work */
-}
-
-static void log_beyond_log(struct server_peer *p, const struct replica_peer_status *peer,
-                           uint64_t log_first)
-{
-    bool beyond =
-        peer->heard_us != 0 && !peer->present && !peer->leaving && peer->applied + 1 < log_first;
-    if (beyond && !p->beyond_log) {
-        DIAG_WARN("node %u (%s) is further behind than the log here reaches: it was last heard at "
-                  "entry %" PRIu64 "; start it, and it catches up by a snapshot",
-                  p->id, p->name, peer->applied);
-    }
-    p->beyond_log = beyond;
-}
-
-static void log_snapshots_out(struct server *s, const struct replica_status *status)
-{
-    for (uint32_t i = 0; i < status->peers_count; i++) {
-        const struct replica_peer_status *peer = &status->peers[i];
-        struct server_peer *p = server_peer(s, peer->id);
-        if (p != NULL) {
-            log_beyond_log(p, peer, status->log_first);
-        }
-        if (p == NULL || peer->snapshot == p->sending) {
-            continue;
-        }
-        p->sending = peer->snapshot;
-        if (peer->snapshot) {
-            DIAG_INFO("sending a snapshot to node %u (%s): the log here begins at entry %" PRIu64
-                      ", and that node needs older ones",
-                      peer->id, server_node_name(s, peer->id), status->log_first);
-        } else {
-            DIAG_INFO("no longer sending a snapshot to node %u (%s)", peer->id,
-                      server_node_name(s, peer->id));
-        }
-    }
-}
-
-static void log_snapshot_in(struct server *s, const struct replica_status *status)
-{
-    struct server_loop *h = s->handles;
-    uint32_t from = status->snapshot_from;
-    if (status->snapshots != h->snapshots) {
-        DIAG_INFO("installed the snapshot of node %u (%s): %" PRIu64 " keys at revision %" PRId64,
-                  h->snapshot_from, server_node_name(s, h->snapshot_from), status->keys,
-                  status->revision);
-    } else if (from == h->snapshot_from) {
-        return;
-    } else if (h->snapshot_from != 0) {
-        DIAG_INFO("gave up the snapshot of node %u (%s); this node keeps its state",
-                  h->snapshot_from, server_node_name(s, h->snapshot_from));
-    }
-    if (from != 0 && status->stateless) {
-        DIAG_INFO("rebuilding the state by a snapshot from node %u (%s)", from,
-                  server_node_name(s, from));
-    } else if (from != 0) {
-        DIAG_WARN("catching up by a snapshot from node %u (%s), whose log no longer has entry "
-                  "%" PRIu64,
-                  from, server_node_name(s, from), status->consensus.commit + 1);
-    }
-    h->snapshots = status->snapshots;
-    h->snapshot_from = from;
-}
-
-/* R5: nobody can know yet which state is right. */
-static void log_refusing(const struct replica_status *status)
-{
-    uint64_t index = 0;
-    DIAG_ERROR("clients are refused: the state of this node differs from that of another, and no "
-               "majority has decided yet which of the two is right");
-    for (uint32_t i = 0; i < status->peers_count; i++) {
-        if (status->peers[i].differs != 0) {
-            index = u64_max(index, status->peers[i].differs);
-            DIAG_ERROR("node %u has another state than this node at index %" PRIu64,
-                       status->peers[i].id, status->peers[i].differs);
-        }
-    }
-    for (uint32_t i = 0; i < status->peers_count; i++) {
-        if (status->peers[i].differs == 0 && status->peers[i].agreed < index) {
-            DIAG_ERROR("waiting for node %u to show its state; start it if it is down",
-                       status->peers[i].id);
-        }
-    }
-}
-
-/* R5: which member has a wrong state. */
-static void log_states(struct server *s, const struct replica_status *status)
-{
-    struct server_loop *h = s->handles;
-    for (uint32_t i = 0; i < status->peers_count; i++) {
-        const struct replica_peer_status *peer = &status->peers[i];
-        struct server_peer *p = server_peer(s, peer->id);
-        if (p != NULL && peer->differs == 0) {
-            p->odd = false;
-        } else if (p != NULL && !p->odd && !status->contested) {
-            p->odd = true;
-            DIAG_ERROR("node %u has a wrong state: at index %" PRIu64 " it differs from that of "
-                       "a majority, which goes on without it",
-                       peer->id, peer->differs);
-        }
-    }
-    if (status->refusing && !h->refusing) {
-        log_refusing(status);
-    } else if (!status->refusing && h->refusing) {
-        DIAG_INFO("a majority has confirmed the state of this node: it serves clients again");
-    }
-    h->refusing = status->refusing;
-}
-
-static void log_configuration(struct server *s, const struct consensus_status *c)
-{
-    if (c->configuration != s->handles->configuration) {
-        s->handles->configuration = c->configuration;
-        DIAG_INFO("configuration %u has begun, engine %s", c->configuration,
-                  engine_name(engine_by_id(c->engine)));
-    }
-}
-
-/* One line for each change of the leader or its epoch. */
-static void log_leader(struct server *s, const struct consensus_status *c)
-{
-    struct server_loop *h = s->handles;
-    uint64_t epoch = epoch_local(c->epoch);
-    if (c->changing || !engine_has_leader(engine_by_id(c->engine))) {
-        return; /* nobody waits for an election */
-    }
-    if (c->leader == h->leader && (c->epoch == h->epoch || c->leader == 0)) {
-        return;
-    }
-    h->leader = c->leader;
-    h->epoch = c->epoch;
-    if (c->leader == 0) {
-        DIAG_INFO("no leader; waiting for an election");
-    } else if (c->engine == ENGINE_RAFT) {
-        DIAG_INFO("node %u (%s) leads, term %" PRIu64, c->leader, server_node_name(s, c->leader),
-                  epoch);
-    } else {
-        DIAG_INFO("node %u (%s) leads, ballot %" PRIu64 ".%u", c->leader,
-                  server_node_name(s, c->leader), ballot_round(epoch), ballot_node(epoch));
-    }
-}
-
-static void log_hand_over(struct server *s, const struct replica_status *status)
-{
-    if (status->priority_hand_overs > s->handles->priority_hand_overs) {
-        DIAG_INFO("handing over to a voter of higher priority");
-    }
-    s->handles->priority_hand_overs = status->priority_hand_overs;
 }
 
 static void begin_stop(struct server *s, const char *why)
@@ -310,29 +65,26 @@ static void begin_stop(struct server *s, const char *why)
     h->stopping = true;
     h->grace_end_us = server_now_us() + s->options->grace_us;
     h->goodbye_end_us = u64_min(h->grace_end_us, server_now_us() + GOODBYE_US);
-    replica_stop(s->replica);
-    server_clients_shutdown(s);
+    replica_stop(s->context.replica);
+    client_port_shutdown(&s->clients);
 }
 
 static void follow_status(struct server *s)
 {
     struct replica_status status;
-    replica_status(s->replica, &status);
-    log_snapshots_out(s, &status);
-    log_snapshot_in(s, &status);
-    server_peer_await(s, &status);
-    log_states(s, &status);
-    server_alarm_note(s, &status);
-    log_configuration(s, &status.consensus);
-    log_hand_over(s, &status);
-    log_leader(s, &status.consensus);
+    replica_status(s->context.replica, &status);
+    status_log_update(&s->status_log, &status);
     if (status.begun) {
-        server_members_note(s);
-        server_disk_save_card(s);
-        server_disk_ask_scrub(s, s->handles->tick_us);
+        const struct configuration *members = replica_members(s->context.replica);
+        if (datadir_card_outdated(&s->dir, members)) {
+            status_log_members(&s->status_log, members);
+            datadir_update_card(&s->dir, members);
+        }
+        disk_workers_save_card(&s->disk);
+        disk_workers_scrub(&s->disk, s->context.tick_us);
     }
     if (status.disk.may_mend && !s->handles->stopping) {
-        server_scrub_mend(s);
+        scrubber_fail_if_damaged(&s->scrubber);
     }
     if (status.removed) {
         s->handles->removed = true;
@@ -344,11 +96,11 @@ static void follow_status(struct server *s)
 static void set_timer(struct server *s, uint64_t now)
 {
     struct server_loop *h = s->handles;
-    uint64_t deadline = replica_deadline(s->replica);
+    uint64_t deadline = replica_deadline(s->context.replica);
     /* Until the cluster has begun, nothing scrubs, and the log says now and then whom it lacks. */
-    deadline = u64_min(deadline, replica_phase(s->replica) == FORMATION_BEGUN
-                                     ? s->scrub.due_us
-                                     : now + (s->await_ms - uv_now(s->loop)) * 1000);
+    deadline = u64_min(deadline, replica_phase(s->context.replica) == FORMATION_BEGUN
+                                     ? s->scrubber.due_us
+                                     : now + (s->status_log.await_ms - uv_now(s->loop)) * 1000);
     deadline = u64_min(deadline, api_deadline(s->api));
     if (h->stopping) {
         deadline = u64_min(deadline, now < h->goodbye_end_us ? h->goodbye_end_us : h->grace_end_us);
@@ -364,14 +116,14 @@ static void close_all(struct server *s)
         return;
     }
     h->closed = true;
-    s->serving = false;
+    s->started = false;
     s->doing = NULL;
-    server_disk_stop(s); /* what is queued still becomes durable */
-    server_clients_close(s);
-    if (s->transport != NULL) {
-        transport_close(s->transport, NULL, NULL);
-        s->transport = NULL;
-    }
+    struct worker *passwords = s->password_worker;
+    s->password_worker = NULL; /* first, so that the last password begins no other */
+    worker_close(passwords);
+    disk_workers_stop(&s->disk); /* what is queued still becomes durable */
+    client_port_close(&s->clients);
+    peer_links_close(&s->links);
     uv_close((uv_handle_t *) &h->prepare, NULL);
     uv_close((uv_handle_t *) &h->timer, NULL);
     uv_close((uv_handle_t *) &h->idle, NULL);
@@ -383,7 +135,7 @@ static void configure(struct server *s, const struct configuration *configuratio
 {
     int err = logstore_configure(s->dir.data.log, configuration);
     if (err != OK) {
-        server_fail(s, err,
+        server_fail(&s->context, err,
                     "log database in %s: write failed: %s: %s; mend the disk and start the "
                     "node again",
                     s->dir.path, err_text(err), logstore_last_error(s->dir.data.log));
@@ -392,38 +144,39 @@ static void configure(struct server *s, const struct configuration *configuratio
     if (configuration->begun) {
         DIAG_INFO("the cluster has begun: its id is %016" PRIx64, configuration->cluster_id);
     }
-    replica_configured(s->replica);
+    replica_configured(s->context.replica);
 }
 
 static void carry_out(struct server *s)
 {
+    struct replica *replica = s->context.replica;
     struct replica_output output;
-    for (uint32_t round = 0; round < TURN_ROUNDS_MAX && s->fatal == OK; round++) {
+    for (uint32_t round = 0; round < TURN_ROUNDS_MAX && s->context.fatal == OK; round++) {
         /* Work that is too much for one turn goes on in the next, so that others get their turn. */
-        if (round > 0 && (replica_busy(s->replica) || !replica_has_output(s->replica))) {
+        if (round > 0 && (replica_busy(replica) || !replica_has_output(replica))) {
             break;
         }
-        int err = replica_take(s->replica, &output);
+        int err = replica_take(replica, &output);
         if (err != OK) {
-            server_fail_replica(s, err);
+            server_fail_replica(&s->context, err);
             break;
         }
         if (output.configuration != NULL) {
             configure(s, output.configuration);
         }
         if (output.peers) {
-            server_members_dial(s);
+            peer_links_update(&s->links);
         }
         if (output.greet) {
-            transport_redial(s->transport);
+            transport_redial(s->links.transport);
         }
-        server_disk_carry_out(s, &output);
+        disk_workers_carry_out(&s->disk, &output);
         api_clock(s->api, server_now_us());
         for (uint32_t i = 0; i < output.replies_count; i++) {
             api_reply(s->api, &output.replies[i]);
-            server_clients_bound(s);
+            client_port_bound(&s->clients);
         }
-        server_peer_send(s, &output.messages);
+        peer_links_send(&s->links, &output.messages);
         api_work(s->api);
     }
 }
@@ -433,24 +186,15 @@ static void carry_out(struct server *s)
 static bool may_close(const struct server *s, uint64_t now)
 {
     const struct server_loop *h = s->handles;
-    bool calls = !replica_idle(s->replica) || api_calls_open(s->api);
-    if (!calls && !replica_needed(s->replica)) {
-        return s->clients_count == 0 || now >= h->goodbye_end_us;
+    bool calls = !replica_idle(s->context.replica) || api_calls_open(s->api);
+    if (!calls && !replica_needed(s->context.replica)) {
+        return s->clients.count == 0 || now >= h->goodbye_end_us;
     }
     if (now >= h->grace_end_us) {
         DIAG_WARN("timing.grace_ms is over: this node stops although %s",
                   calls ? "requests are open" : "the others have not taken over");
     }
     return now >= h->grace_end_us;
-}
-
-void server_wake(struct server *s)
-{
-    uint64_t now = server_now_us();
-    if (now - s->handles->tick_us > SLEPT_US && s->fatal == OK) {
-        s->handles->tick_us = now;
-        replica_tick(s->replica, now);
-    }
 }
 
 static void turn(uv_prepare_t *prepare)
@@ -461,32 +205,32 @@ static void turn(uv_prepare_t *prepare)
     if (h->closed) {
         return;
     }
-    if (s->fatal == OK) {
-        h->tick_us = now;
-        replica_tick(s->replica, now);
+    if (s->context.fatal == OK) {
+        s->context.tick_us = now;
+        replica_tick(s->context.replica, now);
         api_tick(s->api, now);
         carry_out(s);
     }
-    if (s->fatal != OK) {
+    if (s->context.fatal != OK) {
         close_all(s);
         return;
     }
     if (h->stopping && api_calls_open(s->api)) {
         h->goodbye_end_us = u64_min(h->grace_end_us, now + GOODBYE_US);
     }
-    transport_flush(s->transport);
+    transport_flush(s->links.transport);
     follow_status(s);
-    server_disk_ask_size(s, now);
-    server_clients_flush(s);
+    disk_workers_measure(&s->disk, now);
+    client_port_flush(&s->clients);
     if (s->trace != NULL) {
         trace_json_flush(s->trace);
     }
     if (h->stopping && may_close(s, now)) {
-        server_clients_dismiss(s);
+        client_port_dismiss(&s->clients);
         close_all(s);
         return;
     }
-    bool busy = replica_busy(s->replica) || replica_has_output(s->replica);
+    bool busy = replica_busy(s->context.replica) || replica_has_output(s->context.replica);
     ERR_IGNORE(busy ? uv_idle_start(&h->idle, on_idle) : uv_idle_stop(&h->idle)); /* cannot fail */
     set_timer(s, now);
 }
@@ -500,7 +244,7 @@ static void on_signal(uv_signal_t *handle, int number)
     if (s->handles->closed) {
         return;
     }
-    if (!s->serving) {
+    if (!server_serving(s)) {
         uv_stop(s->loop); /* it waits for its address, or for an id */
     } else if (second) {
         DIAG_INFO("second signal: stopping at once");
@@ -535,19 +279,19 @@ static int share_files(struct server *s, struct buf *error)
     uint64_t peers = UINT64_C(4) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
                      TRANSPORT_STRANGERS_MAX;
     files -= u64_min(files, FILES_OWN + files / 5 + peers);
-    s->clients_max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
+    s->clients.max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
     return OK;
 }
 
 void server_take_options(struct server *s)
 {
     server_tls_move(s->process->tls, &s->options->tls);
-    if (s->serving) { /* else the start reads them */
+    if (server_serving(s)) { /* else the start reads them */
         const struct replica_options replica = datadir_replica_options(&s->dir);
-        replica_reload(s->replica, &replica);
+        replica_reload(s->context.replica, &replica);
         api_reload(s->api, &s->options->api);
-        server_scrub_plan(s);
-        ERR_IGNORE(share_files(s, &s->error)); /* it has worked at the start */
+        scrubber_plan(&s->scrubber);
+        ERR_IGNORE(share_files(s, &s->context.error)); /* it has worked at the start */
     }
 }
 
@@ -567,6 +311,31 @@ static int keep_tls(struct server *s, struct buf *error)
     return had || !s->options->api.tls ? OK : node_dir_write(dir, "tls", text, error);
 }
 
+static void password_run(void *api, struct list *jobs)
+{
+    (void) jobs; /* there is only one */
+    api_password_hash(api);
+}
+
+static void password_done(void *ctx, struct job *job)
+{
+    struct server *s = ctx;
+    (void) job;
+    if (s->password_worker != NULL) {
+        api_clock(s->api, server_now_us());
+        api_password_done(s->api);
+    }
+}
+
+static void hash_password(void *ctx)
+{
+    struct server *s = ctx;
+    if (s->password_worker != NULL) {
+        int err = worker_submit(s->password_worker, &s->password_job);
+        ASSERT(err == OK); /* the API asks for one at a time */
+    }
+}
+
 static int start(struct server *s, struct buf *error)
 {
     struct api_options api = s->options->api;
@@ -576,58 +345,44 @@ static int start(struct server *s, struct buf *error)
     if (err != OK) {
         return err;
     }
-    s->disk_size = store_disk_size(s->dir.data.state);
-    server_scrub_start(s);
+    scrubber_init(&s->scrubber, &s->context);
     api.seed = s->options->transport.seed + s->dir.data.id + (s->dir.data.incarnation << 32);
-    api.figures = figures;
+    api.figures = server_figures;
     api.metrics = server_metrics;
     api.usage = server_usage;
-    api.hash = server_hash_password;
+    api.hash = hash_password;
     api.wall_us = server_wall_us;
     api.ctx = s;
-    s->api = api_new(&api, s->replica);
-    err = server_disk_start(s, error);
+    s->api = api_new(&api, s->context.replica);
+    const struct worker_options passwords = {.name = "synod-password",
+                                             .queue_max = 1,
+                                             .run = password_run,
+                                             .done = password_done,
+                                             .ctx = s,
+                                             .state = s->api};
+    err = disk_workers_start(&s->disk, &s->context, &s->scrubber, error);
+    err = err != OK ? err : worker_new(s->loop, &passwords, &s->password_worker, error);
     if (err != OK) {
         return err;
     }
-    replica_tick(s->replica, server_now_us());
+    replica_tick(s->context.replica, server_now_us());
     api_tick(s->api, server_now_us());
-    err = server_peer_start(s, error);
-    return err != OK ? err : server_clients_start(s, error);
+    err = peer_links_start(&s->links, &s->context, &s->disk, &s->peer_place, error);
+    if (err != OK) {
+        return err;
+    }
+    status_log_init(&s->status_log, &s->context, &s->links);
+    return client_port_start(&s->clients, &s->context, s->api, s->process->tls, error);
 }
 
 static void log_start(struct server *s)
 {
     const struct server_options *o = s->options;
-    struct replica_status status;
-    replica_status(s->replica, &status);
-    const char *engine = engine_name(engine_by_id(status.consensus.engine));
-    s->handles->configuration = status.consensus.configuration;
-    DIAG_INFO("node %u (%s), configuration %u, engine %s, start %" PRIu64 ": %s %s with %" PRIu64
-              " keys at revision %" PRId64 ", log up to entry %" PRIu64 ", applied up to %" PRIu64,
-              s->dir.data.id, s->name, status.consensus.configuration, engine,
-              s->dir.data.incarnation, s->dir.data.created ? "created" : "opened", o->dir.path,
-              status.keys, status.revision, status.consensus.last, status.applied);
-    if (o->dir.identity.engine != 0 && status.consensus.engine != o->dir.identity.engine) {
-        DIAG_INFO("the file names engine %s, which counts only for a new cluster; this node goes "
-                  "on with %s, as its data says; 'synod cluster engine' changes the engine",
-                  engine_name(engine_by_id(o->dir.identity.engine)), engine);
-    }
-    datadir_log_plan(&s->dir);
-    uint64_t first = o->replica.first_revision;
-    if (status.begun && first != 0 && first != status.first_revision) {
-        DIAG_WARN("first revision %" PRIu64
-                  " counts only for a new cluster; this one has begun at %" PRIu64,
-                  first, u64_max(status.first_revision, 1));
-    }
-    if (status.stateless) {
-        DIAG_WARN("this node has no state: calls wait for a peer that has applied entry %" PRIu64,
-                  status.log_first - 1);
-    }
+    status_log_start(&s->status_log);
     DIAG_INFO("serving clients on %s%s, peers on %s", o->api.tls ? "https://" : "",
-              address_text(s->client_place.host.text, s->client_place.port).text,
+              address_text(s->clients.place.host.text, s->clients.place.port).text,
               address_text(s->peer_place.host.text, s->peer_place.port).text);
-    if (!o->api.tls && !address_is_loopback(s->client_place.host.text)) {
+    if (!o->api.tls && !address_is_loopback(s->clients.place.host.text)) {
         DIAG_WARN("this node listens beyond loopback without TLS: others on the network can read "
                   "and change its clients' traffic; 'synod cert --help' says how to turn TLS on");
     }
@@ -635,21 +390,21 @@ static void log_start(struct server *s)
 
 static void release(struct server *s)
 {
-    server_clients_free(s);
+    client_port_release(&s->clients);
     api_free(s->api);
-    replica_free(s->replica);
-    if (s->fatal == ERR_STALE) {
+    replica_free(s->context.replica);
+    if (s->context.fatal == ERR_STALE) {
         /* Else it would come nearer to what it forgot with each start, and pass at last. If this
          * fails, a peer detects it again at the next start, as a rule. */
-        ERR_IGNORE(logstore_condemn(s->dir.data.log, s->stale_seen, s->stale_configuration));
+        ERR_IGNORE(
+            logstore_condemn(s->dir.data.log, s->links.stale_seen, s->links.stale_configuration));
     }
     trace_json_free(s->trace);
     node_snapshot_abandon(&s->dir.data);
     datadir_release(&s->dir);
-    arena_release(&s->peer_arena);
-    buf_release(&s->peer_head);
-    buf_release(&s->scrub.error);
-    buf_release(&s->error);
+    peer_links_release(&s->links);
+    scrubber_release(&s->scrubber);
+    buf_release(&s->context.error);
 }
 
 static int serve(struct server *s, struct buf *error)
@@ -659,37 +414,39 @@ static int serve(struct server *s, struct buf *error)
     if (err != OK) {
         return err;
     }
-    s->serving = true;
+    s->started = true;
     ERR_IGNORE(uv_prepare_start(&s->handles->prepare, turn)); /* cannot fail */
     log_start(s);
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
-    bool given_up = s->fatal == ERR_FORKED && configuration_forced(replica_members(s->replica));
-    if (!given_up && (s->fatal != OK || !s->handles->removed)) {
-        ERR_IGNORE(buf_append(error, s->error.data, s->error.size));
-        return s->fatal;
+    bool given_up =
+        s->context.fatal == ERR_FORKED && configuration_forced(replica_members(s->context.replica));
+    if (!given_up && (s->context.fatal != OK || !s->handles->removed)) {
+        ERR_IGNORE(buf_append(error, s->context.error.data, s->context.error.size));
+        return s->context.fatal;
     }
     struct replica_status status;
-    replica_status(s->replica, &status);
-    err = given_up
-              ? datadir_give_up(&s->dir, replica_members(s->replica), status.consensus.last, error)
-              : node_dir_write(dir, "removed", bytes_str("The cluster has removed this member.\n"),
-                               error);
+    replica_status(s->context.replica, &status);
+    err = given_up ? datadir_give_up(&s->dir, replica_members(s->context.replica),
+                                     status.consensus.last, error)
+                   : node_dir_write(dir, "removed",
+                                    bytes_str("The cluster has removed this member.\n"), error);
     bool successor = server_ticket_unspent(s) || node_dir_has(dir, "joining/key");
     return err == OK && (successor || given_up) ? datadir_was_removed(&s->dir, error) : err;
 }
 
-/* One life. It serves, unless the last one has ended with a `cause`. */
+/* One run. It serves, unless the last one has ended with a `cause`. */
 static int live(struct server *s, int cause, struct buf *error)
 {
     struct server_loop *h = s->handles;
     *h = (struct server_loop){.prepare.data = s};
-    *s = (struct server){.options = s->options,
-                         .loop = s->loop,
-                         .process = s->process,
-                         .handles = h,
-                         .timer = &h->timer};
+    *s = (struct server) {.options = s->options,
+                          .loop = s->loop,
+                          .process = s->process,
+                          .context = {.options = s->options, .loop = s->loop, .dir = &s->dir},
+                          .handles = h,
+                          .timer = &h->timer};
     datadir_init(&s->dir, &s->options->dir, &s->options->replica);
-    buf_init(&s->error, ERROR_MAX);
+    buf_init(&s->context.error, ERROR_MAX);
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
@@ -736,7 +493,7 @@ int server_run(const struct server_options *options, struct buf *error)
         signals[i].data = &s;
         ERR_IGNORE(uv_signal_init(&loop, &signals[i])); /* the loop has made the pipe */
         ERR_IGNORE(uv_signal_start(&signals[i], on_signal, numbers[i])); /* the number is legal */
-        uv_unref((uv_handle_t *) &signals[i]); /* they outlast each life */
+        uv_unref((uv_handle_t *) &signals[i]);                           /* they outlast each run */
     }
     process.started_s = server_wall_us() / 1000000;
     int err = server_tls_new(&options->tls, options->tls_role, &process.tls, error);

@@ -3,10 +3,9 @@
  * (kv/replica/replica).
  *
  * Nothing is decided here: bytes go in, what replica_take() hands over is carried out. server.c has
- * the turn and the life cycle, server_conn.c the client connections, server_peer.c the peers,
- * server_members.c their changes, server_disk.c the workers, node_*.c what is on disk.
- * server_notify.c talks to a service manager, and server_reload.c serves SIGHUP.
- * server_heal.c and server_claim.c get an id for a node that has no data to serve from.
+ * the turn and the life cycle, and calls the modules client_port, peer_links, disk_workers,
+ * scrubber and status_log. server_notify.c talks to a service manager, and server_reload.c serves
+ * SIGHUP. server_heal.c and server_claim.c get an id for a node that has no data to serve from.
  */
 #ifndef SYNOD_KV_SERVER_SERVER_H
 #define SYNOD_KV_SERVER_SERVER_H
@@ -14,11 +13,11 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "kv/api/api.h"
-#include "kv/replica/replica.h"
 #include "kv/datadir/datadir.h"
+#include "kv/replica/replica.h"
 #include "kv/server/ticket.h"
-#include "net/tls/tls_channel.h"
 #include "net/peer/transport.h"
+#include "net/tls/tls_channel.h"
 
 /* The file in a data directory that a node has made while it waited for the order to begin. */
 #define SERVER_NEEDS_INIT "needs-init"

@@ -259,7 +259,7 @@ static int ask(struct claim *c)
         return err;
     }
     for (uint32_t i = 0; i < c->contacts_count; i++) {
-        server_dial(transport, i + 1, c->contacts[i].address);
+        peer_dial(transport, i + 1, c->contacts[i].address);
     }
     uv_update_time(s->loop);
     c->began_ms = uv_now(s->loop);

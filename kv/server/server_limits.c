@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 #include "base/diag.h"
-#include "kv/server/server_internal.h"
+#include "kv/server/peer_links.h"
 
 static const char *const names[PEER_LIMITS] = {
     [PEER_LIMIT_QUOTA_BYTES] = "limits.quota_bytes",

@@ -126,14 +126,14 @@ static int find_both(struct server *s, const struct member_attributes *self)
     const char *peer = s->options->listen_peer;
     const char *client = s->options->listen_client;
     find(s, "listen_peer", peer[0] != '\0' ? peer : self->peer, &s->peer_place);
-    find(s, "listen_client", client[0] != '\0' ? client : self->client, &s->client_place);
+    find(s, "listen_client", client[0] != '\0' ? client : self->client, &s->clients.place);
     return s->process->signalled ? ERR_CLOSED : OK;
 }
 
 int server_listen_find(struct server *s, const struct member_attributes *self, struct buf *error)
 {
     int err = find_both(s, self);
-    if (err == OK && (s->peer_place.port == 0 || s->client_place.port == 0)) {
+    if (err == OK && (s->peer_place.port == 0 || s->clients.place.port == 0)) {
         return TEXT_FAIL(error, ERR_INVALID,
                          "%s/members is lost, or does not say where node %u listens; give a "
                          "--config FILE that lists it, or --listen-peer and --listen-client",
@@ -160,5 +160,5 @@ int server_listen_try(struct server *s, const struct member_attributes *self, st
 {
     int err = find_both(s, self);
     err = err != OK ? err : try_place(&s->peer_place, "peer", error);
-    return err != OK ? err : try_place(&s->client_place, "client", error);
+    return err != OK ? err : try_place(&s->clients.place, "client", error);
 }

@@ -14,39 +14,27 @@
 
 enum { SECOND_US = 1000 * 1000, FILES_INTERVAL_MS = 1000, USAGE_INTERVAL_US = 250 * 1000 };
 
-const struct metric_bounds server_sync_bounds = {
-    14,
-    {1000, 2000, 4000, 8000, 16000, 32000, 64000, 128000, 256000, 512000, 1024000, 2048000, 4096000,
-     8192000},
-};
-
-const struct metric_bounds server_round_trip_bounds = {
-    16,
-    {100, 200, 400, 800, 1600, 3200, 6400, 12800, 25600, 51200, 102400, 204800, 409600, 819200,
-     1638400, 3276800},
-};
-
 static void write_syncs(struct buf *out, const char *name, const char *help,
                         const struct metric_histogram *h)
 {
     metric_head(out, name, HISTOGRAM, help);
-    metric_buckets(out, name, "", h, &server_sync_bounds);
+    metric_buckets(out, name, "", h, &disk_sync_bounds);
 }
 
 static void write_sockets(const struct server *s, struct buf *out)
 {
     struct transport_stats t;
-    transport_stats(s->transport, &t);
+    transport_stats(s->links.transport, &t);
     const struct metric metrics[] = {
-        {"synod_connections", GAUGE, "Client connections.", s->clients_count},
+        {"synod_connections", GAUGE, "Client connections.", s->clients.count},
         {"synod_connections_refused_total", COUNTER,
          "Client connections refused because all others had requests under way.",
-         s->clients_refused},
+         s->clients.refused},
         {"synod_connections_idle_total", COUNTER,
-         "Idle client connections closed to make room for new ones.", s->clients_idle},
+         "Idle client connections closed to make room for new ones.", s->clients.idle},
         {"synod_connections_greedy_total", COUNTER,
          "Client connections closed because limits.clients_bytes_max was exceeded.",
-         s->clients_greedy},
+         s->clients.greedy},
         {"synod_peer_frames_sent_total", COUNTER, "Frames sent to peers.", t.frames_sent},
         {"synod_peer_writes_total", COUNTER, "System calls that sent them.", t.writes},
         {"synod_peer_frames_received_total", COUNTER, "Frames of peers.", t.frames_received},
@@ -58,7 +46,7 @@ static void write_sockets(const struct server *s, struct buf *out)
          "Connections to the peer port that were not let in.", t.refused},
         {"synod_peer_frames_refused_total", COUNTER,
          "Frames of peers dropped because the disk of the log was far behind.",
-         s->peer_frames_refused},
+         s->links.frames_refused},
     };
 
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
@@ -88,7 +76,8 @@ static void write_peers(const struct server *s, struct buf *out)
 
     for (size_t i = 0; i < ARRAY_SIZE(metrics); i++) {
         metric_head(out, metrics[i].name, metrics[i].kind, metrics[i].help);
-        for (const struct server_peer *p = s->peers; p < s->peers + ARRAY_SIZE(s->peers); p++) {
+        for (const struct peer_link *p = s->links.peers;
+             p < s->links.peers + ARRAY_SIZE(s->links.peers); p++) {
             const uint64_t values[] = {p->linked,         p->disconnects,   p->sent_bytes,
                                        p->received_bytes, p->send_failures, p->sending};
             if (p->id == 0 || p->leaving) {
@@ -104,7 +93,7 @@ static void write_peers(const struct server *s, struct buf *out)
                 metric_series(out, metrics[i].name, labels, values[i]);
             } else {
                 metric_buckets(out, metrics[i].name, labels, &p->round_trips,
-                               &server_round_trip_bounds);
+                               &peer_round_trip_bounds);
             }
         }
     }
@@ -177,10 +166,7 @@ const struct api_usage *server_usage(void *ctx)
         const uint64_t told_us = s->usage.disk_wait_us;
         s->usage = process_usage();
         add_machine(&s->usage);
-        /* A write that hangs counts now, and not all at once when it ends. */
-        const bool writes = s->log_worker != NULL && worker_pending(s->log_worker) > 0;
-        const uint64_t open_us = writes ? s->usage.clock_us - s->log_moved_us : 0;
-        s->usage.disk_wait_us = u64_max(told_us, s->log_syncs.sum_us + open_us);
+        s->usage.disk_wait_us = u64_max(told_us, disk_workers_wait_us(&s->disk, s->usage.clock_us));
     }
     return &s->usage;
 }
@@ -207,11 +193,36 @@ void server_metrics(void *ctx, struct buf *out)
 {
     struct server *s = ctx;
     write_syncs(out, "etcd_disk_wal_fsync_duration_seconds", "Synced writes of the log.",
-                &s->log_syncs);
+                &s->disk.log_syncs);
     write_syncs(out, "etcd_disk_backend_commit_duration_seconds", "Synced writes of the state.",
-                &s->state_syncs);
+                &s->disk.state_syncs);
     write_sockets(s, out);
     server_tls_metrics(s->process->tls, out);
     write_peers(s, out);
     write_process(s, out);
+}
+
+void server_figures(void *ctx, struct api_figures *ret_figures)
+{
+    struct server *s = ctx;
+    struct replica_status status;
+    replica_status(s->context.replica, &status);
+    *ret_figures = (struct api_figures) {
+        .disk_size = u64_max(s->disk.state_size, status.size_in_use),
+        .cluster = logstore_identity(s->dir.data.log)->name,
+        .settings = s->options->settings,
+        .sessions_max = s->dir.machine.sessions_max,
+        .certificate_expiry_s = server_tls_expiry_s(s->process->tls),
+        .log_syncs = s->disk.log_syncs,
+        .log_sync_bounds = &disk_sync_bounds,
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(s->links.peers); i++) {
+        const struct peer_link *p = &s->links.peers[i];
+        ret_figures->links[i] = (struct api_link) {.id = p->id,
+                                                   .up = p->linked,
+                                                   .beyond_log = p->beyond_log,
+                                                   .round_trip_us = p->round_trip_us,
+                                                   .error = p->news.reason};
+    }
+    scrubber_statistics(&s->scrubber, s->disk.log_size + s->disk.state_size, ret_figures);
 }

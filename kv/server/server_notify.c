@@ -66,10 +66,10 @@ static const char *const before_begun[] = {
 static bool describe(struct server *s, char words[WORDS_SIZE])
 {
     struct replica_status status;
-    replica_status(s->replica, &status);
+    replica_status(s->context.replica, &status);
     uint32_t leader = status.consensus.leader;
     bool heard = status.begun && api_serving(s->api);
-    const char *trouble = !status.begun               ? before_begun[replica_phase(s->replica)]
+    const char *trouble = !status.begun ? before_begun[replica_phase(s->context.replica)]
                           : status.disk.hangs != NULL ? "the disk of this node hangs"
                           : status.refusing ? "the state of this node differs from that of another"
                           : status.snapshot_from != 0 ? "catching up by a snapshot"
@@ -79,9 +79,9 @@ static bool describe(struct server *s, char words[WORDS_SIZE])
     if (trouble != NULL) {
         (void) snprintf(words, WORDS_SIZE, "%s", trouble); /* both fit */
     } else {
-        (void) snprintf(words, WORDS_SIZE, "serving as %.63s%s%.63s%s", s->name,
+        (void) snprintf(words, WORDS_SIZE, "serving as %.63s%s%.63s%s", s->context.name,
                         leader == 0 ? "" : "; the leader is ",
-                        leader == 0 ? "" : server_node_name(s, leader),
+                        leader == 0 ? "" : peer_links_name(&s->links, leader),
                         status.alarms_count == 0 ? "" : "; see 'synod alarm list'");
     }
     return heard && status.caught_up;
@@ -109,10 +109,10 @@ void server_notify(struct server *s)
     char lines[WORDS_SIZE] = "";
     char status[sizeof n->status];
     char text[TEXT_SIZE];
-    if (n == NULL || (!p->signalled && !s->serving && s->doing == NULL)) {
+    if (n == NULL || (!p->signalled && !server_serving(s) && s->doing == NULL)) {
         return;
     }
-    bool ready = s->serving && describe(s, words);
+    bool ready = server_serving(s) && describe(s, words);
     /* Ready is for good: a restart would not bring a quorum back. */
     enum phase phase = p->signalled                                 ? PHASE_STOPPING
                        : n->phase == PHASE_STARTING && !ready       ? PHASE_STARTING
@@ -122,9 +122,9 @@ void server_notify(struct server *s)
         announce(s, phase, lines);
     }
     (void) snprintf(status, sizeof status, "%s%s",
-                    p->signalled ? "stopping after the open requests"
-                    : s->serving ? words
-                                 : s->doing,
+                    p->signalled        ? "stopping after the open requests"
+                    : server_serving(s) ? words
+                                        : s->doing,
                     p->reload_failed ? "; the last reload failed, see the log" : ""); /* it fits */
     uint64_t now = server_now_us();
     bool feed = s->options->watchdog_us != 0 && now - n->fed_us >= s->options->watchdog_us / 4;

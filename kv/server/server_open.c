@@ -35,7 +35,7 @@ static int make_replica(struct server *s, struct buf *error)
     /* Random choices differ between nodes and between lives of a node. */
     options.consensus.seed =
         uv_hrtime() ^ ((uint64_t) s->dir.data.id << 32) ^ (s->dir.data.incarnation << 40);
-    err = replica_new(&options, &s->dir.data.recovery, s->dir.data.machine, &s->replica);
+    err = replica_new(&options, &s->dir.data.recovery, s->dir.data.machine, &s->context.replica);
     if (err != OK) {
         return TEXT_FAIL(error, err,
                          "data directory %s: %s: log and state do not fit together; " REMEDY,
@@ -107,8 +107,9 @@ static int check_ticket(const struct server *s, const struct configuration *memb
                   s->dir.data.id);
         return OK;
     }
-    if (!ours || (name[0] != '\0' && strcmp(name, s->name) != 0)) {
-        return datadir_not_ours(&s->dir, s->name, logstore_identity(s->dir.data.log)->name, error);
+    if (!ours || (name[0] != '\0' && strcmp(name, s->context.name) != 0)) {
+        return datadir_not_ours(&s->dir, s->context.name, logstore_identity(s->dir.data.log)->name,
+                                error);
     }
     if (s->dir.data.incarnation > 1) { /* else this very command has made the data */
         DIAG_INFO(
@@ -130,23 +131,23 @@ static void warn_unused(const char *flag, const char *given, const char *real)
 /* Name and addresses of this member. One that is removed finds them in its card. */
 static int find_self(struct server *s, struct buf *error)
 {
-    const struct configuration *members = replica_members(s->replica);
+    const struct configuration *members = replica_members(s->context.replica);
     const struct member_attributes *self = configuration_member(members, s->dir.data.id);
     if (self == NULL) {
         self = s->dir.found.id == s->dir.data.id
                    ? configuration_member(&s->dir.found.members, s->dir.data.id)
                    : &s->options->self;
     }
-    (void) snprintf(s->name, sizeof s->name, "%s", self->name); /* it fits */
+    (void) snprintf(s->context.name, sizeof s->context.name, "%s", self->name); /* it fits */
     int err = s->options->join != NULL ? check_ticket(s, members, error) : OK;
     if (err != OK) {
         return err;
     }
     const char *name = s->options->self.name;
-    if (name[0] != '\0' && s->options->replica.file == NULL && strcmp(name, s->name) != 0) {
+    if (name[0] != '\0' && s->options->replica.file == NULL && strcmp(name, s->context.name) != 0) {
         DIAG_WARN("--name %s does not count: this node is %s; 'synod member update %s --name %s' "
                   "renames it",
-                  name, s->name, s->name, name);
+                  name, s->context.name, s->context.name, name);
     }
     warn_unused("peer", s->options->self.peer, self->peer);
     warn_unused("client", s->options->self.client, self->client);

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 struct worker {
     struct worker_options options;
@@ -38,7 +39,7 @@ static void worker_main(void *arg)
         if (list_empty(&taken)) {
             return; /* stopping, and nothing left */
         }
-        w->options.run(w->options.ctx, &taken);
+        w->options.run(w->options.state, &taken);
         uv_mutex_lock(&w->mutex);
         list_splice_back(&w->finished, &taken);
         uv_mutex_unlock(&w->mutex);
@@ -76,7 +77,7 @@ static void on_close(uv_handle_t *handle)
 }
 
 int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
-               struct worker **ret_worker)
+               struct worker **ret_worker, struct buf *error)
 {
     struct worker *w = xcalloc(1, sizeof *w);
     w->options = *options;
@@ -88,7 +89,9 @@ int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
     ASSERT(uv_async_init(loop, &w->async, on_async) == 0); /* the loop has its descriptor */
     if (uv_thread_create(&w->thread, worker_main, w) != 0) {
         uv_close((uv_handle_t *) &w->async, on_close);
-        return ERR_IO;
+        return TEXT_FAIL(error, ERR_IO,
+                         "cannot start thread %s: raise the limit of threads (ulimit -u)",
+                         options->name);
     }
     *ret_worker = w;
     return OK;

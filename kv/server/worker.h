@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/list.h"
 
@@ -26,15 +27,16 @@ struct worker_options {
     const char *name;   /* thread name, at most 15 characters */
     uint32_t queue_max; /* jobs submitted and not yet done */
     /* Worker's thread: run every job of the list (never empty); the list is left as it is. */
-    void (*run)(void *ctx, struct list *jobs);
+    void (*run)(void *state, struct list *jobs);
     /* Loop thread: one finished job; it belongs to the callee. */
     void (*done)(void *ctx, struct job *job);
-    void *ctx;
+    void *ctx;   /* for `done`; the thread never sees it */
+    void *state; /* for `run`: all that the thread may use besides its jobs */
 };
 
-/* Errors: ERR_IO (no thread; the loop must run once more). */
+/* Errors: ERR_IO (no thread; `error` gets a line, and the loop must run once more). */
 MUST_USE int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
-                        struct worker **ret_worker);
+                        struct worker **ret_worker, struct buf *error);
 
 /* Loop thread. Errors: ERR_LIMIT: queue_max jobs are under way; the job still belongs to the
  * caller. */

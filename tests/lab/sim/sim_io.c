@@ -1,7 +1,7 @@
 /*
  * sim_io.c - disk jobs of a simulated node: each is an event at the time when it is done.
  *
- * As the workers of server_disk.c: the log writer makes all that is queued durable with one
+ * As the workers of disk_workers.c: the log writer makes all that is queued durable with one
  * batch, the state writer has one flush at a time, the jobs of snapshots keep their order, reads
  * are answered when they are done. What a crash finds under way reaches the disk whole, in part, or
  * not at all, and nobody gets an answer.

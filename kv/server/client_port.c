@@ -1,22 +1,23 @@
 /*
- * server_conn.c - the sockets of clients: bytes between libuv and the API, one write per loop turn
- * and connection; and who has to go when there are too many, or they cost too much.
+ * client_port.c - see client_port.h.
  *
  * At a port with TLS, a connection is a stranger until its handshake has succeeded. Strangers are
  * limited in number, by address, in time, and in their share of each turn. One that is refused
  * stays until it closes, because a reset would destroy the alert that tells it why.
  */
+#include "kv/server/client_port.h"
+
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <uv.h>
 
+#include "base/assert.h"
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "kv/server/server_internal.h"
 #include "net/listener.h"
 
 enum {
@@ -34,8 +35,8 @@ enum {
 
 #define RAISE "; raise limits.handshakes_max, unless this is an attack"
 
-struct server_clients {
-    struct server *server;
+struct client_sockets {
+    struct client_port *port;
     uv_tcp_t listener;
     bool listening;
     uint32_t taken;        /* connections in this turn */
@@ -51,7 +52,7 @@ struct server_clients {
 
 struct client {
     struct api_connection api;
-    struct server_clients *clients;
+    struct client_sockets *clients;
     uv_tcp_t tcp;
     uv_write_t write;
     uv_shutdown_t shutdown;
@@ -96,15 +97,15 @@ static void client_blame(struct client *c, const char *reason)
     if (c->heard && !c->refused) {
         ERR_IGNORE(getnameinfo((struct sockaddr *) &c->address, sizeof c->address, host,
                                sizeof host, NULL, 0, NI_NUMERICHOST));
-        server_tls_failed(c->clients->server->process->tls, host, reason);
+        server_tls_failed(c->clients->port->tls, host, reason);
     }
     c->refused = c->tls != NULL;
 }
 
 /* Whether this address has three quarters of the places of strangers. */
-static bool address_crowds(struct server_clients *clients, uint64_t address)
+static bool address_crowds(struct client_sockets *clients, uint64_t address)
 {
-    uint32_t max = clients->server->options->handshakes_max;
+    uint32_t max = clients->port->context->options->handshakes_max;
     uint32_t own = 0;
     LIST_FOR_EACH(&clients->strangers, node) {
         own += list_entry(node, struct client, stranger)->api.address == address;
@@ -121,7 +122,8 @@ static void client_close(struct client *c)
         c->clients->flood = c->api.address;
     }
     c->closing = true;
-    c->clients->server->clients_count--;
+    ASSERT(c->clients->port->count > 0);
+    c->clients->port->count--;
     stranger_leave(c);
     api_connection_release(&c->api);
     uv_close((uv_handle_t *) &c->tcp, on_closed);
@@ -179,7 +181,7 @@ static void on_written(uv_write_t *request, int status)
     }
     client_sent(c);
     c->writing = false;
-    api_clock(c->clients->server->api, server_now_us());
+    api_clock(c->clients->port->api, server_now_us());
     client_flush(c);
 }
 
@@ -231,15 +233,15 @@ static void client_flush(struct client *c)
     }
 }
 
-void server_clients_bound(struct server *s)
+void client_port_bound(struct client_port *port)
 {
     struct api_connection *c;
-    while ((c = api_greediest(s->api)) != NULL) {
-        if (s->clients_greedy++ == 0) {
+    while ((c = api_greediest(port->api)) != NULL) {
+        if (port->greedy++ == 0) {
             DIAG_WARN("half-sent requests and unread answers of all clients exceed "
                       "limits.clients_bytes_max (%zu bytes): this node disconnects the client with "
                       "most of them, now and whenever it happens again",
-                      s->options->api.bytes_max);
+                      port->context->options->api.bytes_max);
         }
         client_close(container_of(c, struct client, api));
     }
@@ -260,7 +262,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 /* Turns *in into what the client says. False: that is its last word. */
 static bool client_decrypt(struct client *c, struct bytes *in)
 {
-    struct server_clients *clients = c->clients;
+    struct client_sockets *clients = c->clients;
     bool stranger = list_node_linked(&c->stranger);
     uint64_t began_us = stranger ? server_now_us() : 0;
     buf_clear(&clients->plain);
@@ -315,7 +317,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n == 0 || n == UV_ENOBUFS) {
         return;
     }
-    api_clock(c->clients->server->api, server_now_us());
+    api_clock(c->clients->port->api, server_now_us());
     if (n < 0) {
         client_end(c, n == UV_EOF);
         return;
@@ -328,7 +330,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (err == ERR_EOF) {
         client_end(c, true);
     }
-    server_clients_bound(c->clients->server);
+    client_port_bound(c->clients->port);
 }
 
 /* Closes after a GOAWAY that tells which calls were seen: the client may send the others again. */
@@ -340,22 +342,22 @@ static void client_dismiss(struct client *c)
 }
 
 /* Makes room for one more connection; false when every one has a call under way. */
-static bool make_room(struct server *s)
+static bool make_room(struct client_port *port)
 {
-    struct api_connection *idle = api_longest_idle(s->api);
-    if ((idle == NULL ? s->clients_refused : s->clients_idle) == 0) {
-        DIAG_WARN("%u clients are connected: %s; raise %s", s->clients_count,
+    struct api_connection *idle = api_longest_idle(port->api);
+    if ((idle == NULL ? port->refused : port->idle) == 0) {
+        DIAG_WARN("%u clients are connected: %s; raise %s", port->count,
                   idle == NULL ? "all have open requests, so this node refuses new ones"
                                : "for each new one this node disconnects the longest idle one",
-                  s->clients_count >= s->options->connections_max
+                  port->count >= port->context->options->connections_max
                       ? "limits.connections_max"
                       : "the limit of open files (ulimit -n)");
     }
     if (idle == NULL) {
-        s->clients_refused++;
+        port->refused++;
         return false;
     }
-    s->clients_idle++;
+    port->idle++;
     client_dismiss(container_of(idle, struct client, api));
     return true;
 }
@@ -374,11 +376,11 @@ static void keep_alive(uv_tcp_t *tcp)
 }
 
 /* Closes the oldest stranger if it has had so much time. */
-static bool stranger_expire(struct server_clients *clients, uint64_t ms, const char *reason)
+static bool stranger_expire(struct client_sockets *clients, uint64_t ms, const char *reason)
 {
     struct list_node *node = list_first(&clients->strangers);
     struct client *c = node == NULL ? NULL : list_entry(node, struct client, stranger);
-    if (c == NULL || uv_now(clients->server->loop) - c->accepted_ms < ms) {
+    if (c == NULL || uv_now(clients->port->context->loop) - c->accepted_ms < ms) {
         return false;
     }
     client_blame(c, reason);
@@ -389,8 +391,8 @@ static bool stranger_expire(struct server_clients *clients, uint64_t ms, const c
 /* The turn behind it also takes a connection that was held back. */
 static void on_strangers_tick(uv_timer_t *timer)
 {
-    struct server_clients *clients = timer->data;
-    while (stranger_expire(clients, clients->server->options->transport.handshake_timeout_ms,
+    struct client_sockets *clients = timer->data;
+    while (stranger_expire(clients, clients->port->context->options->transport.handshake_timeout_ms,
                            "its TLS handshake took longer than timing.handshake_timeout_ms")) {
     }
     if (list_empty(&clients->strangers)) {
@@ -401,8 +403,8 @@ static void on_strangers_tick(uv_timer_t *timer)
 
 static void stranger_join(struct client *c)
 {
-    struct server_clients *clients = c->clients;
-    c->accepted_ms = uv_now(clients->server->loop);
+    struct client_sockets *clients = c->clients;
+    c->accepted_ms = uv_now(clients->port->context->loop);
     list_push_back(&clients->strangers, &c->stranger);
     clients->strangers_count++;
     if (!uv_is_active((uv_handle_t *) &clients->timer)) {
@@ -424,8 +426,9 @@ static uint64_t client_locate(struct client *c)
 static bool client_is_local(const struct client *c)
 {
     char host[INET6_ADDRSTRLEN] = "";
-    const struct server *s = c->clients->server;
-    return s->options->api.process != NULL && address_is_loopback(s->client_place.host.text) &&
+    const struct client_port *port = c->clients->port;
+    return port->context->options->api.process != NULL &&
+           address_is_loopback(port->place.host.text) &&
            uv_ip_name((const struct sockaddr *) &c->address, host, sizeof host) == 0 &&
            address_is_loopback(host);
 }
@@ -442,12 +445,12 @@ static bool client_floods(struct client *c, uint64_t address)
 }
 
 /* Accepts the next connection, or sets `more` if that must wait for a later turn. */
-static void client_accept(struct server_clients *clients)
+static void client_accept(struct client_sockets *clients)
 {
-    struct server *s = clients->server;
+    struct client_port *port = clients->port;
     struct client *c;
     clients->more = clients->taken == TURN_CONNECTIONS ||
-                    (clients->strangers_count >= s->options->handshakes_max &&
+                    (clients->strangers_count >= port->context->options->handshakes_max &&
                      !stranger_expire(clients, STRANGER_SAFE_MS,
                                       "its TLS handshake had to give way to a newer one" RAISE));
     if (clients->more) {
@@ -457,11 +460,10 @@ static void client_accept(struct server_clients *clients)
     c = xcalloc(1, sizeof *c);
     c->clients = clients;
     c->tcp.data = c;
-    ERR_IGNORE(uv_tcp_init(s->loop, &c->tcp)); /* makes no system call */
+    ERR_IGNORE(uv_tcp_init(port->context->loop, &c->tcp)); /* makes no system call */
     bool accepted = listener_accept(&clients->listener, &c->tcp) == 0;
     uint64_t address = client_locate(c);
-    if (!accepted || client_floods(c, address) ||
-        (s->clients_count >= s->clients_max && !make_room(s)) ||
+    if (!accepted || client_floods(c, address) || (port->count >= port->max && !make_room(port)) ||
         uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read) != 0) {
         c->closing = true;
         uv_close((uv_handle_t *) &c->tcp, on_closed);
@@ -469,11 +471,11 @@ static void client_accept(struct server_clients *clients)
     }
     ERR_IGNORE(uv_tcp_nodelay(&c->tcp, 1)); /* slower without, not wrong */
     keep_alive(&c->tcp);
-    api_connection_init(s->api, &c->api);
+    api_connection_init(port->api, &c->api);
     c->api.address = address;
     c->api.loopback = client_is_local(c);
-    s->clients_count++;
-    c->tls = server_tls_accept(s->process->tls);
+    port->count++;
+    c->tls = server_tls_accept(port->tls);
     if (c->tls != NULL) {
         stranger_join(c);
     }
@@ -481,7 +483,7 @@ static void client_accept(struct server_clients *clients)
 
 static void on_connection(uv_stream_t *listener, int status)
 {
-    struct server_clients *clients = listener->data;
+    struct client_sockets *clients = listener->data;
     if (status < 0) {
         DIAG_WARN("cannot accept a client: %s", uv_strerror(status));
         return;
@@ -491,12 +493,13 @@ static void on_connection(uv_stream_t *listener, int status)
     } while (!clients->more && listener_has_more(&clients->listener));
 }
 
-static int bind_listener(struct server *s, struct server_clients *clients, struct buf *error)
+static int bind_listener(struct client_port *port, struct client_sockets *clients,
+                         struct buf *error)
 {
-    const char *host = s->client_place.host.text;
-    uint16_t port = s->client_place.port;
+    const char *host = port->place.host.text;
+    uint16_t number = port->place.port;
     struct sockaddr_storage address;
-    int rc = address_parse(host, port, &address) == OK
+    int rc = address_parse(host, number, &address) == OK
                  ? uv_tcp_bind(&clients->listener, (const struct sockaddr *) &address, 0)
                  : UV_EINVAL;
     if (rc == 0) {
@@ -506,44 +509,48 @@ static int bind_listener(struct server *s, struct server_clients *clients, struc
         return TEXT_FAIL(error, ERR_ADDRESS_IN_USE,
                          "client address %s is in use: another node or etcd runs there; "
                          "end it or choose another port",
-                         address_text(host, port).text);
+                         address_text(host, number).text);
     }
     if (rc != 0) {
-        return TEXT_FAIL(error, ERR_IO, "client address %s: %s", address_text(host, port).text,
+        return TEXT_FAIL(error, ERR_IO, "client address %s: %s", address_text(host, number).text,
                          uv_strerror(rc));
     }
     return OK;
 }
 
-int server_clients_start(struct server *s, struct buf *error)
+int client_port_start(struct client_port *port, struct server_context *context, struct api *api,
+                      struct server_tls *tls, struct buf *error)
 {
-    struct server_clients *clients = xcalloc(1, sizeof *clients);
-    clients->server = s;
-    ERR_IGNORE(uv_tcp_init(s->loop, &clients->listener)); /* makes no system call */
-    ERR_IGNORE(uv_timer_init(s->loop, &clients->timer));
+    struct client_sockets *clients = xcalloc(1, sizeof *clients);
+    port->context = context;
+    port->api = api;
+    port->tls = tls;
+    clients->port = port;
+    ERR_IGNORE(uv_tcp_init(port->context->loop, &clients->listener)); /* makes no system call */
+    ERR_IGNORE(uv_timer_init(port->context->loop, &clients->timer));
     clients->listener.data = clients;
     clients->timer.data = clients;
     list_init(&clients->strangers);
     buf_init(&clients->plain, SIZE_MAX);
     clients->listening = true;
-    s->clients = clients;
-    return bind_listener(s, clients, error);
+    port->sockets = clients;
+    return bind_listener(port, clients, error);
 }
 
-void server_clients_flush(struct server *s)
+void client_port_flush(struct client_port *port)
 {
     struct api_connection *c;
-    while ((c = api_next_dirty(s->api)) != NULL) {
+    while ((c = api_next_dirty(port->api)) != NULL) {
         client_flush(container_of(c, struct client, api));
     }
-    s->clients->taken = 0;
-    s->clients->strangers_us = 0;
-    if (s->clients->more && s->clients->listening) {
-        on_connection((uv_stream_t *) &s->clients->listener, 0);
+    port->sockets->taken = 0;
+    port->sockets->strangers_us = 0;
+    if (port->sockets->more && port->sockets->listening) {
+        on_connection((uv_stream_t *) &port->sockets->listener, 0);
     }
 }
 
-static void stop_listening(struct server_clients *clients)
+static void stop_listening(struct client_sockets *clients)
 {
     if (clients->listening) {
         clients->listening = false;
@@ -552,36 +559,37 @@ static void stop_listening(struct server_clients *clients)
     }
 }
 
-void server_clients_shutdown(struct server *s)
+void client_port_shutdown(struct client_port *port)
 {
-    stop_listening(s->clients);
-    api_shutdown(s->api);
+    stop_listening(port->sockets);
+    api_shutdown(port->api);
 }
 
-void server_clients_dismiss(struct server *s)
+void client_port_dismiss(struct client_port *port)
 {
     struct api_connection *c;
-    while ((c = api_first_connection(s->api)) != NULL) {
+    while ((c = api_first_connection(port->api)) != NULL) {
         client_dismiss(container_of(c, struct client, api));
     }
 }
 
-void server_clients_close(struct server *s)
+void client_port_close(struct client_port *port)
 {
     struct api_connection *c;
-    if (s->clients == NULL) {
+    if (port->sockets == NULL) {
         return;
     }
-    stop_listening(s->clients);
-    while ((c = api_first_connection(s->api)) != NULL) {
+    stop_listening(port->sockets);
+    while ((c = api_first_connection(port->api)) != NULL) {
         client_close(container_of(c, struct client, api));
     }
 }
 
-void server_clients_free(struct server *s)
+void client_port_release(struct client_port *port)
 {
-    if (s->clients != NULL) {
-        buf_release(&s->clients->plain);
-        free(s->clients);
+    ASSERT(port->count == 0);
+    if (port->sockets != NULL) {
+        buf_release(&port->sockets->plain);
+        free(port->sockets);
     }
 }

@@ -1,0 +1,410 @@
+/*
+ * peer_links.c - see peer_links.h.
+ */
+#include "kv/server/peer_links.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/diag.h"
+#include "base/mem.h"
+#include "kv/disk/remedy.h"
+#include "kv/replica/replica_link.h"
+#include "net/tls/tls.h"
+#include "proto/wire_peer.h"
+
+enum { PEER_ARENA_CHUNK = 64 * 1024, PEER_ARENA_MAX = 64 * 1024 * 1024, PEER_PARTS = 64 };
+
+STATIC_ASSERT((int) NODE_KEY_SIZE == (int) TLS_KEY_SIZE, "a node is known by its TLS key");
+
+const struct metric_bounds peer_round_trip_bounds = {
+    16,
+    {100, 200, 400, 800, 1600, 3200, 6400, 12800, 25600, 51200, 102400, 204800, 409600, 819200,
+     1638400, 3276800},
+};
+
+/* ---- Peers */
+
+struct peer_link *peer_links_find(struct peer_links *l, uint32_t id)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(l->peers); i++) {
+        if (l->peers[i].id == id) {
+            return &l->peers[i];
+        }
+    }
+    return NULL;
+}
+
+const char *peer_links_name(struct peer_links *l, uint32_t id)
+{
+    const struct peer_link *p = peer_links_find(l, id);
+    return id == l->context->dir->data.id ? l->context->name : p != NULL ? p->name : "removed";
+}
+
+void peer_dial(struct transport *t, uint32_t id, const char *address)
+{
+    struct address_text host;
+    struct transport_peer peer = {.id = id, .host = host.text};
+    if (address_split(address, &host, &peer.port) == OK) {
+        ERR_IGNORE(transport_add_peer(t, &peer)); /* it is new */
+    } else {
+        DIAG_WARN("no address is known for node %u; list it in the configuration file", id);
+    }
+}
+
+static bool stays(const struct peer_link *p, const struct replica_status *status)
+{
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        if (status->peers[i].id == p->id) {
+            return strcmp(status->peers[i].address, p->address.text) == 0;
+        }
+    }
+    return false;
+}
+
+void peer_links_update(struct peer_links *l)
+{
+    struct replica_status status;
+    replica_status(l->context->replica, &status);
+    for (struct peer_link *p = l->peers; p < l->peers + ARRAY_SIZE(l->peers); p++) {
+        if (p->id != 0 && !stays(p, &status)) {
+            transport_remove_peer(l->transport, p->id);
+            *p = (struct peer_link) {0};
+        }
+    }
+    for (uint32_t i = 0; i < status.peers_count; i++) {
+        const struct replica_peer_status *now = &status.peers[i];
+        struct peer_link *p = peer_links_find(l, now->id);
+        if (p == NULL) {
+            p = peer_links_find(l, 0);
+            ASSERT(p != NULL);
+            p->id = now->id;
+            (void) snprintf(p->address.text, ADDRESS_TEXT_SIZE, "%s", now->address); /* it fits */
+            if (!now->leaving || now->address[0] != '\0') {
+                peer_dial(l->transport, p->id, now->address);
+            }
+        }
+        (void) snprintf(p->name, sizeof p->name, "%s", now->name); /* it fits */
+        p->leaving = now->leaving;
+    }
+}
+
+/* ---- What the log says */
+
+enum { REFUSAL_LOG_MS = 1000 }; /* anybody can have a connection refused as often as they like */
+
+/* The log does not repeat itself within a minute. */
+static bool was_said(const struct peer_links *l, const struct logged_reason *news,
+                     const char *reason)
+{
+    return strcmp(news->reason, reason) == 0 &&
+           uv_now(l->context->loop) - news->logged_ms < PEER_REPEAT_MS;
+}
+
+static void note_said(const struct peer_links *l, struct logged_reason *news, const char *reason)
+{
+    (void) snprintf(news->reason, REASON_SIZE, "%s", reason); /* cut */
+    news->logged_ms = uv_now(l->context->loop);
+}
+
+static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
+{
+    struct peer_links *l = ctx;
+    struct peer_link *p = peer_links_find(l, peer);
+    ASSERT(p != NULL); /* the transport dials only the nodes in `peers` */
+    if (up) {
+        p->news.reason[0] = '\0';
+        DIAG_INFO("connected to node %u (%s, %s)", peer, p->name, p->address.text);
+    } else if (l->context->fatal == OK && !p->leaving && !was_said(l, &p->news, reason)) {
+        note_said(l, &p->news, reason);
+        DIAG_WARN("%s node %u (%s, %s): %s; trying again",
+                  p->linked ? "lost the connection to" : "cannot reach", peer, p->name,
+                  p->address.text, reason);
+    }
+    p->disconnects += p->linked && !up;
+    p->linked = up;
+}
+
+/* A stranger may claim to be a peer, so the line has its address. It may also connect as often as
+ * it likes, so one line a second is enough. A refused peer is refused on the connections of both
+ * sides, for one reason. */
+static void on_refused(void *ctx, const char *address, const char *reason)
+{
+    struct peer_links *l = ctx;
+    bool said = uv_now(l->context->loop) - l->refused_ms < REFUSAL_LOG_MS;
+    for (size_t i = 0; i < ARRAY_SIZE(l->peers) && !said; i++) {
+        said = was_said(l, &l->peers[i].news, reason);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(l->refusals) && !said; i++) {
+        said = was_said(l, &l->refusals[i], reason);
+    }
+    if (!said) {
+        l->refused_ms = uv_now(l->context->loop);
+        note_said(l, &l->refusals[l->refused_next++ % PEER_REFUSALS_KEPT], reason);
+        DIAG_WARN("refused a connection to the peer port from %s: %s", address, reason);
+    }
+}
+
+/* ---- Hellos */
+
+static int make_hello(void *ctx, uint32_t to, struct buf *out)
+{
+    const struct peer_links *l = ctx;
+    struct peer_hello hello;
+    replica_hello(l->context->replica, to, &hello);
+    server_limits_tell(l->context->options, &hello);
+    hello.urgent_lane = true;
+    return wire_hello_encode(&hello, out);
+}
+
+static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret_peer,
+                    struct buf *why)
+{
+    struct peer_links *l = ctx;
+    struct peer_hello hello;
+    struct node_key key;
+    arena_reset(&l->arena);
+    int err = wire_hello_decode(g->body, &l->arena, &hello);
+    if (err != OK) {
+        return err;
+    }
+    memcpy(key.bytes, g->key, NODE_KEY_SIZE);
+    err = replica_greet(l->context->replica, &key, &hello, g->dialled,
+                        transport_connected(l->transport, hello.from), why);
+    if (err_is_fatal(err)) {
+        server_fail(l->context, err, "data directory %s: %.*s", l->context->dir->path,
+                    (int) why->size, (const char *) why->data);
+    }
+    if (err == OK) {
+        transport_hurry(l->transport, hello.from); /* it counts only once this node reaches it */
+    }
+    struct peer_link *dialled = g->dialled == 0 ? NULL : peer_links_find(l, g->dialled);
+    if (dialled != NULL) {
+        dialled->urgent_lane = hello.urgent_lane;
+    }
+    *ret_peer = hello.from;
+    return err;
+}
+
+static bool has_urgent_lane(void *ctx, uint32_t peer)
+{
+    return peer_links_find(ctx, peer)->urgent_lane;
+}
+
+/* ---- Round trips. They ride on gossip, which all nodes send each other in every engine. */
+
+static void ping_send(struct peer_link *p, struct envelope *envelope)
+{
+    envelope->ping_us = server_now_us();
+    envelope->echo_us = p->ping_us == 0 ? 0 : p->ping_us + (envelope->ping_us - p->ping_came_us);
+    p->ping_us = 0;
+}
+
+static void ping_receive(struct peer_link *p, const struct envelope *envelope)
+{
+    uint64_t now_us = server_now_us();
+    if (envelope->echo_us != 0 && envelope->echo_us <= now_us) {
+        uint64_t us = now_us - envelope->echo_us;
+        metric_observe(&p->round_trips, &peer_round_trip_bounds, us);
+        /* The first ping may have waited for the peer's start, so the estimate begins with two. */
+        p->round_trip_us = u64_min(us, p->round_trip_us == 0 ? p->last_sample_us
+                                                             : (7 * p->round_trip_us + us) / 8);
+        p->last_sample_us = us;
+    }
+    /* Only one ping is echoed, so keep the one that took longest to get here. */
+    if (p->ping_us == 0 || (envelope->ping_us > p->ping_us &&
+                            now_us - p->ping_came_us > envelope->ping_us - p->ping_us)) {
+        p->ping_us = envelope->ping_us;
+        p->ping_came_us = now_us;
+    }
+}
+
+/* ---- Frames */
+
+/* While this node cannot send to the peer, the replica could repeat nothing. The transport reports
+ * the loss again when the link comes up. */
+static void on_loss(void *ctx, uint32_t peer)
+{
+    struct peer_links *l = ctx;
+    if (l->context->fatal == OK && transport_connected(l->transport, peer)) {
+        server_wake(l->context);
+        replica_link_lost(l->context->replica, peer);
+    }
+}
+
+/* Losing messages is legal, a queue without end is not: returns false while the log's disk is too
+ * far behind. The first message that is taken after that reports the loss. */
+static bool takes_frame(struct peer_links *l, struct peer_link *p)
+{
+    bool behind = disk_workers_behind(l->disk);
+    if (behind && l->frames_refused++ == 0) {
+        DIAG_WARN("the disk of the log is too slow: this node drops messages of other nodes "
+                  "until it catches up, now and whenever it happens again");
+    }
+    if (p != NULL && p->dropped != behind) {
+        p->dropped = behind;
+        if (!behind) {
+            on_loss(l, p->id);
+        }
+    }
+    return !behind;
+}
+
+/* D9. */
+static void fail_stale(struct peer_links *l, const struct message *m,
+                       const struct envelope *envelope)
+{
+    uint32_t peer = m->from;
+    const struct envelope ours = replica_envelope(l->context->replica, peer);
+    if (l->context->fatal != OK) {
+        return; /* this peer may have seen less than the one that showed it */
+    }
+    l->stale_seen = envelope->to_seen;
+    l->stale_configuration = m->stamp.number;
+    server_fail(l->context, ERR_STALE,
+                "data directory %s is stale: node %u has seen start %" PRIu64 " and write %" PRIu64
+                " of this node, and the directory ends at start %" PRIu64 " and write %" PRIu64
+                "; somebody restored an old copy, or the disk lost synced writes; this node has "
+                "forgotten votes and promises, and would break them; " REMEDY,
+                l->context->dir->path, peer, envelope->to_incarnation, envelope->to_seen,
+                ours.from_incarnation, ours.from_written);
+}
+
+static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *body)
+{
+    struct peer_links *l = ctx;
+    struct message *m;
+    struct envelope envelope;
+    struct peer_link *p = peer_links_find(l, peer);
+    if (p != NULL) {
+        p->received_bytes += body->size;
+    }
+    if (!takes_frame(l, p)) {
+        return OK;
+    }
+    arena_reset(&l->arena);
+    int err = wire_peer_decode(body, &l->arena, &m, &envelope);
+    if (err != OK) {
+        DIAG_WARN("closed a connection of node %u: it sent a message that does not decode (%s)",
+                  peer, err_name(err));
+        return err;
+    }
+    if (m->from != peer) {
+        DIAG_WARN("closed a connection of node %u: it sent a message in the name of node %u", peer,
+                  m->from);
+        message_free(m);
+        return ERR_MALFORMED;
+    }
+    if (!replica_resides(l->context->replica, peer, envelope.from_incarnation)) {
+        message_free(m); /* it has just started, and is dialled soon, or it is a copy */
+        return OK;
+    }
+    if (p != NULL && envelope.ping_us != 0) {
+        ping_receive(p, &envelope);
+    }
+    memcpy(envelope.from_key.bytes, key, NODE_KEY_SIZE);
+    server_wake(l->context);
+    err = replica_receive(l->context->replica, m, &envelope);
+    if (err == ERR_STALE) {
+        fail_stale(l, m, &envelope);
+    } else if (err_is_fatal(err)) {
+        server_fail_replica(l->context, err);
+    }
+    message_free(m);
+    return OK;
+}
+
+int peer_links_start(struct peer_links *l, struct server_context *context,
+                     const struct disk_workers *disk, const struct server_place *place,
+                     struct buf *error)
+{
+    struct transport_options options = context->options->transport;
+    l->context = context;
+    l->disk = disk;
+    arena_init(&l->arena, PEER_ARENA_CHUNK, PEER_ARENA_MAX);
+    buf_init(&l->head, SIZE_MAX);
+    options.listen_host = place->host.text;
+    options.listen_port = place->port;
+    options.self = l->context->dir->data.id;
+    options.identity = l->context->dir->key;
+    options.make_hello = make_hello;
+    options.on_hello = on_hello;
+    options.has_urgent_lane = has_urgent_lane;
+    options.on_frame = on_frame;
+    options.on_loss = on_loss;
+    options.on_link = on_link;
+    options.on_refused = on_refused;
+    options.ctx = l;
+    int err = transport_new(l->context->loop, &options, &l->transport, error);
+    if (err == OK) {
+        peer_links_update(l);
+    }
+    return err;
+}
+
+void peer_links_close(struct peer_links *l)
+{
+    if (l->transport != NULL) {
+        transport_close(l->transport, NULL, NULL);
+        l->transport = NULL;
+    }
+}
+
+void peer_links_release(struct peer_links *l)
+{
+    ASSERT(l->transport == NULL);
+    arena_release(&l->arena);
+    buf_release(&l->head);
+}
+
+/* The message's head is copied, the values are referred to. */
+static void send_one(struct peer_links *l, struct peer_link *p, const struct message *m)
+{
+    struct envelope envelope = replica_envelope(l->context->replica, m->to);
+    struct bytes parts_small[PEER_PARTS];
+    struct blob *owners_small[PEER_PARTS];
+    struct bytes *parts = parts_small;
+    struct blob **owners = owners_small;
+    if (m->entries_count > PEER_PARTS) {
+        parts = xcalloc(m->entries_count, sizeof *parts);
+        owners = xcalloc(m->entries_count, sizeof *owners);
+    }
+    for (uint32_t i = 0; i < m->entries_count; i++) {
+        parts[i] = m->entries[i].value->bytes;
+        owners[i] = m->entries[i].value->owner;
+    }
+    if (m->type == MSG_REPLICA_GOSSIP) {
+        ping_send(p, &envelope);
+    }
+    buf_clear(&l->head);
+    int err = wire_peer_encode(m, &envelope, &l->head);
+    if (err == OK) {
+        enum transport_lane lane =
+            message_lane(m) == LANE_URGENT ? TRANSPORT_URGENT : TRANSPORT_BULK;
+        err = transport_send(l->transport, m->to, lane, buf_bytes(&l->head), parts, owners,
+                             m->entries_count);
+    }
+    if (parts != parts_small) {
+        free(parts);
+        free(owners);
+    }
+    p->sent_bytes += err == OK ? l->head.size + m->bytes : 0;
+    p->send_failures += err != OK; /* on_loss reports a drop */
+}
+
+void peer_links_send(struct peer_links *l, struct list *messages)
+{
+    while (!list_empty(messages)) {
+        struct message *m = container_of(list_pop_front(messages), struct message, node);
+        struct peer_link *p = peer_links_find(l, m->to);
+        if (p != NULL) {
+            send_one(l, p, m);
+        }
+        message_free(m);
+    }
+}

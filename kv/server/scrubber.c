@@ -1,0 +1,190 @@
+/*
+ * scrubber.c - see scrubber.h.
+ */
+#include "kv/server/scrubber.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/diag.h"
+#include "base/mem.h"
+#include "kv/disk/remedy.h"
+
+enum { PART_FILES, PART_LOG, PART_STATE, PARTS };
+enum { SECOND_US = 1000 * 1000, SOON_US = 60 * SECOND_US };
+
+void scrubber_init(struct scrubber *c, struct server_context *context)
+{
+    struct scrub_step *step = &c->step;
+    c->context = context;
+    step->dir = context->dir->path;
+    step->heal = context->dir->options->heal;
+    step->key_size = node_dir_read(step->dir, "key", step->key, sizeof step->key);
+    buf_init(&step->error, REASON_SIZE - 1);
+    c->due_us = UINT64_MAX;
+    scrubber_plan(c);
+}
+
+void scrubber_release(struct scrubber *c)
+{
+    buf_release(&c->step.error);
+}
+
+void scrubber_plan(struct scrubber *c)
+{
+    const struct server_options *o = c->context->options;
+    uint64_t pause_us = o->scrub_pause_us;
+    if (o->scrub_rate == 0 || c->stepping) {
+        c->due_us = UINT64_MAX;
+    } else if (c->due_us == UINT64_MAX) { /* it was off */
+        c->due_us = server_now_us() + u64_min(pause_us, SOON_US);
+    } else {
+        c->due_us = u64_min(c->due_us, server_now_us() + (c->part == PART_FILES ? pause_us : 0));
+    }
+}
+
+struct scrub_step *scrubber_begin_step(struct scrubber *c, uint64_t now_us)
+{
+    if (now_us < c->due_us) {
+        return NULL;
+    }
+    ASSERT(!c->stepping);
+    c->due_us = UINT64_MAX;
+    c->stepping = true;
+    c->step.part = c->part;
+    return &c->step;
+}
+
+/* ---- The worker's thread */
+
+/* The next read goes to the disk. False: no file can be opened now, which is no damage. */
+static bool uncache(const char *dir, const char *name)
+{
+    int fd = open(node_dir_path(dir, name).text, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it fails only without a cache */
+        (void) close(fd);                                    /* nothing was written */
+    }
+    return fd >= 0 || (errno != EMFILE && errno != ENFILE);
+}
+
+/* Errors: ERR_NOT_FOUND (the card is of no use), and those of writing the key. */
+static int scrub_files(struct scrub_step *step)
+{
+    const char *dir = step->dir;
+    uint8_t key[sizeof step->key];
+    int err = OK;
+    step->rebuilds = datadir_decide_rebuild(dir, step->heal).action == HEAL_REBUILD;
+    if (!uncache(dir, "key") || !uncache(dir, "members")) {
+        return OK; /* until the next round */
+    }
+    size_t size = node_dir_read(dir, "key", key, sizeof key);
+    if (step->key_size > 0 && step->key_size < sizeof key &&
+        !bytes_equal(bytes_of(key, size), bytes_of(step->key, step->key_size))) {
+        DIAG_WARN("%s/key is damaged or missing; this node writes it anew", dir);
+        err = node_dir_write(dir, "key", bytes_of(step->key, step->key_size), &step->error);
+    }
+    struct node_card *card = xmalloc(sizeof *card);
+    node_card_load(card, dir);
+    err = err == OK && card->id == 0 ? ERR_NOT_FOUND : err;
+    free(card);
+    return err;
+}
+
+void scrub_step_run(struct scrub_step *step, const struct node_data *data)
+{
+    buf_clear(&step->error);
+    step->bytes = 0;
+    step->err = step->part == PART_FILES ? scrub_files(step)
+                : step->part == PART_LOG ? logstore_scrub(data->log, &step->bytes, &step->error)
+                                         : store_scrub(data->state, &step->bytes, &step->error);
+}
+
+/* ---- The loop */
+
+static uint8_t damage_of(const struct scrubber *c)
+{
+    return (c->damage[0][0] != '\0' ? DAMAGE_LOG : 0) |
+           (c->damage[1][0] != '\0' ? DAMAGE_STATE : 0);
+}
+
+static void note_damage(struct scrubber *c, char damage[REASON_SIZE])
+{
+    bool known = damage[0] != '\0';
+    damage[0] = '\0';
+    if (c->step.err == ERR_CORRUPT) {
+        node_data_cut_advice(&c->step.error);
+        (void) snprintf(damage, REASON_SIZE, "%.*s", (int) c->step.error.size,
+                        c->step.error.data); /* fits */
+    }
+    if (c->step.err == ERR_CORRUPT && !known) {
+        DIAG_ERROR("the scrubber has found damage: %s; this node serves on until the others can do "
+                   "without its data; if 'synod status' keeps showing it, do not restart this "
+                   "node, and take a backup at a node whose state is sound: "
+                   "synod snapshot save FILE --endpoints THAT_NODE",
+                   damage);
+    } else if (c->step.err == OK && known) {
+        DIAG_INFO("the damaged file is no longer in use");
+    }
+    /* A node that will wait for a person takes its log away, too. */
+    bool stays_away = damage_of(c) != 0 && !c->step.rebuilds;
+    replica_disk_damaged(c->context->replica, damage_of(c) | (stays_away ? DAMAGE_LOG : 0));
+}
+
+static void end_part(struct scrubber *c)
+{
+    if (c->step.err == ERR_NOT_FOUND) {
+        DIAG_WARN("%s/members is damaged or missing; this node writes it anew",
+                  c->context->dir->path);
+        c->context->dir->card_due = c->context->dir->card.id != 0;
+    } else if (c->step.err != OK && c->step.err != ERR_CORRUPT) {
+        DIAG_WARN("the scrubber leaves a part to its next round: %.*s", (int) c->step.error.size,
+                  c->step.error.data);
+    } else if (c->part != PART_FILES) {
+        note_damage(c, c->damage[c->part - PART_LOG]);
+    }
+    c->part = (uint8_t) ((c->part + 1) % PARTS);
+}
+
+void scrubber_end_step(struct scrubber *c)
+{
+    const struct server_options *o = c->context->options;
+    ASSERT(c->stepping);
+    ASSERT(c->due_us == UINT64_MAX);
+    c->bytes += c->step.bytes;
+    c->stepping = false;
+    uint64_t wait_us = c->step.bytes * SECOND_US / u64_max(o->scrub_rate, 1);
+    if (c->step.err != ERR_AGAIN) {
+        end_part(c);
+    }
+    if (c->step.err != ERR_AGAIN && c->part == PART_FILES) {
+        c->rounds++;
+        c->round_begin = c->bytes;
+        /* Trimming or a snapshot may soon rid the node of known damage. */
+        wait_us += damage_of(c) != 0 ? u64_min(o->scrub_pause_us, SOON_US) : o->scrub_pause_us;
+    }
+    c->due_us = o->scrub_rate == 0 ? UINT64_MAX : server_now_us() + wait_us;
+}
+
+void scrubber_fail_if_damaged(const struct scrubber *c)
+{
+    if ((damage_of(c) & DAMAGE_LOG) != 0) {
+        server_fail(c->context, ERR_CORRUPT, "%s; " REMEDY, c->damage[0]);
+    } else if (damage_of(c) != 0) {
+        server_fail(c->context, ERR_STATE_DAMAGED, "%s", c->damage[1]);
+    }
+}
+
+void scrubber_statistics(const struct scrubber *c, uint64_t disk_bytes, struct api_figures *figures)
+{
+    uint64_t percent = (c->bytes - c->round_begin) * 100 / (disk_bytes + 1);
+    figures->scrub_rounds = c->rounds;
+    figures->scrub_bytes = c->bytes;
+    figures->scrub_percent = c->part == PART_FILES ? 0 : (uint32_t) u64_min(percent + 1, 99);
+    figures->damage = damage_of(c) == 0 ? NULL : c->damage[c->damage[0][0] == '\0'];
+}

@@ -1,0 +1,61 @@
+/*
+ * scrubber.h - rereads the data directory in the background (docs/disks.md).
+ *
+ * A round covers the small files, the log and the state, in steps of a few megabytes. Damaged small
+ * files are written again from memory. The replica is told of other damage, and decides when the
+ * cluster can do without this node's data.
+ */
+#ifndef SYNOD_KV_SERVER_SCRUBBER_H
+#define SYNOD_KV_SERVER_SCRUBBER_H
+
+#include "kv/server/server_context.h"
+
+/* It belongs to a disk thread from scrubber_begin_step until scrubber_end_step. */
+struct scrub_step {
+    const char *dir;
+    bool heal;                /* node.heal is auto */
+    uint8_t key[REASON_SIZE]; /* DIR/key, as it was at the start */
+    size_t key_size;
+    uint8_t part;
+    bool rebuilds; /* the node would rebuild a damaged state, as of the beginning of the round */
+    int err;
+    uint64_t bytes;
+    struct buf error;
+};
+
+struct scrubber {
+    struct server_context *context;
+    uint64_t due_us; /* of the next step; UINT64_MAX while one is in flight, or scrubbing is off */
+    bool stepping;   /* a step is in flight */
+    uint64_t rounds;
+    uint64_t bytes;              /* scrubbed since the start */
+    uint64_t round_begin;        /* the value of `bytes` when this round began */
+    uint8_t part;                /* the part whose turn it is */
+    char damage[2][REASON_SIZE]; /* of log and state, as their last passes found it; "": none */
+    struct scrub_step step;
+};
+
+/* Both expect a scrubber that was zero at first. */
+void scrubber_init(struct scrubber *c, struct server_context *context);
+void scrubber_release(struct scrubber *c);
+
+/* Plans the next step again, after a reload has changed the options. */
+void scrubber_plan(struct scrubber *c);
+
+/* Returns the next step, or NULL if none is due. */
+struct scrub_step *scrubber_begin_step(struct scrubber *c, uint64_t now_us);
+
+/* Runs on the thread that switches the state database, so that this cannot happen meanwhile. */
+void scrub_step_run(struct scrub_step *step, const struct node_data *data);
+
+/* Logs the result of the step, tells the replica of damage, and plans the next step. */
+void scrubber_end_step(struct scrubber *c);
+
+/* Ends this run if there is damage, so that the node can heal. */
+void scrubber_fail_if_damaged(const struct scrubber *c);
+
+/* Fills in the scrubber's statistics. `disk_bytes` is the size of both databases. */
+void scrubber_statistics(const struct scrubber *c, uint64_t disk_bytes,
+                         struct api_figures *figures);
+
+#endif

@@ -1,0 +1,46 @@
+/*
+ * server_context.h - what the modules of a running node share: its options, its data directory, its
+ * replica, and the error that ends this run. Only the loop's thread may use it.
+ */
+#ifndef SYNOD_KV_SERVER_SERVER_CONTEXT_H
+#define SYNOD_KV_SERVER_SERVER_CONTEXT_H
+
+#include "kv/server/server.h"
+#include "net/address.h"
+
+struct uv_loop_s;
+
+enum { REASON_SIZE = 1024 };
+
+/* An address at which the node listens. */
+struct server_place {
+    struct address_text host; /* numeric */
+    uint16_t port;
+};
+
+struct server_context {
+    const struct server_options *options; /* a reload changes them in place */
+    struct uv_loop_s *loop;
+    struct datadir *dir;
+    struct replica *replica;
+    char name[MEMBER_TEXT_SIZE]; /* of this member */
+    uint64_t tick_us;            /* the time that the replica was told last */
+    int fatal;                   /* the first fatal error; the next turn ends the run */
+    struct buf error;            /* the line for that error */
+};
+
+/* Microseconds of the monotonic clock. Any thread. */
+uint64_t server_now_us(void);
+
+/* Tells the replica the time if the loop has slept. Otherwise a follower would count its timeout
+ * from the heartbeat before the one that it hears. */
+void server_wake(struct server_context *c);
+
+/* Stops the node with one line. Only the first call counts. */
+void server_fail(struct server_context *c, int err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Calls server_fail with the line for a fatal error of the replica. */
+void server_fail_replica(struct server_context *c, int err);
+
+#endif

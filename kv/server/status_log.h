@@ -1,0 +1,45 @@
+/*
+ * status_log.h - tells the node's log what has changed in the replica's status: the leader, the
+ * members, the quorum, snapshots, states that differ, space and alarms. It decides nothing.
+ */
+#ifndef SYNOD_KV_SERVER_STATUS_LOG_H
+#define SYNOD_KV_SERVER_STATUS_LOG_H
+
+#include "kv/server/peer_links.h"
+
+struct status_log {
+    const struct server_context *context;
+    struct peer_links *links;
+    uint64_t await_ms; /* when to log which members are missing, on the loop's clock */
+
+    /* The status as it was last logged. */
+    uint32_t configuration;
+    uint32_t leader;
+    uint64_t epoch;
+    uint64_t priority_hand_overs;
+    uint32_t snapshot_from;
+    uint64_t snapshots;
+    uint8_t snapshot_wait; /* enum snapshot_wait */
+    uint64_t states_dropped;
+    uint32_t alarms_count;
+    bool refusing;
+    bool hangs;
+    bool declines_vote;
+    bool quota_warned;
+    bool disk_warned;
+};
+
+/* Logs what holds back a node that is about to bootstrap a cluster. */
+void status_log_init(struct status_log *l, const struct server_context *context,
+                     struct peer_links *links);
+
+/* Logs what the node has found in its data directory. */
+void status_log_start(struct status_log *l);
+
+/* Logs what has changed since the last call, and repeats now and then whom the node waits for. */
+void status_log_update(struct status_log *l, const struct replica_status *status);
+
+/* Logs how these members differ from those of the member file, before that is updated. */
+void status_log_members(const struct status_log *l, const struct configuration *now);
+
+#endif
