@@ -1,5 +1,5 @@
 /*
- * server_check.c - what a start and the scrubber would find in a data directory, in words.
+ * offline_check.c - what a start and the scrubber would find in a data directory, in words.
  *
  * It runs their code on stores that are read-only, so its verdict is theirs.
  */

@@ -1,6 +1,6 @@
 /*
- * server_inspect.c - an open data directory in words: a few lines for `synod check`, and all for
- * `synod inspect` (docs/inspecting.md). server_check.c opens it.
+ * offline_inspect.c - an open data directory in words: a few lines for `synod check`, and all for
+ * `synod inspect` (docs/inspecting.md). offline_check.c opens it.
  */
 #include <inttypes.h>
 #include <string.h>
