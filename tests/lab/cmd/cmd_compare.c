@@ -36,7 +36,7 @@ static const struct cmd_flag both_flags[] = {
     {"real",
      .help = "real processes. compare: instead of the simulator, with a proxy between them and a "
              "library below that break things; figures: also the parts that need them"},
-    CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "processes at a time (one for each core)"),
+    CMD_NUMBER("jobs", 'j', 1, POOL_CORES_MAX, "processes at a time (one for each core)"),
     {"output", 'o', FLAG_TEXT, "PATH",
      .help = "PATH.html, PATH.json and, of compare, PATH.csv (synod-compare, synod-figures)"},
     {"no-output", .help = "none of these files"},

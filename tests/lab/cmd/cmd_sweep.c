@@ -24,7 +24,7 @@ static const struct cmd_flag flags[] = {
                "for each engine (300; without limit when --seconds is given)"),
     {"from", 0, FLAG_TEXT, "SEED", .help = "the first seed (1)"},
     CMD_NUMBER("seconds", 0, 1, 1u << 30, "start no more runs after this time"),
-    CMD_NUMBER("jobs", 'j', 1, SWEEP_JOBS_MAX, "runs at a time (one for each core)"),
+    CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "runs at a time (one for each core)"),
     {"until-red", .help = "end at the first red run"},
     CMD_NUMBER("run-limit", 0, 1, 86400, "seconds of real time, then a run is red (300)"),
     {"resume", 0, FLAG_TEXT, "FILE",

@@ -4,9 +4,7 @@
 #include "tests/lab/cmd/sweep.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -15,26 +13,25 @@
 #include "tests/lab/cmd/cmd.h"
 
 enum {
-    WAIT_MS = 200,     /* for progress and limits */
     SAVE_US = 1000000, /* how often the file is written */
     AHEAD_MAX = 4096,  /* how far the newest run may be ahead of the oldest one under way */
 };
 
 /* A run, until it is added: job j has place j % AHEAD_MAX. */
 struct sweep_slot {
-    enum { SLOT_FREE, SLOT_BUSY, SLOT_DONE } state;
+    bool done;
     uint64_t job;
-    uint64_t start_us;
-    struct trial trial;
+    uint64_t cpu_us;
     struct run_result result;
 };
 
 struct runner {
     struct sweep *sweep;
-    struct sweep_slot *slots;
-    uint64_t next; /* job */
-    uint32_t busy;
-    bool red; /* a run was, which may not be added yet */
+    struct sweep_slot *slots; /* shared with the runs */
+    bool red;                 /* a run was, which may not be added yet */
+    uint64_t saved_us;
+    int err;
+    struct buf *error;
 };
 
 uint64_t sweep_jobs(const struct sweep_options *options)
@@ -58,7 +55,7 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
     t[TOTAL_RUNS]++;
     t[TOTAL_RED] += r->red;
     t[TOTAL_VIRTUAL_US] += r->virtual_us;
-    t[TOTAL_CPU_US] += slot->trial.cpu_us;
+    t[TOTAL_CPU_US] += slot->cpu_us;
     t[TOTAL_GAP_US] = u64_max(t[TOTAL_GAP_US], r->gap_us);
     t[TOTAL_SETTLE_US] = u64_max(t[TOTAL_SETTLE_US], r->settle_us);
     t[TOTAL_HASH] += hash64_mix(sweep_seed(s, slot->job), r->trace_hash);
@@ -70,7 +67,7 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
     }
     if (r->red && s->red < SWEEP_REDS_MAX) {
         struct sweep_red *red = &s->reds[s->red];
-        *red = (struct sweep_red){.job = slot->job, .at_us = r->at_us};
+        *red = (struct sweep_red) {.job = slot->job, .at_us = r->at_us};
         memcpy(red->property, r->property, sizeof red->property);
         /* It becomes a line of a file. */
         (void) snprintf(red->text, sizeof red->text, "%.*s", (int) strcspn(r->text, "\n"), r->text);
@@ -81,97 +78,82 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
 
 /* ---- Running ---- */
 
-/* In the child, so that drawing a scenario is part of the run. */
-static void execute(void *ctx, struct run_result *ret)
+/* In the child, so that drawing a scenario is part of the run. The pool counts its jobs from the
+ * first one that was not resumed. */
+static void execute(void *ctx, uint64_t i, void *unused)
 {
     const struct runner *r = ctx;
+    uint64_t job = r->sweep->resumed + i;
+    struct run_result *result = &r->slots[job % AHEAD_MAX].result;
     struct scenario scenario;
-    swarm_scenario(sweep_engine(r->sweep, r->next), sweep_seed(r->sweep, r->next),
+    (void) unused;
+    memset(result, 0, sizeof *result);
+    swarm_scenario(sweep_engine(r->sweep, job), sweep_seed(r->sweep, job),
                    &r->sweep->options->swarm, &scenario);
-    sim_execute(&scenario, NULL, ret);
+    sim_execute(&scenario, NULL, result);
     scenario_release(&scenario);
 }
 
-static int start_runs(struct runner *r)
+static bool may_start(void *ctx, uint64_t i)
 {
+    const struct runner *r = ctx;
     const struct sweep *s = r->sweep;
     const struct sweep_options *o = s->options;
-    while (r->busy < o->jobs && r->next < sweep_jobs(o) && r->next < s->runs + AHEAD_MAX &&
-           cmd_now_us() - s->start_us < o->time_us && !(o->until_red && r->red)) {
-        struct sweep_slot *slot = &r->slots[r->next % AHEAD_MAX];
-        slot->trial = (struct trial){.execute = execute, .ctx = r, .limit_s = o->run_limit_s};
-        if (trial_start(&slot->trial) != OK) {
-            return ERR_IO;
-        }
-        slot->state = SLOT_BUSY;
-        slot->job = r->next++;
-        slot->start_us = cmd_now_us();
-        r->busy++;
-    }
-    return OK;
+    uint64_t job = s->resumed + i;
+    return r->err == OK && job < sweep_jobs(o) && job < s->runs + AHEAD_MAX &&
+           cmd_now_us() - s->start_us < o->time_us && !(o->until_red && r->red);
 }
 
-/* Waits for runs that end, or are ended as they take too long, and adds what is next in order. */
-static void collect(struct runner *r)
+/* Notes how a run ended, and adds the runs that are next in order. */
+static void ended(void *ctx, const struct pool_end *end)
 {
+    struct runner *r = ctx;
     struct sweep *s = r->sweep;
-    struct pollfd fds[SWEEP_JOBS_MAX];
-    struct sweep_slot *busy[SWEEP_JOBS_MAX];
-    uint32_t count = 0;
-    for (uint64_t job = s->runs; job < r->next; job++) {
-        struct sweep_slot *slot = &r->slots[job % AHEAD_MAX];
-        if (slot->state == SLOT_BUSY) {
-            fds[count] = (struct pollfd){.fd = slot->trial.fd};
-            busy[count++] = slot;
-        }
+    struct sweep_slot *slot = &r->slots[(s->resumed + end->job) % AHEAD_MAX];
+    if (end->start_errno != 0) {
+        r->err = cmd_wrong(r->error, "cannot start a run: %s", strerror(end->start_errno));
+        return;
     }
-    bool known = poll(fds, count, WAIT_MS) > 0; /* after an error nothing is */
-    for (uint32_t i = 0; i < count; i++) {
-        bool ended = known && fds[i].revents != 0;
-        if (ended ||
-            cmd_now_us() - busy[i]->start_us > (uint64_t) s->options->run_limit_s * 1000000) {
-            trial_end(&busy[i]->trial, !ended, &busy[i]->result);
-            busy[i]->state = SLOT_DONE;
-            r->red = r->red || busy[i]->result.red;
-            r->busy--;
-        }
-    }
-    for (struct sweep_slot *slot; (slot = &r->slots[s->runs % AHEAD_MAX])->state == SLOT_DONE;) {
-        slot->state = SLOT_FREE;
+    trial_judge(end, s->options->run_limit_s, &slot->result);
+    slot->done = true;
+    slot->job = s->resumed + end->job;
+    slot->cpu_us = end->cpu_us;
+    r->red = r->red || slot->result.red;
+    while ((slot = &r->slots[s->runs % AHEAD_MAX])->done) {
+        slot->done = false;
         add_result(s, slot);
     }
 }
 
-static int run_all(struct runner *r, struct buf *error)
+static bool progress(void *ctx, uint64_t done, uint64_t total)
 {
+    struct runner *r = ctx;
     struct sweep *s = r->sweep;
     const struct sweep_options *o = s->options;
-    uint64_t saved_us = cmd_now_us();
-    int err = OK;
-    while (err == OK && !s->interrupted) {
-        if (start_runs(r) != OK) {
-            return cmd_wrong(error, "cannot start a run: %s", strerror(errno));
-        }
-        if (r->busy == 0) {
-            return OK;
-        }
-        collect(r);
-        s->interrupted = !o->progress(o->ctx, s);
-        if (o->resume != NULL && cmd_now_us() - saved_us > SAVE_US) {
-            saved_us = cmd_now_us();
-            err = sweep_save(s, error);
-        }
+    (void) done;
+    (void) total;
+    s->interrupted = !o->progress(o->ctx, s);
+    if (r->err == OK && o->resume != NULL && cmd_now_us() - r->saved_us > SAVE_US) {
+        r->saved_us = cmd_now_us();
+        r->err = sweep_save(s, r->error);
     }
-    return err;
+    return r->err == OK && !s->interrupted;
 }
 
 int sweep_run(struct sweep *s, const struct sweep_options *options, struct buf *error)
 {
-    struct runner r = {.sweep = s};
+    struct runner r = {.sweep = s, .error = error};
+    const struct pool_options pool = {.workers = options->jobs,
+                                      .chunk = 1,
+                                      .limit_s = options->run_limit_s,
+                                      .isolated = true,
+                                      .may_start = may_start,
+                                      .ended = ended,
+                                      .progress = progress,
+                                      .ctx = &r};
     int err = OK;
     ASSERT(options->engines_count > 0);
-    ASSERT(options->jobs > 0 && options->jobs <= SWEEP_JOBS_MAX);
-    *s = (struct sweep){.options = options, .start_us = cmd_now_us()};
+    *s = (struct sweep) {.options = options, .start_us = cmd_now_us()};
     if (options->resume != NULL) {
         err = sweep_load(s, error);
         if (err == OK) { /* that it cannot be written is known before the first run */
@@ -182,17 +164,18 @@ int sweep_run(struct sweep *s, const struct sweep_options *options, struct buf *
         return err;
     }
     s->resumed = s->runs;
-    r.next = s->runs;
     r.red = s->red > 0;
-    r.slots = xcalloc(AHEAD_MAX, sizeof *r.slots);
-    err = run_all(&r, error);
-    for (uint32_t i = 0; i < AHEAD_MAX; i++) {
-        if (r.slots[i].state == SLOT_BUSY) {
-            trial_kill(&r.slots[i].trial);
-        } else if (r.slots[i].state == SLOT_DONE && options->resume == NULL) {
+    r.saved_us = cmd_now_us();
+    r.slots = pool_slots(AHEAD_MAX, sizeof *r.slots);
+    if (r.slots == NULL) {
+        return cmd_wrong(error, "cannot start a run: %s", strerror(errno));
+    }
+    (void) pool_run(&pool, UINT64_MAX, 0, NULL, execute, &r); /* progress has noted a stop */
+    for (uint32_t i = 0; i < AHEAD_MAX && s->interrupted && options->resume == NULL; i++) {
+        if (r.slots[i].done) {
             add_result(s, &r.slots[i]); /* interrupted: nobody continues, so the order is free */
         }
     }
-    free(r.slots);
-    return err == OK && options->resume != NULL ? sweep_save(s, error) : err;
+    pool_slots_free(r.slots, AHEAD_MAX, sizeof *r.slots);
+    return r.err == OK && options->resume != NULL ? sweep_save(s, error) : r.err;
 }

@@ -14,7 +14,6 @@
 
 enum {
     SWEEP_ENGINES_MAX = 8,
-    SWEEP_JOBS_MAX = 256,
     SWEEP_REDS_MAX = 10, /* kept with their text */
 };
 

@@ -143,13 +143,11 @@ int experiment_run(struct experiment *e)
                                       .limit_s = e->options->limit_s,
                                       .progress = e->options->progress,
                                       .ctx = e->options->ctx};
-    struct pool_result result;
     e->slots = pool_slots(e->trials, slot_size(e));
     if (e->slots == NULL) {
         return ERR_LIMIT;
     }
-    pool_run(&pool, e->trials, slot_size(e), e->slots, run_trial, e, &result);
-    return result.stopped ? ERR_CANCELED : OK;
+    return pool_run(&pool, e->trials, slot_size(e), e->slots, run_trial, e) ? OK : ERR_CANCELED;
 }
 
 struct experiment_health experiment_health(const struct experiment *e)
