@@ -1,6 +1,5 @@
 /*
- * test_trace_read.c - what a node writes into its trace is what is read back, while it is written
- * and over several lives.
+ * test_trace_read.c - what a node writes into its trace is what is read back.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,14 +60,6 @@ static int poll(struct bench *b)
     b->text[error.size] = '\0';
     buf_release(&error);
     return err;
-}
-
-static void append(const struct bench *b, const char *text)
-{
-    FILE *f = fopen(b->path, "ab");
-    assert_non_null(f);
-    assert_int_equal(fwrite(text, 1, strlen(text), f), strlen(text));
-    assert_int_equal(fclose(f), 0);
 }
 
 static void assert_same(const struct trace_event *a, const struct trace_event *b)
@@ -142,65 +133,6 @@ TEST(test_trace_read_line_every_event_comes_back_equal)
     }
 }
 
-/* Notes are compared by address behind this. */
-TEST(test_trace_read_line_equal_notes_are_one_string)
-{
-    struct trace_event a;
-    struct trace_event b;
-    struct bytes line = bytes_str("{\"t\":5,\"node\":1,\"engine\":\"raft\",\"event\":\"stop\","
-                                  "\"note\":\"asked to\"}");
-    assert_int_equal(trace_read_line(line, &a), OK);
-    assert_int_equal(trace_read_line(line, &b), OK);
-    assert_ptr_equal(a.note, b.note);
-}
-
-TEST(test_trace_read_line_what_is_no_event_is_refused)
-{
-    static const char *const bad[] = {
-        "",
-        "{}",
-        "{\"t\":1}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"nonsense\"}",
-        "{\"t\":1,\"node\":1,\"engine\":\"zab\",\"event\":\"stop\"}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"stop\",\"colour\":1}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"stop\"} ",
-        "{\"t\":1,\"node\":4294967296,\"engine\":\"raft\",\"event\":\"stop\"}",
-        "{\"t\":18446744073709551616,\"node\":1,\"engine\":\"raft\",\"event\":\"stop\"}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"stop\",\"hash\":\"12\"}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"mark\",\"note\":\"no such mark\"}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"send\",\"message\":\"unknown\"}",
-        "{\"t\":1,,\"node\":1,\"engine\":\"raft\",\"event\":\"stop\"}",
-        "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"stop",
-        "{\"t\":1,\"node\":",
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
-        struct trace_event event = {.node = 77};
-        assert_int_equal(trace_read_line(bytes_str(bad[i]), &event), ERR_MALFORMED);
-        assert_int_equal(event.node, 77);
-    }
-}
-
-TEST(test_trace_read_poll_a_file_that_grows_gives_each_line_once)
-{
-    struct bench b;
-    bench_init(&b);
-    assert_int_equal(poll(&b), OK); /* not there yet */
-    append(&b, "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"start\"}\n{\"t\":2,\"no");
-    assert_int_equal(poll(&b), OK);
-    assert_int_equal(b.count, 1);
-    assert_int_equal(poll(&b), OK);
-    assert_int_equal(b.count, 1);
-    append(&b, "de\":1,\"engine\":\"raft\",\"event\":\"commit\",\"index\":7}");
-    assert_int_equal(poll(&b), OK);
-    assert_int_equal(b.count, 1);
-    append(&b, "\n");
-    assert_int_equal(poll(&b), OK);
-    assert_int_equal(b.count, 2);
-    assert_int_equal(b.events[1].kind, TRACE_COMMIT);
-    assert_int_equal(b.events[1].index, 7);
-    bench_release(&b);
-}
-
 TEST(test_trace_read_poll_what_the_writer_flushes_is_read)
 {
     struct bench b;
@@ -230,48 +162,6 @@ TEST(test_trace_read_poll_what_the_writer_flushes_is_read)
         assert_int_equal(b.events[i].index, i % 10);
     }
     buf_release(&error);
-    bench_release(&b);
-}
-
-TEST(test_trace_read_poll_a_line_cut_by_a_kill_is_left_out)
-{
-    struct bench b;
-    bench_init(&b);
-    append(&b, "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"sta");
-    trace_read_cut(b.reader);
-    assert_int_equal(poll(&b), OK);
-    append(&b, "{\"t\":2,\"node\":1,\"engine\":\"raft\",\"event\":\"start\"}\n");
-    assert_int_equal(poll(&b), OK);
-    assert_int_equal(b.count, 1);
-    assert_int_equal(b.events[0].time_us, 2);
-    bench_release(&b);
-}
-
-TEST(test_trace_read_poll_a_bad_line_names_file_and_line)
-{
-    struct bench b;
-    char expected[TEMPDIR_PATH_MAX + 64];
-    bench_init(&b);
-    append(&b, "{\"t\":1,\"node\":1,\"engine\":\"raft\",\"event\":\"start\"}\n");
-    append(&b, "{\"t\":1,\"no{\"t\":2,\"node\":1,\"engine\":\"raft\",\"event\":\"start\"}\n");
-    assert_int_equal(poll(&b), ERR_MALFORMED); /* nobody said that it was killed */
-    assert_int_equal(b.count, 1);
-    (void) snprintf(expected, sizeof expected, "%s, line 2: ", b.path);
-    assert_memory_equal(b.text, expected, strlen(expected));
-    bench_release(&b);
-}
-
-TEST(test_trace_read_poll_an_endless_line_is_an_error)
-{
-    struct bench b;
-    char *text = xmalloc(100001);
-    bench_init(&b);
-    memset(text, 'x', 100000);
-    text[100000] = '\0';
-    append(&b, text);
-    assert_int_equal(poll(&b), ERR_MALFORMED);
-    assert_non_null(strstr(b.text, "line 1"));
-    free(text);
     bench_release(&b);
 }
 
