@@ -204,6 +204,17 @@ def test_a_dump_goes_on_behind_damage():
                 path.write_bytes(sound)
 
 
+def test_check_advises_a_node_without_log_and_member_file():
+    with Cluster(nodes=1) as c:
+        c.start()
+        c.put("key", "value")
+        c.kill()
+        shutil.rmtree(Path(c[1].data_dir, "log"))
+        Path(c[1].data_dir, "members").unlink(missing_ok=True)
+        for result in synod("check", "--data-dir", c[1].data_dir), synod("inspect", c[1].data_dir):
+            assert result.returncode == REFUSED and b"synod member replace NAME" in result.stdout, result
+
+
 def assert_consistent(lines):
     """The edits add up to the version, and the blocks of each table to its file."""
     for version in of(lines, "version"):
