@@ -137,6 +137,9 @@ int cli_fail(struct cli *cli, int code, const char *format, ...)
 
 int cli_fail_error(struct cli *cli, int code)
 {
+    if (cli->failure.code != OK) {
+        return cli_fail(cli, code, "%s", error_line(&cli->failure).text);
+    }
     return cli_fail(cli, code, "%.*s", (int) cli->error.size, (const char *) cli->error.data);
 }
 

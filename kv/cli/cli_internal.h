@@ -14,6 +14,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/error.h"
 #include "kv/cli/cli.h"
 #include "kv/client/cli_login.h"
 #include "kv/client/client.h"
@@ -79,6 +80,7 @@ struct cli {
     struct buf out;       /* stdout, see cli_flush */
     bool out_failed;      /* nobody reads it any more, or the disk is full */
     struct buf error;     /* for functions that explain a failure in a buffer: see cli_fail_error */
+    struct error failure; /* of the data directory, the offline tools and the server */
     struct arena arena;   /* decoded answers, and what has to live as long as the command */
     struct arena scratch; /* the answer that cli_decode gave last */
 
@@ -135,7 +137,7 @@ uint64_t cli_now_ms(void); /* monotonic */
 int cli_fail(struct cli *cli, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* As cli_fail, with the text of cli->error. */
+/* As cli_fail, with the message in cli->failure, or else with the text of cli->error. */
 int cli_fail_error(struct cli *cli, int code);
 
 /* Another line of information on stderr. */
@@ -335,6 +337,7 @@ int cli_change(struct cli *cli, struct Api__ChangeRequest *request, const char *
 /* What one endpoint answered. */
 struct cli_node_status {
     uint8_t outcome;                                /* enum client_outcome */
+    uint8_t failure;                                /* enum client_failure */
     const char *error;                              /* unless CLIENT_OK */
     const struct Api__StatusResponse *status;       /* CLIENT_OK; it has a header */
     const struct Api__ConfigurationResponse *known; /* its members; NULL if it is no Synod node */

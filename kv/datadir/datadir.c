@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "kv/membership/repair.h"
 #include "net/tls/tls.h"
@@ -39,7 +38,7 @@ void datadir_release(struct datadir *d)
     tls_identity_free(d->key);
 }
 
-int datadir_lock(const struct datadir *d, int *lock_fd, struct buf *error)
+int datadir_lock(const struct datadir *d, int *lock_fd, struct error *error)
 {
     return *lock_fd >= 0 ? OK : node_dir_lock(d->path, lock_fd, error);
 }
@@ -63,7 +62,7 @@ struct signer datadir_signer(struct tls_identity *key)
 }
 
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
+                    struct error *error)
 {
     struct datadir *d = ctx;
     int err = create ? tls_identity_create(path, error) : OK;
@@ -77,7 +76,7 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
 }
 
 int datadir_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                     struct buf *error)
+                     struct error *error)
 {
     struct tls_identity **key = ctx;
     (void) create;
@@ -90,27 +89,26 @@ int datadir_peek_key(void *ctx, const char *path, bool create, struct node_key *
 
 /* ---- Opening */
 
-static int refuse_half_restored(const struct datadir *d, struct buf *error)
+static int refuse_half_restored(const struct datadir *d, struct error *error)
 {
-    return TEXT_FAIL(error, ERR_INVALID,
-                     "data directory %s holds a restore that has not finished; run that "
-                     "'synod snapshot restore' again",
-                     d->path);
+    return FAIL_ADVISE(error, ERR_INVALID,
+                       CAUSE("data directory %s holds a restore that has not finished", d->path),
+                       ADVICE("run that 'synod snapshot restore' again"));
 }
 
 /* Loads the member file in `dir` into d->found. Errors: ERR_VERSION. */
-static int load_card(struct datadir *d, const char *dir, struct buf *error)
+static int load_card(struct datadir *d, const char *dir, struct error *error)
 {
     node_card_load(&d->found, dir);
     if (d->found.newer == 0) {
         return OK;
     }
-    return TEXT_FAIL(error, ERR_VERSION, "%s/members has " VERSION_LACKED "; %s", dir,
-                     d->found.newer, CARD_VERSION, store_remedy(ERR_VERSION));
+    return STORE_FAIL(error, ERR_VERSION, "%s/members has " VERSION_LACKED, dir, d->found.newer,
+                      CARD_VERSION);
 }
 
 /* Has DIR/log a newer format? Changes no file. */
-static int look_at_log(const char *dir, struct buf *error)
+static int look_at_log(const char *dir, struct error *error)
 {
     const struct logstore_options options = {.read_only = true, .condemned = true};
     struct logstore *log = NULL;
@@ -119,12 +117,12 @@ static int look_at_log(const char *dir, struct buf *error)
         return ERR_VERSION;
     }
     logstore_close(log);
-    buf_clear(error); /* the real open judges the rest */
+    error_clear(error); /* the real open judges the rest */
     return OK;
 }
 
 /* A newer program may have ended in the middle of a join, with the new log in either place. */
-static int look_at_joining(struct datadir *d, struct buf *error)
+static int look_at_joining(struct datadir *d, struct error *error)
 {
     const struct node_path joining = node_dir_path(d->path, "joining");
     int err = load_card(d, joining.text, error);
@@ -134,7 +132,7 @@ static int look_at_joining(struct datadir *d, struct buf *error)
     return look_at_log(node_dir_has(joining.text, "log") ? joining.text : d->path, error);
 }
 
-int datadir_prepare(struct datadir *d, bool own_only, int *lock_fd, struct buf *error)
+int datadir_prepare(struct datadir *d, bool own_only, int *lock_fd, struct error *error)
 {
     if (node_dir_has(d->path, "lock") || node_dir_has(d->path, "joining")) {
         int err = datadir_lock(d, lock_fd, error);
@@ -191,7 +189,7 @@ struct node_data_options datadir_data_options(struct datadir *d)
     };
 }
 
-static int set_aside(void *ctx, const char *path, struct buf *error)
+static int set_aside(void *ctx, const char *path, struct error *error)
 {
     const struct datadir *d = ctx;
     return node_dir_set_aside(d->path, strrchr(path, '/') + 1, error);
@@ -208,7 +206,7 @@ static void warn_of_root(const char *dir)
     }
 }
 
-int datadir_open(struct datadir *d, struct buf *error)
+int datadir_open(struct datadir *d, struct error *error)
 {
     ASSERT(d->data.log == NULL);
     datadir_plan(d, d->found.id != 0 ? &d->found.members : d->replica->file);
@@ -229,7 +227,7 @@ int datadir_open(struct datadir *d, struct buf *error)
     return err;
 }
 
-int datadir_open_read_only(struct datadir *d, bool running, struct buf *error)
+int datadir_open_read_only(struct datadir *d, bool running, struct error *error)
 {
     ASSERT(d->data.log == NULL);
     if (load_card(d, d->path, error) != OK) {
@@ -243,10 +241,10 @@ int datadir_open_read_only(struct datadir *d, bool running, struct buf *error)
     options.read_only = true;
     options.unlocked = running;
     if (node_dir_has(options.dir, "joining/members")) {
-        return TEXT_FAIL(error, ERR_AGAIN,
-                         "%s was stopped while new data took the place of the old; "
-                         "start the node, which finishes that",
-                         options.dir);
+        return FAIL_ADVISE(error, ERR_AGAIN,
+                           CAUSE("%s was stopped while new data took the place of the old",
+                                 options.dir),
+                           ADVICE("start the node, which finishes that"));
     }
     if (node_dir_has(options.dir, "restoring")) {
         return refuse_half_restored(d, error);
@@ -284,7 +282,7 @@ void datadir_update_card(struct datadir *d, const struct configuration *now)
 #define GIVEN_UP "the cluster was repaired without this node"
 
 int datadir_give_up(const struct datadir *d, const struct configuration *forced, uint64_t last,
-                    struct buf *error)
+                    struct error *error)
 {
     struct entry_list own = {0};
     char text[DIAG_TEXT_MAX / 2];
@@ -305,22 +303,25 @@ int datadir_give_up(const struct datadir *d, const struct configuration *forced,
     return node_dir_write(d->path, "removed", bytes_str(text), error);
 }
 
-int datadir_was_removed(const struct datadir *d, struct buf *error)
+int datadir_was_removed(const struct datadir *d, struct error *error)
 {
     char text[DIAG_TEXT_MAX / 2] = "";
     (void) node_dir_read(d->path, "removed", (uint8_t *) text, sizeof text - 1);
     text[strcspn(text, "\n")] = '\0';
     bool given_up = strstr(text, GIVEN_UP) == text;
-    return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN, "data directory %s%s%s; " REMEDY_REMOVED, d->path,
-                     given_up ? ": " : " is that of a member that the cluster has removed",
-                     given_up ? text : "");
+    return FAIL_ADVISE(error, ERR_MEMBER_UNKNOWN,
+                       CAUSE("data directory %s%s%s", d->path,
+                             given_up ? ": " : " is that of a member that the cluster has removed",
+                             given_up ? text : ""),
+                       ADVICE(REMEDY_REMOVED));
 }
 
 int datadir_not_ours(const struct datadir *d, const char *name, const char *cluster,
-                     struct buf *error)
+                     struct error *error)
 {
-    return TEXT_FAIL(error, ERR_MISMATCH,
-                     "data directory %s belongs to member %s of cluster '%s', and this command is "
-                     "for another; give each node a directory of its own (--data-dir)",
-                     d->path, name, cluster);
+    return FAIL_ADVISE(error, ERR_MISMATCH,
+                       CAUSE("data directory %s belongs to member %s of cluster '%s', and this "
+                             "command is for another",
+                             d->path, name, cluster),
+                       ADVICE("give each node a directory of its own (--data-dir)"));
 }

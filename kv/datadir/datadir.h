@@ -8,6 +8,7 @@
 #ifndef SYNOD_KV_SERVER_DATADIR_H
 #define SYNOD_KV_SERVER_DATADIR_H
 
+#include "base/error.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/membership/heal.h"
@@ -57,12 +58,12 @@ void datadir_release(struct datadir *d);
 
 /* Locks the directory, unless *lock_fd is already a descriptor. The caller closes it, so the lock
  * may outlast `d`. Errors: those of node_dir_lock. */
-MUST_USE int datadir_lock(const struct datadir *d, int *lock_fd, struct buf *error);
+MUST_USE int datadir_lock(const struct datadir *d, int *lock_fd, struct error *error);
 
 /* Finishes an interrupted join, and loads the member file. With `own_only` it ignores a member file
  * that names another key. Errors: ERR_VERSION, ERR_INVALID (a restore has not finished), and those
  * of datadir_lock. */
-MUST_USE int datadir_prepare(struct datadir *d, bool own_only, int *lock_fd, struct buf *error);
+MUST_USE int datadir_prepare(struct datadir *d, bool own_only, int *lock_fd, struct error *error);
 
 /* Completes `identity` and `machine` from the member file. `name` is the member's name in the
  * command, or "". */
@@ -70,12 +71,12 @@ void datadir_identify(struct datadir *d, const char *name);
 
 /* Plans the limits, opens the stores and the key, and counts this start. If DIR/rebuild exists, it
  * sets the state aside. Errors: ERR_MEMBER_UNKNOWN (removed), and those of node_data_open. */
-MUST_USE int datadir_open(struct datadir *d, struct buf *error);
+MUST_USE int datadir_open(struct datadir *d, struct error *error);
 
 /* Loads the member file and opens the stores as a start would, but changes no file. `running` says
  * that a node uses the directory. Errors: ERR_AGAIN (a start must first finish a join), and those
  * of datadir_prepare and datadir_open. */
-MUST_USE int datadir_open_read_only(struct datadir *d, bool running, struct buf *error);
+MUST_USE int datadir_open_read_only(struct datadir *d, bool running, struct error *error);
 
 /* Whether `card` lacks this configuration, of which the node is a member. */
 bool datadir_card_outdated(const struct datadir *d, const struct configuration *now);
@@ -88,7 +89,7 @@ struct node_data_options datadir_data_options(struct datadir *d);
 
 /* An open_key of node_data.h that changes no file. `ctx` is a struct tls_identity **. */
 MUST_USE int datadir_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                              struct buf *error);
+                              struct error *error);
 
 /* Returns a signer that borrows the key. */
 struct signer datadir_signer(struct tls_identity *key);
@@ -96,14 +97,14 @@ struct signer datadir_signer(struct tls_identity *key);
 /* C9: the cluster was repaired without this node. Marks the directory as removed, with the index at
  * which the histories parted. `last` is the node's last entry. Errors: ERR_NO_SPACE, ERR_IO. */
 MUST_USE int datadir_give_up(const struct datadir *d, const struct configuration *forced,
-                             uint64_t last, struct buf *error);
+                             uint64_t last, struct error *error);
 
 /* Says that the directory is that of a removed member. Returns ERR_MEMBER_UNKNOWN. */
-MUST_USE int datadir_was_removed(const struct datadir *d, struct buf *error);
+MUST_USE int datadir_was_removed(const struct datadir *d, struct error *error);
 
 /* Says that the directory belongs to another member than the command's. Returns ERR_MISMATCH. */
 MUST_USE int datadir_not_ours(const struct datadir *d, const char *name, const char *cluster,
-                              struct buf *error);
+                              struct error *error);
 
 /* ---- datadir_space.c */
 
@@ -128,11 +129,8 @@ struct heal_decision datadir_decide_rebuild(const char *path, bool automatic);
  * lost, d->key is then the node's old key. */
 struct heal_facts datadir_heal_facts(struct datadir *d, int cause);
 
-/* Appends the command that gives the member a new disk. `name` counts if the member file is lost,
- * and may be "". `tls` says that the cluster's clients speak TLS. */
-void datadir_advise(const struct datadir *d, const char *name, bool tls, struct buf *out);
-
-/* Takes a store's advice off the line, because the caller knows better. */
-void datadir_cut_remedy(int cause, struct buf *error);
+/* Returns the advice to give the member a new disk, with the exact command. `name` counts if the
+ * member file is lost, and may be "". `tls` says that the cluster's clients speak TLS. */
+struct error_line datadir_replace_advice(const struct datadir *d, const char *name, bool tls);
 
 #endif

@@ -2,6 +2,7 @@
  * datadir_heal.c - what a damaged data directory tells about how its node can come back. The
  * decision is in kv/membership/heal.h; a node carries it out, and `synod check` foretells it.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -77,26 +78,27 @@ struct heal_facts datadir_heal_facts(struct datadir *d, int cause)
     return facts;
 }
 
-void datadir_advise(const struct datadir *d, const char *name, bool tls, struct buf *out)
+struct error_line datadir_replace_advice(const struct datadir *d, const char *name, bool tls)
 {
     const struct node_card *card = &d->found;
     const struct configuration *c = card->id != 0 ? &card->members : d->replica->file;
     name = card->id != 0 ? configuration_member(c, card->id)->name : name;
     uint32_t named = 0;
-    text_add(out, "; run 'synod member replace %s", name[0] != '\0' ? name : "NAME");
+    struct error_line advice;
+    struct buf endpoints;
+    buf_init(&endpoints, sizeof advice.text / 2);
     for (uint32_t i = 0; c != NULL && i < c->members.count && named < VOTERS_MAX; i++) {
         const struct member_attributes *m = &c->attributes[i];
         if (!m->invited && strcmp(m->name, name) != 0) {
-            text_add(out, "%s%s%s", named++ == 0 ? " --endpoints " : ",", tls ? "https://" : "",
-                     m->client);
+            text_add(&endpoints, "%s%s%s", named++ == 0 ? " --endpoints " : ",",
+                     tls ? "https://" : "", m->client);
         }
     }
-    text_add(out, "' and then, with this --data-dir, the command that it prints, or " REMEDY_COPY);
-}
-
-void datadir_cut_remedy(int cause, struct buf *error)
-{
-    const char *from = cause == ERR_STATE_DAMAGED ? "; " : "; " REMEDY;
-    const uint8_t *remedy = memmem(error->data, error->size, from, strlen(from));
-    buf_truncate(error, remedy == NULL ? error->size : (size_t) (remedy - error->data));
+    (void) snprintf(advice.text, sizeof advice.text,
+                    "run 'synod member replace %s%.*s' and then, with this --data-dir, the command "
+                    "that it prints, or " REMEDY_COPY,
+                    name[0] != '\0' ? name : "NAME", (int) endpoints.size,
+                    endpoints.size == 0 ? "" : (const char *) endpoints.data);
+    buf_release(&endpoints);
+    return advice;
 }

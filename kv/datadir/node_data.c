@@ -14,7 +14,6 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_dir.h"
@@ -43,7 +42,7 @@ static bool is_dir(const char *path)
     return is;
 }
 
-int node_data_make_dirs(const char *dir, struct buf *error)
+int node_data_make_dirs(const char *dir, struct error *error)
 {
     char *path = xstrdup(dir);
     int err = OK;
@@ -58,7 +57,7 @@ int node_data_make_dirs(const char *dir, struct buf *error)
         } else if (errno != EEXIST || !is_dir(path)) {
             err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
             int number = c == '/' && errno == EEXIST ? ENOTDIR : errno; /* as for `dir` itself */
-            text_add(error, "cannot make the directory %s: %s", dir, strerror(number));
+            error_add(error, err, "cannot make the directory %s: %s", dir, strerror(number));
         }
         *p = c;
         if (c == '\0' || err != OK) {
@@ -70,20 +69,21 @@ int node_data_make_dirs(const char *dir, struct buf *error)
 }
 
 /* A snapshot makes a new directory beside the state, and deletes the old one. */
-static int check_plain(const char *path, struct buf *error)
+static int check_plain(const char *path, struct error *error)
 {
     if (!node_move_is_elsewhere(path)) {
         return OK;
     }
-    return TEXT_FAIL(error, ERR_INVALID,
-                     "%s is a link or a mount point, which a snapshot could not replace; put "
-                     "the directory itself there; to use two disks, put the whole data directory "
-                     "on the disk for the state, and make 'log' a link or a mount point",
-                     path);
+    return FAIL_ADVISE(error, ERR_INVALID,
+                       CAUSE("%s is a link or a mount point, which a snapshot could not replace",
+                             path),
+                       ADVICE("put the directory itself there; to use two disks, put the whole "
+                              "data directory on the disk for the state, and make 'log' a link "
+                              "or a mount point"));
 }
 
 static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
-                      struct buf *error)
+                      struct error *error)
 {
     bool second = data->log != NULL && logstore_snapshots(data->log) % 2 == 1;
     struct store_options options = {
@@ -111,7 +111,7 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
 
 /* `options`: what to create it with, if at all. */
 static int open_log(const struct node_data_options *o, struct logstore_options options,
-                    struct node_data *data, struct buf *error)
+                    struct node_data *data, struct error *error)
 {
     options.write_buffer_size = o->log_write_buffer;
     options.read_only = o->read_only;
@@ -132,21 +132,22 @@ static bool is_unused(const struct logstore_recovery *recovery)
 
 /* The directory must be that of this node of this cluster. */
 static int check_identity(const struct node_data_options *o, const struct node_data *data,
-                          struct buf *error)
+                          struct error *error)
 {
     const struct identity *want = o->identity;
     const struct identity *have = logstore_identity(data->log);
     if (want->name[0] != '\0' && strcmp(have->name, want->name) != 0) {
-        return TEXT_FAIL(error, ERR_MISMATCH,
-                         "data directory %s belongs to cluster '%s', the configuration names "
-                         "cluster '%s'; use that cluster's configuration or another directory",
-                         o->dir, have->name, want->name);
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("data directory %s belongs to cluster '%s', the configuration "
+                                 "names cluster '%s'",
+                                 o->dir, have->name, want->name),
+                           ADVICE("use that cluster's configuration or another directory"));
     }
     if (want->node != 0 && have->node != want->node) {
-        return TEXT_FAIL(error, ERR_MISMATCH,
-                         "data directory %s belongs to node %u, this is node %u; give each "
-                         "node a directory of its own (--data-dir)",
-                         o->dir, have->node, want->node);
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("data directory %s belongs to node %u, this is node %u", o->dir,
+                                 have->node, want->node),
+                           ADVICE("give each node a directory of its own (--data-dir)"));
     }
     return OK;
 }
@@ -154,21 +155,23 @@ static int check_identity(const struct node_data_options *o, const struct node_d
 /* Once the members have agreed, others may have begun, and the file's engine no longer counts.
  * Before that, somebody has corrected the file and does not want the old engine. */
 static int check_engine(const struct node_data_options *o, const struct node_data *data,
-                        struct buf *error)
+                        struct error *error)
 {
     const struct engine_ops *have = engine_by_id(logstore_identity(data->log)->engine);
     const struct engine_ops *want = engine_by_id(o->identity->engine);
     if (have == NULL) {
-        return TEXT_FAIL(error, ERR_VERSION,
-                         "data directory %s was created with an engine that this version of "
-                         "synod lacks; run the version that wrote it",
-                         o->dir);
+        return FAIL_ADVISE(error, ERR_VERSION,
+                           CAUSE("data directory %s was created with an engine that this version "
+                                 "of synod lacks",
+                                 o->dir),
+                           ADVICE("run the version that wrote it"));
     }
     if (want != NULL && have != want && is_unused(&data->recovery)) {
-        return TEXT_FAIL(error, ERR_MISMATCH,
-                         "data directory %s was created with engine %s, the configuration "
-                         "says %s; " UNUSED_REMEDY,
-                         o->dir, engine_name(have), engine_name(want));
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("data directory %s was created with engine %s, the "
+                                 "configuration says %s",
+                                 o->dir, engine_name(have), engine_name(want)),
+                           ADVICE(UNUSED_REMEDY));
     }
     return OK;
 }
@@ -176,7 +179,7 @@ static int check_engine(const struct node_data_options *o, const struct node_dat
 /* What the members have agreed on stays: others may have begun with it, and would not notice that
  * this node waits for other founders. Once it has begun, the file no longer counts. */
 static int check_members(const struct node_data_options *o, const struct node_data *data,
-                         struct buf *error)
+                         struct error *error)
 {
     const struct membership *agreed = &data->recovery.configuration.members;
     char theirs[MEMBERSHIP_TEXT_SIZE];
@@ -185,15 +188,17 @@ static int check_members(const struct node_data_options *o, const struct node_da
         membership_equal(agreed, o->members)) {
         return OK;
     }
-    return TEXT_FAIL(error, ERR_MISMATCH,
-                     "data directory %s belongs to a cluster of members %s, the configuration "
-                     "lists %s; correct the configuration: the members stay those that the "
-                     "cluster began with",
-                     o->dir, membership_text(agreed, theirs), membership_text(o->members, ours));
+    return FAIL_ADVISE(error, ERR_MISMATCH,
+                       CAUSE("data directory %s belongs to a cluster of members %s, the "
+                             "configuration lists %s",
+                             o->dir, membership_text(agreed, theirs),
+                             membership_text(o->members, ours)),
+                       ADVICE("correct the configuration: the members stay those that the "
+                              "cluster began with"));
 }
 
 /* See node_data.h for which files may be missing. */
-static int open_key(const struct node_data_options *o, struct node_data *data, struct buf *error)
+static int open_key(const struct node_data_options *o, struct node_data *data, struct error *error)
 {
     data->id = data->recovery.welcome.id != 0 ? data->recovery.welcome.id
                                               : logstore_identity(data->log)->node;
@@ -207,13 +212,14 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
     }
     if (err == OK && !node_key_none(&known) && !node_key_equal(&known, &data->key)) {
         if (there) {
-            text_add(error, "%s is not the key that this node had, or %s/log is another node's",
-                     path, o->dir);
+            error_add(error, ERR_CORRUPT,
+                      "%s is not the key that this node had, or %s/log is another node's", path,
+                      o->dir);
         } else {
-            text_add(error, "%s is missing", path);
+            error_add(error, ERR_CORRUPT, "%s is missing", path);
         }
-        text_add(error, "; the other members know this node by its key: restore %s from a copy",
-                 path);
+        error_advise(error, "the other members know this node by its key: restore %s from a copy",
+                     path);
         err = ERR_CORRUPT;
     }
     return err;
@@ -221,7 +227,7 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
 
 /* Feeds every row of the state store to the state machine. */
 static int restore_state(const struct node_data_options *o, struct node_data *data,
-                         struct buf *error)
+                         struct error *error)
 {
     struct store_iter *it = NULL;
     char newer[96] = "this program lacks its kind";
@@ -248,29 +254,29 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
 out:
     if (err != OK) {
         const char *cause = store_last_error(data->state);
-        text_add(error, "%s, row %" PRIu64 ": %s; %s", data->state_path, data->rows + 1,
-                 cause[0] != '\0'     ? cause
-                 : err == ERR_VERSION ? newer
-                                      : "it is damaged, or rows are missing",
-                 store_remedy(err));
+        error_add(error, err, "%s, row %" PRIu64 ": %s", data->state_path, data->rows + 1,
+                  cause[0] != '\0'     ? cause
+                  : err == ERR_VERSION ? newer
+                                       : "it is damaged, or rows are missing");
+        error_set_default_advice(error, store_remedy(err));
     }
     store_iter_free(it);
     return err;
 }
 
-static int log_lost(const struct node_data_options *o, struct buf *error)
+static int log_lost(const struct node_data_options *o, struct error *error)
 {
     if (o->device == NULL && node_dir_has(o->dir, "log")) { /* a link, or a mount point */
-        return TEXT_FAIL(error, ERR_CORRUPT,
-                         "data directory %s has no log: if the disk of %s/log is not mounted, "
-                         "mount it and start again. Otherwise the log was lost, and with it this "
-                         "node's votes and promises; " REMEDY,
-                         o->dir, o->dir);
+        return STORE_FAIL(error, ERR_CORRUPT,
+                          "data directory %s has no log: if the disk of %s/log is not mounted, "
+                          "mount it and start again. Otherwise the log was lost, and with it "
+                          "this node's votes and promises",
+                          o->dir, o->dir);
     }
-    return TEXT_FAIL(error, ERR_CORRUPT,
-                     "data directory %s has no log: it was lost, and with it this node's "
-                     "votes and promises; " REMEDY,
-                     o->dir);
+    return STORE_FAIL(error, ERR_CORRUPT,
+                      "data directory %s has no log: it was lost, and with it this node's votes "
+                      "and promises",
+                      o->dir);
 }
 
 static bool has(const struct node_data_options *o, const char *name)
@@ -294,27 +300,27 @@ static bool had_log(const struct node_data_options *o)
 
 /* D3: an empty directory under an old identity would vote and promise again what it has forgotten.
  */
-static int refuse_to_create(const struct node_data_options *o, struct buf *error)
+static int refuse_to_create(const struct node_data_options *o, struct error *error)
 {
     if (has_store(o, "state")) {
         return log_lost(o, error);
     }
-    return TEXT_FAIL(error, ERR_NOT_FOUND,
-                     "data directory %s has no data; if its disk is not mounted, mount it; if "
-                     "the cluster is new, start this node with --wait-for-init and run 'synod "
-                     "cluster init', or start it once with --init; if its data was lost, "
-                     "it must not come back empty: " REMEDY,
-                     o->dir);
+    return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("data directory %s has no data", o->dir),
+                       ADVICE("if its disk is not mounted, mount it; if the cluster is new, "
+                              "start this node with --wait-for-init and run 'synod cluster "
+                              "init', or start it once with --init; if its data was lost, it "
+                              "must not come back empty: " REMEDY));
 }
 
 /* State first, then the log, with the identity. */
 static int create(const struct node_data_options *o, struct logstore_options log,
-                  struct node_data *data, struct buf *error)
+                  struct node_data *data, struct error *error)
 {
     bool half_made = has_store(o, "state");
     int err = o->device == NULL ? node_data_make_dirs(o->dir, error) : OK;
     if (err != OK) {
-        return TEXT_FAIL(error, err, "; give a directory this user can write to (--data-dir)");
+        error_advise(error, "give a directory this user can write to (--data-dir)");
+        return err;
     }
     err = open_state(o, !half_made, data, error);
     err = err != OK ? err : restore_state(o, data, error);
@@ -330,49 +336,40 @@ static int create(const struct node_data_options *o, struct logstore_options log
 
 /* The log is another node's. If the key is not, the rest of the directory may be this node's. */
 static int explain_mismatch(const struct node_data_options *o, struct node_data *data,
-                            struct buf *error)
+                            struct error *error)
 {
-    struct buf line;
+    struct error of_key = {0};
     int err = ERR_MISMATCH;
     if (logstore_recover(data->log, UINT64_MAX, &data->recovery, NULL) != OK) {
         return err;
     }
-    buf_init(&line, error->size_max);
     if (is_unused(&data->recovery)) {
-        text_add(error, "; " UNUSED_REMEDY);
-    } else if (has(o, "key") && open_key(o, data, &line) == ERR_CORRUPT) {
-        buf_clear(error);
-        ERR_IGNORE(buf_append_bytes(error, buf_bytes(&line)));
+        error_advise(error, UNUSED_REMEDY);
+    } else if (has(o, "key") && open_key(o, data, &of_key) == ERR_CORRUPT) {
+        *error = of_key;
         err = ERR_CORRUPT;
     }
-    buf_release(&line);
     return err;
 }
 
-void node_data_cut_advice(struct buf *error)
+/* Takes the cause out of `error`. A store's advice is meant for a log, so it is dropped. */
+static void note_damage(struct node_data *data, struct error *error)
 {
-    const uint8_t *advice = memmem(error->data, error->size, "; ", 2);
-    buf_truncate(error, advice == NULL ? error->size : (size_t) (advice - error->data));
-}
-
-/* Takes the line out of `error`. */
-static void note_damage(struct node_data *data, struct buf *error)
-{
-    node_data_cut_advice(error);
     free(data->damage);
-    data->damage = memcpy(xcalloc(error->size + 1, 1), error->data, error->size);
-    buf_clear(error);
+    data->damage = xstrdup(error->cause);
+    error_clear(error);
 }
 
 /* Damage is no error yet: what can be done depends on the log. */
-static int read_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+static int read_state(const struct node_data_options *o, struct node_data *data,
+                      struct error *error)
 {
     int err = open_state(o, false, data, error);
     if (err == OK) {
         err = restore_state(o, data, error);
     }
     if (err == OK && o->state_damaged && data->rows > 0) {
-        text_add(error, "%s is marked as damaged", data->state_path);
+        error_add(error, ERR_STATE_DAMAGED, "%s is marked as damaged", data->state_path);
     } else if (err != ERR_CORRUPT && err != ERR_NOT_FOUND) {
         return err;
     }
@@ -381,11 +378,11 @@ static int read_state(const struct node_data_options *o, struct node_data *data,
 }
 
 static int open_existing(const struct node_data_options *o, struct node_data *data,
-                         struct buf *error)
+                         struct error *error)
 {
     int err = open_log(o, (struct logstore_options){0}, data, error);
     if (err == ERR_NOT_FOUND) { /* its directory is there, and nothing in it */
-        buf_clear(error);
+        error_clear(error);
         return log_lost(o, error);
     }
     if (err != OK) {
@@ -396,7 +393,7 @@ static int open_existing(const struct node_data_options *o, struct node_data *da
 }
 
 /* An empty state gets the committed entries by loads: all at once might not fit into memory. */
-static int read_log(struct node_data *data, struct buf *error)
+static int read_log(struct node_data *data, struct error *error)
 {
     uint64_t from = data->damage == NULL ? state_applied(data->machine) : 0;
     if (from == 0) {
@@ -426,7 +423,8 @@ static bool is_alone(const struct node_data *data)
 }
 
 /* The spare goes first: without the other one, it would make the log look old. */
-static int renew_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+static int renew_state(const struct node_data_options *o, struct node_data *data,
+                       struct error *error)
 {
     store_close(data->state);
     data->state = NULL;
@@ -473,7 +471,7 @@ static bool on_files(const struct store_ops *store, const void *device)
     return device == NULL && store_persists(store);
 }
 
-int node_data_own(const struct node_data *data, const char *path, struct buf *error)
+int node_data_own(const struct node_data *data, const char *path, struct error *error)
 {
     uint8_t bytes[OWNER_SIZE];
     int err = OK;
@@ -491,13 +489,14 @@ int node_data_own(const struct node_data *data, const char *path, struct buf *er
 
 /* Another node's state says nothing about the log, so that is read again as for an empty one.
  * That also holds if the state is damaged, or marked as damaged by the start before. */
-static int check_owner(const struct node_data_options *o, struct node_data *data, struct buf *error)
+static int check_owner(const struct node_data_options *o, struct node_data *data,
+                       struct error *error)
 {
     for (size_t i = 0; i < ARRAY_SIZE(databases) && data->rows > 0; i++) {
         const struct node_path dir = node_dir_path(data->state_path, databases[i]);
         if (o->device == NULL && owner_of(dir.text, &data->key) == OWNER_OTHER) {
-            text_add(error, "%s is another node's, as its file 'owner' shows",
-                     i == 0 ? data->state_path : dir.text);
+            error_add(error, ERR_STATE_DAMAGED, "%s is another node's, as its file 'owner' shows",
+                      i == 0 ? data->state_path : dir.text);
             note_damage(data, error);
             state_free(data->machine);
             data->machine = NULL;
@@ -509,7 +508,7 @@ static int check_owner(const struct node_data_options *o, struct node_data *data
 }
 
 static int check_log_end(const struct node_data_options *o, struct node_data *data,
-                         struct buf *error)
+                         struct error *error)
 {
     return on_files(o->log_store, o->device) && !o->unlocked && o->log == NULL
                ? logstore_witness(data->log, node_dir_path(o->dir, "written").text, &data->key,
@@ -519,7 +518,8 @@ static int check_log_end(const struct node_data_options *o, struct node_data *da
 
 /* Leaves a state that fits the log, or an empty one. An error moves nothing, unless it is the
  * disk's. */
-static int mend_state(const struct node_data_options *o, struct node_data *data, struct buf *error)
+static int mend_state(const struct node_data_options *o, struct node_data *data,
+                      struct error *error)
 {
     const struct logstore_recovery *log = &data->recovery;
     uint64_t applied = data->machine == NULL ? 0 : state_applied(data->machine);
@@ -527,14 +527,15 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
     /* A log from before a snapshot names the database that the snapshot has replaced. */
     if (applied > log->last ||
         (data->state == NULL && !exists(o, data->state_path) && exists(o, data->spare_path))) {
-        return TEXT_FAIL(error, ERR_CORRUPT,
-                         "%s/log and %s do not fit together: the log is older, and may "
-                         "lack votes and promises; " REMEDY,
-                         o->dir, data->state_path);
+        return STORE_FAIL(error, ERR_CORRUPT,
+                          "%s/log and %s do not fit together: the log is older, and may lack "
+                          "votes and promises",
+                          o->dir, data->state_path);
     }
     if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {
-        text_add(error, "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64,
-                 data->state_path, applied, log->trimmed.index + 1);
+        error_add(error, ERR_STATE_DAMAGED,
+                  "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64, data->state_path,
+                  applied, log->trimmed.index + 1);
         note_damage(data, error);
     }
     if (data->damage == NULL && o->read_only) {
@@ -545,19 +546,21 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
         return store_destroy(o->state_store, data->spare_path, o->device, error);
     }
     if (hopeless) {
-        return TEXT_FAIL(error, ERR_COMPACTED,
-                         "%s; the state cannot be rebuilt, because the log is trimmed and the "
-                         "cluster has no other member; restore %s from a copy that reaches "
-                         "entry %" PRIu64 ", or a backup with 'synod snapshot restore'",
-                         data->damage, data->state_path, log->trimmed.index);
+        return FAIL_ADVISE(error, ERR_COMPACTED, CAUSE("%s", data->damage),
+                           ADVICE("the state cannot be rebuilt, because the log is trimmed and "
+                                  "the cluster has no other member; restore %s from a copy that "
+                                  "reaches entry %" PRIu64 ", or a backup with 'synod snapshot "
+                                  "restore'",
+                                  data->state_path, log->trimmed.index));
     }
     if (o->set_aside == NULL) {
-        return TEXT_FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
+        return FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
     }
     return renew_state(o, data, error);
 }
 
-int node_data_open(const struct node_data_options *o, struct node_data *ret_data, struct buf *error)
+int node_data_open(const struct node_data_options *o, struct node_data *ret_data,
+                   struct error *error)
 {
     struct node_data data = {0};
     int err;
@@ -583,8 +586,9 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     err = err != OK || o->read_only ? err : node_data_own(&data, data.state_path, error);
     if (err == OK && !o->read_only &&
         (err = logstore_bump_incarnation(data.log, &data.incarnation)) != OK) {
-        text_add(error, "data directory %s: %s: %s; %s", o->dir, err_text(err),
-                 logstore_last_error(data.log), store_remedy(err));
+        error_add(error, err, "data directory %s: %s: %s", o->dir, err_text(err),
+                  logstore_last_error(data.log));
+        error_set_default_advice(error, store_remedy(err));
     }
     if (err != OK) {
         data.log = o->log != NULL ? NULL : data.log;
@@ -596,7 +600,7 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
 }
 
 int node_data_join(const struct node_data_options *o, const struct configuration *founders,
-                   const struct welcome *welcome, struct buf *error)
+                   const struct welcome *welcome, struct error *error)
 {
     struct node_data data = {0};
     const struct logstore_options log = {.create = o->identity,
@@ -607,7 +611,7 @@ int node_data_join(const struct node_data_options *o, const struct configuration
     return err;
 }
 
-int node_data_scrub(const struct node_data *data, struct buf *error)
+int node_data_scrub(const struct node_data *data, struct error *error)
 {
     uint64_t bytes = 0;
     int err;

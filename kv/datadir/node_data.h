@@ -23,7 +23,7 @@
 #define SYNOD_KV_DATADIR_NODE_DATA_H
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 #include "kv/replica/replica.h"
@@ -49,12 +49,12 @@ struct node_data_options {
     /* Opens the key pair at this path, or makes one there, complete or not there after a crash, and
      * gives its public half. `error` gets one line. */
     int (*open_key)(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error);
+                    struct error *error);
 
     /* Moves the closed database at this path out of the way, durably. Then an empty state takes
      * its place, which the replica fills. NULL: a damaged state is an error. Unless the move is
      * atomic, state_damaged must be set until it has finished. */
-    int (*set_aside)(void *ctx, const char *path, struct buf *error);
+    int (*set_aside)(void *ctx, const char *path, struct error *error);
     bool state_damaged; /* whatever it looks like now */
 
     /* Only judge the directory: no file changes, and the start is not counted. Without `create` and
@@ -118,31 +118,28 @@ struct node_data {
  * and those of open_key.
  */
 MUST_USE int node_data_open(const struct node_data_options *options, struct node_data *ret_data,
-                            struct buf *error);
+                            struct error *error);
 
 /* Creates both stores of a node that a cluster has welcomed (kv/membership/join.h), in a directory
  * without a log. The caller then puts the key in place and calls node_data_open. Errors: as there.
  */
 MUST_USE int node_data_join(const struct node_data_options *options,
                             const struct configuration *founders, const struct welcome *welcome,
-                            struct buf *error);
+                            struct error *error);
 
 /* Does a whole pass of the scrubber over the log and the state. `error` gets one line.
  * Errors: ERR_CORRUPT (the log is damaged), ERR_STATE_DAMAGED, ERR_IO. */
-MUST_USE int node_data_scrub(const struct node_data *data, struct buf *error);
+MUST_USE int node_data_scrub(const struct node_data *data, struct error *error);
 
 /* Marks the state at this path as this node's, if it is on files. Errors: ERR_NO_SPACE, ERR_IO. */
-MUST_USE int node_data_own(const struct node_data *data, const char *path, struct buf *error);
+MUST_USE int node_data_own(const struct node_data *data, const char *path, struct error *error);
 
 /* Whether the state at this path is marked as that of a node with another key. */
 bool node_data_is_foreign(const char *path, const struct node_key *key);
 
-/* Leaves only the cause in a line about a damaged state. A store's advice is meant for a log. */
-void node_data_cut_advice(struct buf *error);
-
 /* Makes a directory and its missing parents, durably. `error` gets one line. Errors: ERR_NO_SPACE,
  * ERR_IO. */
-MUST_USE int node_data_make_dirs(const char *dir, struct buf *error);
+MUST_USE int node_data_make_dirs(const char *dir, struct error *error);
 
 /* Closes what is still there; members that were handed on and set to NULL are left alone. */
 void node_data_close(struct node_data *data);
@@ -151,7 +148,7 @@ void node_data_close(struct node_data *data);
 
 /* Does the job and sets job->err; with a fatal one `error` gets one line. SNAPSHOT_SWITCH replaces
  * data->state, so no other thread may use that meanwhile. */
-void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct buf *error);
+void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct error *error);
 
 /* Appends a row to a chunk, whose buffer has no limit. Any thread. */
 void node_snapshot_put_row(struct buf *chunk, struct bytes key, struct bytes value);

@@ -17,7 +17,6 @@
 #include "base/diag.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/datadir/node_move.h"
 #include "kv/disk/store_dir.h"
@@ -138,16 +137,18 @@ bool node_card_is_foreign(const struct node_card *card, const char *dir)
 
 /* ---- Files */
 
-static int failed(struct buf *error, const char *doing, const char *dir, const char *name)
+static int failed(struct error *error, const char *doing, const char *dir, const char *name)
 {
     bool full = errno == ENOSPC || errno == EDQUOT;
-    text_add(error, "cannot %s %s/%s: %s; %s", doing, dir, name, strerror(errno),
-             full              ? "free space on that file system"
-             : errno == EBUSY  ? "unmount it, and start the node again"
-             : errno == EACCES ? "run this as the owner of that directory, or give the "
-                                 "directory to the node's user with 'chown -R'"
-                               : "check the permissions and the disk");
-    return full ? ERR_NO_SPACE : ERR_IO;
+    int err = full ? ERR_NO_SPACE : ERR_IO;
+    error_add(error, err, "cannot %s %s/%s: %s", doing, dir, name, strerror(errno));
+    error_advise(error, "%s",
+                 full              ? "free space on that file system"
+                 : errno == EBUSY  ? "unmount it, and start the node again"
+                 : errno == EACCES ? "run this as the owner of that directory, or give the "
+                                     "directory to the node's user with 'chown -R'"
+                                   : "check the permissions and the disk");
+    return err;
 }
 
 /* False: errno says why, also if `fd` is that of a failed open. */
@@ -183,7 +184,7 @@ uint64_t node_dir_free(const char *dir)
     return store_dir_free(dir);
 }
 
-int node_dir_sync(const char *dir, struct buf *error)
+int node_dir_sync(const char *dir, struct error *error)
 {
     return sync_dir(dir) ? OK : failed(error, "sync", dir, "");
 }
@@ -199,7 +200,7 @@ size_t node_dir_read(const char *dir, const char *name, uint8_t *ret_bytes, size
     return size;
 }
 
-int node_dir_write(const char *dir, const char *name, struct bytes content, struct buf *error)
+int node_dir_write(const char *dir, const char *name, struct bytes content, struct error *error)
 {
     const struct node_path temporary = node_dir_path(dir, "file.tmp");
     (void) unlink(temporary.text); /* others may hold one open that a crash has left */
@@ -214,7 +215,7 @@ int node_dir_write(const char *dir, const char *name, struct bytes content, stru
     return OK;
 }
 
-int node_dir_lock(const char *dir, int *ret_fd, struct buf *error)
+int node_dir_lock(const char *dir, int *ret_fd, struct error *error)
 {
     const struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     const struct node_path path = node_dir_path(dir, "lock");
@@ -225,16 +226,17 @@ int node_dir_lock(const char *dir, int *ret_fd, struct buf *error)
     /* A file system without locks fails otherwise. */
     if (fcntl(fd, F_SETLK, &lock) != 0 && (errno == EAGAIN || errno == EACCES)) {
         (void) close(fd); /* nothing was written */
-        return TEXT_FAIL(error, ERR_LOCKED,
-                         "data directory %s is used by a running process; stop that process "
-                         "(fuser %s shows it); each node needs a data directory of its own",
-                         dir, path.text);
+        return FAIL_ADVISE(error, ERR_LOCKED,
+                           CAUSE("data directory %s is used by a running process", dir),
+                           ADVICE("stop that process (fuser %s shows it); each node needs a data "
+                                  "directory of its own",
+                                  path.text));
     }
     *ret_fd = fd;
     return OK;
 }
 
-int node_dir_stopped(const char *dir, struct buf *error)
+int node_dir_stopped(const char *dir, struct error *error)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (access(node_dir_path(dir, "").text, R_OK | X_OK) != 0 && errno != ENOENT &&
@@ -247,16 +249,14 @@ int node_dir_stopped(const char *dir, struct buf *error)
         (void) close(fd); /* nothing was written */
     }
     if (runs) {
-        return TEXT_FAIL(error, ERR_LOCKED,
-                         "the node of %s is running; stop it first, if 'synod status' "
-                         "shows that the cluster can spare it",
-                         dir);
+        return FAIL_ADVISE(error, ERR_LOCKED, CAUSE("the node of %s is running", dir),
+                           ADVICE("stop it first, if 'synod status' shows that the cluster can "
+                                  "spare it"));
     }
     if (!node_dir_has(dir, "log") && !node_dir_has(dir, "state") && !node_dir_has(dir, "state2")) {
-        return TEXT_FAIL(error, ERR_NOT_FOUND,
-                         "%s has neither a log nor a state; give the data directory of "
-                         "a node (--data-dir), and see that its disk is mounted",
-                         dir);
+        return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("%s has neither a log nor a state", dir),
+                           ADVICE("give the data directory of a node (--data-dir), and see that "
+                                  "its disk is mounted"));
     }
     return OK;
 }
@@ -264,7 +264,7 @@ int node_dir_stopped(const char *dir, struct buf *error)
 /* ---- From the old data to the new */
 
 /* Moves FROM/NAME to TO/NAME durably, if it is there. */
-static int move(const char *from, const char *to, const char *name, struct buf *error)
+static int move(const char *from, const char *to, const char *name, struct error *error)
 {
     const struct node_path source = node_dir_path(from, name);
     struct stat st;
@@ -280,16 +280,16 @@ static bool is_writable_dir(const char *path)
     return access(node_dir_path(path, ".").text, R_OK | W_OK | X_OK) == 0;
 }
 
-int node_dir_check_join(const char *dir, struct buf *error)
+int node_dir_check_join(const char *dir, struct error *error)
 {
     const struct node_path log = node_dir_path(dir, "log");
     const struct node_path state = node_dir_path(dir, "state");
     struct stat st;
     if (lstat(state.text, &st) == 0 && S_ISDIR(st.st_mode) && node_move_is_elsewhere(state.text)) {
-        return TEXT_FAIL(error, ERR_INVALID,
-                         "%s is a mount point, which a snapshot could not replace; mount that disk "
-                         "at %s instead; the command still works",
-                         state.text, dir);
+        return FAIL_ADVISE(error, ERR_INVALID,
+                           CAUSE("%s is a mount point, which a snapshot could not replace",
+                                 state.text),
+                           ADVICE("mount that disk at %s instead; the command still works", dir));
     }
     if (lstat(log.text, &st) != 0 || !node_move_is_elsewhere(log.text)) {
         return OK;
@@ -299,25 +299,24 @@ int node_dir_check_join(const char *dir, struct buf *error)
         /* The link to a disk that has failed is set aside with the rest of the old data. */
         return used && S_ISLNK(st.st_mode)
                    ? OK
-                   : TEXT_FAIL(error, ERR_IO,
-                               "cannot write to %s: %s; mount its disk and give the directory to "
-                               "the node's user, or remove it; the command still works",
-                               log.text, strerror(errno));
+                   : FAIL_ADVISE(error, ERR_IO,
+                                 CAUSE("cannot write to %s: %s", log.text, strerror(errno)),
+                                 ADVICE("mount its disk and give the directory to the node's "
+                                        "user, or remove it; the command still works"));
     }
     if (used || store_dir_is_vacant(log.text) || node_dir_has(log.text, "SEGMENTS") ||
         node_dir_has(log.text, "CURRENT")) {
         return OK;
     }
-    return TEXT_FAIL(error, ERR_EXISTS,
-                     "%s holds files that are not a log; give the log an empty directory of its "
-                     "own; the command still works",
-                     log.text);
+    return FAIL_ADVISE(error, ERR_EXISTS, CAUSE("%s holds files that are not a log", log.text),
+                       ADVICE("give the log an empty directory of its own; the command still "
+                              "works"));
 }
 
 /* A directory that was prepared for the log stays where it is, and only its files are exchanged.
  * Once the old ones are out, joining/log becomes joining/log.new. */
 static int exchange_log_files(const char *dir, const char *joining, const char *old,
-                              struct buf *error)
+                              struct error *error)
 {
     const struct node_path log = node_dir_path(dir, "log");
     const struct node_path fresh = node_dir_path(joining, "log.new");
@@ -336,7 +335,7 @@ static int exchange_log_files(const char *dir, const char *joining, const char *
 }
 
 /* Whatever is still in joining/ shows that its namesake in DIR is old. */
-static int exchange(const char *dir, const char *joining, const char *old, struct buf *error)
+static int exchange(const char *dir, const char *joining, const char *old, struct error *error)
 {
     static const char *const names[] = {"log", "state", "key", "members"};
     if ((mkdir(old, 0755) != 0 && errno != EEXIST) || !sync_dir(joining)) {
@@ -355,7 +354,7 @@ static int exchange(const char *dir, const char *joining, const char *old, struc
 }
 
 /* Gives `old` its lasting name, by the time when it was filled. */
-static int keep(const char *dir, const char *old, struct buf *error)
+static int keep(const char *dir, const char *old, struct error *error)
 {
     char name[48];
     struct stat st;
@@ -379,7 +378,7 @@ static int keep(const char *dir, const char *old, struct buf *error)
     return OK;
 }
 
-int node_dir_settle(const char *dir, struct buf *error)
+int node_dir_settle(const char *dir, struct error *error)
 {
     const struct node_path joining = node_dir_path(dir, "joining");
     const struct node_path old = node_dir_path(joining.text, "old");
@@ -391,7 +390,7 @@ int node_dir_settle(const char *dir, struct buf *error)
 }
 
 /* After a crash in between, node_dir_settle does the rest. */
-int node_dir_set_aside(const char *dir, const char *name, struct buf *error)
+int node_dir_set_aside(const char *dir, const char *name, struct error *error)
 {
     const struct node_path joining = node_dir_path(dir, "joining");
     const struct node_path old = node_dir_path(joining.text, "old");
@@ -406,7 +405,7 @@ int node_dir_set_aside(const char *dir, const char *name, struct buf *error)
     return err != OK ? err : node_dir_settle(dir, error);
 }
 
-int node_dir_delete(const char *dir, const char *name, struct buf *error)
+int node_dir_delete(const char *dir, const char *name, struct error *error)
 {
     bool gone = unlink(node_dir_path(dir, name).text) == 0 && sync_dir(dir);
     return gone ? OK : failed(error, "delete", dir, name);

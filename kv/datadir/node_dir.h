@@ -21,6 +21,7 @@
 #define SYNOD_KV_DATADIR_NODE_DIR_H
 
 #include "base/buf.h"
+#include "base/error.h"
 #include "kv/disk/log/logstore.h"
 
 enum {
@@ -67,35 +68,35 @@ uint32_t node_dir_count(const char *dir, const char *prefix);
 uint64_t node_dir_free(const char *dir);
 
 /* Makes the names in the directory durable. */
-MUST_USE int node_dir_sync(const char *dir, struct buf *error);
+MUST_USE int node_dir_sync(const char *dir, struct error *error);
 
 /* Reads the beginning of a file. Returns the number of bytes; 0 also if it cannot be read. */
 size_t node_dir_read(const char *dir, const char *name, uint8_t *ret_bytes, size_t size_max);
 
 /* Replaces a file, durably and as one atom. */
 MUST_USE int node_dir_write(const char *dir, const char *name, struct bytes content,
-                            struct buf *error);
+                            struct error *error);
 
 /* Locks the directory until the caller closes the descriptor. By this lock `synod cluster` finds
  * the process. More errors: ERR_LOCKED. */
-MUST_USE int node_dir_lock(const char *dir, int *ret_fd, struct buf *error);
+MUST_USE int node_dir_lock(const char *dir, int *ret_fd, struct error *error);
 
 /* For a command that only reads: whether a node has left data here, and does not run. It takes no
  * lock. More errors: ERR_NOT_FOUND, ERR_LOCKED. */
-MUST_USE int node_dir_stopped(const char *dir, struct buf *error);
+MUST_USE int node_dir_stopped(const char *dir, struct error *error);
 
 /* Checks that no link or mount point in the directory will stop node_dir_settle. More errors:
  * ERR_EXISTS (DIR/log holds other files than a log), ERR_INVALID (DIR/state is a mount point). */
-MUST_USE int node_dir_check_join(const char *dir, struct buf *error);
+MUST_USE int node_dir_check_join(const char *dir, struct error *error);
 
 /* If joining/ is complete, moves the old data aside and the new data into place. It goes on where a
  * crash has stopped it. */
-MUST_USE int node_dir_settle(const char *dir, struct buf *error);
+MUST_USE int node_dir_settle(const char *dir, struct error *error);
 
 /* Moves DIR/NAME into a new damaged-DATE, durably. */
-MUST_USE int node_dir_set_aside(const char *dir, const char *name, struct buf *error);
+MUST_USE int node_dir_set_aside(const char *dir, const char *name, struct error *error);
 
 /* Deletes a file, durably. */
-MUST_USE int node_dir_delete(const char *dir, const char *name, struct buf *error);
+MUST_USE int node_dir_delete(const char *dir, const char *name, struct error *error);
 
 #endif

@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
-#include "base/text.h"
 #include "kv/datadir/node_data.h"
 #include "kv/disk/remedy.h"
 #include "kv/state/put.h"
@@ -33,14 +32,15 @@ static struct node_view *view_of(struct node_data *data, uint32_t peer, uint8_t 
     return &data->views[i];
 }
 
-static int read_failed(const struct node_data *data, int err, struct buf *error)
+static int read_failed(const struct node_data *data, int err, struct error *error)
 {
-    text_add(error, "state database %s: read failed: %s: %s; " REMEDY, data->state_path,
-             err_text(err), store_last_error(data->state));
+    error_add(error, err, "state database %s: read failed: %s: %s", data->state_path, err_text(err),
+              store_last_error(data->state));
+    error_set_default_advice(error, REMEDY);
     return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
-static int view_open(struct node_data *data, const struct snapshot_job *job, struct buf *error)
+static int view_open(struct node_data *data, const struct snapshot_job *job, struct error *error)
 {
     struct node_view *view = view_of(data, 0, job->view);
     view->peer = job->peer;
@@ -96,7 +96,7 @@ static int view_walk(struct node_view *view, struct snapshot_job *job, struct bu
     return err;
 }
 
-static int view_read(struct node_data *data, struct snapshot_job *job, struct buf *error)
+static int view_read(struct node_data *data, struct snapshot_job *job, struct error *error)
 {
     struct buf chunk;
     buf_init(&chunk, SIZE_MAX / 2);
@@ -119,13 +119,13 @@ static void spare_close(struct node_spare *spare)
     *spare = (struct node_spare){0};
 }
 
-static int spare_delete(struct node_data *data, struct buf *error)
+static int spare_delete(struct node_data *data, struct error *error)
 {
     spare_close(&data->spare);
     return store_destroy(data->state_store, data->spare_path, data->state_options.device, error);
 }
 
-static int spare_create(struct node_data *data, struct buf *error)
+static int spare_create(struct node_data *data, struct error *error)
 {
     struct store_options options = data->state_options;
     options.create = true;
@@ -157,7 +157,7 @@ static bool restore_chunk(struct node_spare *spare, const struct snapshot_job *j
 }
 
 /* Every chunk is synced: a later sync does not cover an earlier write (store_write). */
-static int spare_add(struct node_data *data, const struct snapshot_job *job, struct buf *error)
+static int spare_add(struct node_data *data, const struct snapshot_job *job, struct error *error)
 {
     struct node_spare *spare = &data->spare;
     struct store_batch *batch = store_batch_new();
@@ -165,17 +165,16 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
         restore_chunk(spare, job, batch) ? store_write(spare->store, batch, true) : ERR_MALFORMED;
     store_batch_free(batch);
     if (err_is_fatal(err)) {
-        text_add(error,
-                 "snapshot in %s: write failed: %s: %s; nothing is lost; %s and start "
-                 "the node again",
-                 data->spare_path, err_text(err), store_last_error(spare->store),
-                 err == ERR_NO_SPACE ? "make room for a peer's state beside this node's own"
-                                     : "mend the disk");
+        error_add(error, err, "snapshot in %s: write failed: %s: %s", data->spare_path,
+                  err_text(err), store_last_error(spare->store));
+        error_advise(error, "nothing is lost; %s and start the node again",
+                     err == ERR_NO_SPACE ? "make room for a peer's state beside this node's own"
+                                         : "mend the disk");
     }
     return err;
 }
 
-static int spare_write(struct node_data *data, struct snapshot_job *job, struct buf *error)
+static int spare_write(struct node_data *data, struct snapshot_job *job, struct error *error)
 {
     struct node_spare *spare = &data->spare;
     int err = spare->store == NULL ? spare_create(data, error) : OK;
@@ -198,7 +197,7 @@ static int spare_write(struct node_data *data, struct snapshot_job *job, struct 
     return err;
 }
 
-static int spare_switch(struct node_data *data, struct buf *error)
+static int spare_switch(struct node_data *data, struct error *error)
 {
     struct store *old = data->state;
     char *old_path = data->state_path;
@@ -213,20 +212,19 @@ static int spare_switch(struct node_data *data, struct buf *error)
 
 STATIC_ASSERT((int) STATE_ROW_KEY_SIZE < (int) STORE_PLACE_SIZE, "store_defragment deletes places");
 
-static int defragment(struct node_data *data, struct snapshot_job *job, struct buf *error)
+static int defragment(struct node_data *data, struct snapshot_job *job, struct error *error)
 {
     int err = store_defragment(data->state, &job->place, job->bytes_kept);
     job->last = err == OK;
     if (err_is_fatal(err)) {
-        text_add(error,
-                 "state database %s: cannot defragment: %s: %s; mend the disk and "
-                 "start the node again",
-                 data->state_path, err_text(err), store_last_error(data->state));
+        error_add(error, err, "state database %s: cannot defragment: %s: %s", data->state_path,
+                  err_text(err), store_last_error(data->state));
+        error_advise(error, "mend the disk and start the node again");
     }
     return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
-void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct buf *error)
+void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct error *error)
 {
     int err = OK;
     switch ((enum snapshot_job_kind) job->kind) {

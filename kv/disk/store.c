@@ -73,7 +73,7 @@ static const struct store_ops *kind_on_disk(const struct store_ops *ops, const c
 }
 
 int store_open(const struct store_ops *ops, const char *path, const struct store_options *options,
-               struct store **ret_store, struct buf *error)
+               struct store **ret_store, struct error *error)
 {
     ASSERT(path[0] != '\0');
     ASSERT(options->create || options->initial == NULL);
@@ -106,7 +106,7 @@ bool store_persists(const struct store_ops *ops)
     return ops->destroy != NULL;
 }
 
-int store_destroy(const struct store_ops *ops, const char *path, void *device, struct buf *error)
+int store_destroy(const struct store_ops *ops, const char *path, void *device, struct error *error)
 {
     return store_persists(ops) ? ops->destroy(path, device, error) : OK;
 }
@@ -205,7 +205,7 @@ int store_defragment(struct store *s, struct store_place *place, uint64_t bytes_
     return s->ops->defragment == NULL ? OK : s->ops->defragment(s, place, bytes_kept);
 }
 
-int store_scrub(struct store *s, uint64_t *bytes, struct buf *error)
+int store_scrub(struct store *s, uint64_t *bytes, struct error *error)
 {
     return s->ops->scrub == NULL ? OK : s->ops->scrub(s, bytes, error);
 }
@@ -384,12 +384,12 @@ int store_err_of_errno(int number)
     return number == ENOSPC || number == EDQUOT ? ERR_NO_SPACE : ERR_IO;
 }
 
-bool store_salvaged(const struct store_salvage *salvage, int rc, struct buf *error)
+bool store_salvaged(const struct store_salvage *salvage, int rc, struct error *error)
 {
     if (rc != ERR_CORRUPT || salvage->damage == NULL || error == NULL) {
         return false;
     }
-    salvage->damage(salvage->ctx, buf_bytes(error));
-    buf_clear(error);
+    salvage->damage(salvage->ctx, error->cause);
+    error_clear(error);
     return true;
 }

@@ -19,7 +19,7 @@
 
 #include "base/buf.h"
 #include "base/bytes.h"
-#include "base/err.h"
+#include "base/error.h"
 
 struct store;
 struct store_batch;
@@ -27,9 +27,9 @@ struct store_iter;
 
 /* For a reader who wants what is left of a damaged store. */
 struct store_salvage {
-    /* Gets a line for each damage that is stepped over, maybe more than once. NULL: damage is an
+    /* Gets the cause of each damage that is stepped over, maybe more than once. NULL: damage is an
      * error. */
-    void (*damage)(void *ctx, struct bytes line);
+    void (*damage)(void *ctx, const char *cause);
     void *ctx;
 };
 
@@ -81,7 +81,7 @@ struct store_ops {
     const char *marker; /* a file by which its directory is known; NULL: it has none */
     bool for_logs;      /* too dear for the state: all keys are in memory, and rows go in order */
     int (*open)(const char *path, const struct store_options *options, struct store **ret_store,
-                struct buf *error);
+                struct error *error);
     void (*close)(struct store *s);
     int (*get)(struct store *s, struct bytes key, struct buf *ret_value);
     int (*write)(struct store *s, const struct store_batch *batch, bool sync);
@@ -96,9 +96,9 @@ struct store_ops {
     void (*iter_next)(struct store_iter *it);
     void (*iter_pause)(struct store_iter *it); /* NULL: it has nothing to let go */
     /* NULL: the rows are gone when the store is closed. */
-    int (*destroy)(const char *path, void *device, struct buf *error);
+    int (*destroy)(const char *path, void *device, struct error *error);
     bool (*settled)(struct store *s);                                  /* NULL: always */
-    int (*scrub)(struct store *s, uint64_t *bytes, struct buf *error); /* NULL: it has no files */
+    int (*scrub)(struct store *s, uint64_t *bytes, struct error *error); /* NULL: it has no files */
 };
 
 /* Table of implementations; NULL when unknown / past the end. */
@@ -107,13 +107,13 @@ const struct store_ops *store_at(uint32_t i);
 
 /*
  * Opens. Among the kinds that have a directory, `ops` counts only for a new one: what is on disk
- * decides. `error` (NULL is legal) receives one line on failure: path, cause, remedy.
+ * decides. `error` (NULL is legal) receives the path, the cause and advice on failure.
  * Errors: ERR_NOT_FOUND (nothing there and !create), ERR_EXISTS (something there and create),
  * ERR_LOCKED (used by a running process), ERR_VERSION, ERR_CORRUPT, ERR_NO_SPACE, ERR_IO.
  */
 MUST_USE int store_open(const struct store_ops *ops, const char *path,
                         const struct store_options *options, struct store **ret_store,
-                        struct buf *error);
+                        struct error *error);
 
 /* Closes and frees; no iterator of it is left. NULL is legal. */
 void store_close(struct store *s);
@@ -127,7 +127,7 @@ bool store_persists(const struct store_ops *ops);
  * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO.
  */
 MUST_USE int store_destroy(const struct store_ops *ops, const char *path, void *device,
-                           struct buf *error);
+                           struct error *error);
 
 /*
  * Reads one key; ret_value is cleared and filled, and unchanged on failure.
@@ -210,7 +210,7 @@ MUST_USE int store_defragment(struct store *s, struct store_place *place, uint64
  * once), ERR_IO (it could not look, for want of descriptors, say). `error` is empty, and gets one
  * line.
  */
-MUST_USE int store_scrub(struct store *s, uint64_t *bytes, struct buf *error);
+MUST_USE int store_scrub(struct store *s, uint64_t *bytes, struct error *error);
 
 /* Has it tidied up after store_reclaim? Until then another one costs much more. Any thread. */
 bool store_settled(struct store *s);
@@ -220,6 +220,10 @@ uint64_t store_disk_size(struct store *s);
 
 /* What to do after this error of an open or a read; a static text. */
 const char *store_remedy(int err);
+
+/* Like FAIL, with store_remedy(err) as the default advice. */
+#define STORE_FAIL(error, err, ...)                                                                \
+    (error_set_default_advice(error_add((error), (err), __VA_ARGS__), store_remedy(err)), (err))
 
 /* The implementation's own words for its first fatal failure; "" when none. For the one log line
  * before stopping. Valid until close. Any thread. */

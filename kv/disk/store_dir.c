@@ -19,7 +19,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_internal.h"
 
@@ -33,17 +32,15 @@ struct store_dir {
 /* Marks a directory in which a store is being created in place. */
 #define INCOMPLETE "INCOMPLETE"
 
-static const char hint_tmp[] = "; its creation was interrupted (there is a .tmp beside it)";
-
 /* One line for a failed system call, and its code. */
-static int dir_fail(struct buf *error, const char *doing, const char *path, int number)
+static int dir_fail(struct error *error, const char *doing, const char *path, int number)
 {
     int rc = store_err_of_errno(number);
-    return TEXT_FAIL(error, rc, "cannot %s %s: %s; %s", doing, path, strerror(number),
-                     rc == ERR_NO_SPACE ? "free space on that file system"
-                     : number == ENOENT ? "create the directory that should hold it"
-                     : number == EACCES ? "check its owner and permissions"
-                                        : "check the disk and the kernel log");
+    return FAIL_ADVISE(error, rc, CAUSE("cannot %s %s: %s", doing, path, strerror(number)),
+                       ADVICE("%s", rc == ERR_NO_SPACE ? "free space on that file system"
+                                    : number == ENOENT ? "create the directory that should hold it"
+                                    : number == EACCES ? "check its owner and permissions"
+                                                       : "check the disk and the kernel log"));
 }
 
 static struct store_dir *dir_new(const char *path)
@@ -70,7 +67,7 @@ static char *path_join(const char *a, const char *b)
 }
 
 /* Opens the directory `path` and takes its lock. */
-static int dir_lock(struct store_dir *d, const char *path, struct buf *error)
+static int dir_lock(struct store_dir *d, const char *path, struct error *error)
 {
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->fd < 0) {
@@ -80,10 +77,11 @@ static int dir_lock(struct store_dir *d, const char *path, struct buf *error)
         return OK;
     }
     if (errno == EWOULDBLOCK) {
-        return TEXT_FAIL(error, ERR_LOCKED,
-                         "cannot open %s: it is used by a running process; stop that process "
-                         "(fuser %s shows it); each node needs a data directory of its own",
-                         path, path);
+        return FAIL_ADVISE(error, ERR_LOCKED,
+                           CAUSE("cannot open %s: it is used by a running process", path),
+                           ADVICE("stop that process (fuser %s shows it); each node needs a data "
+                                  "directory of its own",
+                                  path));
     }
     /* A file system without flock on directories: the lock of the node has to do. */
     return OK;
@@ -203,7 +201,7 @@ static int visit_own_size(int fd, const char *name, void *ctx)
 }
 
 static int dir_open(const char *path, const char *marker, int lock, struct store_dir **ret_dir,
-                    struct buf *error)
+                    struct error *error)
 {
     struct store_dir *d = dir_new(path);
     d->lock = lock;
@@ -212,8 +210,11 @@ static int dir_open(const char *path, const char *marker, int lock, struct store
     bool content = false;
     int rc = OK;
     if (stat(d->path, &st) != 0 && errno == ENOENT) {
-        text_add(error, "cannot open %s: there is no such directory%s; check the path", d->path,
-                 stat(temporary, &st) == 0 ? hint_tmp : "");
+        error_add(error, ERR_NOT_FOUND, "cannot open %s: there is no such directory", d->path);
+        if (stat(temporary, &st) == 0) {
+            error_advise(error, "its creation was interrupted (there is a .tmp beside it)");
+        }
+        error_advise(error, "check the path");
         rc = ERR_NOT_FOUND;
         goto out;
     }
@@ -225,13 +226,14 @@ static int dir_open(const char *path, const char *marker, int lock, struct store
     if (number != 0) {
         rc = dir_fail(error, "list", d->path, number);
     } else if (!content) {
-        text_add(error, "cannot open %s: the directory is empty; check the path", d->path);
+        error_add(error, ERR_NOT_FOUND, "cannot open %s: the directory is empty", d->path);
+        error_advise(error, "check the path");
         rc = ERR_NOT_FOUND;
     } else if (fstatat(d->fd, marker, &st, 0) != 0) {
-        text_add(error,
-                 "cannot open %s: its file %s is missing, so it is damaged, or is no "
-                 "database; " REMEDY,
-                 d->path, marker);
+        error_add(error, ERR_CORRUPT,
+                  "cannot open %s: its file %s is missing, so it is damaged, or is no database",
+                  d->path, marker);
+        error_set_default_advice(error, REMEDY);
         rc = ERR_CORRUPT;
     }
 out:
@@ -245,13 +247,13 @@ out:
 }
 
 int store_dir_open(const char *path, const char *marker, struct store_dir **ret_dir,
-                   struct buf *error)
+                   struct error *error)
 {
     return dir_open(path, marker, LOCK_EX, ret_dir, error);
 }
 
 int store_dir_share(const char *path, const char *marker, bool unlocked, struct store_dir **ret_dir,
-                    struct buf *error)
+                    struct error *error)
 {
     return dir_open(path, marker, unlocked ? LOCK_UN : LOCK_SH, ret_dir, error);
 }
@@ -269,23 +271,21 @@ bool store_dir_is_vacant(const char *path)
 }
 
 /* Begins a store in the directory that is already at its final name. */
-static int create_in_place(struct store_dir *d, struct buf *error)
+static int create_in_place(struct store_dir *d, struct error *error)
 {
     struct stat st;
     if (stat(d->path, &st) != 0) {
-        return TEXT_FAIL(error, ERR_IO,
-                         "cannot follow the link %s: %s; mount its disk, or make the directory "
-                         "that it points to",
-                         d->path, strerror(errno));
+        return FAIL_ADVISE(error, ERR_IO,
+                           CAUSE("cannot follow the link %s: %s", d->path, strerror(errno)),
+                           ADVICE("mount its disk, or make the directory that it points to"));
     }
     int rc = store_dir_is_vacant(d->path) ? dir_lock(d, d->path, error) : OK;
     if (rc != OK) {
         return rc;
     }
     if (d->fd < 0 || !store_dir_is_vacant(d->path)) { /* only the answer under the lock is final */
-        return TEXT_FAIL(error, ERR_EXISTS,
-                         "cannot create %s: it exists already; start the node without --init",
-                         d->path);
+        return FAIL_ADVISE(error, ERR_EXISTS, CAUSE("cannot create %s: it exists already", d->path),
+                           ADVICE("start the node without --init"));
     }
     int mark = openat(d->fd, INCOMPLETE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (mark < 0 || close(mark) != 0 || fsync(d->fd) != 0) {
@@ -307,7 +307,7 @@ static bool dir_still_temporary(const struct store_dir *d)
 }
 
 /* Begins a store in `path.tmp`. */
-static int create_beside(struct store_dir *d, struct buf *error)
+static int create_beside(struct store_dir *d, struct error *error)
 {
     d->temporary = path_join(d->path, ".tmp");
     if (mkdir(d->temporary, 0700) != 0 && errno != EEXIST) {
@@ -318,14 +318,14 @@ static int create_beside(struct store_dir *d, struct buf *error)
         return rc;
     }
     if (!dir_still_temporary(d)) {
-        return TEXT_FAIL(error, ERR_LOCKED, "cannot create %s: another process has just created it",
-                         d->path);
+        return FAIL(error, ERR_LOCKED, "cannot create %s: another process has just created it",
+                    d->path);
     }
     int number = store_dir_visit(d, visit_unlink, NULL);
     return number == 0 ? OK : dir_fail(error, "empty", d->temporary, number);
 }
 
-int store_dir_create(const char *path, struct store_dir **ret_dir, struct buf *error)
+int store_dir_create(const char *path, struct store_dir **ret_dir, struct error *error)
 {
     struct store_dir *d = dir_new(path);
     struct stat st;
@@ -356,7 +356,7 @@ static int sync_parent(const char *path)
     return number;
 }
 
-int store_dir_commit(struct store_dir *d, struct buf *error)
+int store_dir_commit(struct store_dir *d, struct error *error)
 {
     int number = store_dir_visit(d, visit_sync, NULL);
     if (number == 0 && fsync(d->fd) != 0) {
@@ -371,7 +371,7 @@ int store_dir_commit(struct store_dir *d, struct buf *error)
     }
     if (rename(d->temporary, d->path) != 0) {
         if (errno == ENOTEMPTY || errno == EEXIST || errno == ENOTDIR) {
-            return TEXT_FAIL(error, ERR_EXISTS, "cannot create %s: it exists already", d->path);
+            return FAIL(error, ERR_EXISTS, "cannot create %s: it exists already", d->path);
         }
         return dir_fail(error, "rename to", d->path, errno);
     }
@@ -381,7 +381,7 @@ int store_dir_commit(struct store_dir *d, struct buf *error)
     return number == 0 ? OK : dir_fail(error, "sync the parent of", d->path, number);
 }
 
-int store_dir_sync(struct store_dir *d, struct buf *error)
+int store_dir_sync(struct store_dir *d, struct error *error)
 {
     return fsync(d->fd) == 0 ? OK : dir_fail(error, "sync", store_dir_path(d), errno);
 }
@@ -429,7 +429,7 @@ uint64_t store_dir_free(const char *path)
     return known ? u64_min((uint64_t) fs.f_bavail * fs.f_frsize, most) : most;
 }
 
-static int dir_remove(const char *path, struct buf *error)
+static int dir_remove(const char *path, struct error *error)
 {
     struct stat st;
     if (stat(path, &st) != 0 && errno == ENOENT) {
@@ -450,7 +450,7 @@ static int dir_remove(const char *path, struct buf *error)
     return rc;
 }
 
-int store_dir_destroy(const char *path, void *device, struct buf *error)
+int store_dir_destroy(const char *path, void *device, struct error *error)
 {
     (void) device;
     char *temporary = path_join(path, ".tmp");

@@ -20,7 +20,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 
 struct store_dir;
 
@@ -30,11 +30,11 @@ struct store_dir;
  * marker), ERR_LOCKED, ERR_IO. Each fills `error`.
  */
 MUST_USE int store_dir_open(const char *path, const char *marker, struct store_dir **ret_dir,
-                            struct buf *error);
+                            struct error *error);
 
 /* The same for one who only reads, and does not keep other readers out; if `unlocked`, nobody. */
 MUST_USE int store_dir_share(const char *path, const char *marker, bool unlocked,
-                             struct store_dir **ret_dir, struct buf *error);
+                             struct store_dir **ret_dir, struct error *error);
 
 /* Whether `path` is a directory without a store or any other content. */
 bool store_dir_is_vacant(const char *path);
@@ -44,16 +44,16 @@ bool store_dir_is_vacant(const char *path);
  * store_dir_commit; without that nothing is created.
  * Errors: ERR_EXISTS (path holds something), ERR_LOCKED, ERR_NO_SPACE, ERR_IO.
  */
-MUST_USE int store_dir_create(const char *path, struct store_dir **ret_dir, struct buf *error);
+MUST_USE int store_dir_create(const char *path, struct store_dir **ret_dir, struct error *error);
 
 /*
  * Makes all files of a created directory durable and gives it its name; the lock stays.
  * Errors: ERR_EXISTS (somebody else made it), ERR_NO_SPACE, ERR_IO.
  */
-MUST_USE int store_dir_commit(struct store_dir *d, struct buf *error);
+MUST_USE int store_dir_commit(struct store_dir *d, struct error *error);
 
 /* Makes durable what the names in it are now. Errors: ERR_NO_SPACE, ERR_IO. */
-MUST_USE int store_dir_sync(struct store_dir *d, struct buf *error);
+MUST_USE int store_dir_sync(struct store_dir *d, struct error *error);
 
 /* Where the files are now; the commit may change that. Valid until the next call. */
 const char *store_dir_path(const struct store_dir *d);
@@ -83,7 +83,7 @@ uint64_t store_dir_free(const char *path);
 /* Deletes `path` and `path.tmp` with their files, if they are there. A link or a mount point
  * stays, and is emptied. Not durable. It serves as store_ops.destroy, and ignores `device`.
  * Errors: ERR_LOCKED, ERR_NO_SPACE, ERR_IO. */
-MUST_USE int store_dir_destroy(const char *path, void *device, struct buf *error);
+MUST_USE int store_dir_destroy(const char *path, void *device, struct error *error);
 
 /* Unlocks and frees; deletes nothing. NULL is legal. */
 void store_dir_close(struct store_dir *d);

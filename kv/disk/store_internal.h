@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 
+#include "base/error.h"
 #include "kv/disk/store.h"
 
 enum {
@@ -44,7 +45,7 @@ extern const struct store_ops store_segments_ops;
 
 /* store_open for LevelDB with a series, and where that has its second database. */
 MUST_USE int store_series_open(const char *path, const struct store_options *options,
-                               struct store **ret_store, struct buf *error);
+                               struct store **ret_store, struct error *error);
 struct store_series_path {
     char text[2 * PATH_MAX];
 };
@@ -68,6 +69,6 @@ int store_err_of_errno(int number);
 
 /* Whether `rc` is damage that the reader steps over. Then that has got the line, which is empty
  * now. */
-bool store_salvaged(const struct store_salvage *salvage, int rc, struct buf *error);
+bool store_salvaged(const struct store_salvage *salvage, int rc, struct error *error);
 
 #endif

@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/store_internal.h"
 #include "kv/disk/store_tree.h"
 
@@ -41,11 +40,12 @@ static int store_memory_write(struct store *base, const struct store_batch *batc
 }
 
 static int store_memory_open(const char *path, const struct store_options *options,
-                             struct store **ret_store, struct buf *error)
+                             struct store **ret_store, struct error *error)
 {
     if (!options->create) {
-        return TEXT_FAIL(error, ERR_NOT_FOUND,
-                         "cannot open %s: there is no such store; check the path", path);
+        return FAIL_ADVISE(error, ERR_NOT_FOUND,
+                           CAUSE("cannot open %s: there is no such store", path),
+                           ADVICE("check the path"));
     }
     struct store_memory *s = xcalloc(1, sizeof *s);
     store_base_init(&s->base, &store_memory_ops);

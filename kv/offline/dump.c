@@ -9,7 +9,6 @@
 #include "base/enc.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_dir.h"
@@ -40,11 +39,10 @@ void dump_end(struct dump *d)
 }
 
 /* The advice is left to `synod check`, which knows more. */
-void dump_damage(void *dump, struct bytes text)
+void dump_damage(void *dump, const char *cause)
 {
     struct dump *d = dump;
-    const uint8_t *advice = memmem(text.data, text.size, "; ", 2);
-    text.size = advice == NULL ? text.size : (size_t) (advice - text.data);
+    const struct bytes text = bytes_str(cause);
     uint64_t hash = hash64_bytes(0, text);
     if (map_get(&d->damages, hash) == NULL) {
         ERR_IGNORE(map_put(&d->damages, hash, d));
@@ -58,8 +56,8 @@ int dump_go_on(struct dump *d, int err)
     if (err != ERR_CORRUPT) {
         return err;
     }
-    dump_damage(d, buf_bytes(d->error));
-    buf_clear(d->error);
+    dump_damage(d, d->error->cause);
+    error_clear(d->error);
     return OK;
 }
 
@@ -72,11 +70,11 @@ static void end_row(struct dump *d, const char *path, struct bytes key, int err)
         json_hex(dump_begin(d, "unknown"), "key", key);
         dump_end(d);
     } else {
-        text_add(d->error, "%s: the row ", path);
+        error_add(d->error, err, "%s: the row ", path);
         for (size_t i = 0; i < key.size; i++) {
-            text_add(d->error, "%02x", key.data[i]);
+            error_add(d->error, err, "%02x", key.data[i]);
         }
-        text_add(d->error, " is damaged");
+        error_add(d->error, err, " is damaged");
         ERR_IGNORE(dump_go_on(d, ERR_CORRUPT));
     }
 }
@@ -106,7 +104,7 @@ static int view_open(struct dump *d, struct rows_view *v, const char *path, uint
 static int view_close(struct dump *d, struct rows_view *v, int err)
 {
     if (err == OK && (err = store_iter_error(v->it)) != OK) {
-        text_add(d->error, "%s: %s", v->path, store_last_error(v->store));
+        error_add(d->error, err, "%s: %s", v->path, store_last_error(v->store));
     }
     store_iter_free(v->it);
     store_close(v->store);
@@ -332,7 +330,7 @@ static int dump_log(struct dump *d)
     for (const char *tag = "icjbhtnwdfsep"; err == OK && *tag != '\0'; tag++) {
         err = dump_tag(d, &v, (enum logrow_tag) * tag, &number);
     }
-    if (err == ERR_VERSION && d->error->size == 0) {
+    if (err == ERR_VERSION && d->error->code == OK) {
         ERR_IGNORE(count_snapshots(d, &number)); /* for its words */
     }
     return view_close(d, &v, err);
@@ -395,7 +393,7 @@ static int dump_state(struct dump *d)
     return err != OK ? err : dump_one_state(d, snapshots % 2 == 1 ? "state2" : "state");
 }
 
-int dump_run(const struct dump_options *options, struct buf *error)
+int dump_run(const struct dump_options *options, struct error *error)
 {
     struct dump d = {.o = options, .error = error};
     buf_init(&d.line, SIZE_MAX / 2);

@@ -8,6 +8,7 @@
 #ifndef SYNOD_KV_OFFLINE_DUMP_H
 #define SYNOD_KV_OFFLINE_DUMP_H
 
+#include "base/error.h"
 #include "base/json.h"
 #include "base/map.h"
 #include "kv/disk/store.h"
@@ -32,7 +33,7 @@ struct dump_options {
 
 /* Errors: ERR_CORRUPT (the dump is complete, and has lines of damage). These have a line in
  * `error`: ERR_NOT_FOUND, ERR_LOCKED, ERR_VERSION, ERR_IO. */
-MUST_USE int dump_run(const struct dump_options *options, struct buf *error);
+MUST_USE int dump_run(const struct dump_options *options, struct error *error);
 
 /* ---- between dump.c, dump_leveldb.c and dump_draw.c ---- */
 
@@ -40,7 +41,7 @@ struct dump {
     const struct dump_options *o;
     struct json j; /* of the line that is begun */
     struct buf line;
-    struct buf *error;
+    struct error *error;
     struct map damages; /* by the hashes of their texts */
     bool ended;         /* nobody reads on */
 };
@@ -50,7 +51,7 @@ struct json *dump_begin(struct dump *d, const char *type);
 void dump_end(struct dump *d);
 
 /* For store_salvage: writes a line about damage, once for each text. */
-void dump_damage(void *dump, struct bytes text);
+void dump_damage(void *dump, const char *cause);
 
 /* If `err` is ERR_CORRUPT, it moves d->error into such a line and gives OK. Else it gives `err`. */
 MUST_USE int dump_go_on(struct dump *d, int err);

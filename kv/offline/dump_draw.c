@@ -214,10 +214,11 @@ static int draw_table(struct drawing *p)
 {
     const uint64_t number = p->d->o->table;
     if (map_get(&p->version.tables, number) == NULL) {
-        return TEXT_FAIL(p->d->error, ERR_NOT_FOUND,
-                         "the current Version has no table " U "; 'synod dump leveldb "
-                         "--data-dir %s --versions' ends with those that it has",
-                         number, p->d->o->dir);
+        return FAIL_ADVISE(p->d->error, ERR_NOT_FOUND,
+                           CAUSE("the current Version has no table " U, number),
+                           ADVICE("'synod dump leveldb --data-dir %s --versions' ends with those "
+                                  "that it has",
+                                  p->d->o->dir));
     }
     int err = table_open(p, number);
     const struct reader index_rows = p->index.rows;
@@ -411,7 +412,7 @@ static int draw_once(struct dump *d)
         leveldb_block_init(blocks[i]);
     }
     buf_clear(&d->line);
-    buf_clear(d->error);
+    error_clear(d->error);
     int err = leveldb_version_read(d->o->dir, &visitor, &p.version, d->error);
     if (err == OK) {
         err = d->o->part == DUMP_VERSIONS ? draw_versions(&p)
@@ -434,21 +435,20 @@ static int draw_once(struct dump *d)
 int dump_draw(struct dump *d)
 {
     if (!node_dir_has(d->o->dir, "CURRENT")) {
-        return TEXT_FAIL(d->error, ERR_NOT_FOUND,
-                         "%s is no database of LevelDB that this user can read; a drawing "
-                         "needs one, as in: --data-dir /var/lib/synod/state/series",
-                         d->o->dir);
+        return FAIL_ADVISE(d->error, ERR_NOT_FOUND,
+                           CAUSE("%s is no database of LevelDB that this user can read", d->o->dir),
+                           ADVICE("a drawing needs one, as in: --data-dir "
+                                  "/var/lib/synod/state/series"));
     }
     int err = ERR_AGAIN;
     for (uint32_t i = 0; i < TRIES && err == ERR_AGAIN; i++) {
         err = draw_once(d);
     }
     if (err == ERR_AGAIN) {
-        buf_clear(d->error);
-        text_add(d->error,
-                 "the node changed %s during each of %d tries; run the command again "
-                 "when it writes less",
-                 d->o->dir, TRIES);
+        error_clear(d->error);
+        error_add(d->error, ERR_IO, "the node changed %s during each of %d tries", d->o->dir,
+                  TRIES);
+        error_advise(d->error, "run the command again when it writes less");
     }
     return err == ERR_AGAIN ? ERR_IO : err;
 }

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/offline/dump.h"
@@ -30,7 +29,7 @@ static struct json *begin(const struct database *db, const char *type, const cha
 }
 
 /* What looks like damage is none if the file no longer counts. */
-static void damage_or_gone(void *ctx, struct bytes text)
+static void damage_or_gone(void *ctx, const char *cause)
 {
     struct database *db = ctx;
     struct leveldb_version now;
@@ -45,7 +44,7 @@ static void damage_or_gone(void *ctx, struct bytes text)
         (void) begin(db, "gone", file);
         dump_end(db->d);
     } else {
-        dump_damage(db->d, text);
+        dump_damage(db->d, cause);
     }
 }
 
@@ -53,8 +52,8 @@ static void damage_or_gone(void *ctx, struct bytes text)
 static int go_on(struct database *db, int err)
 {
     if (err == ERR_CORRUPT) {
-        damage_or_gone(db, buf_bytes(db->d->error));
-        buf_clear(db->d->error);
+        damage_or_gone(db, db->d->error->cause);
+        error_clear(db->d->error);
     }
     return err == ERR_CORRUPT ? OK : err;
 }
@@ -193,7 +192,7 @@ struct table {
 
 static int table_go_on(struct table *t, int err)
 {
-    struct buf *error = t->db->d->error;
+    struct error *error = t->db->d->error;
     return err == OK ? OK : go_on(t->db, leveldb_table_failed(t->name, t->file.damage, err, error));
 }
 
@@ -302,9 +301,9 @@ static int dump_table(struct database *db)
 
 /* ---- databases ---- */
 
-static void manifest_damage(void *ctx, struct bytes text)
+static void manifest_damage(void *ctx, const char *cause)
 {
-    dump_damage(((struct database *) ctx)->d, text);
+    dump_damage(((struct database *) ctx)->d, cause);
 }
 
 static int dump_files(struct database *db)
@@ -344,10 +343,9 @@ int dump_leveldb(struct dump *d)
         }
     }
     if (!found) {
-        text_add(d->error,
-                 "%s has no database of LevelDB that this user can read; "
-                 "give the data directory of a node (--data-dir)",
-                 d->o->dir);
+        error_add(d->error, ERR_NOT_FOUND, "%s has no database of LevelDB that this user can read",
+                  d->o->dir);
+        error_advise(d->error, "give the data directory of a node (--data-dir)");
     }
     return found ? err : ERR_NOT_FOUND;
 }

@@ -9,13 +9,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "consensus/consensus.h"
 #include "kv/offline/migrate_node.h"
 #include "kv/offline/migrate_slot.h"
 #include "kv/offline/migrate_state.h"
 
-#define ONE_CLUSTER "; give only the directories of one cluster, as they were when it stopped"
+#define ONE_CLUSTER "give only the directories of one cluster, as they were when it stopped"
 
 struct migration {
     const struct migrate_options *options;
@@ -26,7 +25,7 @@ struct migration {
     struct migrate_slot slot; /* the one that is being read */
     bool gap;                 /* an earlier slot was not committed */
     struct migrate_report report;
-    struct buf *error;
+    struct error *error;
 };
 
 /* ---- The directories ---- */
@@ -36,24 +35,27 @@ struct migration {
  * evidence, and so do the logs in migrate_slot_decide. A node of 0.1.0 trimmed only those entries
  * that the states of all members had on disk.
  */
-static int check_pair(const struct migrate_node *a, const struct migrate_node *b, struct buf *error)
+static int check_pair(const struct migrate_node *a, const struct migrate_node *b,
+                      struct error *error)
 {
     if (a->cluster != b->cluster || a->engine != b->engine ||
         !membership_equal(&a->members, &b->members) ||
         (a->meta.applied == b->meta.applied && a->meta.hash != b->meta.hash)) {
-        return TEXT_FAIL(error, ERR_MISMATCH, "%s and %s belong to different clusters" ONE_CLUSTER,
-                         a->dir, b->dir);
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("%s and %s belong to different clusters", a->dir, b->dir),
+                           ADVICE(ONE_CLUSTER));
     }
     if (a->id == b->id) {
-        return TEXT_FAIL(error, ERR_MISMATCH,
-                         "%s and %s are both of node %u; give one directory for each node", a->dir,
-                         b->dir, a->id);
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("%s and %s are both of node %u", a->dir, b->dir, a->id),
+                           ADVICE("give one directory for each node"));
     }
     if (a->meta.applied < b->trimmed || b->meta.applied < a->trimmed) {
         const bool a_older = a->meta.applied < b->trimmed;
-        return TEXT_FAIL(error, ERR_MISMATCH,
-                         "%s is an old copy, or of another cluster than %s" ONE_CLUSTER,
-                         (a_older ? a : b)->dir, (a_older ? b : a)->dir);
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("%s is an old copy, or of another cluster than %s",
+                                 (a_older ? a : b)->dir, (a_older ? b : a)->dir),
+                           ADVICE(ONE_CLUSTER));
     }
     return OK;
 }
@@ -66,8 +68,9 @@ static bool is_more_up_to_date(struct log_pos a, struct log_pos b)
 static int open_nodes(struct migration *m)
 {
     if (m->options->dirs_count > NODES_MAX) {
-        return TEXT_FAIL(m->error, ERR_MISMATCH, "no cluster has more than %d nodes" ONE_CLUSTER,
-                         NODES_MAX);
+        return FAIL_ADVISE(m->error, ERR_MISMATCH,
+                           CAUSE("no cluster has more than %d nodes", NODES_MAX),
+                           ADVICE(ONE_CLUSTER));
     }
     m->newest = m->nodes;
     for (uint32_t i = 0; i < m->options->dirs_count; i++) {
@@ -101,7 +104,7 @@ static void name_missing(const struct migration *m)
             given = given || m->nodes[i].id == members->ids[rank];
         }
         if (!given) {
-            text_add(m->error, "%snode %u", comma, members->ids[rank]);
+            error_add(m->error, ERR_AGAIN, "%snode %u", comma, members->ids[rank]);
             comma = ", ";
         }
     }
@@ -115,11 +118,13 @@ static int check_quorum(struct migration *m)
     if (!m->report.may_lack_writes || m->options->force) {
         return OK;
     }
-    text_add(m->error, "the cluster has %u nodes, and the missing ones (", members->count);
+    error_add(m->error, ERR_AGAIN, "the cluster has %u nodes, and the missing ones (",
+              members->count);
     name_missing(m);
-    return TEXT_FAIL(m->error, ERR_AGAIN,
-                     ") may have acknowledged writes that no other node has; give their "
-                     "directories, too; if they are lost for good, --force saves what is left");
+    return FAIL_ADVISE(m->error, ERR_AGAIN,
+                       CAUSE(") may have acknowledged writes that no other node has"),
+                       ADVICE("give their directories, too; if they are lost for good, --force "
+                              "saves what is left"));
 }
 
 /* ---- The logs ---- */
@@ -127,13 +132,13 @@ static int check_quorum(struct migration *m)
 static int refuse_undecided(const struct migration *m, const struct migrate_node *holder,
                             uint64_t index)
 {
-    text_add(m->error, "entry %" PRIu64 " of %s/log has writes, and only the missing logs (", index,
-             holder->dir);
+    error_add(m->error, ERR_AGAIN,
+              "entry %" PRIu64 " of %s/log has writes, and only the missing logs (", index,
+              holder->dir);
     name_missing(m);
-    return TEXT_FAIL(m->error, ERR_AGAIN,
-                     ") can show whether they were committed; give their directories, too; if they "
-                     "are lost, add --force, which applies such writes and loses no acknowledged "
-                     "one");
+    return FAIL_ADVISE(m->error, ERR_AGAIN, CAUSE(") can show whether they were committed"),
+                       ADVICE("give their directories, too; if they are lost, add --force, which "
+                              "applies such writes and loses no acknowledged one"));
 }
 
 /* Applies or skips m->slot, which follows the state. */
@@ -165,10 +170,12 @@ static int take_slot(struct migration *m, uint64_t index)
     if (err == OK) {
         const struct migrate_decision decision = migrate_slot_decide(&m->slot);
         if (decision.verdict == MIGRATE_CONFLICT) {
-            err = TEXT_FAIL(m->error, ERR_MISMATCH,
-                            "%s and %s belong to different clusters of the same name: their logs "
-                            "contradict each other at entry %" PRIu64 ONE_CLUSTER,
-                            m->nodes[decision.copy].dir, m->nodes[decision.other].dir, index);
+            err = FAIL_ADVISE(
+                m->error, ERR_MISMATCH,
+                CAUSE("%s and %s belong to different clusters of the same name: their logs "
+                      "contradict each other at entry %" PRIu64,
+                      m->nodes[decision.copy].dir, m->nodes[decision.other].dir, index),
+                ADVICE(ONE_CLUSTER));
         } else if (index > m->newest->meta.applied) {
             err = apply_slot(m, index, decision);
         }
@@ -197,7 +204,7 @@ static int read_logs(struct migration *m)
 }
 
 int migrate(const struct migrate_options *options, FILE *out, struct migrate_report *ret_report,
-            struct buf *error)
+            struct error *error)
 {
     ASSERT(options->dirs_count > 0);
     struct migration *m = xcalloc(1, sizeof *m);

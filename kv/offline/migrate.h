@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 
 struct migrate_options {
     const char *const *dirs;
@@ -39,7 +39,7 @@ struct migrate_report {
  * (more directories are needed), and those of migrate_node_open.
  */
 MUST_USE int migrate(const struct migrate_options *options, FILE *out,
-                     struct migrate_report *ret_report, struct buf *error);
+                     struct migrate_report *ret_report, struct error *error);
 
 /* Returns whether 0.1.0 wrote this data directory. False if that cannot be read. */
 bool migrate_is_needed(const char *dir);

@@ -7,7 +7,6 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
@@ -16,35 +15,35 @@
 
 enum { SMALL_ROW_MAX = 4096 }; /* more than any row needs that is not an entry or a record */
 
-int migrate_node_unusable(const struct migrate_node *node, int err, struct buf *error)
+int migrate_node_unusable(const struct migrate_node *node, int err, struct error *error)
 {
-    node_data_cut_advice(error);
-    return TEXT_FAIL(error, err,
-                     "; leave out %s if the cluster has other nodes, or give a copy of it that was "
-                     "made after it last ran",
-                     node->dir);
+    error_drop_advice(error);
+    error_advise(error,
+                 "leave out %s if the cluster has other nodes, or give a copy of it that was "
+                 "made after it last ran",
+                 node->dir);
+    return err;
 }
 
 int migrate_node_damaged(const struct migrate_node *node, const char *name, struct store *store,
-                         int err, struct buf *error)
+                         int err, struct error *error)
 {
     const char *cause = store_last_error(store);
-    text_add(error, "%s/%s: %s", node->dir, name,
-             cause[0] != '\0' ? cause : "a row is damaged or missing");
+    error_add(error, err, "%s/%s: %s", node->dir, name,
+              cause[0] != '\0' ? cause : "a row is damaged or missing");
     return migrate_node_unusable(node, err == ERR_IO ? ERR_IO : ERR_CORRUPT, error);
 }
 
 static int open_store(const struct migrate_node *node, const char *name, struct store **ret_store,
-                      struct buf *error)
+                      struct error *error)
 {
     const struct store_options options = {.read_only = true};
     int err = store_open(store_by_name("leveldb"), node_dir_path(node->dir, name).text, &options,
                          ret_store, error);
     if (err == ERR_LOCKED) {
-        buf_clear(error);
-        return TEXT_FAIL(error, err,
-                         "the node of %s is running; stop all nodes of the cluster first",
-                         node->dir);
+        error_clear(error);
+        return FAIL_ADVISE(error, err, CAUSE("the node of %s is running", node->dir),
+                           ADVICE("stop all nodes of the cluster first"));
     }
     if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
         return migrate_node_unusable(node, ERR_CORRUPT, error);
@@ -53,7 +52,7 @@ static int open_store(const struct migrate_node *node, const char *name, struct 
 }
 
 int migrate_node_open_state(const struct migrate_node *node, struct store **ret_state,
-                            struct buf *error)
+                            struct error *error)
 {
     return open_store(node, "state", ret_state, error);
 }
@@ -154,7 +153,7 @@ static int find_last(struct migrate_node *node)
     return err;
 }
 
-static int open_log(struct migrate_node *node, struct buf *row, struct buf *error)
+static int open_log(struct migrate_node *node, struct buf *row, struct error *error)
 {
     int err = open_store(node, "log", &node->log, error);
     if (err != OK) {
@@ -162,13 +161,13 @@ static int open_log(struct migrate_node *node, struct buf *row, struct buf *erro
     }
     err = read_head(node, row);
     if (err == ERR_VERSION) {
-        return TEXT_FAIL(error, err,
-                         "%s is not from synod 0.1.0; a directory of 1.0.0 or later needs no "
-                         "migration, and 'synod check --data-dir %s' says whether it opens",
-                         node->dir, node->dir);
+        return FAIL_ADVISE(error, err, CAUSE("%s is not from synod 0.1.0", node->dir),
+                           ADVICE("a directory of 1.0.0 or later needs no migration, and 'synod "
+                                  "check --data-dir %s' says whether it opens",
+                                  node->dir));
     }
     if (err == ERR_STALE) {
-        text_add(error, "%s is an old copy, which the other nodes have refused", node->dir);
+        error_add(error, err, "%s is an old copy, which the other nodes have refused", node->dir);
         return migrate_node_unusable(node, ERR_CORRUPT, error);
     }
     err = err != OK ? err : find_last(node);
@@ -177,7 +176,7 @@ static int open_log(struct migrate_node *node, struct buf *row, struct buf *erro
 
 /* ---- The whole directory ---- */
 
-static int read_meta(struct migrate_node *node, struct buf *row, struct buf *error)
+static int read_meta(struct migrate_node *node, struct buf *row, struct error *error)
 {
     struct store *state = NULL;
     int err = migrate_node_open_state(node, &state, error);
@@ -195,14 +194,15 @@ static int read_meta(struct migrate_node *node, struct buf *row, struct buf *err
     return err;
 }
 
-int migrate_node_open(struct migrate_node *node, const char *dir, struct buf *error)
+int migrate_node_open(struct migrate_node *node, const char *dir, struct error *error)
 {
     struct buf row;
     *node = (struct migrate_node) {.dir = dir};
     int err = node_dir_stopped(dir, error);
     if (err == ERR_NOT_FOUND) {
-        node_data_cut_advice(error);
-        text_add(error, "; give the data directory of each node, and see that its disk is mounted");
+        error_drop_advice(error);
+        error_advise(error,
+                     "give the data directory of each node, and see that its disk is mounted");
     }
     buf_init(&row, SMALL_ROW_MAX);
     err = err != OK ? err : open_log(node, &row, error);
@@ -213,10 +213,10 @@ int migrate_node_open(struct migrate_node *node, const char *dir, struct buf *er
     }
     const uint64_t applied = node->meta.applied;
     if (applied < node->trimmed || applied > node->last.index) {
-        text_add(error,
-                 "%s is damaged: its state is at entry %" PRIu64
-                 ", but its log goes from entry %" PRIu64 " to %" PRIu64,
-                 dir, applied, node->trimmed + 1, node->last.index);
+        error_add(error, ERR_CORRUPT,
+                  "%s is damaged: its state is at entry %" PRIu64
+                  ", but its log goes from entry %" PRIu64 " to %" PRIu64,
+                  dir, applied, node->trimmed + 1, node->last.index);
         return migrate_node_unusable(node, ERR_CORRUPT, error);
     }
     node->committed = u64_max(applied, u64_min(node->committed, node->last.index));
@@ -249,7 +249,7 @@ static int take_entry(struct migrate_node *node, uint64_t index, struct migrate_
 }
 
 int migrate_node_read(struct migrate_node *node, uint64_t index, struct migrate_copy *ret_copy,
-                      struct buf *error)
+                      struct error *error)
 {
     struct migrate_copy copy = {.committed = index <= node->committed};
     /* The Paxos engines may leave a slot empty until it is committed. Raft never does. */
@@ -272,18 +272,15 @@ bool migrate_is_needed(const char *dir)
     struct migrate_node node = {.dir = dir};
     const struct store_options options = {.read_only = true, .unlocked = true};
     struct buf row;
-    struct buf error;
     if (node_dir_has(dir, "key")) {
         return false; /* 0.1.0 had no keys; this saves reading the log */
     }
     buf_init(&row, SMALL_ROW_MAX);
-    buf_init(&error, SMALL_ROW_MAX);
     bool needed = store_open(store_by_name("leveldb"), node_dir_path(dir, "log").text, &options,
-                             &node.log, &error) == OK &&
+                             &node.log, NULL) == OK &&
                   get_row(&node, LOGROW_IDENTITY, &row) == OK &&
                   parse_identity(&node, buf_bytes(&row)) == OK;
     migrate_node_close(&node);
-    buf_release(&error);
     buf_release(&row);
     return needed;
 }

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "consensus/quorum.h"
 #include "kv/disk/store.h"
 #include "kv/offline/migrate_slot.h"
@@ -43,25 +43,25 @@ struct migrate_node {
  * Errors: ERR_NOT_FOUND (no data directory), ERR_LOCKED (the node runs), ERR_VERSION (another
  * release wrote it), ERR_CORRUPT (damaged, or marked as stale), ERR_IO.
  */
-MUST_USE int migrate_node_open(struct migrate_node *node, const char *dir, struct buf *error);
+MUST_USE int migrate_node_open(struct migrate_node *node, const char *dir, struct error *error);
 void migrate_node_close(struct migrate_node *node);
 
 /* Reads one slot of the log. The caller owns the value. Ask for each index after `trimmed` once, in
  * ascending order. Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int migrate_node_read(struct migrate_node *node, uint64_t index,
-                               struct migrate_copy *ret_copy, struct buf *error);
+                               struct migrate_copy *ret_copy, struct error *error);
 
 /* Opens the state for reading; the caller closes it. Errors: ERR_CORRUPT, ERR_LOCKED, ERR_IO. */
 MUST_USE int migrate_node_open_state(const struct migrate_node *node, struct store **ret_state,
-                                     struct buf *error);
+                                     struct error *error);
 
 /* Completes the line of an error with the advice to do without this directory. The line has the
  * cause so far, perhaps followed by a store's advice for running nodes. Returns `err`. */
-int migrate_node_unusable(const struct migrate_node *node, int err, struct buf *error);
+int migrate_node_unusable(const struct migrate_node *node, int err, struct error *error);
 
 /* Reports that a row of `store`, which is the node's "log" or "state", is missing or cannot be read
  * or decoded. Returns ERR_IO if that is `err`, and otherwise ERR_CORRUPT. */
 int migrate_node_damaged(const struct migrate_node *node, const char *name, struct store *store,
-                         int err, struct buf *error);
+                         int err, struct error *error);
 
 #endif

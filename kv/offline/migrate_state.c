@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/api/api.h"
 #include "kv/offline/snapshot_file.h"
 #include "kv/state/state.h"
@@ -43,7 +42,7 @@ struct migrate_state {
     struct state *state;
     uint32_t sessions_max;
     struct row_meta meta; /* as of the last flush */
-    struct buf *error;
+    struct error *error;
 
     FILE *out;
     uint64_t end;         /* of the rows in the file */
@@ -56,7 +55,7 @@ struct migrate_state {
 
 static int cannot_write(const struct migrate_state *m)
 {
-    return TEXT_FAIL(m->error, ERR_IO, "cannot write the backup: %s", strerror(errno));
+    return FAIL(m->error, ERR_IO, "cannot write the backup: %s", strerror(errno));
 }
 
 static bool write_field(struct migrate_state *m, struct bytes field)
@@ -123,7 +122,7 @@ static uint32_t guess_sessions_max(const struct migrate_node *node)
 }
 
 int migrate_state_new(const struct migrate_node *node, uint32_t sessions_max, FILE *out,
-                      struct buf *error, struct migrate_state **ret_state)
+                      struct error *error, struct migrate_state **ret_state)
 {
     const struct state_options options = {
         .cache_bytes_max = CACHE_BYTES,
@@ -243,10 +242,11 @@ static int provide_wanted(struct migrate_state *m)
         err = wanted[i].main > m->node->meta.revision ? read_new_record(m, wanted[i], &row)
                                                       : read_old_record(m, wanted[i], &row);
         if (err == OK && state_provide(m->state, wanted[i], row) != OK) {
-            err = TEXT_FAIL(m->error, ERR_CORRUPT,
-                            "the record of revision %" PRId64
-                            " has changed since it was copied; check the disks and the memory",
-                            wanted[i].main);
+            err = FAIL_ADVISE(m->error, ERR_CORRUPT,
+                              CAUSE("the record of revision %" PRId64 " has changed since it was "
+                                    "copied",
+                                    wanted[i].main),
+                              ADVICE("check the disks and the memory"));
         }
         blob_unref(row);
     }
@@ -266,9 +266,8 @@ static int apply_command(struct migrate_state *m, uint64_t index, const struct c
         }
     }
     if (err != OK) {
-        return TEXT_FAIL(m->error, ERR_CORRUPT,
-                         "entry %" PRIu64 " of the log has a command that 0.1.0 cannot apply",
-                         index);
+        return FAIL(m->error, ERR_CORRUPT,
+                    "entry %" PRIu64 " of the log has a command that 0.1.0 cannot apply", index);
     }
     return OK;
 }

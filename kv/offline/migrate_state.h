@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "kv/offline/migrate_node.h"
 
 struct migrate_state;
@@ -26,7 +26,7 @@ struct migrate_state;
  * migrate_options. Errors: ERR_CORRUPT, ERR_IO.
  */
 MUST_USE int migrate_state_new(const struct migrate_node *node, uint32_t sessions_max, FILE *out,
-                               struct buf *error, struct migrate_state **ret_state);
+                               struct error *error, struct migrate_state **ret_state);
 void migrate_state_free(struct migrate_state *m); /* m may be NULL */
 
 /* Applies the next entry of the log. A NULL value skips the slot. Errors: ERR_CORRUPT, ERR_IO. */

@@ -13,7 +13,6 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/datadir/datadir.h"
 #include "kv/disk/log/logstore_salvage.h"
 #include "kv/membership/join.h"
@@ -57,7 +56,7 @@ static const char *state_name(uint64_t snapshots)
     return snapshots % 2 == 1 ? "state2" : "state";
 }
 
-static int open_log(const char *dir, bool read_only, struct logstore **ret_log, struct buf *error)
+static int open_log(const char *dir, bool read_only, struct logstore **ret_log, struct error *error)
 {
     const struct logstore_options options = {.condemned = read_only, .read_only = read_only};
     return logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options,
@@ -68,16 +67,14 @@ static int open_log(const char *dir, bool read_only, struct logstore **ret_log, 
 static bool log_is_damaged(const char *dir)
 {
     uint64_t bytes = 0;
-    struct buf line;
+    struct error ignored = {0};
     struct logstore *log = NULL;
     struct logstore_recovery recovery = {0};
     int err = open_log(dir, true, &log, NULL);
     err = err != OK ? err : logstore_recover(log, UINT64_MAX, &recovery, NULL);
-    buf_init(&line, DIAG_TEXT_MAX);
     for (bool more = err == OK; more; more = err == ERR_AGAIN) {
-        err = logstore_scrub(log, &bytes, &line);
+        err = logstore_scrub(log, &bytes, &ignored);
     }
-    buf_release(&line);
     logstore_recovery_release(&recovery);
     logstore_close(log);
     return err == ERR_CORRUPT;
@@ -94,7 +91,7 @@ static void load_card(struct node_card *card, const char *dir)
 /* Gives what is left of the log at `path`, from the end of the state in n->dirs[which] on. With a
  * card, the other directories supply lost rows. The caller closes the log, also after an error. */
 static int salvage(const struct node_repair *n, uint32_t which, const char *path,
-                   const struct node_card *card, struct logstore **log, struct buf *error)
+                   const struct node_card *card, struct logstore **log, struct error *error)
 {
     const char *dir = n->dirs[which];
     struct node_path *paths = xcalloc(n->count, sizeof *paths);
@@ -123,18 +120,18 @@ static int salvage(const struct node_repair *n, uint32_t which, const char *path
 }
 
 /* D14: whoever goes on without a directory must know what it holds. */
-static void tell_reach(const char *dir, struct buf *error)
+static void tell_reach(const char *dir, struct error *error)
 {
     const uint64_t applied = u64_max(applied_by(dir, "state"), applied_by(dir, "state2"));
     if (applied > 0) {
-        text_add(error,
-                 "; the state in %s reaches index %" PRIu64
-                 ", so a plan that keeps less loses writes",
-                 dir, applied);
+        error_advise(error,
+                     "the state in %s reaches index %" PRIu64 ", so a plan that keeps less loses "
+                     "writes",
+                     dir, applied);
     }
 }
 
-static int open_heir(struct node_repair *n, struct buf *error)
+static int open_heir(struct node_repair *n, struct error *error)
 {
     const struct node_data_options options = {
         .dir = n->dirs[0],
@@ -165,23 +162,24 @@ static int open_heir(struct node_repair *n, struct buf *error)
 }
 
 /* Opens the heir with what is left of the log at `path`. */
-static int salvage_heir(struct node_repair *n, const char *path, struct buf *error)
+static int salvage_heir(struct node_repair *n, const char *path, struct error *error)
 {
-    buf_clear(error);
+    error_clear(error);
     tls_identity_free(n->key);
     n->key = NULL;
     int err = salvage(n, 0, path, &n->card, &n->salvaged, error);
     return err != OK ? err : open_heir(n, error);
 }
 
-static int read_heir(struct node_repair *n, struct buf *error)
+static int read_heir(struct node_repair *n, struct error *error)
 {
     const char *dir = n->dirs[0];
     if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {
-        return TEXT_FAIL(error, ERR_MEMBER_UNKNOWN,
-                         "%s is of a member that its cluster has removed, or gone on without; "
-                         "give another survivor as --data-dir",
-                         dir);
+        return FAIL_ADVISE(error, ERR_MEMBER_UNKNOWN,
+                           CAUSE("%s is of a member that its cluster has removed, or gone on "
+                                 "without",
+                                 dir),
+                           ADVICE("give another survivor as --data-dir"));
     }
     load_card(&n->card, dir);
     const bool damaged = log_is_damaged(dir);
@@ -193,14 +191,16 @@ static int read_heir(struct node_repair *n, struct buf *error)
         err = salvage_heir(n, node_dir_path(dir, "log").text, error);
     }
     if (err != OK && err != ERR_LOCKED && err != ERR_VERSION) {
-        node_data_cut_advice(error);
+        error_drop_advice(error);
         tell_reach(dir, error);
-        text_add(error, "; --data-dir must be the whole directory of a node %s%s",
-                 err == ERR_STALE ? "that can start; if there is no other, see 'synod help release'"
-                                  : "with its key and a sound state",
-                 damaged ? "; copies of the other nodes may replace what its log has lost" : "");
+        error_advise(error, "--data-dir must be the whole directory of a node %s%s",
+                     err == ERR_STALE
+                         ? "that can start; if there is no other, see 'synod help release'"
+                         : "with its key and a sound state",
+                     damaged ? "; copies of the other nodes may replace what its log has lost"
+                             : "");
         if (err == ERR_CORRUPT && node_dir_count(dir, "before-repair-") > 0) {
-            text_add(error, "; if 'synod repair apply' was interrupted, run that command again");
+            error_advise(error, "if 'synod repair apply' was interrupted, run that command again");
         }
     }
     return err;
@@ -213,7 +213,7 @@ static bool fits_card(const struct survivor *s, const struct node_card *card)
     return node_key_equal(&logged, configuration_key(&card->members, card->id));
 }
 
-static int read_other(struct node_repair *n, uint32_t i, struct buf *error)
+static int read_other(struct node_repair *n, uint32_t i, struct error *error)
 {
     const char *dir = n->dirs[i];
     struct survivor *s = &n->survivors[i];
@@ -233,23 +233,24 @@ static int read_other(struct node_repair *n, uint32_t i, struct buf *error)
         err = logstore_recover(log, u64_max(survivor_chosen(n->survivors), 1), &s->log, error);
     }
     if (err == OK && card->id != 0 && !fits_card(s, card)) {
-        err = TEXT_FAIL(error, ERR_CORRUPT,
-                        "the damaged log of %s, with the rows that the other directories supply, "
-                        "is not of the node that its file 'members' names",
-                        dir);
+        err = FAIL(error, ERR_CORRUPT,
+                   "the damaged log of %s, with the rows that the other directories supply, "
+                   "is not of the node that its file 'members' names",
+                   dir);
     }
     free(card);
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
-        node_data_cut_advice(error);
+        error_drop_advice(error);
         tell_reach(dir, error);
-        text_add(error, "; copy that directory again, with its file 'members'; if the original is "
-                        "no better, give it as --data-dir on its machine, or leave it out");
+        error_advise(error,
+                     "copy that directory again, with its file 'members'; if the original is no "
+                     "better, give it as --data-dir on its machine, or leave it out");
     }
     logstore_close(log);
     return err;
 }
 
-int node_repair_read(struct node_repair *n, struct buf *error)
+int node_repair_read(struct node_repair *n, struct error *error)
 {
     int err = read_heir(n, error);
     for (uint32_t i = 1; i < n->count && err == OK; i++) {
@@ -280,7 +281,7 @@ struct probe {
     uint32_t count;
     uint32_t open;
     int result;
-    struct buf *error;
+    struct error *error;
 };
 
 static int make_hello(void *ctx, uint32_t to, struct buf *out)
@@ -304,10 +305,11 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     if (p->result == OK && wire_hello_decode(g->body, &arena, &hello) == OK &&
         hello.configuration.cluster_id == p->cluster_id) {
         p->result = ERR_LOCKED;
-        text_add(p->error,
-                 "member %u still runs, at %s; if 'synod status' shows that no quorum "
-                 "is left, stop it, and then copy its directory to this machine",
-                 hello.from, p->addresses[g->dialled - 1]);
+        error_add(p->error, ERR_LOCKED, "member %u still runs, at %s", hello.from,
+                  p->addresses[g->dialled - 1]);
+        error_advise(p->error,
+                     "if 'synod status' shows that no quorum is left, stop it, and then copy its "
+                     "directory to this machine");
     }
     arena_release(&arena);
     return ERR_CLOSED;
@@ -340,7 +342,7 @@ static void probe_add(struct probe *p, struct transport *t, const struct configu
     }
 }
 
-static int probe(const struct node_repair *n, struct buf *error)
+static int probe(const struct node_repair *n, struct error *error)
 {
     struct probe p = {.cluster_id = n->repair.last.cluster_id, .error = error};
     const struct transport_options options = {
@@ -361,7 +363,7 @@ static int probe(const struct node_repair *n, struct buf *error)
     uv_timer_t timer = {.data = &p};
     uv_loop_t loop;
     if (uv_loop_init(&loop) != 0) {
-        return TEXT_FAIL(error, ERR_IO, "cannot ask the members: too many files are open");
+        return FAIL(error, ERR_IO, "cannot ask the members: too many files are open");
     }
     ERR_IGNORE(uv_timer_init(&loop, &timer)); /* these cannot fail */
     ERR_IGNORE(uv_timer_start(&timer, on_timeout, PROBE_MS, 0));
@@ -382,40 +384,49 @@ static int probe(const struct node_repair *n, struct buf *error)
 
 /* ---- The plan */
 
-static void explain(const struct node_repair *n, int err, struct buf *error)
+static void explain(const struct node_repair *n, int err, struct error *error)
 {
     const struct repair *r = &n->repair;
     const char *dir = n->dirs[r->culprit];
     if (err == ERR_ROOM) {
-        text_add(error,
-                 "the survivors are a quorum of configuration %u, so nothing is lost: "
-                 "start them; 'synod member replace' then replaces the lost members",
-                 r->last.number);
+        error_add(error, err,
+                  "the survivors are a quorum of configuration %u, so nothing is lost: start them",
+                  r->last.number);
+        error_advise(error, "'synod member replace' then replaces the lost members");
     } else if (err == ERR_CORRUPT) {
-        text_add(error,
-                 "the damaged log of %s lacks chosen entries that its state has not applied; give "
-                 "another survivor as --data-dir, and this directory as a copy",
-                 dir);
+        error_add(error, err,
+                  "the damaged log of %s lacks chosen entries that its state has not applied", dir);
+        error_advise(error, "give another survivor as --data-dir, and this directory as a copy");
     } else if (err == ERR_COMPACTED) {
-        text_add(error,
-                 "%s lacks entries that the others have trimmed%s; let member %u go on "
-                 "instead: give its directory (%s) as --data-dir, on its machine",
-                 n->dirs[0], n->survivors[r->culprit].damaged ? ", or hold in a damaged log" : "",
-                 survivor_id(&n->survivors[r->culprit]), dir);
+        error_add(error, err, "%s lacks entries that the others have trimmed%s", n->dirs[0],
+                  n->survivors[r->culprit].damaged ? ", or hold in a damaged log" : "");
+        error_advise(error,
+                     "let member %u go on instead: give its directory (%s) as --data-dir, on its "
+                     "machine",
+                     survivor_id(&n->survivors[r->culprit]), dir);
     } else {
-        text_add(error, "%s %s", dir,
-                 err == ERR_EMPTY    ? "is of a cluster that has not begun; leave it out"
-                 : err == ERR_EXISTS ? "is of the same member as another directory; give each once"
-                 : err == ERR_MISMATCH
-                     ? "is of another cluster than the rest, or of another history "
-                       "of it; leave out those that do not belong"
-                 : err == ERR_LIMIT ? "has used up the numbers of configurations; restore a backup"
-                                    : "has not caught up since it joined or lost its state; give "
-                                      "another survivor as --data-dir, or restore a backup");
+        static const struct {
+            int err;
+            const char *cause;
+            const char *advice;
+        } faults[] = {
+            {ERR_EMPTY, "is of a cluster that has not begun", "leave it out"},
+            {ERR_EXISTS, "is of the same member as another directory", "give each once"},
+            {ERR_MISMATCH, "is of another cluster than the rest, or of another history of it",
+             "leave out those that do not belong"},
+            {ERR_LIMIT, "has used up the numbers of configurations", "restore a backup"},
+            {OK, "has not caught up since it joined or lost its state", /* any other error */
+             "give another survivor as --data-dir, or restore a backup"},
+        };
+        size_t i = 0;
+        while (faults[i].err != err && faults[i].err != OK) {
+            i++;
+        }
+        error_advise(error_add(error, err, "%s %s", dir, faults[i].cause), "%s", faults[i].advice);
     }
 }
 
-int node_repair_plan(struct node_repair *n, struct buf *error)
+int node_repair_plan(struct node_repair *n, struct error *error)
 {
     const struct revision_leap leap = {.wall_us = n->clock_us, .revision = n->revision};
     struct repair_options options = {.signer = datadir_signer(n->key),
@@ -439,7 +450,7 @@ struct node_path node_repair_kept(const struct node_repair *n)
     return kept_path(n->dirs[0], n->repair.id, "");
 }
 
-static int copy_log(const char *log, const char *kept, struct buf *error)
+static int copy_log(const char *log, const char *kept, struct error *error)
 {
     uv_fs_t list = {0};
     uv_dirent_t file;
@@ -457,14 +468,14 @@ static int copy_log(const char *log, const char *kept, struct buf *error)
     }
     uv_fs_req_cleanup(&list);
     if (failure < 0) {
-        text_add(error, "cannot copy %s to %s: %s", log, kept, uv_strerror(failure));
-        return failure == UV_ENOSPC ? ERR_NO_SPACE : ERR_IO;
+        return FAIL(error, failure == UV_ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot copy %s to %s: %s",
+                    log, kept, uv_strerror(failure));
     }
     return err != OK ? err : node_dir_sync(kept, error);
 }
 
 /* The copy of a damaged log gets its name when it is complete, because read_heir relies on it. */
-static int keep_damaged_log(const struct node_repair *n, struct buf *error)
+static int keep_damaged_log(const struct node_repair *n, struct error *error)
 {
     const struct node_path kept = node_repair_kept(n);
     const struct node_path partial = kept_path(n->dirs[0], n->repair.id, ".tmp");
@@ -474,7 +485,7 @@ static int keep_damaged_log(const struct node_repair *n, struct buf *error)
             return err;
         }
         if (rename(partial.text, kept.text) != 0) {
-            return TEXT_FAIL(error, ERR_IO, "cannot rename %s: %s", partial.text, strerror(errno));
+            return FAIL(error, ERR_IO, "cannot rename %s: %s", partial.text, strerror(errno));
         }
     }
     return node_dir_sync(n->dirs[0], error);
@@ -482,7 +493,7 @@ static int keep_damaged_log(const struct node_repair *n, struct buf *error)
 
 /* Puts a new log of the same kind in the place of the damaged one. It holds the repair from its
  * first moment, so no node ever starts on salvaged votes and promises. */
-static int replace_log(const struct node_repair *n, struct buf *error)
+static int replace_log(const struct node_repair *n, struct error *error)
 {
     const struct repair *r = &n->repair;
     const struct node_path path = node_dir_path(n->dirs[0], "log");
@@ -499,7 +510,7 @@ static int replace_log(const struct node_repair *n, struct buf *error)
     return err != OK ? err : logstore_salvage_save(n->salvaged, kind, path.text, error);
 }
 
-int node_repair_apply(const struct node_repair *n, struct buf *error)
+int node_repair_apply(const struct node_repair *n, struct error *error)
 {
     if (n->salvaged != NULL) {
         return replace_log(n, error);
@@ -510,7 +521,7 @@ int node_repair_apply(const struct node_repair *n, struct buf *error)
     err = err != OK ? err : open_log(n->dirs[0], false, &log, error);
     if (err == OK) {
         err = logstore_write(log, (const struct log_write *const *) r->writes, r->writes_count);
-        text_add(error, "%s", logstore_last_error(log));
+        error_add(error, err, "%s", logstore_last_error(log));
     }
     logstore_close(log);
     return err;

@@ -6,6 +6,7 @@
 #ifndef SYNOD_KV_OFFLINE_NODE_REPAIR_H
 #define SYNOD_KV_OFFLINE_NODE_REPAIR_H
 
+#include "base/error.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/membership/repair.h"
 
@@ -30,14 +31,14 @@ struct node_repair {
 /* Reads the directories, and changes nothing. The heir needs its key and a sound state, the others
  * only a log. Of a damaged log it takes what is left. Errors: those of node_data_open;
  * ERR_MEMBER_UNKNOWN (the heir's directory is marked as removed). */
-MUST_USE int node_repair_read(struct node_repair *n, struct buf *error);
+MUST_USE int node_repair_read(struct node_repair *n, struct error *error);
 
 /* After that: whether the heir has been through the repair with this id. */
 bool node_repair_done(const struct node_repair *n, uint64_t id);
 
 /* After that: fills n->repair, and waits up to 2 s for an answer from the members' addresses.
  * Errors: those of repair_plan; ERR_LOCKED (a node of the cluster answers), ERR_IO. */
-MUST_USE int node_repair_plan(struct node_repair *n, struct buf *error);
+MUST_USE int node_repair_plan(struct node_repair *n, struct error *error);
 
 /* Where node_repair_apply keeps the heir's log as it was. */
 struct node_path node_repair_kept(const struct node_repair *n);
@@ -45,7 +46,7 @@ struct node_path node_repair_kept(const struct node_repair *n);
 /* After that, and under node_dir_lock since before the reading: copies the heir's log, and then
  * changes it by one atomic write, or replaces it if it is damaged. Errors: ERR_NO_SPACE, ERR_IO,
  * and those of logstore_open. */
-MUST_USE int node_repair_apply(const struct node_repair *n, struct buf *error);
+MUST_USE int node_repair_apply(const struct node_repair *n, struct error *error);
 
 void node_repair_release(struct node_repair *n);
 

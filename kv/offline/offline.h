@@ -4,6 +4,7 @@
 #ifndef SYNOD_KV_OFFLINE_OFFLINE_H
 #define SYNOD_KV_OFFLINE_OFFLINE_H
 
+#include "base/error.h"
 #include "kv/datadir/datadir.h"
 
 struct snapshot_file;
@@ -19,7 +20,7 @@ struct snapshot_file;
 MUST_USE int offline_restore(const struct datadir_options *options,
                              const struct replica_options *replica,
                              const struct snapshot_file *file, uint64_t first_revision,
-                             struct buf *error);
+                             struct error *error);
 
 /*
  * Reads all that a start and the scrubber would read in a stopped node's directory, and changes no
@@ -27,11 +28,11 @@ MUST_USE int offline_restore(const struct datadir_options *options,
  * Errors: ERR_CORRUPT (the report says what is wrong, and what to do). With a line in `error` and
  * no report: ERR_NOT_FOUND, ERR_LOCKED, ERR_VERSION, ERR_IO, ERR_AGAIN (a start must come first).
  */
-MUST_USE int offline_check(const char *dir, struct buf *report, struct buf *error);
+MUST_USE int offline_check(const char *dir, struct buf *report, struct error *error);
 
 /* Works like offline_check without the scrubber, and `report` tells all that the directory holds.
  * The node may run; then ERR_AGAIN stands for all errors but ERR_VERSION. */
-MUST_USE int offline_inspect(const char *dir, struct buf *report, struct buf *error);
+MUST_USE int offline_inspect(const char *dir, struct buf *report, struct error *error);
 
 /* Appends what an open directory holds: a few lines, or `all`, for which it reads the stores.
  * Errors: ERR_CORRUPT, ERR_IO. */

@@ -37,25 +37,28 @@ static void foretell_healing(struct datadir *d, struct buf *report)
             "replace it: " REMEDY_COPY "; without one, " REMEDY_REPAIR);
     } else if (decision.action == HEAL_ASK) {
         SAY("The node does not heal itself, because %s", decision.obstacle);
-        datadir_advise(d, "", tls, report);
+        SAY("; %s", datadir_replace_advice(d, "", tls).text);
     } else {
         SAY("Start the node: it heals, as soon as the others have a quorum.\n"
             "If node.heal is ask, it ends instead");
-        datadir_advise(d, "", tls, report);
+        SAY("; %s", datadir_replace_advice(d, "", tls).text);
     }
 }
 
 /* `starts`: only the scrubber has found it. */
-static void explain(struct datadir *d, int cause, bool starts, struct buf *error,
+static void explain(struct datadir *d, int cause, bool starts, struct error *error,
                     struct buf *report)
 {
     const char *dir = d->path;
     if (cause != ERR_STATE_DAMAGED && cause != ERR_CORRUPT && cause != ERR_STALE) {
-        SAY("A node does not start from %s.\n%.*s\n", dir, (int) error->size, error->data);
+        SAY("A node does not start from %s.\n%s\n", dir, error_line(error).text);
         return;
     }
-    datadir_cut_remedy(cause, error);
-    SAY("%s is damaged.\n%.*s\n", dir, (int) error->size, error->data);
+    if (cause == ERR_STATE_DAMAGED) {
+        error_drop_advice(error); /* A store's advice is meant for a log. */
+    }
+    error_set_default_advice(error, NULL);
+    SAY("%s is damaged.\n%s\n", dir, error_line(error).text);
     if (starts && d->found.members.members.count == 1) {
         SAY("The node may still start, and no other has its data. So start it, and save the keys "
             "with 'synod snapshot save FILE'.\n");
@@ -72,7 +75,7 @@ static void explain(struct datadir *d, int cause, bool starts, struct buf *error
 
 enum look { LOOK_CHECK, LOOK_STOPPED, LOOK_RUNNING };
 
-static int tell(struct datadir *d, enum look look, struct buf *report, struct buf *error)
+static int tell(struct datadir *d, enum look look, struct buf *report, struct error *error)
 {
     const char *dir = d->path;
     const size_t size = report->size;
@@ -84,7 +87,7 @@ static int tell(struct datadir *d, enum look look, struct buf *report, struct bu
     int err = offline_describe(d, look != LOOK_CHECK, report);
     if (err != OK) {
         buf_truncate(report, size);
-        text_add(error, "cannot read %s: %s", dir, err_text(err));
+        error_add(error, err, "cannot read %s: %s", dir, err_text(err));
     } else if (d->data.recovery.configuration.begun &&
                (d->found.id == 0 || node_card_is_foreign(&d->found, dir))) {
         SAY("Its file 'members' is missing, damaged or another node's. A start with --config "
@@ -93,7 +96,7 @@ static int tell(struct datadir *d, enum look look, struct buf *report, struct bu
     return err;
 }
 
-static int look_at(const char *dir, enum look look, struct buf *report, struct buf *error)
+static int look_at(const char *dir, enum look look, struct buf *report, struct error *error)
 {
     const struct datadir_options options = {.path = dir,
                                             .heal = true,
@@ -116,7 +119,7 @@ static int look_at(const char *dir, enum look look, struct buf *report, struct b
     return err;
 }
 
-int offline_check(const char *dir, struct buf *report, struct buf *error)
+int offline_check(const char *dir, struct buf *report, struct error *error)
 {
     int err = node_dir_stopped(dir, error);
     return err != OK ? err : look_at(dir, LOOK_CHECK, report, error);
@@ -124,21 +127,22 @@ int offline_check(const char *dir, struct buf *report, struct buf *error)
 
 /* A running node replaces files under the reader, which then seem damaged. So that is no verdict.
  */
-int offline_inspect(const char *dir, struct buf *report, struct buf *error)
+int offline_inspect(const char *dir, struct buf *report, struct error *error)
 {
     int err = node_dir_stopped(dir, error);
     if (err != ERR_LOCKED) {
         return err != OK ? err : look_at(dir, LOOK_STOPPED, report, error);
     }
     for (uint32_t i = 0; i < TRIES_MAX && err != OK; i++) {
-        buf_clear(error);
+        error_clear(error);
         err = look_at(dir, LOOK_RUNNING, report, error);
     }
     if (err == OK || err == ERR_VERSION) {
         return err;
     }
-    node_data_cut_advice(error);
-    return TEXT_FAIL(error, ERR_AGAIN,
-                     "; the node runs, and may have changed its files while they were "
-                     "read: try again when it has less to do, or stop it");
+    error_drop_advice(error);
+    error_advise(error,
+                 "the node runs, and may have changed its files while they were read: try again "
+                 "when it has less to do, or stop it");
+    return ERR_AGAIN;
 }

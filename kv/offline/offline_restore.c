@@ -11,7 +11,6 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/store_dir.h"
 #include "kv/offline/offline.h"
 #include "kv/offline/snapshot_file.h"
@@ -26,7 +25,7 @@ struct restore {
     struct node_data *data;
     const struct snapshot_file *file;
     struct buf chunk;
-    struct buf *error;
+    struct error *error;
 };
 
 static int write_chunk(struct restore *r, bool last)
@@ -73,7 +72,8 @@ static int add_row(void *ctx, struct bytes key, struct bytes value)
     return err;
 }
 
-static int write_state(struct node_data *data, const struct snapshot_file *file, struct buf *error)
+static int write_state(struct node_data *data, const struct snapshot_file *file,
+                       struct error *error)
 {
     struct restore r = {.data = data, .file = file, .error = error};
     buf_init(&r.chunk, SIZE_MAX / 2);
@@ -86,15 +86,15 @@ static int write_state(struct node_data *data, const struct snapshot_file *file,
     int err = snapshot_file_rows(file, add_row, &r, error);
     err = err != OK ? err : write_chunk(&r, true);
     buf_release(&r.chunk);
-    if (err != OK && error->size == 0) {
-        return TEXT_FAIL(error, ERR_CORRUPT, "%s has changed since it was checked", file->name);
+    if (err != OK && error->code == OK) {
+        return FAIL(error, ERR_CORRUPT, "%s has changed since it was checked", file->name);
     }
     return err;
 }
 
 /* A table without members holds what this founder proposes (formation.h). */
 static int begin_log(struct node_data *data, const struct snapshot_file *file,
-                     uint64_t first_revision, struct buf *error)
+                     uint64_t first_revision, struct error *error)
 {
     struct snapshot_label label = {.pos = origin};
     const struct log_write write = {.hard_set = true,
@@ -106,7 +106,7 @@ static int begin_log(struct node_data *data, const struct snapshot_file *file,
     int err = logstore_configure(data->log, &table);
     err = err != OK ? err : logstore_write(data->log, writes, 1);
     if (err != OK) {
-        return TEXT_FAIL(error, err, "cannot write the log: %s", logstore_last_error(data->log));
+        return FAIL(error, err, "cannot write the log: %s", logstore_last_error(data->log));
     }
     struct snapshot_job job = {.kind = SNAPSHOT_SWITCH};
     node_snapshot_run(data, &job, error);
@@ -114,7 +114,7 @@ static int begin_log(struct node_data *data, const struct snapshot_file *file,
 }
 
 static int fill(const struct datadir_options *o, const struct replica_options *replica,
-                const struct snapshot_file *file, uint64_t first_revision, struct buf *error)
+                const struct snapshot_file *file, uint64_t first_revision, struct error *error)
 {
     struct datadir d;
     datadir_init(&d, o, replica);
@@ -129,7 +129,7 @@ static int fill(const struct datadir_options *o, const struct replica_options *r
 }
 
 /* Deletes all that `fill` makes, durably. */
-static int clear(const struct datadir_options *o, struct buf *error)
+static int clear(const struct datadir_options *o, struct error *error)
 {
     static const char *const stores[] = {"log", "state", "state2"};
     static const char *const files[] = {"key", "written"};
@@ -145,7 +145,7 @@ static int clear(const struct datadir_options *o, struct buf *error)
     return err != OK ? err : node_dir_sync(dir, error);
 }
 
-static int check_unused(const char *dir, struct buf *error)
+static int check_unused(const char *dir, struct error *error)
 {
     static const char *const harmless[] = {"lock", "file.tmp", "lost+found"};
     uint32_t count = node_dir_count(dir, "");
@@ -156,16 +156,16 @@ static int check_unused(const char *dir, struct buf *error)
     if (count == 0 || node_dir_has(dir, "restoring")) {
         return OK;
     }
-    return TEXT_FAIL(error, ERR_EXISTS,
-                     "%s is not empty, and a restore overwrites nothing; give another one "
-                     "(--data-dir), or move that directory aside if no node runs from it",
-                     dir);
+    return FAIL_ADVISE(error, ERR_EXISTS,
+                       CAUSE("%s is not empty, and a restore overwrites nothing", dir),
+                       ADVICE("give another one (--data-dir), or move that directory aside if no "
+                              "node runs from it"));
 }
 
 /* The directory is locked and unused. After a failure the mark stays: else `serve --init` would
  * take the directory for that of a new, empty store. */
 static int restore(const struct datadir_options *o, const struct replica_options *replica,
-                   const struct snapshot_file *file, uint64_t first_revision, struct buf *error)
+                   const struct snapshot_file *file, uint64_t first_revision, struct error *error)
 {
     const char *dir = o->path;
     int err = node_dir_write(dir, "restoring", bytes_str("A restore has not finished.\n"), error);
@@ -175,21 +175,21 @@ static int restore(const struct datadir_options *o, const struct replica_options
     if (err == OK) {
         return node_dir_delete(dir, "restoring", error);
     }
-    node_data_cut_advice(error); /* it is meant for a node */
-    text_add(error, "; nothing was restored; remove the cause, and repeat the command");
+    error_drop_advice(error); /* it is meant for a node */
+    error_advise(error, "nothing was restored; remove the cause, and repeat the command");
     ERR_IGNORE(clear(o, NULL)); /* the next try does the rest */
     return err;
 }
 
 int offline_restore(const struct datadir_options *o, const struct replica_options *replica,
-                    const struct snapshot_file *file, uint64_t first_revision, struct buf *error)
+                    const struct snapshot_file *file, uint64_t first_revision, struct error *error)
 {
     int lock = -1;
     if (!store_persists(store_by_name(o->log_store)) ||
         !store_persists(store_by_name(o->state_store))) {
-        return TEXT_FAIL(error, ERR_INVALID,
-                         "a store in memory would not keep what is restored; leave "
-                         "storage.log and storage.state at their defaults");
+        return FAIL_ADVISE(error, ERR_INVALID,
+                           CAUSE("a store in memory would not keep what is restored"),
+                           ADVICE("leave storage.log and storage.state at their defaults"));
     }
     int err = check_unused(o->path, error); /* before the lock makes a file there */
     err = err != OK ? err : node_data_make_dirs(o->path, error);

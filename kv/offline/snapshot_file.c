@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "kv/api/api.h"
 #include "kv/api/snapshot_head.h"
@@ -26,16 +25,17 @@ enum {
 };
 
 #define BBOLT_MAGIC 0xed0cdaed
-#define OTHER_COPY "; use another copy, or an older backup"
+#define OTHER_COPY "use another copy, or an older backup"
 
-static int unreadable(const struct snapshot_file *f, struct buf *error)
+static int unreadable(const struct snapshot_file *f, struct error *error)
 {
-    return TEXT_FAIL(error, ERR_IO, "cannot read %s: %s", f->name, strerror(errno));
+    return FAIL(error, ERR_IO, "cannot read %s: %s", f->name, strerror(errno));
 }
 
-static int damaged(const struct snapshot_file *f, const char *how, struct buf *error)
+static int damaged(const struct snapshot_file *f, const char *how, struct error *error)
 {
-    return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: %s" OTHER_COPY, f->name, how);
+    return FAIL_ADVISE(error, ERR_CORRUPT, CAUSE("%s is damaged: %s", f->name, how),
+                       ADVICE(OTHER_COPY));
 }
 
 /* ---- Rows ---- */
@@ -120,7 +120,7 @@ static uint64_t padding(const struct snapshot_file *f)
 }
 
 int snapshot_file_rows(const struct snapshot_file *f, snapshot_row_fn *fn, void *ctx,
-                       struct buf *error)
+                       struct error *error)
 {
     uint8_t block[BLOCK];
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
@@ -148,33 +148,41 @@ static bool number_of(const char *head, const char *label, int base, uint64_t *r
     return at != NULL && end != at + strlen(label);
 }
 
-static int foreign(const struct snapshot_file *f, const char *head, struct buf *error)
+static int foreign(const struct snapshot_file *f, const char *head, struct error *error)
 {
     bool bbolt = enc_get_u32((const uint8_t *) head + BBOLT_MAGIC_AT) == BBOLT_MAGIC;
-    return TEXT_FAIL(error, ERR_MALFORMED, "%s is %s", f->name,
-                     bbolt ? "a snapshot of etcd, which Synod cannot read; restore it with "
-                             "etcdutl, and copy its keys as docs/etcd.md shows"
-                     : f->size == 0 ? "empty" OTHER_COPY
-                                    : "no snapshot of Synod; 'synod snapshot save' makes one");
+    if (bbolt) {
+        return FAIL_ADVISE(error, ERR_MALFORMED,
+                           CAUSE("%s is a snapshot of etcd, which Synod cannot read", f->name),
+                           ADVICE(
+                               "restore it with etcdutl, and copy its keys as docs/etcd.md shows"));
+    }
+    if (f->size == 0) {
+        return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is empty", f->name), ADVICE(OTHER_COPY));
+    }
+    return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is no snapshot of Synod", f->name),
+                       ADVICE("'synod snapshot save' makes one"));
 }
 
-static int parse_head(struct snapshot_file *f, const char *head, struct buf *error)
+static int parse_head(struct snapshot_file *f, const char *head, struct error *error)
 {
     if (!bytes_has_prefix(bytes_str(head), bytes_str(SNAPSHOT_FILE_MAGIC))) {
         return foreign(f, head, error);
     }
     if (number_of(head, SNAPSHOT_FILE_MAGIC, 10, &f->format) && f->format > SNAPSHOT_FILE_FORMAT) {
-        return TEXT_FAIL(error, ERR_VERSION,
-                         "%s has format %" PRIu64 ", and this synod reads snapshots up to "
-                         "format %d; use the version that saved it, or a newer one",
-                         f->name, f->format, SNAPSHOT_FILE_FORMAT);
+        return FAIL_ADVISE(error, ERR_VERSION,
+                           CAUSE("%s has format %" PRIu64 ", and this synod reads snapshots up "
+                                 "to format %d",
+                                 f->name, f->format, SNAPSHOT_FILE_FORMAT),
+                           ADVICE("use the version that saved it, or a newer one"));
     }
     (void) number_of(head, "\ncluster format: ", 10, &f->cluster_format); /* 0: the first */
     if (f->cluster_format > FORMAT_NEWEST) {
-        return TEXT_FAIL(error, ERR_VERSION,
-                         "%s is of a cluster that ran format %" PRIu64 ", and this program knows "
-                         "formats up to %d; use a newer synod",
-                         f->name, f->cluster_format, FORMAT_NEWEST);
+        return FAIL_ADVISE(error, ERR_VERSION,
+                           CAUSE("%s is of a cluster that ran format %" PRIu64 ", and this "
+                                 "program knows formats up to %d",
+                                 f->name, f->cluster_format, FORMAT_NEWEST),
+                           ADVICE("use a newer synod"));
     }
     if (f->format == 0 || !number_of(head, "\ncluster: ", 16, &f->cluster) ||
         !number_of(head, "\nindex: ", 10, &f->index) ||
@@ -188,15 +196,15 @@ static int parse_head(struct snapshot_file *f, const char *head, struct buf *err
     }
     uint64_t size = BLOCK + f->rows_size + padding(f) + SNAPSHOT_FILE_SUM_SIZE;
     if (f->size != size) {
-        return TEXT_FAIL(error, ERR_CORRUPT,
-                         "%s is %s: it has %" PRIu64
-                         " bytes, and its head says %" PRIu64 OTHER_COPY,
-                         f->name, f->size < size ? "cut" : "damaged", f->size, size);
+        return FAIL_ADVISE(error, ERR_CORRUPT,
+                           CAUSE("%s is %s: it has %" PRIu64 " bytes, and its head says %" PRIu64,
+                                 f->name, f->size < size ? "cut" : "damaged", f->size, size),
+                           ADVICE(OTHER_COPY));
     }
     return OK;
 }
 
-static int read_ends(struct snapshot_file *f, struct buf *error)
+static int read_ends(struct snapshot_file *f, struct error *error)
 {
     char head[BLOCK + 1] = "";
     if (fseeko(f->stream, 0, SEEK_END) != 0) {
@@ -230,15 +238,13 @@ static int try_row(void *ctx, struct bytes key, struct bytes value)
     return OK;
 }
 
-static int judge(const struct snapshot_file *f, const struct trial *t, struct buf *error)
+static int judge(const struct snapshot_file *f, const struct trial *t, struct error *error)
 {
     const struct state *s = t->state;
     int err = t->err != OK ? t->err : state_restore_done(t->state);
     if (err == ERR_VERSION) {
-        return TEXT_FAIL(error, err,
-                         "%s has rows that this synod does not know; use the version that "
-                         "saved it, or a newer one",
-                         f->name);
+        return FAIL_ADVISE(error, err, CAUSE("%s has rows that this synod does not know", f->name),
+                           ADVICE("use the version that saved it, or a newer one"));
     }
     if (err != OK || state_applied(s) != f->index || state_hash(s) != f->state_hash ||
         (f->rows_size > 0 && (uint64_t) state_revision(s) != f->revision)) {
@@ -248,7 +254,7 @@ static int judge(const struct snapshot_file *f, const struct trial *t, struct bu
 }
 
 int snapshot_file_check(FILE *stream, const char *name, struct snapshot_file *ret_file,
-                        struct buf *error)
+                        struct error *error)
 {
     struct snapshot_file f = {.stream = stream, .name = name};
     int err = read_ends(&f, error);

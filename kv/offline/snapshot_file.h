@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 
 enum { SNAPSHOT_FILE_SUM_SIZE = 32 };
 
@@ -41,7 +41,7 @@ struct snapshot_file {
  * damaged), ERR_IO.
  */
 MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct snapshot_file *ret_file,
-                                 struct buf *error);
+                                 struct error *error);
 
 /* Key and value are borrowed for the call. */
 typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
@@ -51,7 +51,7 @@ typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
  * Errors: ERR_CORRUPT, ERR_IO, with one line in `error`; and those of fn, without one.
  */
 MUST_USE int snapshot_file_rows(const struct snapshot_file *file, snapshot_row_fn *fn, void *ctx,
-                                struct buf *error);
+                                struct error *error);
 
 /* Completes a stream that has file->rows_size bytes of rows after the room for its head: writes the
  * head, the padding and the checksum, and flushes. If it returns false, errno says why. */

@@ -9,7 +9,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "kv/disk/remedy.h"
 #include "kv/membership/join.h"
 #include "kv/replica/replica_internal.h"
 
@@ -235,7 +234,7 @@ static int fail_empty(struct replica *r, const struct peer_hello *h, struct buf 
     replica_mark(r, MARK_REPLICA_EMPTY);
     comes_empty(why, r->self, h->from, h->applied,
                 ": its disk is not mounted, or it lost its data, and with it its votes and "
-                "promises; " REMEDY);
+                "promises");
     r->fatal = ERR_EMPTY;
     return ERR_EMPTY;
 }

@@ -17,7 +17,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/secret.h"
-#include "base/text.h"
 #include "net/listener.h"
 
 enum {
@@ -494,7 +493,7 @@ static void on_connection(uv_stream_t *listener, int status)
 }
 
 static int bind_listener(struct client_port *port, struct client_sockets *clients,
-                         struct buf *error)
+                         struct error *error)
 {
     const char *host = port->place.host.text;
     uint16_t number = port->place.port;
@@ -506,20 +505,20 @@ static int bind_listener(struct client_port *port, struct client_sockets *client
         rc = uv_listen((uv_stream_t *) &clients->listener, LISTEN_BACKLOG, on_connection);
     }
     if (rc == UV_EADDRINUSE) {
-        return TEXT_FAIL(error, ERR_ADDRESS_IN_USE,
-                         "client address %s is in use: another node or etcd runs there; "
-                         "end it or choose another port",
-                         address_text(host, number).text);
+        return FAIL_ADVISE(error, ERR_ADDRESS_IN_USE,
+                           CAUSE("client address %s is in use: another node or etcd runs there",
+                                 address_text(host, number).text),
+                           ADVICE("end it or choose another port"));
     }
     if (rc != 0) {
-        return TEXT_FAIL(error, ERR_IO, "client address %s: %s", address_text(host, number).text,
-                         uv_strerror(rc));
+        return FAIL(error, ERR_IO, "client address %s: %s", address_text(host, number).text,
+                    uv_strerror(rc));
     }
     return OK;
 }
 
 int client_port_start(struct client_port *port, struct server_context *context, struct api *api,
-                      struct server_tls *tls, struct buf *error)
+                      struct server_tls *tls, struct error *error)
 {
     struct client_sockets *clients = xcalloc(1, sizeof *clients);
     port->context = context;

@@ -5,6 +5,7 @@
 #ifndef SYNOD_KV_SERVER_CLIENT_PORT_H
 #define SYNOD_KV_SERVER_CLIENT_PORT_H
 
+#include "base/error.h"
 #include "kv/server/server_context.h"
 #include "kv/server/server_tls.h"
 
@@ -27,7 +28,7 @@ struct client_port {
 
 /* Begins to listen. Errors: ERR_ADDRESS_IN_USE, ERR_IO; the port must be closed even then. */
 MUST_USE int client_port_start(struct client_port *port, struct server_context *context,
-                               struct api *api, struct server_tls *tls, struct buf *error);
+                               struct api *api, struct server_tls *tls, struct error *error);
 
 void client_port_flush(struct client_port *port);    /* writes what this turn has produced */
 void client_port_bound(struct client_port *port);    /* closes the greediest while over the limit */

@@ -60,7 +60,7 @@ struct disk_job {
     struct replica_fetch fetch; /* FETCH */
     struct blob **rows;
     struct snapshot_job *snapshot; /* SNAPSHOT */
-    struct buf error;
+    struct error *error;           /* SNAPSHOT, CARD */
     struct disk_measure disk; /* SIZE */
     uint64_t size;            /* CARD; SNAPSHOT: of the state database after a defragmentation */
     uint8_t *card;
@@ -73,7 +73,9 @@ static struct disk_job *job_new(enum job_kind kind)
 {
     struct disk_job *job = xcalloc(1, sizeof *job);
     job->kind = kind;
-    buf_init(&job->error, SIZE_MAX);
+    if (kind == JOB_SNAPSHOT || kind == JOB_CARD) {
+        job->error = xcalloc(1, sizeof *job->error);
+    }
     return job;
 }
 
@@ -128,11 +130,11 @@ static void log_done(void *ctx, struct job *base)
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err != OK) {
-        server_fail(w->context, job->err,
-                    "log database in %s: write failed: %s: %s; this node has acknowledged "
-                    "nothing after it; mend the disk and start the node again",
-                    w->context->dir->path, err_text(job->err),
-                    logstore_last_error(w->context->dir->data.log));
+        error_advise(server_fail(w->context, job->err, "log database in %s: write failed: %s: %s",
+                                 w->context->dir->path, err_text(job->err),
+                                 logstore_last_error(w->context->dir->data.log)),
+                     "this node has acknowledged nothing after it; mend the disk and start the "
+                     "node again");
     } else if (job->kind == JOB_WRITE) {
         replica_log_stored(w->context->replica, job->write->id);
     } else {
@@ -172,11 +174,10 @@ static void state_done(void *ctx, struct job *base)
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err != OK) {
-        server_fail(w->context, job->err,
-                    "state database in %s: write failed: %s: %s; nothing is lost: the "
-                    "log has it; mend the disk and start the node again",
-                    w->context->dir->path, err_text(job->err),
-                    store_last_error(w->context->dir->data.state));
+        error_advise(server_fail(w->context, job->err, "state database in %s: write failed: %s: %s",
+                                 w->context->dir->path, err_text(job->err),
+                                 store_last_error(w->context->dir->data.state)),
+                     "nothing is lost: the log has it; mend the disk and start the node again");
     }
     metric_observe(&w->state_syncs, &disk_sync_bounds, job->sync_us);
     replica_state_flushed(w->context->replica, job->flush, job->err);
@@ -200,13 +201,15 @@ static void read_run(void *state, struct list *jobs)
 
 static void fetch_done(struct disk_workers *w, struct disk_job *job)
 {
-    if (job->err == OK && w->context->fatal == OK) {
+    if (job->err == OK && w->context->error.code == OK) {
         int err =
             replica_rows_fetched(w->context->replica, job->fetch.id, job->rows, job->fetch.count);
         if (err != OK) {
-            server_fail(w->context, of_state(err),
-                        "state database in %s: it lacks a row that its index names: %s; " REMEDY,
-                        w->context->dir->path, err_text(err));
+            error_set_default_advice(server_fail(w->context, of_state(err),
+                                                 "state database in %s: it lacks a row that its "
+                                                 "index names: %s",
+                                                 w->context->dir->path, err_text(err)),
+                                     REMEDY);
         }
     }
     for (uint32_t i = 0; i < job->fetch.count; i++) {
@@ -221,19 +224,24 @@ static void read_done(void *ctx, struct job *base)
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (err_is_fatal(job->err)) {
         bool log = job->kind == JOB_LOAD;
-        server_fail(w->context, job->err, "%s database in %s: read failed: %s: %s; " REMEDY,
-                    log ? "log" : "state", w->context->dir->path, err_text(job->err),
-                    log ? logstore_last_error(w->context->dir->data.log)
-                        : store_last_error(w->context->dir->data.state));
+        error_set_default_advice(server_fail(w->context, job->err,
+                                             "%s database in %s: read failed: %s: %s",
+                                             log ? "log" : "state", w->context->dir->path,
+                                             err_text(job->err),
+                                             log ? logstore_last_error(w->context->dir->data.log)
+                                                 : store_last_error(w->context->dir->data.state)),
+                                 REMEDY);
     }
     if (job->kind == JOB_FETCH) {
         fetch_done(w, job);
     } else {
         int err = replica_log_loaded(w->context->replica, job->load.id, job->err, &job->entries);
         if (err != OK) {
-            server_fail(w->context, err, "log database in %s: entries %llu to %llu: %s; " REMEDY,
-                        w->context->dir->path, (unsigned long long) job->load.first,
-                        (unsigned long long) job->load.last, err_text(err));
+            error_set_default_advice(
+                server_fail(w->context, err, "log database in %s: entries %llu to %llu: %s",
+                            w->context->dir->path, (unsigned long long) job->load.first,
+                            (unsigned long long) job->load.last, err_text(err)),
+                REMEDY);
         }
         entry_list_release(&job->entries);
     }
@@ -269,11 +277,11 @@ static void snapshot_run(void *state, struct list *jobs)
             scrub_step_run(job->step, data);
         } else if (job->kind == JOB_CARD) {
             job->err =
-                node_dir_write(job->dir, "members", bytes_of(job->card, job->size), &job->error);
+                node_dir_write(job->dir, "members", bytes_of(job->card, job->size), job->error);
         } else if (job->snapshot->kind == SNAPSHOT_DROP_EVIDENCE) {
             node_evidence_drop(job->dir, &job->owner);
         } else {
-            node_snapshot_run(data, job->snapshot, &job->error);
+            node_snapshot_run(data, job->snapshot, job->error);
         }
     }
 }
@@ -282,7 +290,7 @@ static void defragment_run(void *state, struct list *jobs)
 {
     struct node_data *data = state;
     struct disk_job *job = job_of(list_first(jobs)); /* there is only one */
-    node_snapshot_run(data, job->snapshot, &job->error);
+    node_snapshot_run(data, job->snapshot, job->error);
     job->size = store_disk_size(data->state);
 }
 
@@ -314,15 +322,16 @@ static void snapshot_done(void *ctx, struct job *base)
         scrubber_end_step(w->scrubber);
     } else if (job->kind == JOB_CARD) {
         if (job->err != OK) {
-            DIAG_WARN("%.*s; this node goes on, but may be unable to heal itself",
-                      (int) job->error.size, (const char *) job->error.data);
+            DIAG_WARN("%s; this node goes on, but may be unable to heal itself",
+                      error_line(job->error).text);
         }
         ASSERT(w->card_pending);
         w->card_pending = false;
         free(job->card);
     } else if (err_is_fatal(job->snapshot->err)) {
-        server_fail(w->context, job->snapshot->err, "%.*s", (int) job->error.size,
-                    (const char *) job->error.data);
+        struct error *error = server_fail(w->context, job->snapshot->err, "%s", job->error->cause);
+        error_advise(error, "%s", job->error->advice);
+        error_set_default_advice(error, job->error->default_advice);
         snapshot_job_free(job->snapshot);
     } else {
         if (job->snapshot->kind == SNAPSHOT_DEFRAGMENT) {
@@ -333,12 +342,12 @@ static void snapshot_done(void *ctx, struct job *base)
         }
         replica_snapshot_done(w->context->replica, job->snapshot);
     }
-    buf_release(&job->error);
+    free(job->error);
     free(job);
 }
 
 int disk_workers_start(struct disk_workers *w, struct server_context *context,
-                       struct scrubber *scrubber, struct buf *error)
+                       struct scrubber *scrubber, struct error *error)
 {
     struct node_data *data = &context->dir->data;
     const struct {

@@ -7,6 +7,7 @@
 #ifndef SYNOD_KV_SERVER_DISK_WORKERS_H
 #define SYNOD_KV_SERVER_DISK_WORKERS_H
 
+#include "base/error.h"
 #include "kv/server/log_reclaimer.h"
 #include "kv/server/scrubber.h"
 #include "net/metrics.h"
@@ -35,7 +36,7 @@ extern const struct metric_bounds disk_sync_bounds; /* of both histograms */
 
 /* Starts the threads of a struct that is zero. Errors: those of worker_new. */
 MUST_USE int disk_workers_start(struct disk_workers *w, struct server_context *context,
-                                struct scrubber *scrubber, struct buf *error);
+                                struct scrubber *scrubber, struct error *error);
 
 /* Runs all queued jobs to their end, and ends the threads that were started. */
 void disk_workers_stop(struct disk_workers *w);

@@ -35,13 +35,16 @@ static void round_done(void *ctx, struct job *job)
     struct log_reclaimer *r = ctx;
     ASSERT(job == &r->round.job);
     if (r->round.err != OK) {
-        server_fail(r->context, r->round.err, "log database in %s: read failed: %s: %s; " REMEDY,
-                    r->context->dir->path, err_text(r->round.err),
-                    logstore_last_error(r->pace.log));
+        error_set_default_advice(server_fail(r->context, r->round.err,
+                                             "log database in %s: read failed: %s: %s",
+                                             r->context->dir->path, err_text(r->round.err),
+                                             logstore_last_error(r->pace.log)),
+                                 REMEDY);
     }
 }
 
-int log_reclaimer_start(struct log_reclaimer *r, struct server_context *context, struct buf *error)
+int log_reclaimer_start(struct log_reclaimer *r, struct server_context *context,
+                        struct error *error)
 {
     const struct worker_options options = {"synod-space", 1, round_run, round_done, r, &r->pace};
     r->context = context;

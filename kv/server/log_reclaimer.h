@@ -10,6 +10,7 @@
 #ifndef SYNOD_KV_SERVER_LOG_RECLAIMER_H
 #define SYNOD_KV_SERVER_LOG_RECLAIMER_H
 
+#include "base/error.h"
 #include "kv/server/server_context.h"
 #include "kv/server/worker.h"
 
@@ -35,7 +36,7 @@ struct log_reclaimer {
 
 /* Starts the thread. worker_close(r->worker) ends it. Errors: those of worker_new. */
 MUST_USE int log_reclaimer_start(struct log_reclaimer *r, struct server_context *context,
-                                 struct buf *error);
+                                 struct error *error);
 
 /* Begins a round if one is due. `trimming` says that the log is about to be trimmed. */
 void log_reclaimer_consider(struct log_reclaimer *r, bool trimming);

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_link.h"
 #include "net/tls/tls.h"
@@ -120,7 +121,7 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     if (up) {
         p->news.reason[0] = '\0';
         DIAG_INFO("connected to node %u (%s, %s)", peer, p->name, p->address.text);
-    } else if (l->context->fatal == OK && !p->leaving && !was_said(l, &p->news, reason)) {
+    } else if (l->context->error.code == OK && !p->leaving && !was_said(l, &p->news, reason)) {
         note_said(l, &p->news, reason);
         DIAG_WARN("%s node %u (%s, %s): %s; trying again",
                   p->linked ? "lost the connection to" : "cannot reach", peer, p->name,
@@ -177,8 +178,13 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     err = replica_greet(l->context->replica, &key, &hello, g->dialled,
                         transport_connected(l->transport, hello.from), why);
     if (err_is_fatal(err)) {
-        server_fail(l->context, err, "data directory %s: %.*s", l->context->dir->path,
-                    (int) why->size, (const char *) why->data);
+        struct error *error =
+            server_fail(l->context, err, "data directory %s: %.*s", l->context->dir->path,
+                        (int) why->size, (const char *) why->data);
+        if (err == ERR_EMPTY) {
+            error_set_default_advice(error, REMEDY);
+            text_add(why, "; " REMEDY); /* for the log of the peer */
+        }
     }
     if (err == OK) {
         transport_hurry(l->transport, hello.from); /* it counts only once this node reaches it */
@@ -231,7 +237,7 @@ static void ping_receive(struct peer_link *p, const struct envelope *envelope)
 static void on_loss(void *ctx, uint32_t peer)
 {
     struct peer_links *l = ctx;
-    if (l->context->fatal == OK && transport_connected(l->transport, peer)) {
+    if (l->context->error.code == OK && transport_connected(l->transport, peer)) {
         server_wake(l->context);
         replica_link_lost(l->context->replica, peer);
     }
@@ -261,18 +267,21 @@ static void fail_stale(struct peer_links *l, const struct message *m,
 {
     uint32_t peer = m->from;
     const struct envelope ours = replica_envelope(l->context->replica, peer);
-    if (l->context->fatal != OK) {
+    if (l->context->error.code != OK) {
         return; /* this peer may have seen less than the one that showed it */
     }
     l->stale_seen = envelope->to_seen;
     l->stale_configuration = m->stamp.number;
-    server_fail(l->context, ERR_STALE,
-                "data directory %s is stale: node %u has seen start %" PRIu64 " and write %" PRIu64
-                " of this node, and the directory ends at start %" PRIu64 " and write %" PRIu64
-                "; somebody restored an old copy, or the disk lost synced writes; this node has "
-                "forgotten votes and promises, and would break them; " REMEDY,
-                l->context->dir->path, peer, envelope->to_incarnation, envelope->to_seen,
-                ours.from_incarnation, ours.from_written);
+    struct error *error = server_fail(l->context, ERR_STALE,
+                                      "data directory %s is stale: node %u has seen start %" PRIu64
+                                      " and write %" PRIu64 " of this node, and the directory "
+                                      "ends at start %" PRIu64 " and write %" PRIu64,
+                                      l->context->dir->path, peer, envelope->to_incarnation,
+                                      envelope->to_seen, ours.from_incarnation, ours.from_written);
+    error_advise(error,
+                 "somebody restored an old copy, or the disk lost synced writes; this node has "
+                 "forgotten votes and promises, and would break them");
+    error_set_default_advice(error, REMEDY);
 }
 
 static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *body)
@@ -321,7 +330,7 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
 
 int peer_links_start(struct peer_links *l, struct server_context *context,
                      const struct disk_workers *disk, const struct server_place *place,
-                     struct buf *error)
+                     struct error *error)
 {
     struct transport_options options = context->options->transport;
     l->context = context;

@@ -6,6 +6,7 @@
 #define SYNOD_KV_SERVER_PEER_LINKS_H
 
 #include "base/arena.h"
+#include "base/error.h"
 #include "kv/server/disk_workers.h"
 
 enum {
@@ -68,7 +69,7 @@ extern const struct metric_bounds peer_round_trip_bounds;
  * transport_new. */
 MUST_USE int peer_links_start(struct peer_links *l, struct server_context *context,
                               const struct disk_workers *disk, const struct server_place *place,
-                              struct buf *error);
+                              struct error *error);
 
 /* Closes all connections. The loop must run once more before peer_links_release. */
 void peer_links_close(struct peer_links *l);

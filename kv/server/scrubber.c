@@ -25,14 +25,8 @@ void scrubber_init(struct scrubber *c, struct server_context *context)
     step->dir = context->dir->path;
     step->heal = context->dir->options->heal;
     step->key_size = node_dir_read(step->dir, "key", step->key, sizeof step->key);
-    buf_init(&step->error, REASON_SIZE - 1);
     c->due_us = UINT64_MAX;
     scrubber_plan(c);
-}
-
-void scrubber_release(struct scrubber *c)
-{
-    buf_release(&c->step.error);
 }
 
 void scrubber_plan(struct scrubber *c)
@@ -98,7 +92,7 @@ static int scrub_files(struct scrub_step *step)
 
 void scrub_step_run(struct scrub_step *step, const struct node_data *data)
 {
-    buf_clear(&step->error);
+    error_clear(&step->error);
     step->bytes = 0;
     step->err = step->part == PART_FILES ? scrub_files(step)
                 : step->part == PART_LOG ? logstore_scrub(data->log, &step->bytes, &step->error)
@@ -118,9 +112,7 @@ static void note_damage(struct scrubber *c, char damage[REASON_SIZE])
     bool known = damage[0] != '\0';
     damage[0] = '\0';
     if (c->step.err == ERR_CORRUPT) {
-        node_data_cut_advice(&c->step.error);
-        (void) snprintf(damage, REASON_SIZE, "%.*s", (int) c->step.error.size,
-                        c->step.error.data); /* fits */
+        (void) snprintf(damage, REASON_SIZE, "%.*s", REASON_SIZE - 1, c->step.error.cause);
     }
     if (c->step.err == ERR_CORRUPT && !known) {
         DIAG_ERROR("the scrubber has found damage: %s; this node serves on until the others can do "
@@ -143,8 +135,8 @@ static void end_part(struct scrubber *c)
                   c->context->dir->path);
         c->context->dir->card_due = c->context->dir->card.id != 0;
     } else if (c->step.err != OK && c->step.err != ERR_CORRUPT) {
-        DIAG_WARN("the scrubber leaves a part to its next round: %.*s", (int) c->step.error.size,
-                  c->step.error.data);
+        DIAG_WARN("the scrubber leaves a part to its next round: %s",
+                  error_line(&c->step.error).text);
     } else if (c->part != PART_FILES) {
         note_damage(c, c->damage[c->part - PART_LOG]);
     }
@@ -174,7 +166,7 @@ void scrubber_end_step(struct scrubber *c)
 void scrubber_fail_if_damaged(const struct scrubber *c)
 {
     if ((damage_of(c) & DAMAGE_LOG) != 0) {
-        server_fail(c->context, ERR_CORRUPT, "%s; " REMEDY, c->damage[0]);
+        error_set_default_advice(server_fail(c->context, ERR_CORRUPT, "%s", c->damage[0]), REMEDY);
     } else if (damage_of(c) != 0) {
         server_fail(c->context, ERR_STATE_DAMAGED, "%s", c->damage[1]);
     }

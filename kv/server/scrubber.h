@@ -8,6 +8,7 @@
 #ifndef SYNOD_KV_SERVER_SCRUBBER_H
 #define SYNOD_KV_SERVER_SCRUBBER_H
 
+#include "base/error.h"
 #include "kv/server/server_context.h"
 
 /* It belongs to a disk thread from scrubber_begin_step until scrubber_end_step. */
@@ -20,7 +21,7 @@ struct scrub_step {
     bool rebuilds; /* the node would rebuild a damaged state, as of the beginning of the round */
     int err;
     uint64_t bytes;
-    struct buf error;
+    struct error error;
 };
 
 struct scrubber {
@@ -37,7 +38,6 @@ struct scrubber {
 
 /* Both expect a scrubber that was zero at first. */
 void scrubber_init(struct scrubber *c, struct server_context *context);
-void scrubber_release(struct scrubber *c);
 
 /* Plans the next step again, after a reload has changed the options. */
 void scrubber_plan(struct scrubber *c);

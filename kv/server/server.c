@@ -23,12 +23,10 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/server/server_internal.h"
 
 enum {
     TURN_ROUNDS_MAX = 16,
-    ERROR_MAX = 4096,
     GOODBYE_US = 500 * 1000, /* stopping: clients have this long to leave after the last call */
     FILES_MIN = 128,
     FILES_OWN = 64, /* stores, threads, listeners; about 25, more to compact or take a snapshot */
@@ -135,10 +133,9 @@ static void configure(struct server *s, const struct configuration *configuratio
 {
     int err = logstore_configure(s->dir.data.log, configuration);
     if (err != OK) {
-        server_fail(&s->context, err,
-                    "log database in %s: write failed: %s: %s; mend the disk and start the "
-                    "node again",
-                    s->dir.path, err_text(err), logstore_last_error(s->dir.data.log));
+        error_advise(server_fail(&s->context, err, "log database in %s: write failed: %s: %s",
+                                 s->dir.path, err_text(err), logstore_last_error(s->dir.data.log)),
+                     "mend the disk and start the node again");
         return;
     }
     if (configuration->begun) {
@@ -151,7 +148,7 @@ static void carry_out(struct server *s)
 {
     struct replica *replica = s->context.replica;
     struct replica_output output;
-    for (uint32_t round = 0; round < TURN_ROUNDS_MAX && s->context.fatal == OK; round++) {
+    for (uint32_t round = 0; round < TURN_ROUNDS_MAX && s->context.error.code == OK; round++) {
         /* Work that is too much for one turn goes on in the next, so that others get their turn. */
         if (round > 0 && (replica_busy(replica) || !replica_has_output(replica))) {
             break;
@@ -205,13 +202,13 @@ static void turn(uv_prepare_t *prepare)
     if (h->closed) {
         return;
     }
-    if (s->context.fatal == OK) {
+    if (s->context.error.code == OK) {
         s->context.tick_us = now;
         replica_tick(s->context.replica, now);
         api_tick(s->api, now);
         carry_out(s);
     }
-    if (s->context.fatal != OK) {
+    if (s->context.error.code != OK) {
         close_all(s);
         return;
     }
@@ -260,7 +257,7 @@ static void on_signal(uv_signal_t *handle, int number)
  * LevelDB keeps at most a fifth of the limit open for reading (MaxOpenFiles in its env_posix.cc),
  * which it asks for when the first database is opened.
  */
-static int share_files(struct server *s, struct buf *error)
+static int share_files(struct server *s, struct error *error)
 {
     const struct server_options *o = s->options;
     struct rlimit limit = {0};
@@ -270,10 +267,10 @@ static int share_files(struct server *s, struct buf *error)
     ERR_IGNORE(getrlimit(RLIMIT_NOFILE, &limit));
     uint64_t files = limit.rlim_cur;
     if (files < FILES_MIN) {
-        return TEXT_FAIL(error, ERR_LIMIT,
-                         "the limit of open files is %" PRIu64 ", at least %d are needed; "
-                         "raise it (ulimit -n)",
-                         files, FILES_MIN);
+        return FAIL_ADVISE(error, ERR_LIMIT,
+                           CAUSE("the limit of open files is %" PRIu64 ", at least %d are needed",
+                                 files, FILES_MIN),
+                           ADVICE("raise it (ulimit -n)"));
     }
     /* Each peer has two lanes in each direction. */
     uint64_t peers = UINT64_C(4) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
@@ -291,21 +288,22 @@ void server_take_options(struct server *s)
         replica_reload(s->context.replica, &replica);
         api_reload(s->api, &s->options->api);
         scrubber_plan(&s->scrubber);
-        ERR_IGNORE(share_files(s, &s->context.error)); /* it has worked at the start */
+        ERR_IGNORE(share_files(s, NULL)); /* it has worked at the start */
     }
 }
 
 /* A command that lacks a flag must not open the port to everybody. */
-static int keep_tls(struct server *s, struct buf *error)
+static int keep_tls(struct server *s, struct error *error)
 {
     const char *dir = s->dir.path;
     bool had = node_dir_has(dir, "tls");
     if (had && !s->options->api.tls) {
-        return TEXT_FAIL(error, ERR_INVALID,
-                         "this node has served its clients with TLS, and now has no "
-                         "certificate; give --tls-dir DIR, or a --config FILE with tls.cert; "
-                         "to serve in plain text, delete %s/tls",
-                         dir);
+        return FAIL_ADVISE(error, ERR_INVALID,
+                           CAUSE("this node has served its clients with TLS, and now has no "
+                                 "certificate"),
+                           ADVICE("give --tls-dir DIR, or a --config FILE with tls.cert; to "
+                                  "serve in plain text, delete %s/tls",
+                                  dir));
     }
     const struct bytes text = bytes_str("While this file exists, the node starts only with TLS.\n");
     return had || !s->options->api.tls ? OK : node_dir_write(dir, "tls", text, error);
@@ -336,7 +334,7 @@ static void hash_password(void *ctx)
     }
 }
 
-static int start(struct server *s, struct buf *error)
+static int start(struct server *s, struct error *error)
 {
     struct api_options api = s->options->api;
     int err = share_files(s, error);
@@ -393,7 +391,7 @@ static void release(struct server *s)
     client_port_release(&s->clients);
     api_free(s->api);
     replica_free(s->context.replica);
-    if (s->context.fatal == ERR_STALE) {
+    if (s->context.error.code == ERR_STALE) {
         /* Else it would come nearer to what it forgot with each start, and pass at last. If this
          * fails, a peer detects it again at the next start, as a rule. */
         ERR_IGNORE(
@@ -403,11 +401,9 @@ static void release(struct server *s)
     node_snapshot_abandon(&s->dir.data);
     datadir_release(&s->dir);
     peer_links_release(&s->links);
-    scrubber_release(&s->scrubber);
-    buf_release(&s->context.error);
 }
 
-static int serve(struct server *s, struct buf *error)
+static int serve(struct server *s, struct error *error)
 {
     const char *dir = s->dir.path;
     int err = start(s, error);
@@ -418,11 +414,11 @@ static int serve(struct server *s, struct buf *error)
     ERR_IGNORE(uv_prepare_start(&s->handles->prepare, turn)); /* cannot fail */
     log_start(s);
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
-    bool given_up =
-        s->context.fatal == ERR_FORKED && configuration_forced(replica_members(s->context.replica));
-    if (!given_up && (s->context.fatal != OK || !s->handles->removed)) {
-        ERR_IGNORE(buf_append(error, s->context.error.data, s->context.error.size));
-        return s->context.fatal;
+    bool given_up = s->context.error.code == ERR_FORKED &&
+                    configuration_forced(replica_members(s->context.replica));
+    if (!given_up && (s->context.error.code != OK || !s->handles->removed)) {
+        *error = s->context.error;
+        return error->code;
     }
     struct replica_status status;
     replica_status(s->context.replica, &status);
@@ -435,7 +431,7 @@ static int serve(struct server *s, struct buf *error)
 }
 
 /* One run. It serves, unless the last one has ended with a `cause`. */
-static int live(struct server *s, int cause, struct buf *error)
+static int live(struct server *s, int cause, struct error *error)
 {
     struct server_loop *h = s->handles;
     *h = (struct server_loop){.prepare.data = s};
@@ -446,7 +442,6 @@ static int live(struct server *s, int cause, struct buf *error)
                           .handles = h,
                           .timer = &h->timer};
     datadir_init(&s->dir, &s->options->dir, &s->options->replica);
-    buf_init(&s->context.error, ERROR_MAX);
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
@@ -462,7 +457,7 @@ static int live(struct server *s, int cause, struct buf *error)
     return err == ERR_CLOSED && s->process->signalled ? OK : err;
 }
 
-static int live_on(struct server *s, struct buf *error)
+static int live_on(struct server *s, struct error *error)
 {
     for (;;) {
         int err = live(s, OK, error);
@@ -473,11 +468,11 @@ static int live_on(struct server *s, struct buf *error)
         if (s->process->signalled || err != OK) {
             return err;
         }
-        buf_clear(error);
+        error_clear(error);
     }
 }
 
-int server_run(const struct server_options *options, struct buf *error)
+int server_run(const struct server_options *options, struct error *error)
 {
     static const int numbers[] = {SIGINT, SIGTERM};
     uv_loop_t loop;
@@ -486,8 +481,8 @@ int server_run(const struct server_options *options, struct buf *error)
     struct server_loop handles = {0};
     struct server s = {.options = options, .loop = &loop, .process = &process, .handles = &handles};
     if (uv_loop_init(&loop) != 0) {
-        return TEXT_FAIL(error, ERR_IO,
-                         "cannot make an event loop: raise the limit of open files (ulimit -n)");
+        return FAIL(error, ERR_IO,
+                    "cannot make an event loop: raise the limit of open files (ulimit -n)");
     }
     for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
         signals[i].data = &s;

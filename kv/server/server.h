@@ -11,7 +11,7 @@
 #define SYNOD_KV_SERVER_SERVER_H
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "kv/api/api.h"
 #include "kv/datadir/datadir.h"
 #include "kv/replica/replica.h"
@@ -72,7 +72,7 @@ struct server_options {
  * ERR_MEMBER_UNKNOWN (removed before, or not invited), ERR_INVALID, and the fatal ones that stopped
  * a running node.
  */
-MUST_USE int server_run(const struct server_options *options, struct buf *error);
+MUST_USE int server_run(const struct server_options *options, struct error *error);
 
 /* This machine's clock: microseconds since 1970. Any thread. */
 uint64_t server_wall_us(void);

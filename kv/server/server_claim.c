@@ -46,7 +46,7 @@ struct claim {
     struct peer_hello answer;
     struct welcome welcome;
     int result; /* ERR_AGAIN: none yet */
-    struct buf *error;
+    struct error *error;
 };
 
 /* ---- Whom to ask */
@@ -208,8 +208,8 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
         uv_stop(c->server->loop);
     }
     if (c->result != ERR_AGAIN && c->result != OK) {
-        text_add(c->error, "cannot join at %s: %.*s", contact->address, (int) why->size,
-                 (const char *) why->data);
+        error_add(c->error, c->result, "cannot join at %s: %.*s", contact->address, (int) why->size,
+                  (const char *) why->data);
     }
     return ERR_CLOSED;
 }
@@ -280,7 +280,7 @@ static int open_new_key(struct claim *c)
     const struct node_path path = node_dir_path(c->dir.text, "key");
     int err = tls_identity_open(path.text, &c->key, c->error);
     if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
-        buf_clear(c->error);
+        error_clear(c->error);
         (void) unlink(path.text); /* else the next call fails */
         err = tls_identity_create(path.text, c->error);
         err = err != OK ? err : tls_identity_open(path.text, &c->key, c->error);
@@ -328,7 +328,7 @@ static int fill(struct claim *c)
 }
 
 int server_claim(struct server *s, const struct ticket *ticket, struct tls_identity *proof,
-                 const struct member_attributes *self, struct buf *error)
+                 const struct member_attributes *self, struct error *error)
 {
     struct claim c = {
         .server = s,
@@ -363,7 +363,7 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
         err = fill(&c);
         value_unref(c.welcome.sign.value);
     } else if (s->process->restored && err == ERR_MISMATCH) {
-        buf_clear(error);
+        error_clear(error);
         s->process->join_ignored = true;
         err = OK;
     }

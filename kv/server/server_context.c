@@ -5,10 +5,8 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 #include <uv.h>
 
-#include "base/diag.h"
 #include "base/version.h"
 #include "kv/disk/remedy.h"
 
@@ -29,25 +27,23 @@ uint64_t server_wall_us(void)
 void server_wake(struct server_context *c)
 {
     uint64_t now = server_now_us();
-    if (now - c->tick_us > SLEPT_US && c->fatal == OK) {
+    if (now - c->tick_us > SLEPT_US && c->error.code == OK) {
         c->tick_us = now;
         replica_tick(c->replica, now);
     }
 }
 
-void server_fail(struct server_context *c, int err, const char *format, ...)
+struct error *server_fail(struct server_context *c, int err, const char *format, ...)
 {
-    char text[DIAG_TEXT_MAX];
     va_list args;
-
-    if (c->fatal != OK) {
-        return;
+    if (c->error.code != OK) {
+        return NULL;
     }
     va_start(args, format);
-    (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
+    (void) vsnprintf(c->error.cause, sizeof c->error.cause, format, args); /* the rest is cut off */
     va_end(args);
-    c->fatal = err;
-    ERR_IGNORE(buf_append(&c->error, (const uint8_t *) text, strlen(text)));
+    c->error.code = err;
+    return &c->error;
 }
 
 void server_fail_replica(struct server_context *c, int err)
@@ -55,25 +51,29 @@ void server_fail_replica(struct server_context *c, int err)
     struct replica_status status;
     replica_status(c->replica, &status);
     if (err == ERR_DIVERGED) {
-        server_fail(c, err,
-                    "state database in %s: a majority of the members has another state; " REMEDY,
-                    c->dir->path);
+        error_set_default_advice(server_fail(c, err,
+                                             "state database in %s: a majority of the members "
+                                             "has another state",
+                                             c->dir->path),
+                                 REMEDY);
     } else if (err == ERR_CORRUPT) {
         server_fail(c, ERR_STATE_DAMAGED, "state database in %s: a row is damaged", c->dir->path);
     } else if (err == ERR_VERSION && status.format > FORMAT_NEWEST) {
         server_fail(c, err, "data directory %s: " FORMAT_LACKED, c->dir->path, status.format,
                     FORMAT_NEWEST);
     } else if (err == ERR_FORKED) {
-        server_fail(c, err,
-                    "data directory %s: another member has another configuration of the same "
-                    "number, so the cluster has two histories; this happens when nodes run from "
-                    "old copies of their data; keep all directories, and start only the nodes "
-                    "of one history: their logs show each configuration",
-                    c->dir->path);
+        error_advise(server_fail(c, err,
+                                 "data directory %s: another member has another configuration of "
+                                 "the same number, so the cluster has two histories",
+                                 c->dir->path),
+                     "this happens when nodes run from old copies of their data; keep all "
+                     "directories, and start only the nodes of one history: their logs show each "
+                     "configuration");
     } else {
-        server_fail(c, err,
-                    "the log holds an entry that this version of synod cannot apply: %s; run the "
-                    "version that wrote it",
-                    err_text(err));
+        error_advise(server_fail(c, err,
+                                 "the log holds an entry that this version of synod cannot "
+                                 "apply: %s",
+                                 err_text(err)),
+                     "run the version that wrote it");
     }
 }

@@ -25,8 +25,7 @@ struct server_context {
     struct replica *replica;
     char name[MEMBER_TEXT_SIZE]; /* of this member */
     uint64_t tick_us;            /* the time that the replica was told last */
-    int fatal;                   /* the first fatal error; the next turn ends the run */
-    struct buf error;            /* the line for that error */
+    struct error error;          /* the first fatal error; then the next turn ends the run */
 };
 
 /* Microseconds of the monotonic clock. Any thread. */
@@ -36,11 +35,12 @@ uint64_t server_now_us(void);
  * from the heartbeat before the one that it hears. */
 void server_wake(struct server_context *c);
 
-/* Stops the node with one line. Only the first call counts. */
-void server_fail(struct server_context *c, int err, const char *format, ...)
+/* Stops the node for this cause. Only the first call counts: it returns the error, so that the
+ * caller can add advice, and later calls return NULL. */
+struct error *server_fail(struct server_context *c, int err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Calls server_fail with the line for a fatal error of the replica. */
+/* Calls server_fail with the message for a fatal error of the replica. */
 void server_fail_replica(struct server_context *c, int err);
 
 #endif

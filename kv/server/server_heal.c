@@ -7,7 +7,6 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/disk/remedy.h"
 #include "kv/membership/heal.h"
@@ -25,13 +24,12 @@ bool server_ticket_unspent(const struct server *s)
     return !spent;
 }
 
-static int join(struct server *s, struct buf *error)
+static int join(struct server *s, struct error *error)
 {
     const struct ticket *ticket = s->options->join;
     if (datadir_is_volatile(&s->dir)) {
-        return TEXT_FAIL(error, ERR_INVALID,
-                         "a node that joins needs a disk; remove storage.log and "
-                         "storage.state from its configuration");
+        return FAIL_ADVISE(error, ERR_INVALID, CAUSE("a node that joins needs a disk"),
+                           ADVICE("remove storage.log and storage.state from its configuration"));
     }
     struct tls_identity *proof =
         ticket->pins_count > 0 ? tls_identity_derive(ticket->secret) : NULL;
@@ -42,96 +40,91 @@ static int join(struct server *s, struct buf *error)
 
 /* ---- Healing */
 
-static int heal(struct server *s, int cause, struct buf *error)
+static int heal(struct server *s, int cause, struct error *error)
 {
     const struct node_card *card = &s->dir.found;
-    struct buf refusal;
+    struct error refusal = {0};
     const struct heal_facts facts = datadir_heal_facts(&s->dir, cause);
     const struct heal_decision decision = heal_decide(&facts);
     if (decision.action == HEAL_STOP) {
         return cause;
     }
-    datadir_cut_remedy(cause, error);
+    error_set_default_advice(error, NULL); /* this function knows better */
     if (facts.voters == 2) {
         DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
                   "unless a third has come since, " REMEDY_COPY
                   "; without one, " REMEDY_REPAIR);
     } else if (decision.action == HEAL_NEEDS_COPY) {
-        return TEXT_FAIL(error, cause,
-                         "; the cluster has no other voter: " REMEDY_ALONE);
-    }
-    if (decision.action == HEAL_ASK) {
-        text_add(error, "; this node does not heal itself, because %s", decision.obstacle);
-        datadir_advise(&s->dir, s->options->self.name, s->options->api.tls, error);
+        error_advise(error, "the cluster has no other voter: " REMEDY_ALONE);
         return cause;
     }
-    DIAG_ERROR("%.*s", (int) error->size, (const char *) error->data);
+    if (decision.action == HEAL_ASK) {
+        error_advise(error, "this node does not heal itself, because %s", decision.obstacle);
+        error_advise(
+            error, "%s",
+            datadir_replace_advice(&s->dir, s->options->self.name, s->options->api.tls).text);
+        return cause;
+    }
+    DIAG_ERROR("%s", error_line(error).text);
     DIAG_WARN("healing: node %u asks for a new id, and keeps its data until it has one", card->id);
     if (facts.voters > 2) {
         DIAG_INFO("if most voters are damaged or gone, none can heal; then " REMEDY_REPAIR);
     }
-    buf_init(&refusal, DIAG_TEXT_MAX);
     int err =
         server_claim(s, NULL, s->dir.key, configuration_member(&card->members, card->id), &refusal);
     if (err == OK) {
         node_evidence_mark(s->dir.path, s->dir.path);
     }
-    if (refusal.size > 0) {
-        text_add(error, "; %.*s", (int) refusal.size, (const char *) refusal.data);
-    }
-    buf_release(&refusal);
+    error_advise(error, "%s", error_line(&refusal).text);
     return err;
 }
 
 /* A damaged log cannot say that the command names another node's directory. */
-static int check_owner(const struct server *s, struct buf *error)
+static int check_owner(const struct server *s, struct error *error)
 {
     const struct identity *have = &s->dir.found.identity;
     if (s->dir.found.id == 0 ||
         (have->node == s->dir.identity.node && strcmp(have->name, s->dir.identity.name) == 0)) {
         return OK;
     }
-    buf_clear(error);
+    error_clear(error);
     return datadir_not_ours(&s->dir,
                             configuration_member(&s->dir.found.members, s->dir.found.id)->name,
                             have->name, error);
 }
 
 /* The node was stopped while it healed, and the cluster may have made the change. */
-static int heal_on(struct server *s, int cause, struct buf *error)
+static int heal_on(struct server *s, int cause, struct error *error)
 {
     const struct node_card *card = &s->dir.found;
-    struct buf refusal;
+    struct error refusal = {0};
     const struct heal_facts facts = datadir_heal_facts(&s->dir, cause);
     if (!node_dir_has(s->dir.path, "joining/key") || heal_obstacle(&facts) != NULL) {
         return cause;
     }
-    buf_init(&refusal, DIAG_TEXT_MAX);
     int err =
         server_claim(s, NULL, s->dir.key, configuration_member(&card->members, card->id), &refusal);
     if (err != ERR_MEMBER_UNKNOWN) {
-        buf_clear(error);
-        ERR_IGNORE(buf_append_bytes(error, buf_bytes(&refusal)));
+        *error = refusal;
     }
-    buf_release(&refusal);
     return err;
 }
 
 /* The log is sound, so the node keeps its id (docs/state-transfer.md). */
-static int rebuild(const struct server *s, struct buf *error)
+static int rebuild(const struct server *s, struct error *error)
 {
     const char *dir = s->dir.path;
     const struct heal_decision decision = datadir_decide_rebuild(dir, s->dir.options->heal);
-    node_data_cut_advice(error);
+    error_drop_advice(error);
     if (decision.action != HEAL_REBUILD) {
-        return TEXT_FAIL(error, ERR_STATE_DAMAGED,
-                         "; this node does not rebuild its state by itself, because %s; run "
-                         "'touch %s/rebuild' and start it again, or " REMEDY_COPY,
-                         decision.obstacle, dir);
+        error_advise(error,
+                     "this node does not rebuild its state by itself, because %s; run 'touch "
+                     "%s/rebuild' and start it again, or " REMEDY_COPY,
+                     decision.obstacle, dir);
+        return ERR_STATE_DAMAGED;
     }
-    DIAG_ERROR("%.*s; this node keeps its id and its log, and rebuilds the state",
-               (int) error->size, (const char *) error->data);
-    buf_clear(error);
+    DIAG_ERROR("%s; this node keeps its id and its log, and rebuilds the state", error->cause);
+    error_clear(error);
     return node_dir_write(dir, "rebuild", bytes_str("The state is damaged.\n"), error);
 }
 
@@ -141,7 +134,7 @@ bool server_heal_may(const struct server *s, int cause)
            cause == ERR_MEMBER_UNKNOWN || (cause == ERR_NOT_FOUND && s->options->join != NULL);
 }
 
-int server_heal(struct server *s, int cause, struct buf *error)
+int server_heal(struct server *s, int cause, struct error *error)
 {
     const struct ticket *ticket = s->options->join;
     if (cause == ERR_STATE_DAMAGED) {
@@ -149,21 +142,15 @@ int server_heal(struct server *s, int cause, struct buf *error)
     }
     if (ticket != NULL &&
         (cause == ERR_NOT_FOUND || ticket->pins_count == 0 || server_ticket_unspent(s))) {
-        struct buf line;
-        buf_init(&line, error->size_max);
-        int err = join(s, &line);
+        struct error refusal = {0};
+        int err = join(s, &refusal);
         /* The command of a service may hold a token of long ago. */
         bool outdated = (err == ERR_MEMBER_UNKNOWN || err == ERR_MISMATCH) && heal_is_damage(cause);
-        if (outdated) {
-            DIAG_WARN("%.*s", (int) line.size, (const char *) line.data);
-        } else {
-            buf_clear(error);
-            ERR_IGNORE(buf_append_bytes(error, buf_bytes(&line)));
-        }
-        buf_release(&line);
         if (!outdated) {
+            *error = refusal;
             return err;
         }
+        DIAG_WARN("%s", error_line(&refusal).text);
     }
     int err = check_owner(s, error);
     if (err != OK) {

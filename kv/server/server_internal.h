@@ -5,6 +5,7 @@
 #ifndef SYNOD_KV_SERVER_SERVER_INTERNAL_H
 #define SYNOD_KV_SERVER_SERVER_INTERNAL_H
 
+#include "base/error.h"
 #include "kv/server/client_port.h"
 #include "kv/server/status_log.h"
 #include "kv/server/trace_json.h"
@@ -65,7 +66,7 @@ struct server {
 /* Whether the replica and the API may be used. */
 static inline bool server_serving(const struct server *s)
 {
-    return s->started && s->context.fatal == OK;
+    return s->started && s->context.error.code == OK;
 }
 
 /* Gives the running node what a reload has changed in its options. */
@@ -77,25 +78,25 @@ void server_notify_start(struct server *s);
 void server_notify_stop(struct server *s);
 void server_notify(struct server *s);         /* tells at once what has changed */
 void server_notify_opening(struct server *s); /* the loop will stand still for a while */
-MUST_USE int server_reload_start(struct server *s, struct buf *error); /* Errors: ERR_IO */
+MUST_USE int server_reload_start(struct server *s, struct error *error); /* Errors: ERR_IO */
 void server_reload_stop(struct server *s);
 
 /* server_open.c. Opens the prepared directory, makes the replica, and finds where to listen. */
-MUST_USE int server_open(struct server *s, struct buf *error);
+MUST_USE int server_open(struct server *s, struct error *error);
 
 /* Functions that wait before the node serves run the loop. A signal ends them with ERR_CLOSED. */
 
 /* server_listen.c. Sets both places, from the options or else from `self`; waits until the
  * machine has them. */
 MUST_USE int server_listen_find(struct server *s, const struct member_attributes *self,
-                                struct buf *error);
+                                struct error *error);
 /* Whether the node could listen now, as far as its addresses are known. */
 MUST_USE int server_listen_try(struct server *s, const struct member_attributes *self,
-                               struct buf *error);
+                               struct error *error);
 
 /* server_heal.c. `cause` has ended the last run, and `error` has its line. ERR_MEMBER_UNKNOWN
  * stands for a removed member. OK: there is new data to serve from. */
-MUST_USE int server_heal(struct server *s, int cause, struct buf *error);
+MUST_USE int server_heal(struct server *s, int cause, struct error *error);
 bool server_heal_may(const struct server *s, int cause); /* whether to call it */
 bool server_ticket_unspent(const struct server *s); /* the command has a secret that is new here */
 
@@ -105,7 +106,7 @@ bool server_ticket_unspent(const struct server *s); /* the command has a secret 
  * clients), and those of listening and of the disk. If the directory was restored and no cluster
  * takes the ticket, it sets server_process.join_ignored and returns OK. */
 MUST_USE int server_claim(struct server *s, const struct ticket *ticket, struct tls_identity *proof,
-                          const struct member_attributes *self, struct buf *error);
+                          const struct member_attributes *self, struct error *error);
 
 /* server_metrics.c: functions for api_options, whose ctx is the server. */
 void server_figures(void *ctx, struct api_figures *ret_figures);

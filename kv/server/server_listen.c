@@ -130,33 +130,36 @@ static int find_both(struct server *s, const struct member_attributes *self)
     return s->process->signalled ? ERR_CLOSED : OK;
 }
 
-int server_listen_find(struct server *s, const struct member_attributes *self, struct buf *error)
+int server_listen_find(struct server *s, const struct member_attributes *self, struct error *error)
 {
     int err = find_both(s, self);
     if (err == OK && (s->peer_place.port == 0 || s->clients.place.port == 0)) {
-        return TEXT_FAIL(error, ERR_INVALID,
-                         "%s/members is lost, or does not say where node %u listens; give a "
-                         "--config FILE that lists it, or --listen-peer and --listen-client",
-                         s->dir.path, s->dir.data.id);
+        return FAIL_ADVISE(error, ERR_INVALID,
+                           CAUSE("%s/members is lost, or does not say where node %u listens",
+                                 s->dir.path, s->dir.data.id),
+                           ADVICE("give a --config FILE that lists it, or --listen-peer and "
+                                  "--listen-client"));
     }
     return err;
 }
 
-static int try_place(const struct server_place *place, const char *whom, struct buf *error)
+static int try_place(const struct server_place *place, const char *whom, struct error *error)
 {
     int number = place->port == 0 ? 0 : address_try(place->host.text, place->port);
     if (number == 0) {
         return OK;
     }
-    text_add(error,
-             "cannot listen for %ss on %s: %s; %s, or give --listen-%s; the command still works",
-             whom, address_text(place->host.text, place->port).text, strerror(number),
-             number == EADDRINUSE ? "end what runs there" : "use the machine that has this address",
-             whom);
-    return number == EADDRINUSE ? ERR_ADDRESS_IN_USE : ERR_INVALID;
+    int err = number == EADDRINUSE ? ERR_ADDRESS_IN_USE : ERR_INVALID;
+    error_add(error, err, "cannot listen for %ss on %s: %s", whom,
+              address_text(place->host.text, place->port).text, strerror(number));
+    error_advise(error, "%s, or give --listen-%s; the command still works",
+                 number == EADDRINUSE ? "end what runs there"
+                                      : "use the machine that has this address",
+                 whom);
+    return err;
 }
 
-int server_listen_try(struct server *s, const struct member_attributes *self, struct buf *error)
+int server_listen_try(struct server *s, const struct member_attributes *self, struct error *error)
 {
     int err = find_both(s, self);
     err = err != OK ? err : try_place(&s->peer_place, "peer", error);

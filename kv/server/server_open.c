@@ -7,11 +7,10 @@
 #include <uv.h>
 
 #include "base/diag.h"
-#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/server/server_internal.h"
 
-static int make_replica(struct server *s, struct buf *error)
+static int make_replica(struct server *s, struct error *error)
 {
     struct replica_options options = datadir_replica_options(&s->dir);
     int err;
@@ -37,9 +36,10 @@ static int make_replica(struct server *s, struct buf *error)
         uv_hrtime() ^ ((uint64_t) s->dir.data.id << 32) ^ (s->dir.data.incarnation << 40);
     err = replica_new(&options, &s->dir.data.recovery, s->dir.data.machine, &s->context.replica);
     if (err != OK) {
-        return TEXT_FAIL(error, err,
-                         "data directory %s: %s: log and state do not fit together; " REMEDY,
-                         s->dir.path, err_text(err));
+        error_add(error, err, "data directory %s: %s: log and state do not fit together",
+                  s->dir.path, err_text(err));
+        error_set_default_advice(error, REMEDY);
+        return err;
     }
     s->dir.data.machine = NULL; /* the replica's now */
     return OK;
@@ -47,7 +47,7 @@ static int make_replica(struct server *s, struct buf *error)
 
 /* The directory is of a cluster that has not begun. If it has never taken part, --join may put it
  * aside. So a restored founder first finds out whether its token is from before the restore. */
-static int check_founder(struct server *s, struct buf *error)
+static int check_founder(struct server *s, struct error *error)
 {
     const struct server_options *o = s->options;
     struct server_process *p = s->process;
@@ -56,18 +56,18 @@ static int check_founder(struct server *s, struct buf *error)
         return OK;
     }
     if (p->restored) {
-        return TEXT_FAIL(error, p->join_ignored ? ERR_INVALID : ERR_NOT_FOUND,
-                         "data directory %s was restored, and its cluster has not begun; give "
-                         "--config FILE and --node %u%s",
-                         o->dir.path, s->dir.data.id, o->join != NULL ? " in place of --join" : "");
+        return FAIL_ADVISE(error, p->join_ignored ? ERR_INVALID : ERR_NOT_FOUND,
+                           CAUSE("data directory %s was restored, and its cluster has not begun",
+                                 o->dir.path),
+                           ADVICE("give --config FILE and --node %u%s", s->dir.data.id,
+                                  o->join != NULL ? " in place of --join" : ""));
     }
-    return TEXT_FAIL(error, ERR_NOT_FOUND,
-                     "data directory %s is of a cluster that has not begun; give --config FILE and "
-                     "--node N, or --init for a one-node store",
-                     o->dir.path);
+    return FAIL_ADVISE(error, ERR_NOT_FOUND,
+                       CAUSE("data directory %s is of a cluster that has not begun", o->dir.path),
+                       ADVICE("give --config FILE and --node N, or --init for a one-node store"));
 }
 
-static int open_data(struct server *s, struct buf *error)
+static int open_data(struct server *s, struct error *error)
 {
     int err = datadir_open(&s->dir, error);
     if (err != OK) {
@@ -89,7 +89,7 @@ static int open_data(struct server *s, struct buf *error)
 
 /* A new secret never displaces sound data: only the cluster can say that it has replaced it. */
 static int check_ticket(const struct server *s, const struct configuration *members,
-                        struct buf *error)
+                        struct error *error)
 {
     const char *name = s->options->self.name;
     bool unspent = server_ticket_unspent(s);
@@ -129,7 +129,7 @@ static void warn_unused(const char *flag, const char *given, const char *real)
 }
 
 /* Name and addresses of this member. One that is removed finds them in its card. */
-static int find_self(struct server *s, struct buf *error)
+static int find_self(struct server *s, struct error *error)
 {
     const struct configuration *members = replica_members(s->context.replica);
     const struct member_attributes *self = configuration_member(members, s->dir.data.id);
@@ -154,7 +154,7 @@ static int find_self(struct server *s, struct buf *error)
     return server_listen_find(s, self, error);
 }
 
-int server_open(struct server *s, struct buf *error)
+int server_open(struct server *s, struct error *error)
 {
     int err = open_data(s, error);
     err = err != OK ? err : make_replica(s, error);

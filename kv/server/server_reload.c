@@ -17,7 +17,6 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/server/server_internal.h"
 
 enum { LOOK_MS = 5, PATIENCE_MS = 5000 };
@@ -129,7 +128,7 @@ static void on_signal(uv_poll_t *poll, int status, int events)
     ERR_IGNORE(uv_timer_start(&h->timer, on_look, LOOK_MS, LOOK_MS));
 }
 
-int server_reload_start(struct server *s, struct buf *error)
+int server_reload_start(struct server *s, struct error *error)
 {
     struct server_reload *h = xcalloc(1, sizeof *h);
     sigset_t set;
@@ -137,8 +136,8 @@ int server_reload_start(struct server *s, struct buf *error)
     (void) sigaddset(&set, SIGHUP);
     h->fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
     if (h->fd < 0 || uv_poll_init(s->loop, &h->poll, h->fd) != 0) {
-        text_add(error, "cannot wait for SIGHUP: %s; raise the limit of open files (ulimit -n)",
-                 strerror(errno));
+        error_add(error, ERR_IO, "cannot wait for SIGHUP: %s", strerror(errno));
+        error_advise(error, "raise the limit of open files (ulimit -n)");
         (void) close(h->fd); /* if it is one */
         free(h);
         return ERR_IO;

@@ -17,7 +17,6 @@
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/server/server.h"
 #include "net/metrics.h"
 
@@ -190,7 +189,7 @@ static void *follow(void *arg)
 }
 
 int server_tls_new(const struct tls_files *files, enum tls_role role, struct server_tls **ret_tls,
-                   struct buf *error)
+                   struct error *error)
 {
     struct server_tls *t = xcalloc(1, sizeof *t);
     int err = OK;
@@ -198,15 +197,21 @@ int server_tls_new(const struct tls_files *files, enum tls_role role, struct ser
     ASSERT(uv_cond_init(&t->wake) == 0);
     if (files->cert != NULL) {
         struct tls_texts texts;
+        struct buf line;
         t->files = files_copy(files);
         t->role = role;
-        t->used = read_files(t, &texts, error);
-        err = error->size > 0 ? ERR_INVALID : tls_context_new(&texts, role, &t->context, error);
+        buf_init(&line, ERROR_TEXT_SIZE);
+        t->used = read_files(t, &texts, &line);
+        err = line.size > 0 ? ERR_INVALID : tls_context_new(&texts, role, &t->context, &line);
+        if (err != OK) {
+            error_add(error, err, "%.*s", (int) line.size, (const char *) line.data);
+        }
+        buf_release(&line);
         tls_texts_release(&texts);
     }
     if (t->context != NULL && pthread_create(&t->thread, NULL, follow, t) != 0) {
-        text_add(error, "cannot start a thread; raise their limit (ulimit -u)");
-        err = ERR_IO;
+        err = FAIL_ADVISE(error, ERR_IO, CAUSE("cannot start a thread"),
+                          ADVICE("raise their limit (ulimit -u)"));
     }
     if (err != OK) {
         tls_context_free(t->context);

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "net/tls/tls_channel.h"
 
 enum { SERVER_TLS_WARN_S = 14 * 24 * 3600 }; /* before the certificate expires */
@@ -20,7 +20,7 @@ struct server_tls;
 /* Reads the files, and follows them from then on; it copies the paths. Without files->cert there is
  * no TLS. Errors, with a line in `error`: ERR_INVALID (the files), ERR_IO (no thread). */
 MUST_USE int server_tls_new(const struct tls_files *files, enum tls_role role,
-                            struct server_tls **ret_tls, struct buf *error);
+                            struct server_tls **ret_tls, struct error *error);
 void server_tls_free(struct server_tls *t); /* NULL legal */
 
 /* Follows the files at these paths from now on; it copies them. Those that were NULL still are.

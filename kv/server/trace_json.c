@@ -12,7 +12,6 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "consensus/consensus.h"
 #include "consensus/message.h"
 
@@ -36,13 +35,13 @@ static void emit(void *ctx, const struct trace_event *event)
     ERR_IGNORE(trace_json_format(event, &t->buf)); /* the flush above made room */
 }
 
-int trace_json_new(const char *path, struct trace_json **ret_trace, struct buf *error)
+int trace_json_new(const char *path, struct trace_json **ret_trace, struct error *error)
 {
     struct trace_json *t;
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (fd < 0) {
-        return TEXT_FAIL(error, ERR_IO, "trace file %s: %s; name a file that can be written", path,
-                         strerror(errno));
+        return FAIL_ADVISE(error, ERR_IO, CAUSE("trace file %s: %s", path, strerror(errno)),
+                           ADVICE("name a file that can be written"));
     }
     t = xcalloc(1, sizeof *t);
     t->fd = fd;

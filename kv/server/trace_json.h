@@ -7,13 +7,13 @@
 #define SYNOD_KV_SERVER_TRACE_JSON_H
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "consensus/trace.h"
 
 struct trace_json;
 
 /* Appends to the file, making it if needed. `error` gets one line. Errors: ERR_IO. */
-MUST_USE int trace_json_new(const char *path, struct trace_json **ret_trace, struct buf *error);
+MUST_USE int trace_json_new(const char *path, struct trace_json **ret_trace, struct error *error);
 void trace_json_free(struct trace_json *t); /* flushes; NULL is legal */
 
 /* The sink to put into consensus_options.trace; valid until free. */

@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
 
 struct worker {
     struct worker_options options;
@@ -77,7 +76,7 @@ static void on_close(uv_handle_t *handle)
 }
 
 int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
-               struct worker **ret_worker, struct buf *error)
+               struct worker **ret_worker, struct error *error)
 {
     struct worker *w = xcalloc(1, sizeof *w);
     w->options = *options;
@@ -89,9 +88,8 @@ int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
     ASSERT(uv_async_init(loop, &w->async, on_async) == 0); /* the loop has its descriptor */
     if (uv_thread_create(&w->thread, worker_main, w) != 0) {
         uv_close((uv_handle_t *) &w->async, on_close);
-        return TEXT_FAIL(error, ERR_IO,
-                         "cannot start thread %s: raise the limit of threads (ulimit -u)",
-                         options->name);
+        return FAIL(error, ERR_IO, "cannot start thread %s: raise the limit of threads (ulimit -u)",
+                    options->name);
     }
     *ret_worker = w;
     return OK;

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "base/list.h"
 
 struct uv_loop_s;
@@ -36,7 +36,7 @@ struct worker_options {
 
 /* Errors: ERR_IO (no thread; `error` gets a line, and the loop must run once more). */
 MUST_USE int worker_new(struct uv_loop_s *loop, const struct worker_options *options,
-                        struct worker **ret_worker, struct buf *error);
+                        struct worker **ret_worker, struct error *error);
 
 /* Loop thread. Errors: ERR_LIMIT: queue_max jobs are under way; the job still belongs to the
  * caller. */

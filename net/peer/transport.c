@@ -12,7 +12,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "net/peer/transport_internal.h"
 
 /* A node that finds the queue full tries again after a second. */
@@ -74,12 +73,17 @@ static void on_connection(uv_stream_t *listener, int status)
 
 /* ---- Creation */
 
-static void error_text(struct buf *error, const struct transport_options *options, const char *why)
+static int listen_failed(struct error *error, const struct transport_options *options, int err,
+                         const char *why)
 {
     if (options->listen_host != NULL) {
-        text_add(error, "cannot listen for peers on %s: %s",
-                 address_text(options->listen_host, options->listen_port).text, why);
+        error_add(error, err, "cannot listen for peers on %s: %s",
+                  address_text(options->listen_host, options->listen_port).text, why);
     }
+    if (err == ERR_ADDRESS_IN_USE) {
+        error_advise(error, "end it or choose another port");
+    }
+    return err;
 }
 
 static bool options_valid(const struct transport_options *o)
@@ -115,10 +119,8 @@ static int transport_listen(struct transport *t, const struct transport_options 
         rv = uv_tcp_getsockname(&t->listener, (struct sockaddr *) &address, &size);
     }
     if (rv < 0) {
-        *ret_why = rv == UV_EADDRINUSE
-                       ? "address already in use: another node runs there; end it or "
-                         "choose another port"
-                       : uv_strerror(rv);
+        *ret_why = rv == UV_EADDRINUSE ? "address already in use: another node runs there"
+                                       : uv_strerror(rv);
         return listen_error(rv);
     }
     t->port =
@@ -128,11 +130,10 @@ static int transport_listen(struct transport *t, const struct transport_options 
 }
 
 int transport_new(struct uv_loop_s *loop, const struct transport_options *options,
-                  struct transport **ret_transport, struct buf *error)
+                  struct transport **ret_transport, struct error *error)
 {
     if (!options_valid(options)) {
-        error_text(error, options, "the options contradict each other");
-        return ERR_INVALID;
+        return listen_failed(error, options, ERR_INVALID, "the options contradict each other");
     }
     struct transport *t = xcalloc(1, sizeof *t);
     t->shared.loop = loop;
@@ -144,18 +145,16 @@ int transport_new(struct uv_loop_s *loop, const struct transport_options *option
     buf_init(&t->shared.out, SIZE_MAX);
     t->listener.data = t;
     if (uv_tcp_init(loop, &t->listener) < 0) {
-        error_text(error, options, "no handle");
         free(t);
-        return ERR_IO;
+        return listen_failed(error, options, ERR_IO, "no handle");
     }
     transport_hold(&t->shared);
     t->porter = porter_new(&t->shared, &t->listener);
     const char *why = "";
     int err = options->listen_host == NULL ? OK : transport_listen(t, options, &why);
     if (err != OK) {
-        error_text(error, options, why);
         transport_close(t, NULL, NULL);
-        return err;
+        return listen_failed(error, options, err, why);
     }
     *ret_transport = t;
     return OK;

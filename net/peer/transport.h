@@ -35,7 +35,7 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "base/bytes.h"
-#include "base/err.h"
+#include "base/error.h"
 
 enum {
     TRANSPORT_HELLO_MAX = 16 * 1024, /* bytes of a hello */
@@ -123,7 +123,7 @@ struct transport_stats {
  * Errors: ERR_ADDRESS_IN_USE, ERR_INVALID (address, limits), ERR_IO.
  */
 int transport_new(struct uv_loop_s *loop, const struct transport_options *options,
-                  struct transport **ret_transport, struct buf *error) MUST_USE;
+                  struct transport **ret_transport, struct error *error) MUST_USE;
 
 /* The port it listens on. */
 uint16_t transport_port(const struct transport *t);

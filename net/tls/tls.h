@@ -19,7 +19,7 @@
 
 #include "base/buf.h"
 #include "base/bytes.h"
-#include "base/err.h"
+#include "base/error.h"
 
 enum {
     TLS_KEY_SIZE = 32, /* a public key */
@@ -37,22 +37,22 @@ struct tls_identity;
 /*
  * Makes a new key pair in the file `path`, which only its owner may read. When it returns, the file
  * is durable; whatever happens before, the file is complete or not there. Blocks.
- * Errors, each with a line in `error` (NULL legal): ERR_EXISTS, ERR_NO_SPACE, ERR_IO.
+ * Errors, each with a message in `error` (NULL legal): ERR_EXISTS, ERR_NO_SPACE, ERR_IO.
  */
-int tls_identity_create(const char *path, struct buf *error) MUST_USE;
+int tls_identity_create(const char *path, struct error *error) MUST_USE;
 
 /*
  * Reads the key pair. The identity must outlive its streams; the caller frees it. Blocks. Rights of
  * the file's group, which Kubernetes gives at each mount, are taken away.
- * Errors, each with a line in `error` (NULL legal): ERR_NOT_FOUND, ERR_INVALID (others may read the
- * file), ERR_CORRUPT (no key pair, or its halves do not belong together), ERR_IO.
+ * Errors, each with a message in `error` (NULL legal): ERR_NOT_FOUND, ERR_INVALID (others may read
+ * the file), ERR_CORRUPT (no key pair, or its halves do not belong together), ERR_IO.
  */
 int tls_identity_open(const char *path, struct tls_identity **ret_identity,
-                      struct buf *error) MUST_USE;
+                      struct error *error) MUST_USE;
 
 /* The same, and it leaves the rights of the file as they are. */
 int tls_identity_peek(const char *path, struct tls_identity **ret_identity,
-                      struct buf *error) MUST_USE;
+                      struct error *error) MUST_USE;
 
 /* Draws a secret from the system's generator. */
 void tls_secret_draw(uint8_t ret_secret[TLS_SECRET_SIZE]);

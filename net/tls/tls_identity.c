@@ -6,7 +6,6 @@
  * damaged.
  */
 
-#include "base/text.h"
 #include "net/tls/tls_internal.h"
 
 #include <errno.h>
@@ -32,16 +31,19 @@ enum { CERTIFICATE_SIZE_MAX = 2048 };
 
 /* ---- The file */
 
-/* One line: which file, what is wrong, and what that means or what to do. */
-static int key_error(struct buf *error, const char *path, int err, const char *text)
+#define RESTORE_KEY "restore it from a copy of the data directory"
+
+/* `advice` may be empty. */
+static int key_error(struct error *error, const char *path, int err, const char *cause,
+                     const char *advice)
 {
-    return TEXT_FAIL(error, err, "key file %s: %s", path, text);
+    return FAIL_ADVISE(error, err, CAUSE("key file %s: %s", path, cause), ADVICE("%s", advice));
 }
 
-static int system_error(struct buf *error, const char *path)
+static int system_error(struct error *error, const char *path)
 {
     int number = errno;
-    return key_error(error, path, number == ENOSPC ? ERR_NO_SPACE : ERR_IO, strerror(number));
+    return key_error(error, path, number == ENOSPC ? ERR_NO_SPACE : ERR_IO, strerror(number), "");
 }
 
 /* Writes, syncs and closes. False: errno says why. */
@@ -98,7 +100,7 @@ bool tls_file_write(const char *path, BIO *text, bool secret)
     return good && sync_folder(path);
 }
 
-int tls_identity_create(const char *path, struct buf *error)
+int tls_identity_create(const char *path, struct error *error)
 {
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
     BIO *text = BIO_new(BIO_s_mem());
@@ -107,7 +109,7 @@ int tls_identity_create(const char *path, struct buf *error)
     ASSERT(good); /* only without memory or entropy */
     int err = OK;
     if (!tls_file_write(path, text, true)) {
-        err = errno == EEXIST ? key_error(error, path, ERR_EXISTS, "it exists already")
+        err = errno == EEXIST ? key_error(error, path, ERR_EXISTS, "it exists already", "")
                               : system_error(error, path);
     }
     BIO_free(text);
@@ -139,15 +141,14 @@ static EVP_PKEY *key_read(FILE *file)
     return key;
 }
 
-static int key_open(const char *path, bool mends, EVP_PKEY **ret_key, struct buf *error)
+static int key_open(const char *path, bool mends, EVP_PKEY **ret_key, struct error *error)
 {
     struct stat st;
     int err = OK;
     FILE *file = fopen(path, "re");
     if (file == NULL && errno == ENOENT) {
         return key_error(error, path, ERR_NOT_FOUND,
-                         "it is missing, and the other nodes know this one by it; restore it from "
-                         "a copy of the data directory");
+                         "it is missing, and the other nodes know this one by it", RESTORE_KEY);
     }
     if (file == NULL) {
         return system_error(error, path);
@@ -157,15 +158,15 @@ static int key_open(const char *path, bool mends, EVP_PKEY **ret_key, struct buf
     } else if ((st.st_mode & S_IRWXO) != 0 || (mends && (st.st_mode & S_IRWXG) != 0 &&
                                                fchmod(fileno(file), S_IRUSR | S_IWUSR) != 0)) {
         err = key_error(error, path, ERR_INVALID,
-                        "other users may read or change it, and could pose as this node with it; "
+                        "other users may read or change it, and could pose as this node with it",
                         "run chmod 600 on it");
     } else {
         *ret_key = key_read(file);
         if (*ret_key == NULL) {
             err = key_error(
                 error, path, ERR_CORRUPT,
-                "it is damaged (no Ed25519 key pair), and the other nodes know this one by it; "
-                "restore it from a copy of the data directory");
+                "it is damaged (no Ed25519 key pair), and the other nodes know this one by it",
+                RESTORE_KEY);
         }
     }
     (void) fclose(file); /* nothing was written */
@@ -231,7 +232,7 @@ static struct tls_identity *identity_take(EVP_PKEY *key)
 }
 
 static int identity_open(const char *path, bool mends, struct tls_identity **ret_identity,
-                         struct buf *error)
+                         struct error *error)
 {
     EVP_PKEY *key = NULL;
     int err = key_open(path, mends, &key, error);
@@ -241,12 +242,12 @@ static int identity_open(const char *path, bool mends, struct tls_identity **ret
     return err;
 }
 
-int tls_identity_open(const char *path, struct tls_identity **ret_identity, struct buf *error)
+int tls_identity_open(const char *path, struct tls_identity **ret_identity, struct error *error)
 {
     return identity_open(path, true, ret_identity, error);
 }
 
-int tls_identity_peek(const char *path, struct tls_identity **ret_identity, struct buf *error)
+int tls_identity_peek(const char *path, struct tls_identity **ret_identity, struct error *error)
 {
     return identity_open(path, false, ret_identity, error);
 }

@@ -50,13 +50,13 @@ static void step(struct fuzz_input *in, struct buf *files)
     }
 }
 
-static void drop_damage(void *ctx, struct bytes line)
+static void drop_damage(void *ctx, const char *cause)
 {
     (void) ctx;
-    ASSERT(line.size > 0);
+    ASSERT(cause[0] != '\0');
 }
 
-static void look(const char *dir, enum dump_part drawing, struct buf *error)
+static void look(const char *dir, enum dump_part drawing, struct error *error)
 {
     const struct store_options options = {.read_only = true, .salvage.damage = drop_damage};
     struct store *s = NULL;
@@ -73,17 +73,16 @@ static void look(const char *dir, enum dump_part drawing, struct buf *error)
     }
     store_iter_free(it);
     store_close(s);
-    buf_clear(error);
+    error_clear(error);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_input in = {data, size};
     struct buf files[ARRAY_SIZE(names)];
-    struct buf error;
+    struct error error = {0};
     char dir[TEMPDIR_PATH_MAX];
     tempdir_make_in_memory(dir);
-    buf_init(&error, 4096);
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         buf_init(&files[i], SIZE_MAX);
     }
@@ -102,7 +101,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(offset <= files[TABLE].size);
     look(dir, (enum dump_part)(DUMP_VERSIONS + cut % 3), &error);
     const int err = leveldb_check(dir, &error);
-    ASSERT(err == (error.size == 0 ? OK : ERR_CORRUPT));
+    ASSERT(err == (error.code == OK ? OK : ERR_CORRUPT));
     if (err == OK) {
         file_cut(node_dir_path(dir, names[NEWEST]).text, files[NEWEST].size * cut / 256);
         ASSERT(leveldb_check(dir, &error) == OK);
@@ -110,7 +109,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         buf_release(&files[i]);
     }
-    buf_release(&error);
     tempdir_remove(dir);
     return 0;
 }

@@ -80,7 +80,7 @@ static struct logstore *sound_log(void)
 static struct store_ops device_ops; /* those of a store in memory, which exists already */
 
 static int open_device(const char *path, const struct store_options *options,
-                       struct store **ret_store, struct buf *error)
+                       struct store **ret_store, struct error *error)
 {
     (void) path;
     (void) error;
@@ -147,8 +147,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                              .device = damaged_rows(sound->store, &in, seal)};
     struct logstore *log = NULL;
     struct logstore_recovery r = {0};
-    struct buf error;
-    buf_init(&error, 4096);
+    struct error error = {0};
     if (from % 16 == 0) { /* files are slow */
         dump_copy(options.device);
     }
@@ -156,12 +155,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     err = err == OK ? logstore_recover(log, from % 8, &r, &error) : err;
     ASSERT(err == OK || err == ERR_STALE ||
            (size > 1 && (err == ERR_CORRUPT || err == ERR_VERSION)));
-    ASSERT((err == OK) == (error.size == 0));
+    ASSERT((err == OK) == (error.code == OK));
     if (err == OK) {
         use(log, &r);
     }
     logstore_recovery_release(&r);
     logstore_close(log);
-    buf_release(&error);
     return 0;
 }

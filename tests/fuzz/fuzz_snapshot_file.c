@@ -45,9 +45,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t sum[SHA256_DIGEST_LENGTH];
     struct snapshot_file checked;
     struct buf file;
-    struct buf error;
+    struct error error = {0};
     buf_init(&file, SIZE_MAX / 4);
-    buf_init(&error, 4096);
     struct store *rows = damaged_state_rows(&in);
     write_file(rows, &file);
     file.data[(how.data[0] + 256U * how.data[1]) % file.size] ^= how.data[2];
@@ -56,10 +55,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int err = snapshot_file_check(stream, "file", &checked, &error);
     ASSERT(err == OK || size > how.size || how.data[2] != 0 || how.data[3] != 0);
     ASSERT(err != OK || how.data[3] == 0);
-    ASSERT(err == OK || (error.size > 0 && memchr(error.data, '\n', error.size) == NULL));
+    ASSERT(err == OK || (error.code != OK && strchr(error_line(&error).text, '\n') == NULL));
     (void) fclose(stream);
     store_close(rows);
-    buf_release(&error);
     buf_release(&file);
     return 0;
 }

@@ -173,6 +173,16 @@ def test_a_read_only_file_system_and_a_closed_pipe():
             assert (result.returncode, result.stdout) == (OK, synod(*words, "--data-dir", top).stdout), result.stderr
 
 
+def test_a_semicolon_in_a_path_does_not_cut_the_cause(tmp_path):
+    database = tmp_path / "old; copy"
+    database.mkdir()
+    (database / "CURRENT").write_text("nonsense")
+    result = synod("dump", "leveldb", "--data-dir", str(database))
+    [damage] = of(map(json.loads, result.stdout.splitlines()), "damage")
+    assert damage["text"].startswith(str(database))
+    assert damage["text"].endswith("/CURRENT is damaged: it does not name a MANIFEST")
+
+
 def test_a_dump_goes_on_behind_damage():
     def keys(lines):
         kvs = [line["kv"] for line in of(lines, "record")]

@@ -15,7 +15,7 @@
 static const struct membership members = {.count = 2, .ids = {1, 2}};
 
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
+                    struct error *error)
 {
     (void) ctx;
     (void) path;
@@ -26,7 +26,7 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
 }
 
 int crash_node_open(const struct crash_target *t, const char *path, bool create,
-                    struct crash_store *ret_store, struct buf *error)
+                    struct crash_store *ret_store, struct error *error)
 {
     struct node_data data;
     const struct node_data_options options = {
@@ -39,10 +39,8 @@ int crash_node_open(const struct crash_target *t, const char *path, bool create,
         .create = create,
         .open_key = open_key,
     };
-    struct buf unread;
-    buf_init(&unread, 4096);
+    struct error unread = {0};
     int rc = node_data_open(&options, &data, error != NULL ? error : &unread);
-    buf_release(&unread);
     if (rc == OK) {
         ASSERT(access(data.spare_path, F_OK) != 0);
         *ret_store = (struct crash_store){.log = data.log, .node = xmemdup(&data, sizeof data)};
@@ -52,11 +50,9 @@ int crash_node_open(const struct crash_target *t, const char *path, bool create,
 
 static int run(struct node_data *data, struct snapshot_job job)
 {
-    struct buf error;
-    buf_init(&error, 4096);
+    struct error error = {0};
     node_snapshot_run(data, &job, &error);
-    ASSERT(job.err == OK || (err_is_fatal(job.err) && error.size > 0));
-    buf_release(&error);
+    ASSERT(job.err == OK || (err_is_fatal(job.err) && error.code != OK));
     value_unref(job.chunk);
     state_free(job.state);
     return job.err;

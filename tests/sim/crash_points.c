@@ -216,10 +216,9 @@ static uint32_t find_step(const struct crash_expected *e, const struct crash_all
     return CRASH_STEPS_MAX;
 }
 
-static void say_error(struct buf *why, const char *what, int rc, struct bytes error)
+static void say_error(struct buf *why, const char *what, int rc, const struct error *error)
 {
-    ERR_IGNORE(buf_printf(why, "%s: %s: %.*s", what, err_name(rc), (int) error.size,
-                          (const char *) error.data));
+    ERR_IGNORE(buf_printf(why, "%s: %s: %s", what, err_name(rc), error_line(error).text));
 }
 
 /* Reads the store and finds the step; CRASH_STEPS_MAX: wrong, and said so. */
@@ -228,12 +227,11 @@ static uint32_t read_and_find(const struct crash_expected *e, struct crash_store
 {
     uint32_t step = CRASH_STEPS_MAX;
     struct buf content;
-    struct buf error;
+    struct error error = {0};
     buf_init(&content, CRASH_TEXT_MAX);
-    buf_init(&error, 4096);
     int rc = crash_store_text(s, reads, &content, &error);
     if (rc != OK) {
-        say_error(why, "cannot be read", rc, buf_bytes(&error));
+        say_error(why, "cannot be read", rc, &error);
     } else {
         step = find_step(e, allowed, buf_bytes(&content));
     }
@@ -245,7 +243,6 @@ static uint32_t read_and_find(const struct crash_expected *e, struct crash_store
                                   (const char *) e->text[i].data));
         }
     }
-    buf_release(&error);
     buf_release(&content);
     return step;
 }
@@ -259,18 +256,16 @@ static bool goes_on(const struct crash_expected *e, const char *path, struct cra
     w.ops[step] = (uint8_t) usual_write(&e->target);
     struct crash_expected *after = crash_expected_new(&e->target, &w);
     const struct crash_allowed allowed = {.first = w.count, .last = w.count};
-    struct buf error;
-    buf_init(&error, 4096);
+    struct error error = {0};
     int rc = crash_write(e, step, s);
     crash_store_close(s);
     if (rc == OK) {
         rc = crash_store_open(&e->target, path, false, s, &error);
     }
     if (rc != OK) {
-        say_error(why, "takes no write, or does not open after it", rc, buf_bytes(&error));
+        say_error(why, "takes no write, or does not open after it", rc, &error);
     }
     bool good = rc == OK && read_and_find(after, s, 1, &allowed, why) < CRASH_STEPS_MAX;
-    buf_release(&error);
     crash_expected_free(after);
     return good;
 }
@@ -286,12 +281,11 @@ uint32_t crash_check(const struct crash_expected *e, const char *path,
 {
     struct crash_store s = {.log = NULL};
     uint32_t outcome = 0;
-    struct buf error;
-    buf_init(&error, 4096);
+    struct error error = {0};
     int rc = crash_store_open(&e->target, path, false, &s, &error);
     bool absent = rc == ERR_NOT_FOUND && allowed->absent;
     if (absent) {
-        buf_clear(&error);
+        error_clear(&error);
         rc = crash_store_open(&e->target, path, true, &s, &error);
     }
     if (rc == OK) {
@@ -304,9 +298,8 @@ uint32_t crash_check(const struct crash_expected *e, const char *path,
         outcome = step < CRASH_STEPS_MAX ? outcome_of(allowed, step) : 0;
     }
     if (rc != OK && outcome == 0) {
-        say_error(why, absent ? "cannot be created" : "does not open", rc, buf_bytes(&error));
+        say_error(why, absent ? "cannot be created" : "does not open", rc, &error);
     }
     crash_store_close(&s);
-    buf_release(&error);
     return outcome;
 }

@@ -18,7 +18,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 
@@ -116,7 +116,7 @@ struct crash_place {
 
 /* `at` becomes the place after creation. */
 MUST_USE int crash_store_open(const struct crash_target *t, const char *path, bool create,
-                              struct crash_store *ret_store, struct buf *error);
+                              struct crash_store *ret_store, struct error *error);
 void crash_store_close(struct crash_store *s); /* closed already: nothing */
 
 /* Makes an operation, which is neither REOPEN nor POWER, and moves `at` behind it. */
@@ -126,7 +126,7 @@ MUST_USE int crash_store_apply(const struct crash_target *t, struct crash_store 
 /* Reads everything back as a starting node does, which counts as one more start of a log. `reads`:
  * how often that was done before with the same store. */
 MUST_USE int crash_store_text(struct crash_store *s, uint64_t reads, struct buf *out,
-                              struct buf *error);
+                              struct error *error);
 
 /* The place after creation. */
 struct crash_place crash_place_new(const struct crash_target *t);
@@ -134,7 +134,7 @@ struct crash_place crash_place_new(const struct crash_target *t);
 /* crash_node.c: the part of a data directory in the functions above. A failed operation closes it.
  */
 MUST_USE int crash_node_open(const struct crash_target *t, const char *path, bool create,
-                             struct crash_store *ret_store, struct buf *error);
+                             struct crash_store *ret_store, struct error *error);
 MUST_USE int crash_node_apply(struct crash_store *s, uint32_t op, struct crash_place *at);
 
 /* ---- what must be in it: crash_points.c ---- */

@@ -130,7 +130,8 @@ static void text_entries(struct buf *out, const struct entry *entries, uint32_t 
 }
 
 /* What a reader gets must be what recovery found. */
-static int compare_read(struct logstore *log, const struct logstore_recovery *r, struct buf *error)
+static int compare_read(struct logstore *log, const struct logstore_recovery *r,
+                        struct error *error)
 {
     struct entry_list list = {.count = 0};
     struct buf read;
@@ -141,7 +142,7 @@ static int compare_read(struct logstore *log, const struct logstore_recovery *r,
     text_entries(&read, list.entries, list.count);
     text_entries(&found, r->entries, r->entries_count);
     if (rc == OK && !bytes_equal(buf_bytes(&read), buf_bytes(&found))) {
-        ERR_IGNORE(buf_printf(error, "reading gives other entries than recovery"));
+        error_add(error, ERR_CORRUPT, "reading gives other entries than recovery");
         rc = ERR_MISMATCH;
     }
     buf_release(&read);
@@ -150,7 +151,7 @@ static int compare_read(struct logstore *log, const struct logstore_recovery *r,
     return rc;
 }
 
-static int log_text(struct logstore *log, uint64_t reads, struct buf *out, struct buf *error)
+static int log_text(struct logstore *log, uint64_t reads, struct buf *out, struct error *error)
 {
     const struct identity *identity = logstore_identity(log);
     struct logstore_recovery r;
@@ -261,7 +262,7 @@ struct crash_place crash_place_new(const struct crash_target *t)
 }
 
 int crash_store_open(const struct crash_target *t, const char *path, bool create,
-                     struct crash_store *ret_store, struct buf *error)
+                     struct crash_store *ret_store, struct error *error)
 {
     struct crash_store s = {.log = NULL};
     int rc = OK;
@@ -325,7 +326,7 @@ int crash_store_apply(const struct crash_target *t, struct crash_store *s, uint3
     return rc;
 }
 
-int crash_store_text(struct crash_store *s, uint64_t reads, struct buf *out, struct buf *error)
+int crash_store_text(struct crash_store *s, uint64_t reads, struct buf *out, struct error *error)
 {
     if (s->node != NULL) { /* each opening has counted as a start too, also one that crashed */
         int rc = log_text(s->log, s->node->incarnation++, out, error);

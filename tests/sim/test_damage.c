@@ -61,7 +61,7 @@ struct life {
 
 static char dir[TEMPDIR_PATH_MAX + 8];
 static char case_text[512];
-static struct buf error;
+static struct error error;
 static struct rng chance;
 
 /* The ids of logs and databases come from the seed. */
@@ -78,7 +78,7 @@ ssize_t hook_getrandom(void *data, size_t size, unsigned flags)
 /* ---- a node ---- */
 
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *line)
+                    struct error *line)
 {
     struct tls_identity *key = NULL;
     (void) ctx;
@@ -91,7 +91,7 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     return err;
 }
 
-static int set_aside(void *ctx, const char *path, struct buf *line)
+static int set_aside(void *ctx, const char *path, struct error *line)
 {
     (void) ctx;
     (void) line;
@@ -125,7 +125,7 @@ static int start(const struct life *l, enum who who, enum how how, struct node_d
         .state_damaged = how == REBUILD,
         .read_only = how == READ_ONLY,
     };
-    buf_clear(&error);
+    error_clear(&error);
     return node_data_open(&options, ret_data, &error);
 }
 
@@ -431,13 +431,13 @@ static void expect(bool right, const char *what)
 {
     if (!right) {
         tempdir_remove(dir);
-        fail_msg("%s: %s%.*s", what, case_text, (int) error.size, (const char *) error.data);
+        fail_msg("%s: %s%s", what, case_text, error_line(&error).text);
     }
 }
 
 static bool says(const char *text)
 {
-    return memmem(error.data, error.size, text, strlen(text)) != NULL;
+    return strstr(error_line(&error).text, text) != NULL;
 }
 
 /* A file that is wrong by its own bytes must be named. Of one that is merely old or foreign, or
@@ -566,7 +566,6 @@ TEST(test_damage_to_any_file_is_harmless_or_told)
     uint64_t cases = one != NULL ? 1 : seed_offset() != 0 ? CASES_LONG : CASES_SHORT;
     tempdir_make_in_memory(top);
     (void) snprintf(dir, sizeof dir, "%s/n1", top);
-    buf_init(&error, 4096);
     (void) signal(SIGABRT, on_death);
     (void) signal(SIGALRM, on_death);
     for (uint64_t seed = first; seed < first + cases; seed++) {
@@ -596,7 +595,6 @@ TEST(test_damage_to_any_file_is_harmless_or_told)
                c[REFUSES]);
     }
     life_release(&life);
-    buf_release(&error);
     tempdir_remove(top);
     assert_ok(test_state_teardown(NULL));
 }

@@ -57,7 +57,7 @@ static bool exists(void *ctx, const char *path)
 }
 
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
+                    struct error *error)
 {
     (void) path;
     (void) create;
@@ -79,10 +79,10 @@ static int copy_open(struct copy *c)
         .exists = exists,
         .ctx = c,
     };
-    buf_clear(&t.error);
+    struct error error = {0};
     logstore_recovery_release(&c->survivor.log);
     node_data_close(&c->data);
-    int err = node_data_open(&options, &c->data, &t.error);
+    int err = node_data_open(&options, &c->data, &error);
     if (err == OK) {
         c->survivor.identity = *logstore_identity(c->data.log);
         c->survivor.applied = state_applied(c->data.machine);

@@ -4,6 +4,7 @@
 #ifndef SYNOD_TESTS_SUPPORT_DUMPED_H
 #define SYNOD_TESTS_SUPPORT_DUMPED_H
 
+#include "base/error.h"
 #include "kv/offline/dump.h"
 
 static inline bool dumped_drop(void *lines_left, struct bytes line)
@@ -23,10 +24,8 @@ static inline int dumped(const char *dir, enum dump_part part, uint32_t lines_ma
                                          .key = bytes_str("a"),
                                          .write = dumped_drop,
                                          .ctx = &lines_max};
-    struct buf error;
-    buf_init(&error, 4096);
+    struct error error = {0};
     int err = dump_run(&options, &error);
-    buf_release(&error);
     return err;
 }
 

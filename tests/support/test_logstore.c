@@ -56,7 +56,7 @@ int test_logstore_try_open(struct test_logstore *t, bool create)
         .device = t->rows->disk,
     };
     test_logstore_close(t);
-    buf_clear(&t->rows->error);
+    error_clear(&t->rows->error);
     return logstore_open(t->rows->ops, t->rows->path, &options, &t->log, &t->rows->error);
 }
 
@@ -80,7 +80,7 @@ bool test_logstore_says(const struct test_logstore *t, const char *text)
 static int recover(struct test_logstore *t, uint64_t from)
 {
     logstore_recovery_release(&t->found);
-    buf_clear(&t->rows->error);
+    error_clear(&t->rows->error);
     return logstore_recover(t->log, from, &t->found, &t->rows->error);
 }
 

@@ -162,12 +162,10 @@ void node_make(const struct engine_ops *ops, uint32_t nodes)
 static int open_state(bool create, struct state **ret_machine)
 {
     const struct store_options options = {.create = create, .device = node.disk};
-    struct buf error;
+    struct error error = {0};
     struct store_iter *it = NULL;
-    buf_init(&error, 1000);
     int err = store_open(&sim_store_ops, "state", &options, &node.state, &error);
     ASSERT(err == OK);
-    buf_release(&error);
     err = store_iter_new(node.state, &it);
     ASSERT(err == OK);
     *ret_machine = state_new(&node.options.state);
@@ -186,8 +184,7 @@ static int open_log(bool create, uint64_t from, struct logstore_recovery *ret)
                                       .name = NODE_CLUSTER};
     const struct logstore_options options = {.create = create ? &identity : NULL,
                                              .device = node.disk};
-    struct buf error;
-    buf_init(&error, 1000);
+    struct error error = {0};
     int err = logstore_open(&sim_store_ops, "log", &options, &node.log, &error);
     ASSERT(err == OK);
     if (create && !node.new_cluster) {
@@ -196,7 +193,6 @@ static int open_log(bool create, uint64_t from, struct logstore_recovery *ret)
         ASSERT(err == OK);
     }
     err = logstore_recover(node.log, u64_max(from, 1), ret, &error);
-    buf_release(&error);
     return err;
 }
 

@@ -24,7 +24,6 @@ static struct test_store *new_place(const struct store_ops *ops,
         (void) snprintf(t->own_path, sizeof t->own_path, "%.400s/store", t->dir);
         t->path = t->own_path;
     }
-    buf_init(&t->error, 4096);
     buf_init(&t->value, SIZE_MAX / 2);
     return t;
 }
@@ -46,7 +45,6 @@ void test_store_free(struct test_store *t)
 {
     test_store_close(t);
     sim_disk_free(t->disk);
-    buf_release(&t->error);
     buf_release(&t->value);
     if (t->dir[0] != '\0') {
         tempdir_remove(t->dir);
@@ -63,7 +61,7 @@ int test_store_try_open(struct test_store *t, bool create)
         .device = t->disk,
     };
     test_store_close(t);
-    buf_clear(&t->error);
+    error_clear(&t->error);
     return store_open(t->ops, t->path, &options, &t->store, &t->error);
 }
 
@@ -81,7 +79,7 @@ void test_store_close(struct test_store *t)
 
 bool test_store_says(const struct test_store *t, const char *text)
 {
-    return memmem(t->error.data, t->error.size, text, strlen(text)) != NULL;
+    return strstr(error_line(&t->error).text, text) != NULL;
 }
 
 static uint8_t row_byte(uint32_t n, size_t at)

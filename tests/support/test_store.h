@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/error.h"
 #include "kv/disk/store.h"
 #include "tests/lab/sim/disk.h"
 #include "tests/support/tempdir.h"
@@ -28,7 +29,7 @@ struct test_store {
     uint8_t series;        /* as in store_options */
     struct sim_disk *disk; /* what a simulated store is on */
     struct store *store;   /* NULL: closed */
-    struct buf error;      /* of the last open */
+    struct error error;    /* of the last open */
     struct buf value;      /* of the last test_store_get */
 };
 

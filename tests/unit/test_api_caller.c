@@ -194,8 +194,7 @@ TEST(test_api_caller_user_sees_no_watcher_of_another_user)
 static void assert_refused_after_revocation(const char *path, enum snapshot_job_kind kind)
 {
     struct node_data data = {.state = node.state};
-    struct buf error;
-    buf_init(&error, sizeof node.why);
+    struct error error = {0};
     const struct front_call *call = call_as("ada", path, NO_FIELDS);
     for (; !list_empty(&node.jobs); front_settle()) {
         struct list_node *oldest = list_pop_front(&node.jobs);
@@ -208,7 +207,6 @@ static void assert_refused_after_revocation(const char *path, enum snapshot_job_
         replica_snapshot_done(node.replica, job);
     }
     node_snapshot_close(&data);
-    buf_release(&error);
     assert_int_equal(call->status, GRPC_PERMISSION_DENIED);
     assert_int_equal(call->count, 0);
 }

@@ -18,7 +18,7 @@ static char dir[TEMPDIR_PATH_MAX];
 static char path[PATH_SIZE];
 static char donor[PATH_SIZE];
 static char saved[PATH_SIZE];
-static struct buf error;
+static struct error error = {0};
 
 static int setup(void **state)
 {
@@ -27,14 +27,12 @@ static int setup(void **state)
     (void) snprintf(path, sizeof path, "%s/log", dir);
     (void) snprintf(donor, sizeof donor, "%s/donor", dir);
     (void) snprintf(saved, sizeof saved, "%s/saved", dir);
-    buf_init(&error, 4096);
     return 0;
 }
 
 static int teardown(void **state)
 {
     (void) state;
-    buf_release(&error);
     tempdir_remove(dir);
     return 0;
 }

@@ -19,7 +19,7 @@ struct directory {
     uint8_t keys; /* made so far */
     bool heals, found_damage;
     uint32_t moves, moves_max; /* of databases; then the process dies */
-    char error[1024];
+    char error[ERROR_TEXT_SIZE];
 };
 
 static struct directory dir;
@@ -34,7 +34,7 @@ static bool exists(void *ctx, const char *path)
 }
 
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
+                    struct error *error)
 {
     (void) ctx;
     (void) error;
@@ -45,7 +45,7 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     return OK;
 }
 
-static int set_aside(void *ctx, const char *path, struct buf *error)
+static int set_aside(void *ctx, const char *path, struct error *error)
 {
     (void) ctx;
     (void) error;
@@ -72,12 +72,9 @@ static int open_with(const struct membership *members, const struct identity *id
         .state_damaged = dir.found_damage,
     };
     struct node_data data;
-    struct buf error;
-    buf_init(&error, sizeof dir.error - 1);
+    struct error error = {0};
     int err = node_data_open(&options, &data, &error);
-    memcpy(dir.error, error.data == NULL ? (uint8_t *) "" : error.data, error.size);
-    dir.error[error.size] = '\0';
-    buf_release(&error);
+    strcpy(dir.error, error_line(&error).text);
     if (err != OK) {
         return err;
     }

@@ -20,8 +20,7 @@ TEST(test_node_dir_nobody_else_may_open_the_key_while_it_is_written)
     file_write(temporary.text, "a crash has left this, and everybody may read it");
 
     struct rlimit limit;
-    struct buf error;
-    buf_init(&error, SIZE_MAX);
+    struct error error = {0};
     assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && getrlimit(RLIMIT_FSIZE, &limit) == 0);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1, limit.rlim_max}), 0);
     int err = node_dir_write(dir, "key", bytes_str("secret"), &error);
@@ -31,6 +30,5 @@ TEST(test_node_dir_nobody_else_may_open_the_key_while_it_is_written)
     struct stat st;
     assert_int_equal(stat(temporary.text, &st), 0);
     assert_int_equal(st.st_mode & 07777, 0600);
-    buf_release(&error);
     tempdir_remove(dir);
 }

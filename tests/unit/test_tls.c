@@ -66,15 +66,12 @@ static char *read_text(const char *path)
 /* The line names the file, and what the caller looks for. */
 static void open_fails(const char *path, int want, const char *word)
 {
-    struct buf error;
+    struct error error = {0};
     struct tls_identity *identity = NULL;
-    buf_init(&error, 1024);
     assert_int_equal(tls_identity_open(path, &identity, &error), want);
     assert_null(identity);
-    assert_int_equal(buf_append(&error, "", 1), OK);
-    assert_non_null(strstr((const char *) error.data, path));
-    assert_non_null(strstr((const char *) error.data, word));
-    buf_release(&error);
+    assert_non_null(strstr(error_line(&error).text, path));
+    assert_non_null(strstr(error_line(&error).text, word));
 }
 
 TEST(test_tls_identity_is_kept_in_its_file)

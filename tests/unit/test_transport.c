@@ -228,12 +228,10 @@ TEST(test_transport_address_in_use_is_said)
     struct end *a = end_start(1);
     struct transport_options o = a->options;
     struct transport *t = NULL;
-    struct buf error;
-    buf_init(&error, 256);
+    struct error error = {0};
     o.listen_port = transport_port(a->t);
     assert_int_equal(transport_new(transport_loop(), &o, &t, &error), ERR_ADDRESS_IN_USE);
-    assert_int_equal(buf_append(&error, "", 1), OK);
-    assert_non_null(strstr((const char *) error.data, "address already in use"));
+    assert_non_null(strstr(error_line(&error).text, "address already in use"));
     o.listen_host = "no such host.invalid";
     assert_int_equal(transport_new(transport_loop(), &o, &t, NULL), ERR_INVALID);
     o.listen_host = "192.0.2.1"; /* TEST-NET-1: nobody's */
@@ -242,7 +240,6 @@ TEST(test_transport_address_in_use_is_said)
     o.reconnect_min_ms = 0;
     assert_int_equal(transport_new(transport_loop(), &o, &t, NULL), ERR_INVALID);
     assert_null(t);
-    buf_release(&error);
 }
 
 /* ---- Connecting again ---- */

@@ -72,7 +72,7 @@ static int ensure_authority(const struct issuer *is)
     if (access(f.cert, F_OK) == 0) {
         return CLI_OK;
     }
-    int err = node_data_make_dirs(is->dir, &is->cli->error);
+    int err = node_data_make_dirs(is->dir, &is->cli->failure);
     err = err != OK ? err : tls_issue_authority(&o, &end, &is->cli->error);
     return tell(is, err, &o, &end);
 }
@@ -148,6 +148,7 @@ static int renew(const struct issuer *is)
     }
     for (size_t i = 0; i < found.gl_pathc; i++) {
         buf_clear(&is->cli->error);
+        error_clear(&is->cli->failure);
         code =
             issue(is, (struct tls_order){.cert = found.gl_pathv[i]}) != CLI_OK ? CLI_LOCAL : code;
     }

@@ -467,8 +467,8 @@ static int run_up(struct cli *cli, const struct cli_args *args)
                         "--data-dir %s', or give another --dir",
                         c.dir, c.dir);
     }
-    if (node_data_make_dirs(c.dir, &cli->error) != OK) {
-        ERR_IGNORE(buf_printf(&cli->error, "; give a directory this user can write to (--dir)"));
+    if (node_data_make_dirs(c.dir, &cli->failure) != OK) {
+        error_advise(&cli->failure, "give a directory this user can write to (--dir)");
         return cli_fail_error(cli, CLI_LOCAL);
     }
     c.engine = v[UP_ENGINE].set ? v[UP_ENGINE].text : NULL;

@@ -51,7 +51,7 @@ static int dump(struct cli *cli, const struct cli_args *args, struct dump_option
     options.dir = args->values[F_DATA_DIR].text;
     options.write = write_line;
     options.ctx = cli;
-    int err = dump_run(&options, &cli->error);
+    int err = dump_run(&options, &cli->failure);
     if (err == ERR_CORRUPT) {
         return cli_fail(cli, CLI_REFUSED,
                         "the lines of type \"damage\" name damaged files, so other lines may be "
@@ -108,16 +108,15 @@ static int run_dump_leveldb(struct cli *cli, const struct cli_args *args)
 
 static int run_check(struct cli *cli, const struct cli_args *args)
 {
-    int err = offline_check(args->values[F_DATA_DIR].text, &cli->out, &cli->error);
+    int err = offline_check(args->values[F_DATA_DIR].text, &cli->out, &cli->failure);
     return err == OK ? CLI_OK : err == ERR_CORRUPT ? CLI_REFUSED : cli_fail_error(cli, CLI_LOCAL);
 }
 
 static int run_inspect(struct cli *cli, const struct cli_args *args)
 {
     const char *dir = args->words[0];
-    int err = offline_inspect(dir, &cli->out, &cli->error);
+    int err = offline_inspect(dir, &cli->out, &cli->failure);
     if (err == ERR_NOT_FOUND) {
-        buf_clear(&cli->error);
         return cli_fail(cli, CLI_LOCAL,
                         "%s has neither a log nor a state; give the directory of one node, as in: "
                         "synod inspect synod-data/n1",

@@ -35,7 +35,7 @@ struct job {
 static int fill(struct cli *cli, FILE *stream, void *ctx)
 {
     struct job *job = ctx;
-    if (migrate(&job->options, stream, &job->report, &cli->error) != OK) {
+    if (migrate(&job->options, stream, &job->report, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
     return CLI_OK;

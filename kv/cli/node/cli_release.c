@@ -43,9 +43,9 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
     const struct identity *identity = logstore_identity(log);
     struct logstore_recovery recovery = {0};
     int code = CLI_OK;
-    if (logstore_recover(log, UINT64_MAX, &recovery, &cli->error) != OK) {
-        code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be read: %.*s", dir,
-                        (int) cli->error.size, (const char *) cli->error.data);
+    if (logstore_recover(log, UINT64_MAX, &recovery, &cli->failure) != OK) {
+        code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be read: %s", dir,
+                        error_line(&cli->failure).text);
     } else if (!recovery.condemned) {
         cli_print(cli, "node %u is not kept out by its log; nothing to release\n", identity->node);
     } else if (!accepted) {
@@ -67,9 +67,9 @@ static int run_release(struct cli *cli, const struct cli_args *args)
     const char *dir = args->values[RELEASE_DATA_DIR].text;
     const struct logstore_options options = {.condemned = true};
     struct logstore *log = NULL;
-    if (node_dir_stopped(dir, &cli->error) != OK ||
+    if (node_dir_stopped(dir, &cli->failure) != OK ||
         logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options, &log,
-                      &cli->error) != OK) {
+                      &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
     int code = release(cli, dir, log, args->values[RELEASE_ACCEPT_LOSS].set);

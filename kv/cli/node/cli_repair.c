@@ -89,8 +89,8 @@ static int fail(struct cli *cli, int err)
 
 static int plan(struct cli *cli, const struct cli_args *args, struct node_repair *n)
 {
-    int err = node_repair_read(n, &cli->error);
-    err = err != OK ? err : node_repair_plan(n, &cli->error);
+    int err = node_repair_read(n, &cli->failure);
+    err = err != OK ? err : node_repair_plan(n, &cli->failure);
     if (err != OK) {
         return fail(cli, err);
     }
@@ -124,12 +124,12 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
 {
     uint64_t id = strtoull(args->values[REPAIR_PLAN].text, NULL, 16);
     n->plan = id;
-    int err = node_repair_read(n, &cli->error);
+    int err = node_repair_read(n, &cli->failure);
     if (n->key != NULL && node_repair_done(n, id)) {
         cli_print(cli, "this plan is applied already: start the node as usual\n");
         return CLI_OK;
     }
-    err = err != OK ? err : node_repair_plan(n, &cli->error);
+    err = err != OK ? err : node_repair_plan(n, &cli->failure);
     if (err != OK) {
         return fail(cli, err);
     }
@@ -143,8 +143,8 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
     if (code != CLI_OK) {
         return code;
     }
-    if (node_repair_apply(n, &cli->error) != OK) {
-        ERR_IGNORE(buf_printf(&cli->error, "; mend that, and run this command again"));
+    if (node_repair_apply(n, &cli->failure) != OK) {
+        error_advise(&cli->failure, "mend that, and run this command again");
         return cli_fail_error(cli, CLI_LOCAL);
     }
     cli_print(cli,
@@ -169,7 +169,7 @@ static int apply(struct cli *cli, const struct cli_args *args, struct node_repai
                         "the owner: sudo -u '#%u' synod repair apply ...",
                         n->dirs[0], (unsigned) dir.st_uid);
     }
-    int err = node_dir_lock(n->dirs[0], &lock, &cli->error);
+    int err = node_dir_lock(n->dirs[0], &lock, &cli->failure);
     if (err != OK) {
         return fail(cli, err);
     }
@@ -184,9 +184,8 @@ static int run_repair(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, CLI_USAGE, "give at most %d copies", NODES_MAX - 1);
     }
     const char *dir = args->values[REPAIR_DATA_DIR].text;
-    int err = node_dir_stopped(dir, &cli->error);
+    int err = node_dir_stopped(dir, &cli->failure);
     if (err == ERR_LOCKED) {
-        buf_clear(&cli->error);
         return cli_fail(cli, CLI_REFUSED,
                         "the node of %s still runs; stop it only if 'synod status' shows that no "
                         "quorum is left",

@@ -614,19 +614,18 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
         s->options.api.process = cluster_buttons_press;
         s->options.api.process_ctx = &s->buttons;
     }
-    int err = server_run(&s->options, &cli->error);
+    int err = server_run(&s->options, &cli->failure);
     if (err == OK) {
         return CLI_OK;
     }
-    if (cli->error.size == 0) {
-        ERR_IGNORE(buf_printf(&cli->error, "%s", err_text(err))); /* it fits */
+    if (cli->failure.code == OK) {
+        error_add(&cli->failure, err, "%s", err_text(err));
     }
     code = err == ERR_ADDRESS_IN_USE ? CLI_PORT_IN_USE : CLI_LOCAL;
     if (s->options.self.name[0] == '\0') {
         return cli_fail_error(cli, code);
     }
-    return cli_fail(cli, code, "node %s: %.*s", s->options.self.name, (int) cli->error.size,
-                    (const char *) cli->error.data);
+    return cli_fail(cli, code, "node %s: %s", s->options.self.name, error_line(&cli->failure).text);
 }
 
 /* --join and the flags that go with it. */
@@ -698,11 +697,11 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
         map_limits(s.config, &s.options);
         map_reloaded(s.config, &s.options);
         map_places(s.config, &args, &s.options);
-        err =
-            offline_restore(&s.options.dir, &s.options.replica, file, first_revision, &cli->error);
+        err = offline_restore(&s.options.dir, &s.options.replica, file, first_revision,
+                              &cli->failure);
         if (err == OK && c == NULL) {
             err = node_dir_write(path, "alone", bytes_str("Restored as a one-node store.\n"),
-                                 &cli->error);
+                                 &cli->failure);
         }
         code = err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
     }

@@ -201,9 +201,8 @@ static int publish(struct save *s)
         return cannot_write(s, errno);
     }
     (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so the check reads from the disk */
-    if (snapshot_file_check(s->stream, "the new snapshot", &file, &cli->error) != OK) {
-        return cli_fail(cli, CLI_LOCAL, "nothing was saved: %.*s", (int) cli->error.size,
-                        (const char *) cli->error.data);
+    if (snapshot_file_check(s->stream, "the new snapshot", &file, &cli->failure) != OK) {
+        return cli_fail(cli, CLI_LOCAL, "nothing was saved: %s", error_line(&cli->failure).text);
     }
     (void) snprintf(self, sizeof self, "/proc/self/fd/%d", fd); /* it fits */
     s->named = s->named || linkat(AT_FDCWD, self, AT_FDCWD, s->part, AT_SYMLINK_FOLLOW) == 0;
@@ -211,7 +210,7 @@ static int publish(struct save *s)
         return cannot_write(s, errno);
     }
     s->named = false;
-    if (node_dir_sync(s->dir, &cli->error) != OK) {
+    if (node_dir_sync(s->dir, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
     print_file(cli, &file);
@@ -263,7 +262,7 @@ static int open_file(struct cli *cli, const char *path, struct snapshot_file *re
     if (stream == NULL) {
         return cli_fail(cli, CLI_LOCAL, "cannot open %s: %s", path, strerror(errno));
     }
-    if (snapshot_file_check(stream, path, ret_file, &cli->error) != OK) {
+    if (snapshot_file_check(stream, path, ret_file, &cli->failure) != OK) {
         (void) fclose(stream); /* nothing was written */
         return cli_fail_error(cli, CLI_LOCAL);
     }

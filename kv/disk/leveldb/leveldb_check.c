@@ -29,7 +29,6 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -66,7 +65,7 @@ struct batches {
 /* A walk through one file. */
 struct walk {
     const char *file;
-    struct buf *error;
+    struct error *error;
     uint64_t offset; /* of the block in the file */
     uint8_t block[BLOCK_SIZE];
     size_t size;       /* bytes in the block; fewer than BLOCK_SIZE in the last one only */
@@ -85,10 +84,11 @@ struct walk {
 
 static int walk_corrupt(struct walk *w, size_t at, const char *what)
 {
-    return TEXT_FAIL(w->error, ERR_CORRUPT,
-                     "%s is damaged at offset %" PRIu64
-                     ": %s; acknowledged writes may be lost; " REMEDY,
-                     w->file, w->offset + at, what);
+    error_add(w->error, ERR_CORRUPT, "%s is damaged at offset %" PRIu64 ": %s", w->file,
+              w->offset + at, what);
+    error_advise(w->error, "acknowledged writes may be lost");
+    error_set_default_advice(w->error, REMEDY);
+    return ERR_CORRUPT;
 }
 
 static bool all_zero(const uint8_t *p, size_t size)
@@ -240,16 +240,16 @@ static int read_batch(struct walk *w, size_t at)
         v->visitor.batch(v->visitor.ctx, w->file, w->begin, buf_bytes(&w->record));
     }
     if (b->torn[0] != '\0') {
-        return TEXT_FAIL(w->error, ERR_CORRUPT,
-                         "%s is damaged: it ends in an incomplete record, though a newer file has "
-                         "later ones; " REMEDY,
-                         b->torn);
+        return STORE_FAIL(w->error, ERR_CORRUPT,
+                          "%s is damaged: it ends in an incomplete record, though a newer file "
+                          "has later ones",
+                          b->torn);
     }
     if (!fits) {
-        return TEXT_FAIL(w->error, ERR_CORRUPT,
-                         "%s does not fit %s: the record at offset %" PRIu64 " is not the next "
-                         "one, so a file is cut, old, or of another database; " REMEDY,
-                         w->file, v->file, w->offset + at);
+        return STORE_FAIL(w->error, ERR_CORRUPT,
+                          "%s does not fit %s: the record at offset %" PRIu64 " is not the next "
+                          "one, so a file is cut, old, or of another database",
+                          w->file, v->file, w->offset + at);
     }
     return OK;
 }
@@ -429,9 +429,9 @@ static int walk_read(struct walk *w, int fd)
             continue;
         }
         if (n < 0) {
-            return TEXT_FAIL(w->error, ERR_IO,
-                             "cannot read %s: %s; check the disk and the kernel log", w->file,
-                             strerror(errno));
+            return FAIL_ADVISE(w->error, ERR_IO,
+                               CAUSE("cannot read %s: %s", w->file, strerror(errno)),
+                               ADVICE("check the disk and the kernel log"));
         }
         if (n == 0) {
             break;
@@ -461,7 +461,7 @@ static void walk_finish(const struct walk *w)
 
 /* Walks a file to its end. */
 static int walk_file(const char *file, struct leveldb_version *version, struct batches *batches,
-                     struct buf *error)
+                     struct error *error)
 {
     struct walk *w = xcalloc(1, sizeof *w);
     w->file = file;
@@ -473,8 +473,9 @@ static int walk_file(const char *file, struct leveldb_version *version, struct b
     int fd = open(file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         rc = errno == ENOENT ? ERR_CORRUPT : ERR_IO;
-        text_add(error, "cannot read %s%s: %s; %s", file,
-                 batches == NULL ? ", which CURRENT names" : "", strerror(errno), store_remedy(rc));
+        error_add(error, rc, "cannot read %s%s: %s", file,
+                  batches == NULL ? ", which CURRENT names" : "", strerror(errno));
+        error_set_default_advice(error, store_remedy(rc));
         goto out;
     }
     for (;;) {
@@ -513,7 +514,7 @@ void leveldb_path(char ret_file[PATH_SIZE], const char *path, uint64_t number, c
 }
 
 /* The file that CURRENT names: "MANIFEST-" and digits and a newline. */
-static int read_current(const char *path, char ret_file[PATH_SIZE], struct buf *error)
+static int read_current(const char *path, char ret_file[PATH_SIZE], struct error *error)
 {
     char file[PATH_SIZE];
     file_path(file, path, "CURRENT");
@@ -521,9 +522,9 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct buf *
     size_t size = 0;
     FILE *f = fopen(file, "re");
     if (f == NULL && errno != ENOENT) { /* a lack of descriptors or of rights is no damage */
-        return TEXT_FAIL(error, ERR_IO, "cannot read %s: %s; %s", file, strerror(errno),
-                         errno == EACCES ? "check its owner and permissions"
-                                         : store_remedy(ERR_IO));
+        return FAIL_ADVISE(error, ERR_IO, CAUSE("cannot read %s: %s", file, strerror(errno)),
+                           ADVICE("%s", errno == EACCES ? "check its owner and permissions"
+                                                        : store_remedy(ERR_IO)));
     }
     if (f != NULL) {
         size = fread(text, 1, sizeof text - 1, f);
@@ -533,8 +534,7 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct buf *
     size_t digits = size > prefix ? strspn(text + prefix, "0123456789") : 0;
     if (digits == 0 || strncmp(text, "MANIFEST-", prefix) != 0 || prefix + digits + 1 != size ||
         text[size - 1] != '\n') {
-        return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: it does not name a MANIFEST; " REMEDY,
-                         file);
+        return STORE_FAIL(error, ERR_CORRUPT, "%s is damaged: it does not name a MANIFEST", file);
     }
     text[size - 1] = '\0';
     file_path(ret_file, path, text);
@@ -561,12 +561,12 @@ static int compare_numbers(const void *a, const void *b)
 
 /* The numbers of the live write-ahead files in the directory, ascending. */
 static int list_logs(const char *path, const struct leveldb_version *v, uint64_t *ret_numbers,
-                     size_t *ret_count, struct buf *error)
+                     size_t *ret_count, struct error *error)
 {
     DIR *dir = opendir(path);
     if (dir == NULL) {
-        return TEXT_FAIL(error, ERR_IO, "cannot list %s: %s; check its permissions", path,
-                         strerror(errno));
+        return FAIL_ADVISE(error, ERR_IO, CAUSE("cannot list %s: %s", path, strerror(errno)),
+                           ADVICE("check its permissions"));
     }
     size_t count = 0;
     const struct dirent *entry = NULL;
@@ -585,13 +585,12 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
 }
 
 static int misfit(const char *file, const char *flaw, const struct leveldb_version *v,
-                  struct buf *error)
+                  struct error *error)
 {
-    return TEXT_FAIL(error, ERR_CORRUPT, "%s %s, so it does not fit %s; " REMEDY, file, flaw,
-                     v->file);
+    return STORE_FAIL(error, ERR_CORRUPT, "%s %s, so it does not fit %s", file, flaw, v->file);
 }
 
-int leveldb_logs_read(const char *path, struct leveldb_version *v, struct buf *error)
+int leveldb_logs_read(const char *path, struct leveldb_version *v, struct error *error)
 {
     char file[PATH_SIZE];
     struct batches batches = {0};
@@ -613,7 +612,7 @@ int leveldb_logs_read(const char *path, struct leveldb_version *v, struct buf *e
     return rc;
 }
 
-static int check_tables(const char *path, const struct leveldb_version *v, struct buf *error)
+static int check_tables(const char *path, const struct leveldb_version *v, struct error *error)
 {
     char file[PATH_SIZE];
     uint64_t number;
@@ -630,20 +629,20 @@ static int check_tables(const char *path, const struct leveldb_version *v, struc
 }
 
 int leveldb_version_read(const char *path, const struct leveldb_visitor *visitor,
-                         struct leveldb_version *v, struct buf *error)
+                         struct leveldb_version *v, struct error *error)
 {
     *v = (struct leveldb_version){.known = true};
     v->visitor = visitor == NULL ? v->visitor : *visitor;
     map_init(&v->tables, SIZE_MAX / 64);
     if (strlen(path) + NAME_SIZE >= PATH_SIZE) {
-        return TEXT_FAIL(error, ERR_IO, "the path %.64s... is too long", path);
+        return FAIL(error, ERR_IO, "the path %.64s... is too long", path);
     }
     int rc = read_current(path, v->file, error);
     rc = rc == OK ? walk_file(v->file, v, NULL, error) : rc;
     if (rc == OK && v->known && v->log_number == 0) {
-        return TEXT_FAIL(error, ERR_CORRUPT,
-                         "%s is damaged at offset %" PRIu64 ": it ends too early; " REMEDY, v->file,
-                         v->size);
+        return STORE_FAIL(error, ERR_CORRUPT,
+                          "%s is damaged at offset %" PRIu64 ": it ends too early", v->file,
+                          v->size);
     }
     return rc;
 }
@@ -659,37 +658,36 @@ void leveldb_version_release(struct leveldb_version *v)
     v->zeroed_logs = NULL;
 }
 
-static int check_files(const char *path, struct leveldb_version *v, struct buf *error)
+static int check_files(const char *path, struct leveldb_version *v, struct error *error)
 {
     int rc = leveldb_logs_read(path, v, error);
     return rc == OK ? check_tables(path, v, error) : rc;
 }
 
 int leveldb_look(const char *path, const struct leveldb_visitor *visitor, struct leveldb_version *v,
-                 bool *ret_cut, struct buf *error)
+                 bool *ret_cut, struct error *error)
 {
-    size_t said = error == NULL ? 0 : error->size;
     int rc = leveldb_version_read(path, visitor, v, error);
     /* If the tables of that version and all batches since are there, no row is missing. */
     *ret_cut =
         rc == ERR_CORRUPT && v->known && v->log_number > 0 && check_files(path, v, NULL) == OK;
-    if (*ret_cut && error != NULL) {
-        buf_truncate(error, said);
+    if (*ret_cut) {
+        error_clear(error);
     }
     return *ret_cut ? OK : rc == OK && v->known ? check_files(path, v, error) : rc;
 }
 
 /* It needs no sync: until LevelDB has recovered, the next start would cut the file again. */
-static int cut_file(const char *file, uint64_t size, struct buf *error)
+static int cut_file(const char *file, uint64_t size, struct error *error)
 {
     if (truncate(file, (off_t) size) != 0) {
-        return TEXT_FAIL(error, ERR_IO, "cannot cut the torn end of %s: %s; %s", file,
-                         strerror(errno), store_remedy(ERR_IO));
+        return STORE_FAIL(error, ERR_IO, "cannot cut the torn end of %s: %s", file,
+                          strerror(errno));
     }
     return OK;
 }
 
-int leveldb_check(const char *path, struct buf *error)
+int leveldb_check(const char *path, struct error *error)
 {
     struct leveldb_version v;
     bool cut = false;
@@ -765,7 +763,7 @@ static int visit_uncache(int dir, const char *name, void *bytes)
 
 /* Checks all but the blocks of the tables, and lists those. */
 static int scrub_begin(const struct store_dir *dir, struct leveldb_scrub *pass, uint64_t *bytes,
-                       struct buf *error)
+                       struct error *error)
 {
     struct leveldb_version v;
     ERR_IGNORE(store_dir_visit(dir, visit_uncache, bytes)); /* then the cache is read */
@@ -786,7 +784,7 @@ static int scrub_begin(const struct store_dir *dir, struct leveldb_scrub *pass, 
 }
 
 /* A table never changes, but a compaction may have replaced it since the pass began. */
-static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struct buf *error)
+static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struct error *error)
 {
     char file[PATH_SIZE];
     struct stat st;
@@ -795,7 +793,7 @@ static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struc
     leveldb_path(file, path, number, "ldb");
     bool missing = stat(file, &st) != 0;
     if (missing && errno != ENOENT) {
-        return TEXT_FAIL(error, ERR_IO, "cannot look at %s: %s", file, strerror(errno));
+        return FAIL(error, ERR_IO, "cannot look at %s: %s", file, strerror(errno));
     }
     *bytes += missing ? 0 : (uint64_t) st.st_size;
     if (!missing && !leveldb_table_find_damage(file, &offset)) {
@@ -815,7 +813,7 @@ static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struc
 /* Files come, grow and go meanwhile. What that makes a reader see names a file or an offset that
  * has just changed, so it is not the same three times. */
 int leveldb_scrub(const struct store_dir *dir, struct leveldb_scrub *pass, uint64_t *bytes,
-                  struct buf *error)
+                  struct error *error)
 {
     enum { SAME = 3, TRIES = 8 };
     uint32_t said = 0;
@@ -823,10 +821,10 @@ int leveldb_scrub(const struct store_dir *dir, struct leveldb_scrub *pass, uint6
     bool begins = pass->count == 0;
     int rc = ERR_IO;
     for (uint32_t i = 0; i < TRIES && rc != OK && same < SAME; i++) {
-        buf_clear(error);
+        error_clear(error);
         rc = begins ? scrub_begin(dir, pass, bytes, error)
                     : scrub_table(store_dir_path(dir), pass->tables[pass->count - 1], bytes, error);
-        uint32_t crc = crc32c_bytes(0, buf_bytes(error));
+        uint32_t crc = crc32c_bytes(0, bytes_str(error->cause));
         same = crc == said ? same + 1 : 1;
         said = crc;
     }

@@ -23,7 +23,7 @@
 #define SYNOD_KV_DISK_LEVELDB_LEVELDB_CHECK_H
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "base/map.h"
 #include "kv/disk/leveldb/leveldb_table.h"
 #include "kv/disk/store.h"
@@ -97,12 +97,12 @@ struct leveldb_version {
 
 /* Reads CURRENT and the MANIFEST. */
 MUST_USE int leveldb_version_read(const char *path, const struct leveldb_visitor *visitor,
-                                  struct leveldb_version *v, struct buf *error);
+                                  struct leveldb_version *v, struct error *error);
 /* Reads the write-ahead files of that version. */
-MUST_USE int leveldb_logs_read(const char *path, struct leveldb_version *v, struct buf *error);
+MUST_USE int leveldb_logs_read(const char *path, struct leveldb_version *v, struct error *error);
 /* Both, with the verdict of leveldb_check. ret_cut: the MANIFEST counts only up to v->size. */
 MUST_USE int leveldb_look(const char *path, const struct leveldb_visitor *visitor,
-                          struct leveldb_version *v, bool *ret_cut, struct buf *error);
+                          struct leveldb_version *v, bool *ret_cut, struct error *error);
 
 void leveldb_version_release(struct leveldb_version *v);
 
@@ -123,7 +123,7 @@ void leveldb_path(char ret_file[LEVELDB_PATH_SIZE], const char *path, uint64_t n
  * It also cuts a record that ends in the zeros of a power loss off its file.
  * Errors: ERR_CORRUPT, ERR_IO; `error` receives a line with file and offset.
  */
-MUST_USE int leveldb_check(const char *path, struct buf *error);
+MUST_USE int leveldb_check(const char *path, struct error *error);
 
 /* LevelDB does not say in which table a checksum differs. This reads the tables at `path`, also of
  * an open database. If one is damaged, store_last_error of the owner gets file, offset and `text`.
@@ -139,7 +139,7 @@ struct leveldb_scrub {
 /* store_scrub for the open database in `dir`: first all files but the tables, then one table each
  * time. It changes no file. */
 MUST_USE int leveldb_scrub(const struct store_dir *dir, struct leveldb_scrub *pass, uint64_t *bytes,
-                           struct buf *error);
+                           struct error *error);
 
 /* Writes an empty database into the empty directory `dir`, without a sync. False: see errno. */
 MUST_USE bool leveldb_found(int dir);

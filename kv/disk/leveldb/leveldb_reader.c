@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -117,7 +116,7 @@ static void reader_close(struct store *base)
 }
 
 /* Salvaging comes second, because some damage to a MANIFEST does no harm. */
-static int read_files(struct leveldb_reader *s, const char *path, struct buf *error)
+static int read_files(struct leveldb_reader *s, const char *path, struct error *error)
 {
     struct leveldb_visitor visitor = {.batch = visit_batch, .ctx = s};
     bool cut;
@@ -128,15 +127,16 @@ static int read_files(struct leveldb_reader *s, const char *path, struct buf *er
         rc = leveldb_look(path, &visitor, &s->version, &cut, error);
     }
     if (rc == OK && (s->senseless || !s->version.known)) {
-        text_add(error, "%s is damaged: a record makes no sense; %s",
-                 s->senseless ? path : s->version.file, store_remedy(ERR_CORRUPT));
+        error_add(error, ERR_CORRUPT, "%s is damaged: a record makes no sense",
+                  s->senseless ? path : s->version.file);
+        error_set_default_advice(error, store_remedy(ERR_CORRUPT));
         rc = store_salvaged(&s->salvage, ERR_CORRUPT, error) ? OK : ERR_CORRUPT;
     }
     return rc;
 }
 
 static int reader_open(const char *path, const struct store_options *options,
-                       struct store **ret_store, struct buf *error)
+                       struct store **ret_store, struct error *error)
 {
     struct leveldb_reader *s = xcalloc(1, sizeof *s);
     store_base_init(&s->base, &store_leveldb_reader_ops);
@@ -159,7 +159,7 @@ static uint64_t reader_disk_size(struct store *base)
 }
 
 /* Opening has read all other files. */
-static int reader_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+static int reader_scrub(struct store *base, uint64_t *bytes, struct error *error)
 {
     struct leveldb_reader *s = reader_of(base);
     char file[LEVELDB_PATH_SIZE];
@@ -185,19 +185,16 @@ static void run_check(struct iter_reader *it, const struct run *run, int rc)
 {
     struct leveldb_reader *s = reader_of(it->base.store);
     char file[LEVELDB_PATH_SIZE];
-    struct buf line;
     if (rc == OK) {
         return;
     }
-    buf_init(&line, STORE_ERROR_MAX + 1);
+    struct error error = {0};
     leveldb_path(file, store_dir_path(s->dir), run->next[-1].number, "ldb");
-    rc = leveldb_table_failed(file, run->file.damage, rc, &line);
-    if (!store_salvaged(&s->salvage, rc, &line)) {
-        ERR_IGNORE(buf_put_u8(&line, 0)); /* no line is that long */
-        store_base_note(&s->base, (const char *) line.data);
+    rc = leveldb_table_failed(file, run->file.damage, rc, &error);
+    if (!store_salvaged(&s->salvage, rc, &error)) {
+        store_base_note(&s->base, error.cause);
         it->base.error = rc;
     }
-    buf_release(&line);
 }
 
 static void run_open_next(struct iter_reader *it, struct run *run)

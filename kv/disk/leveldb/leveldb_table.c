@@ -14,7 +14,6 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/direct_io.h"
 #include "kv/disk/store_internal.h"
 
@@ -138,12 +137,12 @@ void leveldb_file_close(struct leveldb_file *f)
     *f = (struct leveldb_file){.fd = -1};
 }
 
-int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct buf *error)
+int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct error *error)
 {
     if (rc == ERR_CORRUPT) {
-        text_add(error, "%s is damaged at offset %" PRIu64, file, offset);
+        error_add(error, rc, "%s is damaged at offset %" PRIu64, file, offset);
     } else {
-        text_add(error, "cannot read %s: %s", file, strerror(rc == ERR_IO ? errno : ENOENT));
+        error_add(error, rc, "cannot read %s: %s", file, strerror(rc == ERR_IO ? errno : ENOENT));
     }
     return rc == ERR_IO ? ERR_IO : ERR_CORRUPT;
 }

@@ -16,6 +16,7 @@
 #define SYNOD_KV_DISK_LEVELDB_LEVELDB_TABLE_H
 
 #include "base/enc.h"
+#include "base/error.h"
 
 enum { LEVELDB_FOOTER_SIZE = 48 };
 
@@ -85,7 +86,7 @@ void leveldb_file_close(struct leveldb_file *f); /* again is legal */
 
 /* Puts an error of a table into words, with the offset of the damage. Returns ERR_CORRUPT, also for
  * a table that is missing, or ERR_IO. */
-MUST_USE int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct buf *error);
+MUST_USE int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct error *error);
 
 void leveldb_block_init(struct leveldb_block *b);
 void leveldb_block_release(struct leveldb_block *b);

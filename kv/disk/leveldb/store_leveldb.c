@@ -26,7 +26,6 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
@@ -198,7 +197,7 @@ static void store_leveldb_close(struct store *base)
 }
 
 /* Opens the database where the directory is now. */
-static int db_open(struct store_leveldb *s, struct buf *error)
+static int db_open(struct store_leveldb *s, struct error *error)
 {
     char *text = NULL;
     ASSERT(s->db == NULL);
@@ -208,7 +207,8 @@ static int db_open(struct store_leveldb *s, struct buf *error)
     }
     s->db = NULL;
     int rc = err_of_text(text);
-    text_add(error, "cannot open %s: %s; %s", store_dir_path(s->dir), text, store_remedy(rc));
+    error_add(error, rc, "cannot open %s: %s", store_dir_path(s->dir), text);
+    error_set_default_advice(error, store_remedy(rc));
     leveldb_free(text);
     return rc;
 }
@@ -259,7 +259,7 @@ static int store_leveldb_write(struct store *base, const struct store_batch *bat
 
 /* Makes a whole new database in a temporary directory, closes it, and gives it its name. */
 static int create_at(struct store_leveldb *s, const char *path, const struct store_batch *initial,
-                     struct buf *error)
+                     struct error *error)
 {
     int rc = store_dir_create(path, &s->dir, error);
     if (rc != OK) {
@@ -268,7 +268,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (!leveldb_found(store_dir_fd(s->dir))) {
         const char *text = strerror(errno);
         rc = store_err_of_errno(errno);
-        return TEXT_FAIL(error, rc, "cannot create %s: %s; %s", path, text, store_remedy(rc));
+        return STORE_FAIL(error, rc, "cannot create %s: %s", path, text);
     }
     rc = db_open(s, error);
     if (rc != OK) {
@@ -277,8 +277,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (initial != NULL) {
         rc = store_leveldb_write(&s->base, initial, true);
         if (rc != OK) {
-            return TEXT_FAIL(error, rc, "cannot create %s: %s; %s", path,
-                             store_last_error(&s->base), store_remedy(rc));
+            return STORE_FAIL(error, rc, "cannot create %s: %s", path, store_last_error(&s->base));
         }
     }
     leveldb_close(s->db);
@@ -287,7 +286,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
 }
 
 static int store_leveldb_open(const char *path, const struct store_options *options,
-                              struct store **ret_store, struct buf *error)
+                              struct store **ret_store, struct error *error)
 {
     struct store_leveldb *s = xcalloc(1, sizeof *s);
     store_base_init(&s->base, &store_leveldb_ops);
@@ -467,13 +466,13 @@ static uint64_t store_leveldb_disk_size(struct store *base)
     return store_dir_own_size(s->dir);
 }
 
-static int store_leveldb_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+static int store_leveldb_scrub(struct store *base, uint64_t *bytes, struct error *error)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
     return leveldb_scrub(s->dir, &s->scrub, bytes, error);
 }
 
-static int store_leveldb_destroy(const char *path, void *device, struct buf *error)
+static int store_leveldb_destroy(const char *path, void *device, struct error *error)
 {
     int rc = store_dir_destroy(store_series_path(path).text, device, error);
     return rc == OK ? store_dir_destroy(path, device, error) : rc;

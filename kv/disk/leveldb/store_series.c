@@ -21,7 +21,6 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/store_internal.h"
 
@@ -236,7 +235,7 @@ static int ledger_read(struct store_series *s)
 
 /* While no row of it counts, a crash may have left anything of its creation. */
 static int series_open(struct store_series *s, const char *path, struct store_options options,
-                       struct buf *error)
+                       struct error *error)
 {
     struct store_series_path inner = store_series_path(path);
     options.create = bytes_equal(buf_bytes(&s->begin), buf_bytes(&s->end));
@@ -258,11 +257,12 @@ static int recover(struct store_series *s)
     return rc == OK ? part_write(s, s->parts[SERIES], s->listed) : rc;
 }
 
-static int explained(struct store_series *s, const char *path, int rc, struct buf *error)
+static int explained(struct store_series *s, const char *path, int rc, struct error *error)
 {
     if (rc != OK) {
-        text_add(error, "cannot open %s: %s %s; %s", path, err_text(rc), store_last_error(&s->base),
-                 store_remedy(rc));
+        error_add(error, rc, "cannot open %s: %s %s", path, err_text(rc),
+                  store_last_error(&s->base));
+        error_set_default_advice(error, store_remedy(rc));
     }
     return rc;
 }
@@ -290,7 +290,7 @@ struct store_series_path store_series_path(const char *path)
 }
 
 int store_series_open(const char *path, const struct store_options *options,
-                      struct store **ret_store, struct buf *error)
+                      struct store **ret_store, struct error *error)
 {
     struct store_series *s = xcalloc(1, sizeof *s);
     struct store_options plain = *options;
@@ -411,7 +411,7 @@ static int store_series_defragment(struct store *base, struct store_place *place
     return rc;
 }
 
-static int store_series_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+static int store_series_scrub(struct store *base, uint64_t *bytes, struct error *error)
 {
     struct store_series *s = series_of(base);
     int rc = store_scrub(s->parts[s->scrubbed], bytes, error);

@@ -100,7 +100,7 @@ static void put_initial(struct store_batch *batch, const struct logstore_options
 
 int logstore_open(const struct store_ops *rows, const char *path,
                   const struct logstore_options *options, struct logstore **ret_store,
-                  struct buf *error)
+                  struct error *error)
 {
     struct logstore *s = xcalloc(1, sizeof *s);
     s->path = xstrdup(path);
@@ -412,7 +412,7 @@ bool logstore_settled(struct logstore *s)
     return store_settled(s->store);
 }
 
-int logstore_scrub(struct logstore *s, uint64_t *bytes, struct buf *error)
+int logstore_scrub(struct logstore *s, uint64_t *bytes, struct error *error)
 {
     return store_scrub(s->store, bytes, error);
 }

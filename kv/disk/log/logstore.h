@@ -21,7 +21,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/error.h"
 #include "consensus/configuration.h"
 #include "consensus/message.h"
 #include "consensus/stop_sign.h"
@@ -101,7 +101,7 @@ void logstore_recovery_release(struct logstore_recovery *r);
  */
 MUST_USE int logstore_open(const struct store_ops *rows, const char *path,
                            const struct logstore_options *options, struct logstore **ret_store,
-                           struct buf *error);
+                           struct error *error);
 
 /* Closes and frees. NULL is legal. */
 void logstore_close(struct logstore *s);
@@ -123,7 +123,7 @@ uint64_t logstore_snapshots(const struct logstore *s);
  * ERR_CORRUPT, ERR_NO_SPACE, ERR_IO. `error` receives one line.
  */
 MUST_USE int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,
-                              struct buf *error);
+                              struct error *error);
 
 /* Counts this start of the node, durably, and returns the count (from 1). Messages to an earlier
  * life are recognised by it. Errors: ERR_NO_SPACE, ERR_IO (fatal both). */
@@ -136,7 +136,7 @@ MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarna
  * ERR_CORRUPT, ERR_IO.
  */
 MUST_USE int logstore_recover(struct logstore *s, uint64_t from,
-                              struct logstore_recovery *ret_recovery, struct buf *error);
+                              struct logstore_recovery *ret_recovery, struct error *error);
 
 /*
  * Makes `count` writes durable, in order, as one atom, and with them that `written` rose by
@@ -192,7 +192,7 @@ MUST_USE int logstore_read(struct logstore *s, uint64_t first, uint64_t last, ui
                            struct entry_list *ret_entries);
 
 /* As store_scrub. */
-MUST_USE int logstore_scrub(struct logstore *s, uint64_t *bytes, struct buf *error);
+MUST_USE int logstore_scrub(struct logstore *s, uint64_t *bytes, struct error *error);
 
 /* Approximate bytes on disk. */
 uint64_t logstore_disk_size(struct logstore *s);

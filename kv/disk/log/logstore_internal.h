@@ -6,6 +6,7 @@
 #ifndef SYNOD_KV_DISK_LOG_LOGSTORE_INTERNAL_H
 #define SYNOD_KV_DISK_LOG_LOGSTORE_INTERNAL_H
 
+#include "base/error.h"
 #include "kv/disk/log/logrow.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
@@ -43,13 +44,13 @@ struct logstore {
 MUST_USE int logstore_tell_witness(struct logstore *s);
 
 /* Says that the log lacks write `seen`. Returns ERR_STALE. */
-MUST_USE int logstore_stale(const struct logstore *s, uint64_t seen, struct buf *error);
+MUST_USE int logstore_stale(const struct logstore *s, uint64_t seen, struct error *error);
 
 /*
  * Reads from the store what the fields above say. `condemned`: as in logstore_options.
  * Errors: ERR_VERSION, ERR_STALE, ERR_CORRUPT, ERR_IO.
  */
-MUST_USE int logstore_load(struct logstore *s, bool condemned, struct buf *error);
+MUST_USE int logstore_load(struct logstore *s, bool condemned, struct error *error);
 
 /* Moves `swept` over the indexes that have no row. Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int logstore_skip_holes(struct logstore *s, struct logrow_trimmed *trimmed);
@@ -59,7 +60,8 @@ uint64_t logstore_note(struct bytes key, struct bytes value);
 
 /* Each reads its row. Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int logstore_load_forgotten(struct logstore *s, uint64_t *ret_configuration,
-                                     struct buf *error);
-MUST_USE int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct buf *error);
+                                     struct error *error);
+MUST_USE int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard,
+                                struct error *error);
 
 #endif

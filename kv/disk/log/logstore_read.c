@@ -15,7 +15,6 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore_internal.h"
@@ -71,7 +70,7 @@ struct node_key logstore_own_key(const struct logstore_recovery *r, uint32_t id)
 /* ---- what is wrong ---- */
 
 /* Reports a damaged row: to the caller's buffer, and for logstore_last_error. */
-static int corrupt(struct logstore *s, struct buf *error, enum logrow_tag tag, uint64_t index,
+static int corrupt(struct logstore *s, struct error *error, enum logrow_tag tag, uint64_t index,
                    const char *what)
 {
     char number[32] = "";
@@ -82,29 +81,31 @@ static int corrupt(struct logstore *s, struct buf *error, enum logrow_tag tag, u
     (void) snprintf(line, sizeof line, "%s: %s%s %s: the log is damaged", s->path, logrow_name(tag),
                     number, what);
     store_base_note(s->store, line);
-    return TEXT_FAIL(error, ERR_CORRUPT, "%s; " REMEDY, line);
+    return STORE_FAIL(error, ERR_CORRUPT, "%s", line);
 }
 
 /* Passes on what decoding a row gave, and reports it when the row is not sound. */
-static int decoded(struct logstore *s, struct buf *error, enum logrow_tag tag, uint64_t index,
+static int decoded(struct logstore *s, struct error *error, enum logrow_tag tag, uint64_t index,
                    int rc)
 {
     return rc == OK ? OK : corrupt(s, error, tag, index, "does not match its checksum");
 }
 
 /* Reports that the store below failed. */
-static int failed(struct logstore *s, struct buf *error, int rc)
+static int failed(struct logstore *s, struct error *error, int rc)
 {
     const char *text = store_last_error(s->store);
-    return TEXT_FAIL(error, rc, "%s: cannot read the log: %s; %s", s->path,
-                     text[0] != '\0' ? text : err_text(rc),
-                     rc == ERR_CORRUPT ? REMEDY : "check the disk and the kernel log");
+    error_add(error, rc, "%s: cannot read the log: %s", s->path,
+              text[0] != '\0' ? text : err_text(rc));
+    error_set_default_advice(error, store_remedy(rc == ERR_CORRUPT ? rc : ERR_IO));
+    return rc;
 }
 
 /* ---- rows that are there once ---- */
 
 /* Reads a row. ERR_NOT_FOUND is for the caller to judge and not reported. */
-static int find_row(struct logstore *s, enum logrow_tag tag, struct buf *ret_row, struct buf *error)
+static int find_row(struct logstore *s, enum logrow_tag tag, struct buf *ret_row,
+                    struct error *error)
 {
     struct logrow_key key = logrow_key(tag, 0);
     int rc = store_get(s->store, logrow_key_bytes(&key), ret_row);
@@ -115,14 +116,15 @@ static int find_row(struct logstore *s, enum logrow_tag tag, struct buf *ret_row
 }
 
 /* Reads a row that must be there. */
-static int get_row(struct logstore *s, enum logrow_tag tag, struct buf *ret_row, struct buf *error)
+static int get_row(struct logstore *s, enum logrow_tag tag, struct buf *ret_row,
+                   struct error *error)
 {
     int rc = find_row(s, tag, ret_row, error);
     return rc == ERR_NOT_FOUND ? corrupt(s, error, tag, 0, "is missing") : rc;
 }
 
 static int load_number(struct logstore *s, enum logrow_tag tag, uint64_t *ret_number,
-                       struct buf *row, struct buf *error)
+                       struct buf *row, struct error *error)
 {
     int rc = get_row(s, tag, row, error);
     return rc != OK
@@ -130,7 +132,7 @@ static int load_number(struct logstore *s, enum logrow_tag tag, uint64_t *ret_nu
                : decoded(s, error, tag, 0, logrow_get_number(tag, 0, buf_bytes(row), ret_number));
 }
 
-static int load_identity(struct logstore *s, struct buf *row, struct buf *error)
+static int load_identity(struct logstore *s, struct buf *row, struct error *error)
 {
     int rc = get_row(s, LOGROW_IDENTITY, row, error);
     if (rc != OK) {
@@ -139,23 +141,22 @@ static int load_identity(struct logstore *s, struct buf *row, struct buf *error)
     rc = logrow_get_identity(buf_bytes(row), &s->identity);
     if (rc == ERR_VERSION && enc_get_u32(row->data + LOGROW_VERSION_AT) == LOGROW_VERSION_0_1_0) {
         const char *slash = strrchr(s->path, '/'); /* the log is in the data directory */
-        return TEXT_FAIL(error, rc,
-                         "%s was written by synod 0.1.0; stop all nodes of its cluster, run 'synod "
-                         "migrate %.*s OTHER-DIR... -o FILE' with the data directory of each, and "
-                         "then 'synod snapshot restore FILE --keep-history'",
-                         s->path, slash == NULL ? 0 : (int) (slash - s->path), s->path);
+        return FAIL_ADVISE(error, rc, CAUSE("%s was written by synod 0.1.0", s->path),
+                           ADVICE("stop all nodes of its cluster, run 'synod migrate %.*s "
+                                  "OTHER-DIR... -o FILE' with the data directory of each, and "
+                                  "then 'synod snapshot restore FILE --keep-history'",
+                                  slash == NULL ? 0 : (int) (slash - s->path), s->path));
     }
     if (rc == ERR_VERSION) {
-        return TEXT_FAIL(error, rc, "%s: the log has " VERSION_LACKED "; %s", s->path,
-                         enc_get_u32(row->data + LOGROW_VERSION_AT), LOGROW_VERSION,
-                         store_remedy(rc));
+        return STORE_FAIL(error, rc, "%s: the log has " VERSION_LACKED, s->path,
+                          enc_get_u32(row->data + LOGROW_VERSION_AT), LOGROW_VERSION);
     }
     s->contiguous = s->identity.engine == ENGINE_RAFT;
     return decoded(s, error, LOGROW_IDENTITY, 0, rc);
 }
 
 /* The first snapshot brings the row. */
-static int load_snapshots(struct logstore *s, struct buf *row, struct buf *error)
+static int load_snapshots(struct logstore *s, struct buf *row, struct error *error)
 {
     int rc = find_row(s, LOGROW_SNAPSHOTS, row, error);
     if (rc != OK) {
@@ -164,18 +165,21 @@ static int load_snapshots(struct logstore *s, struct buf *row, struct buf *error
     return load_number(s, LOGROW_SNAPSHOTS, &s->at.snapshots, row, error);
 }
 
-int logstore_stale(const struct logstore *s, uint64_t seen, struct buf *error)
+int logstore_stale(const struct logstore *s, uint64_t seen, struct error *error)
 {
-    return TEXT_FAIL(
-        error, ERR_STALE,
-        "%s is stale: it ends at write %" PRIu64 ", and lacks write %" PRIu64
-        " of this node; somebody restored an old copy or cut a file there, or the disk lost synced "
-        "writes; " REMEDY,
-        s->path, s->at.written, seen);
+    error_add(error, ERR_STALE,
+              "%s is stale: it ends at write %" PRIu64 ", and lacks write %" PRIu64 " of this "
+              "node",
+              s->path, s->at.written, seen);
+    error_advise(error,
+                 "somebody restored an old copy or cut a file there, or the disk lost synced "
+                 "writes");
+    error_set_default_advice(error, REMEDY);
+    return ERR_STALE;
 }
 
 /* D9: a log that was condemned once is never believed again. */
-static int load_stale(struct logstore *s, bool condemned, struct buf *row, struct buf *error)
+static int load_stale(struct logstore *s, bool condemned, struct buf *row, struct error *error)
 {
     int rc = find_row(s, LOGROW_STALE, row, error);
     if (rc != OK) {
@@ -190,7 +194,7 @@ static int load_stale(struct logstore *s, bool condemned, struct buf *row, struc
     return condemned ? OK : logstore_stale(s, s->seen, error);
 }
 
-int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct buf *error)
+int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct error *error)
 {
     struct buf row;
     buf_init(&row, ROW_SIZE_MAX);
@@ -202,7 +206,7 @@ int logstore_load_hard(struct logstore *s, struct hard_state *ret_hard, struct b
     return rc;
 }
 
-int logstore_load_forgotten(struct logstore *s, uint64_t *ret_configuration, struct buf *error)
+int logstore_load_forgotten(struct logstore *s, uint64_t *ret_configuration, struct error *error)
 {
     struct buf row;
     buf_init(&row, ROW_SIZE_MAX);
@@ -212,7 +216,7 @@ int logstore_load_forgotten(struct logstore *s, uint64_t *ret_configuration, str
 }
 
 static int load_welcome(struct logstore *s, struct welcome *ret_welcome, struct buf *row,
-                        struct buf *error)
+                        struct error *error)
 {
     int rc = find_row(s, LOGROW_WELCOME, row, error);
     if (rc != OK) {
@@ -221,7 +225,7 @@ static int load_welcome(struct logstore *s, struct welcome *ret_welcome, struct 
     return decoded(s, error, LOGROW_WELCOME, 0, logrow_get_welcome(buf_bytes(row), ret_welcome));
 }
 
-static int load_configuration(struct logstore *s, struct logstore_recovery *r, struct buf *error)
+static int load_configuration(struct logstore *s, struct logstore_recovery *r, struct error *error)
 {
     uint64_t forgotten = 0;
     struct buf row;
@@ -252,7 +256,7 @@ static void scan_seek(struct store_iter *it, enum logrow_tag tag, uint64_t index
 
 /* Whether the iterator is at a row of this tag. Not so at its end, which may be damage. */
 static int scan_tag(struct logstore *s, const struct store_iter *it, enum logrow_tag tag,
-                    bool *ret_there, struct buf *error)
+                    bool *ret_there, struct error *error)
 {
     if (!store_iter_valid(it)) {
         int rc = store_iter_error(it);
@@ -266,7 +270,7 @@ static int scan_tag(struct logstore *s, const struct store_iter *it, enum logrow
 
 /* The index of the row that the iterator is at; 0 when it is past the rows of this tag. */
 static int scan_index(struct logstore *s, const struct store_iter *it, enum logrow_tag tag,
-                      uint64_t *ret_index, struct buf *error)
+                      uint64_t *ret_index, struct error *error)
 {
     bool there = false;
     int rc = scan_tag(s, it, tag, &there, error);
@@ -284,7 +288,7 @@ static int scan_index(struct logstore *s, const struct store_iter *it, enum logr
 
 /* The trimmed row of the iterator's moment. */
 static int scan_trimmed(struct logstore *s, struct store_iter *it,
-                        struct logrow_trimmed *ret_trimmed, struct buf *error)
+                        struct logrow_trimmed *ret_trimmed, struct error *error)
 {
     bool there = false;
     scan_seek(it, LOGROW_TRIMMED, 0);
@@ -302,7 +306,7 @@ static int scan_trimmed(struct logstore *s, struct store_iter *it,
 /* The highest index with a row of this tag, or `floor` when there is none above it. A binary search
  * by seeks, which does not read what is between. */
 static int find_last(struct logstore *s, struct store_iter *it, enum logrow_tag tag, uint64_t floor,
-                     uint64_t *ret_last, struct buf *error)
+                     uint64_t *ret_last, struct error *error)
 {
     uint64_t low = floor;       /* the highest one seen */
     uint64_t high = UINT64_MAX; /* none is at or above */
@@ -326,7 +330,7 @@ static int find_last(struct logstore *s, struct store_iter *it, enum logrow_tag 
 
 /* Collects all stop-signs. The last one says which engine runs. */
 static int scan_signs(struct logstore *s, struct store_iter *it, struct logstore_recovery *r,
-                      struct buf *error)
+                      struct error *error)
 {
     uint32_t capacity = 0;
     for (scan_seek(it, LOGROW_STOP_SIGN, 1);; store_iter_next(it)) {
@@ -349,7 +353,7 @@ static int scan_signs(struct logstore *s, struct store_iter *it, struct logstore
     }
 }
 
-static int load_cursors(struct logstore *s, struct buf *error)
+static int load_cursors(struct logstore *s, struct error *error)
 {
     struct store_iter *it = NULL;
     int rc = store_iter_new(s->store, &it);
@@ -375,7 +379,7 @@ static int load_cursors(struct logstore *s, struct buf *error)
 
 /* U2. It comes first, because anything else of a newer format may look like damage. Real damage is
  * left to those that read the rows. */
-static int check_format(struct logstore *s, struct buf *error)
+static int check_format(struct logstore *s, struct error *error)
 {
     static const enum logrow_tag tags[] = {LOGROW_STOP_SIGN, LOGROW_CONFIGURATION, LOGROW_WELCOME};
     struct store_iter *it = NULL;
@@ -399,13 +403,13 @@ static int check_format(struct logstore *s, struct buf *error)
     }
     store_iter_free(it);
     if (format > s->format_max) {
-        return TEXT_FAIL(error, ERR_VERSION, "%s: " FORMAT_LACKED, s->path, (unsigned) format,
-                         s->format_max);
+        return FAIL(error, ERR_VERSION, "%s: " FORMAT_LACKED, s->path, (unsigned) format,
+                    s->format_max);
     }
     return OK;
 }
 
-int logstore_load(struct logstore *s, bool condemned, struct buf *error)
+int logstore_load(struct logstore *s, bool condemned, struct error *error)
 {
     struct buf row;
     buf_init(&row, ROW_SIZE_MAX);
@@ -436,7 +440,7 @@ int logstore_load(struct logstore *s, bool condemned, struct buf *error)
 
 /* Decodes the entry under the iterator, with a value of its own. */
 static int scan_entry(struct logstore *s, const struct store_iter *it, uint64_t index,
-                      struct entry *ret_entry, struct buf *error)
+                      struct entry *ret_entry, struct error *error)
 {
     struct logrow_entry row;
     struct value *value = NULL;
@@ -465,7 +469,7 @@ uint64_t logstore_note(struct bytes key, struct bytes value)
 
 /* An entry that is only measured is not read again if the store has had it checked. */
 static int measure_entry(struct logstore *s, const struct store_iter *it, struct log_ruler *ruler,
-                         uint64_t index, struct buf *error)
+                         uint64_t index, struct error *error)
 {
     struct entry entry = {.epoch = store_iter_note(it) - 1};
     int rc = store_iter_note(it) != 0 ? OK : scan_entry(s, it, index, &entry, error);
@@ -479,7 +483,7 @@ static int measure_entry(struct logstore *s, const struct store_iter *it, struct
 
 /* Checks all entries and collects those from `from` on. */
 static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t from,
-                           struct logstore_recovery *r, struct buf *error)
+                           struct logstore_recovery *r, struct error *error)
 {
     struct entry_list list = {.count = 0};
     uint64_t expected = r->trimmed.index + 1;
@@ -520,7 +524,7 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
 }
 
 static int recover_promises(struct logstore *s, struct store_iter *it, uint64_t from,
-                            struct logstore_recovery *r, struct buf *error)
+                            struct logstore_recovery *r, struct error *error)
 {
     uint32_t capacity = 0;
     scan_seek(it, LOGROW_PROMISE, r->trimmed.index + 1);
@@ -545,7 +549,7 @@ static int recover_promises(struct logstore *s, struct store_iter *it, uint64_t 
 }
 
 int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery *ret_recovery,
-                     struct buf *error)
+                     struct error *error)
 {
     struct logstore_recovery r = {
         .written = s->at.written,

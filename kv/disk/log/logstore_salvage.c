@@ -5,15 +5,14 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore_internal.h"
 #include "kv/disk/store_internal.h"
 
-static void ignore_damage(void *ctx, struct bytes line)
+static void ignore_damage(void *ctx, const char *cause)
 {
     (void) ctx;
-    (void) line;
+    (void) cause;
 }
 
 /* Returns 0 for a row that has no index. */
@@ -42,7 +41,7 @@ static int add_rows(struct store *store, uint64_t trimmed, struct store_batch *b
 }
 
 /* Opens the store at `path` so that it shows whatever can be read. */
-static int open_remains(const char *path, struct store **ret_store, struct buf *error)
+static int open_remains(const char *path, struct store **ret_store, struct error *error)
 {
     const struct store_options options = {.read_only = true, .salvage.damage = ignore_damage};
     return store_open(&store_segments_ops, path, &options, ret_store, error);
@@ -99,25 +98,23 @@ static void borrow_rows(struct logstore *log, struct store *donor, const struct 
 
 static int borrow(struct logstore *log, const struct logstore_salvage_options *options)
 {
-    struct buf line;
+    struct error ignored = {0};
     int err = OK;
-    buf_init(&line, STORE_ERROR_MAX);
     for (uint32_t i = 0; i < options->donors_count && err == OK; i++) {
         struct store *donor = NULL;
-        buf_clear(&line);
-        if (open_remains(options->donors[i], &donor, &line) == OK) {
+        error_clear(&ignored);
+        if (open_remains(options->donors[i], &donor, &ignored) == OK) {
             store_batch_clear(log->batch);
             borrow_rows(log, donor, options->identity);
             err = store_write(log->store, log->batch, true);
         }
         store_close(donor);
     }
-    buf_release(&line);
     return err;
 }
 
 /* Lays the readable rows over those of a new log, which stand in for lost counters. */
-static int take_remains(struct logstore *log, struct buf *error)
+static int take_remains(struct logstore *log, struct error *error)
 {
     const struct logrow_key identity = logrow_key(LOGROW_IDENTITY, 0);
     struct store *remains = NULL;
@@ -129,25 +126,25 @@ static int take_remains(struct logstore *log, struct buf *error)
     store_batch_delete(log->batch, logrow_key_bytes(&identity));
     err = add_rows(remains, 0, log->batch);
     if (err != OK) {
-        text_add(error, "cannot read %s: %s", log->path, store_last_error(remains));
+        error_add(error, err, "cannot read %s: %s", log->path, store_last_error(remains));
     }
     store_close(remains);
     return err != OK ? err : store_write(log->store, log->batch, true);
 }
 
-static int check_table(struct logstore *log, struct buf *error)
+static int check_table(struct logstore *log, struct error *error)
 {
     struct buf row;
     buf_init(&row, LOGROW_CONFIGURATION_SIZE_MAX);
     const bool there = get_table(log->store, &row);
     buf_release(&row);
     return there ? OK
-                 : TEXT_FAIL(error, ERR_CORRUPT, "%s has lost the table of the initial members",
-                             log->path);
+                 : FAIL(error, ERR_CORRUPT, "%s has lost the table of the initial members",
+                        log->path);
 }
 
 int logstore_salvage(const char *path, const struct logstore_salvage_options *options,
-                     struct logstore **ret_log, struct buf *error)
+                     struct logstore **ret_log, struct error *error)
 {
     const struct identity placeholder = {.node = 1, .engine = ENGINE_RAFT, .name = "salvaged"};
     struct logstore *log = NULL;
@@ -167,7 +164,7 @@ int logstore_salvage(const char *path, const struct logstore_salvage_options *op
 }
 
 /* If the entry at `applied` is lost, the nearest one before it most likely has the same epoch. */
-int logstore_salvage_trim(struct logstore *log, uint64_t applied, struct buf *error)
+int logstore_salvage_trim(struct logstore *log, uint64_t applied, struct error *error)
 {
     struct logstore_recovery found;
     int err = logstore_recover(log, 1, &found, error);
@@ -183,7 +180,7 @@ int logstore_salvage_trim(struct logstore *log, uint64_t applied, struct buf *er
 }
 
 int logstore_salvage_save(struct logstore *log, const struct store_ops *rows, const char *path,
-                          struct buf *error)
+                          struct error *error)
 {
     const struct store_options options = {.create = true, .initial = log->batch};
     struct store *saved = NULL;

@@ -10,6 +10,7 @@
 #ifndef SYNOD_KV_DISK_LOG_LOGSTORE_SALVAGE_H
 #define SYNOD_KV_DISK_LOG_LOGSTORE_SALVAGE_H
 
+#include "base/error.h"
 #include "kv/disk/log/logstore.h"
 
 struct logstore_salvage_options {
@@ -24,15 +25,15 @@ struct logstore_salvage_options {
  * the caller closes. Errors: ERR_CORRUPT (a row is lost that no log can do without), and those of
  * logstore_open. */
 MUST_USE int logstore_salvage(const char *path, const struct logstore_salvage_options *options,
-                              struct logstore **ret_log, struct buf *error);
+                              struct logstore **ret_log, struct error *error);
 
 /* Trims a salvaged log up to the index that its node's state has applied, which may be after its
  * last entry. Errors: those of logstore_recover. */
-MUST_USE int logstore_salvage_trim(struct logstore *log, uint64_t applied, struct buf *error);
+MUST_USE int logstore_salvage_trim(struct logstore *log, uint64_t applied, struct error *error);
 
 /* Creates a log of the kind `rows` at `path`, with the contents of a salvaged one. After a crash it
  * is complete or not there. Errors: those of store_open. */
 MUST_USE int logstore_salvage_save(struct logstore *log, const struct store_ops *rows,
-                                   const char *path, struct buf *error);
+                                   const char *path, struct error *error);
 
 #endif

@@ -12,7 +12,6 @@
 #include "base/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/log/logstore_internal.h"
 #include "kv/disk/store_internal.h"
 
@@ -47,13 +46,13 @@ int logstore_tell_witness(struct logstore *s)
     return done ? OK : failed(s, s->witness);
 }
 
-static int explained(struct logstore *s, int rc, struct buf *error)
+static int explained(struct logstore *s, int rc, struct error *error)
 {
-    return TEXT_FAIL(error, rc, "%s; %s", logstore_last_error(s), store_remedy(rc));
+    return STORE_FAIL(error, rc, "%s", logstore_last_error(s));
 }
 
 int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,
-                     struct buf *error)
+                     struct error *error)
 {
     struct hard_state hard;
     uint8_t bytes[WITNESS_SIZE];

@@ -16,7 +16,6 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "base/version.h"
 #include "kv/disk/direct_io.h"
 #include "kv/disk/remedy.h"
@@ -332,20 +331,20 @@ static int create_files(struct segments *g, const struct segments_options *optio
 }
 
 /* Makes a line of what was noted. */
-static int explain(const struct segments *g, const char *path, int rc, struct buf *error)
+static int explain(const struct segments *g, const char *path, int rc, struct error *error)
 {
     if (rc != OK) {
-        text_add(error, "cannot open %s: %s; %s", path, store_last_error(g->owner),
-                 rc == ERR_CORRUPT    ? REMEDY
-                 : rc == ERR_VERSION  ? store_remedy(rc)
-                 : rc == ERR_NO_SPACE ? "free space on that file system"
-                                      : "check the disk and the kernel log");
+        error_add(error, rc, "cannot open %s: %s", path, store_last_error(g->owner));
+        error_set_default_advice(error, rc == ERR_CORRUPT    ? REMEDY
+                                        : rc == ERR_VERSION  ? store_remedy(rc)
+                                        : rc == ERR_NO_SPACE ? "free space on that file system"
+                                                             : "check the disk and the kernel log");
     }
     return rc;
 }
 
 int segments_open(const char *path, const struct segments_options *options,
-                  struct segments **ret_segments, struct buf *error)
+                  struct segments **ret_segments, struct error *error)
 {
     struct segments *g = xcalloc(1, sizeof *g);
     g->owner = options->owner;

@@ -19,6 +19,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/error.h"
 #include "kv/disk/store.h"
 
 #define SEGMENTS_MARKER "SEGMENTS"
@@ -64,7 +65,7 @@ struct segments_options {
  * Damage before those is no error.
  * Errors: those of store_open. */
 MUST_USE int segments_open(const char *path, const struct segments_options *options,
-                           struct segments **ret_segments, struct buf *error);
+                           struct segments **ret_segments, struct error *error);
 void segments_close(struct segments *g); /* NULL is legal */
 
 /* The position of the next record. Appender's thread. */
@@ -88,7 +89,7 @@ MUST_USE int segments_read(const struct segments *g, struct segments_window *w,
                            struct segments_place place, struct buf *out);
 
 /* As store_scrub, for the records to keep. Appends must hold the write_lock of the owner. */
-MUST_USE int segments_scrub(struct segments *g, uint64_t *bytes, struct buf *error);
+MUST_USE int segments_scrub(struct segments *g, uint64_t *bytes, struct error *error);
 
 /* Leaves an empty one. */
 void segments_window_release(struct segments_window *w);

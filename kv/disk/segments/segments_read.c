@@ -13,7 +13,6 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/direct_io.h"
 #include "kv/disk/segments/segments_internal.h"
 #include "kv/disk/store_dir.h"
@@ -147,7 +146,7 @@ static int scrub_sectors(struct segments *view, uint64_t from, uint64_t to)
 
 /* The next piece. It reads through a copy of `g`, so that what it finds is no error of the store.
  * Unless appends wait meanwhile, they may overwrite what it reads. */
-static int scrub_piece(struct segments *g, bool appends_wait, uint64_t *bytes, struct buf *error)
+static int scrub_piece(struct segments *g, bool appends_wait, uint64_t *bytes, struct error *error)
 {
     struct store notes;
     store_base_init(&notes, NULL);
@@ -168,13 +167,13 @@ static int scrub_piece(struct segments *g, bool appends_wait, uint64_t *bytes, s
     if (rc == OK) {
         g->scrub_at = to;
     } else {
-        text_add(error, "%s: %s", store_dir_path(g->dir), store_last_error(&notes));
+        error_add(error, rc, "%s: %s", store_dir_path(g->dir), store_last_error(&notes));
     }
     store_base_release(&notes);
     return rc;
 }
 
-int segments_scrub(struct segments *g, uint64_t *bytes, struct buf *error)
+int segments_scrub(struct segments *g, uint64_t *bytes, struct error *error)
 {
     int rc = scrub_piece(g, false, bytes, NULL);
     rc = rc == OK ? OK : scrub_piece(g, true, bytes, error);
@@ -376,20 +375,19 @@ int segments_scan(struct segments *g, const struct segments_options *options)
 int segments_salvage(struct segments *g, const struct segments_options *options)
 {
     struct segments_window w = {0};
-    struct buf line;
+    struct error error = {0};
     int rc = OK;
-    buf_init(&line, STORE_ERROR_MAX);
     options->forget(g->owner);
     for (g->end = g->file_first * g->file_sectors; (rc = find_record(g, &w)) == OK; g->end++) {
         store_base_forget(g->owner);
         rc = scan_records(g, &w, options);
         rc = rc == OK ? scan_rest(g, &w) : rc;
-        text_add(&line, "cannot open %s: %s", store_dir_path(g->dir), store_last_error(g->owner));
-        if (!store_salvaged(&options->salvage, rc, &line)) {
+        error_add(&error, rc, "cannot open %s: %s", store_dir_path(g->dir),
+                  store_last_error(g->owner));
+        if (!store_salvaged(&options->salvage, rc, &error)) {
             break;
         }
     }
-    buf_release(&line);
     segments_window_release(&w);
     return rc == ERR_CORRUPT ? OK : rc;
 }

@@ -269,7 +269,7 @@ static void store_segments_close(struct store *base)
 }
 
 static int store_segments_open(const char *path, const struct store_options *options,
-                               struct store **ret_store, struct buf *error)
+                               struct store **ret_store, struct error *error)
 {
     struct store_segments *s = xcalloc(1, sizeof *s);
     store_base_init(&s->base, &store_segments_ops);
@@ -309,7 +309,7 @@ static uint64_t store_segments_disk_size(struct store *base)
     return segments_disk_size(segments_of(base)->segments);
 }
 
-static int store_segments_scrub(struct store *base, uint64_t *bytes, struct buf *error)
+static int store_segments_scrub(struct store *base, uint64_t *bytes, struct error *error)
 {
     struct store_segments *s = segments_of(base);
     int rc = segments_scrub(s->segments, bytes, error);

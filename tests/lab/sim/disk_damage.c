@@ -19,7 +19,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_internal.h"
 #include "tests/lab/sim/disk_internal.h"
@@ -33,40 +32,40 @@ enum {
 
 /* ---- opening ---- */
 
-static int bad(struct buf *error, const char *path, const char *what)
+static int bad(struct error *error, const char *path, const char *what)
 {
-    return TEXT_FAIL(error, ERR_CORRUPT, "%s is damaged: %s; " REMEDY, path, what);
+    return STORE_FAIL(error, ERR_CORRUPT, "%s is damaged: %s", path, what);
 }
 
 /* As check_logs in kv/disk/leveldb/leveldb_check.c, from the newest file to the oldest. */
-static int check_wals(const struct sim_files *f, const char *path, struct buf *error)
+static int check_wals(const struct sim_files *f, const char *path, struct error *error)
 {
     bool newer_written = false;
     if (f->wals[0].lost) {
-        return TEXT_FAIL(error, ERR_CORRUPT,
-                         "%s is damaged: write-ahead file %06" PRIu64 ".log is missing; " REMEDY,
-                         path, f->wals[0].number);
+        return STORE_FAIL(error, ERR_CORRUPT,
+                          "%s is damaged: write-ahead file %06" PRIu64 ".log is missing", path,
+                          f->wals[0].number);
     }
     for (uint32_t i = f->wals_count; i > 0; i--) {
         const struct sim_wal *w = &f->wals[i - 1];
         if (w->damaged) {
-            return TEXT_FAIL(error, ERR_CORRUPT,
-                             "%s/%06" PRIu64 ".log is damaged at offset %" PRIu64
-                             ": the checksum of a record differs; " REMEDY,
-                             path, w->number, w->damaged_at);
+            return STORE_FAIL(error, ERR_CORRUPT,
+                              "%s/%06" PRIu64 ".log is damaged at offset %" PRIu64 ": the "
+                              "checksum of a record differs",
+                              path, w->number, w->damaged_at);
         }
         if (sim_wal_torn(w) && newer_written) {
-            return TEXT_FAIL(error, ERR_CORRUPT,
-                             "%s/%06" PRIu64 ".log is damaged: it ends in an incomplete record "
-                             "though writing went on in a newer file; " REMEDY,
-                             path, w->number);
+            return STORE_FAIL(error, ERR_CORRUPT,
+                              "%s/%06" PRIu64 ".log is damaged: it ends in an incomplete record "
+                              "though writing went on in a newer file",
+                              path, w->number);
         }
         newer_written = newer_written || w->count > 0;
     }
     return OK;
 }
 
-int sim_files_check(const struct sim_files *f, const char *path, struct buf *error)
+int sim_files_check(const struct sim_files *f, const char *path, struct error *error)
 {
     if (f->current_lost) {
         return bad(error, path, "its file CURRENT is missing");

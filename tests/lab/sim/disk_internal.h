@@ -8,6 +8,7 @@
 #ifndef SYNOD_TESTS_LAB_SIM_DISK_INTERNAL_H
 #define SYNOD_TESTS_LAB_SIM_DISK_INTERNAL_H
 
+#include "base/error.h"
 #include "base/list.h"
 #include "base/rng.h"
 #include "tests/lab/sim/disk.h"
@@ -173,7 +174,7 @@ uint64_t sim_files_size(const struct sim_files *f);
 /* ---- disk_damage.c ---- */
 
 /* What kv/disk/store_dir, leveldb_check and LevelDB say when the files are opened. */
-MUST_USE int sim_files_check(const struct sim_files *f, const char *path, struct buf *error);
+MUST_USE int sim_files_check(const struct sim_files *f, const char *path, struct error *error);
 
 bool sim_db_flip(struct sim_db *db, enum sim_class class); /* false: no byte of that kind */
 bool sim_db_lose(struct sim_db *db, enum sim_class class); /* false: no such file */

@@ -15,7 +15,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "kv/disk/store_internal.h"
 #include "tests/lab/sim/disk_internal.h"
 
@@ -92,23 +91,23 @@ static int make_calls(struct sim_disk *d)
     return rc;
 }
 
-static int open_failed(const char *what, const char *path, int rc, struct buf *error)
+static int open_failed(const char *what, const char *path, int rc, struct error *error)
 {
-    return TEXT_FAIL(error, rc, "cannot %s %s: IO error: %s; %s", what, path, text_of(rc),
-                     rc == ERR_NO_SPACE ? "free space on that file system, then start again"
-                                        : "check the disk and the kernel log");
+    return FAIL_ADVISE(error, rc, CAUSE("cannot %s %s: IO error: %s", what, path, text_of(rc)),
+                       ADVICE("%s", rc == ERR_NO_SPACE
+                                        ? "free space on that file system, then start again"
+                                        : "check the disk and the kernel log"));
 }
 
 /* A new database under its name, whole or not at all (D4). */
 static int db_create(struct sim_disk *d, const char *path, const struct store_options *options,
-                     struct sim_db **ret_db, struct buf *error)
+                     struct sim_db **ret_db, struct error *error)
 {
     struct sim_db *db = sim_disk_db_at(d, path, true);
     if (db->exists) {
-        return TEXT_FAIL(error, ERR_EXISTS,
-                         "cannot create %s: something is there already; start the node without "
-                         "creating it",
-                         path);
+        return FAIL_ADVISE(error, ERR_EXISTS,
+                           CAUSE("cannot create %s: something is there already", path),
+                           ADVICE("start the node without creating it"));
     }
     int rc = make_calls(d);
     if (rc != OK) {
@@ -124,16 +123,19 @@ static int db_create(struct sim_disk *d, const char *path, const struct store_op
     return OK;
 }
 
-static int db_find(struct sim_disk *d, const char *path, struct sim_db **ret_db, struct buf *error)
+static int db_find(struct sim_disk *d, const char *path, struct sim_db **ret_db,
+                   struct error *error)
 {
     struct sim_db *db = sim_disk_db_at(d, path, false);
     if (db == NULL || !db->exists) {
-        return TEXT_FAIL(error, ERR_NOT_FOUND,
-                         "cannot open %s: there is no such directory; check the path", path);
+        return FAIL_ADVISE(error, ERR_NOT_FOUND,
+                           CAUSE("cannot open %s: there is no such directory", path),
+                           ADVICE("check the path"));
     }
     if (db->open) {
-        return TEXT_FAIL(error, ERR_LOCKED,
-                         "cannot open %s: it is used by a running process; stop it", path);
+        return FAIL_ADVISE(error, ERR_LOCKED,
+                           CAUSE("cannot open %s: it is used by a running process", path),
+                           ADVICE("stop it"));
     }
     int rc = sim_files_check(&db->files, path, error);
     if (rc != OK) {
@@ -149,7 +151,7 @@ static int db_find(struct sim_disk *d, const char *path, struct sim_db **ret_db,
 }
 
 static int sim_store_open(const char *path, const struct store_options *options,
-                          struct store **ret_store, struct buf *error)
+                          struct store **ret_store, struct error *error)
 {
     struct sim_disk *d = options->device;
     struct sim_db *db = NULL;
@@ -196,15 +198,16 @@ static void sim_store_close(struct store *base)
     free(s);
 }
 
-static int sim_store_destroy(const char *path, void *device, struct buf *error)
+static int sim_store_destroy(const char *path, void *device, struct error *error)
 {
     struct sim_db *db = sim_disk_db_at(device, path, false);
     if (db == NULL || !db->exists) {
         return OK;
     }
     if (db->open) {
-        return TEXT_FAIL(error, ERR_LOCKED,
-                         "cannot delete %s: it is used by a running process; stop it", path);
+        return FAIL_ADVISE(error, ERR_LOCKED,
+                           CAUSE("cannot delete %s: it is used by a running process", path),
+                           ADVICE("stop it"));
     }
     sim_db_forget(db);
     db->deleted = true;

@@ -34,8 +34,6 @@
 #include "tests/lab/sim/sim.h"
 #include "tests/lab/sim/sim_link.h"
 
-enum { ERROR_MAX = 1024 }; /* bytes of a line about a failure */
-
 enum event_kind {
     EVENT_WAKE,     /* a node's deadline */
     EVENT_MESSAGE,  /* one arrives that is not part of a link's stream */

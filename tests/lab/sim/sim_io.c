@@ -280,10 +280,7 @@ static void snapshot_jobs_free(struct node *n)
 
 static int snapshot_perform(struct node *n, struct snapshot_job *job)
 {
-    struct buf error;
-    buf_init(&error, ERROR_MAX);
-    node_snapshot_run(&n->data, job, &error);
-    buf_release(&error);
+    node_snapshot_run(&n->data, job, NULL);
     return job->err;
 }
 

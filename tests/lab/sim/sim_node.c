@@ -231,7 +231,7 @@ static bool disk_has(void *ctx, const char *path)
 }
 
 static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
-                    struct buf *error)
+                    struct error *error)
 {
     struct node *n = ctx;
     (void) path;
@@ -243,7 +243,7 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     return OK;
 }
 
-static int set_aside(void *ctx, const char *path, struct buf *error)
+static int set_aside(void *ctx, const char *path, struct error *error)
 {
     struct node *n = ctx;
     (void) error;
@@ -253,7 +253,8 @@ static int set_aside(void *ctx, const char *path, struct buf *error)
 }
 
 /* What the disk holds, told to the observer before the node says a word. */
-static int observe(struct sim *sim, struct node *n, const struct node_data *data, struct buf *error)
+static int observe(struct sim *sim, struct node *n, const struct node_data *data,
+                   struct error *error)
 {
     struct logstore_recovery all = {0};
     int err = logstore_recover(data->log, 1, &all, error);
@@ -367,12 +368,11 @@ static void judge(struct sim *sim, struct node *n, int err, const char *where, c
     }
 }
 
-static void does_not_start(struct sim *sim, struct node *n, int err, struct buf *error)
+static void does_not_start(struct sim *sim, struct node *n, int err, struct error *error)
 {
     sim_disk_kill(n->disk);
     run_note(sim->run, n->number, "does not start");
-    ERR_IGNORE(buf_append(error, (const uint8_t *) "", 1)); /* ends the text */
-    judge(sim, n, err, "start", error->size == 0 ? "" : (const char *) error->data);
+    judge(sim, n, err, "start", error_line(error).text);
 }
 
 void sim_node_start(struct sim *sim, struct node *n)
@@ -380,7 +380,7 @@ void sim_node_start(struct sim *sim, struct node *n)
     struct replica_options options;
     struct identity identity;
     struct node_data data = {0};
-    struct buf error;
+    struct error error = {0};
     if (n->replica != NULL || run_over(sim->run)) {
         return;
     }
@@ -388,7 +388,6 @@ void sim_node_start(struct sim *sim, struct node *n)
         sim_member_apply(sim, n);
         return;
     }
-    buf_init(&error, ERROR_MAX);
     n->life++;
     options_fill(sim, n, &options);
     const struct node_data_options open = data_options(sim, n, &options, &identity);
@@ -413,7 +412,6 @@ void sim_node_start(struct sim *sim, struct node *n)
         node_data_close(&data); /* before the disk is as after the death of a process */
         does_not_start(sim, n, err, &error);
     }
-    buf_release(&error);
 }
 
 void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *answer,
@@ -421,8 +419,7 @@ void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *ans
 {
     struct replica_options options;
     struct identity identity;
-    struct buf error;
-    buf_init(&error, ERROR_MAX);
+    struct error error = {0};
     options_fill(sim, n, &options);
     const struct node_data_options open = data_options(sim, n, &options, &identity);
     sim_disk_wipe(n->disk); /* what an earlier attempt has left */
@@ -440,7 +437,6 @@ void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *ans
     } else {
         does_not_start(sim, n, err, &error);
     }
-    buf_release(&error);
 }
 
 /* Stop. */
