@@ -16,6 +16,7 @@
 
 #define REFUSAL_ETCD "etcdserver: "
 #define REFUSAL_NO_LEADER REFUSAL_ETCD "no leader"
+#define REFUSAL_TIMEOUT REFUSAL_ETCD "request timed out"
 #define REFUSAL_LEARNER REFUSAL_ETCD "rpc not supported for learner"
 #define REFUSAL_AUTH_OFF REFUSAL_ETCD "authentication is not enabled"
 #define REFUSAL_LOGIN REFUSAL_ETCD "authentication failed, invalid user ID or password"

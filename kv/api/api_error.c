@@ -78,7 +78,7 @@ static const struct {
      {GRPC_UNAVAILABLE,
       "synod: this node has given the call up, because the client read too slowly or the node "
       "takes over the state of a peer; ask again"}},
-    {ERR_TIMEOUT, {GRPC_UNAVAILABLE, "etcdserver: request timed out"}},
+    {ERR_TIMEOUT, {GRPC_UNAVAILABLE, REFUSAL_TIMEOUT}},
     {ERR_SESSION_EXPIRED,
      {GRPC_FAILED_PRECONDITION,
       REFUSAL_SESSION ": begin a new one with sequence 1; whether the request was applied "

@@ -112,10 +112,20 @@ enum client_outcome {
     CLIENT_TIMED_OUT,   /* no answer in time; `unknown` says whether a write may be applied */
 };
 
+/* What went wrong on the way to the server, for callers that treat some causes differently. */
+enum client_failure {
+    CLIENT_FAILURE_OTHER,     /* none of the following, or the text is the server's */
+    CLIENT_FAILURE_NO_ANSWER, /* one attempt got no answer within attempt_ms */
+    CLIENT_FAILURE_TIMEOUT,   /* the connection, or the attempt to make it, timed out */
+    CLIENT_FAILURE_TLS,       /* the two ends disagree about TLS or a certificate */
+    CLIENT_FAILURE_NOT_GRPC,  /* the program at the endpoint does not speak gRPC */
+};
+
 /* Borrowed for the callback, but for what a reference is taken of. */
 struct client_result {
     uint8_t outcome; /* enum client_outcome */
     bool unknown;    /* a write that may be applied, now or later */
+    uint8_t failure; /* enum client_failure: what `text` says */
     int status; /* enum grpc_status: the server's last word, or Unavailable, DeadlineExceeded */
     const char *text;     /* never NULL: the server's, or what went wrong on the way */
     struct blob *message; /* CLIENT_OK: the answer; else, and at the end of a stream, NULL */

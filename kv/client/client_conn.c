@@ -56,7 +56,7 @@ struct client_conn {
     struct list sockets;
 };
 
-static void try_address(struct client_conn *c, const char *reason);
+static void try_address(struct client_conn *c, enum client_failure failure, const char *reason);
 
 /* ---- Names ---- */
 
@@ -178,7 +178,8 @@ void client_conn_close(struct client_conn *c)
 }
 
 /* The attempt or the connection ended. */
-static void go_down(struct client_conn *c, const char *format, const char *detail)
+static void go_down(struct client_conn *c, enum client_failure failure, const char *format,
+                    const char *detail)
 {
     char reason[REASON_MAX];
     bool was_up = c->state == CONN_UP && !c->rejected;
@@ -192,7 +193,7 @@ static void go_down(struct client_conn *c, const char *format, const char *detai
     }
     c->state = CONN_IDLE;
     c->options.on_event(c->options.ctx);
-    c->options.on_down(c->options.ctx, was_up, reason);
+    c->options.on_down(c->options.ctx, was_up, failure, reason);
 }
 
 /* ---- Bytes ---- */
@@ -200,14 +201,25 @@ static void go_down(struct client_conn *c, const char *format, const char *detai
 static void socket_flush(struct conn_socket *s);
 
 /* The socket broke: the connection is down if it was its current one. */
-static void socket_broke(struct conn_socket *s, const char *format, const char *detail)
+static void socket_broke(struct conn_socket *s, enum client_failure failure, const char *format,
+                         const char *detail)
 {
     struct client_conn *c = s->conn;
     if (c->current == s) {
-        go_down(c, format, detail);
+        go_down(c, failure, format, detail);
     } else {
         socket_close(s);
     }
+}
+
+static enum client_failure failure_of(int uv_status)
+{
+    return uv_status == UV_ETIMEDOUT ? CLIENT_FAILURE_TIMEOUT : CLIENT_FAILURE_OTHER;
+}
+
+static void socket_lost(struct conn_socket *s, int uv_status)
+{
+    socket_broke(s, failure_of(uv_status), "connection lost: %s", uv_strerror(uv_status));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
@@ -233,7 +245,7 @@ static bool socket_open_bytes(struct conn_socket *s, struct bytes *in)
     }
     if (reason != NULL) {
         s->conn->rejected = s->held;
-        socket_broke(s, "%s", reason);
+        socket_broke(s, CLIENT_FAILURE_TLS, "%s", reason);
     }
     return reason == NULL;
 }
@@ -245,12 +257,12 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
         return;
     }
     if (size == UV_EOF) {
-        socket_broke(s, "the server closed the connection%s",
+        socket_broke(s, CLIENT_FAILURE_OTHER, "the server closed the connection%s",
                      s->held ? " at once, as a node's peer port does" : "");
         return;
     }
     if (size < 0) {
-        socket_broke(s, "connection lost: %s", uv_strerror((int) size));
+        socket_lost(s, (int) size);
         return;
     }
     struct bytes in = bytes_of(read->base, (size_t) size);
@@ -265,7 +277,8 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
     int err = grpc_feed(s->grpc, in);
     if (err != OK) {
         socket_flush(s); /* what the server should hear about it */
-        socket_broke(s, "%s", "the server there does not speak gRPC (HTTP/2)");
+        socket_broke(s, CLIENT_FAILURE_NOT_GRPC, "%s",
+                     "the server there does not speak gRPC (HTTP/2)");
     }
 }
 
@@ -278,7 +291,7 @@ static void on_written(uv_write_t *write, int status)
         return;
     }
     if (status < 0) {
-        socket_broke(s, "connection lost: %s", uv_strerror(status));
+        socket_lost(s, status);
         return;
     }
     if (s->tls == NULL) {
@@ -323,7 +336,7 @@ static void socket_flush(struct conn_socket *s)
         s->write.data = s;
         n = uv_write(&s->write, (uv_stream_t *) &s->tcp, &b, 1, on_written);
         if (n < 0) {
-            socket_broke(s, "connection lost: %s", uv_strerror(n));
+            socket_lost(s, n);
             return;
         }
         s->writing = out.size;
@@ -337,7 +350,8 @@ void client_conn_flush(struct client_conn *c)
         struct conn_socket *s = list_entry(node, struct conn_socket, node);
         socket_flush(s);
         if (!s->closing && s->grpc != NULL && grpc_finished(s->grpc)) {
-            socket_broke(s, "%s", "the server ended the connection, or does not speak gRPC");
+            socket_broke(s, CLIENT_FAILURE_NOT_GRPC, "%s",
+                         "the server ended the connection, or does not speak gRPC");
         } else if (s != c->current && s->grpc != NULL && s->writing == 0 &&
                    grpc_calls(s->grpc) == 0) {
             socket_close(s); /* sent away, and its calls have ended */
@@ -397,13 +411,13 @@ static void connected(struct conn_socket *s)
     int err = grpc_new_client(&callbacks, &c->options.limits, c->name, &s->grpc);
 
     if (err != OK) {
-        go_down(c, "%s", err_text(err));
+        go_down(c, CLIENT_FAILURE_OTHER, "%s", err_text(err));
         return;
     }
     ERR_IGNORE(uv_tcp_nodelay(&s->tcp, 1)); /* only slower without */
     err = uv_read_start((uv_stream_t *) &s->tcp, on_alloc, on_read);
     if (err < 0) {
-        go_down(c, "cannot read: %s", uv_strerror(err));
+        go_down(c, CLIENT_FAILURE_OTHER, "cannot read: %s", uv_strerror(err));
         return;
     }
     if (c->options.tls != NULL) {
@@ -436,7 +450,7 @@ static void on_connect(uv_connect_t *connect, int status)
         return;
     }
     socket_close(s);
-    try_address(c, uv_strerror(status));
+    try_address(c, failure_of(status), uv_strerror(status));
 }
 
 static void on_timeout(uv_timer_t *timer)
@@ -445,15 +459,16 @@ static void on_timeout(uv_timer_t *timer)
     if (c->state == CONN_RESOLVING) {
         /* The state stays, so that no second lookup begins; a late answer still counts. */
         c->options.on_event(c->options.ctx);
-        c->options.on_down(c->options.ctx, false, "resolving the name takes too long");
+        c->options.on_down(c->options.ctx, false, CLIENT_FAILURE_OTHER,
+                           "resolving the name takes too long");
         return;
     }
     socket_close(c->current);
-    try_address(c, "connecting timed out");
+    try_address(c, CLIENT_FAILURE_TIMEOUT, "connecting timed out");
 }
 
 /* Tries the addresses that are left; `reason` is why the one before did not do. */
-static void try_address(struct client_conn *c, const char *reason)
+static void try_address(struct client_conn *c, enum client_failure failure, const char *reason)
 {
     while (c->tried < c->addresses.count) {
         const struct sockaddr *address = (const struct sockaddr *) &c->addresses.at[c->tried++];
@@ -471,9 +486,10 @@ static void try_address(struct client_conn *c, const char *reason)
             return;
         }
         socket_close(s);
+        failure = failure_of(rv);
         reason = uv_strerror(rv);
     }
-    go_down(c, "%s", reason);
+    go_down(c, failure, "%s", reason);
 }
 
 static void on_resolved(void *ctx, const struct addresses *addresses)
@@ -483,7 +499,7 @@ static void on_resolved(void *ctx, const struct addresses *addresses)
     c->addresses = *addresses;
     c->tried = 0;
     c->state = CONN_CONNECTING;
-    try_address(c, addresses->why);
+    try_address(c, CLIENT_FAILURE_OTHER, addresses->why);
 }
 
 void client_conn_connect(struct client_conn *c)

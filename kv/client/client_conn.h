@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "kv/client/client.h"
 #include "net/http/grpc.h"
 
 struct uv_loop_s;
@@ -29,7 +30,7 @@ struct client_conn_options {
     struct grpc_callbacks grpc; /* of every connection made; on_goaway is this module's */
     void (*on_up)(void *ctx);
     /* It could not be made, or is gone; the text is borrowed. Calls on it have ended or end now. */
-    void (*on_down)(void *ctx, bool was_up, const char *reason);
+    void (*on_down)(void *ctx, bool was_up, enum client_failure failure, const char *reason);
     /* Comes with each of the above, and whenever client_conn_flush may have new work. */
     void (*on_event)(void *ctx);
     void (*on_closed)(void *ctx);

@@ -90,6 +90,7 @@ struct client_server {
     bool silent;                    /* a call has timed out there, and no message has come since */
     uint32_t failures;              /* to connect, in a row */
     char reason[CLIENT_REASON_MAX]; /* why the last connection ended */
+    uint8_t failure;                /* the enum client_failure of `reason` */
     struct timer retry;             /* set: no attempt to connect before it fires */
 };
 
@@ -145,7 +146,7 @@ void client_op_finish(struct client_op *op, uint8_t outcome, bool unknown);
 void client_op_drop(struct client_op *op);
 void client_op_free(struct client_op *op);
 /* What its result will say; a longer text is cut. */
-void client_op_text(struct client_op *op, struct bytes text);
+void client_op_text(struct client_op *op, enum client_failure failure, struct bytes text);
 /* Takes the name away from a write: the next attempt gets another one. */
 void client_op_rename(struct client_op *op);
 
@@ -185,7 +186,7 @@ void client_op_timed_out(struct client_op *op);
 
 /* Callbacks of connections; ctx is a struct client_server. */
 void client_on_up(void *ctx);
-void client_on_down(void *ctx, bool was_up, const char *reason);
+void client_on_down(void *ctx, bool was_up, enum client_failure failure, const char *reason);
 /* Callbacks of gRPC; the call's user pointer is a struct client_op, or NULL: not wanted any more.
  */
 void client_on_message(void *ctx, struct grpc *g, uint32_t call, struct blob *message);

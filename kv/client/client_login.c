@@ -102,7 +102,8 @@ static void on_login(void *ctx, const struct client_result *result)
         bool malformed = result->outcome == CLIENT_OK;
         op->result.endpoint = op->endpoint;
         op->result.status = malformed ? GRPC_INTERNAL : result->status;
-        client_op_text(op, bytes_str(malformed ? "the login's answer is malformed" : result->text));
+        client_op_text(op, malformed ? CLIENT_FAILURE_OTHER : result->failure,
+                       bytes_str(malformed ? "the login's answer is malformed" : result->text));
         if (result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
             malformed) {
             client_op_finish(op, CLIENT_REFUSED, false);
@@ -141,7 +142,7 @@ void client_op_token_refused(struct client_op *op)
     if (!op->maybe) {
         client_op_rename(op); /* the session may keep the refusal as its answer */
     }
-    op->text[0] = '\0';
+    client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str(""));
     op->login++;
     client_op_submit(op);
 }

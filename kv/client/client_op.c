@@ -77,13 +77,14 @@ void client_op_free(struct client_op *op)
     spare_free(op);
 }
 
-void client_op_text(struct client_op *op, struct bytes text)
+void client_op_text(struct client_op *op, enum client_failure failure, struct bytes text)
 {
     size_t size = text.size < CLIENT_TEXT_MAX - 1 ? text.size : CLIENT_TEXT_MAX - 1;
     if (size > 0) {
         memcpy(op->text, text.data, size);
     }
     op->text[size] = '\0';
+    op->result.failure = (uint8_t) failure;
 }
 
 /* What the answer says of the server; at once, for the failures that arrive with it. */

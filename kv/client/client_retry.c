@@ -9,7 +9,7 @@
 #include "kv/client/client_internal.h"
 #include "proto/refusal.h"
 
-static void connect_failed(struct client_op *op, const char *reason);
+static void connect_failed(struct client_op *op, enum client_failure failure, const char *reason);
 
 /* ---- Failures ---- */
 
@@ -145,7 +145,7 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     op->result.status = status;
     if (refused && client_conn_rejected(e->conn) && !op->late) {
         op->result.attempts--; /* it never left */
-        connect_failed(op, e->reason);
+        connect_failed(op, e->failure, e->reason);
         return;
     }
     if (status == GRPC_OK && (op->result.message != NULL || op->state == OP_STREAMING)) {
@@ -154,16 +154,16 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
     }
     blob_unref(op->result.message);
     op->result.message = NULL;
-    client_op_text(op, text);
+    client_op_text(op, grpc_is_foreign(g) ? CLIENT_FAILURE_NOT_GRPC : CLIENT_FAILURE_OTHER, text);
     if (status == GRPC_UNAVAILABLE && client_conn_grpc(e->conn) != g && e->reason[0] != '\0') {
-        client_op_text(op, bytes_str(e->reason)); /* says more than "lost" */
+        client_op_text(op, e->failure, bytes_str(e->reason)); /* says more than "lost" */
     }
     if (op->state == OP_STREAMING) {
         prefer_next(e);
         client_op_finish(op, CLIENT_REFUSED, false);
     } else if (status == GRPC_OK) {
         op->result.status = GRPC_INTERNAL;
-        client_op_text(op, bytes_str("the answer has no message"));
+        client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("the answer has no message"));
         client_op_finish(op, CLIENT_REFUSED, op->request.write);
     } else if (status == GRPC_UNAVAILABLE || refused) {
         attempt_failed(op, refused);
@@ -184,7 +184,7 @@ void client_op_attempt_timed_out(struct client_op *op)
     grpc_call_set_user(op->grpc, op->grpc_call, NULL);
     grpc_cancel(op->grpc, op->grpc_call);
     op->grpc = NULL;
-    client_op_text(op, bytes_str("no answer"));
+    client_op_text(op, CLIENT_FAILURE_NO_ANSWER, bytes_str("no answer"));
     op->result.status = GRPC_DEADLINE_EXCEEDED;
     attempt_failed(op, false);
 }
@@ -206,10 +206,11 @@ void client_op_timed_out(struct client_op *op)
     if (at_login && op->text[0] == '\0') {
         op->result.endpoint = op->endpoint;
         op->result.status = GRPC_DEADLINE_EXCEEDED;
-        client_op_text(op, bytes_str("no answer to the login"));
+        client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("no answer to the login"));
     } else if (op->text[0] == '\0') {
-        client_op_text(op, bytes_str(reached ? "no answer" : "no connection"));
-    } else if (op->state == OP_SENT && strcmp(op->text, "no answer") != 0) {
+        client_op_text(op, CLIENT_FAILURE_OTHER,
+                       bytes_str(reached ? "no answer" : "no connection"));
+    } else if (op->state == OP_SENT && op->result.failure != CLIENT_FAILURE_NO_ANSWER) {
         memcpy(before, op->text, sizeof before);
         /* The last try stands last: the result names its endpoint. A longer text is cut. */
         (void) snprintf(op->text, CLIENT_TEXT_MAX, "an earlier try: %.400s; the last: no answer",
@@ -239,7 +240,7 @@ void client_on_up(void *ctx)
 }
 
 /* A call that waited for a connection that cannot be made goes on to the next endpoint. */
-static void connect_failed(struct client_op *op, const char *reason)
+static void connect_failed(struct client_op *op, enum client_failure failure, const char *reason)
 {
     const struct client *c = op->client;
     uint32_t all = UINT32_MAX >> (32 - c->servers_count);
@@ -250,7 +251,7 @@ static void connect_failed(struct client_op *op, const char *reason)
     if (op->result.attempts == 0 || op->result.endpoint == op->endpoint) {
         op->result.endpoint = op->endpoint;
         op->result.status = GRPC_UNAVAILABLE;
-        client_op_text(op, bytes_str(reason));
+        client_op_text(op, failure, bytes_str(reason));
     }
     if (op->probe || (op->result.attempts == 0 && (op->unreachable & wanted) == wanted)) {
         client_op_finish(op, CLIENT_UNREACHABLE, false);
@@ -259,7 +260,7 @@ static void connect_failed(struct client_op *op, const char *reason)
     client_op_submit(op);
 }
 
-void client_on_down(void *ctx, bool was_up, const char *reason)
+void client_on_down(void *ctx, bool was_up, enum client_failure failure, const char *reason)
 {
     struct client_server *e = ctx;
     struct client *c = e->client;
@@ -270,10 +271,12 @@ void client_on_down(void *ctx, bool was_up, const char *reason)
     client_timer(c, &e->retry, client_backoff_us(c, was_up ? 0 : e->failures));
     e->failures += !was_up;
     (void) snprintf(e->reason, sizeof e->reason, "%s", reason); /* a longer one is cut */
+    e->failure = (uint8_t) failure;
     prefer_next(e);
     list_init(&waiting);
     list_splice_back(&waiting, &e->waiting);
     while (!list_empty(&waiting)) {
-        connect_failed(list_entry(list_pop_front(&waiting), struct client_op, node), reason);
+        connect_failed(list_entry(list_pop_front(&waiting), struct client_op, node), failure,
+                       reason);
     }
 }

@@ -315,6 +315,7 @@ static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *fram
     }
     struct grpc_call *call = find(g, (uint32_t) frame->hd.stream_id);
     if (call != NULL && !call->sent) {
+        g->foreign = !g->going_away;
         const char *text = g->going_away ? "the connection is going away"
                                          : "the server there does not speak gRPC (HTTP/2)";
         grpc_call_end(g, call, GRPC_UNAVAILABLE, bytes_str(text), true);
@@ -621,6 +622,11 @@ void grpc_sent(struct grpc *g, size_t n)
 bool grpc_broken(const struct grpc *g)
 {
     return g->broken;
+}
+
+bool grpc_is_foreign(const struct grpc *g)
+{
+    return g->foreign;
 }
 
 bool grpc_finished(const struct grpc *g)

@@ -161,6 +161,9 @@ void grpc_sent(struct grpc *g, size_t n);
 
 /* Nothing more will come or go: close the socket. */
 bool grpc_finished(const struct grpc *g);
+
+/* Client: whether a call was refused because the server does not speak gRPC. Also in a callback. */
+bool grpc_is_foreign(const struct grpc *g);
 /* Nothing more goes in or out, so what the socket has not taken yet need not wait: close at once.
  */
 bool grpc_broken(const struct grpc *g);

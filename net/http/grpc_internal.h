@@ -102,6 +102,7 @@ struct grpc {
     bool shutting_down; /* server: grpc_shutdown was called */
     bool in_headers;    /* the input has stopped inside a header block, or behind a refused one */
     bool going_away;    /* client: GOAWAY was received */
+    bool foreign;       /* client: a protocol error has kept a call from being sent */
     char *authority;
 
     struct map calls;            /* by stream id */

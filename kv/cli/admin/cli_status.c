@@ -69,8 +69,9 @@ static int ask_from(struct cli *cli, uint32_t first, bool again, struct cli_node
         const Api__StatusResponse *s =
             cli_unpack(cli, &results[i], &api__status_response__descriptor);
         struct cli_node_status *row = &rows[asked[i]];
-        *row = (struct cli_node_status){.outcome = results[i].outcome,
-                                        .error = arena_strdup(&cli->arena, results[i].text)};
+        *row = (struct cli_node_status) {.outcome = results[i].outcome,
+                                         .failure = results[i].failure,
+                                         .error = arena_strdup(&cli->arena, results[i].text)};
         if (s != NULL && s->header != NULL) {
             row->status = s;
             row->known =

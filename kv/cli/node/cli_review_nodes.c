@@ -86,7 +86,7 @@ static void review_stranger(struct review *r, const struct node *n, const char *
                             bool missed)
 {
     const struct cli_node_status *row = n->row;
-    if (strstr(row->error, "TLS") != NULL || strstr(row->error, "certificate") != NULL) {
+    if (row->failure == CLIENT_FAILURE_TLS) {
         findings_add(
             &r->findings, FINDING_PROBLEM, n->name,
             "it runs, but cannot be asked: %s (this command takes its files from --tls-dir, "
@@ -96,7 +96,7 @@ static void review_stranger(struct review *r, const struct node *n, const char *
         findings_add(&r->findings, FINDING_PROBLEM, n->name,
                      "etcd %.20s has %s; stop it, or choose another port", row->status->version,
                      endpoint);
-    } else if (row->outcome == CLIENT_REFUSED || strstr(row->error, "gRPC") != NULL) {
+    } else if (row->outcome == CLIENT_REFUSED || row->failure == CLIENT_FAILURE_NOT_GRPC) {
         findings_add(&r->findings, FINDING_PROBLEM, n->name,
                      "another program has %s: %s; stop it, or choose another port", endpoint,
                      row->error);

@@ -4,6 +4,7 @@
 #include "tests/lab/play/play_run.h"
 
 #include <setjmp.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/diag.h"
@@ -82,7 +83,9 @@ void play_story(struct play *p, bool all, struct buf *out)
     for (uint32_t i = first; i <= p->events_count; i++) {
         const struct play_event *e = i < p->events_count ? &p->events[i % p->events_max] : NULL;
         if (violated && (e == NULL || e->violated)) {
-            tell(out, t->failure_us, "BROKEN", t->failure + strcspn(t->failure, ":") + 2);
+            char text[sizeof t->failure];
+            (void) snprintf(text, sizeof text, "%s: %s", t->failure_property, t->failure_text);
+            tell(out, t->failure_us, "BROKEN", text);
             p->told_violation = true;
             violated = false;
         }

@@ -14,6 +14,7 @@
 #include "net/http/grpc.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 
@@ -64,11 +65,6 @@ static const struct {
     {"is the last voter", ERR_LAST_VOTER},     {"not supported for learner", ERR_UNREACHABLE},
 };
 
-static bool says(const struct client_result *r, const char *text)
-{
-    return strncmp(r->text, text, strlen(text)) == 0;
-}
-
 /* What a refusal means to the run, see struct run_answer. */
 static int refusal(const struct client_result *r)
 {
@@ -81,7 +77,7 @@ static int refusal(const struct client_result *r)
     case GRPC_UNAVAILABLE:
     case GRPC_RESOURCE_EXHAUSTED:
         /* K3: "no leader" is said before a write is handed on, if this was its only copy. */
-        if (r->unknown && (r->attempts > 1 || !says(r, "etcdserver: no leader"))) {
+        if (r->unknown && (r->attempts > 1 || !refusal_begins(r->text, REFUSAL_NO_LEADER))) {
             return ERR_TIMEOUT;
         }
         return ERR_NO_LEADER;
@@ -89,7 +85,7 @@ static int refusal(const struct client_result *r)
     case GRPC_DEADLINE_EXCEEDED:
         return ERR_TIMEOUT;
     case GRPC_FAILED_PRECONDITION:
-        return says(r, "synod: session expired") ? ERR_SESSION_EXPIRED : ERR_INVALID;
+        return refusal_begins(r->text, REFUSAL_SESSION) ? ERR_SESSION_EXPIRED : ERR_INVALID;
     case GRPC_NOT_FOUND:
         return ERR_LEASE_NOT_FOUND;
     case GRPC_OUT_OF_RANGE:
