@@ -58,18 +58,15 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     a->next_id = 1;
     a->lost_us = UINT64_MAX;
     tallies_new(a);
-    rng_init(&a->rng, options->seed);
     map_init(&a->calls, API_CALLS_MAX);
-    map_init(&a->abandoned, API_CALLS_MAX);
     list_init(&a->connections);
     list_init(&a->dirty);
-    list_init(&a->streams);
-    list_init(&a->woken);
-    list_init(&a->renewing);
-    map_init(&a->uses, UINT32_MAX);
-    list_init(&a->uses_by_age);
-    list_init(&a->passwords);
-    timer_wheel_init(&a->timeouts);
+    stream_set_init(&a->streams);
+    token_cache_init(&a->tokens, options->seed);
+    password_queue_init(&a->services.passwords);
+    list_init(&a->services.renewing);
+    map_init(&a->services.abandoned, API_CALLS_MAX);
+    rng_init(&a->services.rng, options->seed);
     arena_init(&a->arena, API_ARENA_CHUNK,
                (size_t) options->grpc.message_max + API_DECODED_BYTES +
                    (size_t) options->txn_ops_max * API_OPERATION_BYTES);
@@ -92,43 +89,95 @@ void api_free(struct api *a)
     ASSERT(map_size(&a->calls) == 0);
     map_release(&a->calls);
     void *key;
-    for (size_t cursor = 0; map_next(&a->abandoned, &cursor, NULL, &key);) {
+    for (size_t cursor = 0; map_next(&a->services.abandoned, &cursor, NULL, &key);) {
         blob_unref(key);
     }
-    map_release(&a->abandoned);
-    api_tokens_forget(a, 0);
-    map_release(&a->uses);
-    free(a->password);
+    map_release(&a->services.abandoned);
+    token_cache_release(&a->tokens);
+    password_queue_release(&a->services.passwords);
     arena_release(&a->arena);
     buf_release(&a->out);
     free(a->tallies);
     free(a);
 }
 
+struct replica *api_replica(const struct api *a)
+{
+    return a->replica;
+}
+
+const struct api_options *api_options(const struct api *a)
+{
+    return &a->options;
+}
+
+const struct api_node *api_node(const struct api *a)
+{
+    return &a->node;
+}
+
+struct api_services *api_services(struct api *a)
+{
+    return &a->services;
+}
+
+const struct api_tally *api_tallies(const struct api *a, uint32_t *ret_count)
+{
+    *ret_count = a->tallies_count;
+    return a->tallies;
+}
+
+struct arena *api_arena(struct api *a)
+{
+    return &a->arena;
+}
+
+uint64_t api_new_id(struct api *a)
+{
+    return a->next_id++;
+}
+
+int api_route_add(struct api_call *call, uint64_t id)
+{
+    return map_put(&call->api->calls, id, call);
+}
+
+void api_route_remove(struct api *a, uint64_t id)
+{
+    void *removed = map_remove(&a->calls, id);
+    ASSERT(removed != NULL);
+}
+
+struct api_call *api_find_call(const struct api *a, uint64_t id)
+{
+    return map_get(&a->calls, id);
+}
+
 void api_status(struct api *a, struct replica_status *ret_status)
 {
     replica_status(a->replica, ret_status);
-    a->epoch = u64_max(ret_status->consensus.epoch, 1); /* Basic Paxos may have no ballot yet */
-    a->cluster_id = ret_status->cluster_id;
-    a->self = ret_status->consensus.self;
+    a->node.epoch =
+        u64_max(ret_status->consensus.epoch, 1); /* Basic Paxos may have no ballot yet */
+    a->node.cluster_id = ret_status->cluster_id;
+    a->node.self = ret_status->consensus.self;
     const struct member_attributes *own =
-        configuration_member(replica_members(a->replica), a->self);
-    a->learner = own != NULL && own->suffrage == SUFFRAGE_LEARNER;
+        configuration_member(replica_members(a->replica), a->node.self);
+    a->node.learner = own != NULL && own->suffrage == SUFFRAGE_LEARNER;
 }
 
 void api_tick(struct api *a, uint64_t now_us)
 {
     struct replica_status status;
     api_status(a, &status);
-    a->started_us = a->started_us == 0 ? now_us : a->started_us;
-    a->now_us = now_us;
-    a->clock_us = now_us;
+    a->node.started_us = a->node.started_us == 0 ? now_us : a->node.started_us;
+    a->node.now_us = now_us;
+    a->node.clock_us = now_us;
     api_slow_work(a);
 }
 
 void api_clock(struct api *a, uint64_t now_us)
 {
-    a->clock_us = now_us;
+    a->node.clock_us = now_us;
 }
 
 void api_mark_dirty(struct api_connection *c)
@@ -182,9 +231,9 @@ static void call_free(struct api_call *call, int status)
 void api_header(const struct api *a, struct Api__ResponseHeader *header)
 {
     if (header != NULL) {
-        header->cluster_id = a->cluster_id;
-        header->member_id = a->self;
-        header->raft_term = a->epoch;
+        header->cluster_id = a->node.cluster_id;
+        header->member_id = a->node.self;
+        header->raft_term = a->node.epoch;
     }
 }
 
@@ -245,7 +294,7 @@ int api_refuse(struct api_call *call, int status, const char *format, ...)
 
 void api_reply(struct api *a, const struct replica_reply *reply)
 {
-    struct api_call *call = map_get(&a->calls, reply->call);
+    struct api_call *call = api_find_call(a, reply->call);
     if (call != NULL) {
         if (call->submitted) { /* else it has many calls of the replica, and counts them itself */
             api_slow_end(call, &reply->stages, reply->err);
@@ -349,7 +398,7 @@ static void read_token(struct api_call *call, const struct grpc_begin *begin)
 void api_set_deadline(struct api_call *call, uint64_t timeout_us)
 {
     call->deadline_us =
-        call->api->clock_us + u64_min(timeout_us, call->api->options.request_timeout_us);
+        call->api->node.clock_us + u64_min(timeout_us, call->api->options.request_timeout_us);
 }
 
 /* Of etcd's calls (its packages end in "pb") a learner takes only Status, Snapshot and
@@ -364,7 +413,7 @@ static bool learner_takes(const struct api_method *m)
 static int admit(struct api_call *call, const struct grpc_begin *begin)
 {
     const struct api *a = call->api;
-    if (a->learner && !learner_takes(call->method)) {
+    if (a->node.learner && !learner_takes(call->method)) {
         return ERR_LEARNER;
     }
     if (!json_is_utf8(metadata(begin, "client-api-version", ""))) {
@@ -372,7 +421,8 @@ static int admit(struct api_call *call, const struct grpc_begin *begin)
     }
     call->needs_leader = bytes_equal(metadata(begin, "hasleader", ""), bytes_str("true"));
     /* Not at once, as etcd does: a hand-over or a restart must fail no call (docs/restarts.md). */
-    bool lost = a->lost_us <= a->now_us && a->now_us - a->lost_us >= a->options.election_us;
+    bool lost =
+        a->lost_us <= a->node.now_us && a->node.now_us - a->lost_us >= a->options.election_us;
     return call->needs_leader && lost ? ERR_NO_LEADER : OK;
 }
 
@@ -388,8 +438,8 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
     struct api_call *call = spare_zalloc(sizeof *call);
     call->api = a;
-    call->id = a->next_id++;
-    if (map_put(&a->calls, call->id, call) != OK) {
+    call->id = api_new_id(a);
+    if (api_route_add(call, call->id) != OK) {
         spare_free(call);
         api_wire_finish(c, begin->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
         return;
@@ -397,7 +447,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     call->connection = c;
     tally->started++;
     call->tally = tally;
-    call->began_us = a->clock_us;
+    call->began_us = a->node.clock_us;
     call->method = tally->method;
     call->tag = call->method->tag;
     call->timeout_us = begin->timeout_us;

@@ -22,6 +22,7 @@
 #include "net/metrics.h"
 
 struct api;
+struct api_password;
 
 /* The connection to a peer. */
 struct api_link {
@@ -92,8 +93,8 @@ struct api_options {
     void (*figures)(void *ctx, struct api_figures *ret_figures); /* as they are now */
     void (*metrics)(void *ctx, struct buf *out); /* appends the owner's own (net/metrics.h) */
     const struct api_usage *(*usage)(void *ctx); /* of late; NULL: the owner measures none */
-    /* Has another thread run api_password_hash. Not again before api_password_done. */
-    void (*hash)(void *ctx);
+    /* Has another thread run api_password_hash(job). Not again before api_password_done. */
+    void (*hash)(void *ctx, struct api_password *job);
     uint64_t (*wall_us)(void); /* since 1970: the nodes compare the age of a token by it */
     void *ctx;
     /* Begins to start or stop a node, and does not wait. NULL unless the cluster is a local one.
@@ -122,7 +123,7 @@ struct api_connection {
     uint32_t streams;
     struct list reads_waiting; /* of struct api_call */
     struct blob *common_name;  /* of its certificate; NULL: none */
-    uint64_t hashed;           /* api.hashes when one of its passwords had its turn last */
+    uint64_t hashed;           /* password_queue.turns at the last turn of this connection */
     uint64_t address;          /* a hash of the client's, without the port; the server sets it */
     bool loopback;             /* the same, in a local cluster: both ends are on loopback */
 };
@@ -204,8 +205,8 @@ struct api_connection *api_greediest(const struct api *a);
  */
 void api_reply(struct api *a, const struct replica_reply *reply);
 
-/* Any thread: the work that api_options.hash asks for. */
-void api_password_hash(struct api *a);
+/* Any thread: the work that api_options.hash asks for. It touches nothing but the job. */
+void api_password_hash(struct api_password *job);
 
 /* That work is done. After api_clock. */
 void api_password_done(struct api *a);

@@ -6,38 +6,22 @@
  *     caller.user u64 | caller.login u64 | when it was made, u64 microseconds since 1970 |
  *     24 bytes of the HMAC-SHA-256 of these, the cluster's id and its last repair, under auth_key
  *
- * Every node can check one. A node also remembers when it saw a token last: that renews the token
- * here, and saves the HMAC.
+ * Every node can check one. The token_cache spares it the HMAC of a token that is in use.
  */
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/enc.h"
-#include "base/hash.h"
-#include "base/mem.h"
 #include "kv/api/api_internal.h"
 #include "kv/state/auth/auth.h"
 
-enum {
-    LOGIN_AT = 8,
-    MADE_AT = 16,
-    SIGNED_SIZE = 24,
-    TOKEN_SIZE = API_TOKEN_TEXT_SIZE / 4 * 3,
-    TOKEN_LIFE_US = 300 * 1000 * 1000,
-    USES_MAX = 65536,
-};
+enum { LOGIN_AT = 8, MADE_AT = 16, SIGNED_SIZE = TOKEN_SIGNED_SIZE };
+
+STATIC_ASSERT(TOKEN_SIZE == API_TOKEN_TEXT_SIZE / 4 * 3, "the text of a token is its base64");
 
 #define USER_UNKNOWN (CALLER_NODE - 1) /* no user has this number */
-
-/* A token that this node has found good. */
-struct use {
-    struct list_node node;
-    uint64_t used_us;
-    uint8_t token[TOKEN_SIZE];
-};
 
 /* Fills in what follows the signed bytes. */
 static void sign(const struct api *a, uint8_t token[TOKEN_SIZE])
@@ -47,7 +31,7 @@ static void sign(const struct api *a, uint8_t token[TOKEN_SIZE])
     uint8_t text[SIGNED_SIZE + 8];
     memcpy(text, token, SIGNED_SIZE);
     /* A restored or repaired cluster has the same key, and gives lost users' numbers to others. */
-    enc_put_u64(text + SIGNED_SIZE, a->cluster_id ^ replica_members(a->replica)->repair);
+    enc_put_u64(text + SIGNED_SIZE, a->node.cluster_id ^ replica_members(a->replica)->repair);
     const uint8_t *done =
         HMAC(EVP_sha256(), key.data, (int) key.size, text, sizeof text, mac, NULL);
     ASSERT(done != NULL); /* only memory can lack */
@@ -65,45 +49,20 @@ void api_token_make(const struct api *a, struct caller caller,
     (void) EVP_EncodeBlock((uint8_t *) ret_text, token, TOKEN_SIZE); /* its size is known */
 }
 
-/* Of the bytes that are no secret, so the time of a look-up tells nothing. */
-static uint64_t use_key(const struct api *a, const uint8_t *token)
-{
-    return hash64_bytes(a->options.seed, bytes_of(token, SIGNED_SIZE));
-}
-
-void api_tokens_forget(struct api *a, size_t keep)
-{
-    while (map_size(&a->uses) > keep) {
-        struct use *use = list_entry(list_pop_front(&a->uses_by_age), struct use, node);
-        free(map_remove(&a->uses, use_key(a, use->token)));
-    }
-}
-
 /* Whether it is ours and has not run out. The state knows whether its login has ended. */
 static bool token_is_good(struct api *a, const uint8_t *token)
 {
-    struct use *use = map_get(&a->uses, use_key(a, token));
-    if (use == NULL || CRYPTO_memcmp(use->token, token, TOKEN_SIZE) != 0 ||
-        a->clock_us - use->used_us > TOKEN_LIFE_US) {
-        uint8_t ours[TOKEN_SIZE];
-        memcpy(ours, token, SIGNED_SIZE);
-        sign(a, ours);
-        if (CRYPTO_memcmp(ours, token, TOKEN_SIZE) != 0 ||
-            a->options.wall_us() > enc_get_u64(token + MADE_AT) + TOKEN_LIFE_US) {
-            return false;
-        }
+    if (token_cache_renew(&a->tokens, token, a->node.clock_us)) {
+        return true;
     }
-    if (use == NULL) {
-        api_tokens_forget(a, USES_MAX - 1);
-        use = xcalloc(1, sizeof *use);
-        int err = map_put(&a->uses, use_key(a, token), use);
-        ASSERT(err == OK);
-    } else {
-        list_remove(&use->node);
+    uint8_t ours[TOKEN_SIZE];
+    memcpy(ours, token, SIGNED_SIZE);
+    sign(a, ours);
+    if (CRYPTO_memcmp(ours, token, TOKEN_SIZE) != 0 ||
+        a->options.wall_us() > enc_get_u64(token + MADE_AT) + TOKEN_LIFE_US) {
+        return false;
     }
-    memcpy(use->token, token, TOKEN_SIZE);
-    use->used_us = a->clock_us;
-    list_push_back(&a->uses_by_age, &use->node);
+    token_cache_add(&a->tokens, token, a->node.clock_us);
     return true;
 }
 

@@ -159,7 +159,7 @@ void api_submitted(struct api_call *call)
 {
     api_retain(call, &call->message, NULL);
     call->submitted = true;
-    call->note.submitted_us = call->api->clock_us;
+    call->note.submitted_us = call->api->node.clock_us;
     call->connection->submitted++;
     call->connection->reads += call->read ? 1 : 0;
 }
@@ -264,8 +264,9 @@ bool api_connection_feed_end(struct api_connection *c)
 static size_t chunk_size(const struct api_connection *c)
 {
     const struct api *a = c->api;
-    return c->streams == 0 ? SIZE_MAX
-                           : u64_max(CHUNK_MIN, a->options.bytes_max / 32 / a->streaming);
+    return c->streams == 0
+               ? SIZE_MAX
+               : u64_max(CHUNK_MIN, a->options.bytes_max / 32 / a->streams.connections_count);
 }
 
 struct bytes api_connection_output(struct api_connection *c)
@@ -333,13 +334,13 @@ bool api_calls_open(const struct api *a)
             return true;
         }
     }
-    return a->finite_count > 0;
+    return a->streams.finite_count > 0;
 }
 
 void api_shutdown(struct api *a)
 {
     a->stopping = true;
-    api_wake_all(a);
+    stream_set_wake_all(&a->streams);
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);
         if (c->protocol == HTTP_2) {

@@ -54,7 +54,7 @@ void api_slow_begin(struct api_call *call, const struct ProtobufCMessage *reques
 {
     struct api_request_note *n = &call->note;
     const struct bytes key = first_key(call->tag, request);
-    n->came_us = call->api->clock_us;
+    n->came_us = call->api->node.clock_us;
     n->size = (uint32_t) call->message->size;
     n->key_size = (uint32_t) key.size;
     if (key.size > 0) {
@@ -84,7 +84,7 @@ static void write_key(const struct api_request_note *n, char *to)
 static uint64_t stop(const struct api_call *call, struct stages t, uint64_t ret_ms[STAGES_COUNT])
 {
     static const uint8_t last_first[] = {STAGE_DISK, STAGE_APPLY, STAGE_QUORUM};
-    uint64_t now_us = call->api->clock_us;
+    uint64_t now_us = call->api->node.clock_us;
     uint64_t total_ms = (now_us - call->note.came_us) / 1000;
     uint64_t left_us = now_us - call->note.submitted_us;
     t.spent_us[t.stage] += now_us - t.since_us;
@@ -114,14 +114,14 @@ static void write_line(const struct api_call *call, const struct stages *stages,
 void api_slow_end(struct api_call *call, const struct stages *stages, int err)
 {
     struct api *a = call->api;
-    uint64_t total_us = a->clock_us - call->note.came_us;
+    uint64_t total_us = a->node.clock_us - call->note.came_us;
     if (call->note.came_us == 0 || a->options.slow_us == 0 || total_us < a->options.slow_us) {
         return;
     }
     api_slow_work(a);
     a->slow.count++;
     if (a->slow.lines == 0) {
-        a->slow.until_us = a->clock_us + (uint64_t) PERIOD_S * 1000 * 1000;
+        a->slow.until_us = a->node.clock_us + (uint64_t) PERIOD_S * 1000 * 1000;
     }
     if (a->slow.lines < PERIOD_LINES) {
         a->slow.lines++;
@@ -137,7 +137,7 @@ void api_slow_end(struct api_call *call, const struct stages *stages, int err)
 
 void api_slow_work(struct api *a)
 {
-    if (a->clock_us < a->slow.until_us) {
+    if (a->node.clock_us < a->slow.until_us) {
         return;
     }
     if (a->slow.left_out > 0) {

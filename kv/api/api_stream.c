@@ -19,9 +19,7 @@ enum { OWN_KEEP = 1024 }; /* a stream without output gives back a larger buffer 
 struct api_stream {
     struct api_call *call;
     const struct api_stream_ops *ops;
-    struct list_node node;
-    struct list_node woken;
-    struct timer timeout;
+    struct stream_entry entry;
     struct watch_stream *watchers;
     int err; /* ends the stream behind the current message */
 
@@ -35,9 +33,7 @@ struct api_stream {
 
 void api_wake(struct api_call *call)
 {
-    if (!list_node_linked(&call->stream->woken)) {
-        list_push_back(&call->api->woken, &call->stream->woken);
-    }
+    stream_set_wake(&call->api->streams, &call->stream->entry);
 }
 
 int api_stream_begin(struct api_call *call)
@@ -47,7 +43,7 @@ int api_stream_begin(struct api_call *call)
         return ERR_STOPPED;
     }
     uint32_t reserve = call->method->stream->reserve ? (a->options.streams_max + 3) / 4 : 0;
-    if (a->streams_count >= a->options.streams_max + reserve) {
+    if (a->streams.count >= a->options.streams_max + reserve) {
         a->refused.streams++;
         return ERR_TOO_MANY_REQUESTS;
     }
@@ -64,14 +60,12 @@ void api_stream_open(struct api_call *call, const struct api_stream_ops *ops)
     buf_init(&s->own, GRPC_PREFIX_SIZE + a->options.response_bytes_max);
     call->stream = s;
     call->state = s + 1;
-    list_push_back(&a->streams, &s->node);
-    a->streams_count++;
-    a->finite_count += s->ops->finite ? 1 : 0;
-    a->streaming += call->connection->streams++ == 0 ? 1 : 0;
+    s->entry.finite = ops->finite;
+    s->entry.connection_count = &call->connection->streams;
+    stream_set_add(&a->streams, &s->entry);
     if (!s->ops->finite) {
         api_wire_lasting(call->connection);
     }
-    api_wake(call);
 }
 
 static void own_release(struct api_stream *s)
@@ -88,14 +82,7 @@ void api_stream_free(struct api_call *call)
         s->ops->release(call);
     }
     watch_stream_free(s->watchers);
-    timer_clear(&a->timeouts, &s->timeout);
-    if (list_node_linked(&s->woken)) {
-        list_remove(&s->woken);
-    }
-    list_remove(&s->node);
-    a->streams_count--;
-    a->finite_count -= s->ops->finite ? 1 : 0;
-    a->streaming -= --call->connection->streams == 0 ? 1 : 0;
+    stream_set_remove(&a->streams, &s->entry);
     own_release(s);
     free(s);
 }
@@ -239,19 +226,12 @@ static uint64_t leaderless_at_us(const struct api *a)
 static void follow_health(struct api *a)
 {
     bool healthy = api_unhealthy(a) == NULL;
-    bool leaderless = a->now_us >= leaderless_at_us(a);
-    if (healthy != a->healthy || leaderless != a->leaderless) {
-        api_wake_all(a);
+    bool leaderless = a->node.now_us >= leaderless_at_us(a);
+    if (healthy != a->node.healthy || leaderless != a->leaderless) {
+        stream_set_wake_all(&a->streams);
     }
-    a->healthy = healthy;
+    a->node.healthy = healthy;
     a->leaderless = leaderless;
-}
-
-void api_wake_all(struct api *a)
-{
-    LIST_FOR_EACH(&a->streams, node) {
-        api_wake(container_of(node, struct api_stream, node)->call);
-    }
 }
 
 static int work(struct api_stream *s)
@@ -260,8 +240,8 @@ static int work(struct api_stream *s)
     struct api *a = call->api;
     const struct api_stream_ops *ops = s->ops;
     /* Not when the call came: now_us was that of the turn before, and it would end too early. */
-    if (call->timeout_us != UINT64_MAX && !timer_is_set(&s->timeout)) {
-        timer_set(&a->timeouts, &s->timeout, a->now_us + call->timeout_us);
+    if (call->timeout_us != UINT64_MAX) {
+        stream_set_time_out_at(&a->streams, &s->entry, a->node.now_us + call->timeout_us);
     }
     if (a->stopping && !ops->finite) {
         return ERR_STOPPED;
@@ -278,21 +258,21 @@ static int work(struct api_stream *s)
 
 void api_work(struct api *a)
 {
-    timer_wheel_advance(&a->timeouts, a->now_us);
-    a->lost_us = api_serving(a) ? UINT64_MAX : u64_min(a->lost_us, a->now_us);
-    if (a->streams_count == 0) {
+    stream_set_tick(&a->streams, a->node.now_us);
+    a->lost_us = api_serving(a) ? UINT64_MAX : u64_min(a->lost_us, a->node.now_us);
+    if (a->streams.count == 0) {
         return;
     }
     follow_health(a);
-    for (struct timer *t; (t = timer_wheel_pop(&a->timeouts)) != NULL;) {
-        time_out(container_of(t, struct api_stream, timeout));
+    for (struct stream_entry *e; (e = stream_set_pop_timed_out(&a->streams)) != NULL;) {
+        time_out(container_of(e, struct api_stream, entry));
     }
     api_renew(a);
     for (void *call; (call = watch_hub_next_ready(replica_watch_hub(a->replica))) != NULL;) {
         api_wake(call);
     }
-    for (struct list_node *node; (node = list_pop_front(&a->woken)) != NULL;) {
-        struct api_stream *s = container_of(node, struct api_stream, woken);
+    for (struct stream_entry *e; (e = stream_set_pop_woken(&a->streams)) != NULL;) {
+        struct api_stream *s = container_of(e, struct api_stream, entry);
         int err = work(s);
         if (err != OK) {
             api_fail(s->call, err);
@@ -308,9 +288,6 @@ void api_work(struct api *a)
 
 uint64_t api_deadline(const struct api *a)
 {
-    if (!list_empty(&a->woken)) {
-        return 0;
-    }
-    return u64_min(timer_wheel_deadline(&a->timeouts),
-                   a->leaderless || a->streams_count == 0 ? UINT64_MAX : leaderless_at_us(a));
+    return u64_min(stream_set_deadline(&a->streams),
+                   a->leaderless || a->streams.count == 0 ? UINT64_MAX : leaderless_at_us(a));
 }

@@ -309,10 +309,11 @@ static int keep_tls(struct server *s, struct error *error)
     return had || !s->options->api.tls ? OK : node_dir_write(dir, "tls", text, error);
 }
 
-static void password_run(void *api, struct list *jobs)
+static void password_run(void *none, struct list *jobs)
 {
-    (void) jobs; /* there is only one */
-    api_password_hash(api);
+    struct job *job = container_of(list_first(jobs), struct job, node); /* there is only one */
+    (void) none;
+    api_password_hash(container_of(job, struct password_job, job)->password);
 }
 
 static void password_done(void *ctx, struct job *job)
@@ -325,11 +326,12 @@ static void password_done(void *ctx, struct job *job)
     }
 }
 
-static void hash_password(void *ctx)
+static void hash_password(void *ctx, struct api_password *password)
 {
     struct server *s = ctx;
     if (s->password_worker != NULL) {
-        int err = worker_submit(s->password_worker, &s->password_job);
+        s->password_job.password = password;
+        int err = worker_submit(s->password_worker, &s->password_job.job);
         ASSERT(err == OK); /* the API asks for one at a time */
     }
 }
@@ -356,8 +358,7 @@ static int start(struct server *s, struct error *error)
                                              .queue_max = 1,
                                              .run = password_run,
                                              .done = password_done,
-                                             .ctx = s,
-                                             .state = s->api};
+                                             .ctx = s};
     err = disk_workers_start(&s->disk, &s->context, &s->scrubber, error);
     err = err != OK ? err : worker_new(s->loop, &passwords, &s->password_worker, error);
     if (err != OK) {

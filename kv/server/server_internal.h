@@ -30,6 +30,11 @@ struct server_process {
 };
 
 /* One run: the node opens its directory, and then serves or gets an id. */
+struct password_job {
+    struct job job;
+    struct api_password *password;
+};
+
 struct server {
     /* These outlast the run. */
     const struct server_options *options;
@@ -55,7 +60,7 @@ struct server {
     struct client_port clients;
 
     struct worker *password_worker;
-    struct job password_job;
+    struct password_job password_job;
 
     /* What server_metrics.c has measured last. */
     uint64_t files;

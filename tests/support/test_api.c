@@ -41,10 +41,10 @@ static void on_reply(const struct replica_reply *reply)
     api_reply(front.api, reply);
 }
 
-static void hash(void *ctx)
+static void hash(void *ctx, struct api_password *job)
 {
     (void) ctx;
-    front.hashing = true;
+    front.hashing = job;
 }
 
 static uint64_t wall_us(void)
@@ -163,9 +163,9 @@ bool front_turn(void)
                                            .index = status.applied});
         moved = true;
     }
-    if (front.hashing && !front.hashes_stalled) {
-        front.hashing = false;
-        api_password_hash(front.api);
+    if (front.hashing != NULL && !front.hashes_stalled) {
+        api_password_hash(front.hashing);
+        front.hashing = NULL;
         api_password_done(front.api);
         moved = true;
     }

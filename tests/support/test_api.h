@@ -51,7 +51,7 @@ struct test_api {
     bool reads_stalled;            /* it confirms no read */
     uint64_t timeout_us;           /* of new calls */
     bool hashes_stalled;           /* no password is hashed */
-    bool hashing;                  /* one waits for that */
+    struct api_password *hashing;  /* the one that waits for that, or NULL */
     struct grpc_metadata metadata; /* of new calls; no name: none */
 };
 

@@ -68,7 +68,7 @@ TEST(test_api_caller_token_of_another_cluster_or_from_before_a_repair_is_refused
 {
     struct configuration *members =
         (struct configuration *) (uintptr_t) replica_members(node.replica);
-    uint64_t *histories[] = {&front.api->cluster_id, &members->repair};
+    uint64_t *histories[] = {&front.api->node.cluster_id, &members->repair};
     for (size_t i = 0; i < ARRAY_SIZE(histories); i++) {
         *histories[i] ^= 1;
         api_token_make(front.api, caller_named("root"), token);

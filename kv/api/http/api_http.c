@@ -105,7 +105,7 @@ static const char *has_state(const struct api *a, const struct replica_status *s
 
 static const char *current(const struct api *a, const struct replica_status *status)
 {
-    const char *reason = a->learner && api_serving(a) ? NULL : api_unhealthy(a);
+    const char *reason = a->node.learner && api_serving(a) ? NULL : api_unhealthy(a);
     /* A rolling restart must not go on to the next node before this one has caught up. */
     return reason != NULL || status->caught_up ? reason : "this node is still catching up";
 }
@@ -113,7 +113,7 @@ static const char *current(const struct api *a, const struct replica_status *sta
 static const char *no_learner(const struct api *a, const struct replica_status *status)
 {
     (void) status;
-    return a->learner ? "not supported for learner" : NULL;
+    return a->node.learner ? "not supported for learner" : NULL;
 }
 
 /* The path of one check; the path in front of its name runs all that it has. */

@@ -179,7 +179,7 @@ static void write_requests(const struct api *a, const struct replica_status *s, 
          a->sent_bytes},
         {"synod_calls", GAUGE, "Requests under way.", s->calls},
         {"synod_calls_bytes", GAUGE, "What counts towards limits.call_bytes_max.", s->call_bytes},
-        {"synod_streams", GAUGE, "What counts towards limits.node_streams_max.", a->streams_count},
+        {"synod_streams", GAUGE, "What counts towards limits.node_streams_max.", a->streams.count},
         {"synod_writes_total", COUNTER, "Writes taken.", s->writes},
         {"synod_reads_total", COUNTER, "Reads taken.", s->reads},
         {"synod_slow_requests_total", COUNTER,
@@ -225,7 +225,7 @@ void api_count_end(const struct api_call *call, int status)
 {
     struct api_tally *t = call->tally;
     t->handled[(size_t) status < ARRAY_SIZE(t->handled) ? status : GRPC_UNKNOWN]++;
-    metric_observe(&t->durations, &api_call_bounds, call->api->clock_us - call->began_us);
+    metric_observe(&t->durations, &api_call_bounds, call->api->node.clock_us - call->began_us);
 }
 
 /* `code`: NULL for none. */
@@ -290,7 +290,7 @@ static void write_peers(const struct api *a, const struct replica_status *s, str
         metric_head(out, names[i][0], GAUGE, names[i][1]);
         for (uint32_t k = 0; k < s->peers_count; k++) {
             const struct replica_peer_status *p = &s->peers[k];
-            const uint64_t values[] = {p->applied, (a->now_us - p->heard_us) / 1000000};
+            const uint64_t values[] = {p->applied, (a->node.now_us - p->heard_us) / 1000000};
             if (p->heard_us != 0 && !p->leaving) {
                 (void) snprintf(labels, sizeof labels, "peer=\"%u\"", p->id); /* it fits */
                 metric_series(out, names[i][0], labels, values[i]);

@@ -1,10 +1,8 @@
 /*
  * api_auth.c - etcdserverpb.Auth. Most methods are plain requests to the state machine.
  *
- * Three have a password. bcrypt takes 50 ms or more for it, so another thread hashes one at a time,
- * and addresses and connections take turns. Only the hash goes into the log.
+ * Three have a password, which waits in the password_queue. Only its hash goes into the log.
  */
-#include <crypt.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
@@ -12,32 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "kv/state/auth/auth.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum {
-    PASSWORD_SIZE_MAX = 72, /* bcrypt ignores what follows */
-    HASH_SIZE = 60,
-    SALT_DIGITS = 22,
-    COST = 10, /* as etcd; each step doubles the time */
-    COST_MAX = 14,
-    WAITING_MAX = 512,
-    ADDRESS_WAITING_MAX = 384,
-    CONNECTION_WAITING_MAX = 128,
-};
-
-/* The password that is being hashed. The other thread has it until api_password_done. */
-struct api_password {
-    uint64_t call;
-    struct caller caller; /* of a login; user 0: it fails */
-    char text[PASSWORD_SIZE_MAX + 1];
-    char known[HASH_SIZE + 1]; /* of a login; empty: hash with a new salt */
-    char hash[HASH_SIZE + 1];  /* empty: libcrypt has failed */
-    struct crypt_data room;
-};
+enum { HASH_SIZE = PASSWORD_HASH_SIZE, COST_MAX = 14 };
 
 /* The three requests begin alike. */
 struct credentials {
@@ -59,9 +37,9 @@ static struct credentials credentials_of(const struct api_call *call, const void
 static struct credentials credentials_kept(const struct api_call *call)
 {
     struct ProtobufCMessage *request;
-    arena_reset(&call->api->arena);
+    arena_reset(api_arena(call->api));
     int err =
-        pb_unpack(call->method->request, blob_bytes(call->message), &call->api->arena, &request);
+        pb_unpack(call->method->request, blob_bytes(call->message), api_arena(call->api), &request);
     ASSERT(err == OK); /* as it did before */
     return credentials_of(call, request);
 }
@@ -79,7 +57,7 @@ static int password_set(struct api_call *call, const char *name, const char *has
     Api__AuthUserChangePasswordRequest change = API__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
     struct bytes old;
     if (call->tag == TAG_USER_PASSWORD &&
-        auth_login(replica_state(call->api->replica), bytes_str(name), &old).user != 0 &&
+        auth_login(replica_state(api_replica(call->api)), bytes_str(name), &old).user != 0 &&
         bytes_empty(old)) { /* the state machine would change nothing, and say OK */
         return api_refuse(call, GRPC_FAILED_PRECONDITION,
                           "this user was added with --no-password and can get none; nothing was "
@@ -97,109 +75,50 @@ static bool is_login(const struct api_call *call)
     return call->method->access == API_LOGIN;
 }
 
-/* The address that had the last turn comes last. Else the connection that has been without a turn
- * longest comes first. */
-static uint64_t rank(const struct api_connection *c)
-{
-    return c->hashed + (c->address == c->api->hashed_address ? c->api->hashes + 1 : 0);
-}
-
-/* Ends the calls that have waited too long. Of the others, gives the oldest of the first rank; or
- * NULL. */
-static struct api_call *next_in_turn(struct api *a)
-{
-    struct api_call *next = NULL;
-    LIST_FOR_EACH_SAFE(&a->passwords, node, after) {
-        struct api_call *call = list_entry(node, struct api_call, node);
-        if (a->clock_us > call->deadline_us) {
-            api_fail(call, ERR_TOO_MANY_REQUESTS);
-        } else if (next == NULL || rank(call->connection) < rank(next->connection)) {
-            next = call;
-        }
-    }
-    return next;
-}
-
 /* A login without a user is hashed like any other, so its time does not tell which names exist. */
 static void hash_next(struct api *a)
 {
-    struct api_call *call = a->password == NULL ? next_in_turn(a) : NULL;
+    struct password_queue *queue = &api_services(a)->passwords;
+    struct api_call *call;
+    if (queue->job != NULL) {
+        return;
+    }
+    while ((call = password_queue_pop_expired(queue, api_node(a)->clock_us)) != NULL) {
+        api_fail(call, ERR_TOO_MANY_REQUESTS);
+    }
+    call = password_queue_begin_job(queue);
     if (call == NULL) {
         return;
     }
-    list_remove(&call->node);
-    call->connection->hashed = ++a->hashes;
-    a->hashed_address = call->connection->address;
     const struct credentials given = credentials_kept(call);
-    struct api_password *p = xcalloc(1, sizeof *p);
-    p->call = call->id;
+    struct api_password *p = queue->job;
     bool fits = snprintf(p->text, sizeof p->text, "%s", given.password) <= PASSWORD_SIZE_MAX;
     if (is_login(call) && fits) {
         struct bytes known;
-        struct caller caller = auth_login(replica_state(a->replica), bytes_str(given.name), &known);
+        struct caller caller =
+            auth_login(replica_state(api_replica(a)), bytes_str(given.name), &known);
         if (known.size == HASH_SIZE) {
             memcpy(p->known, known.data, HASH_SIZE);
             p->caller = caller;
         }
     }
-    a->password = p;
-    a->options.hash(a->options.ctx);
+    api_options(a)->hash(api_options(a)->ctx, p);
 }
 
 static int hash_later(struct api_call *call)
 {
-    uint32_t all = 0;
-    uint32_t near = 0;
-    uint32_t own = 0;
-    LIST_FOR_EACH(&call->api->passwords, node) {
-        const struct api_connection *c = list_entry(node, struct api_call, node)->connection;
-        all++;
-        near += c->address == call->connection->address;
-        own += c == call->connection;
+    int err = password_queue_add(&api_services(call->api)->passwords, call);
+    if (err == OK) {
+        hash_next(call->api);
     }
-    if (all >= WAITING_MAX || near >= ADDRESS_WAITING_MAX || own >= CONNECTION_WAITING_MAX) {
-        return ERR_TOO_MANY_REQUESTS;
-    }
-    list_push_back(&call->api->passwords, &call->node);
-    hash_next(call->api);
-    return OK;
-}
-
-/* Writes bcrypt's prefix and a random salt to `setting`, because musl has no crypt_gensalt.
- * Returns `setting`, or NULL if the system has no random bytes. */
-static const char *new_setting(char setting[HASH_SIZE + 1])
-{
-    static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-    uint8_t salt[SALT_DIGITS];
-    if (RAND_bytes(salt, sizeof salt) != 1) {
-        return NULL;
-    }
-    salt[SALT_DIGITS - 1] &= 0x30; /* A salt has 128 bits, so its last digit holds only two. */
-    char *to = setting + snprintf(setting, HASH_SIZE + 1, "$2b$%02d$", COST);
-    for (size_t i = 0; i < SALT_DIGITS; i++) {
-        *to++ = digits[salt[i] % 64];
-    }
-    *to = '\0';
-    return setting;
-}
-
-void api_password_hash(struct api *a)
-{
-    struct api_password *p = a->password;
-    char fresh[HASH_SIZE + 1];
-    const char *setting = p->known[0] != '\0' ? p->known : new_setting(fresh);
-    const char *hash = setting == NULL ? NULL : crypt_r(p->text, setting, &p->room);
-    if (hash != NULL && strlen(hash) == HASH_SIZE) {
-        memcpy(p->hash, hash, HASH_SIZE);
-    }
-    OPENSSL_cleanse(p->text, sizeof p->text);
+    return err;
 }
 
 /* The token is as old as the hash that it was checked against. So a change of the password ends it,
  * even one that this node has not seen yet. */
 static int login_answer(struct api_call *call, const struct api_password *p)
 {
-    const struct state *s = replica_state(call->api->replica);
+    const struct state *s = replica_state(api_replica(call->api));
     char token[API_TOKEN_TEXT_SIZE + 1];
     if (!auth_enabled(s)) {
         return ERR_AUTH_OFF;
@@ -219,8 +138,9 @@ static int login_answer(struct api_call *call, const struct api_password *p)
 
 void api_password_done(struct api *a)
 {
-    struct api_password *p = a->password;
-    struct api_call *call = map_get(&a->calls, p->call);
+    struct password_queue *queue = &api_services(a)->passwords;
+    const struct api_password *p = queue->job;
+    struct api_call *call = api_find_call(a, p->call);
     int err = OK;
     if (call != NULL && is_login(call)) {
         err = login_answer(call, p);
@@ -232,8 +152,7 @@ void api_password_done(struct api *a)
     if (err != OK) {
         api_fail(call, err);
     }
-    free(p);
-    a->password = NULL;
+    password_queue_end_job(queue);
     hash_next(a);
 }
 
@@ -243,13 +162,12 @@ void api_password_done(struct api *a)
 static int authenticate(struct api_call *call, const struct ProtobufCMessage *request)
 {
     (void) request; /* it is read when its turn comes */
-    return auth_enabled(replica_state(call->api->replica)) ? hash_later(call) : ERR_AUTH_OFF;
+    return auth_enabled(replica_state(api_replica(call->api))) ? hash_later(call) : ERR_AUTH_OFF;
 }
 
 /* Whether this is the base64 of a hash such as "$2b$10$" and 53 characters. */
 static bool hash_decode(const char *text, char ret_hash[HASH_SIZE + 1])
 {
-    static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
     char kind[2];
     char cost[3];
     int head = 0;
@@ -258,7 +176,7 @@ static bool hash_decode(const char *text, char ret_hash[HASH_SIZE + 1])
            EVP_DecodeBlock((uint8_t *) ret_hash, (const uint8_t *) text, HASH_SIZE / 3 * 4) ==
                HASH_SIZE &&
            sscanf(ret_hash, "$2%1[aby]$%2[0-9]$%n", kind, cost, &head) == 2 && head == 7 &&
-           strspn(ret_hash + head, digits) == HASH_SIZE - 7 && strtol(cost, NULL, 10) >= 4 &&
+           strspn(ret_hash + head, BCRYPT_DIGITS) == HASH_SIZE - 7 && strtol(cost, NULL, 10) >= 4 &&
            strtol(cost, NULL, 10) <= COST_MAX;
 }
 

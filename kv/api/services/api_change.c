@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/version.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "net/address.h"
 
 int api_change(struct api_call *call, struct replica_change_args args,
@@ -18,7 +18,7 @@ int api_change(struct api_call *call, struct replica_change_args args,
     call->kind = args.change.kind;
     call->format = args.change.format;
     call->member = args.leader != 0 ? args.leader : args.change.member;
-    return api_await(call, replica_change(call->api->replica, &args), answer);
+    return api_await(call, replica_change(api_replica(call->api), &args), answer);
 }
 
 uint32_t api_member_id(uint64_t id)
@@ -45,7 +45,7 @@ const char *api_address(struct api *a, const char *text)
         host.text[strspn(host.text, NAME_CHARACTERS ":%")] != '\0') {
         return NULL;
     }
-    return arena_strdup(&a->arena, address_text(host.text, port).text);
+    return arena_strdup(api_arena(a), address_text(host.text, port).text);
 }
 
 /* Refusals. */
@@ -75,7 +75,7 @@ static int refuse_room(struct api_call *call, const struct change_report *report
 static int refuse_in_use(struct api_call *call, const char *what, uint32_t id)
 {
     const struct member_attributes *owner =
-        configuration_member(replica_members(call->api->replica), id);
+        configuration_member(replica_members(api_replica(call->api)), id);
     if (owner == NULL) {
         return ERR_SUPERSEDED; /* it was removed in this very turn */
     }
@@ -98,7 +98,7 @@ uint16_t api_format_of(const struct replica_status *status, uint32_t member)
 
 int api_refuse_format(struct api_call *call, uint16_t format, uint32_t member)
 {
-    const struct replica *r = call->api->replica;
+    const struct replica *r = api_replica(call->api);
     struct replica_status status;
     char first[2 * MEMBER_TEXT_SIZE] = "run";
     api_status(call->api, &status);

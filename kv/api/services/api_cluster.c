@@ -8,22 +8,23 @@
 
 #include "base/rng.h"
 #include "base/text.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 /* A list of one URL. */
 static char **urls_of(struct api *a, bool tls, const char *address)
 {
-    char **urls = arena_alloc(&a->arena, sizeof *urls);
-    urls[0] = text_in(&a->arena, "%s://%s", tls ? "https" : "http", address);
+    char **urls = arena_alloc(api_arena(a), sizeof *urls);
+    urls[0] = text_in(api_arena(a), "%s://%s", tls ? "https" : "http", address);
     return urls;
 }
 
 static Api__Member *member_of(struct api *a, uint32_t id)
 {
-    const struct member_attributes *from = configuration_member(replica_members(a->replica), id);
-    Api__Member *m = arena_alloc(&a->arena, sizeof *m);
+    const struct member_attributes *from =
+        configuration_member(replica_members(api_replica(a)), id);
+    Api__Member *m = arena_alloc(api_arena(a), sizeof *m);
     api__member__init(m);
     m->id = id;
     if (from == NULL) {
@@ -34,7 +35,7 @@ static Api__Member *member_of(struct api *a, uint32_t id)
     m->islearner = from->suffrage == SUFFRAGE_LEARNER;
     if (!from->invited) { /* without a name, etcdctl shows "unstarted" */
         m->name = PB_TEXT(from->name);
-        m->clienturls = urls_of(a, a->options.tls, from->client);
+        m->clienturls = urls_of(a, api_options(a)->tls, from->client);
         m->n_clienturls = from->client[0] != '\0';
     }
     return m;
@@ -43,7 +44,7 @@ static Api__Member *member_of(struct api *a, uint32_t id)
 static void answer(struct api_call *call, const struct replica_reply *reply)
 {
     struct api *a = call->api;
-    const struct membership *ids = &replica_members(a->replica)->members;
+    const struct membership *ids = &replica_members(api_replica(a))->members;
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT; /* without a revision, as in etcd */
     Api__Member *members[NODES_MAX];
     for (uint32_t i = 0; i < ids->count; i++) {
@@ -69,7 +70,7 @@ static void answer(struct api_call *call, const struct replica_reply *reply)
 
 static int submit(struct api_call *call, struct change change)
 {
-    change.id = rng_u64(&call->api->rng) | 1;
+    change.id = rng_u64(&api_services(call->api)->rng) | 1;
     change.from = CHANGE_FROM_ANY;
     change.rules = RULES_ETCD;
     return api_change(call, (struct replica_change_args){.change = change}, answer);

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 
@@ -20,9 +20,9 @@ STATIC_ASSERT((int) API__CONFIGURATION_RESPONSE__PHASE__MEETING == (int) FORMATI
 static Api__ConfigurationMember *member_at(struct api *a, const struct replica_status *status,
                                            uint32_t rank)
 {
-    const struct configuration *c = replica_members(a->replica);
+    const struct configuration *c = replica_members(api_replica(a));
     const struct member_attributes *from = &c->attributes[rank];
-    Api__ConfigurationMember *m = arena_alloc(&a->arena, sizeof *m);
+    Api__ConfigurationMember *m = arena_alloc(api_arena(a), sizeof *m);
     api__configuration_member__init(m);
     m->id = c->members.ids[rank];
     m->name = PB_TEXT(from->name);
@@ -32,7 +32,7 @@ static Api__ConfigurationMember *member_at(struct api *a, const struct replica_s
     m->invited = from->invited;
     m->format_max = api_format_of(status, m->id);
     uint8_t priority;
-    if (replica_priority(a->replica, m->id, &priority) == OK) {
+    if (replica_priority(api_replica(a), m->id, &priority) == OK) {
         m->priority = priority;
         m->priority_source = from->has_priority
                                  ? API__CONFIGURATION_MEMBER__PRIORITY_SOURCE__CLUSTER
@@ -54,7 +54,7 @@ static Api__ConfigurationMember *member_at(struct api *a, const struct replica_s
 
 static Api__Room *room_of(struct api *a, struct room from)
 {
-    Api__Room *room = arena_alloc(&a->arena, sizeof *room);
+    Api__Room *room = arena_alloc(api_arena(a), sizeof *room);
     api__room__init(room);
     room->voters = from.voters;
     room->ready = from.ready;
@@ -65,7 +65,8 @@ static Api__Room *room_of(struct api *a, struct room from)
 /* The time since 1970 at which the node's own clock showed this. */
 static uint64_t wall_at(const struct api *a, uint64_t wall_us, uint64_t clock_us)
 {
-    return wall_us - u64_min(wall_us, a->clock_us - u64_min(a->clock_us, clock_us));
+    return wall_us -
+           u64_min(wall_us, api_node(a)->clock_us - u64_min(api_node(a)->clock_us, clock_us));
 }
 
 /* What only this node can tell. */
@@ -74,12 +75,12 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
 {
     const struct space_status *space = &status->space;
     struct api_figures figures;
-    a->options.figures(a->options.ctx, &figures);
-    response->wall_us = a->options.wall_us();
-    response->started_us = wall_at(a, response->wall_us, a->started_us);
+    api_options(a)->figures(api_options(a)->ctx, &figures);
+    response->wall_us = api_options(a)->wall_us();
+    response->started_us = wall_at(a, response->wall_us, api_node(a)->started_us);
     response->contested = status->refusing;
     response->election_us = status->election_us;
-    response->phase = (Api__ConfigurationResponse__Phase) replica_phase(a->replica);
+    response->phase = (Api__ConfigurationResponse__Phase) replica_phase(api_replica(a));
     for (size_t i = 0; i < response->n_members; i++) {
         Api__ConfigurationMember *m = response->members[i];
         for (const struct replica_peer_status *p = status->peers;
@@ -100,7 +101,7 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
         }
     }
     if (describe) {
-        Api__NodeDescription *d = response->description = arena_alloc(&a->arena, sizeof *d);
+        Api__NodeDescription *d = response->description = arena_alloc(api_arena(a), sizeof *d);
         api__node_description__init(d);
         d->cluster = PB_TEXT(figures.cluster);
         d->settings = PB_TEXT(figures.settings);
@@ -115,13 +116,13 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
 /* What every answer has; from the arena. */
 static Api__ConfigurationResponse *response_new(struct api *a, const struct replica_status *status)
 {
-    Api__ConfigurationResponse *response = arena_alloc(&a->arena, sizeof *response);
+    Api__ConfigurationResponse *response = arena_alloc(api_arena(a), sizeof *response);
     api__configuration_response__init(response);
     response->format = status->format;
     response->node = status->consensus.self;
     response->leader = status->consensus.leader;
-    response->n_members = replica_members(a->replica)->members.count;
-    response->members = arena_alloc(&a->arena, response->n_members * sizeof *response->members);
+    response->n_members = replica_members(api_replica(a))->members.count;
+    response->members = arena_alloc(api_arena(a), response->n_members * sizeof *response->members);
     for (uint32_t i = 0; i < response->n_members; i++) {
         response->members[i] = member_at(a, status, i);
     }
@@ -130,7 +131,7 @@ static Api__ConfigurationResponse *response_new(struct api *a, const struct repl
 
 Api__ConfigurationResponse *api_configuration_known(struct api *a, bool describe)
 {
-    const struct configuration *c = replica_members(a->replica);
+    const struct configuration *c = replica_members(api_replica(a));
     struct replica_status status;
     api_status(a, &status);
     Api__ConfigurationResponse *response = response_new(a, &status);
@@ -216,12 +217,12 @@ static const char *lacks(const Api__ChangeRequest *request)
 /* A new member that neither gets nor inherits a name is called after its id. */
 static const char *name_of(struct api *a, const Api__ChangeRequest *request)
 {
-    const struct configuration *c = replica_members(a->replica);
+    const struct configuration *c = replica_members(api_replica(a));
     const struct member_attributes *old = configuration_member(c, request->member);
     if (!invites(request) || request->name[0] != '\0' || (old != NULL && old->name[0] != '\0')) {
         return request->name;
     }
-    return text_in(&a->arena, "n%u", configuration_id_max(c) + 1);
+    return text_in(api_arena(a), "n%u", configuration_id_max(c) + 1);
 }
 
 /* False: the request has a priority that is not valid, or is of a kind that takes none. */
@@ -298,7 +299,7 @@ static int configuration_lead(struct api_call *call, const struct ProtobufCMessa
 static int configuration_begin(struct api_call *call, const struct ProtobufCMessage *message)
 {
     (void) message;
-    ERR_IGNORE(replica_order_begin(call->api->replica)); /* the phase tells what came of it */
+    ERR_IGNORE(replica_order_begin(api_replica(call->api))); /* the phase tells what came of it */
     api_answer(call, NULL, &api_configuration_known(call->api, false)->base);
     return OK;
 }

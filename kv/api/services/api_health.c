@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "proto/health.pb-c.h"
 #include "proto/refusal.h"
 
@@ -14,8 +14,8 @@ bool api_serving(const struct api *a)
     struct membership voters;
     bool leads = false; /* who proposes is there; it need not have noticed that it is gone */
 
-    replica_status(a->replica, &status);
-    configuration_voters(replica_members(a->replica), &voters);
+    replica_status(api_replica(a), &status);
+    configuration_voters(replica_members(api_replica(a)), &voters);
     uint32_t present = membership_rank(&voters, c->self) >= 0;
     for (uint32_t i = 0; i < status.peers_count; i++) {
         present += status.peers[i].present && status.peers[i].voter;
@@ -28,8 +28,8 @@ bool api_serving(const struct api *a)
 const char *api_unhealthy(const struct api *a)
 {
     struct replica_status status;
-    replica_status(a->replica, &status);
-    if (replica_phase(a->replica) == FORMATION_WAITING) {
+    replica_status(api_replica(a), &status);
+    if (replica_phase(api_replica(a)) == FORMATION_WAITING) {
         return REFUSAL_WAITING;
     }
     if (status.disk.hangs != NULL) {
@@ -44,10 +44,10 @@ const char *api_unhealthy(const struct api *a)
     if (status.stateless) {
         return "this node has lost its state, and waits for a peer that has one";
     }
-    if (a->learner) {
+    if (api_node(a)->learner) {
         return "this node is a learner";
     }
-    if (configuration_member(replica_members(a->replica), status.consensus.self) == NULL) {
+    if (configuration_member(replica_members(api_replica(a)), status.consensus.self) == NULL) {
         return "this node was removed from the cluster";
     }
     return api_serving(a) ? NULL : "RAFT NO LEADER"; /* etcd's words, in every engine */
@@ -92,7 +92,7 @@ static int health_pull(struct api_call *call)
 {
     struct health_watch *w = call->state;
     Api__HealthCheckResponse response = API__HEALTH_CHECK_RESPONSE__INIT;
-    response.status = w->known ? serving_status(call->api->healthy)
+    response.status = w->known ? serving_status(api_node(call->api)->healthy)
                                : API__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN;
     if (response.status == w->sent) {
         return ERR_AGAIN;

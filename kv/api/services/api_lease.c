@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/enc.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
@@ -18,7 +18,7 @@ enum {
 };
 
 struct renewal {
-    uint64_t id; /* for the replica, and in api.calls while it is under way */
+    uint64_t id; /* for the replica, and routed to the call while it is under way */
     int64_t lease;
     int64_t ttl;
     int64_t revision;
@@ -54,16 +54,15 @@ static void settle(struct api_call *call)
     api_wire_hold(call->connection, call->grpc_call,
                   k->waiting.size >= WAITING_HOLD * sizeof(uint64_t));
     if (k->waiting.size > 0 && open_count(k) < OPEN_MAX && !list_node_linked(&call->node)) {
-        list_push_back(&call->api->renewing, &call->node);
+        list_push_back(&api_services(call->api)->renewing, &call->node);
         api_wake(call); /* for a turn */
     }
 }
 
 static void renewal_end(struct api *a, struct renewal *renewal, int err)
 {
-    void *removed = map_remove(&a->calls, renewal->id);
-    ASSERT(removed != NULL);
-    a->renewals--;
+    api_route_remove(a, renewal->id);
+    api_services(a)->renewals--;
     renewal->err = err;
 }
 
@@ -92,17 +91,18 @@ static bool renew(struct api_call *call)
     struct api *a = call->api;
     struct keep_alive *k = call->state;
     const struct replica_keep_alive_args args = {
-        .call = a->next_id++,
-        .deadline_us = a->now_us + a->options.request_timeout_us,
+        .call = api_new_id(a),
+        .deadline_us = api_node(a)->now_us + api_options(a)->request_timeout_us,
         .lease = (int64_t) enc_get_u64(k->waiting.data),
         .caller = call->caller,
     };
     struct renewal renewal = {.id = args.call, .lease = args.lease, .err = ERR_AGAIN};
-    if (a->renewals >= a->options.renewals_max || map_put(&a->calls, args.call, call) != OK) {
+    if (api_services(a)->renewals >= api_options(a)->renewals_max ||
+        api_route_add(call, args.call) != OK) {
         return false;
     }
-    a->renewals++;
-    int err = replica_keep_alive(a->replica, &args);
+    api_services(a)->renewals++;
+    int err = replica_keep_alive(api_replica(a), &args);
     if (err != OK) {
         renewal_end(a, &renewal, err);
         if (err == ERR_TOO_MANY_REQUESTS) {
@@ -118,8 +118,9 @@ static bool renew(struct api_call *call)
 
 void api_renew(struct api *a)
 {
-    while (!list_empty(&a->renewing)) {
-        struct api_call *call = container_of(list_first(&a->renewing), struct api_call, node);
+    while (!list_empty(&api_services(a)->renewing)) {
+        struct api_call *call =
+            container_of(list_first(&api_services(a)->renewing), struct api_call, node);
         if (!renew(call)) {
             return;
         }
@@ -133,7 +134,7 @@ static int keep_alive_request(struct api_call *call, const struct ProtobufCMessa
     struct keep_alive *k = call->state;
     uint8_t lease[sizeof(uint64_t)];
     if (call->answer == NULL) {
-        size_t in_window = call->api->options.grpc.window / GRPC_PREFIX_SIZE + 1;
+        size_t in_window = api_options(call->api)->grpc.window / GRPC_PREFIX_SIZE + 1;
         call->answer = on_renewed;
         buf_init(&k->waiting, (WAITING_HOLD + in_window) * sizeof lease);
         buf_init(&k->open, OPEN_MAX * sizeof(struct renewal));
@@ -171,7 +172,7 @@ static void keep_alive_release(struct api_call *call)
     for (size_t i = 0; i < open_count(k); i++) {
         struct renewal *renewal = &open_first(k)[i];
         if (renewal->err == ERR_AGAIN) {
-            replica_cancel(call->api->replica, renewal->id);
+            replica_cancel(api_replica(call->api), renewal->id);
             renewal_end(call->api, renewal, ERR_CANCELED);
         }
     }

@@ -5,7 +5,7 @@
  * looks, and it works without a quorum.
  */
 #include "base/mem.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "kv/state/auth/auth.h"
 #include "kv/why/why.h"
 #include "proto/live.pb-c.h"
@@ -44,7 +44,9 @@ static Api__Tally *tally_of_calls(struct api *a, bool writes)
 {
     struct metric_histogram all = {0};
     uint64_t good = 0;
-    for (const struct api_tally *t = a->tallies; t < a->tallies + a->tallies_count; t++) {
+    uint32_t count;
+    const struct api_tally *tallies = api_tallies(a, &count);
+    for (const struct api_tally *t = tallies; t < tallies + count; t++) {
         const uint8_t tag = t->method->tag;
         if (writes ? tag == TAG_PUT || tag == TAG_DELETE || tag == TAG_TXN : tag == TAG_RANGE) {
             for (size_t i = 0; i < ARRAY_SIZE(all.buckets); i++) {
@@ -54,7 +56,7 @@ static Api__Tally *tally_of_calls(struct api *a, bool writes)
             good += t->handled[GRPC_OK];
         }
     }
-    Api__Tally *tally = tally_of(&a->arena, &all, &api_call_bounds);
+    Api__Tally *tally = tally_of(api_arena(a), &all, &api_call_bounds);
     tally->failed = tally->count - good;
     return tally;
 }
@@ -62,8 +64,8 @@ static Api__Tally *tally_of_calls(struct api *a, bool writes)
 /* Why this connection may not start and stop nodes; NULL: it may. */
 static const char *no_processes(const struct api_call *call)
 {
-    const struct configuration *c = replica_members(call->api->replica);
-    if (call->api->options.process == NULL) {
+    const struct configuration *c = replica_members(api_replica(call->api));
+    if (api_options(call->api)->process == NULL) {
         return "only 'synod cluster up' lets a node start and stop others; use the service manager "
                "of each machine";
     }
@@ -79,8 +81,8 @@ static const char *no_processes(const struct api_call *call)
 
 static Api__Usage *usage_of(struct api *a)
 {
-    const struct api_usage *from = a->options.usage(a->options.ctx);
-    Api__Usage *to = arena_alloc(&a->arena, sizeof *to);
+    const struct api_usage *from = api_options(a)->usage(api_options(a)->ctx);
+    Api__Usage *to = arena_alloc(api_arena(a), sizeof *to);
     api__usage__init(to);
     to->clock_us = from->clock_us;
     to->cpu_us = from->cpu_us;
@@ -106,24 +108,24 @@ static int live_look(struct api_call *call, const struct ProtobufCMessage *reque
     Api__NodeView view = API__NODE_VIEW__INIT;
     (void) request; /* it has no fields */
     api_status(a, &status);
-    a->options.figures(a->options.ctx, &own);
-    figures.clock_us = a->clock_us - a->started_us;
+    api_options(a)->figures(api_options(a)->ctx, &own);
+    figures.clock_us = api_node(a)->clock_us - api_node(a)->started_us;
     figures.reads = tally_of_calls(a, false);
     figures.writes = tally_of_calls(a, true);
-    figures.log_syncs = tally_of(&a->arena, &own.log_syncs, own.log_sync_bounds);
+    figures.log_syncs = tally_of(api_arena(a), &own.log_syncs, own.log_sync_bounds);
     figures.log_first = status.log_first;
     figures.log_stable = status.consensus.stable;
     figures.keys = status.keys;
     figures.leases = status.leases;
-    figures.watchers = watch_hub_figures(replica_watch_hub(a->replica)).watchers;
+    figures.watchers = watch_hub_figures(replica_watch_hub(api_replica(a))).watchers;
     figures.disk_free = status.space.disk_free;
     view.status = api_status_response(call);
     view.known = api_configuration_known(a, false);
     view.figures = &figures;
-    view.usage = a->options.usage == NULL ? NULL : usage_of(a);
+    view.usage = api_options(a)->usage == NULL ? NULL : usage_of(a);
     view.cluster = PB_TEXT(own.cluster);
-    view.epoch = PB_TEXT(why_epoch(view.status, &a->arena));
-    view.auth = auth_enabled(replica_state(a->replica));
+    view.epoch = PB_TEXT(why_epoch(view.status, api_arena(a)));
+    view.auth = auth_enabled(replica_state(api_replica(a)));
     view.processes = no_processes(call) == NULL;
     api_answer(call, view.status->header, &view.base);
     return OK;
@@ -147,7 +149,7 @@ static int live_why(struct api_call *call, const struct ProtobufCMessage *messag
                           "give 1 to %d answers of Look as views, with %d KiB in all at most",
                           WHY_VIEWS_MAX, WHY_BYTES_MAX / 1024);
     }
-    api_answer(call, NULL, &why_explain(&views, &call->api->arena)->base);
+    api_answer(call, NULL, &why_explain(&views, api_arena(call->api))->base);
     return OK;
 }
 
@@ -168,10 +170,10 @@ static int live_watchers(struct api_call *call, const struct ProtobufCMessage *r
     Api__Watcher *watchers[WATCHERS_MAX];
     Api__WatchersResponse response = API__WATCHERS_RESPONSE__INIT;
     (void) request; /* it has no fields */
-    watch_hub_list(replica_watch_hub(a->replica), api_check_root(call) == OK ? NULL : &call->caller,
-                   &listing);
+    watch_hub_list(replica_watch_hub(api_replica(a)),
+                   api_check_root(call) == OK ? NULL : &call->caller, &listing);
     for (uint32_t i = 0; i < listing.count; i++) {
-        Api__Watcher *w = watchers[i] = arena_alloc(&a->arena, sizeof *w);
+        Api__Watcher *w = watchers[i] = arena_alloc(api_arena(a), sizeof *w);
         api__watcher__init(w);
         w->key = key_cut(listed[i].begin, w);
         w->end = key_cut(listed[i].end, w);
@@ -197,7 +199,7 @@ static int live_process(struct api_call *call, const struct ProtobufCMessage *me
     }
     if (request->action < API__PROCESS_REQUEST__ACTION__START ||
         request->action > API__PROCESS_REQUEST__ACTION__KILL ||
-        configuration_member(replica_members(a->replica), request->member) == NULL) {
+        configuration_member(replica_members(api_replica(a)), request->member) == NULL) {
         return api_refuse(call, GRPC_INVALID_ARGUMENT,
                           "give the id of a member, and the action START, STOP or KILL");
     }
@@ -206,13 +208,13 @@ static int live_process(struct api_call *call, const struct ProtobufCMessage *me
         .start = request->action == API__PROCESS_REQUEST__ACTION__START,
         .kill = request->action == API__PROCESS_REQUEST__ACTION__KILL,
     };
-    if (!order.start && order.member == a->self) {
+    if (!order.start && order.member == api_node(a)->self) {
         return api_refuse(call, GRPC_FAILED_PRECONDITION,
                           "a node does not stop itself, so that one stays to start the others; "
                           "ask another node, or use 'synod cluster stop %u'",
                           order.member);
     }
-    int err = a->options.process(a->options.process_ctx, &order);
+    int err = api_options(a)->process(api_options(a)->process_ctx, &order);
     if (err == OK) {
         api_answer(call, NULL, &response.base);
     }

@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "kv/api/api_error.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "kv/watch/watch.h"
 #include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"
@@ -45,7 +45,7 @@ struct observer {
 static struct bytes key_of(struct api *a, struct bytes name, int64_t lease)
 {
     const size_t room = sizeof "/-8000000000000000";
-    char *key = arena_alloc(&a->arena, name.size + room);
+    char *key = arena_alloc(api_arena(a), name.size + room);
     if (name.size > 0) {
         memcpy(key, name.data, name.size);
     }
@@ -64,7 +64,7 @@ static struct bytes name_of(struct bytes key)
 static Api__RangeRequest first_in_queue(struct api *a, struct bytes key)
 {
     const struct bytes prefix = bytes_of(key.data, name_of(key).size + 1);
-    const struct bytes end = arena_copy(&a->arena, prefix);
+    const struct bytes end = arena_copy(api_arena(a), prefix);
     Api__RangeRequest range = API__RANGE_REQUEST__INIT;
     range.key = PB_DATA(prefix);
     range.range_end = PB_DATA(end);
@@ -135,9 +135,9 @@ static int next_event(struct api_call *call, Api__Event **ret_event)
 
     struct ProtobufCMessage *message = NULL;
     int err = next.refusal;
-    arena_reset(&call->api->arena);
+    arena_reset(api_arena(call->api));
     if (next.pieces_count > 0) {
-        err = pb_unpack(&api__watch_response__descriptor, next.pieces[0], &call->api->arena,
+        err = pb_unpack(&api__watch_response__descriptor, next.pieces[0], api_arena(call->api),
                         &message);
     }
     api_watchers_end(call);
@@ -263,7 +263,7 @@ static void waiter_granted(struct api_call *call, const struct replica_reply *re
 static int waiter_begin(struct api_call *call, struct bytes name, int64_t lease)
 {
     struct waiter *w = call->state;
-    if (name.size > call->api->options.request_bytes_max / 4) {
+    if (name.size > api_options(call->api)->request_bytes_max / 4) {
         failed(call, ERR_REQUEST_TOO_LARGE); /* the request of waiter_leave has it four times */
         return OK;
     }
@@ -308,13 +308,13 @@ static void waiter_leave(struct api *a, const struct waiter *w, struct bytes key
     }
     struct blob *request = pb_blob(&untouched.txn.base);
     const struct replica_write_args args = {
-        .call = a->next_id++,
+        .call = api_new_id(a),
         .deadline_us = UINT64_MAX,
         .tag = TAG_TXN,
         .request = blob_bytes(request),
         .caller = caller,
     };
-    ERR_IGNORE(replica_write(a->replica, &args)); /* then the key ends with its lease */
+    ERR_IGNORE(replica_write(api_replica(a), &args)); /* then the key ends with its lease */
     blob_unref(request);
 }
 
@@ -322,7 +322,7 @@ static void waiter_release(struct api_call *call)
 {
     struct waiter *w = call->state;
     struct blob *left = w->putting ? command_payload_new(blob_bytes(w->key), call->caller) : NULL;
-    if (left != NULL && map_put(&call->api->abandoned, call->id, left) == OK) {
+    if (left != NULL && map_put(&api_services(call->api)->abandoned, call->id, left) == OK) {
         blob_ref(left);
         api_returned(call); /* so the put goes on, and api_lock_abandoned learns its fate */
     } else if (w->put != 0) {
@@ -335,7 +335,7 @@ static void waiter_release(struct api_call *call)
 
 void api_lock_abandoned(struct api *a, const struct replica_reply *reply)
 {
-    struct blob *left = map_remove(&a->abandoned, reply->call);
+    struct blob *left = map_remove(&api_services(a)->abandoned, reply->call);
     if (left != NULL && reply->err == OK) {
         struct waiter w = {0};
         struct command key = {.tag = TAG_WITH_CALLER, .payload = blob_bytes(left)};

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/version.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
@@ -25,7 +25,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
                        Api__StatusResponse *response)
 {
     const struct consensus_status *c = &status->consensus;
-    char **errors = arena_alloc(&a->arena, (5 + status->alarms_count) * sizeof *errors);
+    char **errors = arena_alloc(api_arena(a), (5 + status->alarms_count) * sizeof *errors);
     response->errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response->n_errors++] = REFUSAL_NO_LEADER;
@@ -33,7 +33,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
     if (status->disk.hangs != NULL) {
         uint64_t us = u64_max(status->disk.log_wait_us, status->disk.state_wait_us);
         errors[response->n_errors++] =
-            text_in(&a->arena, "the disk of the %s hangs (%" PRIu64 " s)", status->disk.hangs,
+            text_in(api_arena(a), "the disk of the %s hangs (%" PRIu64 " s)", status->disk.hangs,
                     us / 1000000);
     }
     if (damage != NULL) {
@@ -41,11 +41,11 @@ static void add_errors(struct api *a, const struct replica_status *status, const
     }
     if (status->snapshot_from != 0) {
         errors[response->n_errors++] =
-            text_in(&a->arena, "catching up: %" PRIu64 " MB of a snapshot from node %u",
+            text_in(api_arena(a), "catching up: %" PRIu64 " MB of a snapshot from node %u",
                     status->snapshot_bytes / 1000000, status->snapshot_from);
     } else if (status->space.snapshot_wait != SNAPSHOT_WAIT_NONE) {
         errors[response->n_errors++] =
-            text_in(&a->arena, "a snapshot needs %" PRIu64 " MB more disk space%s",
+            text_in(api_arena(a), "a snapshot needs %" PRIu64 " MB more disk space%s",
                     (status->space.snapshot_missing + 999999) / 1000000,
                     status->space.snapshot_wait == SNAPSHOT_WAIT_QUORUM
                         ? ", or a quorum of other voters with a newer state"
@@ -57,7 +57,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
         errors[response->n_errors++] = "too little disk space to become a voter";
     }
     for (uint32_t i = 0; i < status->alarms_count; i++) {
-        errors[response->n_errors++] = alarm_text(&a->arena, &status->alarms[i]);
+        errors[response->n_errors++] = alarm_text(api_arena(a), &status->alarms[i]);
     }
 }
 
@@ -67,11 +67,11 @@ Api__StatusResponse *api_status_response(struct api_call *call)
     struct replica_status status;
     const struct consensus_status *c = &status.consensus;
     struct api_figures figures;
-    Api__StatusResponse *response = arena_alloc(&a->arena, sizeof *response);
+    Api__StatusResponse *response = arena_alloc(api_arena(a), sizeof *response);
     api__status_response__init(response);
     api_status(a, &status);
-    a->options.figures(a->options.ctx, &figures);
-    response->header = arena_alloc(&a->arena, sizeof *response->header);
+    api_options(a)->figures(api_options(a)->ctx, &figures);
+    response->header = arena_alloc(api_arena(a), sizeof *response->header);
     api__response_header__init(response->header);
     response->header->revision = status.revision;
     response->version = SYNOD_API_VERSION;
@@ -81,7 +81,7 @@ Api__StatusResponse *api_status_response(struct api_call *call)
     response->raftindex = c->commit;
     response->raftterm = c->epoch;
     response->raftappliedindex = status.applied;
-    response->islearner = a->learner;
+    response->islearner = api_node(a)->learner;
     response->dbsizequota = status.space.quota == 0 ? -1 : (int64_t) status.space.quota;
     add_errors(a, &status, figures.damage, response);
     response->storageversion = SYNOD_API_VERSION;
@@ -124,7 +124,8 @@ static void answer_defragmented(struct api_call *call, const struct replica_repl
 static int maintenance_defragment(struct api_call *call, const struct ProtobufCMessage *request)
 {
     (void) request; /* it has no fields */
-    return api_await(call, replica_defragment(call->api->replica, call->id), answer_defragmented);
+    return api_await(call, replica_defragment(api_replica(call->api), call->id),
+                     answer_defragmented);
 }
 
 /* A HashResponse is a HashKVResponse with its first two fields. */
@@ -156,7 +157,7 @@ static int maintenance_hash(struct api_call *call, const struct ProtobufCMessage
         .deadline_us = call->deadline_us,
         .revision = request == NULL ? 0 : ((const Api__HashKVRequest *) request)->revision,
     };
-    return api_await(call, replica_scan(call->api->replica, &args), answer_hash);
+    return api_await(call, replica_scan(api_replica(call->api), &args), answer_hash);
 }
 
 /* One answer, which may take longer than the request time-out. */

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "kv/api/snapshot_head.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -60,10 +60,10 @@ static void on_scanned(struct api_call *call, const struct replica_reply *reply)
         return;
     }
     int size = snprintf(head, sizeof head, SNAPSHOT_FILE_HEAD, SNAPSHOT_FILE_FORMAT,
-                        call->api->cluster_id, call->api->self, view->scan.applied,
-                        view->scan.revision, view->scan.compact_revision, view->scan.state_hash,
-                        view->sessions_max, view->bytes,
-                        configuration_format(replica_members(call->api->replica)));
+                        api_node(call->api)->cluster_id, api_node(call->api)->self,
+                        view->scan.applied, view->scan.revision, view->scan.compact_revision,
+                        view->scan.state_hash, view->sessions_max, view->bytes,
+                        configuration_format(replica_members(api_replica(call->api))));
     ASSERT(size < BLOCK_SIZE);
     d->rows_left = view->bytes;
     d->file_left = BLOCK_SIZE + (view->bytes + BLOCK_SIZE - 1) / BLOCK_SIZE * BLOCK_SIZE;
@@ -114,7 +114,7 @@ static int snapshot_pull(struct api_call *call)
         return d->digest != NULL ? send_digest(call) : ERR_CLOSED;
     }
     if (d->rows_left > 0 && held_size(d) < MESSAGE_SIZE) {
-        int err = api_await(call, replica_snapshot_read(call->api->replica, call->id), on_rows);
+        int err = api_await(call, replica_snapshot_read(api_replica(call->api), call->id), on_rows);
         return err != OK ? err : ERR_AGAIN;
     }
     struct bytes part = bytes_of(d->held->data + d->sent, u64_min(held_size(d), MESSAGE_SIZE));
@@ -128,7 +128,7 @@ static int snapshot_pull(struct api_call *call)
 static void snapshot_release(struct api_call *call)
 {
     struct download *d = call->state;
-    replica_snapshot_close(call->api->replica, call->id);
+    replica_snapshot_close(api_replica(call->api), call->id);
     api_retain(call, &d->held, NULL);
     EVP_MD_CTX_free(d->digest);
 }
@@ -147,5 +147,5 @@ int api_snapshot(struct api_call *call, const struct ProtobufCMessage *request)
     d->digest = EVP_MD_CTX_new();
     int done = d->digest == NULL ? 0 : EVP_DigestInit_ex(d->digest, EVP_sha256(), NULL);
     ASSERT(done == 1); /* only memory can lack */
-    return api_await(call, replica_scan(call->api->replica, &args), on_scanned);
+    return api_await(call, replica_scan(api_replica(call->api), &args), on_scanned);
 }

@@ -5,7 +5,7 @@
  */
 #include "base/enc.h"
 #include "kv/api/api_error.h"
-#include "kv/api/api_internal.h"
+#include "kv/api/api_call.h"
 #include "kv/state/auth/auth.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
@@ -18,7 +18,7 @@ static int watch_request(struct api_call *call, const struct ProtobufCMessage *m
     switch (request->request_union_case) {
     case API__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
         watch_stream_deny(watchers,
-                          auth_check_user(replica_state(call->api->replica), call->caller));
+                          auth_check_user(replica_state(api_replica(call->api)), call->caller));
         return watch_create(watchers, request->create_request);
     case API__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         watch_cancel(watchers, request->cancel_request->watch_id);
@@ -67,10 +67,10 @@ static int send_events(struct api_call *call, const struct watch_response *r)
     enum { HEADER_TAG = 1 << 3 | 2, WATCH_ID = 2, FRAGMENT = 7 };
     enum { CLUSTER_ID = 1, MEMBER_ID, REVISION, RAFT_TERM };
     uint8_t own[2 + 6 * (1 + ENC_VARINT_MAX)] = {HEADER_TAG};
-    uint8_t *at = put_field(own + 2, CLUSTER_ID, call->api->cluster_id);
-    at = put_field(at, MEMBER_ID, call->api->self);
+    uint8_t *at = put_field(own + 2, CLUSTER_ID, api_node(call->api)->cluster_id);
+    at = put_field(at, MEMBER_ID, api_node(call->api)->self);
     at = put_field(at, REVISION, (uint64_t) r->revision);
-    at = put_field(at, RAFT_TERM, call->api->epoch);
+    at = put_field(at, RAFT_TERM, api_node(call->api)->epoch);
     own[1] = (uint8_t) (at - own - 2);
     at = put_field(at, WATCH_ID, (uint64_t) r->id);
     at = put_field(at, FRAGMENT, r->fragment);
