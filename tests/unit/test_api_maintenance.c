@@ -48,7 +48,7 @@ TEST_FIXTURE(setup, teardown)
 static int job_do(void)
 {
     struct snapshot_job *job = list_entry(list_pop_front(&node.jobs), struct snapshot_job, node);
-    node_snapshot_run(&data, job, &file);
+    node_snapshot_run(&data, job, NULL);
     int err = job->err;
     if (err == OK) {
         replica_snapshot_done(node.replica, job);
