@@ -45,7 +45,8 @@ static struct logstore *sound_log(void)
     struct configuration next = founders;
     next.number = 1;
     next.engine = ENGINE_RAFT;
-    next.attributes[1] = (struct member_attributes){"b", "b:1", "b:2", SUFFRAGE_LEARNER, 0, 0};
+    next.attributes[1] = (struct member_attributes){
+        "b", "b:1", "b:2", .suffrage = SUFFRAGE_LEARNER};
     uint8_t bytes[LOGROW_STOP_SIGN_SIZE_MAX];
     struct value *value = value_new_config(bytes_of(bytes, configuration_encode(&next, bytes)));
     const struct welcome welcome = {2, {.index = 2, .epoch = 1, .value = value, .signer = 1}};
