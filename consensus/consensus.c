@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "consensus/consensus_defaults.h"
 #include "consensus/consensus_internal.h"
 #include "consensus/timer_policy.h"
 
@@ -90,18 +91,18 @@ const char *consensus_role_name(uint8_t role)
 void consensus_options_init(struct consensus_options *o)
 {
     *o = (struct consensus_options){
-        .election_us = 500000,
-        .heartbeat_us = 100000,
-        .resend_us = 150000,
-        .backoff_min_us = 5000,
-        .backoff_max_us = 500000,
-        .disk_stuck_us = 2000000,
-        .message_bytes_max = 1u << 20,
-        .inflight_max = 64,
-        .reads_max = 4096,
-        .pre_vote = true,
-        .check_quorum = true,
-        .quorum_connected = true,
+        .election_us = DEFAULT_ELECTION_MS * 1000,
+        .heartbeat_us = DEFAULT_ELECTION_MS * 1000 / DEFAULT_HEARTBEATS_PER_ELECTION,
+        .resend_us = DEFAULT_RESEND_MS * 1000,
+        .backoff_min_us = DEFAULT_BACKOFF_MIN_MS * 1000,
+        .backoff_max_us = DEFAULT_BACKOFF_MAX_MS * 1000,
+        .disk_stuck_us = DEFAULT_DISK_STUCK_MS * 1000,
+        .message_bytes_max = DEFAULT_MESSAGE_BYTES,
+        .inflight_max = DEFAULT_INFLIGHT,
+        .reads_max = DEFAULT_READS,
+        .pre_vote = DEFAULT_PRE_VOTE,
+        .check_quorum = DEFAULT_CHECK_QUORUM,
+        .quorum_connected = DEFAULT_QUORUM_CONNECTED,
     };
 }
 

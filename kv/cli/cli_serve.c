@@ -243,8 +243,9 @@ static void map_timing(const struct config *c, struct server_options *o)
     consensus->election_spread_us = c->timing.election_spread_ms * 1000;
     consensus->candidate_us = c->timing.candidate_ms * 1000;
     consensus->candidate_spread_us = c->timing.candidate_spread_ms * 1000;
-    consensus->heartbeat_us =
-        c->timing.heartbeat_ms != 0 ? c->timing.heartbeat_ms * 1000 : consensus->election_us / 5;
+    consensus->heartbeat_us = c->timing.heartbeat_ms != 0
+                                  ? c->timing.heartbeat_ms * 1000
+                                  : consensus->election_us / DEFAULT_HEARTBEATS_PER_ELECTION;
     consensus->resend_us = c->timing.resend_ms * 1000;
     consensus->backoff_min_us = c->timing.backoff_min_ms * 1000;
     consensus->backoff_max_us = c->timing.backoff_max_ms * 1000;
@@ -286,10 +287,10 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->state.sessions_max = (uint32_t) c->limits.sessions_max;
     r->watch.watchers_max = (uint32_t) c->limits.watchers_max;
     r->state.answer_bytes_max = c->limits.response_bytes_max;
-    r->results_bytes_max = c->limits.clients_bytes_max / 4;
+    r->results_bytes_max = REPLICA_CLIENTS_SHARE(c->limits.clients_bytes_max);
     r->watch.stream_bytes_max = c->limits.watch_buffer_bytes;
-    r->watch.bytes_max = c->limits.clients_bytes_max / 4;
-    r->watch.fragment_bytes = c->limits.request_bytes_max + 511 * CONFIG_KIB; /* as in etcd */
+    r->watch.bytes_max = REPLICA_CLIENTS_SHARE(c->limits.clients_bytes_max);
+    r->watch.fragment_bytes = REPLICA_FRAGMENT_BYTES(c->limits.request_bytes_max);
     r->leases_max = (uint32_t) c->limits.leases_max;
     o->api.renewals_max = (r->calls_max + 1) / 2;
     o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;

@@ -13,12 +13,11 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "kv/replica/replica_defaults.h"
 #include "kv/replica/replica_internal.h"
 #include "kv/state/lease.h"
 
 enum {
-    DEFAULT_MEMORY = 64 * 1024 * 1024,
-    DEFAULT_SLOTS = 65536,
     SATURATED_ROUNDS = 12, /* of the last 16 */
 };
 
@@ -27,32 +26,35 @@ void replica_options_init(struct replica_options *o)
     *o = (struct replica_options){
         .format_max = FORMAT_NEWEST,
         .format_of = request_format,
-        .log_memory_max = DEFAULT_MEMORY,
-        .log_slots_max = DEFAULT_SLOTS,
-        .batch_bytes_max = 256 * 1024,
-        .batch_commands_max = 2048,
-        .calls_max = 32768,
-        .call_bytes_max = DEFAULT_MEMORY,
-        .apply_lag_max = 5000,
-        .unwritten_max = DEFAULT_MEMORY,
+        .log_memory_max = DEFAULT_LOG_MEMORY_BYTES,
+        .log_slots_max = DEFAULT_LOG_SLOTS,
+        .batch_bytes_max = DEFAULT_BATCH_BYTES,
+        .batch_commands_max = DEFAULT_BATCH_COMMANDS,
+        .calls_max = DEFAULT_CALLS,
+        .call_bytes_max = DEFAULT_CALL_BYTES,
+        .apply_lag_max = DEFAULT_APPLY_LAG,
+        .unwritten_max = DEFAULT_UNWRITTEN_BYTES,
         .fetch_rows_max = 4096,
-        .results_bytes_max = DEFAULT_MEMORY,
-        .retry_us = 1000000,
-        .read_retry_us = 200000,
-        .gossip_us = 200000,
-        .trim_keep = 1000000,
-        .trim_keep_bytes = 256 * 1024 * 1024,
-        .flush_us = 20000,
-        .flush_operations = 4000,
-        .flush_bytes = 1024 * 1024,
-        .leases_max = 1000000,
-        .compaction = {.interval_us = 300000000},
-        .state = {.cache_bytes_max = DEFAULT_MEMORY, .sessions_max = 65536, .step = 4096},
-        .watch = {.watchers_max = 1000000,
-                  .stream_bytes_max = 1024 * 1024,
-                  .bytes_max = DEFAULT_MEMORY,
-                  .fragment_bytes = 2 * 1024 * 1024 - 1024,
-                  .progress_us = 600000000},
+        .results_bytes_max = REPLICA_CLIENTS_SHARE(DEFAULT_CLIENTS_BYTES),
+        .retry_us = DEFAULT_RETRY_MS * 1000,
+        .read_retry_us = DEFAULT_READ_RETRY_MS * 1000,
+        .gossip_us = DEFAULT_GOSSIP_MS * 1000,
+        .trim_keep = DEFAULT_LOG_KEEP_ENTRIES,
+        .trim_keep_bytes = DEFAULT_LOG_KEEP_BYTES,
+        .flush_us = DEFAULT_FLUSH_MS * 1000,
+        .flush_operations = DEFAULT_FLUSH_OPERATIONS,
+        .flush_bytes = DEFAULT_FLUSH_BYTES,
+        .leases_max = DEFAULT_LEASES,
+        .compaction = {.interval_us = DEFAULT_COMPACTION_MS * 1000},
+        .state = {.cache_bytes_max = DEFAULT_VALUES_CACHE_BYTES,
+                  .answer_bytes_max = DEFAULT_RESPONSE_BYTES,
+                  .sessions_max = DEFAULT_SESSIONS,
+                  .step = 4096},
+        .watch = {.watchers_max = DEFAULT_WATCHERS,
+                  .stream_bytes_max = DEFAULT_WATCH_BUFFER_BYTES,
+                  .bytes_max = REPLICA_CLIENTS_SHARE(DEFAULT_CLIENTS_BYTES),
+                  .fragment_bytes = REPLICA_FRAGMENT_BYTES(DEFAULT_REQUEST_BYTES),
+                  .progress_us = DEFAULT_WATCH_PROGRESS_MS * 1000},
     };
     consensus_options_init(&o->consensus);
 }

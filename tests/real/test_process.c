@@ -300,6 +300,46 @@ TEST(test_process_config_says_what_the_scenario_does)
     config_free(c);
 }
 
+static uint32_t key_differs(const char *key, uint64_t value, uint64_t usual)
+{
+    if (value != usual) {
+        print_message("%s differs from the server's default\n", key);
+    }
+    return value != usual ? 1 : 0;
+}
+
+#define COUNT_DIFFERENT(section, key, ...)                                                         \
+    different += key_differs(#key, c->section.key, defaults->section.key);
+#define SKIP_TEXT(...)
+
+/* The processes are configured from the same options that the simulator's replicas get. */
+TEST(test_process_default_scenario_has_the_defaults_of_the_server)
+{
+    struct fixture *f = now = fixture_new(3);
+    fixture_open(f, false);
+    char path[TEMPDIR_PATH_MAX + 16];
+    struct config *c = NULL;
+    struct config *defaults = NULL;
+    (void) snprintf(path, sizeof path, "%s/cluster.yaml", f->dir);
+    CHECK_OK(f, config_load(path, &c, &f->error));
+    CHECK_OK(f, config_load_joined(NULL, &defaults, &f->error));
+    /* The server derives its heartbeat interval, and a script has no quota unless it sets one. */
+    defaults->timing.heartbeat_ms = defaults->timing.election_ms / DEFAULT_HEARTBEATS_PER_ELECTION;
+    defaults->limits.quota_bytes = 0;
+    /* These are not options of a script: see put_consequences. */
+    defaults->timing.reconnect_min_ms = c->timing.reconnect_min_ms;
+    defaults->timing.reconnect_max_ms = c->timing.reconnect_max_ms;
+    defaults->storage.reserve = c->storage.reserve;
+    uint32_t different = 0;
+    CONFIG_TIMING_KEYS(COUNT_DIFFERENT, COUNT_DIFFERENT, SKIP_TEXT)
+    CONFIG_CONSENSUS_KEYS(COUNT_DIFFERENT, COUNT_DIFFERENT, SKIP_TEXT)
+    CONFIG_LIMITS_KEYS(COUNT_DIFFERENT, COUNT_DIFFERENT, SKIP_TEXT)
+    CONFIG_STORAGE_KEYS(COUNT_DIFFERENT, COUNT_DIFFERENT, SKIP_TEXT)
+    config_free(c);
+    config_free(defaults);
+    assert_int_equal(different, 0);
+}
+
 static void expect_unsupported(enum scenario_option option, uint64_t value, const char *word)
 {
     struct scenario s;
