@@ -120,7 +120,9 @@ void border_announce(struct consensus *c)
         for (uint32_t i = 0; i < then.members.count; i++) {
             struct border_peer *peer = peer_of(c, then.members.ids[i]);
             if (peer->id != c->engine->options.self && peer->tell_us == 0 && !peer->stream.open) {
-                peer_reset(c, peer, b->count - 1);
+                if (peer->stream.flow.count == 0) { /* or what is in flight would be sent again */
+                    peer_reset(c, peer, b->count - 1);
+                }
                 tell(c, peer);
             }
         }

@@ -213,3 +213,73 @@ TEST(test_border_released_node_skips_the_first_epochs_of_each_configuration_that
         assert_int_equal(e.hard.vote, number <= 2 ? 0 : 2);
     }
 }
+
+/* Node 3 opens a stream, or starts it again under a new id, with an empty log. */
+static void open_stream(uint64_t id, uint64_t grant)
+{
+    hear(3, PULL, .ctx = id, .reject = true, .hint.index = grant);
+}
+
+/* N1. */
+TEST(test_border_giver_probes_by_timer_and_sends_again_only_in_a_new_stream)
+{
+    start_member();
+    open_stream(1, 100);
+    assert_int_equal(sent(PULL_REPLY, 3)->entries_count, 2);
+    open_stream(1, 100);
+    assert_null(sent(PULL_REPLY, 3));
+
+    pass(e.options.resend_us);
+    const struct message *probe = sent(PULL_REPLY, 3);
+    assert_non_null(probe);
+    assert_true(probe->entries_count == 0 && probe->pos.index == 2);
+
+    hear(3, PULL, .ctx = 2, .hint.index = 100);
+    assert_int_equal(sent(PULL_REPLY, 3)->entries_count, 2);
+}
+
+/* N1: the stream has reached its end, but nothing of it is acknowledged yet. */
+TEST(test_border_giver_that_begins_a_configuration_remembers_what_is_in_flight)
+{
+    start_member();
+    open_stream(1, 100);
+    assert_int_equal(sent(PULL_REPLY, 3)->entries_count, 2);
+    tell_of_renewal();
+    assert_non_null(sent(STOP_SIGN, 3));
+    open_stream(1, 100);
+    assert_null(sent(PULL_REPLY, 3));
+}
+
+TEST(test_border_giver_sends_no_further_than_the_taker_grants)
+{
+    start_member();
+    open_stream(1, 1);
+    const struct message *m = sent(PULL_REPLY, 3);
+    assert_true(m->entries_count == 1 && !m->reject);
+    assert_null(sent(PULL_REPLY, 3));
+    hear(3, PULL, .ctx = 1, .pos.index = 1, .hint.index = 2);
+    m = sent(PULL_REPLY, 3);
+    assert_true(m->pos.index == 1 && m->entries_count == 1 && m->reject);
+}
+
+TEST(test_border_taker_starts_its_stream_again_once_for_each_gap)
+{
+    start_member();
+    hear(2, PULL_REPLY, .hint.index = 1, .epoch = 1, .pos.index = 2); /* a probe without a gap */
+    assert_int_equal(sent(PULL, 2)->ctx, 1);
+    hear(2, PULL_REPLY, .hint.index = 1, .epoch = 1, .pos.index = 3, WITH({4, 1, command(4)}));
+    assert_int_equal(sent(PULL, 2)->ctx, 2);
+    hear(2, PULL_REPLY, .hint.index = 1, .epoch = 1, .pos.index = 4, WITH({5, 1, command(5)}));
+    assert_null(sent(PULL, 2));
+    assert_int_equal(status().commit, 2);
+}
+
+/* N1. */
+TEST(test_border_taker_closes_a_second_stream_of_the_same_entries)
+{
+    start_member();
+    hear(2, PULL_REPLY, .hint.index = 1, .epoch = 1, .pos.index = 2, WITH({3, 1, command(3)}));
+    assert_true(sent(PULL, 2)->hint.index > 3);
+    hear(3, PULL_REPLY, .hint.index = 1, .epoch = 1, .pos.index = 3, WITH({4, 1, command(4)}));
+    assert_int_equal(sent(PULL, 3)->hint.index, 0);
+}
