@@ -118,7 +118,7 @@ void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t
         .mode = SCENARIO_SAFETY,
         .options = {[OPTION_DISK_BUFFER] = 64 << 20, /* as logstore.h and store.h have it */
                     [OPTION_PEER_QUEUE] = 64 << 20,  /* as limits.peer_queue_bytes_max */
-                    [OPTION_WASTE_CHECK] = 0},
+                    [OPTION_WASTE_CHECK] = 1},
         /* about 25 calls a second in all */
         .clients = 4,
         .keys = 5,
