@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "tests/lab/check/waste.h"
+#include "tests/lab/run/measure.h"
 #include "tests/lab/sim/sim.h"
 #include "tests/lab/sim/sim_link.h"
 #include "tests/support/entries.h"
@@ -47,8 +48,8 @@ TEST(test_link_lane_keeps_its_order_whatever_the_delays)
 {
     struct link link;
     link_init(&link, &SLOW);
-    post(&link, (struct sending){LANE_BULK, 1000, 0, DELAY_US});
-    post(&link, (struct sending){LANE_BULK, 2000, 0, 1});
+    post(&link, (struct sending) {LANE_BULK, 1000, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 2000, 0, 1});
     assert_int_equal(link_backlog(&link, LANE_BULK, 0), 3000);
     assert_int_equal(next_due_us(&link, 1000), 1000 + DELAY_US);
     assert_int_equal(next_due_us(&link, 2000), 3001);
@@ -60,9 +61,9 @@ TEST(test_link_urgent_message_waits_only_for_the_router_and_delays_the_rest)
 {
     struct link link;
     link_init(&link, &SLOW);
-    post(&link, (struct sending){LANE_BULK, 20000, 0, DELAY_US});
-    post(&link, (struct sending){LANE_BULK, 1500000, 0, DELAY_US});
-    post(&link, (struct sending){LANE_URGENT, 100, 5000, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 20000, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 1500000, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_URGENT, 100, 5000, DELAY_US});
     assert_int_equal(next_due_us(&link, 20000), 20000 + DELAY_US);
     assert_int_equal(next_due_us(&link, 100), 5000 + 50 * MS + 100 + DELAY_US);
     assert_int_equal(next_due_us(&link, 1500000), 1520100 + DELAY_US);
@@ -72,12 +73,13 @@ TEST(test_link_break_loses_the_end_of_a_lane)
 {
     struct link link;
     link_init(&link, &SLOW);
-    post(&link, (struct sending){LANE_BULK, 1000, 0, 1});
-    post(&link, (struct sending){LANE_BULK, 1001, 0, DELAY_US});
-    post(&link, (struct sending){LANE_BULK, 1002, 0, 1}); /* it is due in time, but behind a gap */
+    post(&link, (struct sending) {LANE_BULK, 1000, 0, 1});
+    post(&link, (struct sending) {LANE_BULK, 1001, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 1002, 0, 1}); /* it is due in time, but behind a gap */
     assert_int_equal(link_break(&link, 5000, 4000), 2);
     assert_int_equal(next_due_us(&link, 1000), 1001);
-    post(&link, (struct sending){LANE_BULK, 9000, 4000, 1}); /* it has not left at the next break */
+    post(&link,
+         (struct sending) {LANE_BULK, 9000, 4000, 1}); /* it has not left at the next break */
     assert_int_equal(link_break(&link, UINT64_MAX, 5000), 1);
 }
 
@@ -85,8 +87,8 @@ TEST(test_link_queue_leaves_at_the_new_rate)
 {
     struct link link;
     link_init(&link, &SLOW);
-    post(&link, (struct sending){LANE_BULK, RATE, 0, DELAY_US});
-    link_change(&link, &(struct link_state){.rate = UINT64_C(1000) * RATE}, 7);
+    post(&link, (struct sending) {LANE_BULK, RATE, 0, DELAY_US});
+    link_change(&link, &(struct link_state) {.rate = UINT64_C(1000) * RATE}, 7);
     assert_int_equal(next_due_us(&link, RATE), 7 + 1000 + DELAY_US);
 }
 
@@ -96,7 +98,7 @@ static uint64_t carry(struct waste *w, enum message_type type, struct log_pos po
     struct message *m = message_new(type, 2);
     struct value *value = value_numbered(1, 50000);
     m->epoch = pos.epoch;
-    message_add_entry(m, &(struct entry){pos.index, pos.epoch, value});
+    message_add_entry(m, &(struct entry) {pos.index, pos.epoch, value});
     waste_carry(w, m);
     uint64_t size = m->bytes;
     value_unref(value);
@@ -107,30 +109,35 @@ static uint64_t carry(struct waste *w, enum message_type type, struct log_pos po
 TEST(test_waste_is_a_copy_without_an_excuse_or_a_new_proposal)
 {
     struct waste w = {0};
-    uint64_t size = carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos){1, 1});
-    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos){1, 2});
-    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos){2, 2});
+    uint64_t size = carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {1, 1});
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {1, 2});
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
     waste_excuse(&w);
-    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos){2, 2});
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
     assert_int_equal(w.first_bytes, size);
     assert_int_equal(w.repeated_bytes, 3 * size);
     assert_int_equal(w.wasted_bytes, 0);
-    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos){2, 2});
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
     assert_int_equal(w.wasted_bytes, size);
     assert_false(waste_exceeds_bound(&w));
-    carry(&w, MSG_PAXOS_LEARN_REPLY, (struct log_pos){2, 3});
+    carry(&w, MSG_PAXOS_LEARN_REPLY, (struct log_pos) {2, 3});
     assert_int_equal(w.wasted_bytes, 2 * size);
     assert_true(waste_exceeds_bound(&w));
     waste_release(&w);
 }
 
-static void run_raft(const char *lines, struct run_result *ret_result)
+static void parse_raft(const char *lines, struct scenario *ret_scenario)
 {
     char text[512];
-    struct scenario s;
     (void) snprintf(text, sizeof text, "scenario 2\nengine raft\nlength 3s\n%s\n", lines);
-    assert_int_equal(scenario_parse(bytes_str(text), &s, NULL), OK);
-    assert_int_equal(scenario_check(&s, NULL), OK);
+    assert_int_equal(scenario_parse(bytes_str(text), ret_scenario, NULL), OK);
+    assert_int_equal(scenario_check(ret_scenario, NULL), OK);
+}
+
+static void run_raft(const char *lines, struct run_result *ret_result)
+{
+    struct scenario s;
+    parse_raft(lines, &s);
     sim_execute(&s, NULL, ret_result);
     scenario_release(&s);
 }
@@ -186,4 +193,29 @@ TEST(test_links_expectations_fail_only_if_they_are_missed)
         run_raft(cases[i].missed, &r);
         assert_non_null(strstr(r.text, "the script"));
     }
+}
+
+static double raft_round_trips_per_commit(const char *lines)
+{
+    struct scenario s;
+    struct record record;
+    struct measured measured;
+    parse_raft(lines, &s);
+    record_init(&record, &s, false);
+    const struct run_hooks hooks = record_hooks(&record);
+    sim_execute(&s, &hooks, &record.result);
+    assert_false(record.result.red);
+    measure_record(&record, &measured);
+    record_release(&record);
+    scenario_release(&s);
+    return measured.values[MEASURE_ROUNDS];
+}
+
+/* Where appends overtake each other, followers refuse them and the leader has to send them again.
+ */
+TEST(test_links_raft_commits_in_one_round_trip_unless_they_reorder)
+{
+    double in_order = raft_round_trips_per_commit("clients 64 rate 1000");
+    assert_true(in_order > 0.995 && in_order < 1.005);
+    assert_true(raft_round_trips_per_commit("clients 64 rate 1000\nnetwork reorder on") > 1.05);
 }

@@ -274,6 +274,75 @@ TEST(test_host_batch_that_is_chosen_twice_is_applied_once)
     assert_int_equal(w.order_count, NODES);
 }
 
+/* Runs only this node, at the time when its batch is due. Returns how often it sent the batch. */
+static uint64_t offer_when_due(struct host *h)
+{
+    uint64_t offers = h->offers;
+    int wait_ms;
+    w.now_us = u64_max(w.now_us, h->offer_us);
+    assert_ok(host_run(h, w.now_us, &wait_ms));
+    return h->offers - offers;
+}
+
+static void deliver_in_order(void)
+{
+    for (uint32_t i = 0; i < w.flying_count; i++) {
+        struct host *h = w.nodes[w.flying[i].to].host;
+        assert_ok(host_receive(h, w.now_us, blob_bytes(w.flying[i].bytes)));
+        blob_unref(w.flying[i].bytes);
+    }
+    w.flying_count = 0;
+}
+
+/* Returns a node that does not propose its own batches, with a command that it has yet to send.
+ * Its timer for batches is so short that no election starts meanwhile. */
+static struct host *follower_with_command(void)
+{
+    assert_serves();
+    struct consensus_status status;
+    host_status(w.nodes[1].host, &status);
+    struct node *n = &w.nodes[status.proposer % NODES + 1];
+    n->host->tuning.resend_us = 1;
+    n->host->offer_us = 0;
+    assert_ok(propose(n, 4));
+    w.answers = 0;
+    return n->host;
+}
+
+/* N1. */
+TEST(test_host_batch_is_forwarded_again_only_if_a_probe_shows_its_loss)
+{
+    if (!engine_has_leader(engine_by_name(engine))) {
+        return; /* each node proposes its own batches */
+    }
+    for (uint64_t lost = 0; lost <= 1; lost++) {
+        struct host *h = follower_with_command();
+        uint64_t offers = h->offers;
+        w.apart = lost ? h->options.self : 0;
+        assert_int_equal(offer_when_due(h), 1);
+        w.apart = 0;
+        assert_int_equal(offer_when_due(h), 0);
+        h->tuning.resend_us = h->offer_us = UINT32_MAX; /* only the answer may bring a copy */
+        deliver_in_order();
+        pass(100);
+        assert_int_equal(w.answers, 1);
+        assert_int_equal(h->offers, offers + 1 + lost);
+    }
+}
+
+/* A host of 1.0.0 answers no probes. */
+TEST(test_host_batch_is_forwarded_again_after_four_unanswered_probes)
+{
+    if (!engine_has_leader(engine_by_name(engine))) {
+        return; /* each node proposes its own batches */
+    }
+    struct host *h = follower_with_command();
+    w.apart = h->options.self;
+    for (uint32_t i = 0; i <= 10; i++) {
+        assert_int_equal(offer_when_due(h), i % 5 == 0);
+    }
+}
+
 static void assert_same_slot(const struct slot *a, const struct slot *b)
 {
     assert_non_null(b);

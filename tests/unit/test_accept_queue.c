@@ -1,0 +1,134 @@
+/*
+ * test_accept_queue.c - what a peer is sent of a proposer's accepts, and when it gets one again
+ * (N1). The queue under test is not the engine's own; it only borrows the engine's log and flows.
+ */
+#include "consensus/accept_queue.h"
+
+#include "consensus/consensus_internal.h"
+#include "tests/support/one_engine.h"
+
+enum { PEER = 2, RANK = 1, BALLOT = 1000 };
+
+static struct accept_queue queue;
+static struct engine *engine;
+
+/* What an ACCEPT says; all zero if none was due. */
+struct accept {
+    uint64_t serial;
+    uint64_t first;
+    uint64_t last;
+    uint32_t count;
+};
+
+/* A peer of this version names a slot in its heartbeats, and a peer of 1.0.0 names none. */
+static void start_queue(bool peer_is_old)
+{
+    start("paxos", 3);
+    pass(1);
+    hear(PEER, PAXOS_HEARTBEAT, .commit = 0);
+    engine = e.consensus->engine;
+    accept_queue_init(&queue);
+    accept_queue_hear(&queue, engine,
+                      &(struct message) {.type = MSG_PAXOS_HEARTBEAT,
+                                         .from = PEER,
+                                         .hint.index = peer_is_old ? 0 : LOG_INDEX_MAX});
+}
+
+static void add(uint64_t index)
+{
+    accept_queue_add(&queue, engine, &(struct entry) {index, BALLOT, command(index)});
+}
+
+static struct accept next(void)
+{
+    struct message *m = accept_queue_next(&queue, engine, RANK);
+    if (m == NULL) {
+        return (struct accept) {0};
+    }
+    const struct accept accept = {m->ctx, m->pos.index, m->last, m->entries_count};
+    message_free(m);
+    return accept;
+}
+
+static void answer(struct accept accept)
+{
+    accept_queue_hear(&queue, engine,
+                      &(struct message) {.type = MSG_PAXOS_ACCEPTED,
+                                         .from = PEER,
+                                         .epoch = BALLOT,
+                                         .ctx = accept.serial,
+                                         .pos.index = accept.first,
+                                         .last = accept.last});
+}
+
+/* Returns what is sent at the next timeout, when the peer has just been heard. */
+static struct accept time_out(void)
+{
+    engine->now_us = accept_queue_deadline(&queue, engine);
+    engine->heard_us[RANK] = engine->now_us;
+    return next();
+}
+
+TEST(test_accept_queue_sends_again_only_what_the_answer_to_a_probe_has_overtaken)
+{
+    start_queue(false);
+    add(1);
+    const struct accept arrived = next();
+    add(2);
+    add(3);
+    assert_int_equal(next().count, 2);
+    assert_int_equal(next().serial, 0);
+
+    const struct accept probe = time_out();
+    assert_int_not_equal(probe.serial, 0);
+    assert_int_equal(probe.count, 0);
+    answer(arrived);
+    assert_int_equal(next().serial, 0);
+    answer(probe);
+    const struct accept again = next();
+    assert_true(again.first == 2 && again.count == 2);
+    answer(again);
+    assert_int_equal(accept_queue_deadline(&queue, engine), UINT64_MAX);
+    accept_queue_clear(&queue);
+}
+
+TEST(test_accept_queue_withdrawn_proposal_is_not_sent_again)
+{
+    start_queue(false);
+    add(1);
+    add(2);
+    assert_int_equal(next().count, 2);
+    accept_queue_withdraw(&queue, engine, 1);
+    answer(time_out());
+    const struct accept again = next();
+    assert_true(again.first == 2 && again.count == 1);
+    accept_queue_clear(&queue);
+}
+
+TEST(test_accept_queue_full_window_holds_proposals_until_an_answer)
+{
+    start_queue(false);
+    struct value *large = value_numbered(1, FLOW_WINDOW_FIRST);
+    accept_queue_add(&queue, engine, &(struct entry) {1, BALLOT, large});
+    value_unref(large);
+    add(2);
+    const struct accept first = next();
+    assert_int_equal(first.count, 1);
+    assert_int_equal(next().serial, 0);
+    answer(first);
+    assert_int_equal(next().first, 2);
+    accept_queue_clear(&queue);
+}
+
+TEST(test_accept_queue_old_peer_gets_the_oldest_proposal_ever_more_rarely)
+{
+    start_queue(true);
+    add(1);
+    add(2);
+    assert_int_equal(next().count, 2);
+    for (uint32_t n = 1; n <= 48; n++) {
+        bool repeats = n == 1 || n == 2 || n == 4 || n == 8 || n % 16 == 0;
+        assert_int_equal(time_out().last, repeats ? 1 : 0);
+    }
+    accept_queue_clear(&queue);
+}
