@@ -35,6 +35,17 @@ uint64_t timer_election(const struct consensus_options *o, struct rng *rng)
     return draw(rng, timer_election_range(o));
 }
 
+struct timer_range timer_retry_range(const struct consensus_options *o)
+{
+    uint64_t base_us = o->election_us / 4;
+    return (struct timer_range){.base_us = base_us, .spread_us = o->election_us / 2 - base_us + 1};
+}
+
+uint64_t timer_retry(const struct consensus_options *o, struct rng *rng)
+{
+    return draw(rng, timer_retry_range(o));
+}
+
 bool timer_candidate_own(const struct consensus_options *o)
 {
     return o->candidate_us != 0;

@@ -38,6 +38,15 @@ struct timer_range timer_election_range(const struct consensus_options *o);
 /* Draws a follower's time-out, in microseconds from now. */
 uint64_t timer_election(const struct consensus_options *o, struct rng *rng);
 
+/*
+ * A quarter to half of an election timeout. A node waits this long before it stands after its
+ * leader has resigned, after an unsuccessful pre-vote, and after it found that it may not stand.
+ */
+struct timer_range timer_retry_range(const struct consensus_options *o);
+
+/* Draws from timer_retry_range, in microseconds from now. */
+uint64_t timer_retry(const struct consensus_options *o, struct rng *rng);
+
 /* Does a candidate have a timer of its own? */
 bool timer_candidate_own(const struct consensus_options *o);
 

@@ -214,6 +214,21 @@ static bool accept_leader(struct multipaxos *mp, const struct message *m)
     return true;
 }
 
+/* As in Raft, every heartbeat, accept and commit notice of our leader restarts the election timer,
+ * unless the leader's last heartbeat said that it hears no quorum. */
+static void hear_leader(struct multipaxos *mp, const struct message *m)
+{
+    const struct consensus_options *o = &mp->e.options;
+    struct mp_view *v = &mp->view;
+    if (!v->confirmed || v->leader != m->from || v->ballot != m->epoch) {
+        return;
+    }
+    if (!o->quorum_connected || quorum_reached(&o->members, mp->reach.seen[mp_rank(mp, m->from)])) {
+        v->heard_us = mp->e.now_us;
+        mp_election_reset(mp);
+    }
+}
+
 /* The leader's commit index: see the head of this file. */
 static void follow_commit(struct multipaxos *mp, const struct message *m)
 {
@@ -232,6 +247,7 @@ static void on_accept(struct multipaxos *mp, const struct message *m)
         return; /* a leader accepts where it proposes */
     }
     (void) accept_leader(mp, m); /* the acceptor nacks what is too low */
+    hear_leader(mp, m);
     acceptor_on_accept(&mp->acceptor, &mp->e, m);
     follow_commit(mp, m);
 }
@@ -256,20 +272,17 @@ static void on_leader_heartbeat(struct multipaxos *mp, const struct message *m)
         reject_heartbeat(mp, m);
         return;
     }
-    if (!o->quorum_connected || quorum_reached(&o->members, m->seen)) {
-        mp->view.heard_us = e->now_us;
-        mp_election_reset(mp);
-    }
+    hear_leader(mp, m);
     follow_commit(mp, m);
-    if (mp->heartbeat_us <= e->now_us + o->heartbeat_us / 2) {
-        mp_send_heartbeats(mp);
-    }
-    if (m->ctx != 0) {
+    if (m->ctx != 0) { /* first, because reads may be waiting for it */
         struct message *reply = message_new(MSG_PAXOS_HEARTBEAT_REPLY, m->from);
         reply->epoch = m->epoch;
         reply->ctx = m->ctx;
         reply->commit = log_commit(e->log);
         engine_send_now(e, reply);
+    }
+    if (mp->heartbeat_us <= e->now_us + o->heartbeat_us / 2) {
+        mp_send_heartbeats(mp);
     }
 }
 
@@ -295,8 +308,9 @@ static void on_heartbeat(struct multipaxos *mp, const struct message *m)
         on_leader_heartbeat(mp, m);
     } else if (mp->view.leader == m->from && mp->view.confirmed) {
         /* It gave up. Those who can lead find out soon. */
+        uint64_t due_us = mp->election_us;
         mp_step_down(mp, "leader gave up");
-        mp_election_in(mp, mp->e.options.election_us / 4, mp->e.options.election_us / 2);
+        mp->election_us = u64_min(due_us, mp->e.now_us + timer_retry(&mp->e.options, &mp->e.rng));
     } else if (mp->role == ROLE_FOLLOWER && mp->view.leader == 0) {
         mp->election_us = reach_election_at(&mp->reach, &mp->e, mp->election_us);
     }
@@ -347,6 +361,7 @@ static void on_chosen(struct multipaxos *mp, const struct message *m)
     } else if (m->entries_count > 0 || m->epoch == 0 || m->pos.index != 0) {
         learner_on_chosen(&mp->learner, &mp->e, m);
     } else {
+        hear_leader(mp, m);
         follow_commit(mp, m);
     }
     if (m->entries_count > 0) {

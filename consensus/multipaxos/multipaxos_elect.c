@@ -100,12 +100,11 @@ static bool eligible(const struct multipaxos *mp)
            !engine_stands_aside(&mp->e);
 }
 
-/* How long this candidate waits; [min, max] unless the options say otherwise. */
-static uint64_t candidate_wait(struct multipaxos *mp, uint64_t min_us, uint64_t max_us)
+/* How long this candidate waits: a draw from `usual`, unless the options say otherwise. */
+static uint64_t candidate_wait(struct multipaxos *mp, struct timer_range usual)
 {
     struct engine *e = &mp->e;
     uint32_t failed = mp->candidate.tries == 0 ? 0 : mp->candidate.tries - 1; /* 0: a transfer */
-    const struct timer_range usual = {.base_us = min_us, .spread_us = max_us - min_us + 1};
     return timer_candidate(&e->options, &e->rng, usual, failed);
 }
 
@@ -113,11 +112,10 @@ void mp_stand(struct multipaxos *mp)
 {
     struct engine *e = &mp->e;
     struct mp_candidate *c = &mp->candidate;
-    uint64_t t = e->options.election_us;
     if (!eligible(mp)) {
         engine_mark(e, MARK_MULTIPAXOS_MAY_NOT_STAND);
         mp_step_down(mp, "hears no quorum"); /* nobody need wait for a leader that is silent */
-        mp_election_in(mp, t / 4, t / 2);
+        mp->election_us = e->now_us + timer_retry(&e->options, &e->rng);
         return;
     }
     ASSERT(mp->role != ROLE_LEADER);
@@ -134,7 +132,7 @@ void mp_stand(struct multipaxos *mp)
     c->asked_us[c->attempt % ARRAY_SIZE(c->asked_us)] = e->now_us;
     c->tries++;
     c->yes = bit_of(e->self_rank);
-    c->give_up_us = e->now_us + candidate_wait(mp, t / 4, t / 2);
+    c->give_up_us = e->now_us + candidate_wait(mp, timer_retry_range(&e->options));
     if (!e->options.pre_vote || quorum_reached(&e->options.members, c->yes)) {
         mp_prepare(mp);
         return;
@@ -244,8 +242,9 @@ void mp_prepare(struct multipaxos *mp)
     c->first = log_commit(e->log) + 1;
     c->chosen_to = log_commit(e->log);
     c->resend_us = e->now_us + e->options.resend_us;
-    c->give_up_us =
-        e->now_us + candidate_wait(mp, e->options.election_us / 2, e->options.election_us);
+    uint64_t half_us = e->options.election_us / 2;
+    const struct timer_range usual = {half_us, e->options.election_us - half_us + 1};
+    c->give_up_us = e->now_us + candidate_wait(mp, usual);
     if (!timer_candidate_own(&e->options)) {
         /* A successor that was told to take over has measured nothing, and has no rival. */
         uint64_t least_us = c->tries == 0 ? e->options.election_us : 2 * c->round_us;
@@ -379,7 +378,6 @@ void mp_on_withheld(struct multipaxos *mp, const struct message *m)
 /* Somebody promised a higher ballot than ours. */
 void mp_on_higher(struct multipaxos *mp, uint64_t ballot, const char *why)
 {
-    uint64_t t = mp->e.options.election_us;
     note_round(mp, ballot);
     if (mp->role == ROLE_LEADER && ballot > mp->lead.ballot) {
         /* Not deposed yet: perhaps one node promised to a candidate that got nowhere. Ask again
@@ -389,7 +387,7 @@ void mp_on_higher(struct multipaxos *mp, uint64_t ballot, const char *why)
         mp_election_in(mp, 0, mp->e.options.heartbeat_us);
     } else if (mp->candidate.stage == MP_PREPARING && ballot > mp->candidate.ballot) {
         mp_step_down(mp, why);
-        mp->election_us = mp->e.now_us + candidate_wait(mp, t / 4, t / 2);
+        mp->election_us = mp->e.now_us + candidate_wait(mp, timer_retry_range(&mp->e.options));
     }
 }
 
@@ -409,7 +407,7 @@ void mp_candidate_tick(struct multipaxos *mp)
             mp_stand(mp); /* it has waited as long as it was told to */
             return;
         }
-        mp->election_us = e->now_us + candidate_wait(mp, t / 4, t / 2);
+        mp->election_us = e->now_us + candidate_wait(mp, timer_retry_range(&e->options));
     } else if (c->stage == MP_PREPARING && e->now_us >= c->resend_us) {
         c->resend_us = e->now_us + e->options.resend_us;
         for (uint32_t r = 0; r < e->options.members.count; r++) {

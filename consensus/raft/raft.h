@@ -24,8 +24,6 @@ enum {
     RAFT_CAMPAIGN_TRANSFER = 1,
     /* Uncommitted values a leader takes on, in units of inflight_max. */
     RAFT_UNCOMMITTED_FACTOR = 4,
-    /* Rounds of read confirmation that may be under way at a time. */
-    RAFT_READ_ROUNDS_MAX = 2,
     /* What an entry counts in a message beside its payload. */
     RAFT_ENTRY_OVERHEAD = 64,
 };

@@ -129,7 +129,6 @@ static void start_election(struct raft *r, bool transfer)
 
 static void start_prevote(struct raft *r)
 {
-    uint64_t half_us = r->base.options.election_us / 2;
     r->role = ROLE_CANDIDATE;
     r->pre = true;
     r->transfer_campaign = false;
@@ -144,7 +143,7 @@ static void start_prevote(struct raft *r)
         return;
     }
     /* Pre-votes exclude nobody, so a round may end early. */
-    candidate_timer(r, (struct timer_range){.base_us = half_us, .spread_us = half_us});
+    candidate_timer(r, timer_retry_range(&r->base.options));
     ask_for_votes(r);
 }
 
@@ -197,8 +196,7 @@ void raft_election_tick(struct raft *r)
             if (r->leader != 0 || r->role == ROLE_CANDIDATE) {
                 raft_become_follower(r, r->term, 0);
             }
-            r->election_at_us =
-                now + o->election_us / 4 + rng_below(&r->base.rng, o->election_us / 2);
+            r->election_at_us = now + timer_retry(o, &r->base.rng);
         }
     }
     if (r->role == ROLE_CANDIDATE && now >= r->campaign_resend_us) {
@@ -321,8 +319,7 @@ void raft_on_alive(struct raft *r, const struct message *m)
     r->leader = 0;
     r->contact_us = 0;
     r->election_at_us =
-        u64_min(r->election_at_us,
-                r->base.now_us + rng_below(&r->base.rng, r->base.options.election_us));
+        u64_min(r->election_at_us, r->base.now_us + timer_retry(&r->base.options, &r->base.rng));
 }
 
 void raft_on_timeout_now(struct raft *r, const struct message *m)

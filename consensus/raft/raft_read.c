@@ -3,10 +3,9 @@
  *
  * Leader: the reads of a turn share one round. Its read index is the commit index when the round
  * begins; a quorum that answers a heartbeat of the round (or of a later one) in this term proves
- * that no other leader had committed anything before. At most RAFT_READ_ROUNDS_MAX rounds are under
- * way; what comes meanwhile goes into the next. Follower: the reads of a turn travel to the leader
- * as one request (thesis 6.4: followers ask the leader for a read index), asked again after
- * resend_us.
+ * that no other leader had committed anything before. A round does not wait for earlier ones.
+ * Follower: the reads of a turn travel to the leader as one request (thesis 6.4: followers ask the
+ * leader for a read index), asked again after resend_us.
  */
 
 #include "base/assert.h"
@@ -135,9 +134,6 @@ void raft_reads_confirm(struct raft *r)
         }
     }
     r->reads_count = kept;
-    if (kept > 0) {
-        r->base.flush_wanted = true; /* the next round may begin */
-    }
 }
 
 static void flush_leader(struct raft *r)
@@ -151,8 +147,7 @@ static void flush_leader(struct raft *r)
     if (r->reads_count == 0 || commit < r->term_start) {
         return;
     }
-    if (r->reads[r->reads_count - 1].round != 0 ||
-        r->round - confirmed(r) >= RAFT_READ_ROUNDS_MAX) {
+    if (r->reads[r->reads_count - 1].round != 0) {
         return;
     }
     r->round++;
