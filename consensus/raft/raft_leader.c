@@ -107,6 +107,9 @@ void raft_on_heartbeat_reply(struct raft *r, const struct message *m)
     }
     uint32_t rank = raft_rank(r, m->from);
     struct raft_peer *peer = &r->peers[rank];
+    if (r->base.now_us - peer->acked_us > 2 * r->base.options.heartbeat_us) {
+        flow_suspect(&r->base.flows[rank]); /* it missed heartbeats, so probably appends too */
+    }
     peer->acked_us = r->base.now_us;
     peer->round = u64_max(peer->round, u64_min(m->ctx, r->round));
     raft_peer_acked(r, rank, m->last);

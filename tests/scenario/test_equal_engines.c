@@ -1,7 +1,7 @@
 /*
  * test_equal_engines.c - Raft and Multi-Paxos must be alike in what is not part of either protocol:
- * how they detect a failed leader, and how they confirm reads. Otherwise a comparison of the two
- * would measure their implementations.
+ * how they detect a failed leader, confirm reads and begin a catch-up. Otherwise a comparison
+ * of the two would measure their implementations.
  */
 #include "base/mem.h"
 #include "tests/support/one_cluster.h"
@@ -106,4 +106,24 @@ TEST(test_read_does_not_wait_for_earlier_rounds)
         uint64_t index = 0;
         assert_ok(test_cluster_read_result(t, reads[i], &index));
     }
+}
+
+/* The resend timer is too long to help here. */
+TEST(test_returning_follower_catches_up_after_the_first_heartbeat)
+{
+    choose(engine, 3, 1);
+    o.consensus.resend_us = 10 * (uint64_t) ELECTION_US;
+    o.consensus.inflight_max = 4; /* Multi-Paxos asks at once if more slots than this are missing */
+    make();
+    test_cluster_start(t);
+    assert_ok(submit(1));
+    assert_true(applied(1, 3));
+    uint32_t away = next(leader());
+    test_cluster_crash(t, away);
+    for (uint64_t command = 2; command <= 9; command++) {
+        assert_ok(submit(command));
+        run(ELECTION_US / 4);
+    }
+    test_cluster_start_node(t, away);
+    assert_true(applied_within(ELECTION_US, 9, 3));
 }
