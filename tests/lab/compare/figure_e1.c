@@ -50,6 +50,7 @@ static const struct {
     {"Raft", "raft", false, false},
     {"Multi-Paxos", "multipaxos", false, false},
     {"Raft, pre-vote", "raft", true, false},
+    {"Multi-Paxos, pre-vote", "multipaxos", true, false},
     {"Raft, quorum-connected", "raft", false, true},
     {"Multi-Paxos, quorum-connected", "multipaxos", false, true},
 };
@@ -62,7 +63,9 @@ static const struct {
     bool asymmetric;
     bool one_way;
     bool terms;
+    bool equal_logs;
 } OPEN[] = {
+    {.name = "open: equal logs", .equal_logs = true},
     {.name = "open: loss of 1 %", .loss = 1},
     {.name = "open: loss of 5 %", .loss = 5},
     {.name = "open: loss of 10 %", .loss = 10},
@@ -143,6 +146,7 @@ static void add_lines(struct experiment *e)
             o.one_way = OPEN[i].one_way;
             o.drift_percent = OPEN[i].drift;
             o.unequal_terms = OPEN[i].terms;
+            o.long_nodes = OPEN[i].equal_logs ? 0 : o.long_nodes;
             add(e, &o, TRIALS_LINE, WAYS[w].name, OPEN[i].name);
         }
     }

@@ -65,10 +65,9 @@ static const struct claim CLAIMS[] = {
     {"paxos", "5 nodes*", NULL, "2", MEAN(COST_TRIPS), .low = 1.95, .high = 2.05},
     {LEADERS, "3 nodes, asked the leader", NULL, "1", MEAN(COST_TRIPS), .low = 0.95, .high = 1.05},
     {LEADERS, "5 nodes, asked the leader", NULL, "1", MEAN(COST_TRIPS), .low = 0.95, .high = 1.05},
-    {"paxos", "3 nodes*", NULL, "5 (as described there)", MEAN(COST_SYNCS), .low = 1.95,
-     .high = 5.05},
-    {"paxos", "5 nodes*", NULL, "5 (as described there)", MEAN(COST_SYNCS), .low = 1.95,
-     .high = 5.05},
+    {"paxos", "3 nodes*", NULL, NULL, MEAN(COST_SYNCS), .low = 1.95, .high = 2.05},
+    {"paxos", "5 nodes*", NULL, NULL, MEAN(COST_SYNCS), .low = 1.95, .high = 2.05},
+    {"paxos", "5 nodes*", NULL, "5: not reproduced", MEAN(COST_SYNCS), .informal = true},
     {LEADERS, "3 nodes, asked the leader", NULL, "1", MEAN(COST_SYNCS), .low = 0.95, .high = 1.05},
     {LEADERS, "5 nodes, asked the leader", NULL, "1", MEAN(COST_SYNCS), .low = 0.95, .high = 1.05},
     {"paxos", "* nodes, asked any node", NULL, NULL, MEAN(COST_DIFFERS), .high = 0.05},
@@ -105,11 +104,12 @@ static void show(struct figure *f)
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_P99, .stat = STAT_MEAN},
                         figure_table(f, "Five processes: latency p99", NULL));
     }
-    figure_finding(f, "Plain Paxos needs two round trips and two durable writes in turn, "
-                      "Multi-Paxos and Raft one of each when the leader is asked, and as many "
-                      "messages as each other. Of the five writes of the paper three do not lie on "
-                      "the way here: the proposer's own run beside those of the others, and that a "
-                      "value is chosen need not be durable.");
+    figure_finding(f, "With one proposer at a time, Basic Paxos needs two round trips and two "
+                      "durable writes in turn. Multi-Paxos and Raft need one of each when the "
+                      "leader is asked, and as many messages as each other. The paper counts five "
+                      "durable writes for Basic Paxos, and we do not reproduce that: here the "
+                      "proposer writes at the same time as the acceptors, and the choice is not "
+                      "written before the answer.");
 }
 
 const struct figure_ops figure_e4 = {

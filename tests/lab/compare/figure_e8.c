@@ -1,8 +1,8 @@
 /*
  * figure_e8.c - E8: Omni-Paxos, table 1: who survives which partial partition.
  *
- * Three graphs of links, each engine with the classic elector and with the product's, Raft also
- * with pre-vote and check-quorum alone, three election time-outs.
+ * Three graphs of links and three election time-outs. Raft and Multi-Paxos each run with the
+ * classic elector, with pre-vote and check-quorum, and with the product's elector.
  */
 #include <math.h>
 
@@ -17,6 +17,7 @@ static const struct outage_system SYSTEMS[] = {
     {"Raft, PV+CQ", "raft", true, true, false},
     {"Raft, quorum-connected", "raft", true, true, true},
     {"Multi-Paxos, classic", "multipaxos", false, false, false},
+    {"Multi-Paxos, PV+CQ", "multipaxos", true, true, false},
     {"Multi-Paxos, quorum-connected", "multipaxos", true, true, true},
     {"Paxos, quorum-connected", "paxos", true, true, true},
 };
@@ -87,6 +88,8 @@ static const struct claim CLAIMS[] = {
      .over_row = "Multi-Paxos, quorum-connected", .high = 0.95},
     {"Multi-Paxos, classic", "chained, 500 ms*", NULL, "the ends depose each other",
      .number = {.measure = OUTAGE_LEADERS}, .low = 30, .high = INFINITY},
+    {"Multi-Paxos, PV+CQ", "quorum loss*", NULL, NULL, ALIVE},
+    {"Multi-Paxos, PV+CQ", "constrained election*", NULL, NULL, ALIVE},
     {"*quorum-connected", "quorum loss*", NULL, NULL, LONGEST},
     {"*quorum-connected", "constrained election*", NULL, NULL, LONGEST},
     {"*quorum-connected", "chained*", NULL, NULL, LONGEST},
@@ -123,8 +126,9 @@ static void show(struct figure *f)
                     &f->plots);
     figure_finding(f, "The mirror image is there: classic Raft is down for good in the constrained "
                       "election and passes the quorum loss, classic Multi-Paxos the other way "
-                      "round. With the quorum-connected elector every engine is back within 4 "
-                      "election time-outs in all three.");
+                      "round. With pre-vote and check-quorum, Multi-Paxos survives both, while "
+                      "Raft is still down in the constrained election. With the quorum-connected "
+                      "elector every engine is back within 4 election time-outs in all three.");
 }
 
 const struct figure_ops figure_e8 = {
@@ -133,9 +137,9 @@ const struct figure_ops figure_e8 = {
     .source = "Ng, Haridi, Carbone: Omni-Paxos, EuroSys 2023, table 1",
     .setup = "Simulator. 5 nodes (chained: 3), one-way delay 0.1 to 1 ms, a durable write 0.1 to "
              "1.5 ms, 40 clients that write through any node. Classic: pre-vote, check-quorum and "
-             "quorum-connected off. In the constrained election the hub is cut off from the leader "
-             "for half a time-out before everything else breaks. Published: 5 servers of a cloud, "
-             "in memory, a client with many proposals.",
+             "quorum-connected off; PV+CQ has the first two. In the constrained election the hub "
+             "is cut off from the leader for half a time-out before everything else breaks. "
+             "Published: 5 servers of a cloud, in memory, a client with many proposals.",
     .kind = &outage_kind,
     .plan = plan,
     .claims = CLAIMS,

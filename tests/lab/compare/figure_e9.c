@@ -113,8 +113,9 @@ static void show(struct figure *f)
     }
     figure_finding(f, "As the article has it, plain Raft changes its leader for ever in the first "
                       "graph, pre-vote alone deadlocks in the second, and both switches together "
-                      "are live in both; they are not in the constrained election. Only with the "
-                      "quorum-connected elector is every engine live in the whole suite.");
+                      "are live in both. In the constrained election they are enough for "
+                      "Multi-Paxos, but not for Raft. With the quorum-connected elector, every "
+                      "engine is live in the whole suite.");
 }
 
 const struct figure_ops figure_e9 = {

@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "consensus/consensus_defaults.h"
 #include "tests/lab/sim/sim.h"
 
 enum {
@@ -135,7 +136,7 @@ static bool make_scenario(const void *input, const struct outcome *outcome, stru
     s->length_us = outage_cut_us(o) + o->lasts_us + tail_us(o);
     /* As the product's defaults are to its own election time-out. */
     s->options[OPTION_ELECTION] = t;
-    s->options[OPTION_HEARTBEAT] = t / 10;
+    s->options[OPTION_HEARTBEAT] = t / DEFAULT_HEARTBEATS_PER_ELECTION;
     s->options[OPTION_RESEND] = 3 * t / 10;
     s->options[OPTION_BACKOFF_MIN] = t / 100;
     s->options[OPTION_BACKOFF_MAX] = t;
