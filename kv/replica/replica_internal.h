@@ -206,7 +206,7 @@ struct source {
     bool wanted;   /* asked for and not yet opened */
     bool active;   /* it has begun, and was not dropped */
     bool pipelined; /* the receiver takes a window of chunks; one of version 1.0.0 does not */
-    bool caught_up; /* the receiver has installed the snapshot and reached the others */
+    uint64_t caught_up_us; /* from then on the receiver counts as caught up; 0: not known yet */
     uint64_t applied;     /* the receiver's index as last seen after the installation, or 0 */
     uint64_t progress_us; /* when the receiver last wrote a chunk or applied an entry */
     uint64_t asked_us;

@@ -183,7 +183,10 @@ static void progress_follow(const struct replica *r, struct peer *peer)
 {
     struct source *s = &peer->source;
     if (s->chunks > 0 && peer->applied >= s->pos.index && peer->applied > s->applied) {
-        s->caught_up = s->caught_up || (s->applied != 0 && peer->applied >= r->roster.level);
+        /* The level is where this node was a while ago, so the receiver gets time for the rest. */
+        if (s->caught_up_us == 0 && s->applied != 0 && peer->applied >= r->roster.level) {
+            s->caught_up_us = r->now_us + 2 * replica_patience_us(r);
+        }
         s->applied = peer->applied;
         s->progress_us = r->now_us;
     }
@@ -219,7 +222,7 @@ uint64_t replica_sources_need(const struct replica *r)
             (s->chunks == 0 || s->life != peer->incarnation || !replica_present(r, peer))) {
             continue;
         }
-        if (s->caught_up ||
+        if ((s->caught_up_us != 0 && r->now_us >= s->caught_up_us) ||
             r->now_us - s->progress_us > SOURCE_PATIENCE * r->options.consensus.election_us) {
             continue;
         }

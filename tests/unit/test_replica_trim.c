@@ -155,7 +155,10 @@ TEST(test_replica_log_does_not_stay_for_a_receiver_that_has_caught_up_once)
     receiver_is_at(20);
     assert_int_equal(kept_after(10), 10);
     receiver_is_at(30);
-    assert_in_range(kept_after(250), 10, 20);
+    assert_int_equal(kept_after(250), 250); /* it still has to fetch the newest entries */
+    node_pass(2 * (node.options.gossip_us + node.options.consensus.election_us));
+    receiver_is_at(40);
+    assert_in_range(kept_after(10), 10, 20);
 }
 
 /* P10, R10 */
