@@ -28,6 +28,8 @@ enum {
     DOUBLINGS_MAX = 4,
     WRITE_BYTES_MAX = 1 << 20,  /* of the chunks that share one synced write */
     SPARE_RATE_MIN = 16 << 20,  /* bytes a second; the default throttle never slows down below it */
+    SPARE_SHARE = 10,           /* above that rate, writes take one part in this many of the time */
+    QUIET_ROUNDS = 3,           /* of gossip; a single one may bring no news because it is late */
 };
 
 static uint64_t doubled(uint64_t number, uint32_t times)
@@ -183,7 +185,7 @@ static void throttle_consider(struct replica *r)
     const struct peer *sender = in->stage == INSTALL_IDLE ? NULL : replica_peer(r, in->from);
     if (sender != NULL) {
         in->quorum_waits = quorum_waits(r, sender);
-        in->clients_write = sender->applied != in->sender_applied;
+        in->quiet_rounds = sender->applied == in->sender_applied ? in->quiet_rounds + 1 : 0;
         in->sender_applied = sender->applied;
     }
 }
@@ -229,9 +231,14 @@ void replica_install_consider(struct replica *r)
 
 /* Chunks. */
 
+static bool clients_write(const struct install *in)
+{
+    return in->quiet_rounds < QUIET_ROUNDS;
+}
+
 /*
  * The throttle: how long the last write must take at least. Without a configured rate, the transfer
- * leaves the disk to the clients for half of the time, if they write at all.
+ * leaves the disk to the clients for most of the time, if they write at all.
  *
  * A snapshot is of use only while a log has the entries behind it. If the logs have outrun the last
  * one, the same rate would fail again.
@@ -247,10 +254,10 @@ static uint64_t throttle_us(const struct replica *r, const struct peer *sender)
     if (r->options.snapshot_rate != 0) {
         return in->write_bytes * 1000000 / doubled(r->options.snapshot_rate, doublings);
     }
-    if (!in->clients_write || doublings > 0) {
+    if (!clients_write(in) || doublings > 0) {
         return 0;
     }
-    return u64_min(2 * in->write_took_us, in->write_bytes * 1000000 / SPARE_RATE_MIN);
+    return u64_min(SPARE_SHARE * in->write_took_us, in->write_bytes * 1000000 / SPARE_RATE_MIN);
 }
 
 /* A sender of version 1.0.0 answers a probe with a copy of the chunk. Its messages share one lane,
@@ -347,13 +354,17 @@ static bool holds_rows(const struct message *m)
 }
 
 /* Writes the next chunk together with those that wait behind it, so that slow syncs do not limit
- * the rate. A write stays small if the configured rate is low, or if space is short. */
+ * the rate. A write stays small if the configured rate is low, or if space is short. The default
+ * throttle keeps it small, too, because a client's sync may have to wait for the whole write. */
 static void rows_write(struct replica *r)
 {
     struct install *in = &r->install;
     uint64_t bytes_max = u64_min(WRITE_BYTES_MAX, r->options.consensus.message_bytes_max);
     if (r->options.snapshot_rate != 0 && !in->quorum_waits) {
         bytes_max = u64_min(bytes_max, r->options.snapshot_rate / 8);
+    } else if (throttle_us(r, replica_peer(r, in->from)) > 0) {
+        /* The limit is rounded down to whole chunks, so it is twice what SPARE_RATE_MIN needs. */
+        bytes_max = u64_min(bytes_max, 2 * in->write_took_us * SPARE_RATE_MIN / 1000000);
     }
     if (r->space.measured) {
         bytes_max = u64_min(bytes_max, r->reclaim.headroom / 4);

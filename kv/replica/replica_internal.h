@@ -246,7 +246,7 @@ struct install {
     uint64_t write_since_us;  /* when the last write began */
     uint64_t write_took_us;   /* how long the last write took */
     uint64_t sender_applied;  /* at the last round of gossip */
-    bool clients_write;       /* the sender has applied entries during that round */
+    uint32_t quiet_rounds;    /* in a row in which that index has not moved */
     bool quorum_waits;        /* there is no quorum until this node has caught up */
     uint64_t silent_us; /* since when the sender is silent while another could send */
     uint32_t failures;  /* of senders, in a row */

@@ -127,6 +127,7 @@ TEST(test_chunks_go_one_at_a_time_to_a_receiver_of_1_0_0)
 struct cluster {
     bool leader_is_down;
     bool clients_write;
+    bool gossip_is_late; /* the last round brings no news */
 };
 
 static void gossip_round(struct cluster cluster)
@@ -143,8 +144,11 @@ static void gossip_round(struct cluster cluster)
 static uint64_t begin_receiving(struct cluster cluster)
 {
     node_lead(2);
-    for (uint32_t round = 0; round < 3; round++) {
+    for (uint32_t round = 0; round < 6; round++) {
         gossip_round(cluster);
+    }
+    if (cluster.gossip_is_late) {
+        node_pass(ROUND_US);
     }
     assert_int_equal(node_status().snapshot_from, 3);
     uint64_t id = node_sent(MSG_REPLICA_CHUNK_ASK)->ctx;
@@ -232,9 +236,40 @@ TEST(test_chunks_are_not_throttled_in_an_idle_cluster)
     assert_int_equal(acknowledged_after_ms((struct cluster) {0}, 2), 2);
 }
 
-TEST(test_chunks_leave_half_of_the_disk_time_to_clients)
+TEST(test_chunks_take_a_tenth_of_the_disk_time_while_clients_write)
 {
-    assert_int_equal(acknowledged_after_ms((struct cluster) {.clients_write = true}, 2), 4);
+    assert_int_equal(acknowledged_after_ms((struct cluster) {.clients_write = true}, 1), 10);
+}
+
+TEST(test_chunks_stay_throttled_when_gossip_is_late)
+{
+    const struct cluster cluster = {.clients_write = true, .gossip_is_late = true};
+    assert_int_equal(acknowledged_after_ms(cluster, 1), 10);
+}
+
+/* Returns the size of the write after one that took `write_ms`, with four chunks waiting. */
+static uint64_t next_write_bytes(struct cluster cluster, uint64_t write_ms)
+{
+    uint64_t id = begin_receiving(cluster);
+    for (uint64_t number = 0; number <= 4; number++) {
+        hear_chunk(id, number);
+    }
+    node_pass(write_ms * MS);
+    (void) finish_job();
+    while (list_empty(&node.jobs)) {
+        node_pass(MS);
+    }
+    return finish_job();
+}
+
+TEST(test_chunks_are_written_one_by_one_while_clients_write)
+{
+    assert_int_equal(next_write_bytes((struct cluster) {.clients_write = true}, 1), CHUNK_MAX);
+}
+
+TEST(test_chunks_share_a_write_beside_clients_if_syncs_are_slow)
+{
+    assert_int_equal(next_write_bytes((struct cluster) {.clients_write = true}, 25), 3 * CHUNK_MAX);
 }
 
 TEST(test_chunks_are_not_throttled_below_16_mib_a_second_by_default)
