@@ -236,7 +236,9 @@ void replica_batch_done(struct replica *r, struct batch *b)
     if (b->sent_to != r->self && !b->urgent) {
         flow_acked(&r->forwarding.flow,
                    (struct flow_ack){.position = b->serial, .now_us = r->now_us});
-        forwards_passed(r, b->repeated ? 0 : b->serial); /* an earlier copy may be the one */
+        /* An earlier copy may be the one that was applied. So may an equal batch of another node,
+         * if all commands are in their clients' own sessions. */
+        forwards_passed(r, b->repeated || b->own_count == 0 ? 0 : b->serial);
     }
     batch_recycle(r, b);
 }

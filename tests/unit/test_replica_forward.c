@@ -6,6 +6,7 @@
 
 #include "consensus/flow.h"
 #include "kv/replica/replica_link.h"
+#include "kv/state/session.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_make.h"
 #include "tests/support/test.h"
@@ -114,6 +115,22 @@ TEST(test_forward_that_a_later_batch_has_overtaken_needs_no_probe)
     node_pass(node.options.retry_us + TICK_US);
     assert_ptr_equal(forwarded(), first);
     assert_null(forwarded());
+}
+
+/* The client may have sent the same command to another node, whose batch has the same bytes. */
+TEST(test_forward_that_only_a_client_session_has_overtaken_needs_a_probe)
+{
+    const struct replica_write_args named = {.call = 2,
+                                             .session = SESSION_CLIENT_BIT | 9,
+                                             .sequence = 1};
+    start_as_follower();
+    assert_ok(put_large(1));
+    assert_ok(node_write(named, API_PUT("a", "v")));
+    node_turn();
+    assert_non_null(forwarded());
+    node_choose(forwarded());
+    node_pass(node.options.retry_us + TICK_US);
+    (void) only_a_probe();
 }
 
 TEST(test_forward_after_a_reported_loss_only_the_lost_batches_are_sent_again)
