@@ -319,6 +319,7 @@ void border_begin(struct consensus *c, const struct log_write *write)
     if (begins && appointed(c, &next)) {
         ASSERT(log_last(e->log) == e->begin);
         e->ops->lead(e);
+        b->patience_us = e->now_us + engine_payload_timeout(e);
     }
     b->proposed = false;
     e->ops->tick(e);

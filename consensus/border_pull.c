@@ -337,6 +337,25 @@ void border_link_lost(struct consensus *c, uint32_t node)
     }
 }
 
+bool engine_awaits_member(const struct engine *e, uint32_t node)
+{
+    const struct border *b = &facade_of(e)->border;
+    int place = peer_place(b, node);
+    return place >= 0 && e->now_us < b->peers[place].late_us;
+}
+
+/* C4: the stop-sign reaches a member behind the entries that fill the link. That may take longer
+ * than an election timeout, and an election would not make it arrive sooner. */
+static void note_late(struct consensus *c, struct border_peer *peer)
+{
+    struct engine *e = c->engine;
+    int rank = membership_rank(&e->options.members, peer->id);
+    if (rank >= 0 && peer->number + 1 == c->border.count && e->now_us < c->border.patience_us) {
+        e->heard_us[rank] = e->now_us;
+        peer->late_us = e->now_us + e->options.election_us;
+    }
+}
+
 static void on_behind(struct consensus *c, struct border_peer *peer, const struct message *m)
 {
     if (m->stamp.checksum != border_stamp(&c->border, m->stamp.number).checksum) {
@@ -345,6 +364,7 @@ static void on_behind(struct consensus *c, struct border_peer *peer, const struc
     if (peer->number != m->stamp.number) {
         peer_reset(c, peer, m->stamp.number);
     }
+    note_late(c, peer);
     if (m->type == MSG_PULL) {
         on_pull(c, peer, m);
     } else if (c->engine->now_us >= peer->tell_us) {

@@ -78,6 +78,7 @@ struct border_peer {
     uint32_t id;
     uint32_t number;  /* it is behind: its configuration */
     uint64_t tell_us; /* it is not told of the end again before */
+    uint64_t late_us; /* it is behind: until then the first leader counts it as present */
     struct pull_stream stream;
     uint64_t pull_us; /* it is ahead: it is not asked again before */
     uint64_t gaps;    /* it is ahead: how often its stream to this node had to start again */
@@ -90,6 +91,7 @@ struct border {
     uint32_t capacity;
     bool proposed; /* this process has proposed a stop-sign under this configuration */
     uint64_t proposed_epoch;
+    uint64_t patience_us; /* until then this node, as the first leader, waits for late members */
     uint64_t changing_us; /* until then a missing proposer is no outage */
     uint32_t giver;       /* whom to pull from when the log has room; 0: nobody */
     bool acknowledges;    /* that pull only answers the giver, and opens no stream */

@@ -129,6 +129,10 @@ void engine_pull(struct engine *e, uint32_t from);
 /* Whether pulled entries are on their way to this node, so that it need not ask for any. */
 bool engine_pulls(const struct engine *e);
 
+/* Whether this node was appointed to lead, and has heard the member within an election timeout
+ * under the previous configuration. Such a member cannot answer yet, but soon will (C4). */
+bool engine_awaits_member(const struct engine *e, uint32_t node);
+
 /* What a member pulls from this node. The engine should not send it the same entries. */
 struct pull_progress {
     bool open;     /* the pull goes on until it has reached commit; then flush_wanted is set */

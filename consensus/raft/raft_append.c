@@ -152,6 +152,12 @@ void raft_on_append(struct raft *r, const struct message *m)
  * others in their slots, and raft_on_append would acknowledge those: so that term comes along. */
 void raft_on_pulled(struct raft *r, const struct message *m)
 {
+    /* A leader has all that was chosen up to its term (Raft 5.4), and so has the successor that it
+     * names. For them the reply to an earlier pull is only late, and no reason to give up. */
+    bool complete = r->role == ROLE_LEADER || (r->role == ROLE_CANDIDATE && r->transfer_campaign);
+    if (complete && m->epoch <= r->term && m->stamp.number == r->base.stamp.number) {
+        return;
+    }
     if (m->epoch > r->term || r->role != ROLE_FOLLOWER) {
         raft_become_follower(r, u64_max(m->epoch, r->term), 0);
     }

@@ -129,6 +129,16 @@ static uint64_t answering(const struct raft *r)
     return set;
 }
 
+/* Members that cannot answer yet, because the stop-sign is still on its way to them. */
+static uint64_t awaited(const struct raft *r)
+{
+    uint64_t set = 0;
+    for (uint32_t i = 0; i < raft_members(r); i++) {
+        set |= engine_awaits_member(&r->base, raft_id(r, i)) ? UINT64_C(1) << i : 0;
+    }
+    return set;
+}
+
 /* The answering follower with the longest durable log; 0: none. */
 static uint32_t best_follower(const struct raft *r)
 {
@@ -194,7 +204,8 @@ void raft_leader_tick(struct raft *r)
     /* Thesis 6.2: "a leader steps down if an election timeout elapses without a successful round of
      * heartbeats to a majority of its cluster". Answers count, not mere noise: a leader that is
      * heard by few while it hears many would else hold back an election for ever. */
-    if (o->check_quorum && !quorum_reached(&o->members, answering(r))) {
+    if (o->check_quorum && !quorum_reached(&o->members, answering(r)) &&
+        !quorum_reached(&o->members, answering(r) | awaited(r))) {
         engine_mark(&r->base, MARK_RAFT_NO_QUORUM_ANSWERS);
         raft_step_down(r, "no quorum answers");
         return;

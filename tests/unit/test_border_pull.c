@@ -201,6 +201,44 @@ TEST(test_border_released_node_does_not_lead_by_appointment)
     assert_false(leads_after_its_change(1));
 }
 
+/* Node 2 stays under configuration 0 for this long, and is heard all the time if it `speaks`. */
+static bool leads_beside_a_late_member(uint64_t timeouts, bool speaks)
+{
+    assert_true(leads_after_its_change(0));
+    for (uint64_t us = 0; us < timeouts * e.options.election_us; us += e.options.heartbeat_us) {
+        if (speaks) {
+            const struct message late = {.type = MSG_RAFT_ALIVE, .from = 2, .to = 1};
+            assert_ok(consensus_step(e.consensus, &late));
+        }
+        pass(e.options.heartbeat_us);
+    }
+    return status().role == ROLE_LEADER;
+}
+
+/* C4. */
+TEST(test_border_first_leader_waits_a_while_for_members_that_it_hears)
+{
+    assert_true(leads_beside_a_late_member(7, true));
+    assert_false(leads_beside_a_late_member(10, true));
+    assert_false(leads_beside_a_late_member(2, false));
+}
+
+TEST(test_border_late_reply_to_a_pull_deposes_only_a_leader_of_an_older_term)
+{
+    make_member(1);
+    for (uint64_t index = 1; index <= 3; index++) {
+        test_engine_put(&e, &(struct entry) {index, 1, command(index)});
+    }
+    e.hard = (struct hard_state) {.epoch = 1, .commit = 2};
+    begin();
+    win_election();
+    uint64_t term = status().epoch;
+    hear(2, PULL_REPLY, .epoch = 1, .pos.index = 2, WITH({3, 1, command(3)}));
+    assert_int_equal(status().role, ROLE_LEADER);
+    hear(2, PULL_REPLY, .epoch = term + 1, .pos.index = 2, WITH({3, 1, command(3)}));
+    assert_int_equal(status().role, ROLE_FOLLOWER);
+}
+
 /* D9. */
 TEST(test_border_released_node_skips_the_first_epochs_of_each_configuration_that_it_forgot)
 {
