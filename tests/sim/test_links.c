@@ -123,6 +123,8 @@ TEST(test_waste_is_a_copy_without_an_excuse_or_a_new_proposal)
     carry(&w, MSG_PAXOS_LEARN_REPLY, (struct log_pos) {2, 3});
     assert_int_equal(w.wasted_bytes, 2 * size);
     assert_true(waste_exceeds_bound(&w));
+    carry(&w, MSG_PULL_REPLY, (struct log_pos) {3, 3}); /* a log may hold a batch twice */
+    assert_int_equal(w.wasted_bytes, 2 * size);
     waste_release(&w);
 }
 

@@ -12,6 +12,7 @@ enum { COPIES = 2048 };
 
 /* The last copy of a payload. */
 struct waste_copy {
+    uint64_t index; /* of its slot */
     uint32_t crc;
     uint32_t size;
     uint32_t proposal; /* as proposal_of returns it */
@@ -24,7 +25,7 @@ static bool is_payload(const struct message *m, const struct value *value)
 }
 
 /* Returns a hash of what the entry is sent for. It is 0 in messages that only hand on what is
- * chosen or logged, since any earlier copy has served that purpose. */
+ * chosen or logged, since any earlier copy for that slot has served the purpose. */
 static uint32_t proposal_of(const struct message *m, const struct entry *entry)
 {
     switch (m->type) {
@@ -54,13 +55,15 @@ void waste_carry(struct waste *w, const struct message *m)
         if (w->copies == NULL) {
             w->copies = xcalloc(COPIES, sizeof *w->copies);
         }
-        const struct waste_copy copy = {value->crc, (uint32_t) value->bytes.size,
+        const struct waste_copy copy = {m->entries[i].index, value->crc,
+                                        (uint32_t) value->bytes.size,
                                         proposal_of(m, &m->entries[i]), w->excuses};
         struct waste_copy *last = &w->copies[copy.crc % COPIES];
         if (last->crc != copy.crc || last->size != copy.size) {
             w->first_bytes += copy.size;
         } else {
-            bool same_purpose = copy.proposal == 0 || copy.proposal == last->proposal;
+            bool same_purpose =
+                copy.proposal == 0 ? copy.index == last->index : copy.proposal == last->proposal;
             w->repeated_bytes += copy.size;
             w->wasted_bytes += same_purpose && last->excuses == copy.excuses ? copy.size : 0;
         }
