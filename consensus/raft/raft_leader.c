@@ -107,6 +107,9 @@ void raft_on_heartbeat_reply(struct raft *r, const struct message *m)
     }
     uint32_t rank = raft_rank(r, m->from);
     struct raft_peer *peer = &r->peers[rank];
+    if (r->base.now_us - peer->acked_us > 2 * r->base.options.heartbeat_us) {
+        flow_suspect(&r->base.flows[rank]); /* it missed heartbeats, so probably appends too */
+    }
     peer->acked_us = r->base.now_us;
     peer->round = u64_max(peer->round, u64_min(m->ctx, r->round));
     raft_peer_acked(r, rank, m->last);
@@ -122,6 +125,16 @@ static uint64_t answering(const struct raft *r)
         if (r->base.now_us - r->peers[i].acked_us <= r->base.options.election_us) {
             set |= UINT64_C(1) << i;
         }
+    }
+    return set;
+}
+
+/* Members that cannot answer yet, because the stop-sign is still on its way to them. */
+static uint64_t awaited(const struct raft *r)
+{
+    uint64_t set = 0;
+    for (uint32_t i = 0; i < raft_members(r); i++) {
+        set |= engine_awaits_member(&r->base, raft_id(r, i)) ? UINT64_C(1) << i : 0;
     }
     return set;
 }
@@ -191,7 +204,8 @@ void raft_leader_tick(struct raft *r)
     /* Thesis 6.2: "a leader steps down if an election timeout elapses without a successful round of
      * heartbeats to a majority of its cluster". Answers count, not mere noise: a leader that is
      * heard by few while it hears many would else hold back an election for ever. */
-    if (o->check_quorum && !quorum_reached(&o->members, answering(r))) {
+    if (o->check_quorum && !quorum_reached(&o->members, answering(r)) &&
+        !quorum_reached(&o->members, answering(r) | awaited(r))) {
         engine_mark(&r->base, MARK_RAFT_NO_QUORUM_ANSWERS);
         raft_step_down(r, "no quorum answers");
         return;

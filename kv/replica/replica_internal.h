@@ -206,7 +206,7 @@ struct source {
     bool wanted;   /* asked for and not yet opened */
     bool active;   /* it has begun, and was not dropped */
     bool pipelined; /* the receiver takes a window of chunks; one of version 1.0.0 does not */
-    bool caught_up; /* the receiver has installed the snapshot and reached the others */
+    uint64_t caught_up_us; /* from then on the receiver counts as caught up; 0: not known yet */
     uint64_t applied;     /* the receiver's index as last seen after the installation, or 0 */
     uint64_t progress_us; /* when the receiver last wrote a chunk or applied an entry */
     uint64_t asked_us;
@@ -246,7 +246,7 @@ struct install {
     uint64_t write_since_us;  /* when the last write began */
     uint64_t write_took_us;   /* how long the last write took */
     uint64_t sender_applied;  /* at the last round of gossip */
-    bool clients_write;       /* the sender has applied entries during that round */
+    uint32_t quiet_rounds;    /* in a row in which that index has not moved */
     bool quorum_waits;        /* there is no quorum until this node has caught up */
     uint64_t silent_us; /* since when the sender is silent while another could send */
     uint32_t failures;  /* of senders, in a row */
