@@ -78,36 +78,65 @@ static const char *const kinds[] = {
 static const char *const consistencies[] = {"l", "s", NULL};
 static const char *const formats[] = {"simple", "json", NULL};
 
+#define CONNECTIONS_DEFAULT 8
+#define CLIENTS_DEFAULT 256
+#define VALUE_SIZE_DEFAULT 256
+#define KEY_SIZE_DEFAULT 16
+#define WATCHERS_DEFAULT 1000
+#define STREAMS_DEFAULT 100
+#define TTL_DEFAULT 60
+#define SEED_DEFAULT 1
+#define KEY_SPACE_DEFAULT 100000
+#define WATCH_KEY_SPACE_DEFAULT 100
+#define DURATION_DEFAULT_S 10
+#define WARMUP_DEFAULT_S 1
+#define TIMEOUT_DEFAULT_S 10
+
 static const struct cli_flag flags[] = {
     [ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST",
-                   "host:port,... ($SYNOD_ENDPOINTS, or 127.0.0.1:2379)", NULL},
+                   "host:port,... ($SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")", NULL},
     [USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
     [PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [CACERT] = CLI_FLAG_CACERT,
     [CERT] = CLI_FLAG_CERT,
     [KEY] = CLI_FLAG_KEY,
     [CONNECTIONS] = {"connections", 0, FLAG_NUMBER, "N",
-                     "connections, spread over the endpoints (8)", NULL},
+                     "connections, spread over the endpoints ("
+                     HELP_NUMBER(CONNECTIONS_DEFAULT) ")",
+                     NULL},
     [CLIENTS] = {"clients", 0, FLAG_NUMBER, "N",
-                 "calls under way at most, spread over the connections (256)", NULL},
-    [VALUE_SIZE] = {"value-size", 0, FLAG_SIZE, "BYTES", "size of each value (256)", NULL},
-    [KEY_SIZE] = {"key-size", 0, FLAG_SIZE, "BYTES", "size of each key (16)", NULL},
+                 "calls under way at most, spread over the connections ("
+                 HELP_NUMBER(CLIENTS_DEFAULT) ")",
+                 NULL},
+    [VALUE_SIZE] = {"value-size", 0, FLAG_SIZE, "BYTES",
+                    "size of each value (" HELP_NUMBER(VALUE_SIZE_DEFAULT) ")", NULL},
+    [KEY_SIZE] = {"key-size", 0, FLAG_SIZE, "BYTES",
+                  "size of each key (" HELP_NUMBER(KEY_SIZE_DEFAULT) ")", NULL},
     [KEY_SPACE] = {"key-space", 0, FLAG_NUMBER, "N",
-                   "number of different keys (100000; watch: 100)", NULL},
-    [WATCHERS] = {"watchers", 0, FLAG_NUMBER, "N", "watch: watchers of each key (1000)", NULL},
+                   "number of different keys (" HELP_NUMBER(KEY_SPACE_DEFAULT) "; watch: "
+                   HELP_NUMBER(WATCH_KEY_SPACE_DEFAULT) ")",
+                   NULL},
+    [WATCHERS] = {"watchers", 0, FLAG_NUMBER, "N",
+                  "watch: watchers of each key (" HELP_NUMBER(WATCHERS_DEFAULT) ")", NULL},
     [STREAMS] = {"streams", 0, FLAG_NUMBER, "N",
-                 "watch: streams over which those of each key are spread (100)", NULL},
-    [TTL] = {"ttl", 0, FLAG_SECONDS, "SECONDS", "lease: time to live of each (60)", NULL},
+                 "watch: streams over which those of each key are spread ("
+                 HELP_NUMBER(STREAMS_DEFAULT) ")",
+                 NULL},
+    [TTL] = {"ttl", 0, FLAG_SECONDS, "SECONDS",
+             "lease: time to live of each (" HELP_NUMBER(TTL_DEFAULT) ")", NULL},
     [SEQUENTIAL] = {"sequential", 0, FLAG_SWITCH, NULL, "keys in order instead of at random", NULL},
     [TOTAL] = {"total", 0, FLAG_NUMBER, "N", "stop after N calls and measure all of them", NULL},
-    [DURATION] = {"duration", 0, FLAG_DURATION, "TIME", "measure for this long (10s)", NULL},
-    [WARMUP] = {"warmup", 0, FLAG_DELAY, "TIME", "first run this long without measuring (1s)",
-                NULL},
+    [DURATION] = {"duration", 0, FLAG_DURATION, "TIME",
+                  "measure for this long (" HELP_NUMBER(DURATION_DEFAULT_S) "s)", NULL},
+    [WARMUP] = {"warmup", 0, FLAG_DELAY, "TIME",
+                "first run this long without measuring (" HELP_NUMBER(WARMUP_DEFAULT_S) "s)", NULL},
     [RATE] = {"rate", 0, FLAG_NUMBER, "N", "calls a second; 0: as fast as answers come (0)", NULL},
     [CONSISTENCY] = {"consistency", 0, FLAG_CHOICE, "l|s",
                      "gets are linearizable (l, default) or serializable (s)", consistencies},
-    [TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME", "a call fails after this (10s)", NULL},
-    [SEED] = {"seed", 0, FLAG_NUMBER, "N", "seed of the random keys and values (1)", NULL},
+    [TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
+                 "a call fails after this (" HELP_NUMBER(TIMEOUT_DEFAULT_S) "s)", NULL},
+    [SEED] = {"seed", 0, FLAG_NUMBER, "N",
+              "seed of the random keys and values (" HELP_NUMBER(SEED_DEFAULT) ")", NULL},
     [SERVER_PIDS] = {"server-pids", 0, FLAG_TEXT, "LIST",
                      "measure the CPU time of these processes; default: those of this machine that "
                      "listen on the endpoints' ports",
@@ -205,7 +234,7 @@ static int check_ranges(const struct cli_value *values)
 /* Gives an exit code, 0: go on. */
 static int set_options(struct bench_setup *b, const struct cli_args *args, struct buf *error)
 {
-    static char usual[] = "127.0.0.1:2379";
+    static char usual[] = ENDPOINT_DEFAULT;
     const struct cli_value *v = args->values;
     const char *word = args->words_count == 1 ? args->words[0] : "";
     uint8_t kind = 0;
@@ -224,30 +253,32 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
         .tls.ca = cli_text(&v[CACERT], getenv("SYNOD_CACERT")),
         .tls.cert = cli_text(&v[CERT], getenv("SYNOD_CERT")),
         .tls.key = cli_text(&v[KEY], getenv("SYNOD_KEY")),
-        .clients = (uint32_t) number(&v[CLIENTS], 256),
-        .value_size = (uint32_t) number(&v[VALUE_SIZE], 256),
-        .key_size = (uint32_t) number(&v[KEY_SIZE], 16),
-        .key_space = number(&v[KEY_SPACE], kind == BENCH_WATCH ? 100 : 100000),
-        .watchers = (uint32_t) number(&v[WATCHERS], 1000),
-        .ttl = (int64_t) number(&v[TTL], 60),
+        .clients = (uint32_t) number(&v[CLIENTS], CLIENTS_DEFAULT),
+        .value_size = (uint32_t) number(&v[VALUE_SIZE], VALUE_SIZE_DEFAULT),
+        .key_size = (uint32_t) number(&v[KEY_SIZE], KEY_SIZE_DEFAULT),
+        .key_space = number(&v[KEY_SPACE],
+                            kind == BENCH_WATCH ? WATCH_KEY_SPACE_DEFAULT : KEY_SPACE_DEFAULT),
+        .watchers = (uint32_t) number(&v[WATCHERS], WATCHERS_DEFAULT),
+        .ttl = (int64_t) number(&v[TTL], TTL_DEFAULT),
         .sequential = v[SEQUENTIAL].set,
         .serializable = v[CONSISTENCY].number == 1,
         .total = number(&v[TOTAL], 0),
-        .duration_us = number(&v[DURATION], 10000) * 1000,
-        .warmup_us = number(&v[WARMUP], v[TOTAL].set ? 0 : 1000) * 1000,
+        .duration_us = number(&v[DURATION], DURATION_DEFAULT_S * 1000) * 1000,
+        .warmup_us = number(&v[WARMUP], v[TOTAL].set ? 0 : WARMUP_DEFAULT_S * 1000) * 1000,
         .rate = number(&v[RATE], 0),
-        .timeout_ms = number(&v[TIMEOUT], 10000),
-        .seed = number(&v[SEED], 1),
+        .timeout_ms = number(&v[TIMEOUT], TIMEOUT_DEFAULT_S * 1000),
+        .seed = number(&v[SEED], SEED_DEFAULT),
     };
     struct bench_options *o = &b->options;
     if (snprintf(NULL, 0, "%" PRIu64, o->key_space - 1) > (int) o->key_size) {
         return wrong("keys of this --key-size cannot tell so many apart; lower --key-space");
     }
     if (kind == BENCH_WATCH) {
-        o->streams = (uint32_t) u64_min(number(&v[STREAMS], 100), o->key_space * o->watchers);
+        o->streams =
+            (uint32_t) u64_min(number(&v[STREAMS], STREAMS_DEFAULT), o->key_space * o->watchers);
     }
-    o->connections =
-        (uint32_t) u64_min(number(&v[CONNECTIONS], 8), u64_max(o->clients, o->streams));
+    o->connections = (uint32_t) u64_min(number(&v[CONNECTIONS], CONNECTIONS_DEFAULT),
+                                        u64_max(o->clients, o->streams));
     b->json = v[WRITE_OUT].number == 1;
     char *exported = getenv("SYNOD_ENDPOINTS");
     char *without = exported != NULL && exported[0] != '\0' ? exported : usual;

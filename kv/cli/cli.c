@@ -17,20 +17,16 @@
 #include "base/suggest.h"
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
-#include "kv/client/endpoints.h"
 #include "kv/config/config.h"
 #include "net/address.h"
 
 enum {
-    DEFAULT_TIMEOUT_MS = 5000, /* etcdctl's --command-timeout */
-    DEFAULT_PATIENCE_MS = 10 * 60 * 1000,
     READ_STEP = 64 * 1024,
     OUT_FLUSH = 1024 * 1024,
     ERROR_MAX = 4096,
     JOINED_MAX = 512,
 };
 
-#define ENDPOINTS_DEFAULT "127.0.0.1:2379"
 #define ARENA_LIMIT ((size_t) 2 * 1024 * 1024 * 1024)
 
 static const struct cli_command *const commands[] = {
@@ -358,7 +354,7 @@ static char **command_first(struct cli *cli, int argc, char **argv)
 
 static int take_common(struct cli *cli, const struct cli_value *common)
 {
-    const char *endpoints = ENDPOINTS_DEFAULT;
+    const char *endpoints = ENDPOINT_DEFAULT;
     const struct cli_value none = {0};
     bool client = cli->command->client; /* `cluster` has no such flags, but is a client, too */
     cli->tls.ca = cli_text(client ? &common[COMMON_CACERT] : &none, cli->env->tls.ca);
@@ -372,9 +368,9 @@ static int take_common(struct cli *cli, const struct cli_value *common)
     } else if (cli->env->endpoints != NULL && cli->env->endpoints[0] != '\0') {
         endpoints = cli->env->endpoints;
     }
-    cli->endpoints_given = strcmp(endpoints, ENDPOINTS_DEFAULT) != 0;
-    cli->timeout_ms = DEFAULT_TIMEOUT_MS;
-    cli->patience_ms = DEFAULT_PATIENCE_MS;
+    cli->endpoints_given = strcmp(endpoints, ENDPOINT_DEFAULT) != 0;
+    cli->timeout_ms = CLI_TIMEOUT_S * 1000;
+    cli->patience_ms = CLI_LONG_TIMEOUT_MINUTES * 60 * 1000;
     if (common[COMMON_TIMEOUT].set) {
         cli->timeout_ms = (uint64_t) common[COMMON_TIMEOUT].number;
         cli->patience_ms = cli->timeout_ms;

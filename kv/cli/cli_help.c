@@ -12,17 +12,18 @@ static const char *const formats[] = {"simple", "json", NULL};
 
 const struct cli_flag cli_common_flags[] = {
     [COMMON_HELP] = {"help", 'h', FLAG_SWITCH, NULL, "show this help", NULL},
-    [COMMON_ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST",
-                          "servers to ask: HOST:PORT,... (default $SYNOD_ENDPOINTS, or "
-                          "127.0.0.1:2379)",
-                          NULL},
+    [COMMON_ENDPOINTS] =
+        {"endpoints", 0, FLAG_TEXT, "LIST",
+         "servers to ask: HOST:PORT,... (default $SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")", NULL},
     [COMMON_USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
     [COMMON_PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [COMMON_CACERT] = CLI_FLAG_CACERT,
     [COMMON_CERT] = CLI_FLAG_CERT,
     [COMMON_KEY] = CLI_FLAG_KEY,
     [COMMON_TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
-                        "give up after this, retries included (default 5s)", NULL},
+                        "give up after this, retries included (default "
+                        HELP_NUMBER(CLI_TIMEOUT_S) "s)",
+                        NULL},
     [COMMON_WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT", "simple (default) or json",
                           formats},
 };

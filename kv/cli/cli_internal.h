@@ -18,7 +18,12 @@
 #include "kv/cli/cli.h"
 #include "kv/client/cli_login.h"
 #include "kv/client/client.h"
+#include "kv/client/endpoints.h"
 #include "kv/config/cli_options.h"
+
+/* The defaults of --timeout: that of etcdctl's --command-timeout, and one for long work. */
+#define CLI_TIMEOUT_S 5
+#define CLI_LONG_TIMEOUT_MINUTES 10
 
 enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
 

@@ -8,6 +8,9 @@
 #include "base/err.h"
 #include "kv/client/client.h"
 
+/* Where a node serves clients, and where clients look for one, unless they are told otherwise. */
+#define ENDPOINT_DEFAULT "127.0.0.1:2379"
+
 /*
  * Cuts `list` in place at commas, semicolons, quotes and all kinds of spaces and line ends, and
  * puts each scheme into lower case. The endpoints point into `list`; client_new checks them.

@@ -28,6 +28,11 @@ enum cli_flag_kind {
     FLAG_DELAY,    /* --warmup 0: as FLAG_DURATION, but it may be 0 */
 };
 
+/* The digits of a macro as a string, so that a help text and the code share one default:
+ * "how many nodes (default " HELP_NUMBER(NODES_DEFAULT) ")". It does not work for an enumerator. */
+#define HELP_NUMBER(macro) HELP_QUOTE(macro)
+#define HELP_QUOTE(digits) #digits
+
 struct cli_flag {
     const char *name;           /* without the dashes */
     char letter;                /* 0: none */

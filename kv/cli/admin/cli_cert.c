@@ -12,12 +12,15 @@
 #include "kv/datadir/node_data.h"
 #include "net/tls/tls_issue.h"
 
-enum { DAYS_DEFAULT = 365, AUTHORITY_DAYS = 3650, HOSTS_MAX = 64 };
+#define DAYS_DEFAULT 365
+
+enum { AUTHORITY_DAYS = 3650, HOSTS_MAX = 64 };
 
 enum { CERT_DIR, CERT_CONFIG, CERT_NODE, CERT_HOSTS, CERT_USER, CERT_RENEW, CERT_DAYS };
 
 static const struct cli_flag cert_flags[] = {
-    [CERT_DIR] = {"dir", 0, FLAG_TEXT, "DIR", "where the files are (default ./certs)", NULL},
+    [CERT_DIR] = {"dir", 0, FLAG_TEXT, "DIR", "where the files are (default ./" CLI_CERT_DIR ")",
+                  NULL},
     [CERT_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "for each member, and for the user root",
                      NULL},
     [CERT_NODE] = {"node", 0, FLAG_TEXT, "NAME", "for one node; needs --hosts", NULL},
@@ -26,7 +29,8 @@ static const struct cli_flag cert_flags[] = {
     [CERT_USER] = {"user", 0, FLAG_TEXT, "NAME", "for a client that acts as this user", NULL},
     [CERT_RENEW] = {"renew", 0, FLAG_SWITCH, NULL, "new dates for all nodes and users in DIR",
                     NULL},
-    [CERT_DAYS] = {"days", 0, FLAG_NUMBER, "N", "how long these are valid (default 365)", NULL},
+    [CERT_DAYS] = {"days", 0, FLAG_NUMBER, "N",
+                   "how long these are valid (default " HELP_NUMBER(DAYS_DEFAULT) ")", NULL},
 };
 
 /* One run. */

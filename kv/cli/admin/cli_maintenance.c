@@ -198,7 +198,8 @@ const struct cli_command cli_defrag = {
     .description =
         "Each of --endpoints rewrites its state database, one after the other, and serves on\n"
         "meanwhile. Only what 'synod compact' has dropped is freed. Without --timeout, a node has\n"
-        "10 minutes; it goes on after that. If a node fails, the exit code is not 0.\n",
+        HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes; it goes on after that. If a node fails, "
+        "the exit code is not 0.\n",
     .examples = "  synod defrag --cluster\n",
     CLI_FLAGS(defrag_flags),
     .client = true,
@@ -342,7 +343,8 @@ const struct cli_command cli_hash = {
     .summary = "check that all members have the same keys on their disks",
     .description =
         "Each member reads its keys and their history from its disk, up to one revision, and\n"
-        "hashes them. The cluster serves on meanwhile. Without --timeout, they have 10 minutes.\n"
+        "hashes them. The cluster serves on meanwhile. Without --timeout, they have "
+        HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes.\n"
         "The exit code is 0 if all agree, 1 if two differ, and 4 if some could not be compared.\n",
     .examples = "  synod hash\n"
                 "  synod hash -w json | jq -r .verdict\n",

@@ -28,7 +28,9 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { TTL_DEFAULT_MS = 10000, RENEW_MAX_MS = 2000 };
+#define TTL_DEFAULT_S 10
+
+enum { RENEW_MAX_MS = 2000 };
 
 struct lock {
     struct cli *cli;
@@ -364,7 +366,9 @@ enum { F_TTL, F_LISTEN };
 
 static const struct cli_flag flags[] = {
     [F_TTL] = {"ttl", 0, FLAG_DURATION, "TIME",
-               "how long others wait if this process dies (default 10s)", NULL},
+               "how long others wait if this process dies (default "
+               HELP_NUMBER(TTL_DEFAULT_S) "s)",
+               NULL},
     [F_LISTEN] = {"listen", 'l', FLAG_SWITCH, NULL, "print the leader and each later one", NULL},
 };
 
@@ -374,7 +378,8 @@ static int run(struct lock *l, const struct cli_args *args)
     if (l->name[0] == '\0') { /* every key below "/" would count as a waiter */
         return cli_fail(l->cli, CLI_USAGE, "NAME is empty; give a name like 'backup'");
     }
-    l->ttl_ms = args->values[F_TTL].set ? (uint64_t) args->values[F_TTL].number : TTL_DEFAULT_MS;
+    l->ttl_ms =
+        args->values[F_TTL].set ? (uint64_t) args->values[F_TTL].number : TTL_DEFAULT_S * 1000;
     l->signals = open_signals();
     if (l->signals < 0) {
         return cli_fail(l->cli, CLI_LOCAL, "cannot wait for signals: %s", strerror(errno));

@@ -24,9 +24,10 @@
 #include "kv/offline/migrate.h"
 #include "kv/offline/snapshot_file.h"
 
+#define NODES_DEFAULT 3
+#define WAIT_S 30
+
 enum {
-    NODES_DEFAULT = 3,
-    WAIT_MS = 30000,
     STATUS_TIMEOUT_MS = 2000,
     TEXT_MAX = 2 * 1024 * 1024, /* more than a configuration may have */
     LOG_TAIL = 4096,
@@ -218,13 +219,14 @@ enum {
 
 static const struct cli_flag up_flags[] = {
     [UP_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "use this configuration", NULL},
-    [UP_NODES] = {"nodes", 'n', FLAG_NUMBER, "N", "how many nodes (default 3)", NULL},
+    [UP_NODES] = {"nodes", 'n', FLAG_NUMBER, "N",
+                  "how many nodes (default " HELP_NUMBER(NODES_DEFAULT) ")", NULL},
     [UP_ENGINE] = {"engine", 'e', FLAG_TEXT, "ENGINE",
                    "of a new cluster: raft (default), multipaxos or paxos", NULL},
     [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N", "of a new cluster (default 1)",
                            NULL},
-    [UP_DIR] = {"dir", 0, FLAG_TEXT, "DIR", "directory of data and logs (default ./synod-data)",
-                NULL},
+    [UP_DIR] = {"dir", 0, FLAG_TEXT, "DIR",
+                "directory of data and logs (default ./" CLUSTER_DIR_DEFAULT ")", NULL},
     [UP_BASE_PORT] = {"base-port", 0, FLAG_NUMBER, "PORT",
                       "clients on PORT, PORT+2, ..., peers one above (default 2379, 22379, ...)",
                       NULL},
@@ -238,7 +240,9 @@ static const struct cli_flag up_flags[] = {
     [UP_KEEP_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
                          "with --restore: go on at the snapshot's revision", NULL},
     [UP_WAIT] = {"wait", 0, FLAG_DURATION, "TIME",
-                 "give up if the cluster is not ready after this (default 30s)", NULL},
+                 "give up if the cluster is not ready after this (default "
+                 HELP_NUMBER(WAIT_S) "s)",
+                 NULL},
 };
 
 /* As in cluster-configs/, where 2379 is node 1's. */
@@ -481,7 +485,7 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     }
     if (code == CLI_OK) {
         code = cluster_start(&c, v[UP_DETACH].set,
-                             v[UP_WAIT].set ? (uint64_t) v[UP_WAIT].number : WAIT_MS);
+                             v[UP_WAIT].set ? (uint64_t) v[UP_WAIT].number : WAIT_S * 1000);
     }
     config_free(c.config);
     return code;
@@ -507,7 +511,8 @@ const struct cli_command cli_cluster_up = {
 /* ---- cluster down, start, stop, status ---- */
 
 static const struct cli_flag dir_flags[] = {
-    {"dir", 0, FLAG_TEXT, "DIR", "directory of the cluster (default ./synod-data)", NULL},
+    {"dir", 0, FLAG_TEXT, "DIR", "directory of the cluster (default ./" CLUSTER_DIR_DEFAULT ")",
+     NULL},
     {"kill", 0, FLAG_SWITCH, NULL, "end it at once, as a crash would (SIGKILL)",
      NULL}, /* of stop */
 };
@@ -560,7 +565,7 @@ static int run_existing(struct cli *cli, const struct cli_args *args)
                         c.dir);
     } else if (cli->command == &cli_cluster_start) {
         code = check_release(&c);
-        code = code != CLI_OK ? code : cluster_start_one(&c, args->words[0], WAIT_MS);
+        code = code != CLI_OK ? code : cluster_start_one(&c, args->words[0], WAIT_S * 1000);
     } else if (cli->command == &cli_cluster_stop) {
         code = cluster_stop_one(&c, args->words[0], v[1].set);
     } else {

@@ -680,7 +680,7 @@ static int load_alone(struct cli *cli, const struct cli_args *args, struct serve
     const char *text =
         cli_format(cli, "{cluster: {members: [{id: 1, name: '%s', peer: '%s', client: '%s'}]}}",
                    text_or(args, SERVE_NAME, "n1"), text_or(args, SERVE_PEER, "127.0.0.1:2380"),
-                   text_or(args, SERVE_CLIENT, "127.0.0.1:2379"));
+                   text_or(args, SERVE_CLIENT, ENDPOINT_DEFAULT));
     return config_parse(bytes_str(text), "the flags", &s->config, &cli->error);
 }
 
@@ -809,8 +809,9 @@ const struct cli_command cli_serve = {
     .name = "serve",
     .summary = "run one node: of a cluster, or alone",
     .description =
-        "Without a file, this is a one-node store in ./synod-data, at 127.0.0.1:2379. It is made "
-        "only if that\nfolder does not exist or holds only an empty 'log', or with --init.\n"
+        "Without a file, this is a one-node store in ./" CLUSTER_DIR_DEFAULT ", at "
+        ENDPOINT_DEFAULT ". It is made only if that\n"
+        "folder does not exist or holds only an empty 'log', or with --init.\n"
         "'synod member add' lets it grow.\n\n"
         "Runs until SIGINT or SIGTERM, then hands over, finishes open requests and stops; a "
         "second\nsignal stops at once. One configuration file describes the whole cluster and "

@@ -12,18 +12,21 @@
 enum {
     LIMIT_S = 600,
     ENGINES_MAX = 8,
-    NODES = 5,
     CLIENTS = 5,
     THINK_MIN_US = 150 * 1000, /* 5 clients and 200 ms: 25 calls a second */
     THINK_MAX_US = 250 * 1000,
     FAULT_EVERY_US = 5 * 1000 * 1000,
 };
 
+#define NODES 5
+#define LENGTH_S 60
+
 static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE", .help = "only this one"},
-    CMD_NUMBER("nodes", 'n', 1, SCENARIO_NODES_MAX, "1 to 7 (5)"),
-    {"length", 0, FLAG_DURATION, "T", .help = "of virtual time for each row (60s)",
-     .least = 1000000, .most = SCENARIO_HOUR_US},
+    CMD_NUMBER("nodes", 'n', 1, SCENARIO_NODES_MAX, "1 to 7 (" HELP_NUMBER(NODES) ")"),
+    {"length", 0, FLAG_DURATION, "T",
+     .help = "of virtual time for each row (" HELP_NUMBER(LENGTH_S) "s)", .least = 1000000,
+     .most = SCENARIO_HOUR_US},
     {"output", 'o', FLAG_TEXT, "PATH", .help = "also write PATH.html and PATH.json"},
     {0},
 };
@@ -65,7 +68,7 @@ static int measure(const struct cmd_args *args, const struct engine_ops *engine,
     struct trial trial = {.scenario = &s, .limit_s = LIMIT_S, .echo = true};
     scenario_init(&s, engine, 1);
     s.nodes = (uint32_t) cmd_number(args, "nodes", NODES);
-    s.length_us = cmd_number(args, "length", 60 * 1000000);
+    s.length_us = cmd_number(args, "length", LENGTH_S * 1000000);
     s.clients = CLIENTS;
     s.think = (struct scenario_span){THINK_MIN_US, THINK_MAX_US};
     if (faults) {

@@ -9,10 +9,13 @@
 #include "tests/lab/check/lincheck.h"
 #include "tests/lab/cmd/cmd.h"
 
-enum { GAVE_UP = 3, LIMIT_US = 300 * 1000000 };
+enum { GAVE_UP = 3 };
+
+#define LIMIT_S 300
 
 static const struct cmd_flag flags[] = {
-    {"time-limit", 0, FLAG_DURATION, "SECONDS", .help = "gives up after that (300; 0: never)",
+    {"time-limit", 0, FLAG_DURATION, "SECONDS",
+     .help = "gives up after that (" HELP_NUMBER(LIMIT_S) "; 0: never)",
      .most = UINT64_C(1000000000000000)},
     {0},
 };
@@ -62,7 +65,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     ERR_IGNORE(buf_printf(error, "%s: ", is_stdin ? "standard input" : path));
     int result = history_read(file, h, error);
     if (result == OK) {
-        result = judge(h, cmd_number(args, "time-limit", LIMIT_US), error);
+        result = judge(h, cmd_number(args, "time-limit", LIMIT_S * 1000000), error);
     }
     history_free(h);
     if (!is_stdin) {

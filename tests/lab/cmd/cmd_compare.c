@@ -19,18 +19,21 @@
 
 enum {
     SEEDS_TEXT_MAX = 96,
-    TRIALS_SIM = 20,
-    TRIALS_REAL = 3,
     FIGURES_MAX = 32,
     PAGE_COLUMNS = 160, /* a file or a pipe is not cut to a terminal's width */
     RUN_MS = 8,         /* of a core for each second that a script simulates, more or less */
     REAL_START_S = 10,  /* processes come up, and are judged */
 };
 
+#define TRIALS_SIM 20
+#define TRIALS_REAL 3
+
 static const struct cmd_flag both_flags[] = {
-    CMD_NUMBER("trials", 0, 1, COMPARE_TRIALS_MAX,
-               "how many (compare: 20 of each script on each engine, 3 with --real; figures: as "
-               "each figure has it)"),
+    CMD_NUMBER(
+        "trials", 0, 1, COMPARE_TRIALS_MAX,
+        "how many (compare: " HELP_NUMBER(TRIALS_SIM) " of each script on each engine, "
+        HELP_NUMBER(TRIALS_REAL) " with --real; figures: as "
+        "each figure has it)"),
     {"seed", 's', FLAG_TEXT, "SEED",
      .help = "of the first trial; the next ones count up (compare: the script's; figures: 1)"},
     {"real",

@@ -22,7 +22,8 @@ static const struct cmd_flag flags[] = {
      .help = "one change of the configuration, at any moment: to raft, multipaxos, paxos or "
              "all in turn; renew keeps the engine"},
     CMD_NUMBER("callers", 0, 1, EXPLORE_BUDGET_MAX,
-               "proposals of that change, by any nodes, of which one wins: 1 to 15 (1)"),
+               "proposals of that change, by any nodes, of which one wins: 1 to 15 ("
+               HELP_NUMBER(EXPLORE_DEFAULT_CALLERS) ")"),
     CMD_NUMBER("remove", 0, 1, EXPLORE_NODES_MAX, "that change removes node N; node 1 leads first"),
     CMD_NUMBER("standbys", 0, 0, EXPLORE_NODES_MAX - 1,
                "the last N nodes observe; that change promotes those that are due (0)"),
@@ -31,16 +32,20 @@ static const struct cmd_flag flags[] = {
              "nothing is under way (default); split: two nodes stand, or propose, at the same "
              "moment",
      .choices = starts},
-    CMD_NUMBER("nodes", 'n', 1, EXPLORE_NODES_MAX, "1 to 5 nodes (3)"),
+    CMD_NUMBER("nodes", 'n', 1, EXPLORE_NODES_MAX,
+               "1 to 5 nodes (" HELP_NUMBER(EXPLORE_DEFAULT_NODES) ")"),
     CMD_NUMBER("commands", 0, 0, EXPLORE_COMMANDS_MAX,
-               "proposals in all, by any node that takes them: 0 to 4 (2)"),
+               "proposals in all, by any node that takes them: 0 to 4 ("
+               HELP_NUMBER(EXPLORE_DEFAULT_COMMANDS) ")"),
     CMD_NUMBER("proposers", 0, 1, EXPLORE_NODES_MAX,
                "only nodes 1 to N get commands and changes (all): reaches deeper"),
     CMD_NUMBER("reads", 0, 0, EXPLORE_READS_MAX,
                "linearizable reads in all, at any node: 0 to 2 (0)"),
     CMD_NUMBER("timeouts", 0, 0, EXPLORE_BUDGET_MAX,
-               "deadlines that pass, of all nodes together: 0 to 15 (2)"),
-    CMD_NUMBER("crashes", 0, 0, EXPLORE_BUDGET_MAX, "power losses with restart: 0 to 15 (1)"),
+               "deadlines that pass, of all nodes together: 0 to 15 ("
+               HELP_NUMBER(EXPLORE_DEFAULT_TIMEOUTS) ")"),
+    CMD_NUMBER("crashes", 0, 0, EXPLORE_BUDGET_MAX,
+               "power losses with restart: 0 to 15 (" HELP_NUMBER(EXPLORE_DEFAULT_CRASHES) ")"),
     CMD_NUMBER("duplicates", 0, 0, EXPLORE_BUDGET_MAX, "messages delivered once more: 0 to 15 (0)"),
     {"product",
      .help = "with pre-vote, check-quorum and quorum-connected election, as in production; without "
@@ -50,9 +55,11 @@ static const struct cmd_flag flags[] = {
     {"small-messages", .help = "at most one entry in each message"},
     CMD_NUMBER("depth", 0, 0, UINT32_MAX, "at most N steps (0: until the budgets are used up)"),
     CMD_NUMBER("states-max", 0, 1, UINT32_MAX,
-               "at most N states (20000000); one takes about 100 bytes"),
+               "at most N states ("
+               HELP_NUMBER(EXPLORE_DEFAULT_STATES_MAX) "); one takes about 100 bytes"),
     CMD_NUMBER("observe", 0, 0, UINT32_MAX,
-               "run N of the paths once more under the simulator's observer (1000)"),
+               "run N of the paths once more under the simulator's observer ("
+               HELP_NUMBER(EXPLORE_DEFAULT_OBSERVE) ")"),
     CMD_NUMBER("seconds", 0, 0, 1u << 30, "at most N seconds an engine"),
     {"unreduced", .help = "also visit the states that can show nothing new: checks the reductions"},
     {"histories",

@@ -12,12 +12,16 @@
 #include "tests/lab/play/hunt.h"
 #include "tests/lab/play/play.h"
 
-enum { RUNS_DEFAULT = 80000, SCRIPT_MAX = 1 << 16, PATH_SIZE = 4096 };
+enum { SCRIPT_MAX = 1 << 16, PATH_SIZE = 4096 };
+
+#define RUNS_DEFAULT 80000
+#define SEED_DEFAULT 1
 
 static const struct cmd_flag hunt_flags[] = {
     {"engine", 'e', FLAG_TEXT, "NAME", .help = "raft, multipaxos or paxos (raft)"},
-    CMD_NUMBER("runs", 0, 1, 1000000000, "how many scripts it tries, about (80000)"),
-    CMD_NUMBER("seed", 0, 0, UINT64_MAX, "of the search (1)"),
+    CMD_NUMBER("runs", 0, 1, 1000000000,
+               "how many scripts it tries, about (" HELP_NUMBER(RUNS_DEFAULT) ")"),
+    CMD_NUMBER("seed", 0, 0, UINT64_MAX, "of the search (" HELP_NUMBER(SEED_DEFAULT) ")"),
     {0},
 };
 
@@ -32,7 +36,8 @@ static int run_hunt(const struct cmd_args *args, struct buf *error)
         [HUNT_LOST_SEEN] = "loses an acknowledged write",
     };
     const char *name = cmd_given(args, "engine") ? cmd_text(args, "engine") : "raft";
-    const struct hunt_options options = {engine_by_name(name), cmd_number(args, "seed", 1),
+    const struct hunt_options options = {engine_by_name(name),
+                                         cmd_number(args, "seed", SEED_DEFAULT),
                                          (uint32_t) cmd_number(args, "runs", RUNS_DEFAULT)};
     struct buf script;
     if (options.engine == NULL) {

@@ -12,12 +12,14 @@
 #include "tests/lab/page/page.h"
 #include "tests/lab/real/process.h"
 
-enum { SCRIPT_MAX = 1 << 20, MODULES_MAX = 16 << 20, TAPE_MB = 40, ENGINES_MAX = 16 };
+enum { SCRIPT_MAX = 1 << 20, MODULES_MAX = 16 << 20, ENGINES_MAX = 16 };
 
 #define MODULES "wasm/modules.js"
 #define OUTPUT "synod-play.html"
 
 extern const char play_style[], play_script[], play_rules[], play_lessons[];
+
+#define TAPE_MB 40
 
 static const struct cmd_flag flags[] = {
     {"output", 'o', FLAG_TEXT, "FILE", .help = "the page (" OUTPUT ")"},
@@ -35,7 +37,8 @@ static const struct cmd_flag film_flags[] = {
      .most = CMD_TIME_MAX_US},
     {"to", 0, FLAG_DURATION, "T", .help = "up to this one", .most = CMD_TIME_MAX_US},
     CMD_NUMBER("max", 0, 1, 400,
-               "megabytes that a browser must hold of each run (40); the page has about an "
+               "megabytes that a browser must hold of each run ("
+               HELP_NUMBER(TAPE_MB) "); the page has about an "
                "eighth. What does not fit is cut"),
     {0},
 };

@@ -18,7 +18,9 @@ static const struct cmd_flag flags[] = {
     {"from", 0, FLAG_DURATION, "T", .help = "from this virtual time on: 1.5s, 300ms",
      .most = CMD_TIME_MAX_US},
     {"to", 0, FLAG_DURATION, "T", .help = "up to this one", .most = CMD_TIME_MAX_US},
-    CMD_NUMBER("max", 0, 1, DIAGRAM_EVENTS_MAX, "events at most (200; up to 5000)"),
+    CMD_NUMBER("max", 0, 1, DIAGRAM_EVENTS_MAX,
+               "events at most (" HELP_NUMBER(DIAGRAM_EVENTS_DEFAULT) "; up to "
+               HELP_NUMBER(DIAGRAM_EVENTS_MAX) ")"),
     {"all", .help = "heartbeats, gossip and what follows from other events, too"},
     {0},
 };

@@ -14,16 +14,17 @@
 
 enum {
     SCENARIO_MAX = 2 * 1024 * 1024,
-    TRIES_DEFAULT = 3000,
     TRIES_MAX = 1000000,
     LIMIT_S = 120, /* of the first run */
     SHOWN_EVERY_US = 200 * 1000,
     LINE_EVERY_US = 10 * 1000000,
 };
 
+#define TRIES_DEFAULT 3000
+
 static const struct cmd_flag flags[] = {
     {"output", 'o', FLAG_TEXT, "FILE", .help = "write the scenario there instead of to stdout"},
-    CMD_NUMBER("tries", 0, 1, TRIES_MAX, "at most so many runs (3000)"),
+    CMD_NUMBER("tries", 0, 1, TRIES_MAX, "at most so many runs (" HELP_NUMBER(TRIES_DEFAULT) ")"),
     {0},
 };
 

@@ -12,21 +12,24 @@
 #include "tests/lab/page/bar.h"
 
 enum {
-    SEEDS_DEFAULT = 300,
-    RUN_LIMIT_S = 300,
     REACH_RUNS = 200, /* of an engine: then every mark and every fault must have been reached */
 };
+
+#define SEEDS_DEFAULT 300
+#define RUN_LIMIT_S 300
 
 static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE",
      .help = "raft, multipaxos, paxos, several with commas, or all (all)"},
     CMD_NUMBER("seeds", 0, 1, INT64_MAX / SWEEP_ENGINES_MAX,
-               "for each engine (300; without limit when --seconds is given)"),
+               "for each engine ("
+               HELP_NUMBER(SEEDS_DEFAULT) "; without limit when --seconds is given)"),
     {"from", 0, FLAG_TEXT, "SEED", .help = "the first seed (1)"},
     CMD_NUMBER("seconds", 0, 1, 1u << 30, "start no more runs after this time"),
     CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "runs at a time (one for each core)"),
     {"until-red", .help = "end at the first red run"},
-    CMD_NUMBER("run-limit", 0, 1, 86400, "seconds of real time, then a run is red (300)"),
+    CMD_NUMBER("run-limit", 0, 1, 86400,
+               "seconds of real time, then a run is red (" HELP_NUMBER(RUN_LIMIT_S) ")"),
     {"resume", 0, FLAG_TEXT, "FILE",
      .help = "keep there what is done, and continue from there after an interruption; --seeds, "
              "--seconds and --jobs may differ then"},

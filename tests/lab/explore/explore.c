@@ -50,16 +50,16 @@ const char *explore_start_name(uint8_t start)
 
 void explore_options_init(struct explore_options *o, const struct engine_ops *engine)
 {
-    *o = (struct explore_options){
+    *o = (struct explore_options) {
         .engine = engine,
-        .nodes = 3,
-        .callers = 1,
-        .commands = 2,
-        .timeouts = 2,
-        .crashes = 1,
+        .nodes = EXPLORE_DEFAULT_NODES,
+        .callers = EXPLORE_DEFAULT_CALLERS,
+        .commands = EXPLORE_DEFAULT_COMMANDS,
+        .timeouts = EXPLORE_DEFAULT_TIMEOUTS,
+        .crashes = EXPLORE_DEFAULT_CRASHES,
         .start = EXPLORE_LED,
-        .states_max = 20000000,
-        .observe = 1000,
+        .states_max = EXPLORE_DEFAULT_STATES_MAX,
+        .observe = EXPLORE_DEFAULT_OBSERVE,
     };
 }
 

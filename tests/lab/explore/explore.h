@@ -45,6 +45,15 @@ enum explore_start {
         EXPLORE_STARTS
 };
 
+/* The values that explore_options_init sets. */
+#define EXPLORE_DEFAULT_NODES 3
+#define EXPLORE_DEFAULT_CALLERS 1
+#define EXPLORE_DEFAULT_COMMANDS 2
+#define EXPLORE_DEFAULT_TIMEOUTS 2
+#define EXPLORE_DEFAULT_CRASHES 1
+#define EXPLORE_DEFAULT_STATES_MAX 20000000
+#define EXPLORE_DEFAULT_OBSERVE 1000
+
 struct explore_options {
     const struct engine_ops *engine;
     /* One change of the configuration, to this engine; NULL: none. It is proposed up to `callers`

@@ -17,11 +17,12 @@
 #include "base/json.h"
 #include "tests/lab/sim/sim.h"
 
+#define DIAGRAM_EVENTS_DEFAULT 200
+#define DIAGRAM_EVENTS_MAX 5000 /* shown */
+
 enum {
-    DIAGRAM_MESSAGE = 255, /* kind of an event that is a message; else enum trace_kind */
-    DIAGRAM_EVENTS_DEFAULT = 200,
-    DIAGRAM_EVENTS_MAX = 5000, /* shown */
-    DIAGRAM_TEXT_MAX = 160,    /* bytes of a label */
+    DIAGRAM_MESSAGE = 255,  /* kind of an event that is a message; else enum trace_kind */
+    DIAGRAM_TEXT_MAX = 160, /* bytes of a label */
 };
 
 /* Plain data, so that it may lie in shared memory; `note` is a static string of the program. */
