@@ -7,6 +7,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+enum { KNOWN_SLOTS = 64 }; /* a question says for this many slots whether the asker knows them */
+
 void learner_note_commit(struct learner *n, const struct engine *e, const struct message *m)
 {
     int rank = membership_rank(&e->options.members, m->from);
@@ -141,6 +143,9 @@ static void reply_from_memory(struct engine *e, const struct message *m, struct 
         if (s == NULL || s->state != SLOT_CHOSEN) {
             return;
         }
+        if (i - m->pos.index < KNOWN_SLOTS && (m->seen >> (i - m->pos.index) & 1) != 0) {
+            continue;
+        }
         uint64_t bytes = reply->bytes + s->value->bytes.size;
         if (reply->entries_count > 0 && bytes > e->options.message_bytes_max) {
             reply->hint.index = i;
@@ -248,11 +253,23 @@ static uint64_t without_held(const struct log *l, uint64_t last)
     return last;
 }
 
+/* Bit k is set if this node knows the chosen value of slot first + k. */
+static uint64_t known_slots(const struct log *l, uint64_t first)
+{
+    uint64_t known = 0;
+    for (uint32_t k = 0; k < KNOWN_SLOTS; k++) {
+        const struct slot *s = log_slot(l, first + k);
+        known |= s != NULL && s->state == SLOT_CHOSEN ? UINT64_C(1) << k : 0;
+    }
+    return known;
+}
+
 static void send_question(struct learner *n, struct engine *e, uint32_t rank, bool probe)
 {
     struct message *m = message_new(MSG_PAXOS_LEARN, e->options.members.ids[rank]);
     m->pos.index = n->asked_first;
     m->last = n->asked_last;
+    m->seen = known_slots(e->log, n->asked_first);
     m->commit = log_commit(e->log);
     m->ctx = n->question;
     m->reject = probe;

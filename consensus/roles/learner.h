@@ -24,7 +24,8 @@
  *     type               fields
  *     PAXOS_CHOSEN       entries: chosen values; or [pos.index, last] chosen under epoch; commit;
  *                        hint.index = 1: an early notice, which overtakes the values in flight
- *     PAXOS_LEARN        [pos.index, last] slots asked for; ctx; reject: it is a probe
+ *     PAXOS_LEARN        [pos.index, last] slots asked for; ctx; reject: it is a probe;
+ *                        seen: bit k says that slot pos.index + k need not be sent
  *     PAXOS_LEARN_REPLY  pos.index and ctx echoed; entries: chosen ones; commit; reject: values are
  *                        withheld from a probe; hint.index = first slot that did not fit, or 0
  */
