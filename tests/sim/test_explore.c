@@ -143,7 +143,8 @@ static void walk(const struct walk *w, const struct engine_ops *next)
     bool appoints = o.removed != 1; /* else no engine may have a reason to speak early */
     if (!r.complete || r.changed == 0 || r.marks[MARK_BORDER_TOLD] == 0 ||
         (appoints && r.marks[MARK_BORDER_EARLY] == 0) || (w->wanted & ~reached(&r, next)) != 0) {
-        fail_msg("%s to %s: it saw too little", w->options, engine_name(next));
+        fail_msg("%s to %s: %s", w->options, engine_name(next),
+                 r.complete ? "it saw too little" : "it has too many states");
     }
     explore_result_release(&r);
 }
@@ -153,7 +154,11 @@ TEST(test_explore_one_change_is_walked_to_the_end)
 {
     static const struct walk cases[] = {
         {"led-bare-n3c0r0t0x0d0", SHORT, SHORT, 0},
-        {"led-bare-n3c0r0t0x1d0p1", SHORT, LONG, RESTARTED},
+        {"led-bare-n3c0r0t0x1d0p1", SHORT, NEVER, RESTARTED},
+        /* From Basic Paxos to an engine with a leader, that search has too many states. So one
+         * search keeps the order of messages, and in the other writes are durable at once. */
+        {"led-bare+fifo-n3c0r0t0x1d0p1", NEVER, LONG, RESTARTED},
+        {"led-bare+instant-n3c0r0t0x1d0p1", NEVER, LONG, RESTARTED},
         {"led-bare-n3c1r0t0x0d0p1", LONG, NEVER, SERVED | PULLED | CUT},
         {"led-bare+fifo+instant-n3c1r0t0x0d0p1", SHORT, LONG, SERVED | PULLED | CUT},
         {"led-bare+fifo+instant-n3c0r0t0x1d0p1", NEVER, SHORT, PULLED},
@@ -173,6 +178,8 @@ TEST(test_explore_one_change_is_walked_to_the_end)
 TEST(test_explore_one_change_of_members_is_walked_to_the_end)
 {
     static const struct walk cases[] = {
+        /* The members stay, too. */
+        {"led-bare-n3c0r0t0x1d0p1", NEVER, LONG, RESTARTED},
         /* The voters 1 2 3 become 1 2. */
         {"led-bare-n3c0r0t0x0d0p1-raft1s0m3", NEVER, SHORT, 0},
         {"led-bare-n3c0r0t0x1d0p1-raft1s0m3", SHORT, LONG, RESTARTED},
