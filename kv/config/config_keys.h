@@ -13,21 +13,29 @@
 #define SYNOD_KV_CONFIG_CONFIG_KEYS_H
 
 #include "consensus/consensus_defaults.h"
+#include "kv/disk/store_defaults.h"
 #include "kv/replica/replica_defaults.h"
 
 #define CONFIG_KIB UINT64_C(1024)
 #define CONFIG_MIB (1024 * CONFIG_KIB)
 #define CONFIG_GIB (1024 * CONFIG_MIB)
 
+/* A default has a name if other code needs it too. Those of lower layers are in their headers. */
+#define DEFAULT_ENGINE "raft"
+#define DEFAULT_FIRST_REVISION 1
+#define DEFAULT_DATA_ROOT "synod-data"
+#define DEFAULT_REQUEST_TIMEOUT_MS 6000
+#define DEFAULT_PEER_QUEUE_BYTES (64 * CONFIG_MIB)
+
 #define CONFIG_CLUSTER_KEYS(N, B, T)                                                               \
     T(cluster, name, "synod", "name of the cluster; the same on all nodes")                        \
-    T(cluster, engine, "raft", "engine of a new cluster: paxos, multipaxos or raft")               \
-    N(cluster, first_revision, CONFIG_COUNT, 1, FIRST_REVISION_MAX, 1,                             \
+    T(cluster, engine, DEFAULT_ENGINE, "engine of a new cluster: paxos, multipaxos or raft")       \
+    N(cluster, first_revision, CONFIG_COUNT, 1, FIRST_REVISION_MAX, DEFAULT_FIRST_REVISION,        \
       "revision of a new cluster; older ones count as compacted")
 
 #define CONFIG_NODE_KEYS(N, B, T)                                                                  \
     N(node, id, CONFIG_COUNT, 0, NODE_ID_MAX, 0, "member this node is; 0: given by --node")        \
-    T(node, data_dir, "synod-data/{cluster}/{name}",                                               \
+    T(node, data_dir, DEFAULT_DATA_ROOT "/{cluster}/{name}",                                       \
       "directory of the node; {cluster}, {name} and {id} are replaced")                            \
     T(node, listen_peer, "", "host:port to listen on for peers; empty: the member's own")          \
     T(node, listen_client, "", "host:port to listen on for clients; empty: the member's own")      \
@@ -62,7 +70,7 @@
       "paxos: longest back-off")                                                                   \
     N(timing, disk_stuck_ms, CONFIG_DURATION, 10, 600000, DEFAULT_DISK_STUCK_MS,                   \
       "a disk hangs if a job waits longer; its node then leaves the lead to a better one")         \
-    N(timing, request_timeout_ms, CONFIG_DURATION, 10, 3600000, 6000,                              \
+    N(timing, request_timeout_ms, CONFIG_DURATION, 10, 3600000, DEFAULT_REQUEST_TIMEOUT_MS,        \
       "longest time for a request; its timeout if the client sets none")                           \
     N(timing, slow_request_ms, CONFIG_DURATION, 0, 3600000, 300,                                   \
       "a read or write that takes this long gets a line in the log; 0: none does")                 \
@@ -146,8 +154,8 @@
       "reads waiting for their read point")                                                        \
     N(limits, frame_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, CONFIG_GIB, 8 * CONFIG_MIB,            \
       "largest message taken from a peer")                                                         \
-    N(limits, peer_queue_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, 64 * CONFIG_GIB, 64 * CONFIG_MIB, \
-      "messages waiting to be sent to one peer")                                                   \
+    N(limits, peer_queue_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, 64 * CONFIG_GIB,                  \
+      DEFAULT_PEER_QUEUE_BYTES, "messages waiting to be sent to one peer")                         \
     N(limits, peer_queue_frames_max, CONFIG_COUNT, 16, 16777216, 65536,                            \
       "messages waiting to be sent to one peer")                                                   \
     N(limits, values_cache_bytes, CONFIG_SIZE, 0, 1024 * CONFIG_GIB, DEFAULT_VALUES_CACHE_BYTES,   \
@@ -175,7 +183,8 @@
     T(storage, log, "segments", "where a new log is kept: segments, leveldb or memory")            \
     T(storage, state, "leveldb", "where keys and values are kept: leveldb or memory")              \
     B(storage, reserve, true, "refuse puts while the disk still has room to delete and compact")   \
-    N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 64 * CONFIG_MIB,  \
+    N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB,                   \
+      DEFAULT_WRITE_BUFFER_BYTES,                                                                  \
       "size of 8 segments, or LevelDB's buffer; a small limits.log_keep_bytes lowers it")          \
     N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 4 * CONFIG_MIB, \
       "LevelDB write buffer of each of the two databases of the state")                            \

@@ -222,8 +222,9 @@ static const struct cli_flag up_flags[] = {
     [UP_NODES] = {"nodes", 'n', FLAG_NUMBER, "N",
                   "how many nodes (default " HELP_NUMBER(NODES_DEFAULT) ")", NULL},
     [UP_ENGINE] = {"engine", 'e', FLAG_TEXT, "ENGINE",
-                   "of a new cluster: raft (default), multipaxos or paxos", NULL},
-    [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N", "of a new cluster (default 1)",
+                   "of a new cluster: " DEFAULT_ENGINE " (default), multipaxos or paxos", NULL},
+    [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
+                           "of a new cluster (default " HELP_NUMBER(DEFAULT_FIRST_REVISION) ")",
                            NULL},
     [UP_DIR] = {"dir", 0, FLAG_TEXT, "DIR",
                 "directory of data and logs (default ./" CLUSTER_DIR_DEFAULT ")", NULL},
@@ -280,12 +281,12 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
     int64_t nodes = v[UP_NODES].set                        ? v[UP_NODES].number
                     : c->config == NULL || v[UP_FRESH].set ? NODES_DEFAULT
                                                            : c->config->cluster.members_count;
-    const char *engine = c->engine != NULL ? c->engine : "raft";
+    const char *engine = c->engine != NULL ? c->engine : DEFAULT_ENGINE;
     if (nodes < 1 || nodes > CLIENT_ENDPOINTS_MAX) {
         return cli_fail(cli, CLI_USAGE, "--nodes %lld: give a number from 1 to %d",
                         (long long) nodes, (int) CLIENT_ENDPOINTS_MAX);
     }
-    uint64_t first = 1;
+    uint64_t first = DEFAULT_FIRST_REVISION;
     if (cli_check_engine(cli, engine) != CLI_OK ||
         cli_first_revision(cli, &v[UP_FIRST_REVISION], &first) != CLI_OK) {
         return CLI_USAGE;

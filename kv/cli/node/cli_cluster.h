@@ -17,8 +17,9 @@
 
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
+#include "kv/config/config_keys.h"
 
-#define CLUSTER_DIR_DEFAULT "synod-data"
+#define CLUSTER_DIR_DEFAULT DEFAULT_DATA_ROOT
 
 struct api_process;
 

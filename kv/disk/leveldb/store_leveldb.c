@@ -28,12 +28,11 @@
 #include "base/mem.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_defaults.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
 
 enum {
-    WRITE_BUFFER_DEFAULT = 64 << 20, /* 4 MB: twice the CPU, and stalls of 40-100 ms */
-    CACHE_DEFAULT = 8 << 20,
     BATCH_KEEP_MAX = 8 << 20, /* a larger batch is given back to malloc after its write */
     LEVEL_1_FILES = 7,        /* at rest: less than 10 MB in files of 2 MB, and a few small ones */
     DIARY_SIZE_MAX = 1 << 20,
@@ -153,11 +152,11 @@ static void options_init(struct store_leveldb *s, const struct store_options *op
 {
     size_t buffer = options->write_buffer_size;
     size_t cache = options->cache_size;
-    s->cache = leveldb_cache_create_lru(cache == 0 ? CACHE_DEFAULT : cache);
+    s->cache = leveldb_cache_create_lru(cache == 0 ? DEFAULT_STORE_CACHE_BYTES : cache);
     s->options = leveldb_options_create();
     leveldb_options_set_paranoid_checks(s->options, 1);
     leveldb_options_set_compression(s->options, leveldb_no_compression);
-    s->write_buffer = buffer == 0 ? WRITE_BUFFER_DEFAULT : buffer;
+    s->write_buffer = buffer == 0 ? DEFAULT_WRITE_BUFFER_BYTES : buffer;
     leveldb_options_set_write_buffer_size(s->options, s->write_buffer);
     leveldb_options_set_cache(s->options, s->cache);
     if (options->filter_bits > 0) {

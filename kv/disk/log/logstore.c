@@ -19,9 +19,9 @@
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore_internal.h"
+#include "kv/disk/store_defaults.h"
 
 enum {
-    WRITE_BUFFER_DEFAULT = 64 << 20,
     CACHE_SIZE = 8 << 20, /* hardly anything is read twice */
     /* More than a log can have written or a node can have started since any copy of it was made. */
     WRITTEN_LEAP_BITS = 40,
@@ -109,7 +109,7 @@ int logstore_open(const struct store_ops *rows, const char *path,
     s->format_max = options->format_max == 0 ? FORMAT_NEWEST : options->format_max;
     size_t buffer = options->write_buffer_size;
     const struct store_options store_options = {
-        .write_buffer_size = buffer == 0 ? WRITE_BUFFER_DEFAULT : buffer,
+        .write_buffer_size = buffer == 0 ? DEFAULT_WRITE_BUFFER_BYTES : buffer,
         .cache_size = CACHE_SIZE,
         .create = options->create != NULL,
         .initial = options->create != NULL ? s->batch : NULL,

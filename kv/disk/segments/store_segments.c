@@ -19,13 +19,13 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "kv/disk/segments/segments.h"
+#include "kv/disk/store_defaults.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
 #include "kv/disk/store_tree.h"
 
 enum {
     OP_SIZE_MIN = 2,
-    FILE_SIZE_DEFAULT = 8 << 20,
     FILES_PER_BUFFER = 8, /* store_options.write_buffer_size says how large a file is */
     SLACK_FILES = 4,      /* the records may take so many files more than 1.5 times the rows */
     MOVE_SIZE = 64 << 10, /* bytes of rows that move at once, at least, */
@@ -286,7 +286,7 @@ static int store_segments_open(const char *path, const struct store_options *opt
     const struct segments_options segments_options = {
         .owner = &s->base,
         .create = options->create ? &initial : NULL,
-        .file_size = buffer == 0 ? FILE_SIZE_DEFAULT : buffer / FILES_PER_BUFFER,
+        .file_size = (buffer == 0 ? DEFAULT_WRITE_BUFFER_BYTES : buffer) / FILES_PER_BUFFER,
         .read_only = options->read_only,
         .unlocked = options->unlocked,
         .salvage = options->salvage,

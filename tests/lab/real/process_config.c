@@ -129,8 +129,9 @@ static void put_consequences(const struct processes_options *o, const char *sect
     bool netns = o->real != NULL && o->real->netns;
     int rc = OK;
     if (strcmp(section, "timing") == 0) {
-        uint64_t request_ms = u64_max(milliseconds(s->options[OPTION_ELECTION]),
-                                      u64_max(6000, milliseconds(s->timeout_us)));
+        uint64_t request_ms =
+            u64_max(milliseconds(s->options[OPTION_ELECTION]),
+                    u64_max(DEFAULT_REQUEST_TIMEOUT_MS, milliseconds(s->timeout_us)));
         rc = buf_printf(out, "  request_timeout_ms: %" PRIu64 "\n", request_ms);
         ASSERT(rc == OK);
         rc = buf_printf(out, "  reconnect_min_ms: %d\n  reconnect_max_ms: %d\n", RECONNECT_MIN_MS,
@@ -141,7 +142,7 @@ static void put_consequences(const struct processes_options *o, const char *sect
         }
     } else if (strcmp(section, "limits") == 0) {
         rc = buf_printf(out, "  request_bytes_max: %" PRIu64 "\n",
-                        u64_min(1536 * CONFIG_KIB, s->options[OPTION_CALL_BYTES]));
+                        u64_min(DEFAULT_REQUEST_BYTES, s->options[OPTION_CALL_BYTES]));
     } else if (strcmp(section, "storage") == 0) {
         rc = buf_printf(out, "  reserve: false\n"); /* a loop disk is smaller than the reserve */
     }

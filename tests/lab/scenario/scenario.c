@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/config/config_keys.h"
 #include "kv/replica/replica.h"
 #include "tests/lab/scenario/scenario_field.h"
 
@@ -106,6 +107,8 @@ bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)
     return s->core[a] && s->core[b] && (s->hub == 0 || s->hub == a || s->hub == b);
 }
 
+/* The options have the defaults of the server, with one exception: a script has no quota unless it
+ * sets one. */
 void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t seed)
 {
     struct replica_options r;
@@ -116,8 +119,8 @@ void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t
         .seed = seed,
         .length_us = 20000000,
         .mode = SCENARIO_SAFETY,
-        .options = {[OPTION_DISK_BUFFER] = 64 << 20, /* as logstore.h and store.h have it */
-                    [OPTION_PEER_QUEUE] = 64 << 20,  /* as limits.peer_queue_bytes_max */
+        .options = {[OPTION_DISK_BUFFER] = DEFAULT_WRITE_BUFFER_BYTES,
+                    [OPTION_PEER_QUEUE] = DEFAULT_PEER_QUEUE_BYTES,
                     [OPTION_WASTE_CHECK] = 1},
         /* about 25 calls a second in all */
         .clients = 4,

@@ -15,10 +15,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/disk/store_defaults.h"
 #include "kv/disk/store_internal.h"
 #include "tests/lab/sim/disk_internal.h"
-
-enum { BUFFER_DEFAULT = 64 << 20 };
 
 struct sim_store {
     struct store base;
@@ -170,7 +169,7 @@ static int sim_store_open(const char *path, const struct store_options *options,
         s->buffer_bytes = options->write_buffer_size;
     }
     if (s->buffer_bytes == 0) {
-        s->buffer_bytes = BUFFER_DEFAULT;
+        s->buffer_bytes = DEFAULT_WRITE_BUFFER_BYTES;
     }
     uint32_t tables = db->files.tables_count;
     s->bad = sim_files_recover(&db->files);
