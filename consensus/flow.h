@@ -22,8 +22,8 @@
 
 enum {
     FLOW_WINDOW_MIN = 64 << 10,
-    FLOW_WINDOW_FIRST = 1 << 20, /* before anything is measured; 0.8 s at 10 Mbit/s */
-    FLOW_WINDOW_MAX = 32 << 20,  /* fills 1 Gbit/s at a round trip of 250 ms */
+    FLOW_WINDOW_FIRST = 512 << 10, /* before anything is measured; 0.4 s at 10 Mbit/s */
+    FLOW_WINDOW_MAX = 32 << 20,    /* fills 1 Gbit/s at a round trip of 250 ms */
     FLOW_QUEUE_US = 50000,
     FLOW_TIMEOUT_FACTOR_MAX = 8, /* the timeout stays within this many times its minimum */
 };

@@ -321,7 +321,7 @@ void mp_lead_tick(struct multipaxos *mp)
         !log_has_room(e->log, commit + 1)) {
         lead->progress_commit = commit;
         lead->progress_us = e->now_us;
-    } else if (e->now_us - lead->progress_us > (learner_expects(&mp->learner, e)
+    } else if (e->now_us - lead->progress_us > (learner_expects(&mp->learner, e, UINT64_MAX)
                                                     ? engine_payload_timeout(e)
                                                     : 2 * o->election_us)) {
         /* Who knew these slots to be chosen is gone. A new phase 1 asks those who are here. */

@@ -117,7 +117,8 @@ static bool in_progress(const struct paxos *px)
     const struct engine *e = &px->e;
     uint64_t waited_us = e->now_us - px->watched_us;
     return waited_us < WATCH_PHASES * px_rival_time(px) ||
-           (learner_expects(&px->learner, e) && waited_us < engine_payload_timeout(e));
+           (learner_expects(&px->learner, e, px_present(px)) &&
+            waited_us < engine_payload_timeout(e));
 }
 
 /* Finishes what nobody finishes (head of this file). */

@@ -74,7 +74,7 @@ struct paxos {
     struct accept_queue accepts;
     uint64_t request;  /* ctx of prepares; rises when values are asked for again */
     uint64_t phase_us; /* how long a phase of this node takes, smoothed; 0: not measured */
-    uint64_t prepare_us; /* how long its newest phase 1 took */
+    uint64_t prepare_us; /* how long phase 1 takes without a queue */
     uint64_t peer_phase_us[NODES_MAX]; /* by rank: px_phase_time, from its newest heartbeat */
     struct reach reach;
     struct px_round **rounds; /* ascending by index; each owned */
@@ -118,6 +118,7 @@ uint32_t px_proxy(const struct paxos *px);
 /* paxos_round.c */
 bool px_has_room(const struct paxos *px);
 uint64_t px_phase_time(const struct paxos *px);
+uint64_t px_present(const struct paxos *px);
 uint64_t px_rival_time(const struct paxos *px);
 void px_queue_push(struct paxos *px, struct value *value);
 void px_repair(struct paxos *px, uint64_t first, uint64_t last);

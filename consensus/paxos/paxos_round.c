@@ -31,6 +31,7 @@ enum {
     ROUNDS_RESERVED = 1024, /* per write of the hard state */
     HOPS_FREE = 2,          /* slots given up in a row before the queue pauses */
     DOUBLINGS_MAX = 20,
+    RECENT_SLOTS = 6, /* chosen ones that still show what rivals propose */
     LARGE_BYTES = 4096, /* from here on, the time that values spend on a link matters */
     BACKOFF_PHASES_MAX = 8, /* the longest back-off, in phases, if that is above backoff_max_us */
 };
@@ -62,11 +63,24 @@ uint64_t px_phase_time(const struct paxos *px)
     return px->rounds_count > 0 && px_connected(px) ? us : 0;
 }
 
-/* How long a phase takes for the slowest proposer among the peers that are heard. */
+/* Bitmap by rank of the peers whose next heartbeat is not overdue. The others may have died, so
+ * nobody waits for their rounds. */
+uint64_t px_present(const struct paxos *px)
+{
+    const struct engine *e = &px->e;
+    uint64_t present = 0;
+    for (uint32_t r = 0; r < e->options.members.count; r++) {
+        uint64_t within_us = e->options.heartbeat_us + flow_timeout_us(&e->flows[r]);
+        present |= engine_heard(e, u64_min(within_us, e->options.election_us)) & UINT64_C(1) << r;
+    }
+    return present;
+}
+
+/* How long a phase takes for the slowest proposer among the peers that are present. */
 uint64_t px_rival_time(const struct paxos *px)
 {
     const struct engine *e = &px->e;
-    uint64_t heard = engine_heard(e, e->options.election_us);
+    uint64_t heard = px_present(px);
     uint64_t us = 0;
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         us = u64_max(us, (heard >> r & 1) != 0 ? px->peer_phase_us[r] : 0);
@@ -280,6 +294,24 @@ static bool outlive(struct paxos *px)
     return true;
 }
 
+/* Whether this is a small value, such as a lease renewal, while rivals fill slow links with large
+ * ones. It would collide with them at most slots, and each lost duel would cost it a long phase. */
+static bool deserves_precedence(const struct paxos *px, const struct value *value)
+{
+    const struct log *l = px->e.log;
+    if (value->bytes.size >= LARGE_BYTES || px_rival_time(px) <= FLOW_QUEUE_US / 2) {
+        return false;
+    }
+    uint64_t old = log_commit(l) - u64_min(log_commit(l), RECENT_SLOTS);
+    for (uint64_t i = log_last(l); i > old; i--) {
+        const struct slot *s = log_slot(l, i);
+        if (s != NULL && s->value != NULL && s->value->bytes.size >= LARGE_BYTES) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void start_queued(struct paxos *px)
 {
     uint32_t started = 0;
@@ -294,7 +326,10 @@ static void start_queued(struct paxos *px)
         if (index == 0) {
             break;
         }
-        round_start(px, index, new_ballot(px, px->round), px->queue[started]);
+        struct value *value = px->queue[started];
+        /* A rival that loses a slot takes the next round, so precedence needs the one after it. */
+        uint64_t round = deserves_precedence(px, value) ? ballot_round(px->highest) + 2 : 0;
+        round_start(px, index, new_ballot(px, round), value);
         started++;
     }
     if (started == 0) {
@@ -503,13 +538,25 @@ void px_rounds_flush(struct paxos *px)
 
 /* Answers. */
 
+static bool sends_values(const struct paxos *px)
+{
+    for (uint32_t rank = 0; rank < px->e.options.members.count; rank++) {
+        if (px->e.flows[rank].bytes >= LARGE_BYTES) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Phase 2a. P2c: the value of the highest-numbered proposal among the promises; if there is none,
  * any: ours, or a no-op when we only came to finish the slot (P8). */
 static void begin_accept(struct paxos *px, struct px_round *r)
 {
     struct engine *e = &px->e;
     phase_measure(px, r);
-    px->prepare_us = e->now_us - r->began_us;
+    /* A queue makes a short link seem long, so the time rises only while we send no values. */
+    uint64_t took_us = e->now_us - r->began_us;
+    px->prepare_us = sends_values(px) ? u64_min(px->prepare_us, took_us) : took_us;
     if (r->found != NULL && r->own != NULL && !r->bound) {
         displace(px, r); /* never sent for this slot: free to go elsewhere at once */
     }

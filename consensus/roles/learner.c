@@ -32,10 +32,9 @@ static uint64_t linked(const struct learner *n, const struct engine *e)
     return engine_heard(e, e->options.election_us) & ~n->deaf;
 }
 
-/* The first slot whose value a peer is sending; LOG_INDEX_MAX: none. */
-static uint64_t first_coming(const struct learner *n, const struct engine *e)
+/* The first slot whose value one of these peers is sending; LOG_INDEX_MAX: none. */
+static uint64_t first_coming(const struct learner *n, const struct engine *e, uint64_t peers)
 {
-    uint64_t peers = linked(n, e);
     uint64_t first = LOG_INDEX_MAX;
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         if ((peers >> r & 1) != 0 && n->peers[r].sending != 0) {
@@ -45,10 +44,11 @@ static uint64_t first_coming(const struct learner *n, const struct engine *e)
     return first;
 }
 
-bool learner_expects(const struct learner *n, const struct engine *e)
+bool learner_expects(const struct learner *n, const struct engine *e, uint64_t among)
 {
-    return (n->asked & linked(n, e)) != 0 || engine_pulls(e) ||
-           first_coming(n, e) <= log_commit(e->log) + 1;
+    uint64_t peers = linked(n, e) & among;
+    return (n->asked & peers) != 0 || engine_pulls(e) ||
+           first_coming(n, e, peers) <= log_commit(e->log) + 1;
 }
 
 uint64_t learner_known_commit(const struct learner *n, const struct engine *e)
@@ -231,7 +231,7 @@ static int pick_peer(const struct learner *n, const struct engine *e, uint64_t i
 static uint64_t last_missing(const struct learner *n, const struct engine *e)
 {
     uint64_t peers = linked(n, e);
-    uint64_t last = first_coming(n, e) - 1;
+    uint64_t last = first_coming(n, e, peers) - 1;
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         if ((peers >> r & 1) != 0 && n->peers[r].sending != 0) {
             last = u64_min(last, u64_max(n->peers[r].commit, n->settled));

@@ -87,8 +87,9 @@ void learner_on_learn_reply(struct learner *n, struct engine *e, const struct me
  * again, UINT64_MAX when not behind. */
 uint64_t learner_poll(struct learner *n, struct engine *e, int prefer);
 
-/* Whether the value of the slot after commit is on its way: a peer sends it or was asked to. */
-bool learner_expects(const struct learner *n, const struct engine *e);
+/* Whether the value of the slot after commit is on its way: a peer sends it or was asked to.
+ * Only the peers in `among`, a bitmap by rank, count. */
+bool learner_expects(const struct learner *n, const struct engine *e, uint64_t among);
 
 /* The highest commit index: ours, or what those say who are heard now. */
 uint64_t learner_known_commit(const struct learner *n, const struct engine *e);

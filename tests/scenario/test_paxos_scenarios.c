@@ -130,6 +130,20 @@ TEST(test_paxos_gap_of_a_dead_proposer_is_filled)
     assert_int_equal(applied_on(101), 0);
 }
 
+/* The last heartbeat of the dead proposer has said that its accept is on the way. */
+TEST(test_paxos_repair_does_not_wait_an_election_timeout_for_a_dead_proposer)
+{
+    choose("paxos", 3, 3);
+    o.consensus.election_us *= 10;
+    make();
+    test_cluster_start(t);
+    run(o.consensus.election_us);
+    propose_to(1, 1, 101, 2 * o.consensus.heartbeat_us);
+    test_cluster_crash(t, 1);
+    assert_ok(propose(2, 102));
+    assert_true(applied_within(o.consensus.election_us / 2, 102, 2));
+}
+
 /* Node 1's accepts reach only nodes 2 and 3, and it gets no answers to them. Counts what is dropped
  * on the way to the others. */
 static bool accepted_unawares(void *ctx, const struct message *m)
