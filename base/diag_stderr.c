@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/json.h"
+#include "base/text/json.h"
 
 /* With the names that etcd's log has, so that collectors need no other rule. */
 static void write_json(enum diag_level level, const char *stamp, struct bytes text, struct buf *out)

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/hash/secret.h"
 #include "base/mem.h"
-#include "base/secret.h"
 
 struct map_slot {
     uint64_t key;

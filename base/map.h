@@ -3,7 +3,7 @@
  *
  * Open addressing with linear probing; removal shifts back what follows, so there are no
  * tombstones. The values are the caller's; the map frees none of them. Iteration order follows
- * from the operations made and from base/secret.h: never let it decide what is replicated.
+ * from the operations made and from base/hash/secret.h: never let it decide what is replicated.
  */
 #ifndef SYNOD_BASE_MAP_H
 #define SYNOD_BASE_MAP_H

@@ -10,7 +10,7 @@
  */
 #include <stdlib.h>
 
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "consensus/consensus_internal.h"
 

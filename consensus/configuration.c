@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/enc.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "base/version.h"
 

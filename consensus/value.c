@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 
 uint32_t value_crc(uint8_t kind, uint32_t count, struct bytes bytes)

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "base/diag.h"
+#include "base/hash/secret.h"
 #include "base/libc.h"
-#include "base/secret.h"
 #include "base/spare.h"
 #include "kv/cli/cli.h"
 

@@ -58,7 +58,7 @@ NO_GEN := base/% consensus/% net/% kv/disk/% kv/index/% kv/membership/% kv/repli
           kv/datadir/% kv/server/% kv/offline/% kv/config/%
 flags_for = $(COMMON_FLAGS) $(WARNINGS) \
             $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
-            $(if $(filter tests/unit/% tests/paper/% tests/scenario/%,$1),$(SMALL_TESTS_$(BUILD))) \
-            $(if $(filter tests/sim/test_crash_points_files.c,$1),-U_FORTIFY_SOURCE) \
-            $(if $(filter tests/lab/main.c,$1),-DSYNOD_COMMIT='"$(COMMIT)"') \
+            $(if $(filter tests/unit/% tests/paper/%,$1),$(SMALL_TESTS_$(BUILD))) \
+            $(if $(filter tests/crash/test_crash_points_files.c,$1),-U_FORTIFY_SOURCE) \
+            $(if $(filter lab/main.c,$1),-DSYNOD_COMMIT='"$(COMMIT)"') \
             $(if $(filter $(NO_GEN),$1),,-I$(GEN)) $(CPPFLAGS) $(CFLAGS)

@@ -11,7 +11,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/lib/synod' $(SHIM)
 	$(if $(wildcard $(WASM)/modules.js),install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/synod/wasm' $(WASM)/modules.js, \
 	  @echo 'install: synod-sim play will show films only; for the playground, run make playground and install again')
-	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' tests/fault/*.fault
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' lab/faults/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/docs' docs/*.*
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml

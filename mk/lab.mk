@@ -2,14 +2,14 @@
 
 .PHONY: compare figures bench
 
-# What tests/lab/real preloads into the nodes it runs: a library of its own, without sanitizers.
-SHIM_SRC := tests/lab/real/shim_preload.c
+# What lab/real preloads into the nodes it runs: a library of its own, without sanitizers.
+SHIM_SRC := lab/real/shim_preload.c
 SHIM := $(OUT)/shim_preload.so
 
 # The pages of reports.
-EMBED_page_style := tests/lab/page/page.css
-EMBED_report_style := tests/lab/page/report.css
-EMBED_report_script := $(sort $(wildcard tests/lab/page/*.js))
+EMBED_page_style := lab/page/page.css
+EMBED_report_style := lab/page/report.css
+EMBED_report_script := $(sort $(wildcard lab/page/*.js))
 # Without Chart.js a page shows the numbers of each chart as a table.
 CHART_JS ?= /usr/share/javascript/chart.js/chart.min.js
 CHART_JS_LICENCE ?= /usr/share/doc/libjs-chart.js/copyright
@@ -17,11 +17,19 @@ EMBED_chart_library := $(wildcard $(CHART_JS))
 EMBED_chart_licence := $(if $(EMBED_chart_library),$(wildcard $(CHART_JS_LICENCE)))
 
 # Engines of one's own (docs/own-engine.md). Nothing calls them, so a program names their objects.
-OWN_SRC := $(sort $(wildcard tests/engines/*.c))
+OWN_SRC := $(sort $(wildcard lab/engines/*.c)) $(addprefix build/,$(wildcard tests/engines/*.c))
 OWN_OBJ := $(OWN_SRC:%.c=$(OBJ)/%.o)
 
-TEST_LIBRARIES := $(OUT)/libtestsupport.a $(LIBRARIES)
-$(BIN)/synod-sim: $(OBJ)/tests/lab/main.o $(OWN_OBJ) $(TEST_LIBRARIES)
+# An engine that was written for release 1.0.0 is in tests/engines, and has that release's includes.
+build/tests/engines/%.c: tests/engines/%.c
+	@mkdir -p $(@D)
+	@sed -E -e '1i#line 1 "$<"' -e 's,"tests/support/,"lab/support/,' \
+	  -e 's,"consensus/(acceptor|learner|accept_queue)\.h,"consensus/roles/\1.h,' $< > $@
+
+SRC_lab := $(filter-out %_wasm.c $(LEFT_OUT) $(SHIM_SRC) $(OWN_SRC),$(call below,lab,*.c))
+OBJ_lab := $(SRC_lab:%.c=$(OBJ)/%.o)
+LAB_LIBRARIES := $(OUT)/liblab.a $(LIBRARIES)
+$(BIN)/synod-sim: $(OBJ)/lab/main.o $(OWN_OBJ) $(LAB_LIBRARIES)
 
 $(SHIM): $(SHIM_SRC) $(OUT)/flags
 	@mkdir -p $(@D) $(OBJ)/$(dir $(SHIM_SRC))
@@ -31,7 +39,7 @@ $(SHIM): $(SHIM_SRC) $(OUT)/flags
 
 # Pages name the commit. Only one main holds it, so that a commit does not link every test again.
 COMMIT = $(if $(wildcard .git),$(shell git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null))
-$(OBJ)/tests/lab/main.o: $(OUT)/commit
+$(OBJ)/lab/main.o: $(OUT)/commit
 $(OUT)/commit: FORCE
 	@mkdir -p $(@D)
 	@commit='$(COMMIT)'; echo "$$commit" | cmp -s - $@ || echo "$$commit" > $@

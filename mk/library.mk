@@ -9,7 +9,7 @@ SONAME := $(LIB_NAME).so.$(basename $(VERSION))
 LIB_FLAGS := -std=c11 -D_GNU_SOURCE -I. $(CFLAGS_release) $(WARNINGS) $(CPPFLAGS) $(CFLAGS) \
              -fPIC -fno-semantic-interposition -fno-lto
 LIB_OBJ := $(patsubst %.c,$(LIB)/obj/%.o,$(SRC_consensus) \
-             $(patsubst %,base/%.c,assert blob buf crc32c diag enc err hash mem rng spare))
+             $(patsubst %,base/%.c,assert blob buf diag enc err hash/crc32c hash/hash mem rng spare))
 LIB_HEADERS := $(patsubst %,$(LIB)/include/synod/%.h, \
   $(addprefix base/,assert blob buf bytes err list mem version) \
   $(addprefix consensus/,change configuration consensus host log message quorum stop_sign trace value))

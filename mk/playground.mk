@@ -2,8 +2,8 @@
 
 .PHONY: playground wasm mutants
 
-EMBED_play_style := $(sort $(wildcard tests/lab/play/*.css))
-EMBED_play_script := $(sort $(wildcard tests/lab/play/*.js))
+EMBED_play_style := $(sort $(wildcard lab/play/page/*.css))
+EMBED_play_script := $(sort $(wildcard lab/play/page/*.js))
 EMBED_play_rules := $(GEN)/play/rules.json
 EMBED_play_lessons := $(GEN)/play/lessons.json
 LESSONS := $(wildcard docs/lessons/*.lesson)
@@ -14,10 +14,9 @@ WASM_PACKAGES := clang lld wasi-libc libclang-rt-dev-wasm32
 WASM_FLAGS := --target=wasm32-wasi -std=c11 -D_GNU_SOURCE -I. -Oz
 WASM_LINK := --target=wasm32-wasi -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
 WASM_SRC := $(filter-out base/diag_stderr.c,$(SRC_base)) $(SRC_consensus) $(OWN_SRC) \
-            $(addprefix tests/support/,entries.c own_engine.c test_cluster.c test_cluster_check.c \
-                                       test_engine.c) \
-            $(addprefix tests/lab/play/play,.c _client.c _command.c _frame.c _mutant.c _script.c \
-                                            _tally.c _timer.c _wasm.c _words.c)
+            $(addprefix lab/support/,entries.c own_engine.c test_cluster.c test_cluster_check.c test_engine.c) \
+            $(addprefix lab/play/play,.c _client.c _command.c _frame.c _mutant.c _script.c \
+                                      _tally.c _timer.c _wasm.c _words.c)
 WASM_OBJ := $(WASM_SRC:%.c=$(WASM)/obj/%.o)
 LESSON_MUTANTS := $(sort $(shell sed -n 's/^  *break  *//p' /dev/null $(LESSONS)))
 WASM_MUTANTS := $(sort $(LESSON_MUTANTS) raft_vote_before_write)
@@ -34,7 +33,7 @@ wasm: $(WASM)/modules.js
 mutants:
 	@scripts/mutants
 
-$(GEN)/play/rules.json: scripts/check-rules tests/lab/play/rules.txt $(wildcard consensus/*.c consensus/*/*.c)
+$(GEN)/play/rules.json: scripts/check-rules lab/play/rules.txt $(wildcard consensus/*.c consensus/*/*.c)
 	@mkdir -p $(@D)
 	@python3 $< --json > $@
 
@@ -60,7 +59,7 @@ $(WASM)/obj/%.o: %.c $(WASM)/flags
 $(WASM)/engines.wasm: $(WASM_OBJ)
 	@$(WASM_CC) $(WASM_LINK) -o $@ $^
 
-WASM_PACK := scripts/pack-wasm tests/engines $(WASM)/engines.wasm \
+WASM_PACK := scripts/pack-wasm lab/engines $(WASM)/engines.wasm \
              $(WASM_MUTANTS:%=$(WASM)/mutants/%.wasm)
 $(WASM)/modules.js: $(WASM_PACK)
 	@$^ > $@
@@ -70,13 +69,13 @@ $(WASM)/mutants/%.js: $(WASM_PACK) $(WASM)/mutants/%.wasm
 # A mutant is a program with patched copies of a few files, beside it in NAME.src, in place of their
 # objects. A patch may leave something unused. $1 compiles; $2 are the sources that may be patched.
 PATCHED = $(shell sed -n 's|^+++ b/\([^[:space:]]*\).*|\1|p' $<)
-MUTATED = $(PATCHED) tests/lab/play/play_mutant.c
+MUTATED = $(PATCHED) lab/play/play_mutant.c
 define mutate
 $(if $(filter-out $2,$(or $(PATCHED),nothing)),$(error $< must change .c files of $@, and no others))
 @echo '  BREAK $@'
 @rm -rf $@.src && mkdir -p $@.src && cp --parents $(MUTATED) $@.src
 @patch -s -f -p1 -d $@.src < $<
-@sed -i 's/""/"$*"/' $@.src/tests/lab/play/play_mutant.c
+@sed -i 's/""/"$*"/' $@.src/lab/play/play_mutant.c
 @$(foreach s,$(MUTATED),$1 -w -fmacro-prefix-map=$@.src/= -c -o $@.src/$(s:.c=.o) $@.src/$s &&) true
 endef
 
@@ -85,9 +84,9 @@ $(WASM)/mutants/%.wasm: tests/mutants/%.patch $(WASM_OBJ)
 	@$(WASM_CC) $(WASM_LINK) -o $@ \
 	  $(foreach s,$(WASM_SRC),$(if $(filter $s,$(MUTATED)),$@.src,$(WASM)/obj)/$(s:.c=.o))
 
-# synod-sim; or with MUTANT_TEST=tests/sim/test_repair, that test.
+# synod-sim; or with MUTANT_TEST=tests/crash/test_repair, that test.
 $(BIN)/mutants/%/$(notdir $(or $(MUTANT_TEST),synod-sim)): tests/mutants/%.patch \
-    $(OBJ)/$(or $(MUTANT_TEST),tests/lab/main).o $(TEST_LIBRARIES)
+    $(OBJ)/$(or $(MUTANT_TEST),lab/main).o $(if $(MUTANT_TEST),$(OUT)/libtestsupport.a) $(LAB_LIBRARIES)
 	$(call mutate,$(CC) $(call flags_for,),%.c)
 	@$(CC) $(COMMON_FLAGS) $(LDFLAGS_$(BUILD)) $(CFLAGS) $(LDFLAGS) -o $@ \
 	  $(MUTATED:%.c=$@.src/%.o) $(filter %.o %.a,$^) $(if $(MUTANT_TEST),$(CMOCKA_LIBS)) $(LIBS)

@@ -1,13 +1,13 @@
 # The programs synod and synod-bench, and one archive for each of FOLDERS.
 
-MAINS := kv/main.c kv/bench/bench_main.c tests/lab/main.c
+MAINS := kv/main.c kv/bench/bench_main.c lab/main.c
 PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 GEN_H := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
 # The build for libFuzzer leaves out what no fuzz target calls: half of the lines.
 UNUSED_fuzz := kv/cli/% kv/bench/% kv/client/% kv/config/cli_options.c \
-               $(filter-out tests/lab/sim/disk%,$(wildcard tests/lab/*/*.c))
+               $(filter-out lab/sim/disk% lab/support/%,$(call below,lab,*.c))
 LEFT_OUT := $(MAINS) $(UNUSED_$(BUILD))
 
 $(foreach f,$(FOLDERS),$(eval SRC_$f := $(filter-out $(LEFT_OUT),$(call below,$f,*.c))))

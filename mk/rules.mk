@@ -2,7 +2,7 @@
 
 .PHONY: objects
 
-ALL_SRC := $(foreach f,$(FOLDERS) testsupport,$(SRC_$f)) $(SHIM_SRC) $(MAINS) \
+ALL_SRC := $(foreach f,$(FOLDERS) lab testsupport,$(SRC_$f)) $(OWN_SRC) $(SHIM_SRC) $(MAINS) \
            $(TEST_SRC) $(COST_SRC) $(FUZZ_SRC) tests/fuzz/driver.c
 ALL_SRC := $(sort $(ALL_SRC))
 
@@ -30,7 +30,7 @@ $(OBJ)/%.o: %.c $(OUT)/flags | $(GEN_H)
 # What pages hold. The files of EMBED_name, one after another, become `const char name[]`.
 EMBEDDED := $(sort $(patsubst EMBED_%,%,$(filter EMBED_%,$(.VARIABLES))))
 OBJ_kv += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter live_%,$(EMBEDDED)))
-OBJ_testsupport += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter-out live_%,$(EMBEDDED)))
+OBJ_lab += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter-out live_%,$(EMBEDDED)))
 
 # By content, not by time: a file may leave the list, and a package brings files with old dates.
 $(foreach e,$(EMBEDDED),$(eval $(GEN)/embed/$e.txt: $(EMBED_$e)))
@@ -57,7 +57,7 @@ $(OUT)/lib$1.a: $$(OBJ_$1) $(OUT)/lib$1.list
 	@rm -f $$@
 	@$$(AR) qcsD $$@ $$(OBJ_$1)
 endef
-$(foreach f,$(FOLDERS) testsupport,$(eval $(call library_rules,$f)))
+$(foreach f,$(FOLDERS) lab testsupport,$(eval $(call library_rules,$f)))
 
 $(PROGRAMS) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN):
 	@mkdir -p $(@D)

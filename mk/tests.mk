@@ -3,17 +3,17 @@
 .PHONY: check test test-unit test-clients test-pages test-long asan-test tsan-test fuzz soak \
         contract benches browser screenshots lint portability
 
-# What tests share: every .c below tests/ that is neither a test, a main, a fuzz target nor a
+# What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
 # benchmark; all of tests/support, whatever its name.
 TEST_SRC := $(filter-out tests/support/%,$(wildcard tests/*/test_*.c))
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
-SRC_testsupport := $(filter-out tests/fuzz/% tests/bench/% %_wasm.c $(LEFT_OUT) $(SHIM_SRC) $(TEST_SRC), \
-                                $(wildcard tests/*/*.c tests/*/*/*.c))
+SRC_testsupport := $(filter-out tests/fuzz/% tests/bench/% tests/engines/% $(TEST_SRC),$(wildcard tests/*/*.c))
 OBJ_testsupport := $(SRC_testsupport:%.c=$(OBJ)/%.o)
+TEST_LIBRARIES := $(OUT)/libtestsupport.a $(LAB_LIBRARIES)
 
 CONTRACT := $(OUT)/tests/contract/test_engine_contract
 # Copies of the template with a broken rule each, in programs of their own.
-BROKEN_OBJ := $(patsubst tests/engines/%.sed,$(OBJ)/$(OUT)/%.o,$(wildcard tests/engines/broken/*.sed))
+BROKEN_OBJ := $(patsubst lab/engines/%.sed,$(OBJ)/$(OUT)/%.o,$(wildcard lab/engines/broken/*.sed))
 BROKEN := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contract
 
 # Costs of single modules, each a program of its own: make benches, then run one.
@@ -22,7 +22,7 @@ COST_SRC := $(wildcard tests/bench/bench_*.c)
 TESTS := $(TEST_SRC:%.c=$(OUT)/%)
 COSTS := $(COST_SRC:%.c=$(OUT)/%)
 FUZZERS := $(FUZZ_SRC:%.c=$(OUT)/%)
-HEADERS := $(call below,$(FOLDERS) tests,*.h)
+HEADERS := $(call below,$(FOLDERS) lab tests,*.h)
 HEADER_CHECKS := $(HEADERS:%=$(OUT)/headers/%.ok)
 
 benches: $(COSTS)
@@ -39,7 +39,7 @@ test:
 	@scripts/run-tests --build $(BUILD)
 
 test-unit:
-	@$(SUBMAKE) $(filter $(foreach f,unit contract paper scenario,$(OUT)/tests/$f/%),$(TESTS))
+	@$(SUBMAKE) $(filter $(foreach f,unit contract paper,$(OUT)/tests/$f/%),$(TESTS))
 	@scripts/run-tests --build $(BUILD) --only unit
 
 # Clients that others wrote for etcd. Each test builds its client, or says which tool it misses.
@@ -105,7 +105,7 @@ contract:
 
 $(TESTS) $(COSTS): $(OUT)/%: $(OBJ)/%.o $(TEST_LIBRARIES)
 $(CONTRACT): $(OWN_OBJ)
-$(filter %sim,$(BROKEN)): $(OBJ)/tests/lab/main.o $(BROKEN_OBJ) $(TEST_LIBRARIES)
+$(filter %sim,$(BROKEN)): $(OBJ)/lab/main.o $(BROKEN_OBJ) $(LAB_LIBRARIES)
 $(filter %contract,$(BROKEN)): $(CONTRACT:$(OUT)/%=$(OBJ)/%.o) $(BROKEN_OBJ) $(TEST_LIBRARIES)
 # libFuzzer brings a main of its own.
 $(FUZZERS): $(OUT)/%: $(OBJ)/%.o $(if $(filter fuzz,$(BUILD)),,$(OBJ)/tests/fuzz/driver.o) $(TEST_LIBRARIES)
@@ -117,7 +117,7 @@ GOLD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(TESTS) $(FUZZERS): private LDFLAGS_release += $(GOLD)
 $(TESTS): private LDFLAGS_asan += $(GOLD)
 
-$(OUT)/broken/%.c: tests/engines/broken/%.sed tests/engines/template.c
+$(OUT)/broken/%.c: lab/engines/broken/%.sed lab/engines/template.c
 	@mkdir -p $(@D)
 	@sed -f $^ >$@
 

@@ -16,7 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/parse.h"
+#include "base/text/parse.h"
 
 struct address_lookup {
     uv_async_t done;

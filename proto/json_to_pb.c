@@ -16,8 +16,8 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/enc.h"
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "proto/pb.h"
 
 enum {

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/json.h"
+#include "base/text/json.h"
 #include "proto/pb.h"
 
 enum { FIELD_NAME_MAX = 64 };

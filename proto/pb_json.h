@@ -11,7 +11,8 @@
 struct ProtobufCMessage;
 struct json;
 
-/* `key` as for the functions of base/json.h. The message is nested no deeper than pb_unpack allows.
+/* `key` as for the functions of base/text/json.h. The message is nested no deeper than pb_unpack
+ * allows.
  */
 void pb_json_write(struct json *j, const char *key, const struct ProtobufCMessage *message);
 

@@ -12,7 +12,7 @@
 #define SYNOD_PROTO_PB_TO_JSON_H
 
 #include "base/err.h"
-#include "base/json.h"
+#include "base/text/json.h"
 #include "proto/pb.h"
 
 struct ProtobufCFieldDescriptor;

@@ -11,7 +11,7 @@
  */
 #include <stdlib.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "consensus/host/host_internal.h"
 
 struct head {

@@ -8,7 +8,7 @@
  * The numbers of a body are varints; host_datagram.c shows an entry. A record is durable before the
  * next one begins, so a crash can tear only the last.
  */
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "consensus/host/host_internal.h"
 
 enum { HEAD_SIZE = 12, START_SIZE_MAX = HEAD_SIZE + 1 + 5 + 1 };

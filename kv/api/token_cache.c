@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 
 struct cached_token {

@@ -17,7 +17,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/bench/bench_watch.h"
 #include "kv/client/client.h"
 #include "net/http/grpc.h"

@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/suggest.h"
+#include "base/text/suggest.h"
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"

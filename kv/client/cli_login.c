@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/libc.h"
-#include "base/unicode.h"
+#include "base/text/unicode.h"
 
 #define SAVE_AS_UTF8 "save it as UTF-8 without a BOM; nothing was done"
 

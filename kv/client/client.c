@@ -11,7 +11,7 @@
 #include <uv.h>
 
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/client/client_internal.h"
 
 enum {

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/client/client.h"
 
 /* One result and what it borrows. */

@@ -15,8 +15,8 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "base/parse.h"
-#include "base/text.h"
+#include "base/text/parse.h"
+#include "base/text/text.h"
 #include "net/address.h"
 #include "net/tls/tls_channel.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/unicode.h"
+#include "base/text/unicode.h"
 #include "kv/client/client_internal.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"

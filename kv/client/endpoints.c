@@ -6,8 +6,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 
 int endpoints_split(char *list, const char *endpoints[CLIENT_ENDPOINTS_MAX], uint32_t *ret_count,
                     struct buf *error)

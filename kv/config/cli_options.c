@@ -11,9 +11,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/parse.h"
-#include "base/suggest.h"
-#include "base/text.h"
+#include "base/text/parse.h"
+#include "base/text/suggest.h"
+#include "base/text/text.h"
 #include "kv/config/home_path.h"
 
 enum {
@@ -35,7 +35,7 @@ int cli_parse_number(const char *text, int64_t *ret_number)
     return OK;
 }
 
-/* Sets `cause` as the parsers of base/parse.h do. */
+/* Sets `cause` as the parsers of base/text/parse.h do. */
 static bool read_number(enum cli_flag_kind kind, struct bytes text, uint64_t *number,
                         const char **cause)
 {

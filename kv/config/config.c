@@ -15,9 +15,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/suggest.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
 #include "kv/config/home_path.h"

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/suggest.h"
+#include "base/text/suggest.h"
 #include "consensus/consensus.h"
 #include "consensus/configuration.h"
 #include "kv/config/config_internal.h"

@@ -5,9 +5,9 @@
 
 #include <string.h>
 
-#include "base/json.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/json.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "kv/config/config_internal.h"
 
 const char *config_flat_settings(struct bytes text, struct arena *a)

@@ -67,7 +67,7 @@ bool config_needs_value(const struct config_item *item);
 MUST_USE int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,
                               const struct config_item **ret_items, uint32_t *ret_count);
 
-/* Reads a number of this type, and sets `cause` as base/parse.h does. Errors: ERR_INVALID. */
+/* Reads a number of this type, and sets `cause` as base/text/parse.h does. Errors: ERR_INVALID. */
 MUST_USE int config_value_parse(enum config_type type, const char *text, uint64_t *ret_number,
                                 const char **cause);
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/parse.h"
+#include "base/text/parse.h"
 #include "kv/config/config_internal.h"
 
 struct unit {

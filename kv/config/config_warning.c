@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/parse.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/parse.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "kv/config/config_internal.h"
 
 enum { WARNINGS_MAX = 128, WARNING_SIZE = 512, ONE_DAY_S = 86400, ONE_MINUTE_MS = 60000 };

@@ -13,8 +13,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "kv/config/config_internal.h"
 
 void config_make_one_line(char *text)

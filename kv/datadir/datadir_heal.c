@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/datadir/datadir.h"
 #include "kv/datadir/node_move.h"
 #include "kv/disk/remedy.h"

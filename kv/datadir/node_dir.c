@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/diag.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/datadir/node_move.h"

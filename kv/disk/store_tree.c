@@ -12,9 +12,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
+#include "base/hash/secret.h"
 #include "base/mem.h"
-#include "base/secret.h"
 #include "kv/disk/store_internal.h"
 
 struct tree_node {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/index/index_internal.h"
 

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "base/enc.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
 

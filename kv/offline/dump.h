@@ -9,8 +9,8 @@
 #define SYNOD_KV_OFFLINE_DUMP_H
 
 #include "base/error.h"
-#include "base/json.h"
 #include "base/map.h"
+#include "base/text/json.h"
 #include "kv/disk/store.h"
 
 /* From DUMP_LEVELDB on, the node may run. The last three draw one database, and end at damage. */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/offline/dump.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/offline/offline.h"
 

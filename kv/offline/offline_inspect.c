@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/offline/offline.h"
 #include "kv/state/alarm.h"
 #include "kv/state/auth/auth.h"

@@ -8,7 +8,7 @@
  * and ends if it lacks the format.
  */
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/version.h"
 #include "kv/replica/replica_internal.h"
 

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/membership/join.h"
 #include "kv/replica/replica_internal.h"
 

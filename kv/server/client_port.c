@@ -14,9 +14,9 @@
 
 #include "base/assert.h"
 #include "base/diag.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
+#include "base/hash/secret.h"
 #include "base/mem.h"
-#include "base/secret.h"
 #include "net/listener.h"
 
 enum {

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_link.h"
 #include "net/tls/tls.h"

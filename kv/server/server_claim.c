@@ -11,7 +11,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/membership/join.h"
 #include "kv/server/server_internal.h"
 

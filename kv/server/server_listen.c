@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "base/diag.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/server/server_internal.h"
 
 enum {

@@ -15,7 +15,7 @@
 
 #include "base/assert.h"
 #include "base/diag.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "kv/server/server.h"
 #include "net/metrics.h"

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/hash/crc32c.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 
 enum {
     HEAD_SIZE = TLS_SECRET_SIZE + 2,

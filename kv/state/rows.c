@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 
 enum { RECORD_PUT = 1, RECORD_TOMBSTONE = 2 };

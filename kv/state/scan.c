@@ -3,8 +3,8 @@
  */
 #include "kv/state/scan.h"
 
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "kv/state/rows.h"
 #include "kv/state/state.h"
 

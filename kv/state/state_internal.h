@@ -12,7 +12,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "base/hash.h"
+#include "base/hash/hash.h"
 #include "base/list.h"
 #include "kv/index/index.h"
 #include "kv/state/part.h"

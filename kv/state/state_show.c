@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/disk/store.h"
 #include "kv/state/alarm.h"
 #include "kv/state/auth/auth_internal.h"

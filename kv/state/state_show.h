@@ -8,7 +8,7 @@
 #ifndef SYNOD_KV_STATE_STATE_SHOW_H
 #define SYNOD_KV_STATE_STATE_SHOW_H
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "consensus/value.h"
 
 struct state;

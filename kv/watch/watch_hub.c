@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/secret.h"
+#include "base/hash/secret.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/mvcc/history.h"
 #include "kv/watch/watch_internal.h"

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "consensus/consensus.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"

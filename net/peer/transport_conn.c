@@ -6,7 +6,7 @@
  * take is kept, and no more is encrypted until it is gone.
  */
 
-#include "base/text.h"
+#include "base/text/text.h"
 #include "net/peer/transport_internal.h"
 
 #include <limits.h>

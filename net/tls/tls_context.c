@@ -1,8 +1,8 @@
 /*
  * tls_context.c - from PEM files to what one end of a client's connection shows and trusts.
  */
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "net/tls/tls_internal.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 """Turns the results of scripts/bench into tables of Markdown, and into the parts of a page.
 
 Results are {"about": text, "systems": [name], "runs": {work: {system: [one dict for each run]}}}.
-tests/lab/page/report.js describes parts, and draws them.
+lab/page/report.js describes parts, and draws them.
 """
 
 import collections

@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-FOLDERS = ("base", "consensus", "proto", "net", "kv", "tests")
+FOLDERS = ("base", "consensus", "proto", "net", "kv", "lab", "tests")
 NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'""", re.S)
 
 

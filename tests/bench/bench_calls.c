@@ -20,11 +20,11 @@
 #include "base/spare.h"
 #include "kv/api/api.h"
 #include "kv/client/client.h"
+#include "lab/support/api_make.h"
+#include "lab/support/test_signer.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 enum { NODES = 3, CONNECTIONS = 16, CLIENTS_EACH = 16, KEYS = 512, CALLS = 2048, VALUE_SIZE = 256 };
 enum { TURN_US = 500, IDLE_TURN_US = 10000, TURNS_MAX = 100000, FRAMES_MAX = 1024 };

@@ -21,7 +21,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 
 enum { KEEP = 50000, PUTS = 400000 };
 

@@ -3,8 +3,8 @@
  * (docs/configurations.md).
  */
 #include "consensus/consensus_internal.h"
+#include "lab/support/test_signer.h"
 #include "tests/support/one_cluster.h"
-#include "tests/support/test_signer.h"
 
 static const char *old;
 static const struct engine_ops *new;

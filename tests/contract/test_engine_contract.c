@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "lab/support/entries.h"
 #include "tests/support/death.h"
-#include "tests/support/entries.h"
 #include "tests/support/one_cluster.h"
 
 enum {

@@ -17,7 +17,7 @@
 #include "kv/disk/log/logrow.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 #include "tests/support/test.h"
 #include "tests/support/test_logstore.h"
 

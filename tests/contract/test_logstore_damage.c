@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logrow.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 #include "tests/support/test.h"
 #include "tests/support/test_logstore.h"
 
@@ -253,7 +253,7 @@ TEST(test_logstore_damaged_table_stops_recovery)
     char file[TEMPDIR_PATH_MAX];
     char sound[4096];
     if (t->rows->ops != store_by_name("leveldb")) {
-        return; /* tests/unit/test_store_segments.c, tests/sim/test_disk_faithful.c */
+        return; /* tests/unit/test_store_segments.c, tests/lab/test_disk_faithful.c */
     }
     test_logstore_open(t, true);
     test_logstore_append(t, 1, 1, 150);

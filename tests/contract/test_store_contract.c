@@ -14,8 +14,8 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "kv/disk/store.h"
-#include "tests/lab/sim/disk.h"
-#include "tests/support/entries.h"
+#include "lab/sim/disk.h"
+#include "lab/support/entries.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 

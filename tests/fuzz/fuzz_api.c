@@ -9,10 +9,10 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "kv/client/client.h"
+#include "lab/support/api_make.h"
 #include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test_api.h"
 
 enum { STEPS_MAX = 64 };

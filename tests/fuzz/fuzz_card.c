@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/server/ticket.h"

@@ -9,8 +9,8 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
-#include "base/parse.h"
-#include "base/unicode.h"
+#include "base/text/parse.h"
+#include "base/text/unicode.h"
 #include "kv/config/config.h"
 
 static void expect_line(const struct buf *error)

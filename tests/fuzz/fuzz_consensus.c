@@ -16,9 +16,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "lab/support/entries.h"
+#include "lab/support/test_cluster.h"
 #include "proto/wire_peer.h"
-#include "tests/support/entries.h"
-#include "tests/support/test_cluster.h"
 
 enum {
     TESTED = 1, /* the node under test; all others are played by the input */

@@ -13,8 +13,8 @@
 
 #include "base/mem.h"
 #include "kv/client/client.h"
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test_api.h"
 
 enum { STEPS_MAX = 64 };

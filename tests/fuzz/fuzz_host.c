@@ -4,7 +4,7 @@
  */
 #include "tests/fuzz/fuzz.h"
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "consensus/host/host_internal.h"
 
 static void on_send(void *ctx, uint32_t to, struct bytes datagram)

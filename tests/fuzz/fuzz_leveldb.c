@@ -10,7 +10,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb/leveldb_check.h"

@@ -7,7 +7,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/enc.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logrow.h"
@@ -15,7 +15,7 @@
 #include "kv/disk/store_internal.h"
 #include "kv/datadir/node_dir.h"
 #include "tests/support/damaged_rows.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/dumped.h"
 

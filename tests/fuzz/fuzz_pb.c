@@ -7,8 +7,8 @@
 
 #include "base/assert.h"
 #include "base/blob.h"
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/election.pb-c.h"
 #include "proto/health.pb-c.h"

@@ -10,8 +10,8 @@
 #include "kv/state/session/session.h"
 #include "kv/state/state.h"
 #include "kv/state/state_show.h"
+#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/auth_make.h"
 
 static struct state_result *apply(struct state *s, const struct command *command)
 {

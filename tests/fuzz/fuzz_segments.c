@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/segments/segments.h"

@@ -1,5 +1,5 @@
 /*
- * drawing.js - tests of the scripts in tests/lab/page, with data that results seldom have. It runs
+ * drawing.js - tests of the scripts in lab/page, with data that results seldom have. It runs
  * inside a page, for test_reports.py, and returns what is wrong.
  */
 const wrong = [];

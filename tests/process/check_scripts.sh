@@ -66,7 +66,17 @@ layers kv/disk/store_leveldb.h 'in a header' '#include <leveldb/c.h>\n'
 layers kv/a.c 'unknown header' '#include <lzma.h>\n'
 layers kv/a.c 'from the root' '#include "store.h"\n'
 layers kv/a.c '' '/*\n#include <uv.h>\n*/\n'
-layers tests/sim/a.c '<uv.h>' '#include <uv.h>\n'
+layers lab/sim/a.c '<uv.h>' '#include <uv.h>\n'
+layers lab/run/a.c 'lab/run/ may not' '#include "lab/sim/sim.h"\n'
+layers lab/cmd/a.c 'lab/cmd/ may not' '#include "tests/support/test.h"\n'
+mkdir -p "$work/full/net"
+touch "$work/full/net/"{1..37}.c
+if "$root/scripts/check-layers" "$work/full" | grep -q '^net:1: 37 files'; then
+  passed=$((passed + 1))
+else
+  failed=$((failed + 1))
+  echo 'failed: check-layers should refuse a folder of 37 files'
+fi
 layers tests/unit/test_a.c '' '#include <cmocka.h>\n'
 layers kv/a.c 'reads a clock' 'int f(void) { return time(0); }\n'
 layers kv/a.c 'reads a clock' 'int f(void) { return clock_gettime (0, 0); }\n'

@@ -221,7 +221,7 @@ def test_slow_loris():
 
 
 def test_ids_that_are_made_to_collide():
-    """Without the secret of base/secret.h, these ids have one place in every map, and cost many times
+    """Without the secret of base/hash/secret.h, these ids have one place in every map, and cost many times
     the CPU time of others in every measurement. So one measurement without that is enough."""
     inverses = [pow(factor, -1, 2**64) for factor in (0x94d049bb133111eb, 0xbf58476d1ce4e5b9, 1)]
 

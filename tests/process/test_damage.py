@@ -123,7 +123,7 @@ def answers(c):
 
 
 def names_one(line, node, paths):
-    """The file, or its database. tests/sim/test_damage.c has the exact rule."""
+    """The file, or its database. tests/crash/test_damage.c has the exact rule."""
     tops = [p.relative_to(node.data_dir).parts[0] for p in paths]
     assert "has no log" in line or any(f"{node.data_dir}/{top}" in line for top in tops), line
 

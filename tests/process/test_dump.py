@@ -1,7 +1,7 @@
 # run-tests: long, but also in asan-test
 """`synod inspect`, `dump` and `check` on the files of real nodes (docs/inspecting.md, docs/leveldb.md).
 
-test_damage.py, here and in tests/sim, compares the verdict of a check with what a start does.
+test_damage.py, here and in tests/crash, compares the verdict of a check with what a start does.
 """
 
 import json

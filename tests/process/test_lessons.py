@@ -14,7 +14,7 @@ import lessons
 
 
 def holds(condition, frames):
-    """As `holds` of tests/lab/play/lesson.js."""
+    """As `holds` of lab/play/page/lesson.js."""
     count, words = re.fullmatch(r"(?:(no|\d+) )?(.*)", condition).groups()
     things = frames
     for word in words.split():

@@ -28,7 +28,7 @@ class Clone:
         for name in (".clang-format", ".clang-tidy", "pyproject.toml"):
             shutil.copy(f"{ROOT}/{name}", self.dir)
         (self.dir / "old.sh").write_text(UNQUOTED)
-        (self.dir / "tests/lab").mkdir(parents=True)
+        (self.dir / "lab").mkdir(parents=True)
         self.git("init")
         self.commit()
         self.git("tag", "release")
@@ -64,7 +64,7 @@ def test_each_linter_finds_a_fault_in_a_new_file():
             ("script", "#!/usr/bin/env python3\n" + UNTYPED, ["mypy"]),
             ("tests/script", UNQUOTED, ["shellcheck"]),
             ("tests/script", UNQUOTED.replace("/sh", "/dash"), ["shellcheck"]),
-            ("tests/lab/a.py", UNTYPED, ["mypy"]),
+            ("lab/a.py", UNTYPED, ["mypy"]),
         ]:
             (clone.dir / name).write_text(text)
             assert clone.failing_linters() == linters, (name, text)

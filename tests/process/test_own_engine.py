@@ -1,7 +1,7 @@
 # run-tests: long, but also in asan-test
 """The template of an engine, and what `make contract` says of it (docs/own-engine.md).
 
-`make check` builds the copies of tests/engines/broken, each with one broken rule.
+`make check` builds the copies of lab/engines/broken, each with one broken rule.
 """
 
 import os
@@ -33,7 +33,7 @@ def test_the_template_breaks_no_rule():
 
 def test_each_broken_copy_is_told_its_rule_and_how_to_see_it():
     rows = (ROOT / "docs/properties.md").read_text()
-    scripts = sorted(ROOT.glob("tests/engines/broken/*.sed"))
+    scripts = sorted(ROOT.glob("lab/engines/broken/*.sed"))
     assert len(scripts) >= 4
     for script in scripts:
         rule = re.match(r"# (\w+):", script.read_text())[1]
@@ -54,8 +54,8 @@ def test_only_the_simulator_knows_it():
     assert code == 0 and "template" not in text, text
     for words, advice in ((["explore", "--engine", "template"], "make contract"),
                           (["run", "--real", "--engine", "template", "--scenario",
-                            "tests/fault/crash-leader.fault"], "the server lacks it")):
+                            "lab/faults/crash-leader.fault"], "the server lacks it")):
         code, text = run(SIM, *words)
         assert code == 2 and advice in text, text
     code, text = run("scripts/contract", "nobody")
-    assert code == 1 and "cp tests/engines/template.c" in text, text
+    assert code == 1 and "cp lab/engines/template.c" in text, text

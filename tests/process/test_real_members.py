@@ -14,7 +14,7 @@ def run_real(script, counts, *flags):
     A slow machine may not get that far within the script's length, and then gets a longer run. The
     script's bound on pauses and its requirements depend on speed, so they are left to the simulator.
     """
-    text = re.sub(r"(?m)^(expect available|require) .*$", "", Path(ROOT, "tests/fault", f"{script}.fault").read_text())
+    text = re.sub(r"(?m)^(expect available|require) .*$", "", Path(ROOT, "lab/faults", f"{script}.fault").read_text())
     wanted = rf"(?s) {counts}.*all running nodes agreed"
     for engine in ("paxos", "multipaxos", "raft"):
         for lines in (text, re.sub(r"(?m)^length .*$", "length 200s", text)):

@@ -398,7 +398,7 @@ def test_a_picture_of_a_red_run_ends_with_the_violation():
 
 
 def test_a_picture_of_a_wrong_read_ends_with_its_answer_and_not_with_the_run():
-    script = os.path.join(ROOT, "tests/fault/control-stale-reads.fault")
+    script = os.path.join(ROOT, "lab/faults/control-stale-reads.fault")
     text = expect(sim("show", "--scenario", script, "-e", "raft"), GREEN, "==== K1: ").stdout
     returned_s = int(re.search(r"returned at (\d+) ns", text)[1]) // 1000 / 1e6
     assert re.findall(r"(?m)^ +(\d+\.\d{6}) .*-> OK", text)[-1] == f"{returned_s:.6f}", text[-2000:]

@@ -2,7 +2,7 @@
  * test_loop_disk.c - disks that lose their power: what was synced is there, what was not is gone.
  * Needs root, a loop device and mkfs.ext4; is skipped without.
  */
-#include "tests/lab/real/loop_disk.h"
+#include "lab/real/loop_disk.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
  * A socket belongs to the namespace in which it was made, so the test makes its sockets in those of
  * the nodes and holds both ends.
  */
-#include "tests/lab/real/netns.h"
+#include "lab/real/netns.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -5,7 +5,7 @@
  * Nothing sleeps: the loop runs until a condition holds, and a test fails when it does not within
  * LIMIT_MS, which is far from what any condition needs.
  */
-#include "tests/lab/real/process.h"
+#include "lab/real/process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,9 +21,9 @@
 
 #include "base/mem.h"
 #include "kv/config/config.h"
-#include "tests/lab/real/loop_disk.h"
-#include "tests/lab/real/netns.h"
-#include "tests/lab/real/proxy.h"
+#include "lab/real/loop_disk.h"
+#include "lab/real/netns.h"
+#include "lab/real/proxy.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 

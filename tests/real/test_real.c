@@ -4,7 +4,7 @@
  *
  * No verdict here depends on the speed of the machine. A test is a list of stages, each of which
  * breaks something and then waits for what must follow; the length of the scenario only ends a
- * hang. How soon things follow is checked in virtual time, by tests/fault and test_time_bounds.c.
+ * hang. How soon things follow is checked in virtual time, by lab/faults and test_time_bounds.c.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,9 +16,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tests/lab/real/real.h"
-#include "tests/lab/run/record.h"
-#include "tests/lab/run/run.h"
+#include "lab/real/real.h"
+#include "lab/run/record.h"
+#include "lab/run/run.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 
@@ -285,7 +285,7 @@ static bool all_began_twice(const struct bench *b)
 }
 
 /* No call fails, though none is repeated, and nobody stands for election (C4). The timeouts are so
- * long that only a hang reaches them; tests/fault/switch-engine.fault checks the pause. */
+ * long that only a hang reaches them; lab/faults/switch-engine.fault checks the pause. */
 TEST(test_real_switch_engine_fails_no_call)
 {
     struct bench b;

@@ -6,8 +6,8 @@
 #include <uv.h>
 
 #include "kv/state/request.h"
+#include "lab/real/real_call.h"
 #include "net/http/grpc.h"
-#include "tests/lab/real/real_call.h"
 #include "tests/support/fake_etcd.h"
 #include "tests/support/test.h"
 

@@ -10,7 +10,7 @@
 #include "consensus/mark.h"
 #include "consensus/message.h"
 #include "kv/server/trace_json.h"
-#include "tests/lab/real/trace_read.h"
+#include "lab/real/trace_read.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 

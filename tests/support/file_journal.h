@@ -4,7 +4,7 @@
  * A test program defines the functions of the C library that change files (open, write, rename ...)
  * and hands each on to its file_journal_*_call here, which makes the system call and notes it. So
  * the calls of libleveldb.so are seen too, from whatever thread they come. Not here: what a crash
- * leaves of the files (tests/sim/file_image.h).
+ * leaves of the files (tests/crash/file_image.h).
  *
  * Not noted are the contents of LevelDB's LOG, which go through stdio. Calls that change a file in
  * a way the journal cannot note abort the program.

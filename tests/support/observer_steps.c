@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "tests/lab/check/observer.h"
-#include "tests/support/entries.h"
+#include "lab/check/observer.h"
+#include "lab/support/entries.h"
 
 /* cmocka.h needs what stands before it. */
 #include <setjmp.h>

@@ -17,8 +17,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lab/support/test_cluster.h"
 #include "tests/support/test.h"
-#include "tests/support/test_cluster.h"
 
 enum { ELECTION_US = 100000 }; /* the election time-out */
 

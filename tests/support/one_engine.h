@@ -11,9 +11,9 @@
 #ifndef SYNOD_TESTS_SUPPORT_ONE_ENGINE_H
 #define SYNOD_TESTS_SUPPORT_ONE_ENGINE_H
 
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
+#include "lab/support/test_engine.h"
 #include "tests/support/test.h"
-#include "tests/support/test_engine.h"
 
 static struct test_engine e;
 

@@ -5,10 +5,10 @@
 #ifndef SYNOD_TESTS_SUPPORT_ONE_MEMBER_H
 #define SYNOD_TESTS_SUPPORT_ONE_MEMBER_H
 
+#include "lab/support/test_signer.h"
 #include "tests/support/one_engine.h"
 #include "tests/support/stop_signs.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 static struct configuration founders;
 

@@ -3,8 +3,8 @@
  */
 #include "tests/support/stop_signs.h"
 
+#include "lab/support/test_signer.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 static struct value *kept_value(struct bytes bytes)
 {

@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/consensus.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 
 static const struct store_ops *current_rows;
 

@@ -9,12 +9,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tests/support/test_signer.h"
+#include "lab/support/test_signer.h"
 #include "kv/disk/store.h"
-#include "tests/lab/sim/disk.h"
+#include "lab/sim/disk.h"
 #include "kv/datadir/node_data.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
+#include "lab/support/api_make.h"
 
 struct test_replica node;
 

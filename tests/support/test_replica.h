@@ -102,7 +102,7 @@ void node_pass(uint64_t us);
 /* Turns until nothing more comes, completing every disk job; for tests that are not about them. */
 void node_settle(void);
 
-/* Calls. A message is a pointer to a generated struct (tests/support/api_make.h). */
+/* Calls. A message is a pointer to a generated struct (lab/support/api_make.h). */
 MUST_USE int node_write(struct replica_write_args args, const void *message);
 MUST_USE int node_put(uint64_t call, const char *key, const char *value);
 MUST_USE int node_put_until(uint64_t call, const char *key, uint64_t deadline_us);

@@ -10,8 +10,8 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/store.h"
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 
 #define NODE_SESSION ((UINT64_C(7) << 32) | 3)
 

@@ -9,7 +9,7 @@
  *
  * There is one at a time, so the functions have plain names. They bring the rows that it waits for.
  * Everything that cannot fail in a right program ends the test by ASSERT. A message is a pointer to
- * a generated struct (tests/support/api_make.h).
+ * a generated struct (lab/support/api_make.h).
  */
 #ifndef SYNOD_TESTS_SUPPORT_TEST_STATE_H
 #define SYNOD_TESTS_SUPPORT_TEST_STATE_H

@@ -13,7 +13,7 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "kv/disk/store.h"
-#include "tests/lab/sim/disk.h"
+#include "lab/sim/disk.h"
 #include "tests/support/tempdir.h"
 
 enum {

@@ -2,8 +2,8 @@
  * test_alarm.c - the alarms in the state machine: what they refuse, and how long they stand.
  */
 #include "kv/state/alarm.h"
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

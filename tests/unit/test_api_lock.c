@@ -3,9 +3,9 @@
  */
 #include "kv/client/client.h"
 #include "kv/watch/watch.h"
+#include "lab/support/api_make.h"
 #include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 

@@ -8,9 +8,9 @@
 #include "kv/client/client.h"
 #include "kv/datadir/node_data.h"
 #include "kv/state/rows.h"
+#include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 

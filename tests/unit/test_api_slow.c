@@ -6,8 +6,8 @@
 
 #include "base/diag.h"
 #include "kv/client/client.h"
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "base/text/json.h"
 #include "kv/cli/keys/cli_txn_parse.h"
 #include "proto/pb_json.h"
 #include "proto/rpc.pb-c.h"

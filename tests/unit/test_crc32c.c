@@ -2,7 +2,7 @@
  * test_crc32c.c - CRC-32C, by instruction and by table.
  */
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logrow.h"

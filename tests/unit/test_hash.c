@@ -2,7 +2,7 @@
  * test_hash.c - hashes that never change.
  */
 
-#include "base/hash.h"
+#include "base/hash/hash.h"
 
 #include <string.h>
 

@@ -9,7 +9,7 @@
 #include "base/rng.h"
 #include "consensus/consensus_internal.h"
 #include "consensus/host/host_internal.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 
 enum { NODES = 3, FLYING_MAX = 4096, COMMANDS_MAX = 8192 };
 

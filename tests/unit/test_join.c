@@ -4,10 +4,10 @@
  */
 #include "kv/membership/join.h"
 
+#include "lab/support/test_signer.h"
 #include "tests/support/stop_signs.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 TEST_FIXTURE(node_setup, node_teardown)
 

@@ -6,8 +6,8 @@
 #include "base/rng.h"
 #include "kv/state/lease/lease_internal.h"
 #include "kv/state/session/session.h"
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

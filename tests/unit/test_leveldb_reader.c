@@ -1,7 +1,7 @@
 /*
  * test_leveldb_reader.c - our reader of LevelDB's files shows what LevelDB itself shows.
  *
- * tests/sim/test_damage.c compares their verdicts on damaged files.
+ * tests/crash/test_damage.c compares their verdicts on damaged files.
  */
 
 #include <stdio.h>

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "consensus/consensus.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 

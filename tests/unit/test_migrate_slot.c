@@ -3,7 +3,7 @@
  */
 #include "base/rng.h"
 #include "kv/offline/migrate_slot.h"
-#include "tests/support/entries.h"
+#include "lab/support/entries.h"
 #include "tests/support/test.h"
 
 enum { VALUES = 8, NODES = 5, RUNS = 3000 };

@@ -14,7 +14,7 @@
 #include "base/rng.h"
 #include "proto/pb_packer.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
+#include "lab/support/api_make.h"
 #include "tests/support/mvcc_model.h"
 #include "tests/support/test_state.h"
 #include "tests/support/test.h"

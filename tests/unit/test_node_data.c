@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_data.h"
-#include "tests/lab/sim/disk.h"
+#include "lab/sim/disk.h"
 #include "tests/support/test.h"
 
 /* A directory: which parts are there. The two stores share a device. */

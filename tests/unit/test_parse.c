@@ -1,7 +1,7 @@
 /*
  * test_parse.c - counts, sizes, durations, booleans and addresses as people write them.
  */
-#include "base/parse.h"
+#include "base/text/parse.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #include "base/enc.h"
 #include "proto/health.pb-c.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
+#include "lab/support/api_make.h"
 #include "tests/support/hex.h"
 #include "tests/support/wire_fixture.h"
 #include "tests/support/test.h"

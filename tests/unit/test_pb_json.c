@@ -4,7 +4,7 @@
 #include "proto/pb_json.h"
 
 #include "base/buf.h"
-#include "base/json.h"
+#include "base/text/json.h"
 #include "proto/health.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "lab/support/test_signer.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 enum { NEXT = FORMAT_NEWEST + 1 };
 

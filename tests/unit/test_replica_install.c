@@ -2,8 +2,8 @@
  * test_replica_install.c - when a node asks for a snapshot, whom, and how fast. The simulator
  * judges what it installs.
  */
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 

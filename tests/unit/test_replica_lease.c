@@ -1,8 +1,8 @@
 /*
  * test_replica_lease.c - when a node proposes renewals and expiries, over a scripted engine.
  */
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 

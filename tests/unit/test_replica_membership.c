@@ -2,7 +2,7 @@
  * test_replica_membership.c - what a replica believes of its members when a peer lags or lies, and
  * whom it counts as ready (docs/members.md: C6, C7, C10; docs/configurations.md: C3, C8, C9).
  */
-#include "tests/lab/sim/disk.h"
+#include "lab/sim/disk.h"
 #include "tests/support/stop_signs.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"

@@ -2,9 +2,9 @@
  * test_replica_roster.c - what hellos can tell a replica about its members, and what they cannot.
  */
 #include "kv/membership/join.h"
+#include "lab/support/test_signer.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 TEST_FIXTURE(node_setup, node_teardown)
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "kv/state/session/session.h"
+#include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 

@@ -7,9 +7,9 @@
 
 #include "base/rng.h"
 #include "kv/state/state_internal.h"
+#include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 
 #define PUT(key) API_OP(API_PUT(key, ""))

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "tests/support/guard.h"
 #include "tests/support/test.h"

@@ -11,7 +11,7 @@
 #include "kv/state/rows.h"
 #include "kv/state/session/session.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
+#include "lab/support/api_make.h"
 #include "tests/support/test_state.h"
 #include "tests/support/test.h"
 

@@ -6,10 +6,10 @@
 
 #include "base/version.h"
 #include "consensus/change.h"
+#include "lab/support/test_signer.h"
 #include "tests/support/stop_signs.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
-#include "tests/support/test_signer.h"
 
 /* Asserts that the successor of `now` follows it, but no longer after the statement `flaw`. */
 #define assert_does_not_follow(now, flaw)                                                          \

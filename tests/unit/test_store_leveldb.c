@@ -4,7 +4,7 @@
  * The tests named test_leveldb_* look at LevelDB itself: each shows a behaviour that a guard of
  * ours exists for. When one fails, LevelDB changed: read docs/storage-format.md again.
  *
- * What a crash or a failed call leaves is in tests/sim/test_crash_points_files.c.
+ * What a crash or a failed call leaves is in tests/crash/test_crash_points_files.c.
  */
 
 #include <errno.h>
@@ -23,8 +23,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/remedy.h"

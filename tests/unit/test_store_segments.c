@@ -1,6 +1,6 @@
 /*
  * test_store_segments.c - what only the store on segments has: its files, damage to them (D5, D8),
- * and how it frees them. Crashes are in tests/sim/test_crash_points_files.c.
+ * and how it frees them. Crashes are in tests/crash/test_crash_points_files.c.
  */
 
 #include <fcntl.h>
@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "kv/disk/segments/segments.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"

@@ -1,7 +1,7 @@
 /*
  * test_suggest.c - which word was meant.
  */
-#include "base/suggest.h"
+#include "base/text/suggest.h"
 
 #include "base/mem.h"
 #include "tests/support/test.h"

@@ -1,7 +1,7 @@
 /*
  * test_text.c - words for a person.
  */
-#include "base/text.h"
+#include "base/text/text.h"
 
 #include "tests/support/test.h"
 

@@ -1,7 +1,7 @@
 /*
  * test_unicode.c - encodings, line ends and spaces of saved text.
  */
-#include "base/unicode.h"
+#include "base/text/unicode.h"
 
 #include "base/mem.h"
 #include "tests/support/test.h"

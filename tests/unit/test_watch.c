@@ -8,9 +8,9 @@
 #include "base/rng.h"
 #include "kv/watch/interval_tree.h"
 #include "kv/watch/watch_feed.h"
+#include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
-#include "tests/support/api_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

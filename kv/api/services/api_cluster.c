@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "kv/api/api_call.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

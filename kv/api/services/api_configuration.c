@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/parse.h"
-#include "base/text.h"
+#include "base/text/parse.h"
+#include "base/text/text.h"
 #include "kv/api/api_call.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/version.h"
 #include "kv/api/api_call.h"
 #include "proto/pb.h"

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

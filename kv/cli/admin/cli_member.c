@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/server/ticket.h"
 #include "kv/why/why.h"

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "consensus/configuration.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"

@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"

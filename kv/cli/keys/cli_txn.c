@@ -1,8 +1,8 @@
 /*
  * cli_txn.c - txn: a transaction in etcdctl's text format from stdin.
  */
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_txn_parse.h"
 #include "proto/rpc.pb-c.h"

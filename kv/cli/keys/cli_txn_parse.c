@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/parse.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/parse.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "kv/cli/cli_range.h"
 #include "kv/config/cli_options.h"
 #include "proto/pb.h"

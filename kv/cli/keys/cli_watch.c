@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_child.h"
 #include "net/http/grpc.h"

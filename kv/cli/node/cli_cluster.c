@@ -15,8 +15,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/text.h"
-#include "base/unicode.h"
+#include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/text/json.h"
 #include "base/version.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"

@@ -26,8 +26,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"

@@ -24,7 +24,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/remedy.h"

@@ -18,8 +18,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/disk/store_internal.h"

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 
 static const uint8_t identity_magic[8] = {'S', 'Y', 'N', 'O', 'D', 'L', 'O', 'G'};
 

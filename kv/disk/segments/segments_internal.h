@@ -9,7 +9,7 @@
 #ifndef SYNOD_KV_DISK_SEGMENTS_SEGMENTS_INTERNAL_H
 #define SYNOD_KV_DISK_SEGMENTS_SEGMENTS_INTERNAL_H
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "kv/disk/segments/segments.h"
 
 enum {

@@ -1,4 +1,4 @@
-"""Disk faults for the nodes of a cluster, by the preloaded library of tests/lab/real/shim.h."""
+"""Disk faults for the nodes of a cluster, by the preloaded library of lab/real/shim.h."""
 
 import errno
 import mmap

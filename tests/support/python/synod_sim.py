@@ -13,7 +13,7 @@ import tempfile
 from synod_cluster import ROOT
 
 SIM = os.environ.get("SYNOD_SIM", os.path.join(ROOT, "build/synod-sim"))
-GREEN, RED, USAGE, INTERRUPTED = 0, 1, 2, 130  # exit codes (tests/lab/cmd/cmd.h)
+GREEN, RED, USAGE, INTERRUPTED = 0, 1, 2, 130  # exit codes (lab/cmd/cmd.h)
 
 work = tempfile.mkdtemp()
 atexit.register(shutil.rmtree, work, ignore_errors=True)

@@ -1,6 +1,0 @@
-/*
- * secret.c - see secret.h.
- */
-#include "base/secret.h"
-
-uint64_t process_secret;

@@ -1,0 +1,176 @@
+/*
+ * unicode.c - see unicode.h.
+ */
+#include "base/text/unicode.h"
+
+#include "base/mem.h"
+
+enum {
+    SURROGATE_HIGH = 0xd800,
+    SURROGATE_LOW = 0xdc00,
+    SURROGATE_MASK = 0xfc00,
+};
+
+enum unicode_encoding unicode_detect(struct bytes text)
+{
+    if (text.size < 2) {
+        return UNICODE_UTF8;
+    }
+    uint8_t a = text.data[0];
+    uint8_t b = text.data[1];
+    if ((a == 0xff && b == 0xfe) || (a != 0 && a < 0x80 && b == 0)) {
+        return UNICODE_UTF16_LE;
+    }
+    if ((a == 0xfe && b == 0xff) || (a == 0 && b != 0 && b < 0x80)) {
+        return UNICODE_UTF16_BE;
+    }
+    return UNICODE_UTF8;
+}
+
+size_t unicode_put(uint8_t *to, uint32_t code_point)
+{
+    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
+    size_t last = (size_t) (code_point >= 0x80) + (code_point >= 0x800) + (code_point >= 0x10000);
+    for (size_t i = last; i > 0; i--, code_point >>= 6) {
+        to[i] = (uint8_t) (0x80 | (code_point & 0x3f));
+    }
+    to[0] = (uint8_t) (leads[last] | code_point);
+    return last + 1;
+}
+
+static uint32_t code_unit(enum unicode_encoding encoding, const uint8_t *at)
+{
+    return encoding == UNICODE_UTF16_LE ? (uint32_t) at[1] << 8 | at[0]
+                                        : (uint32_t) at[0] << 8 | at[1];
+}
+
+int unicode_convert(enum unicode_encoding encoding, struct bytes *raw, struct buf *out)
+{
+    int err = OK;
+    if (encoding == UNICODE_UTF8) {
+        err = buf_append_bytes(out, *raw);
+        *raw = bytes_after(*raw, raw->size);
+    }
+    while (err == OK && raw->size >= 2) {
+        uint8_t utf8[4];
+        uint32_t c = code_unit(encoding, raw->data);
+        bool pair = (c & SURROGATE_MASK) == SURROGATE_HIGH;
+        if (pair && raw->size < 4) {
+            break;
+        }
+        uint32_t last = pair ? code_unit(encoding, raw->data + 2) : c;
+        if (pair != ((last & SURROGATE_MASK) == SURROGATE_LOW)) {
+            return ERR_MALFORMED;
+        }
+        c = pair ? 0x10000 + ((c - SURROGATE_HIGH) << 10) + (last - SURROGATE_LOW) : c;
+        err = buf_append(out, utf8, unicode_put(utf8, c));
+        *raw = bytes_after(*raw, pair ? 4 : 2);
+    }
+    return err;
+}
+
+int unicode_decode(struct bytes raw, struct buf *storage, struct bytes *ret_text)
+{
+    enum unicode_encoding encoding = unicode_detect(raw);
+    if (encoding != UNICODE_UTF8) {
+        int err = unicode_convert(encoding, &raw, storage);
+        if (err != OK || raw.size > 0) {
+            return err != OK ? err : ERR_MALFORMED;
+        }
+        raw = buf_bytes(storage);
+    }
+    *ret_text = unicode_skip_bom(raw);
+    return OK;
+}
+
+struct bytes unicode_skip_bom(struct bytes text)
+{
+    while (bytes_has_prefix(text, bytes_str(UNICODE_BOM))) {
+        text = bytes_after(text, strlen(UNICODE_BOM));
+    }
+    return text;
+}
+
+struct bytes unicode_next_line(struct bytes *text)
+{
+    enum { RETURNS_MAX = 3 }; /* keeps a text of nothing but CRs from taking quadratic time */
+    size_t size = 0;
+    while (size < text->size && text->data[size] != '\n' && text->data[size] != '\r') {
+        size++;
+    }
+    size_t end = size;
+    while (end < text->size && end < size + RETURNS_MAX && text->data[end] == '\r') {
+        end++;
+    }
+    end = end < text->size && text->data[end] == '\n' ? end : size;
+    struct bytes line = bytes_of(text->data, size);
+    *text = bytes_after(*text, end < text->size ? end + 1 : end);
+    return line;
+}
+
+/* Returns the size of the one of these characters that the text begins with, or 0. */
+static size_t match(struct bytes text, const char *const *characters, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (bytes_has_prefix(text, bytes_str(characters[i]))) {
+            return strlen(characters[i]);
+        }
+    }
+    return 0;
+}
+
+size_t unicode_space(struct bytes text)
+{
+    static const char *const spaces[] = {"\u00a0", "\u2002", "\u2003", "\u2007",   "\u2009",
+                                         "\u200b", "\u202f", "\u3000", UNICODE_BOM};
+    if (text.size > 0 && text.data[0] < 0x80) {
+        return text.data[0] == ' ' || (text.data[0] >= '\t' && text.data[0] <= '\r') ? 1 : 0;
+    }
+    return match(text, spaces, ARRAY_SIZE(spaces));
+}
+
+struct bytes unicode_trim(struct bytes text)
+{
+    while (unicode_space(text) > 0) {
+        text = bytes_after(text, unicode_space(text));
+    }
+    size_t end = 0;
+    for (size_t i = 0; i < text.size;) {
+        size_t space = unicode_space(bytes_after(text, i));
+        i += space > 0 ? space : 1;
+        end = space > 0 ? end : i;
+    }
+    return bytes_of(text.data, end);
+}
+
+size_t unicode_find_odd_space(struct bytes text)
+{
+    size_t i = 0;
+    while (i < text.size && unicode_space(bytes_after(text, i)) <= 1) {
+        i++;
+    }
+    return i;
+}
+
+int unicode_append_plain(struct buf *out, struct bytes text)
+{
+    static const char *const no_width[] = {"\u200b", UNICODE_BOM};
+    int err = OK;
+    while (err == OK && text.size > 0) {
+        size_t plain = unicode_find_odd_space(text);
+        err = buf_append(out, text.data, plain);
+        text = bytes_after(text, plain);
+        if (err == OK && text.size > 0 && match(text, no_width, ARRAY_SIZE(no_width)) == 0) {
+            err = buf_append(out, " ", 1);
+        }
+        text = bytes_after(text, unicode_space(text));
+    }
+    return err;
+}
+
+bool unicode_is_curly_quote(struct bytes text)
+{
+    static const char *const quotes[] = {"\u2018", "\u2019", "\u201a", "\u201c", "\u201d",
+                                         "\u201e", "\u00ab", "\u00bb", "\uff02", "\uff07"};
+    return match(text, quotes, ARRAY_SIZE(quotes)) > 0;
+}

@@ -1,0 +1,247 @@
+/*
+ * cmd.c - flags, help and errors of the commands of synod-sim: see cmd.h.
+ */
+#include "lab/cmd/cmd.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text/parse.h"
+#include "base/text/unicode.h"
+
+enum { ERROR_MAX = 8192, HELP_COLUMN = 23, COLUMNS = 79 };
+
+#define TIME_MAX_US UINT64_C(1000000000000000)
+
+const char *const cmd_modes[] = {"safety", "liveness", NULL};
+
+static const struct cmd_flag help_flag[] = {{"help", 'h', .kind = FLAG_SWITCH}, {0}};
+
+int cmd_wrong(struct buf *error, const char *format, ...)
+{
+    char text[ERROR_MAX / 2];
+    va_list args;
+    va_start(args, format);
+    (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
+    va_end(args);
+    ERR_IGNORE(buf_printf(error, "%s", text));
+    return ERR_INVALID;
+}
+
+int cmd_unwritten(struct buf *error, const char *path)
+{
+    return cmd_wrong(error, "%s: cannot write: %s", path, strerror(errno));
+}
+
+int cmd_try_file(const char *path, struct buf *error)
+{
+    FILE *f = path == NULL ? NULL : fopen(path, "a");
+    return path == NULL || (f != NULL && fclose(f) == 0) ? OK : cmd_unwritten(error, path);
+}
+
+/* Turns the text into UTF-8 without a BOM. One that is not valid UTF-16 stays as it is. */
+static int decode(struct buf *text)
+{
+    struct buf storage;
+    struct bytes decoded;
+    int err = OK;
+    buf_init(&storage, SIZE_MAX / 2);
+    bool valid = unicode_decode(buf_bytes(text), &storage, &decoded) == OK;
+    if (valid && storage.size == 0) {
+        buf_consume(text, text->size - decoded.size);
+    } else if (valid) {
+        buf_clear(text);
+        err = buf_append_bytes(text, decoded);
+    }
+    buf_release(&storage);
+    return err;
+}
+
+int cmd_read(const char *path, struct buf *text, struct buf *error)
+{
+    char part[4096];
+    FILE *f = fopen(path, "rb");
+    int err = f == NULL ? ERR_IO : OK;
+    for (size_t size = 1; err == OK && size > 0;) {
+        size = fread(part, 1, sizeof part, f);
+        err = ferror(f) != 0 ? ERR_IO : buf_append(text, part, size);
+    }
+    err = err != OK ? err : decode(text);
+    if (err == OK && (err = buf_reserve(text, 1)) == OK) {
+        text->data[text->size] = '\0';
+    } else {
+        err =
+            cmd_wrong(error, "%s: cannot read: %s", path, strerror(err == ERR_IO ? errno : EFBIG));
+    }
+    if (f != NULL) {
+        (void) fclose(f); /* it was read only */
+    }
+    return err;
+}
+
+/* ---- Values ---- */
+
+static const struct cli_value *value_of(const struct cmd_args *args, const char *flag)
+{
+    uint32_t i = 0;
+    while (i < args->flags_count && strcmp(args->flags[i]->name, flag) != 0) {
+        i++;
+    }
+    ASSERT(i < args->flags_count);
+    return &args->cli.values[i];
+}
+
+bool cmd_given(const struct cmd_args *args, const char *flag)
+{
+    return value_of(args, flag)->set;
+}
+
+const char *cmd_text(const struct cmd_args *args, const char *flag)
+{
+    return value_of(args, flag)->text;
+}
+
+uint64_t cmd_number(const struct cmd_args *args, const char *flag, uint64_t otherwise)
+{
+    const struct cli_value *v = value_of(args, flag);
+    return v->set ? (uint64_t) v->number : otherwise;
+}
+
+int cmd_check_window(const struct cmd_args *args, struct buf *error)
+{
+    if (cmd_number(args, "to", UINT64_MAX) > cmd_number(args, "from", 0)) {
+        return OK;
+    }
+    return cmd_wrong(error, "--to %s is not after --from %s", cmd_text(args, "to"),
+                     cmd_given(args, "from") ? cmd_text(args, "from") : "0");
+}
+
+/* The numbers and times, which the parser of all programs leaves to us: it knows no limits. */
+static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf *error)
+{
+    bool is_time = f->kind == FLAG_DURATION;
+    if (!v->set || (f->kind != FLAG_NUMBER && !is_time)) {
+        return OK;
+    }
+    const struct duration_format microseconds = {1000000, 1, PARSE_NEAREST};
+    uint64_t number = 0;
+    const char *cause;
+    int err = is_time ? parse_duration(bytes_str(v->text), microseconds, &number, &cause)
+                      : parse_count(bytes_str(v->text), &number, &cause);
+    const char *between = cause[0] == '\0' ? "" : "; ";
+    if (is_time && (err != OK || number > TIME_MAX_US)) {
+        return cmd_wrong(error, "--%s: bad time \"%.80s\"; write it like 1.5s, 20ms or 300us%s%s",
+                         f->name, v->text, between, cause);
+    }
+    if (err != OK || number > INT64_MAX || number < f->least || number > f->most) {
+        double unit = is_time ? 1e6 : 1;
+        return cmd_wrong(error, "--%s %.80s: %s%sit must be a %s from %.19g to %.19g", f->name,
+                         v->text, cause, between, is_time ? "time in seconds" : "number",
+                         (double) f->least / unit, (double) f->most / unit);
+    }
+    if (cause[0] != '\0') {
+        (void) fprintf(stderr, "synod-sim: warning: --%s %.80s is read as %g s; %s\n", f->name,
+                       v->text, (double) number / 1e6, cause);
+    }
+    v->number = (int64_t) number;
+    return OK;
+}
+
+static int parse(const struct cmd *c, int argc, char **argv, struct cmd_args *args,
+                 struct buf *error)
+{
+    const struct cmd_flag *const tables[] = {help_flag, c->flags[0], c->flags[1], c->flags[2]};
+    struct cli_flag flags[CLI_FLAGS_MAX];
+    char who[64];
+    *args = (struct cmd_args){.command = c->name};
+    for (uint32_t i = 0; i < ARRAY_SIZE(tables); i++) {
+        for (const struct cmd_flag *f = tables[i]; f != NULL && f->name != NULL; f++) {
+            ASSERT(args->flags_count < CLI_FLAGS_MAX);
+            bool ours = f->kind == FLAG_NUMBER || f->kind == FLAG_DURATION;
+            flags[args->flags_count] =
+                (struct cli_flag){f->name,     f->letter, ours ? FLAG_TEXT : f->kind,
+                                  f->argument, NULL,      f->choices};
+            args->flags[args->flags_count++] = f;
+        }
+    }
+    (void) snprintf(who, sizeof who, "synod-sim %s", c->name);
+    int err = cli_parse(who, flags, args->flags_count, argc, argv, &args->cli, error);
+    if (err != OK || cmd_given(args, "help")) {
+        return err;
+    }
+    for (uint32_t i = 0; i < args->cli.words_count; i++) { /* a word with a ~ can only be a path */
+        err = cli_expand_path(who, &args->cli, (const char **) (void *) &args->cli.words[i], error);
+        if (err != OK) {
+            return err;
+        }
+    }
+    ERR_IGNORE(buf_printf(error, "%s: ", who)); /* whatever is wrong from here on follows it */
+    for (uint32_t i = 0; i < args->flags_count && err == OK; i++) {
+        err = parse_value(args->flags[i], &args->cli.values[i], error);
+    }
+    if (err == OK && args->cli.words_count > c->words_max) {
+        err = cmd_wrong(error, "unexpected \"%.80s\"; see %s --help", args->cli.words[c->words_max],
+                        who);
+    }
+    return err;
+}
+
+/* ---- Help ---- */
+
+/* "  -s, --seed SEED      what it does", in lines that fit a terminal. */
+static void print_flag(const struct cmd_flag *f)
+{
+    const char letter[] = {'-', f->letter, ',', ' ', '\0'};
+    int column = printf("  %s--%s %s", f->letter == 0 ? "" : letter, f->name,
+                        f->argument == NULL ? "" : f->argument);
+    for (const char *word = f->help; *word != '\0';) {
+        int size = (int) strcspn(word, " ");
+        if (column >= HELP_COLUMN && (word == f->help || column + 1 + size > COLUMNS)) {
+            (void) printf("\n");
+            column = 0;
+        }
+        column +=
+            printf("%*s%.*s", column < HELP_COLUMN ? HELP_COLUMN - column : 1, "", size, word);
+        word += size + (word[size] == ' ' ? 1 : 0);
+    }
+    (void) printf("\n");
+}
+
+static void print_help(const struct cmd *c)
+{
+    (void) printf("Usage: synod-sim %s\n", c->usage);
+    for (uint32_t i = 0; i < ARRAY_SIZE(c->flags); i++) {
+        for (const struct cmd_flag *f = c->flags[i]; f != NULL && f->name != NULL; f++) {
+            print_flag(f);
+        }
+    }
+    (void) printf("\n%s", c->notes);
+    if (c->list != NULL) {
+        c->list();
+    }
+}
+
+int cmd_main(const struct cmd *command, int argc, char **argv)
+{
+    struct cmd_args args;
+    struct buf error;
+    buf_init(&error, ERROR_MAX);
+    int result = parse(command, argc, argv, &args, &error);
+    if (result == OK && cmd_given(&args, "help")) {
+        print_help(command);
+    } else if (result == OK) {
+        result = command->run(&args, &error);
+    }
+    if (result < 0) {
+        (void) fflush(stdout); /* what was printed comes first */
+        (void) fprintf(stderr, "%.*s\n", (int) error.size, (const char *) error.data);
+        result = CMD_USAGE;
+    }
+    buf_release(&error);
+    return result;
+}

@@ -1,0 +1,107 @@
+/*
+ * cmd_check.c - synod-sim check: is a history of a file linearizable? For histories of real
+ * clusters; those of the simulator are judged in each run.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "lab/check/lincheck.h"
+#include "lab/cmd/cmd.h"
+
+enum { GAVE_UP = 3 };
+
+#define LIMIT_S 300
+
+static const struct cmd_flag flags[] = {
+    {"time-limit", 0, FLAG_DURATION, "SECONDS",
+     .help = "gives up after that (" HELP_NUMBER(LIMIT_S) "; 0: never)",
+     .most = UINT64_C(1000000000000000)},
+    {0},
+};
+
+static bool is_late(void *ctx)
+{
+    const uint64_t *end_us = ctx;
+    return cmd_now_us() >= *end_us;
+}
+
+/* One line for a verdict: to stdout what was asked, to stderr why it could not be told. */
+static int judge(const struct history *h, uint64_t limit_us, struct buf *error)
+{
+    uint64_t end_us = cmd_now_us() + limit_us;
+    const struct lincheck_options options = {.give_up = limit_us == 0 ? NULL : is_late,
+                                             .ctx = &end_us};
+    struct lincheck_report r;
+    switch (lincheck_run(h, &options, &r)) {
+    case LINCHECK_OK:
+        (void) printf("linearizable: %" PRIu64 " operations, %" PRIu64
+                      " keys or groups of keys, %" PRIu64 " steps\n",
+                      r.operations, r.partitions, r.steps);
+        return CMD_GREEN;
+    case LINCHECK_WRONG:
+        (void) printf("%s\n", r.text);
+        return CMD_RED;
+    case LINCHECK_GAVE_UP:
+        (void) printf("%s; --time-limit is %.10g s\n", r.text, (double) limit_us / 1e6);
+        return GAVE_UP;
+    default:
+        return cmd_wrong(error, "%s", r.text);
+    }
+}
+
+static int run(const struct cmd_args *args, struct buf *error)
+{
+    const char *path = args->cli.words_count == 0 ? NULL : args->cli.words[0];
+    if (path == NULL) {
+        return cmd_wrong(error, "no history given; synod-sim check FILE, or - for standard input");
+    }
+    bool is_stdin = strcmp(path, "-") == 0;
+    FILE *file = is_stdin ? stdin : fopen(path, "r");
+    if (file == NULL) {
+        return cmd_wrong(error, "%s: %s", path, strerror(errno));
+    }
+    struct history *h = history_new();
+    ERR_IGNORE(buf_printf(error, "%s: ", is_stdin ? "standard input" : path));
+    int result = history_read(file, h, error);
+    if (result == OK) {
+        result = judge(h, cmd_number(args, "time-limit", LIMIT_S * 1000000), error);
+    }
+    history_free(h);
+    if (!is_stdin) {
+        (void) fclose(file); /* it was only read */
+    }
+    return result;
+}
+
+const struct cmd cmd_check = {
+    .name = "check",
+    .about = "is a history of calls linearizable?",
+    .usage = "check [--time-limit SECONDS] FILE\n"
+             "\n"
+             "Judges what clients of a key-value store saw: is there an order of their\n"
+             "operations in which each takes effect between its call and its return? FILE has\n"
+             "one JSON object a line; \"-\" is standard input.\n"
+             "\n"
+             "  client     string or integer; comes back under a new name after an unknown\n"
+             "             outcome\n"
+             "  op         put, get, cas, del, append, or txn\n"
+             "  key        string\n"
+             "  value      what was written (string) or read by get (null: absent)\n"
+             "  expected   of cas: the value it asked for, null: must be absent\n"
+             "  ok         cas swapped, get found, del existed, txn wrote: true or false\n"
+             "  call_ns, return_ns\n"
+             "             integers, one monotonic clock; equal times count as overlapping\n"
+             "  result     ok, fail (certainly never applied) or unknown (may take effect at\n"
+             "             any time after the call, or never; return_ns may be left out)\n"
+             "  reads, writes\n"
+             "             of txn, instead of key and value: objects of key and value\n"
+             "\n"
+             "get of a list that append made reads its elements joined by commas. Fields with\n"
+             "other names are ignored.\n",
+    .notes = "Exit codes: 0 linearizable; 1 not, with the key and the first return that no\n"
+             "order explains; 2 wrong usage, or a line that does not parse; 3 gave up.\n",
+    .flags = {flags},
+    .words_max = 1,
+    .run = run,
+};

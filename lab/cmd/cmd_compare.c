@@ -1,0 +1,418 @@
+/*
+ * cmd_compare.c - synod-sim compare: the same fault scripts on every engine, one verdict; and
+ * synod-sim figures: published experiments, repeated. Both run many trials, print tables, and
+ * write the same as a page and as data.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "lab/cmd/bar.h"
+#include "lab/cmd/cmd.h"
+#include "lab/compare/compare.h"
+#include "lab/compare/figures/figure.h"
+#include "lab/compare/library.h"
+#include "lab/compare/pool.h"
+#include "lab/compare/situation.h"
+
+enum {
+    SEEDS_TEXT_MAX = 96,
+    FIGURES_MAX = 32,
+    PAGE_COLUMNS = 160, /* a file or a pipe is not cut to a terminal's width */
+    RUN_MS = 8,         /* of a core for each second that a script simulates, more or less */
+    REAL_START_S = 10,  /* processes come up, and are judged */
+};
+
+#define TRIALS_SIM 20
+#define TRIALS_REAL 3
+
+static const struct cmd_flag both_flags[] = {
+    CMD_NUMBER(
+        "trials", 0, 1, COMPARE_TRIALS_MAX,
+        "how many (compare: " HELP_NUMBER(TRIALS_SIM) " of each script on each engine, "
+        HELP_NUMBER(TRIALS_REAL) " with --real; figures: as "
+        "each figure has it)"),
+    {"seed", 's', FLAG_TEXT, "SEED",
+     .help = "of the first trial; the next ones count up (compare: the script's; figures: 1)"},
+    {"real",
+     .help = "real processes. compare: instead of the simulator, with a proxy between them and a "
+             "library below that break things; figures: also the parts that need them"},
+    CMD_NUMBER("jobs", 'j', 1, POOL_CORES_MAX, "processes at a time (one for each core)"),
+    {"output", 'o', FLAG_TEXT, "PATH",
+     .help = "PATH.html, PATH.json and, of compare, PATH.csv (synod-compare, synod-figures)"},
+    {"no-output", .help = "none of these files"},
+    {"quiet", 'q', .help = "no progress; tables only of what is red"},
+    {0},
+};
+
+static const struct cmd_flag compare_flags[] = {
+    {"engine", 'e', FLAG_TEXT, "ENGINE",
+     .help = "raft, multipaxos, paxos, several with commas, or all (all)"},
+    {"netns", .help = "with --real: cut links by network namespaces (root)"},
+    {"situations", .help = "only the scripts of the opening tables, as in make compare"},
+    {"list", .help = "names and what each script is about, and nothing else"},
+    {0},
+};
+
+static const struct cmd_flag figures_flags[] = {
+    {"quick", .help = "few trials, to see what comes"},
+    {0},
+};
+
+/* ---- What both do ---- */
+
+static int parse_both(const struct cmd_args *args, struct experiment_options *o, struct buf *error)
+{
+    if (cmd_given(args, "output") && cmd_given(args, "no-output")) {
+        return cmd_wrong(error, "--output and --no-output contradict each other");
+    }
+    o->trials = (uint32_t) cmd_number(args, "trials", 0);
+    o->workers = (uint32_t) cmd_number(args, "jobs", pool_cores());
+    o->real = cmd_given(args, "real");
+    o->program = cmd_program();
+    return cmd_plain_seed(args, "seed", &o->seed, error);
+}
+
+/* What the files are called; NULL: none are wanted. */
+static const char *output_name(const struct cmd_args *args, const char *usual)
+{
+    return cmd_given(args, "no-output") ? NULL
+           : cmd_given(args, "output")  ? cmd_text(args, "output")
+                                        : usual;
+}
+
+/* ---- compare ---- */
+
+struct compare_files {
+    struct cmd_files result;
+    char csv[PATH_MAX];
+};
+
+static void say_seeds(const struct compare_options *o, char text[SEEDS_TEXT_MAX])
+{
+    uint64_t first = o->seed_set ? o->run.seed : o->scripts[0].scenario.seed;
+    bool same = true;
+    for (uint32_t i = 0; i < o->scripts_count && !o->seed_set; i++) {
+        same = same && o->scripts[i].scenario.seed == first;
+    }
+    if (!same) {
+        (void) snprintf(text, SEEDS_TEXT_MAX, "%u in a row, from the seed in each script",
+                        o->run.trials);
+    } else if (o->run.trials == 1) {
+        (void) snprintf(text, SEEDS_TEXT_MAX, "%" PRIu64, first);
+    } else {
+        (void) snprintf(text, SEEDS_TEXT_MAX, "%" PRIu64 " to %" PRIu64, first,
+                        first + o->run.trials - 1);
+    }
+}
+
+static int write_comparison(const struct comparison *c, const struct cmd_args *args,
+                            const struct compare_files *files, struct buf *error)
+{
+    struct cmd_result r;
+    char seeds[SEEDS_TEXT_MAX];
+    say_seeds(c->options, seeds);
+    cmd_result_begin(&r, args, "Synod: one fault script, every engine, one verdict", seeds,
+                     "--output compare");
+    compare_json(c, &r.json);
+    int err = cmd_result_end(&r, &files->result, error);
+    if (err != OK) {
+        return err;
+    }
+    FILE *f = fopen(files->csv, "w");
+    if (f != NULL) {
+        compare_csv(c, f);
+    }
+    if (f == NULL || ferror(f) != 0 || fclose(f) != 0) {
+        return cmd_unwritten(error, files->csv);
+    }
+    (void) printf("\nwrote %s, %s, %s\n", files->result.html, files->result.json, files->csv);
+    return OK;
+}
+
+static int parse_compare(const struct cmd_args *args, struct compare_options *o, struct buf *error)
+{
+    int err = parse_both(args, &o->run, error);
+    if (err == OK && cmd_given(args, "netns") && !o->run.real) {
+        return cmd_wrong(error, "--netns is for processes: add --real");
+    }
+    o->named = args->cli.words_count > 0;
+    if (err == OK && o->named && cmd_given(args, "situations")) {
+        return cmd_wrong(error, "--situations chooses the scripts itself; leave out %.80s",
+                         args->cli.words[0]);
+    }
+    o->seed_set = cmd_given(args, "seed");
+    o->netns = cmd_given(args, "netns");
+    o->run.chunk = 1;
+    o->run.limit_s = o->run.real ? 900 : 0;
+    if (o->run.trials == 0) {
+        o->run.trials = o->run.real ? TRIALS_REAL : TRIALS_SIM;
+    }
+    return err != OK ? err
+                     : cmd_engines(cmd_text(args, "engine"), o->engines, COMPARE_ENGINES_MAX,
+                                   &o->engines_count, error);
+}
+
+/* Says how long it will take, about. */
+static void announce(const struct compare_options *o)
+{
+    uint64_t runs = (uint64_t) o->scripts_count * o->engines_count * o->run.trials;
+    double seconds = 0;
+    for (uint32_t i = 0; i < o->scripts_count; i++) {
+        double length = (double) o->scripts[i].scenario.length_us / 1e6;
+        seconds += o->run.real ? length + REAL_START_S : length * RUN_MS / 1000 / o->run.workers;
+    }
+    seconds *= o->engines_count * o->run.trials;
+    (void) fprintf(stderr, "%llu run%s, about %.0f %s on an idle machine\n",
+                   (unsigned long long) runs, runs == 1 ? "" : "s",
+                   seconds < 90 ? seconds + 1 : seconds / 60, seconds < 90 ? "s" : "min");
+}
+
+static int finish_compare(const struct comparison *c, const struct cmd_args *args,
+                          const struct compare_files *files, struct buf *error)
+{
+    uint32_t cells = c->options->scripts_count * c->options->engines_count;
+    bool terminal = isatty(STDOUT_FILENO) == 1;
+    if (!cmd_given(args, "quiet") || c->wrong > 0) {
+        compare_text(c, stdout, terminal ? cmd_columns() : PAGE_COLUMNS, terminal);
+    }
+    int result = cmd_given(args, "no-output") ? OK : write_comparison(c, args, files, error);
+    (void) printf("%u of %u cells as expected", cells - c->skipped - c->wrong, cells);
+    if (c->skipped > 0) {
+        (void) printf(", %u skipped", c->skipped);
+    }
+    (void) printf("%s\n", c->stopped            ? "; interrupted"
+                          : c->skipped == cells ? "; nothing was run"
+                                                : "");
+    return result != CMD_GREEN                          ? result
+           : c->stopped                                 ? CMD_INTERRUPTED
+           : c->wrong > c->voids || c->skipped == cells ? CMD_RED
+           : c->voids > 0                               ? CMD_USAGE
+                                                        : CMD_GREEN;
+}
+
+static int run_scripts(struct compare_options *o, const struct cmd_args *args, struct buf *error)
+{
+    struct comparison c;
+    struct bar bar;
+    struct compare_files files;
+    const char *name = output_name(args, "synod-compare");
+    int result = cmd_files_named(name, &files.result, error);
+    if (result == OK && name != NULL) {
+        (void) snprintf(files.csv, sizeof files.csv, "%s.csv", name); /* PATH.html has fit */
+        result = cmd_try_file(files.csv, error);
+    }
+    if (result != OK) {
+        return result;
+    }
+    cmd_catch_interrupts();
+    if (!cmd_given(args, "quiet")) {
+        announce(o);
+    }
+    bar_init(&bar, "compare", cmd_given(args, "quiet"));
+    o->run.progress = bar_progress;
+    o->run.ctx = &bar;
+    int err = compare_run(&c, o, error);
+    bar_end(&bar);
+    result = err == OK ? finish_compare(&c, args, &files, error) : err;
+    compare_release(&c);
+    return result;
+}
+
+static int run_compare(const struct cmd_args *args, struct buf *error)
+{
+    struct compare_options options = {0};
+    struct compare_script *scripts = NULL;
+    uint32_t count = 0;
+    int result = parse_compare(args, &options, error);
+    if (result == OK && cmd_given(args, "situations")) {
+        const char *names[COMPARE_SCRIPTS_MAX];
+        uint32_t wanted = situation_scripts(names);
+        result = library_load((char *const *) names, wanted, &scripts, &count, error);
+    } else if (result == OK) {
+        result = library_load(args->cli.words, args->cli.words_count, &scripts, &count, error);
+    }
+    if (result == OK && cmd_given(args, "list")) {
+        for (uint32_t i = 0; i < count; i++) {
+            (void) printf("%s\n    %s\n", scripts[i].name, scripts[i].scenario.about);
+        }
+    } else if (result == OK) {
+        options.scripts = scripts;
+        options.scripts_count = count;
+        result = run_scripts(&options, args, error);
+    }
+    library_release(scripts, count);
+    return result;
+}
+
+const struct cmd cmd_compare = {
+    .name = "compare",
+    .about = "fault scripts on every engine: one table, one page",
+    .usage = "compare [--real] [SCRIPT...] [FLAG...]\n"
+             "\n"
+             "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
+             "judges each run, and prints what it did to the clients and what it cost: first\n"
+             "which engine wins, and by how much. Writes the same as a page, JSON and CSV.\n"
+             "SCRIPT is a file, or a name of --list; without one all of the library are run.\n",
+    .notes = "  synod-sim compare isolate-leader --trials 200\n"
+             "  synod-sim compare --real crash-leader isolate-leader\n"
+             "\n"
+             "Exit codes: 0 all as the scripts expect; 1 something was not, or all was\n"
+             "skipped; 2 wrong usage, bad input, a void trial or output that cannot be\n"
+             "written; 130 interrupted.\n",
+    .flags = {compare_flags, both_flags},
+    .words_max = UINT32_MAX,
+    .run = run_compare,
+};
+
+/* ---- figures ---- */
+
+/* The figures that are wanted, and those that were made. */
+struct wanted {
+    const struct figure_ops *ops[FIGURES_MAX];
+    struct figure figures[FIGURES_MAX];
+    uint32_t count;
+    uint32_t made;
+};
+
+static int want(struct wanted *w, const char *name, struct buf *error)
+{
+    const struct figure_ops *ops = figure_by_name(name);
+    if (ops == NULL) {
+        ERR_IGNORE(buf_printf(error, "%.80s: there is no such figure; there are", name));
+        for (uint32_t i = 0; figure_at(i) != NULL; i++) {
+            ERR_IGNORE(buf_printf(error, " %s", figure_at(i)->name));
+        }
+        return ERR_INVALID;
+    }
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->ops[i] == ops) {
+            return cmd_wrong(error, "%s is given twice", name);
+        }
+    }
+    w->ops[w->count++] = ops;
+    return OK;
+}
+
+static int write_figures(const struct wanted *w, const struct cmd_args *args, uint64_t seed,
+                         const struct cmd_files *files, struct buf *error)
+{
+    struct cmd_result r;
+    char seeds[SEEDS_TEXT_MAX];
+    (void) snprintf(seeds, sizeof seeds, "from %" PRIu64 " on, in each setting", seed);
+    cmd_result_begin(&r, args, "Synod: published figures, reproduced", seeds, "--output figures");
+    json_text(&r.json, "lead",
+              bytes_str("Experiments from the literature on consensus, repeated with Synod's "
+                        "engines. Each value of ours has the command that reproduces it."));
+    json_begin_array(&r.json, "sections");
+    for (uint32_t i = 0; i < w->made; i++) {
+        figure_json(&w->figures[i], &r.json);
+    }
+    json_end_array(&r.json);
+    int err = cmd_result_end(&r, files, error);
+    if (err == OK) {
+        (void) printf("\nwrote %s, %s\n", files->html, files->json);
+    }
+    return err;
+}
+
+static int make_all(struct wanted *w, struct experiment_options *o, bool quiet)
+{
+    bool terminal = isatty(STDOUT_FILENO) == 1;
+    for (uint32_t i = 0; i < w->count; i++) {
+        struct figure *f = &w->figures[i];
+        struct bar bar;
+        bar_init(&bar, w->ops[i]->name, quiet);
+        o->progress = bar_progress;
+        o->ctx = &bar;
+        int err = figure_make(f, w->ops[i], o);
+        bar_end(&bar);
+        if (err != OK) {
+            figure_release(f); /* half of one says nothing */
+            return err;
+        }
+        w->made++;
+        if (!quiet || f->failed > 0) {
+            figure_text(f, stdout, terminal ? cmd_columns() : PAGE_COLUMNS, terminal);
+            (void) fputc('\n', stdout);
+            (void) fflush(stdout);
+        }
+    }
+    return OK;
+}
+
+static int make_figures(struct wanted *w, struct experiment_options *o, const struct cmd_args *args,
+                        struct buf *error)
+{
+    uint32_t failed = 0;
+    uint32_t checks = 0;
+    struct cmd_files files;
+    int result = cmd_files_named(output_name(args, "synod-figures"), &files, error);
+    if (result != OK) {
+        return result;
+    }
+    cmd_catch_interrupts();
+    int err = make_all(w, o, cmd_given(args, "quiet"));
+    if (err == ERR_LIMIT) {
+        return cmd_wrong(error, "no memory for so many trials; ask for fewer (--trials)");
+    }
+    for (uint32_t i = 0; i < w->made; i++) {
+        failed += w->figures[i].failed;
+        checks += w->figures[i].checks.rows;
+    }
+    result = cmd_given(args, "no-output") ? OK : write_figures(w, args, o->seed, &files, error);
+    (void) printf("%u checks, %u failed%s\n", checks, failed,
+                  err == ERR_CANCELED ? "; interrupted" : "");
+    return result != OK          ? result
+           : err == ERR_CANCELED ? CMD_INTERRUPTED
+           : failed > 0          ? CMD_RED
+                                 : CMD_GREEN;
+}
+
+static int run_figures(const struct cmd_args *args, struct buf *error)
+{
+    struct wanted *wanted = xcalloc(1, sizeof *wanted);
+    struct experiment_options options = {.seed = 1, .quick = cmd_given(args, "quick")};
+    int result = parse_both(args, &options, error);
+    for (uint32_t i = 0; i < args->cli.words_count && result == OK; i++) {
+        result = want(wanted, args->cli.words[i], error);
+    }
+    for (uint32_t i = 0; args->cli.words_count == 0 && figure_at(i) != NULL; i++) {
+        wanted->ops[wanted->count++] = figure_at(i);
+    }
+    if (result == OK) {
+        result = make_figures(wanted, &options, args, error);
+    }
+    for (uint32_t i = 0; i < wanted->made; i++) {
+        figure_release(&wanted->figures[i]);
+    }
+    free(wanted);
+    return result;
+}
+
+static void list_figures(void)
+{
+    (void) printf("\n");
+    for (uint32_t i = 0; figure_at(i) != NULL; i++) {
+        (void) printf("  %-15s %s\n", figure_at(i)->name, figure_at(i)->title);
+    }
+}
+
+const struct cmd cmd_figures = {
+    .name = "figures",
+    .about = "published experiments repeated, their values beside ours",
+    .usage = "figures [NAME...] [FLAG...]\n"
+             "\n"
+             "Repeats published experiments on these engines and prints the published value\n"
+             "beside ours, with the band in which it passes. Writes the same as a page with\n"
+             "plots, and as JSON. The figures with words as names are experiments of our own.\n"
+             "Without a NAME all are made; the names are at the end.\n",
+    .notes = "Exit codes: 0 all pass; 1 something does not; 2 wrong usage or output that\n"
+             "cannot be written; 130 interrupted.\n",
+    .list = list_figures,
+    .flags = {figures_flags, both_flags},
+    .words_max = UINT32_MAX,
+    .run = run_figures,
+};

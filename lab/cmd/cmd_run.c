@@ -1,0 +1,237 @@
+/*
+ * cmd_run.c - synod-sim run: one seed or one scenario, judged.
+ */
+#include <errno.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kv/server/trace_json.h"
+#include "lab/cmd/cmd.h"
+#include "lab/cmd/report.h"
+#include "lab/compare/pool.h"
+#include "lab/real/real.h"
+
+enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024, LIMIT_S = 600 };
+
+static const struct cmd_flag flags[] = {
+    {"print", .help = "print the scenario, as --scenario reads it, instead of running it"},
+    {"trace", 0, FLAG_TEXT, "FILE",
+     .help = "every event as a line of JSON, as synod serve --trace writes it"},
+    {"history", 0, FLAG_TEXT, "FILE", .help = "what clients saw, as synod-sim check reads it"},
+    {"real", .help = "on real processes instead of the simulator"},
+    {"tls",
+     .help = "with --real: clients speak TLS, and auth is on; their certificate makes them root"},
+    {"counts", .help = "all that was counted, and which rarely taken paths were reached"},
+    {"quiet", 'q', .help = "one line for a green run"},
+    {"no-fork", .help = "run in this process, for a debugger: a crash is a crash"},
+    {0},
+};
+
+/* A file that the run writes. In memory that is shared with the child, in which errors happen. */
+struct output {
+    const char *path;
+    FILE *file; /* NULL: not wanted */
+    int error;  /* errno of the first error: later ones only follow from it. 0: none */
+};
+
+/* One run with its outputs; what the child of a trial needs. */
+struct run {
+    const struct scenario *scenario;
+    const struct real_options *real; /* NULL: in the simulator */
+    struct output *trace;
+    struct output *history;
+    struct buf line;
+};
+
+/* ---- Running ---- */
+
+static void note_error(struct output *o, bool good)
+{
+    if ((!good || ferror(o->file) != 0) && o->error == 0) {
+        o->error = errno != 0 ? errno : EIO;
+    }
+}
+
+static void write_event(void *ctx, const struct trace_event *event)
+{
+    struct run *r = ctx;
+    buf_clear(&r->line);
+    ERR_IGNORE(trace_json_format(event, &r->line)); /* an event is far below the limit */
+    note_error(r->trace, fwrite(r->line.data, 1, r->line.size, r->trace->file) == r->line.size);
+}
+
+/* What keeps it from being judged is as a violation of no property. */
+static void execute_real(const struct run *r, const struct run_hooks *hooks, struct run_result *ret)
+{
+    struct buf error;
+    buf_init(&error, TEXT_MAX);
+    if (real_execute(r->scenario, r->real, hooks, ret, &error) != OK) {
+        ret->red = true;
+        (void) snprintf(ret->text, sizeof ret->text, "could not be run: %.*s", (int) error.size,
+                        error.size > 0 ? (const char *) error.data : "");
+    }
+    buf_release(&error);
+}
+
+static void execute(void *ctx, struct run_result *ret)
+{
+    struct run *r = ctx;
+    struct run_hooks hooks = {.history = r->history->file == NULL ? NULL : history_new()};
+    buf_init(&r->line, TEXT_MAX);
+    if (r->trace->file != NULL) {
+        hooks.trace = (struct trace_sink){write_event, r};
+        /* Line by line: what happened before a crash is what one wants to see. */
+        (void) setvbuf(r->trace->file, NULL, _IOLBF, TEXT_MAX);
+    }
+    if (r->real == NULL) {
+        sim_execute(r->scenario, &hooks, ret);
+    } else {
+        execute_real(r, &hooks, ret);
+    }
+    if (r->trace->file != NULL) {
+        note_error(r->trace, fflush(r->trace->file) == 0);
+    }
+    if (r->history->file != NULL) {
+        bool good = history_write(hooks.history, r->history->file) == OK;
+        note_error(r->history, fflush(r->history->file) == 0 && good);
+    }
+    history_free(hooks.history);
+    buf_release(&r->line);
+}
+
+static int print_scenario(const struct scenario *s, struct buf *error)
+{
+    struct buf text;
+    buf_init(&text, SCENARIO_MAX);
+    int err = scenario_print(s, &text);
+    (void) fwrite(text.data, 1, text.size, stdout); /* main.c tells of a pipe that is gone */
+    buf_release(&text);
+    return err == OK ? OK : cmd_wrong(error, "the scenario is too long to be printed");
+}
+
+static int run_one(const struct cmd_args *args, const struct cmd_target *target, struct run *r,
+                   struct buf *error)
+{
+    struct trial trial = {.execute = execute, .ctx = r, .limit_s = LIMIT_S, .echo = true};
+    struct run_result result = {0};
+    struct scenario scenario;
+    int err = cmd_target_scenario(target, &scenario, error);
+    if (err != OK) {
+        return err;
+    }
+    r->scenario = &scenario;
+    trial.limit_s += r->real == NULL ? 0 : (uint32_t) (scenario.length_us / 1000000);
+    if (cmd_given(args, "print")) {
+        err = print_scenario(&scenario, error);
+        goto out;
+    }
+    if (r->real != NULL) {
+        err = real_supports(&scenario, r->real, error);
+    }
+    if (err == OK && cmd_given(args, "no-fork")) {
+        execute(r, &result);
+    } else if (err == OK) {
+        err = trial_run(&trial, &result, error);
+    }
+    if (err == OK) {
+        const struct story story = {.target = target,
+                                    .scenario = &scenario,
+                                    .real = r->real != NULL,
+                                    .tls = cmd_given(args, "tls"),
+                                    .quiet = cmd_given(args, "quiet"),
+                                    .counts = cmd_given(args, "counts")};
+        story_print(&story, &result, stdout);
+        err = run_is_void(&result)                  ? CMD_USAGE
+              : run_as_expected(&scenario, &result) ? CMD_GREEN
+                                                    : CMD_RED;
+    }
+out:
+    scenario_release(&scenario);
+    return err;
+}
+
+/* The target's engine, or all. */
+static int run_engines(const struct cmd_args *args, struct cmd_target *target, struct run *r,
+                       struct buf *error)
+{
+    int result = CMD_GREEN;
+    if (target->engine != NULL || r->trace->file != NULL || r->history->file != NULL ||
+        cmd_given(args, "print")) {
+        return run_one(args, target, r, error);
+    }
+    for (uint32_t i = 0; engine_at(i) != NULL && result >= 0; i++) {
+        target->engine = engine_at(i);
+        int one = run_one(args, target, r, error);
+        result = one < 0 || (one != CMD_GREEN && result != CMD_RED) ? one : result; /* red > void */
+    }
+    return result;
+}
+
+static int run(const struct cmd_args *args, struct buf *error)
+{
+    struct real_options real;
+    struct cmd_target target;
+    int result = cmd_target_parse(args, &target, error);
+    if (result != OK) {
+        return result;
+    }
+    if (cmd_given(args, "print") && (cmd_given(args, "trace") || cmd_given(args, "history") ||
+                                     cmd_given(args, "quiet") || cmd_given(args, "counts"))) {
+        return cmd_wrong(error, "--print runs nothing: leave it out, or --trace, --history, "
+                                "--quiet and --counts");
+    }
+    if (cmd_given(args, "tls") && !cmd_given(args, "real")) {
+        return cmd_wrong(error, "the simulator has no TLS: add --real, or leave out --tls");
+    }
+    struct output *outputs = pool_slots(2, sizeof *outputs);
+    if (outputs == NULL) {
+        return cmd_wrong(error, "no memory: %s", strerror(errno));
+    }
+    struct run r = {.trace = &outputs[0], .history = &outputs[1]};
+    outputs[0].path = cmd_text(args, "trace");
+    outputs[1].path = cmd_text(args, "history");
+    if (cmd_given(args, "real")) {
+        real_options_init(&real);
+        real.tls = cmd_given(args, "tls");
+        r.real = &real;
+    }
+    for (struct output *o = outputs; o < outputs + 2 && result == OK; o++) {
+        if (o->path != NULL && (o->file = fopen(o->path, "w")) == NULL) {
+            result = cmd_unwritten(error, o->path);
+        }
+    }
+    if (result == OK) {
+        result = run_engines(args, &target, &r, error);
+    }
+    for (struct output *o = outputs; o < outputs + 2; o++) {
+        if (o->file != NULL && (fclose(o->file) != 0 || o->error != 0) && result >= 0) {
+            errno = o->error != 0 ? o->error : errno;
+            result = cmd_unwritten(error, o->path);
+        }
+    }
+    pool_slots_free(outputs, 2, sizeof *outputs);
+    return result;
+}
+
+const struct cmd cmd_run = {
+    .name = "run",
+    .about = "run one seed or scenario, judge it, and say what happened",
+    .usage = "run SEED | --engine ENGINE --seed N | --scenario FILE\n"
+             "\n"
+             "Runs one scenario, drawn from a seed or read from a file, and judges it. A\n"
+             "scenario for any engine is run with each, or with the one of --engine. A red\n"
+             "run names the property, the time and the command that reproduces the failure.\n",
+    .notes = "  synod-sim run raft:42\n"
+             "  synod-sim run --engine paxos --seed 7 --mode liveness --trace run.jsonl\n"
+             "  synod-sim run raft:42 --print > mine.txt; synod-sim run --scenario mine.txt\n"
+             "\n"
+             "Anything you leave out of a scenario takes its production default. Errors name\n"
+             "the line, the word and the allowed values. A file with `expect red` is a\n"
+             "control: green only if the run is red. A run that misses a `require` line is\n"
+             "void: it has broken no property, but its script has not done what it says.\n"
+             "\n"
+             "Exit codes: 0 green; 1 red; 2 wrong usage, bad input or a void run.\n",
+    .flags = {cmd_target_flags, cmd_swarm_flags, flags},
+    .words_max = 1,
+    .run = run,
+};

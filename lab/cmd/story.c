@@ -1,0 +1,204 @@
+/*
+ * story.c - one run in a few lines: see report.h.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "lab/cmd/cmd.h"
+#include "lab/cmd/report.h"
+
+enum { NAME_WIDTH = 46, VALUE_WIDTH = 13, WRAP_COLUMN = 58 };
+
+/* What can break, in the singular and what makes it a plural; the counts from `first` to `last` of
+ * RUN_COUNT_MAP. */
+static const struct {
+    const char *one, *many;
+    uint32_t first, last;
+} broken[] = {
+    {"node crash", "es", COUNT_POWER_LOSSES, COUNT_CRASHES},
+    {"paused node", "s", COUNT_PAUSES, COUNT_PAUSES},
+    {"slow node", "s", COUNT_SLOW_NODES, COUNT_SLOW_NODES},
+    {"network cut", "s", COUNT_CUTS, COUNT_PARTITIONS},
+    {"lost message", "s", COUNT_DROPPED, COUNT_DROPPED},
+    {"delayed message", "s", COUNT_CLOGGED, COUNT_CLOGGED},
+    {"wrong clock", "s", COUNT_CLOCK_JUMPS, COUNT_CLOCK_STOPS},
+    {"slow disk", "s", COUNT_SLOW_DISKS, COUNT_SLOW_DISKS},
+    {"hung disk", "s", COUNT_HUNG_DISKS, COUNT_HUNG_DISKS},
+    {"lying disk", "s", COUNT_LYING_DISKS, COUNT_LYING_DISKS},
+    {"failed disk write", "s", COUNT_EIO_WRITES, COUNT_ENOSPC},
+    {"damaged disk", "s", COUNT_FLIPS, COUNT_ROLLBACKS},
+};
+
+static void print_clients(const struct run_result *r, FILE *out)
+{
+    uint64_t answered = r->counts[COUNT_WRITES_OK] + r->counts[COUNT_READS_OK];
+    uint64_t refused = r->counts[COUNT_FAILED];
+    uint64_t unknown = r->counts[COUNT_UNKNOWN];
+    (void) fprintf(out,
+                   "  clients    %" PRIu64 " calls: %" PRIu64 " answered, %" PRIu64
+                   " refused, %" PRIu64 " with unknown outcome\n",
+                   answered + refused + unknown, answered, refused, unknown);
+}
+
+static void print_broken(const struct run_result *r, FILE *out)
+{
+    int column = fprintf(out, "  broken     ");
+    int begin = column;
+    for (uint32_t i = 0; i < ARRAY_SIZE(broken); i++) {
+        uint64_t times = 0;
+        for (uint32_t k = broken[i].first; k <= broken[i].last; k++) {
+            times += r->counts[k];
+        }
+        if (times > 0 && column > WRAP_COLUMN) {
+            column = fprintf(out, ",\n%*s", begin, "") - 2;
+        } else if (times > 0 && column > begin) {
+            column += fprintf(out, ", ");
+        }
+        if (times > 0) {
+            column += fprintf(out, "%" PRIu64 " %s%s", times, broken[i].one,
+                              times == 1 ? "" : broken[i].many);
+        }
+    }
+    (void) fprintf(out, "%s\n", column == begin ? "nothing" : "");
+}
+
+static void print_leaders(const struct story *story, const struct run_result *r, FILE *out)
+{
+    char gap[REPORT_TIME_MAX];
+    report_time(r->gap_us, gap);
+    if (!engine_has_leader(story->scenario->engine) && r->counts[COUNT_LEADERS] == 0) {
+        (void) fprintf(out, "  leaders    none needed");
+    } else {
+        (void) fprintf(out, "  leaders    %" PRIu64 " elected%s", r->counts[COUNT_LEADERS],
+                       r->counts[COUNT_CHANGES] > 0 ? " or appointed" : "");
+    }
+    (void) fprintf(out, "; longest time without an answered write: %s\n",
+                   r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
+}
+
+/* How the run ended, if it was not ended by a violation: see run_end.c. */
+static void print_end(const struct story *story, const struct run_result *r, FILE *out)
+{
+    char settle[REPORT_TIME_MAX];
+    report_time(r->settle_us, settle);
+    if (r->settle_us == 0) {
+        (void) fprintf(out, "  end        too few nodes were left to answer");
+    } else if (story->scenario->mode == SCENARIO_LIVENESS) {
+        (void) fprintf(out, "  end        a majority was healed and answered every client");
+    } else {
+        (void) fprintf(out, "  end        all running nodes agreed after %s", settle);
+    }
+    (void) fprintf(out, "; history %s\n",
+                   r->counts[COUNT_UNDECIDED] == 0 ? "linearizable" : "too long to be checked");
+}
+
+static void print_command(const struct story *story, const char *label, const char *command,
+                          const char *more, FILE *out)
+{
+    (void) fprintf(out, "%s", label);
+    cmd_target_print(story->target, command, out);
+    (void) fprintf(out, "%s\n", more);
+}
+
+static void print_red(const struct story *story, const struct run_result *r, FILE *out)
+{
+    (void) fprintf(out,
+                   "  property   %s in docs/properties.md\n  what       %s\n"
+                   "  when       %.6f s of %s time\n",
+                   r->property[0] == '\0' ? "none" : r->property, r->text, (double) r->at_us / 1e6,
+                   story->real ? "real" : "virtual");
+}
+
+/* Only the simulator repeats a run, event by event. */
+static void print_reproduce(const struct story *story, const struct run_result *r, FILE *out)
+{
+    char build[CMD_BUILD_MAX];
+    cmd_build(build);
+    (void) fprintf(out, "  seed       %" PRIu64 "\n  build      %s\n", story->scenario->seed,
+                   build);
+    const char *flags = story->tls ? " --real --tls" : story->real ? " --real" : "";
+    print_command(story, "  reproduce  ", "run", flags, out);
+    if (r->red && !story->real) {
+        print_command(story, "  shrink     ", "shrink", "", out);
+        print_command(story, "  film       ", "play", "", out);
+    }
+}
+
+static void print_counts(const struct run_result *r, FILE *out)
+{
+    for (uint32_t i = 0; i < RUN_COUNTS + MARKS; i++) {
+        bool mark = i >= RUN_COUNTS;
+        uint64_t value = mark ? r->marks[i - RUN_COUNTS] : r->counts[i];
+        if (value != 0) {
+            (void) fprintf(out, "  %s%-*s %*" PRIu64 "\n", mark ? "reached " : "",
+                           mark ? NAME_WIDTH - 8 : NAME_WIDTH,
+                           mark ? mark_name(i - RUN_COUNTS) : run_count_text(i), VALUE_WIDTH,
+                           value);
+        }
+    }
+}
+
+void story_print(const struct story *story, const struct run_result *r, FILE *out)
+{
+    const struct scenario *s = story->scenario;
+    bool good = run_as_expected(s, r);
+    const char *verdict = good ? "green" : run_is_void(r) ? "VOID " : "RED  ";
+    char name[CMD_NAME_MAX];
+    char took[REPORT_TIME_MAX];
+    cmd_target_name(story->target, name);
+    report_time(r->virtual_us, took);
+    if (story->quiet && good) {
+        (void) fprintf(out, "green  %s  trace %016" PRIx64 "%s%s\n", name, r->trace_hash,
+                       r->red ? "  red as expected: " : "", r->red ? r->property : "");
+        return;
+    }
+    (void) fprintf(out, "%s  %s  %u node%s of %s, %s of %s time: %s\n", verdict, name, s->nodes,
+                   s->nodes == 1 ? "" : "s", engine_name(s->engine), took,
+                   story->real ? "real" : "virtual",
+                   good && r->red   ? "red, as it should be"
+                   : good           ? "every check passed"
+                   : run_is_void(r) ? "the script has not done what it says"
+                   : s->expect_red  ? "it should break a property"
+                                    : "a property was violated");
+    if (r->red) {
+        print_red(story, r, out);
+    } else if (run_is_void(r)) {
+        (void) fprintf(out, "  missed     %s\n", r->unmet);
+    }
+    print_clients(r, out);
+    if (scenario_coordinates(s)) {
+        (void) fprintf(out, "             %" PRIu64 " events watched, %" PRIu64 " leases expired\n",
+                       r->counts[COUNT_WATCHED], r->counts[COUNT_EXPIRED]);
+    }
+    if (s->users > 0) {
+        (void) fprintf(out,
+                       "             users were permitted %" PRIu64 " times, denied %" PRIu64 "\n",
+                       r->counts[COUNT_PERMITTED], r->counts[COUNT_DENIED]);
+    }
+    print_broken(r, out);
+    if (r->counts[COUNT_CHANGES] > 0) {
+        (void) fprintf(out, "  changes    %" PRIu64 " made, %" PRIu64 " superseded; %s ran last\n",
+                       r->counts[COUNT_CHANGES], r->counts[COUNT_SUPERSEDED],
+                       engine_name(engine_by_id(r->engine)));
+    }
+    if (r->counts[COUNT_JOINS] + r->counts[COUNT_REMOVED] + r->counts[COUNT_REFUSED] > 0) {
+        (void) fprintf(out,
+                       "  members    %" PRIu64 " joined, %" PRIu64 " left; %" PRIu64
+                       " changes refused\n",
+                       r->counts[COUNT_JOINS], r->counts[COUNT_REMOVED], r->counts[COUNT_REFUSED]);
+    }
+    print_leaders(story, r, out);
+    if (!r->red) {
+        print_end(story, r, out);
+    }
+    (void) fprintf(out, "  trace hash %016" PRIx64 "\n", r->trace_hash);
+    if (!good) {
+        print_reproduce(story, r, out);
+    }
+    if (story->counts) {
+        print_counts(r, out);
+    }
+    print_command(story, story->real ? "see it simulated: " : "see it: ", "show",
+                  " --html run.html", out);
+}

@@ -1,0 +1,259 @@
+/*
+ * compare.c - runs the trials of a comparison and judges each cell. ranking.c says which engine
+ * wins, and compare_show.c and compare_data.c print it all.
+ */
+#include "lab/compare/compare.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+/* ---- Trials ---- */
+
+struct input {
+    const struct compare_options *options;
+    const struct compare_script *script;
+    const struct engine_ops *engine;
+};
+
+static uint64_t seed_of(const struct input *i, uint32_t trial)
+{
+    return (i->options->seed_set ? i->options->run.seed : i->script->scenario.seed) + trial;
+}
+
+/* What plots need of the buckets. */
+static void set_values(const struct measured *m, double *values)
+{
+    enum { EACH = MEASURED_BUCKETS / COMPARE_RATES_COUNT };
+    uint64_t total = 0, below = 0;
+    memcpy(values, m->values, sizeof m->values);
+    memcpy(values + COMPARE_SITES, m->sites, sizeof m->sites);
+    for (uint32_t i = 0; i < m->buckets / EACH; i++) {
+        values[COMPARE_RATES + i] = 0;
+        for (uint32_t k = 0; k < EACH; k++) {
+            values[COMPARE_RATES + i] += m->ok[i * EACH + k] * 1e6 / ((double) m->bucket_us * EACH);
+        }
+    }
+    for (uint32_t i = 0; i < MEASURED_LATENCIES; i++) {
+        total += m->latencies[i];
+    }
+    for (uint32_t i = 0, share = 0; i < MEASURED_LATENCIES && total > 0; i++) {
+        below += m->latencies[i];
+        for (; share < COMPARE_LATENCIES_COUNT && below * COMPARE_LATENCIES_COUNT > share * total;
+             share++) {
+            values[COMPARE_LATENCIES + share] = measured_latency_us(i);
+        }
+    }
+}
+
+static void run(const void *input, struct outcome *o)
+{
+    const struct input *i = input;
+    struct measured *m = o->more;
+    const struct engine_ops *only = i->script->scenario.engine;
+    struct scenario scenario;
+    if (only != NULL && only != i->engine) {
+        m->skipped = true;
+        (void) snprintf(m->text, sizeof m->text, "the script is for %s", engine_name(only));
+        return;
+    }
+    scenario_copy(&scenario, &i->script->scenario);
+    scenario.engine = i->engine;
+    scenario.seed = seed_of(i, o->number);
+    if (i->options->run.real) {
+        compare_trial_real(&scenario, i->options->netns, m);
+    } else {
+        compare_trial_sim(&scenario, m);
+    }
+    if (m->done && !m->skipped && !m->is_void) {
+        set_values(m, o->values);
+    }
+    scenario_release(&scenario);
+}
+
+static char *command(const void *input, const struct outcome *o)
+{
+    const struct input *i = input;
+    return compare_trial_command(i->options, i->script, i->engine, seed_of(i, o->number));
+}
+
+static const struct measure_of measures[] = {
+    COMPARE_TITLES{"latency", UNIT_TIME},
+};
+
+static const struct experiment_kind kind = {
+    .measures = measures,
+    .measures_count = ARRAY_SIZE(measures),
+    .values = COMPARE_VALUES,
+    .input_size = sizeof(struct input),
+    .more_size = sizeof(struct measured),
+    .real = true,
+    .run = run,
+    .command = command,
+};
+STATIC_ASSERT(sizeof(struct measured) % sizeof(double) == 0, "outcomes lie one after another");
+
+static void survey(const struct comparison *c, struct compare_cell *cell)
+{
+    const struct scenario *scenario = &cell->script->scenario;
+    const struct input input = {c->options, cell->script, cell->engine};
+    for (uint32_t i = 0; i < c->options->run.trials; i++) {
+        struct measured *m = experiment_outcome(&c->e, cell->first + i)->more;
+        m->seed = seed_of(&input, i); /* also where the process died before it could say */
+        if (m->skipped || (!m->done && c->stopped)) {
+            cell->skipped++; /* an interruption is not the trial's fault */
+            cell->why_skipped = m->skipped ? m->text : "interrupted";
+            continue;
+        }
+        if (!m->done) {
+            cell->broken++;
+        } else {
+            cell->count++;
+            cell->red += m->red;
+            cell->undecided += m->undecided;
+            cell->voids += m->is_void;
+            cell->missing += m->missing > 0;
+            if (m->missing > 0 && cell->first_missing == NULL) {
+                cell->first_missing = m;
+            }
+        }
+        if (!m->done || !compare_expected(scenario, m)) {
+            cell->wrong++;
+            if (cell->first_wrong == NULL || (cell->first_wrong->is_void && !m->is_void)) {
+                cell->first_wrong = m; /* a void trial must not hide a red one */
+            }
+        }
+    }
+}
+
+int compare_run(struct comparison *c, const struct compare_options *o, struct buf *error)
+{
+    ASSERT(o->engines_count > 0 && o->engines_count <= COMPARE_ENGINES_MAX);
+    ASSERT(o->run.trials > 0);
+    *c = (struct comparison){.options = o};
+    c->cells = xcalloc((size_t) o->scripts_count * o->engines_count, sizeof *c->cells);
+    experiment_init(&c->e, &kind, &o->run);
+    for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
+        const struct input input = {.options = o,
+                                    .script = &o->scripts[i / o->engines_count],
+                                    .engine = o->engines[i % o->engines_count]};
+        c->cells[i] = (struct compare_cell){.script = input.script,
+                                            .engine = input.engine,
+                                            .first = c->e.trials};
+        experiment_add(&c->e, &input, o->run.trials, engine_name(input.engine), "%s",
+                       input.script->name);
+    }
+    int err = experiment_run(&c->e);
+    if (err == ERR_LIMIT) {
+        ERR_IGNORE(buf_printf(error,
+                              "no memory for the results of %" PRIu64 " trials; ask for "
+                              "fewer of them (--trials)",
+                              c->e.trials));
+        return err;
+    }
+    c->stopped = err == ERR_CANCELED;
+    for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
+        survey(c, &c->cells[i]);
+        c->wrong += c->cells[i].wrong > 0 ? 1 : 0;
+        c->voids += c->cells[i].wrong > 0 && c->cells[i].wrong == c->cells[i].voids ? 1 : 0;
+        c->skipped += c->cells[i].count + c->cells[i].broken == 0 ? 1 : 0;
+    }
+    return OK;
+}
+
+void compare_release(struct comparison *c)
+{
+    experiment_release(&c->e);
+    free(c->cells);
+    *c = (struct comparison){0};
+}
+
+/* ---- What they amount to ---- */
+
+const struct compare_cell *compare_cell(const struct comparison *c, uint32_t script,
+                                        uint32_t engine)
+{
+    ASSERT(script < c->options->scripts_count && engine < c->options->engines_count);
+    return &c->cells[script * c->options->engines_count + engine];
+}
+
+const struct measured *compare_trial(const struct comparison *c, const struct compare_cell *cell,
+                                     uint32_t trial)
+{
+    return experiment_outcome(&c->e, cell->first + trial)->more;
+}
+
+bool compare_expected(const struct scenario *scenario, const struct measured *m)
+{
+    if (m->is_void) {
+        return false;
+    }
+    if (!scenario->expect_red) {
+        return !m->red && !m->undecided;
+    }
+    return m->red && (scenario->expect_property[0] == '\0' ||
+                      strcmp(scenario->expect_property, m->property) == 0);
+}
+
+void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_MAX],
+                     uint8_t *ret_tone)
+{
+    uint32_t trials = cell->count + cell->broken;
+    bool control = cell->script->scenario.expect_red;
+    const struct measured *wrong = cell->first_wrong;
+    *ret_tone = TONE_GOOD;
+    if (trials == 0) {
+        *ret_tone = TONE_QUIET;
+        (void) snprintf(text, COMPARE_VERDICT_MAX, "skipped: %.150s", cell->why_skipped);
+    } else if (cell->wrong == 0) {
+        int used = snprintf(text, COMPARE_VERDICT_MAX, "%s %u/%u",
+                            control ? "red as expected" : "green", trials, trials);
+        if (cell->missing > 0) {
+            *ret_tone = TONE_WARN;
+            (void) snprintf(text + used, COMPARE_VERDICT_MAX - (size_t) used, "; in %u never: %s",
+                            cell->missing, cell->first_missing->missing_step);
+        }
+    } else {
+        *ret_tone = TONE_BAD;
+        (void) snprintf(text, COMPARE_VERDICT_MAX, "%s %u/%u (%s%sseed %" PRIu64 ")",
+                        !wrong->done                      ? "died"
+                        : wrong->is_void                  ? "void"
+                        : wrong->undecided && !wrong->red ? "undecided"
+                        : control                         ? "not red as expected"
+                                                          : "RED",
+                        cell->wrong, trials, wrong->property,
+                        wrong->property[0] == '\0' ? "" : ", ", wrong->seed);
+    }
+}
+
+/* ---- Commands ---- */
+
+char *compare_cell_command(const struct comparison *c, const struct compare_cell *cell)
+{
+    const struct compare_options *o = c->options;
+    const struct input input = {o, cell->script, cell->engine};
+    char *text = NULL;
+    int size =
+        asprintf(&text,
+                 "%s compare%s%s %s --engine %s --seed %" PRIu64 " --trials %u "
+                 "--no-output",
+                 o->run.program, o->run.real ? " --real" : "", o->netns ? " --netns" : "",
+                 cell->script->path, engine_name(cell->engine), seed_of(&input, 0), o->run.trials);
+    ASSERT(size > 0);
+    return text;
+}
+
+char *compare_trial_command(const struct compare_options *o, const struct compare_script *script,
+                            const struct engine_ops *engine, uint64_t seed)
+{
+    char *text = NULL;
+    int size =
+        asprintf(&text, "%s %s%s %s --engine %s --seed %" PRIu64 "%s", o->run.program,
+                 o->run.real ? "compare --real" : "run --scenario", o->netns ? " --netns" : "",
+                 script->path, engine_name(engine), seed, o->run.real ? " --trials 1" : "");
+    ASSERT(size > 0);
+    return text;
+}

@@ -1,0 +1,126 @@
+/*
+ * compare.h - the same scripts, seeds and measures for several engines, and what came of it.
+ *
+ *     err = compare_run(&c, &options, &error);    all trials; scripts are borrowed
+ *     compare_text / _json / _csv                 any of them
+ *     compare_release(&c);
+ *
+ * A comparison is an experiment (experiment.h): a row for each engine, a column for each script. A
+ * cell is a script on an engine; the seed of a trial is that of the script plus the number of the
+ * trial. All engines get the same seeds. Everything printed names the command that makes it again.
+ */
+#ifndef SYNOD_LAB_COMPARE_COMPARE_H
+#define SYNOD_LAB_COMPARE_COMPARE_H
+
+#include "lab/compare/experiment.h"
+#include "lab/run/measure.h"
+
+enum { COMPARE_ENGINES_MAX = 8, COMPARE_SCRIPTS_MAX = 256, COMPARE_TRIALS_MAX = 100000 };
+
+struct compare_script {
+    char *name; /* the file's name without folder and ending; owned by whoever made it */
+    char *path;
+    struct scenario scenario;
+};
+
+struct compare_options {
+    struct experiment_options run;
+    const struct compare_script *scripts;
+    uint32_t scripts_count;
+    const struct engine_ops *engines[COMPARE_ENGINES_MAX];
+    uint32_t engines_count;
+    bool named;    /* the user has named the scripts */
+    bool seed_set; /* else each script has its own */
+    bool netns;    /* real: links by network namespaces */
+};
+
+struct compare_cell {
+    const struct compare_script *script;
+    const struct engine_ops *engine;
+    uint64_t first; /* its first trial among all */
+    uint32_t count; /* done: neither skipped nor broken */
+    uint32_t skipped;
+    uint32_t broken; /* the process of the trial died, or there was no trial */
+    uint32_t red;
+    uint32_t wrong; /* not as the script expects, see compare_expected; broken ones too */
+    uint32_t undecided;
+    uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
+    uint32_t missing; /* trials in which something of the script never happened */
+    const char *why_skipped;
+    const struct measured *first_missing;
+    const struct measured *first_wrong; /* NULL: none; a void one only if there is no other */
+};
+
+struct comparison {
+    const struct compare_options *options;
+    struct experiment e;        /* measures are those of measure.h */
+    struct compare_cell *cells; /* scripts * engines */
+    bool stopped;               /* progress said so: there may be fewer trials */
+    uint32_t wrong;             /* cells that did not come out as their script expects */
+    uint32_t voids;             /* those of them in which only void trials are wrong */
+    uint32_t skipped;           /* cells none of whose trials was run */
+};
+
+/* Runs all trials. Options and what they point to are borrowed until release, which must follow in
+ * any case. Errors: ERR_LIMIT (no memory for so many), with a line. */
+MUST_USE int compare_run(struct comparison *c, const struct compare_options *options,
+                         struct buf *error);
+void compare_release(struct comparison *c);
+
+const struct compare_cell *compare_cell(const struct comparison *c, uint32_t script,
+                                        uint32_t engine);
+const struct measured *compare_trial(const struct comparison *c, const struct compare_cell *cell,
+                                     uint32_t trial);
+
+/* Is this what the script expects: green, or red by that property? What the checker could not
+ * decide is neither, and a void run is never expected. */
+bool compare_expected(const struct scenario *scenario, const struct measured *m);
+
+/* One trial in this process, in the simulator; seed and engine are those of the scenario. */
+void compare_trial_sim(const struct scenario *scenario, struct measured *ret_measured);
+/* The same on processes. What cannot be done here is a skipped trial, what fails a red one. */
+void compare_trial_real(const struct scenario *scenario, bool netns, struct measured *ret_measured);
+
+/* "green 20/20", "red 1/20 (R9)", "red as expected 20/20", "skipped: why". */
+enum { COMPARE_VERDICT_MAX = 192 };
+void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_MAX],
+                     uint8_t *ret_tone);
+
+/* The commands that make a cell, or one trial of it, again. Free them. */
+char *compare_cell_command(const struct comparison *c, const struct compare_cell *cell);
+char *compare_trial_command(const struct compare_options *o, const struct compare_script *script,
+                            const struct engine_ops *engine, uint64_t seed);
+
+/* Sets up t as the down-time of the scripts that clients noticed or that went wrong, by fault, the
+ * longest first. Its note names the others, the calm ones. */
+void compare_overview(const struct comparison *c, struct table *t);
+/* Sets up t as the medians of each site that has clients. The script must have sites. */
+void compare_sites(const struct comparison *c, uint32_t script, struct table *t);
+bool compare_is_calm(const struct comparison *c, uint32_t script);
+
+/* What a script breaks: "crashes", "network", "disks" or "clocks". */
+const char *compare_fault(const struct scenario *s);
+
+/* Printing. Errors of writing stay with `out`. */
+void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool colour);
+void compare_json(const struct comparison *c, struct json *j); /* members of an object */
+void compare_csv(const struct comparison *c, FILE *out);       /* a line a trial */
+
+/* The elements of a `struct measure_of` array for the measures, and then for those of the sites. */
+#define COMPARE_TITLE(name, word, title, unit) {title, UNIT_##unit},
+#define COMPARE_KIND_TITLES(name, word) {word " p50", UNIT_TIME}, {word " p99", UNIT_TIME},
+#define COMPARE_TITLES                                                                             \
+    MEASURE_MAP(COMPARE_TITLE) SCENARIO_OP_MAP(COMPARE_KIND_TITLES) SITE_VALUES_MAP(COMPARE_TITLE)
+
+/* Values of an outcome after the measures: those of the sites, answered operations a second in each
+ * part of the run, and latency by the share of operations, in percent. */
+enum {
+    COMPARE_SITES = MEASURES,
+    COMPARE_RATES = COMPARE_SITES + SITE_VALUES,
+    COMPARE_RATES_COUNT = MEASURED_BUCKETS / 4,
+    COMPARE_LATENCIES = COMPARE_RATES + COMPARE_RATES_COUNT,
+    COMPARE_LATENCIES_COUNT = 100,
+    COMPARE_VALUES = COMPARE_LATENCIES + COMPARE_LATENCIES_COUNT,
+};
+
+#endif

@@ -1,0 +1,334 @@
+/*
+ * compare_data.c - a comparison as data: JSON with every sample, which compare.js draws, and CSV
+ * with a line a trial.
+ */
+#include <inttypes.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "lab/compare/compare.h"
+#include "lab/compare/ranking.h"
+#include "lab/page/diagram.h"
+#include "lab/support/stats.h"
+
+enum {
+    EVENTS_RECORDED = 1 << 19,
+    /* Diagrams are large. Of more scripts than this, only what is wrong has one, and the last
+     * engine of each script that is not calm. */
+    DRAWN_SCRIPTS = 8,
+};
+
+/* The first run of this script is told in full. */
+#define WHILE_SERVING "switch-engine"
+
+/* JSON. */
+
+static void put_text(struct json *j, const char *key, const char *text)
+{
+    json_text(j, key, bytes_str(text));
+}
+
+static void put_command(struct json *j, char *command) /* frees it */
+{
+    put_text(j, "replay", command);
+    free(command);
+}
+
+static void put_measure(struct json *j, const struct comparison *c, const struct compare_cell *cell,
+                        uint32_t measure)
+{
+    struct stats_summary s;
+    struct samples samples =
+        experiment_samples(&c->e, engine_name(cell->engine), cell->script->name, measure);
+    stats_summary(samples.values, samples.count, &s);
+    free(samples.values);
+    const struct {
+        const char *name;
+        double value;
+    } fields[] = {
+        {"min", s.min}, {"p25", s.p25}, {"median", s.median},  {"p75", s.p75},
+        {"p95", s.p95}, {"max", s.max}, {"median_low", s.low}, {"median_high", s.high},
+    };
+    json_begin_object(j, measure_word(measure));
+    for (uint32_t i = 0; i < ARRAY_SIZE(fields); i++) {
+        json_double(j, fields[i].name, fields[i].value);
+    }
+    json_bool(j, "sure", s.sure); /* to 95 %, that the median is from low to high */
+    json_begin_array(j, "samples");
+    for (uint32_t i = 0; i < c->options->run.trials; i++) {
+        const struct measured *m = compare_trial(c, cell, i);
+        if (m->done && !m->skipped) {
+            json_double(j, NULL, m->is_void ? NAN : m->values[measure]);
+        }
+    }
+    json_end_array(j);
+    json_end_object(j);
+}
+
+/* The trial whose longest gap is the median of the cell's stands for the others; NULL: none. */
+static const struct measured *representative(const struct comparison *c,
+                                             const struct compare_cell *cell)
+{
+    const struct measured *best = NULL;
+    double median = experiment_value(&c->e, engine_name(cell->engine), cell->script->name,
+                                     (struct number){.measure = MEASURE_GAP});
+    for (uint32_t i = 0; i < c->options->run.trials; i++) {
+        const struct measured *m = compare_trial(c, cell, i);
+        if (m->done && !m->skipped && !m->is_void &&
+            (best == NULL ||
+             fabs(m->values[MEASURE_GAP] - median) < fabs(best->values[MEASURE_GAP] - median))) {
+            best = m;
+        }
+    }
+    return best;
+}
+
+/* Means over the trials of `count` values from `first` on, to a tenth. */
+static void put_means(struct json *j, const char *key, const struct comparison *c,
+                      const struct compare_cell *cell, uint32_t first, uint32_t count)
+{
+    json_begin_array(j, key);
+    for (uint32_t i = first; i < first + count; i++) {
+        double mean = experiment_value(&c->e, engine_name(cell->engine), cell->script->name,
+                                       (struct number){.measure = i, .stat = STAT_MEAN});
+        json_double(j, NULL, round(10 * mean) / 10);
+    }
+    json_end_array(j);
+}
+
+/* What the cell's clients saw over time, with the faults of the trial m. */
+static void put_profile(struct json *j, const struct comparison *c, const struct compare_cell *cell,
+                        const struct measured *m)
+{
+    json_begin_object(j, "profile");
+    json_u64(j, "step_us", m->bucket_us * (MEASURED_BUCKETS / COMPARE_RATES_COUNT));
+    put_means(j, "rates", c, cell, COMPARE_RATES, COMPARE_RATES_COUNT);
+    put_means(j, "percentiles_us", c, cell, COMPARE_LATENCIES, COMPARE_LATENCIES_COUNT);
+    json_begin_array(j, "faults");
+    for (uint32_t i = 0; i < m->faults_count; i++) {
+        json_begin_array(j, NULL);
+        json_u64(j, NULL, m->faults[i].at_us);
+        put_text(j, NULL, m->faults[i].note);
+        json_u64(j, NULL, m->faults[i].node);
+        json_end_array(j);
+    }
+    json_end_array(j);
+    json_end_object(j);
+}
+
+/* Makes the trial again for its space-time diagram. */
+static void put_diagram(struct json *j, const struct compare_cell *cell, uint64_t seed)
+{
+    struct diagram_log *log = diagram_log_new(EVENTS_RECORDED);
+    struct scenario scenario;
+    struct run_result result;
+    ASSERT(log != NULL);
+    scenario_copy(&scenario, &cell->script->scenario);
+    scenario.engine = cell->engine;
+    scenario.seed = seed;
+    struct run_hooks hooks = diagram_hooks(log);
+    sim_execute(&scenario, &hooks, &result);
+    const struct diagram_options options = {.name = cell->script->name,
+                                            .scenario = &scenario,
+                                            .result = &result,
+                                            .max = DIAGRAM_EVENTS_DEFAULT};
+    struct diagram *d = diagram_new(log, &options);
+    diagram_json(d, j);
+    diagram_free(d);
+    scenario_release(&scenario);
+    diagram_log_free(log);
+}
+
+static void put_run(struct json *j, const struct comparison *c, const struct compare_cell *cell,
+                    const struct measured *m, bool drawn)
+{
+    json_exact(j, "seed", m->seed);
+    put_text(j, "property", m->property);
+    put_text(j, "text", m->text);
+    put_command(j, compare_trial_command(c->options, cell->script, cell->engine, m->seed));
+    if (drawn && m->done && !c->options->run.real) {
+        put_diagram(j, cell, m->seed);
+    }
+}
+
+static void put_cell(struct json *j, const struct comparison *c, const struct compare_cell *cell,
+                     bool drawn)
+{
+    char verdict[COMPARE_VERDICT_MAX];
+    uint8_t tone;
+    const struct measured *typical = representative(c, cell);
+    const struct measured *m = cell->first_wrong != NULL ? cell->first_wrong : typical;
+    compare_verdict(cell, verdict, &tone);
+    json_begin_object(j, NULL);
+    put_text(j, "engine", engine_name(cell->engine));
+    put_text(j, "verdict", verdict);
+    put_text(j, "tone", table_tone_name(tone));
+    json_bool(j, "as_expected", cell->wrong == 0);
+    json_u64(j, "trials", cell->count);
+    json_u64(j, "skipped", cell->skipped);
+    json_u64(j, "died", cell->broken);
+    json_u64(j, "red", cell->red);
+    json_u64(j, "undecided", cell->undecided); /* the checker gave up */
+    json_u64(j, "missing", cell->missing);     /* trials in which a step never happened */
+    json_u64(j, "void", cell->voids);          /* trials that missed a `require` line */
+    put_command(j, compare_cell_command(c, cell));
+    if (m != NULL) {
+        json_begin_object(j, cell->wrong > 0 ? "first_wrong" : "typical");
+        put_run(j, c, cell, m, drawn || cell->wrong > 0);
+        json_end_object(j);
+    }
+    if (typical != NULL) {
+        put_profile(j, c, cell, typical);
+    }
+    json_begin_object(j, "measures");
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        put_measure(j, c, cell, i);
+    }
+    json_end_object(j);
+    json_end_object(j);
+}
+
+/* One run, bucket by bucket: [answered operations, least, median and most latency]. */
+static void put_while_serving(struct json *j, const struct comparison *c,
+                              const struct compare_cell *cell)
+{
+    const struct measured *m = compare_trial(c, cell, 0);
+    if (!m->done || m->skipped) {
+        return;
+    }
+    json_begin_object(j, "while_serving");
+    put_run(j, c, cell, m, false);
+    json_bool(j, "red", m->red);
+    json_u64(j, "clients", cell->script->scenario.clients);
+    json_u64(j, "election_us", cell->script->scenario.options[OPTION_ELECTION]);
+    json_u64(j, "step_us", m->bucket_us);
+    json_begin_array(j, "buckets");
+    for (uint32_t i = 0; i < m->buckets; i++) {
+        json_begin_array(j, NULL);
+        json_u64(j, NULL, m->ok[i]);
+        json_double(j, NULL, m->spreads[i].min_us);
+        json_double(j, NULL, m->spreads[i].median_us);
+        json_double(j, NULL, m->spreads[i].max_us);
+        json_end_array(j);
+    }
+    json_end_array(j);
+    json_begin_array(j, "configurations");
+    for (uint32_t i = 0; i < m->configurations_count; i++) {
+        json_begin_object(j, NULL);
+        put_text(j, "engine", engine_name(engine_by_id(m->configurations[i].engine)));
+        json_u64(j, "at_us", m->configurations[i].at_us);
+        json_u64(j, "pause_us", m->configurations[i].pause_us);
+        json_end_object(j);
+    }
+    json_end_array(j);
+    json_end_object(j);
+}
+
+static void put_script(struct json *j, const struct comparison *c, uint32_t script)
+{
+    const struct compare_options *o = c->options;
+    const struct compare_script *s = &o->scripts[script];
+    json_begin_object(j, NULL);
+    put_text(j, "name", s->name);
+    put_text(j, "path", s->path);
+    put_text(j, "about", s->scenario.about);
+    put_text(j, "fault", compare_fault(&s->scenario));
+    json_u64(j, "nodes", s->scenario.nodes);
+    json_u64(j, "warm_up_us", scenario_warm_up_us(&s->scenario));
+    diagram_script_json(&s->scenario, j);
+    if (s->scenario.sites.count > 0) {
+        struct table sites;
+        compare_sites(c, script, &sites);
+        table_json(&sites, j, "sites");
+        table_release(&sites);
+    }
+    json_begin_array(j, "engines");
+    for (uint32_t e = 0; e < o->engines_count; e++) {
+        bool drawn = o->scripts_count <= DRAWN_SCRIPTS ||
+                     (e + 1 == o->engines_count && !compare_is_calm(c, script));
+        put_cell(j, c, compare_cell(c, script, e), drawn);
+    }
+    json_end_array(j);
+    if (strcmp(s->name, WHILE_SERVING) == 0) {
+        put_while_serving(j, c, compare_cell(c, script, 0));
+    }
+    json_end_object(j);
+}
+
+void compare_json(const struct comparison *c, struct json *j)
+{
+    static const char *const units[] = {
+        [MEASURE_UNIT_COUNT] = "count", [MEASURE_UNIT_TIME] = "us", [MEASURE_UNIT_RATE] = "rate"};
+    const struct compare_options *o = c->options;
+    struct ranking ranking;
+    struct table overview;
+    put_text(j, "back_end", o->run.real ? "processes" : "simulator");
+    json_u64(j, "trials", o->run.trials);
+    json_bool(j, "interrupted", c->stopped);
+    ranking_init(&ranking, c);
+    ranking_json(&ranking, j);
+    ranking_release(&ranking);
+    compare_overview(c, &overview);
+    table_json(&overview, j, "overview");
+    table_release(&overview);
+    json_begin_object(j, "measures");
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        json_begin_object(j, measure_word(i));
+        put_text(j, "title", measure_title(i));
+        put_text(j, "unit", units[measure_unit(i)]);
+        json_end_object(j);
+    }
+    json_end_object(j);
+    json_begin_array(j, "scripts");
+    for (uint32_t s = 0; s < o->scripts_count; s++) {
+        put_script(j, c, s);
+    }
+    json_end_array(j);
+}
+
+/* CSV: all words are plain but the texts of violations, and those are left out. */
+
+static void csv_trial(const struct comparison *c, const struct compare_cell *cell,
+                      const struct measured *m, FILE *out)
+{
+    bool skipped = m->skipped || (!m->done && c->stopped);
+    const char *verdict = skipped        ? "skipped"
+                          : !m->done     ? "died"
+                          : m->red       ? "red"
+                          : m->is_void   ? "void"
+                          : m->undecided ? "undecided"
+                                         : "green";
+    bool expected = m->done && compare_expected(&cell->script->scenario, m);
+    (void) fprintf(out, "%s,%s,%s,%" PRIu64 ",%s,%s,%s", cell->script->name,
+                   engine_name(cell->engine), c->options->run.real ? "processes" : "simulator",
+                   m->seed, verdict, m->property,
+                   skipped    ? ""
+                   : expected ? "yes"
+                              : "no");
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        double value = m->done && !m->skipped && !m->is_void ? m->values[i] : NAN;
+        (void) fputc(',', out);
+        if (!isnan(value)) {
+            (void) fprintf(out, "%.9g", value);
+        }
+    }
+    (void) fputs("\r\n", out);
+}
+
+void compare_csv(const struct comparison *c, FILE *out)
+{
+    const struct compare_options *o = c->options;
+    (void) fputs("script,engine,back_end,seed,verdict,property,as_expected", out);
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        (void) fprintf(out, ",%s", measure_word(i));
+    }
+    (void) fputs("\r\n", out);
+    for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
+        for (uint32_t t = 0; t < o->run.trials; t++) {
+            csv_trial(c, &c->cells[i], compare_trial(c, &c->cells[i], t), out);
+        }
+    }
+}

@@ -1,0 +1,261 @@
+/*
+ * compare_show.c - a comparison in the terminal: which engine wins, a table of all scripts, then
+ * each script. compare.js shows the same in a page.
+ */
+#include <math.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "lab/compare/compare.h"
+#include "lab/compare/ranking.h"
+
+enum { TEXT_MAX = 1 << 16 };
+
+/* ---- Tables ---- */
+
+/* What must never happen is told by its worst trial. */
+static struct number number_of(uint32_t measure)
+{
+    bool never = measure == MEASURE_LOST || measure == MEASURE_DUPLICATED;
+    return (struct number){.measure = measure,
+                           .stat = never ? STAT_MAX : STAT_MEDIAN,
+                           .good_max = never ? 0.5 : 0};
+}
+
+static void add_engines(const struct comparison *c, struct table *t)
+{
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        table_column(t, engine_name(c->options->engines[e]), true);
+    }
+}
+
+/* Returns the largest value that a measure has in a script, on any engine; NAN: it has none. */
+static double largest(const struct comparison *c, uint32_t script, uint32_t measure)
+{
+    return experiment_value(&c->e, "*", c->options->scripts[script].name,
+                            (struct number){.measure = measure, .stat = STAT_MAX});
+}
+
+/* A row for each measure, without the kinds of call that the script lacks. */
+static void measures_table(const struct comparison *c, uint32_t script, struct table *t)
+{
+    const struct compare_options *o = c->options;
+    table_init(t, o->run.trials == 1 ? NULL : "Medians over the trials");
+    table_column(t, "measure", false);
+    add_engines(c, t);
+    for (uint32_t m = 0; m < MEASURES; m++) {
+        const struct number n = number_of(m);
+        if ((!o->run.real && m == MEASURE_CPU_LEADER) ||
+            (m >= MEASURE_BY_KIND && isnan(largest(c, script, m)))) {
+            continue;
+        }
+        table_row(t);
+        (void) table_set(t, 0, "%s", measure_title(m));
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            experiment_cell(&c->e, engine_name(o->engines[e]), o->scripts[script].name, &n, t,
+                            1 + e);
+        }
+    }
+}
+
+void compare_sites(const struct comparison *c, uint32_t script, struct table *t)
+{
+    const struct compare_options *o = c->options;
+    const struct scenario_sites *sites = &o->scripts[script].scenario.sites;
+    table_init(t, "By site");
+    table_column(t, "site", false);
+    table_column(t, "measure", false);
+    add_engines(c, t);
+    for (uint32_t i = 0; i < sites->count * SITE_MEASURES; i++) {
+        const struct number n = {.measure = COMPARE_SITES + i};
+        if (isnan(largest(c, script, n.measure))) {
+            continue;
+        }
+        table_row(t);
+        (void) table_set(t, 0, "%s", sites->at[i / SITE_MEASURES].name);
+        (void) table_set(t, 1, "%s", experiment_measure(&c->e, n.measure)->title);
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            experiment_cell(&c->e, engine_name(o->engines[e]), o->scripts[script].name, &n, t,
+                            2 + e);
+        }
+    }
+}
+
+/* Down-time, or the verdict where that is not simply green. */
+static void set_down(const struct comparison *c, const struct compare_cell *cell, struct table *t,
+                     uint32_t at)
+{
+    const struct number down = number_of(MEASURE_DOWN);
+    char verdict[COMPARE_VERDICT_MAX];
+    uint8_t tone;
+    compare_verdict(cell, verdict, &tone);
+    if (tone == TONE_GOOD) {
+        experiment_cell(&c->e, engine_name(cell->engine), cell->script->name, &down, t, at);
+        return;
+    }
+    struct table_cell *to = table_set(t, at, "%s", verdict);
+    char *command = compare_cell_command(c, cell);
+    to->tone = tone;
+    table_replay(to, "%s", command);
+    free(command);
+}
+
+/* As expected on every engine, and clients noticed nothing, or the script is meant to be red. */
+bool compare_is_calm(const struct comparison *c, uint32_t script)
+{
+    bool calm = true;
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        const struct compare_cell *cell = compare_cell(c, script, e);
+        double down = experiment_value(&c->e, engine_name(cell->engine), cell->script->name,
+                                       number_of(MEASURE_DOWN));
+        calm = calm && cell->count > 0 && cell->wrong == 0 && cell->missing == 0 &&
+               (cell->script->scenario.expect_red || !(down > 0));
+    }
+    return calm;
+}
+
+/* ---- Down-time by fault ---- */
+
+enum fault { FAULT_CRASHES, FAULT_NETWORK, FAULT_DISKS, FAULT_CLOCKS };
+static const char *const fault_names[] = {"crashes", "network", "disks", "clocks"};
+
+/* The kinds of steps are in the order of these faults, and the last of them names the script: nodes
+ * crash for a damaged disk, too. Steps at 0 only prepare; a script without others has a network of
+ * its own. */
+static enum fault fault_of(const struct scenario *s)
+{
+    int last = -1;
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        bool prepares = s->steps[i].when.kind == WHEN_TIME && s->steps[i].at_us == 0;
+        last = !prepares && s->steps[i].kind > last ? s->steps[i].kind : last;
+    }
+    return last >= STEP_CLOCK_JUMP        ? FAULT_CLOCKS
+           : last >= STEP_DISK_SLOW       ? FAULT_DISKS
+           : last >= STEP_CUT || last < 0 ? FAULT_NETWORK
+                                          : FAULT_CRASHES;
+}
+
+const char *compare_fault(const struct scenario *s)
+{
+    return fault_names[fault_of(s)];
+}
+
+struct ranked {
+    uint32_t script;
+    enum fault fault;
+    double down_us;
+};
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct ranked *x = a;
+    const struct ranked *y = b;
+    return x->fault != y->fault       ? (int) x->fault - (int) y->fault
+           : x->down_us != y->down_us ? (x->down_us < y->down_us ? 1 : -1)
+                                      : (int) x->script - (int) y->script;
+}
+
+/* The scripts that are not calm, by fault, those with the longest down-time in any trial first.
+ * Free it. `calm` gets the names of the others. */
+static struct ranked *rank(const struct comparison *c, uint32_t *ret_count, struct buf *calm)
+{
+    struct ranked *ranked = xcalloc(c->options->scripts_count, sizeof *ranked);
+    uint32_t count = 0;
+    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+        const struct compare_script *script = &c->options->scripts[s];
+        if (compare_is_calm(c, s)) {
+            ERR_IGNORE(buf_printf(calm, "%s%s", calm->size == 0 ? "" : ", ", script->name));
+        } else {
+            double down_us = fmax(largest(c, s, MEASURE_DOWN), 0);
+            ranked[count++] = (struct ranked){s, fault_of(&script->scenario), down_us};
+        }
+    }
+    qsort(ranked, count, sizeof *ranked, by_rank);
+    *ret_count = count;
+    return ranked;
+}
+
+void compare_overview(const struct comparison *c, struct table *t)
+{
+    struct buf calm;
+    uint32_t count;
+    buf_init(&calm, TEXT_MAX);
+    struct ranked *ranked = rank(c, &count, &calm);
+    table_init(t, "Median down-time by fault");
+    table_column(t, "fault", false);
+    table_column(t, "script", false);
+    add_engines(c, t);
+    for (uint32_t i = 0; i < count; i++) {
+        table_row(t);
+        (void) table_set(t, 0, "%s", fault_names[ranked[i].fault]);
+        (void) table_set(t, 1, "%s", c->options->scripts[ranked[i].script].name);
+        for (uint32_t e = 0; e < c->options->engines_count; e++) {
+            set_down(c, compare_cell(c, ranked[i].script, e), t, 2 + e);
+        }
+    }
+    if (calm.size > 0) {
+        table_note(t,
+                   "As expected on every engine, with a median of 0 or meant to be red: %.*s.",
+                   (int) calm.size, (const char *) calm.data);
+    }
+    free(ranked);
+    buf_release(&calm);
+}
+
+/* ---- The terminal ---- */
+
+static void print_reds(const struct comparison *c, FILE *out)
+{
+    for (uint32_t i = 0; i < c->options->scripts_count * c->options->engines_count; i++) {
+        const struct compare_cell *cell = &c->cells[i];
+        const struct measured *m = cell->first_wrong;
+        if (m == NULL) {
+            continue;
+        }
+        char *command = compare_trial_command(c->options, cell->script, cell->engine, m->seed);
+        (void) fprintf(out, "\n%s on %s: %s %s\n  %s\n", cell->script->name,
+                       engine_name(cell->engine), m->is_void ? "VOID" : m->property,
+                       !m->done                ? "the run died, or did not end in its time"
+                       : !m->red && !m->is_void ? "expected red, came out green"
+                                                : m->text,
+                       command);
+        free(command);
+    }
+}
+
+void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool colour)
+{
+    const struct compare_options *o = c->options;
+    struct table t;
+    struct ranking ranking;
+    ranking_init(&ranking, c);
+    ranking_text(&ranking, out, width, colour);
+    ranking_release(&ranking);
+    if (o->scripts_count > 1) {
+        compare_overview(c, &t);
+        (void) fputc('\n', out);
+        table_text(&t, out, width, colour);
+        table_release(&t);
+    }
+    for (uint32_t s = 0; s < o->scripts_count; s++) {
+        const struct scenario *scenario = &o->scripts[s].scenario;
+        (void) fprintf(out, "\n%s: %u nodes, %u %s. %s\n", o->scripts[s].name, scenario->nodes,
+                       o->run.trials, o->run.trials == 1 ? "trial" : "trials", scenario->about);
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            char verdict[COMPARE_VERDICT_MAX];
+            uint8_t tone;
+            compare_verdict(compare_cell(c, s, e), verdict, &tone);
+            (void) fprintf(out, "  %-12s %s\n", engine_name(o->engines[e]), verdict);
+        }
+        measures_table(c, s, &t);
+        table_text(&t, out, width, colour);
+        table_release(&t);
+        if (scenario->sites.count > 0) {
+            compare_sites(c, s, &t);
+            (void) fputc('\n', out);
+            table_text(&t, out, width, colour);
+            table_release(&t);
+        }
+    }
+    print_reds(c, out);
+}

@@ -1,0 +1,55 @@
+/*
+ * compare_trial.c - a trial of a comparison: a scenario in the simulator, or on real processes.
+ */
+#include <math.h>
+#include <stdio.h>
+
+#include "lab/compare/compare.h"
+#include "lab/real/real.h"
+#include "lab/sim/sim.h"
+
+enum { ERROR_MAX = 600 };
+
+void compare_trial_sim(const struct scenario *scenario, struct measured *ret_measured)
+{
+    struct record record;
+    record_init(&record, scenario, false);
+    const struct run_hooks hooks = record_hooks(&record);
+    sim_execute(scenario, &hooks, &record.result);
+    measure_record(&record, ret_measured);
+    record_release(&record);
+}
+
+/* Why there is no verdict. */
+static void no_verdict(struct record *record, int err, const struct buf *error)
+{
+    struct run_result *result = &record->result;
+    record->skipped = err == ERR_UNSUPPORTED;
+    result->red = !record->skipped;
+    result->at_us = record->scenario->length_us;
+    (void) snprintf(result->text, sizeof result->text, "%s%.*s",
+                    record->skipped ? "" : "could not be run: ", (int) error->size,
+                    (const char *) error->data);
+}
+
+void compare_trial_real(const struct scenario *scenario, bool netns, struct measured *ret_measured)
+{
+    struct real_options options;
+    struct record record;
+    struct buf error;
+    real_options_init(&options);
+    options.netns = netns;
+    buf_init(&error, ERROR_MAX);
+    record_init(&record, scenario, true);
+    const struct run_hooks hooks = record_hooks(&record);
+    int err = real_execute(scenario, &options, &hooks, &record.result, &error);
+    if (err != OK && !record.result.red) {
+        no_verdict(&record, err, &error);
+    }
+    measure_record(&record, ret_measured);
+    if (netns) { /* its links count no bytes */
+        ret_measured->values[MEASURE_BYTES] = NAN;
+    }
+    record_release(&record);
+    buf_release(&error);
+}

@@ -1,0 +1,173 @@
+/*
+ * library.c - see library.h.
+ */
+#include "lab/compare/library.h"
+
+#include <glob.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/text/suggest.h"
+#include "kv/config/cli_options.h"
+
+enum { PATH_TEXT_MAX = 4096 };
+
+static const char ending[] = ".fault";
+
+/* Where the scripts may be. The first PLACES_HERE are seen from the current directory, and the
+ * others from the program's folder. */
+enum { PLACES_HERE = 2 };
+static const char *const places[] = {
+    "lab/faults",
+    "tests/fault",          /* the name that release 1.0.0 looked for */
+    "../lab/faults",        /* build/ */
+    "../../lab/faults",     /* build/asan/ */
+    "../share/synod/fault", /* PREFIX/bin */
+};
+
+/* The folder of this program; "." when the system does not say. */
+static void program_folder(char folder[PATH_TEXT_MAX])
+{
+    ssize_t size = readlink("/proc/self/exe", folder, PATH_TEXT_MAX - 1);
+    folder[size < 0 ? 0 : size] = '\0';
+    char *slash = strrchr(folder, '/');
+    if (slash == NULL) {
+        (void) strcpy(folder, ".");
+    } else {
+        *slash = '\0';
+    }
+}
+
+/* The scripts of the first place that has some, by name; `looked` tells where they were looked for.
+ * To be freed by globfree in any case. */
+static void find_library(glob_t *ret_files, struct buf *looked)
+{
+    char folder[PATH_TEXT_MAX];
+    program_folder(folder);
+    *ret_files = (glob_t){0};
+    for (uint32_t i = 0; i < ARRAY_SIZE(places) && ret_files->gl_pathc == 0; i++) {
+        bool here = i < PLACES_HERE;
+        char place[2 * PATH_TEXT_MAX], pattern[2 * PATH_TEXT_MAX + sizeof ending + 2];
+        (void) snprintf(place, sizeof place, "%s%s%s", here ? "" : folder, here ? "" : "/",
+                        places[i]);
+        char *real = realpath(place, NULL); /* commands name it: short */
+        (void) snprintf(pattern, sizeof pattern, "%s/*%s", here || real == NULL ? place : real,
+                        ending);
+        free(real);
+        ERR_IGNORE(buf_printf(looked, "%s%s", i == 0 ? "" : ", ", place));
+        globfree(ret_files);
+        (void) glob(pattern, 0, NULL, ret_files); /* none: the next place */
+    }
+}
+
+static char *name_of(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    char *name = xstrdup(slash == NULL ? path : slash + 1);
+    size_t size = strlen(name);
+    size_t tail = sizeof ending - 1;
+    if (size > tail && strcmp(name + size - tail, ending) == 0) {
+        name[size - tail] = '\0';
+    }
+    return name;
+}
+
+static int load(const char *path, struct compare_script *ret, struct buf *error)
+{
+    ret->path = xstrdup(path);
+    ret->name = name_of(path);
+    return scenario_load(path, &ret->scenario, error);
+}
+
+static int load_word(const char *word, const glob_t *library, const struct buf *looked,
+                     struct compare_script *ret, struct buf *error)
+{
+    const char *names[COMPARE_SCRIPTS_MAX];
+    struct stat s;
+    int err = ERR_NOT_FOUND;
+    uint32_t found = 0;
+    uint32_t count = (uint32_t) library->gl_pathc;
+    bool exists = stat(word, &s) == 0;
+    if (exists && !S_ISDIR(s.st_mode)) {
+        return load(word, ret, error);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        names[i] = name_of(library->gl_pathv[i]);
+        found = strcmp(names[i], word) == 0 ? i + 1 : found;
+    }
+    const char *meant = suggest(word, names, count);
+    if (found > 0) {
+        err = load(library->gl_pathv[found - 1], ret, error);
+    } else if (exists) {
+        ERR_IGNORE(buf_printf(error, "%s is a folder; name the scripts in it", word));
+    } else if (meant != NULL) {
+        ERR_IGNORE(buf_printf(error, "%s: there is no such file or script; did you mean %s?", word,
+                              meant));
+    } else {
+        ERR_IGNORE(buf_printf(error,
+                              "%s: there is no such file, and no script of that name in %.*s", word,
+                              (int) looked->size, (const char *) looked->data));
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        free((char *) names[i]);
+    }
+    return err;
+}
+
+static bool is_twice(const struct compare_script *scripts, uint32_t count)
+{
+    for (uint32_t i = 0; i + 1 < count; i++) {
+        if (strcmp(scripts[i].name, scripts[count - 1].name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int library_load(char *const *words, uint32_t count, struct compare_script **ret_scripts,
+                 uint32_t *ret_count, struct buf *error)
+{
+    glob_t library;
+    struct buf looked;
+    int err = OK;
+    buf_init(&looked, 8 * PATH_TEXT_MAX);
+    find_library(&library, &looked);
+    uint32_t wanted = count == 0 ? (uint32_t) library.gl_pathc : count;
+    *ret_scripts = xcalloc((size_t) wanted + 1, sizeof **ret_scripts);
+    *ret_count = 0;
+    if (wanted == 0) {
+        err = ERR_NOT_FOUND;
+        ERR_IGNORE(buf_printf(error, "there are no scripts in %.*s; name a file", (int) looked.size,
+                              (const char *) looked.data));
+    } else if (wanted > COMPARE_SCRIPTS_MAX || library.gl_pathc > COMPARE_SCRIPTS_MAX) {
+        err = ERR_LIMIT;
+        ERR_IGNORE(buf_printf(error, "too many scripts at once"));
+    }
+    for (uint32_t i = 0; err == OK && i < wanted; i++) {
+        struct compare_script *script = &(*ret_scripts)[(*ret_count)++];
+        err = count == 0 ? load(library.gl_pathv[i], script, error)
+                         : load_word(words[i], &library, &looked, script, error);
+        if (err == OK && is_twice(*ret_scripts, *ret_count)) {
+            ERR_IGNORE(buf_printf(error, "%s is given twice", script->name));
+            err = ERR_INVALID;
+        }
+    }
+    globfree(&library);
+    buf_release(&looked);
+    return err;
+}
+
+void library_release(struct compare_script *scripts, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (scripts[i].path != NULL) { /* else it was never loaded */
+            scenario_release(&scripts[i].scenario);
+        }
+        free(scripts[i].path);
+        free(scripts[i].name);
+    }
+    free(scripts);
+}

@@ -1,0 +1,328 @@
+/*
+ * ranking.c - see ranking.h.
+ */
+#include "lab/compare/ranking.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "lab/compare/situation.h"
+#include "lab/support/stats.h"
+
+enum { TEXT_MAX = 1 << 14, PHRASE_MAX = 384, SIDES = 2 };
+enum { COLUMN_SITUATION, COLUMN_MEASURE, COLUMN_VERDICT, COLUMN_MEANS, COLUMN_INTERVAL = 5 };
+
+/* A table while it is filled. */
+struct match {
+    const struct comparison *c;
+    struct table *table;
+    uint32_t engines[SIDES]; /* indexes into the engines of the options */
+    const char *titles[SIDES];
+    uint32_t comparisons; /* in all matches */
+    uint32_t wins[SIDES];
+    uint32_t undecided;              /* rows in which no difference is shown */
+    char example[SIDES][PHRASE_MAX]; /* a row that each side wins, see note_win */
+    bool example_is_down_time;       /* for the first side */
+};
+
+static const char *engine_title(const struct engine_ops *engine)
+{
+    static const char *const titles[][2] = {{"paxos", "Basic Paxos"},
+                                            {"multipaxos", "Multi-Paxos"},
+                                            {"raft", "Raft"}};
+    for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
+        if (strcmp(engine_name(engine), titles[i][0]) == 0) {
+            return titles[i][1];
+        }
+    }
+    return engine_name(engine);
+}
+
+/* Returns the index of an engine, or `otherwise` if it was not run. */
+static uint32_t find_engine(const struct compare_options *o, const char *name, uint32_t otherwise)
+{
+    for (uint32_t e = 0; e < o->engines_count; e++) {
+        if (strcmp(engine_name(o->engines[e]), name) == 0) {
+            return e;
+        }
+    }
+    return otherwise;
+}
+
+/* ---- A row ---- */
+
+static bool changes_engine(const struct measured *m)
+{
+    for (uint32_t i = 1; i < m->configurations_count; i++) {
+        if (m->configurations[i].engine != m->configurations[0].engine) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns why the trials of a cell allow no claim, or NULL if they do. */
+static const char *obstacle(const struct comparison *c, const struct compare_cell *cell)
+{
+    if (cell->wrong > 0) {
+        return cell->wrong == cell->voids ? "a trial is void" : "a trial went wrong";
+    }
+    if (cell->skipped > 0) {
+        return "trials were skipped";
+    }
+    if (cell->script->scenario.expect_red) {
+        return "meant to be red";
+    }
+    if (changes_engine(compare_trial(c, cell, 0))) {
+        return "the engine changes";
+    }
+    return cell->missing > 0 ? "a step never happened" : NULL;
+}
+
+static struct stats_paired pair_up(const struct match *m, const struct situation *s)
+{
+    uint32_t trials = m->c->options->run.trials;
+    double *samples = xcalloc((size_t) SIDES * trials, sizeof *samples);
+    for (uint32_t side = 0; side < SIDES; side++) {
+        const struct compare_cell *cell = compare_cell(m->c, s->script, m->engines[side]);
+        for (uint32_t i = 0; i < trials; i++) {
+            samples[(side * trials) + i] = compare_trial(m->c, cell, i)->values[s->measure];
+        }
+    }
+    struct stats_paired p = stats_paired(samples, samples + trials, trials, m->comparisons);
+    free(samples);
+    return p;
+}
+
+static void value_text(const struct match *m, const struct situation *s, double value,
+                       char text[TABLE_NUMBER_MAX])
+{
+    experiment_text(&m->c->e, &(struct number) {.measure = s->measure}, fabs(value), text);
+}
+
+static const char *sign_of(double value)
+{
+    if (value == 0) {
+        return "";
+    }
+    return value < 0 ? "-" : "+";
+}
+
+/* The value of the cell is the margin: half the width of the interval. */
+static void set_interval(struct match *m, const struct situation *s, const struct stats_paired *p)
+{
+    char low[TABLE_NUMBER_MAX];
+    char high[TABLE_NUMBER_MAX];
+    value_text(m, s, p->low, low);
+    value_text(m, s, p->high, high);
+    table_set(m->table, COLUMN_INTERVAL, "%s%s to %s%s", sign_of(p->low), low, sign_of(p->high),
+              high)
+        ->value = p->high - p->difference;
+}
+
+/* A side's example is the first row that it wins. For the first side, which may be an engine
+ * without a leader, the first row of down-time goes before all others. */
+static void note_win(struct match *m, const struct situation *s, uint32_t winner, const char *first,
+                     const char *second)
+{
+    bool preferred = winner == 0 && s->measure == MEASURE_DOWN && !m->example_is_down_time;
+    if (m->wins[winner]++ == 0 || preferred) {
+        (void) snprintf(m->example[winner], PHRASE_MAX, "%.100s, %s: %s against %s", s->title,
+                        measure_title(s->measure), first, second);
+    }
+    m->example_is_down_time = m->example_is_down_time || preferred;
+}
+
+static void set_numbers(struct match *m, const struct situation *s, const struct stats_paired *p)
+{
+    char means[SIDES][TABLE_NUMBER_MAX];
+    char difference[TABLE_NUMBER_MAX];
+    for (uint32_t side = 0; side < SIDES; side++) {
+        double mean = side == 0 ? p->mean_a : p->mean_b;
+        char *command = compare_cell_command(m->c, compare_cell(m->c, s->script, m->engines[side]));
+        value_text(m, s, mean, means[side]);
+        struct table_cell *cell = table_set(m->table, COLUMN_MEANS + side, "%s", means[side]);
+        cell->value = mean;
+        table_replay(cell, "%s", command);
+        free(command);
+    }
+    struct table_cell *verdict = table_set(m->table, COLUMN_VERDICT, "too few trials");
+    verdict->value = p->difference;
+    verdict->tone = p->shown ? TONE_PLAIN : TONE_QUIET;
+    if (isnan(p->low)) {
+        return;
+    }
+    set_interval(m, s, p);
+    if (!p->shown) {
+        (void) table_set(m->table, COLUMN_VERDICT, "no difference shown");
+        m->undecided++;
+        return;
+    }
+    uint32_t winner = p->difference < 0 ? 0 : 1;
+    value_text(m, s, p->difference, difference);
+    (void) table_set(m->table, COLUMN_VERDICT, "%s wins by %s", m->titles[winner], difference);
+    note_win(m, s, winner, means[0], means[1]);
+}
+
+static void add_row(struct match *m, const struct situation *s)
+{
+    const char *why = NULL;
+    table_row(m->table);
+    table_set(m->table, COLUMN_SITUATION, "%s", s->title)->link =
+        m->c->options->scripts[s->script].name;
+    (void) table_set(m->table, COLUMN_MEASURE, "%s", measure_title(s->measure));
+    for (uint32_t side = 0; side < SIDES && why == NULL; side++) {
+        why = obstacle(m->c, compare_cell(m->c, s->script, m->engines[side]));
+    }
+    if (why == NULL) {
+        struct stats_paired p = pair_up(m, s);
+        if (p.pairs > 0) {
+            set_numbers(m, s, &p);
+            return;
+        }
+        why = "a trial has no value";
+    }
+    table_set(m->table, COLUMN_VERDICT, "not compared: %s", why)->tone = TONE_WARN;
+}
+
+/* ---- A match ---- */
+
+/* Says what Basic Paxos, the first side, gains or pays. `side` is the winner of those rows. */
+static void say_trade(const struct match *m, uint32_t side, const char *what, struct buf *out)
+{
+    if (m->wins[side] == 0) {
+        ERR_IGNORE(buf_printf(out, " %s; no row shows that here.", what));
+    } else {
+        ERR_IGNORE(buf_printf(out, " %s (%s).", what, m->example[side]));
+    }
+}
+
+static void sum_up(const struct match *m)
+{
+    struct buf text;
+    buf_init(&text, TEXT_MAX);
+    uint32_t open = m->table->rows - m->wins[0] - m->wins[1] - m->undecided;
+    ERR_IGNORE(buf_printf(&text, "%s wins %u of %u rows, %s wins %u, and %u show%s no difference.",
+                          m->titles[0], m->wins[0], m->table->rows, m->titles[1], m->wins[1],
+                          m->undecided, m->undecided == 1 ? "s" : ""));
+    if (open > 0) {
+        ERR_IGNORE(buf_printf(&text, " %u cannot be judged.", open));
+    }
+    if (find_engine(m->c->options, "paxos", UINT32_MAX) == m->engines[0]) {
+        say_trade(m, 0, "The advantage of Basic Paxos is that it needs no leader", &text);
+        say_trade(m, 1, "Its price is two phases for each write, and proposers that compete",
+                  &text);
+    }
+    table_note(m->table, "%.*s", (int) text.size, (const char *) text.data);
+    buf_release(&text);
+}
+
+static void add_match(struct ranking *r, const struct comparison *c, uint32_t first,
+                      uint32_t second)
+{
+    const struct compare_options *o = c->options;
+    struct situation situations[SITUATIONS_MAX];
+    char title[PHRASE_MAX];
+    uint32_t count = situation_list(o, situations);
+    struct match m = {.c = c,
+                      .table = &r->matches[r->matches_count++],
+                      .engines = {first, second},
+                      .titles = {engine_title(o->engines[first]), engine_title(o->engines[second])},
+                      .comparisons = count * (o->engines_count - 1)};
+    (void) snprintf(title, sizeof title, "%s against %s", m.titles[0], m.titles[1]);
+    table_init(m.table, title);
+    table_column(m.table, "situation", false);
+    table_column(m.table, "measure", false);
+    table_column(m.table, "verdict", false);
+    table_column(m.table, m.titles[0], true);
+    table_column(m.table, m.titles[1], true);
+    table_column(m.table, "interval of the difference", true);
+    for (uint32_t i = 0; i < count; i++) {
+        add_row(&m, &situations[i]);
+    }
+    sum_up(&m);
+}
+
+/* ---- All matches ---- */
+
+static void say_method(struct ranking *r, const struct compare_options *o)
+{
+    if (r->matches_count == 0) {
+        ERR_IGNORE(buf_printf(&r->method, "Only %s was run, so there is nothing to compare.",
+                              engine_name(o->engines[0])));
+    } else if (o->run.trials < STATS_PAIRS_MIN) {
+        ERR_IGNORE(buf_printf(&r->method, "A verdict needs at least %d trials (--trials).",
+                              STATS_PAIRS_MIN));
+    } else {
+        ERR_IGNORE(buf_printf(
+            &r->method,
+            "The numbers are means of %u trials, a number fixed before the run, and less is "
+            "better. An engine wins only if the confidence interval of the difference (first "
+            "engine minus second, paired by seed) excludes zero. The %u intervals are widened so "
+            "that they hold together with 95 %%. \"No difference shown\" does not mean equal: the "
+            "interval says how large a difference may still be.",
+            o->run.trials, r->matches[0].rows * r->matches_count));
+    }
+}
+
+void ranking_init(struct ranking *r, const struct comparison *c)
+{
+    const struct compare_options *o = c->options;
+    uint32_t raft = find_engine(o, "raft", UINT32_MAX);
+    uint32_t last = o->engines_count - 1;
+    uint32_t unlike_paxos = find_engine(o, "paxos", UINT32_MAX) == last ? 0 : last;
+    uint32_t reference = find_engine(o, "multipaxos", find_engine(o, "raft", unlike_paxos));
+    *r = (struct ranking) {0};
+    buf_init(&r->method, TEXT_MAX);
+    if (raft != UINT32_MAX && raft != reference) {
+        add_match(r, c, reference, raft);
+    }
+    for (uint32_t e = 0; e < o->engines_count; e++) {
+        if (e != reference && e != raft) {
+            add_match(r, c, e, reference);
+        }
+    }
+    say_method(r, o);
+}
+
+void ranking_release(struct ranking *r)
+{
+    for (uint32_t i = 0; i < r->matches_count; i++) {
+        table_release(&r->matches[i]);
+    }
+    buf_release(&r->method);
+}
+
+void ranking_text(const struct ranking *r, FILE *out, uint32_t width, bool colour)
+{
+    struct table paragraph; /* a table without columns is its note, broken into lines */
+    for (uint32_t i = 0; i < r->matches_count; i++) {
+        table_text(&r->matches[i], out, width, colour);
+        (void) fputc('\n', out);
+    }
+    table_init(&paragraph, NULL);
+    table_note(&paragraph, "%.*s", (int) r->method.size, (const char *) r->method.data);
+    table_text(&paragraph, out, width, colour);
+    table_release(&paragraph);
+}
+
+void ranking_json(const struct ranking *r, struct json *j)
+{
+    struct buf lines;
+    buf_init(&lines, (size_t) COMPARE_ENGINES_MAX * TEXT_MAX);
+    json_begin_array(j, "matches");
+    for (uint32_t i = 0; i < r->matches_count; i++) {
+        table_json(&r->matches[i], j, NULL);
+        ERR_IGNORE(buf_printf(&lines, "%s\n", r->matches[i].note));
+    }
+    json_end_array(j);
+    if (r->matches_count == 0) {
+        ERR_IGNORE(
+            buf_printf(&lines, "%.*s\n", (int) r->method.size, (const char *) r->method.data));
+    }
+    json_text(j, "method", buf_bytes(&r->method));
+    json_text(j, "differences", buf_bytes(&lines));
+    buf_release(&lines);
+}

@@ -1,0 +1,283 @@
+/*
+ * play_words.c - see play_words.h.
+ */
+#include "lab/play/play_words.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "consensus/consensus.h"
+#include "consensus/mark.h"
+#include "lab/support/own_engine.h"
+
+void play_epoch_text(uint8_t engine, uint64_t epoch, char text[PLAY_EPOCH_SIZE])
+{
+    uint64_t local = epoch_local(epoch);
+    if (local == 0) {
+        text[0] = '\0';
+    } else if (engine == ENGINE_RAFT) {
+        (void) snprintf(text, PLAY_EPOCH_SIZE, "%" PRIu64, local);
+    } else {
+        (void) snprintf(text, PLAY_EPOCH_SIZE, "%" PRIu64 ".%u", ballot_round(local),
+                        ballot_node(local));
+    }
+}
+
+const char *play_slot_noun(uint8_t engine)
+{
+    return engine == ENGINE_RAFT ? "entry" : "slot";
+}
+
+const char *play_message_name(uint8_t type)
+{
+    static const char *const papers[] = {
+        [MSG_RAFT_PREVOTE] = "PreVote",      [MSG_RAFT_PREVOTE_REPLY] = "PreVote reply",
+        [MSG_RAFT_VOTE] = "RequestVote",     [MSG_RAFT_VOTE_REPLY] = "RequestVote reply",
+        [MSG_RAFT_APPEND] = "AppendEntries", [MSG_RAFT_APPEND_REPLY] = "AppendEntries reply",
+    };
+    return type < ARRAY_SIZE(papers) && papers[type] != NULL ? papers[type] : message_name(type);
+}
+
+/* What follows "Node N " at a rare branch. rules.txt has the rule behind each. */
+static const char *const marks[MARKS] = {
+    [MARK_RAFT_APPEND_REFUSED] =
+        "refuses AppendEntries: it has no entry with that prevLogIndex and prevLogTerm",
+    [MARK_RAFT_PROBE_BACK] = "lowers the nextIndex of the follower that refused",
+    [MARK_RAFT_OLD_TERM_NOT_COMMITTED] =
+        "does not commit an entry of an older term, though a majority has it",
+    [MARK_RAFT_OLD_TERM_REFUSED] = "refuses a request of an older term",
+    [MARK_RAFT_VOTE_REFUSED_LOG] = "refuses its vote: its own log is more up to date",
+    [MARK_RAFT_VOTE_REFUSED_TAKEN] = "refuses its vote: it has voted for another in this term",
+    [MARK_RAFT_VOTE_REFUSED_LEADER] = "keeps its term, because it hears a leader",
+    [MARK_RAFT_PREVOTE_REFUSED_LOG] = "would not vote: its own log is more up to date",
+    [MARK_RAFT_PREVOTE_REFUSED_LEADER] = "would not vote: it hears a leader",
+    [MARK_RAFT_MAY_NOT_STAND] = "does not stand: it reaches no majority, or its disk hangs",
+    [MARK_RAFT_FETCH] = "asks for the entries that it lacks to be elected",
+    [MARK_RAFT_READ_WAITS_OWN_TERM] = "holds a read back until an entry of its term is committed",
+    [MARK_RAFT_READ_FORWARDED] = "asks the leader how much a read must wait for",
+    [MARK_ACCEPT_REFUSED] = "refuses to accept: it has promised a higher ballot",
+    [MARK_CHOSEN_IS_ANOTHER] = "gives up the value that it had accepted: another is chosen",
+    [MARK_LEARN_ASKED] = "asks a peer for choices that it has missed",
+    [MARK_PAXOS_PREPARE_REFUSED] = "refuses to promise: it has promised a higher ballot",
+    [MARK_PAXOS_PROMISE_WITH_VALUE] = "reports the value that it has accepted",
+    [MARK_PAXOS_VALUE_ADOPTED] = "must adopt the value that a promise reports",
+    [MARK_PAXOS_VALUE_OF_HIGHER_BALLOT] = "hears of two proposals, and takes the higher ballot's",
+    [MARK_PAXOS_DUEL_BACKOFF] = "has lost a duel, and waits before it tries again",
+    [MARK_PAXOS_REPAIR] = "takes up a slot that nobody has finished",
+    [MARK_MULTIPAXOS_MAY_NOT_STAND] = "does not stand: it reaches no majority, or its disk hangs",
+    [MARK_MULTIPAXOS_PREPREPARE_REFUSED] = "would not promise a new ballot now",
+    [MARK_MULTIPAXOS_RECOVERED_REFUSES] = "keeps a promise from before its restart",
+    [MARK_MULTIPAXOS_VALUE_OF_HIGHER_BALLOT] =
+        "hears of two proposals, and takes the higher ballot's",
+    [MARK_MULTIPAXOS_VALUE_ADOPTED] = "must adopt the value that a promise reports",
+    [MARK_MULTIPAXOS_READ_BARRIER] =
+        "holds a read back until the slots of earlier leaders are chosen",
+    [MARK_MULTIPAXOS_READ_FORWARDED] = "asks the leader how much a read must wait for",
+    [MARK_BORDER_APPOINTED] = "is the first leader of the new configuration",
+};
+
+/* What follows "Node N ". $ and a letter stand for a part of the event: see fill. */
+static const char *sentence(const struct trace_event *e)
+{
+    static const char *const usual[TRACE_KINDS] = {
+        [TRACE_BECAME_LEADER] = "becomes the leader of $e",
+        [TRACE_BECAME_FOLLOWER] = "follows $t in $e",
+        [TRACE_BECAME_CANDIDATE] = "becomes a candidate in $e",
+        [TRACE_VOTE] = "votes for $t in $e",
+        [TRACE_PROMISE] = "promises $e for $s",
+        [TRACE_ACCEPT] = "accepts $v for $s in $e",
+        [TRACE_PROPOSE] = "proposes $v for $s in $e",
+        [TRACE_APPEND] = "appends $s in $e",
+        [TRACE_TRUNCATE] = "cuts its log from $s on",
+        [TRACE_COMMIT] = "knows that all up to $s is chosen",
+        [TRACE_CHOSEN] = "learns that $v is chosen for $s",
+        [TRACE_DISPLACED] = "gives up $s, and seeks another one for $v",
+        [TRACE_GAP_FILLED] = "fills the gap in $s with a no-op",
+        [TRACE_READ_READY] = "may answer a read once it has applied $s",
+        [TRACE_STEP_DOWN] = "steps down: $n",
+        [TRACE_DROP] = "ignores the $m of $f: $n",
+        [TRACE_WRITE] = "begins to write $s to its disk",
+        [TRACE_DURABLE] = "has its write on disk",
+        [TRACE_START] = "starts, with a log up to $s",
+        [TRACE_END] = "stops its engine at the stop-sign in $s",
+        [TRACE_BEGIN] = "goes on with $g",
+        [TRACE_PULLED] = "gets $s from $f",
+        [TRACE_INSTALL] = "installs a snapshot up to $s",
+    };
+    static const char *const of_raft[TRACE_KINDS] = {
+        [TRACE_BECAME_FOLLOWER] = "is a follower of $t in $e",
+        [TRACE_APPEND] = "appends $s to its log",
+        [TRACE_TRUNCATE] = "deletes $s and all that follow it",
+        [TRACE_COMMIT] = "advances its commitIndex to $i",
+    };
+    bool raft = e->engine == ENGINE_RAFT;
+    if (e->kind == TRACE_MARK) {
+        return e->index < MARKS ? marks[e->index] : NULL;
+    } else if (e->kind == TRACE_BECAME_FOLLOWER && e->to == 0) {
+        return "is a follower in $e, and knows no leader";
+    } else if (e->kind == TRACE_BECAME_CANDIDATE && !raft) {
+        return "stands for election";
+    } else if (e->kind == TRACE_BECAME_CANDIDATE && e->note != NULL && e->note[0] == 'p') {
+        return "asks whether it could win $e";
+    } else if (e->kind == TRACE_PROMISE && own_engine_kin(e->engine) == ENGINE_MULTIPAXOS) {
+        return "promises $e for all slots from $s on";
+    } else if (e->kind == TRACE_WRITE && e->index == 0) {
+        return raft ? "begins to write its term and vote to its disk"
+                    : "begins to write a ballot to its disk";
+    } else if (e->kind == TRACE_START && e->index == 0) {
+        return "starts with an empty log";
+    } else if (raft && e->kind < TRACE_KINDS && of_raft[e->kind] != NULL) {
+        return of_raft[e->kind];
+    }
+    return e->kind < TRACE_KINDS ? usual[e->kind] : NULL;
+}
+
+static int fill(const struct trace_event *e, char letter, const char *value, char *out, size_t size)
+{
+    char epoch[PLAY_EPOCH_SIZE];
+    switch (letter) {
+    case 'e':
+        play_epoch_text(e->engine, e->epoch, epoch);
+        return snprintf(out, size, "%s %s", e->engine == ENGINE_RAFT ? "term" : "ballot",
+                        epoch[0] == '\0' ? "0" : epoch);
+    case 's':
+        return e->last > e->index
+                   ? snprintf(out, size, "%s %" PRIu64 " to %" PRIu64,
+                              e->engine == ENGINE_RAFT ? "entries" : "slots", e->index, e->last)
+                   : snprintf(out, size, "%s %" PRIu64, play_slot_noun(e->engine), e->index);
+    case 'i':
+        return snprintf(out, size, "%" PRIu64, e->index);
+    case 'f':
+    case 't':
+        return snprintf(out, size, "node %u", letter == 'f' ? e->from : e->to);
+    case 'v':
+        return snprintf(out, size, "%s", value == NULL || value[0] == '\0' ? "a value" : value);
+    case 'm':
+        return snprintf(out, size, "%s", play_message_name(e->message));
+    case 'g':
+        return snprintf(out, size, "%s", engine_name(engine_by_id(e->engine)));
+    default:
+        return snprintf(out, size, "%s", e->note == NULL ? "" : e->note);
+    }
+}
+
+void play_event_text(const struct trace_event *e, const char *value, char text[PLAY_TEXT_SIZE])
+{
+    enum { PART_SIZE = 64 };
+    const char *rest = sentence(e);
+    text[0] = '\0';
+    if (rest == NULL) {
+        return;
+    }
+    size_t size = (size_t) snprintf(text, PLAY_TEXT_SIZE, "Node %u ", e->node);
+    for (; *rest != '\0' && size + PART_SIZE + 2 < PLAY_TEXT_SIZE; rest++) {
+        if (*rest == '$') {
+            (void) fill(e, *++rest, value, text + size, PART_SIZE); /* a longer part is cut */
+            size += strlen(text + size);
+        } else {
+            text[size++] = *rest;
+        }
+    }
+    memcpy(text + size, ".", 2);
+}
+
+struct play_span play_span_of(const struct message *m)
+{
+    switch (m->type) {
+    case MSG_RAFT_APPEND_REPLY:
+        return (struct play_span){m->reject ? 0 : m->last, m->reject ? 0 : m->last};
+    case MSG_PAXOS_PREPARE:
+    case MSG_PAXOS_PROMISE:
+        return (struct play_span){m->pos.index, own_engine_kin(m->engine) == ENGINE_PAXOS
+                                                    ? m->last
+                                                    : m->pos.index};
+    case MSG_PAXOS_ACCEPTED:
+    case MSG_PAXOS_CHOSEN:
+        if (m->entries_count == 0) {
+            return (struct play_span){m->pos.index, m->last};
+        }
+        break;
+    default:
+        break;
+    }
+    return m->entries_count == 0
+               ? (struct play_span){0, 0}
+               : (struct play_span){m->entries[0].index, m->entries[m->entries_count - 1].index};
+}
+
+/* Appends the arguments of a Raft message in brackets, under their names in the paper's figure 2.
+ * Other messages get nothing. */
+static void add_raft_arguments(const struct message *m, struct buf *b)
+{
+    uint64_t term = epoch_local(m->epoch);
+    uint64_t log_term = epoch_local(m->pos.epoch);
+    switch (m->type) {
+    case MSG_RAFT_PREVOTE:
+    case MSG_RAFT_VOTE:
+        ERR_IGNORE(
+            buf_printf(b, " (term %" PRIu64 ", lastLogIndex %" PRIu64 ", lastLogTerm %" PRIu64 ")",
+                       term, m->pos.index, log_term));
+        break;
+    case MSG_RAFT_PREVOTE_REPLY:
+    case MSG_RAFT_VOTE_REPLY:
+        ERR_IGNORE(buf_printf(b, " (term %" PRIu64 ")%s", term, m->reject ? "" : ": yes"));
+        break;
+    case MSG_RAFT_APPEND:
+        ERR_IGNORE(buf_printf(b, " (prevLogIndex %" PRIu64 ", prevLogTerm %" PRIu64 ")",
+                              m->pos.index, log_term));
+        break;
+    case MSG_RAFT_APPEND_REPLY:
+        if (!m->reject) {
+            ERR_IGNORE(buf_printf(b, ": success up to %" PRIu64, m->last));
+        }
+        break;
+    default:
+        break;
+    }
+}
+
+void play_message_text(const struct message *m, struct play_labels labels,
+                       char words[PLAY_TEXT_SIZE])
+{
+    const struct play_span span = play_span_of(m);
+    bool ballot = m->type >= MSG_PAXOS_PREPARE && m->type <= MSG_PAXOS_NACK;
+    char part[PLAY_LABEL_SIZE];
+    struct buf b;
+    buf_init(&b, PLAY_TEXT_SIZE - 1); /* what does not fit is left out */
+    ERR_IGNORE(buf_printf(&b, "%s", play_message_name(m->type)));
+    if (span.first != 0 && m->type != MSG_RAFT_APPEND_REPLY) {
+        ERR_IGNORE(buf_printf(&b, " %" PRIu64, span.first));
+    }
+    if (span.first != 0 && span.last > span.first) {
+        ERR_IGNORE(buf_printf(&b, "..%" PRIu64, span.last));
+    } else if (own_engine_kin(m->engine) == ENGINE_MULTIPAXOS && m->type <= MSG_PAXOS_PROMISE) {
+        ERR_IGNORE(buf_printf(&b, ".."));
+    }
+    add_raft_arguments(m, &b);
+    if (ballot) {
+        play_epoch_text(m->engine, m->epoch, part);
+        ERR_IGNORE(buf_printf(&b, " (ballot %s)", part[0] == '\0' ? "0" : part));
+    }
+    for (uint32_t i = 0; i < m->entries_count && i <= PLAY_VALUES_SHOWN && m->type != MSG_STOP_SIGN;
+         i++) {
+        labels.of(labels.ctx, m->entries[i].value, part);
+        ERR_IGNORE(
+            buf_printf(&b, "%s %s", i == 0 ? ":" : ",", i < PLAY_VALUES_SHOWN ? part : "..."));
+    }
+    (void) snprintf(words, PLAY_TEXT_SIZE, "%.*s%s", (int) b.size, (const char *) b.data,
+                    m->reject ? ": no" : "");
+    buf_release(&b);
+}
+
+void play_travel_text(const struct trace_event *e, const char *words, char text[PLAY_TEXT_SIZE])
+{
+    const char *verb = e->kind == TRACE_SEND      ? "sends"
+                       : e->kind == TRACE_RECEIVE ? "gets"
+                                                  : "never gets";
+    bool lost = e->kind == TRACE_DROP;
+    (void) snprintf(text, PLAY_TEXT_SIZE, "Node %u %s \"%.130s\" %s node %u%s%s.", e->node, verb,
+                    words, e->kind == TRACE_SEND ? "to" : "from",
+                    e->kind == TRACE_SEND ? e->to : e->from, lost ? ": " : "", lost ? e->note : "");
+}

@@ -1,0 +1,39 @@
+/*
+ * real_call.h - calls of a run's clients to real nodes, by the client library (kv/client).
+ *
+ * Each client has a connection to each node. With the chance `retry` a call that is not bound to
+ * its node goes by a client of the library that repeats it at other nodes, under the name of its
+ * session; else it is sent once. Loop thread only.
+ */
+#ifndef SYNOD_LAB_REAL_REAL_CALL_H
+#define SYNOD_LAB_REAL_REAL_CALL_H
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "lab/run/run.h"
+#include "net/tls/tls_channel.h"
+
+struct uv_loop_s;
+struct real_calls;
+
+struct real_calls_options {
+    const struct scenario *scenario;
+    const char *const *endpoints; /* "host:port" by node - 1; copied */
+    struct tls_files tls;
+    void (*on_answer)(void *ctx, uint32_t client, const struct run_answer *answer);
+    void *ctx;
+};
+
+/* Errors: ERR_INVALID (an endpoint), with a line. */
+MUST_USE int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *options,
+                            struct real_calls **ret_calls, struct buf *error);
+/* on_answer comes once, from the loop. */
+void real_calls_begin(struct real_calls *calls, const struct run_call *call);
+/* on_answer does not come any more. */
+void real_calls_cancel(struct real_calls *calls, uint32_t client);
+void real_calls_close(struct real_calls *calls); /* later turns of the loop close what is open */
+
+/* What a ConfigurationResponse says, without the members. */
+struct run_configuration real_calls_configuration(const struct ProtobufCMessage *response);
+
+#endif

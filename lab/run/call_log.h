@@ -1,0 +1,76 @@
+/*
+ * call_log.h - every call that the clients of a run made, with its times and its outcome.
+ *
+ * An operation is what a client wants done, and the history (check/history.h) has one line for it.
+ * A call is one request to one node. An operation takes several calls if the client tries again,
+ * and the client sleeps between them. Latency is measured on calls, so that it does not include
+ * these retries. The log leaves out the reads at the end of a run, and the puts that a client
+ * repeats only to test its session.
+ */
+#ifndef SYNOD_LAB_RUN_CALL_LOG_H
+#define SYNOD_LAB_RUN_CALL_LOG_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "lab/scenario/scenario.h"
+
+enum call_outcome {
+    CALL_OPEN,      /* the run ended first */
+    CALL_ANSWERED,  /* the node did what it was asked */
+    CALL_CONFLICT,  /* a compare-and-swap found another value, which is an answer, too */
+    CALL_REFUSED,   /* the node answered with an error, or was down */
+    CALL_TIMED_OUT, /* no answer came before the deadline */
+    CALL_ABANDONED, /* the client left early on purpose, which says nothing about the cluster */
+};
+
+struct logged_call {
+    uint64_t start_us;
+    uint64_t end_us; /* UINT64_MAX while the call is open */
+    uint32_t client; /* from 0 */
+    uint8_t node;    /* from 1 */
+    uint8_t kind;    /* enum scenario_op_kind */
+    uint8_t outcome; /* enum call_outcome */
+    bool writes;
+    bool retried;   /* another call went on with its operation */
+    bool uncertain; /* its operation is a write that may have been applied without an answer */
+};
+
+/* A zeroed log is empty. */
+struct call_log {
+    struct logged_call *calls; /* in the order of their start */
+    size_t count;
+    size_t capacity;
+    size_t newest[SCENARIO_CLIENTS_MAX]; /* by client: 1 + the index of its last call; 0: none */
+};
+
+void call_log_release(struct call_log *log);
+
+/* Appends a copy of the call, which must not start before the last one. */
+void call_log_add(struct call_log *log, const struct logged_call *call);
+
+/* Returns the last call of a client, which must have made one. It is valid until the next add. */
+struct logged_call *call_log_newest(struct call_log *log, uint32_t client);
+
+static inline bool call_is_answered(const struct logged_call *call)
+{
+    return call->outcome == CALL_ANSWERED || call->outcome == CALL_CONFLICT;
+}
+
+/* Selects the calls that start from from_us to to_us, both included. */
+struct call_filter {
+    uint64_t from_us;
+    uint64_t to_us;
+    uint32_t kinds; /* a bit for each enum scenario_op_kind; 0: all kinds */
+    /* A further condition; may be NULL. */
+    bool (*accepts)(const void *ctx, const struct logged_call *call);
+    const void *ctx;
+};
+
+/* Returns the latencies of the answered calls that the filter selects, in microseconds and in
+ * ascending order, as stats_quantile takes them. The caller frees them. */
+double *call_log_latencies(const struct call_log *log, const struct call_filter *filter,
+                           size_t *ret_count);
+
+#endif

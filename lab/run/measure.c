@@ -1,0 +1,428 @@
+/*
+ * measure.c - see measure.h.
+ */
+#include "lab/run/measure.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "lab/check/loss.h"
+#include "lab/run/downtime.h"
+#include "lab/support/stats.h"
+
+enum {
+    BUCKET_MIN_US = 10000,
+    BUCKETS_WANTED = 160,
+    LATENCY_SUB_BITS = 4, /* 16 buckets for each power of two */
+};
+
+static const struct {
+    const char *word;
+    const char *title;
+    uint8_t unit;
+} NAMES[] = {
+#define X(name, word, title, unit) [MEASURE_##name] = {word, title, MEASURE_UNIT_##unit},
+    MEASURE_MAP(X)
+#undef X
+#define X(name, word)                                                                              \
+    [MEASURE_##name##_P50] = {word "_p50_us", word " latency p50", MEASURE_UNIT_TIME},             \
+    [MEASURE_##name##_P99] = {word "_p99_us", word " latency p99", MEASURE_UNIT_TIME},
+        SCENARIO_OP_MAP(X)
+#undef X
+};
+
+const char *measure_word(uint32_t measure)
+{
+    ASSERT(measure < MEASURES);
+    return NAMES[measure].word;
+}
+
+const char *measure_title(uint32_t measure)
+{
+    ASSERT(measure < MEASURES);
+    return NAMES[measure].title;
+}
+
+enum measure_unit measure_unit(uint32_t measure)
+{
+    ASSERT(measure < MEASURES);
+    return (enum measure_unit) NAMES[measure].unit;
+}
+
+/* Latencies: as HDR histograms, small numbers exactly. */
+
+static uint32_t latency_bucket(uint64_t us)
+{
+    if (us < 1 << LATENCY_SUB_BITS) {
+        return (uint32_t) us;
+    }
+    uint32_t top = 63 - (uint32_t) __builtin_clzll(us);
+    uint32_t shift = top - LATENCY_SUB_BITS;
+    uint64_t bucket =
+        ((uint64_t) (shift + 1) << LATENCY_SUB_BITS) + ((us >> shift) - (1 << LATENCY_SUB_BITS));
+    return (uint32_t) u64_min(bucket, MEASURED_LATENCIES - 1);
+}
+
+double measured_latency_us(uint32_t bucket)
+{
+    uint32_t group = bucket >> LATENCY_SUB_BITS;
+    uint32_t part = bucket & ((1 << LATENCY_SUB_BITS) - 1);
+    if (group == 0) {
+        return part;
+    }
+    return ldexp((double) ((1u << LATENCY_SUB_BITS) + part), (int) group - 1);
+}
+
+/* What the clients saw. */
+
+static void count_call(const struct logged_call *call, double *values)
+{
+    values[MEASURE_CONFLICTS] += call->outcome == CALL_CONFLICT;
+    values[MEASURE_UNANSWERED] += call->outcome == CALL_REFUSED || call->outcome == CALL_TIMED_OUT;
+    if (call->retried || call->outcome == CALL_ABANDONED) {
+        return;
+    }
+    bool unknown = call->uncertain || call->outcome == CALL_OPEN;
+    values[call_is_answered(call) ? MEASURE_OK : unknown ? MEASURE_UNKNOWN : MEASURE_FAILED]++;
+}
+
+static void count_calls(const struct record *r, struct measured *m)
+{
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        if (call->start_us >= r->warm_up_us && call->start_us <= record_end_us(r)) {
+            count_call(call, m->values);
+        }
+    }
+}
+
+/* When the first write that started at from_us or later was answered; UINT64_MAX: none was. */
+static uint64_t first_answer_us(const struct record *r, uint64_t from_us)
+{
+    uint64_t first_us = UINT64_MAX;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        if (call->writes && call_is_answered(call) && call->start_us >= from_us &&
+            call->start_us <= r->scenario->length_us) {
+            first_us = u64_min(first_us, call->end_us);
+        }
+    }
+    return first_us;
+}
+
+static void find_latencies(const struct record *r, struct measured *m)
+{
+    struct call_filter filter = {.from_us = r->warm_up_us, .to_us = record_end_us(r)};
+    size_t count;
+    double *sorted = call_log_latencies(&r->calls, &filter, &count);
+    m->values[MEASURE_LATENCY_P50] = stats_quantile(sorted, count, 0.5);
+    m->values[MEASURE_LATENCY_P99] = stats_quantile(sorted, count, 0.99);
+    m->values[MEASURE_LATENCY_MAX] = stats_quantile(sorted, count, 1);
+    for (size_t i = 0; i < count; i++) {
+        m->latencies[latency_bucket((uint64_t) sorted[i])]++;
+    }
+    free(sorted);
+    for (uint32_t kind = 0; kind < SCENARIO_OPS; kind++) {
+        filter.kinds = 1u << kind;
+        sorted = call_log_latencies(&r->calls, &filter, &count);
+        m->values[MEASURE_BY_KIND + 2 * kind] = stats_quantile(sorted, count, 0.5);
+        m->values[MEASURE_BY_KIND + 2 * kind + 1] = stats_quantile(sorted, count, 0.99);
+        free(sorted);
+    }
+}
+
+static int compare_u64(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *) a;
+    const uint64_t y = *(const uint64_t *) b;
+    return (x > y) - (x < y);
+}
+
+/* The course of the run, for charts. It includes the warm-up. */
+static void fill_buckets(const struct record *r, struct measured *m)
+{
+    uint64_t *bucketed = xcalloc(r->calls.count + 1, sizeof *bucketed); /* bucket << 32 | latency */
+    size_t count = 0;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        uint64_t bucket = call->end_us / m->bucket_us;
+        if (call_is_answered(call) && !call->retried && bucket < m->buckets) {
+            m->ok[bucket]++;
+            bucketed[count++] = bucket << 32 | u64_min(call->end_us - call->start_us, UINT32_MAX);
+        }
+    }
+    qsort(bucketed, count, sizeof *bucketed, compare_u64);
+    const uint64_t *at = bucketed;
+    for (uint32_t i = 0; i < m->buckets; at += m->ok[i++]) {
+        m->spreads[i] = (struct measured_spread){NAN, NAN, NAN};
+        if (m->ok[i] > 0) {
+            m->spreads[i].min_us = (float) (uint32_t) at[0];
+            m->spreads[i].median_us = (float) (uint32_t) at[m->ok[i] / 2];
+            m->spreads[i].max_us = (float) (uint32_t) at[m->ok[i] - 1];
+        }
+    }
+    free(bucketed);
+}
+
+static void note_gap(const struct record *r, struct measured *m, const struct gap *gap)
+{
+    uint64_t gap_us = gap->to_us - gap->from_us;
+    m->values[MEASURE_GAP] = fmax(m->values[MEASURE_GAP], (double) gap_us);
+    m->values[MEASURE_DOWN] += (double) gap->down_us;
+    m->values[MEASURE_WINDOWS] += gap->down_us > 0;
+    for (uint32_t i = 1; i < m->configurations_count; i++) {
+        uint64_t at_us = m->configurations[i].at_us;
+        if (gap->to_us >= at_us && gap->from_us <= at_us + r->scenario->options[OPTION_ELECTION]) {
+            m->configurations[i].pause_us = u64_max(m->configurations[i].pause_us, gap_us);
+        }
+    }
+}
+
+static void find_gaps(const struct record *r, struct measured *m)
+{
+    size_t count;
+    struct gap *gaps = downtime_gaps(r, &count);
+    for (size_t i = 0; i < count; i++) {
+        note_gap(r, m, &gaps[i]);
+    }
+    free(gaps);
+}
+
+/* What the trace shows. */
+
+/* At any time of the run. */
+static bool leads(const struct record *r)
+{
+    return engine_has_leader(r->scenario->engine) || r->result.length_counts[COUNT_LEADERS] > 0;
+}
+
+static void find_configurations(const struct record *r, struct measured *m)
+{
+    uint32_t newest = 0;
+    m->configurations[0].at_us = r->scenario->answers_us;
+    m->configurations[m->configurations_count++].engine = engine_number(r->scenario->engine);
+    for (size_t i = 0; i < r->events_count; i++) {
+        const struct trace_event *e = &r->events[i];
+        if (e->configuration > newest && m->configurations_count < MEASURED_CONFIGURATIONS) {
+            newest = e->configuration;
+            m->configurations[m->configurations_count].at_us = e->time_us;
+            m->configurations[m->configurations_count++].engine = e->engine;
+        }
+    }
+}
+
+static void note_fault(struct measured *m, const struct trace_event *e, uint64_t from_us)
+{
+    if (e->note == NULL) {
+        return;
+    }
+    if (m->fault_us == UINT64_MAX && e->time_us >= from_us && scenario_note_harms(e->note)) {
+        m->fault_us = e->time_us;
+    }
+    if (m->faults_count < MEASURED_FAULTS) {
+        m->faults[m->faults_count].at_us = e->time_us;
+        m->faults[m->faults_count].note = e->note;
+        m->faults[m->faults_count].node = e->node;
+        m->faults_count++;
+    }
+}
+
+/* What is broken before anything worked sets the stage, and is not what is measured. */
+static void find_faults(const struct record *r, struct measured *m)
+{
+    uint64_t from_us = first_answer_us(r, 0);
+    m->fault_us = UINT64_MAX;
+    for (size_t i = 0; i < r->events_count; i++) {
+        if (r->events[i].kind == TRACE_FAULT && r->events[i].time_us <= r->scenario->length_us) {
+            note_fault(m, &r->events[i], from_us);
+        }
+    }
+}
+
+static void first(double *value, const struct measured *m, uint64_t at_us)
+{
+    if (isnan(*value) && at_us >= m->fault_us) {
+        *value = (double) (at_us - m->fault_us);
+    }
+}
+
+/* As trigger.h has it: a pre-vote and the election that follows it are one. */
+struct standing {
+    bool stands;
+    uint64_t epoch;
+};
+
+static bool begins_to_stand(struct standing *s, const struct trace_event *e)
+{
+    bool same = s->stands && s->epoch == e->epoch;
+    bool stands = e->kind == TRACE_BECAME_CANDIDATE;
+    if (stands) {
+        *s = (struct standing){.stands = true, .epoch = e->epoch};
+    } else if (e->kind == TRACE_BECAME_LEADER || e->kind == TRACE_BECAME_FOLLOWER ||
+               e->kind == TRACE_STEP_DOWN || e->kind == TRACE_STOP || e->kind == TRACE_START) {
+        s->stands = false;
+    }
+    return stands && !same;
+}
+
+static void find_elections(const struct record *r, struct measured *m)
+{
+    uint64_t epoch = 0; /* highest that had a leader */
+    struct standing standing[SCENARIO_NODES_MAX + 1] = {0};
+    double *values = m->values;
+    values[MEASURE_CAMPAIGNS] = 0;
+    values[MEASURE_LEADERS] = 0;
+    for (size_t i = 0; i < r->events_count; i++) {
+        const struct trace_event *e = &r->events[i];
+        bool measured = e->time_us >= r->warm_up_us;
+        if (e->node <= SCENARIO_NODES_MAX && begins_to_stand(&standing[e->node], e)) {
+            values[MEASURE_CAMPAIGNS] += measured;
+        }
+        if (e->kind == TRACE_BECAME_CANDIDATE || e->kind == TRACE_STEP_DOWN) {
+            first(&values[MEASURE_DETECT], m, e->time_us);
+        } else if (e->kind == TRACE_BECAME_LEADER && e->epoch > epoch) {
+            values[MEASURE_LEADERS] += measured && epoch != 0; /* the first one is no change */
+            epoch = e->epoch;
+            first(&values[MEASURE_ELECT], m, e->time_us);
+        }
+    }
+}
+
+/* Costs. */
+
+static double share(uint64_t total, double of)
+{
+    return of > 0 ? (double) total / of : NAN;
+}
+
+static uint64_t counted(const struct record *r, enum run_counter counter)
+{
+    return r->result.length_counts[counter] - r->result.warm_counts[counter];
+}
+
+static void find_costs(const struct record *r, struct measured *m)
+{
+    double ok = m->values[MEASURE_OK];
+    double commits = (double) (r->commits - r->warm_commits);
+    uint64_t cpu_us = r->result.cpu_leader_us - r->result.warm_cpu_leader_us;
+    m->values[MEASURE_ROUNDS] = share(r->rounds, commits);
+    m->values[MEASURE_SYNCS] = share(counted(r, COUNT_LOG_SYNCS), commits);
+    m->values[MEASURE_MESSAGES] = share(r->messages, ok);
+    m->values[MEASURE_BYTES] = share(counted(r, COUNT_BYTES), ok);
+    m->values[MEASURE_CPU_LEADER] = r->real && leads(r) ? share(cpu_us, ok) : NAN;
+}
+
+/* The run in some 160 stretches of 10, 20, 50, 100 ms ... */
+static uint64_t bucket_us_of(uint64_t length_us)
+{
+    static const uint64_t steps[] = {1, 2, 5};
+    uint64_t unit = BUCKET_MIN_US;
+    for (;;) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(steps); i++) {
+            if (length_us / (unit * steps[i]) <= BUCKETS_WANTED) {
+                return unit * steps[i];
+            }
+        }
+        unit *= 10;
+    }
+}
+
+/* Without the reads of the end, which a run that turned red before has not, none is not known. */
+static double known(const struct record *r, uint64_t count)
+{
+    return count == 0 && record_end_us(r) < r->scenario->length_us ? NAN : (double) count;
+}
+
+/* What did not happen. */
+
+static bool was_noted(const struct record *r, const char *note)
+{
+    for (size_t i = 0; i < r->events_count; i++) {
+        const struct trace_event *e = &r->events[i];
+        if (e->kind == TRACE_FAULT && e->note != NULL && strcmp(e->note, note) == 0 &&
+            (e->time_us < r->scenario->length_us || r->scenario->mode == SCENARIO_LIVENESS)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool happened(const struct record *r, const struct scenario_step *step)
+{
+    const uint64_t *counts = r->result.counts;
+    if (!scenario_step_harms(step->kind)) {
+        return true;
+    }
+    if (step->kind == STEP_DISK_EIO || step->kind == STEP_DISK_ENOSPC) {
+        return counts[COUNT_EIO_WRITES] + counts[COUNT_EIO_SYNCS] + counts[COUNT_ENOSPC] > 0;
+    }
+    return was_noted(r, scenario_step_note(step->kind));
+}
+
+static void note_missing(struct measured *m, struct bytes text)
+{
+    if (m->missing++ == 0) {
+        (void) snprintf(m->missing_step, sizeof m->missing_step, "%.*s", (int) text.size,
+                        (const char *) text.data);
+    }
+}
+
+static void find_missing(const struct record *r, struct measured *m)
+{
+    if (m->values[MEASURE_OK] == 0) {
+        note_missing(m, bytes_str("an answered operation"));
+    }
+    for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
+        struct buf text;
+        if (!happened(r, &r->scenario->steps[i])) {
+            buf_init(&text, sizeof m->missing_step - 1);
+            scenario_print_step(&r->scenario->steps[i], &text); /* cut when it is full */
+            note_missing(m, buf_bytes(&text));
+            buf_release(&text);
+        }
+    }
+}
+
+void measure_record(const struct record *r, struct measured *m)
+{
+    memset(m, 0, sizeof *m);
+    m->skipped = r->skipped;
+    m->red = r->result.red;
+    m->is_void = run_is_void(&r->result);
+    m->undecided = r->result.counts[COUNT_UNDECIDED] > 0;
+    m->seed = r->scenario->seed;
+    (void) snprintf(m->property, sizeof m->property, "%s", r->result.property);
+    (void) snprintf(m->text, sizeof m->text, "%s", m->is_void ? r->result.unmet : r->result.text);
+    m->bucket_us = bucket_us_of(r->scenario->length_us);
+    m->buckets = (uint32_t) (record_end_us(r) / m->bucket_us);
+    m->values[MEASURE_DETECT] = NAN;
+    m->values[MEASURE_ELECT] = NAN;
+    find_faults(r, m);
+    count_calls(r, m);
+    find_latencies(r, m);
+    fill_buckets(r, m);
+    find_configurations(r, m);
+    find_gaps(r, m);
+    uint64_t commit_us = first_answer_us(r, m->fault_us);
+    m->values[MEASURE_FIRST_COMMIT] =
+        commit_us == UINT64_MAX ? NAN : (double) (commit_us - m->fault_us);
+    m->values[MEASURE_LEADERS] = NAN;
+    m->values[MEASURE_CAMPAIGNS] = NAN;
+    if (leads(r)) {
+        find_elections(r, m);
+    }
+    m->values[MEASURE_THROUGHPUT] = share((uint64_t) m->values[MEASURE_OK] * 1000000,
+                                          (double) record_end_us(r) - (double) r->warm_up_us);
+    m->values[MEASURE_LOST] = known(r, loss_lost(r->history));
+    m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
+    find_costs(r, m);
+    measure_sites(r, m->sites);
+    if (!r->result.red && !r->skipped && !m->is_void) {
+        find_missing(r, m);
+    }
+    m->done = true;
+}

@@ -1,0 +1,138 @@
+/*
+ * measure.h - the numbers of one run, taken from its record alone.
+ *
+ * Measurement begins after the warm-up (scenario_warm_up_us) and ends with the faults. A call
+ * counts if it starts in that time, and an operation counts with its last call (call_log.h).
+ *
+ * The fault is the first event of kind FAULT that does harm (scenario_note_harms) once a write was
+ * answered: what is cut before that only sets the stage. What does not apply (no fault, no election
+ * after it) is NAN.
+ * A run that turns red before its faults are over is measured until then; what it lost is NAN, as
+ * nothing was read back, unless some of it shows.
+ *
+ *     ok            operations whose last call was answered, also by a lost compare-and-swap. One
+ *                   that its client abandoned on purpose is neither ok, failed nor unknown
+ *     unanswered    calls that were refused or timed out; no latency includes them
+ *     latency       of single answered calls
+ *     detect        fault to the first sign that a node noticed: candidate, step-down
+ *     elect         fault to the first leader of a higher epoch than the one at the fault
+ *     first_commit  fault to the first answered write that was called after it
+ *     campaigns     nodes that began to stand for election, or did again in a higher epoch; a
+ *                   pre-vote and the election that follows it are one
+ *     gap           longest time without an answered write, whatever the reason
+ *     down          sum of the gaps in which writes were overdue (downtime.h)
+ *     windows       the number of these gaps
+ *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
+ *                   missing from the last read of their list; values of registers that a last read
+ *                   does not reflect although nothing was written since
+ *     duplicated    list elements that are there twice (K2)
+ */
+#ifndef SYNOD_LAB_RUN_MEASURE_H
+#define SYNOD_LAB_RUN_MEASURE_H
+
+#include "lab/run/measure_site.h"
+#include "lab/run/record.h"
+
+/* X(name, word, title, unit): unit COUNT, TIME (microseconds), RATE (a second). A commit is a slot
+ * of the log that was chosen; an op is an answered read or write. Durable writes are those of the
+ * logs of all nodes together. */
+#define MEASURE_MAP(X)                                                                             \
+    X(OK, "ok", "operations ok", COUNT)                                                            \
+    X(FAILED, "failed", "failed", COUNT)                                                           \
+    X(UNKNOWN, "unknown", "unknown", COUNT)                                                        \
+    X(LOST, "lost", "lost", COUNT)                                                                 \
+    X(DUPLICATED, "duplicated", "duplicated", COUNT)                                               \
+    X(DETECT, "detect_us", "time to detect", TIME)                                                 \
+    X(ELECT, "elect_us", "time to elect", TIME)                                                    \
+    X(FIRST_COMMIT, "first_commit_us", "time to first commit", TIME)                               \
+    X(DOWN, "down_us", "down-time", TIME)                                                          \
+    X(GAP, "gap_us", "longest gap", TIME)                                                          \
+    X(WINDOWS, "windows", "down-time windows", COUNT)                                              \
+    X(LEADERS, "leaders", "leader changes", COUNT)                                                 \
+    X(CAMPAIGNS, "campaigns", "campaigns", COUNT)                                                  \
+    X(THROUGHPUT, "throughput", "throughput", RATE)                                                \
+    X(LATENCY_P50, "p50_us", "latency p50", TIME)                                                  \
+    X(LATENCY_P99, "p99_us", "latency p99", TIME)                                                  \
+    X(LATENCY_MAX, "max_us", "latency max", TIME)                                                  \
+    X(ROUNDS, "rounds_per_commit", "round trips / commit", COUNT)                                  \
+    X(MESSAGES, "messages_per_op", "messages / op", COUNT)                                         \
+    X(BYTES, "bytes_per_op", "bytes / op", COUNT)                                                  \
+    X(SYNCS, "syncs_per_commit", "durable writes / commit", COUNT)                                 \
+    X(CPU_LEADER, "cpu_leader_us_per_op", "leader CPU / op", TIME)                                 \
+    X(UNANSWERED, "unanswered_calls", "calls without an answer", COUNT)                            \
+    X(CONFLICTS, "cas_conflicts", "compare-and-swap conflicts", COUNT)
+
+enum measure {
+#define X(name, word, title, unit) MEASURE_##name,
+    MEASURE_MAP(X)
+#undef X
+    /* The latency of each kind of call: MEASURE_PUT_P50, MEASURE_PUT_P99, MEASURE_GET_P50 ... */
+#define X(name, word) MEASURE_##name##_P50, MEASURE_##name##_P99,
+    SCENARIO_OP_MAP(X)
+#undef X
+        MEASURES,
+    MEASURE_BY_KIND = MEASURES - 2 * SCENARIO_OPS, /* the first of these latencies */
+};
+
+enum measure_unit { MEASURE_UNIT_COUNT, MEASURE_UNIT_TIME, MEASURE_UNIT_RATE };
+
+const char *measure_word(uint32_t measure);
+const char *measure_title(uint32_t measure);
+enum measure_unit measure_unit(uint32_t measure);
+
+enum {
+    MEASURED_BUCKETS = 600,   /* of the run, from its start */
+    MEASURED_LATENCIES = 480, /* logarithmic, see measured_latency_us */
+    MEASURED_FAULTS = 64,
+    MEASURED_CONFIGURATIONS = 8,
+};
+
+/* Latencies of the calls that were answered in a bucket; NAN: none was. */
+struct measured_spread {
+    float min_us, median_us, max_us;
+};
+
+/* Plain data: may lie in memory that processes share. */
+struct measured {
+    bool done; /* false: the run died before it was measured */
+    bool skipped;
+    bool red;
+    bool undecided;
+    bool is_void; /* it missed a `require` line, which `text` names; its numbers do not count */
+    /* What should have happened in the run and did not: steps that do harm and were never carried
+     * out (a condition that never became true, a leader that was not there), a disk that was set
+     * to fail and never used, clients none of which was answered. Such a run proves less than its
+     * script says. Nothing is asked of a run that was skipped or ended red. */
+    uint32_t missing;
+    char missing_step[96]; /* the first one */
+    char property[SCENARIO_PROPERTY_MAX];
+    char text[768];
+    uint64_t seed;
+    double values[MEASURES]; /* NAN: does not apply */
+    double sites[SITE_VALUES];
+    uint64_t bucket_us;
+    uint32_t buckets;              /* used */
+    uint32_t ok[MEASURED_BUCKETS]; /* operations ok in each, also in the warm-up */
+    struct measured_spread spreads[MEASURED_BUCKETS];
+    struct {
+        uint64_t at_us;    /* when the first node began it; of number 0: when the clients began */
+        uint64_t pause_us; /* the longest gap that touches the election time-out from then on */
+        uint8_t engine;
+    } configurations[MEASURED_CONFIGURATIONS]; /* the first ones */
+    uint32_t configurations_count;
+    uint64_t fault_us; /* UINT64_MAX: none */
+    struct {
+        uint64_t at_us;
+        const char *note; /* static */
+        uint32_t node;
+    } faults[MEASURED_FAULTS];
+    uint32_t faults_count;
+    uint32_t latencies[MEASURED_LATENCIES]; /* answered calls by latency */
+};
+
+/* The least latency, in us, that is counted in this bucket; the buckets are some 4 % wide. */
+double measured_latency_us(uint32_t bucket);
+
+void measure_record(const struct record *r, struct measured *ret_measured);
+
+#endif

@@ -1,0 +1,281 @@
+/*
+ * run_answer.c - what an answer means, and what goes into the history at the end of an operation.
+ *
+ * At a revision a key has one value, for everybody and for ever; revisions rise. Whether all
+ * answers together make sense is for the linearizability checker at the end.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash/hash.h"
+#include "lab/run/run_internal.h"
+#include "lab/support/ask.h"
+
+enum { KEY_BITS = 24, REVISION_BITS = 36 };
+STATIC_ASSERT(SCENARIO_KEYS_MAX <= 1 << KEY_BITS && KEY_SPACES <= 8,
+              "a key and a revision fit into 63 bits");
+
+/* Does it have the parts that were asked for? */
+static bool is_whole(const struct run_op *op, const struct told *told)
+{
+    switch (op->kind) {
+    case SCENARIO_OP_TXN:
+        return told->succeeded && told->parts == (op->variant == TXN_SWAP ? 4 : 2) &&
+               told->reads == (op->variant == TXN_WRITE ? 0 : 2);
+    case SCENARIO_OP_CAS:
+    case SCENARIO_OP_APPEND:
+        return told->parts == 1 && told->reads == (told->succeeded ? 0 : 1);
+    default:
+        return true;
+    }
+}
+
+/* What was seen. */
+
+/* The number is kept as the pointer, one more of it as 0 is none; a full map compares no more.
+ * False: another one is there. */
+static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *ret_had)
+{
+    void *had = map_get(m, id);
+    if (had == NULL) {
+        ERR_IGNORE(map_put(m, id, (void *) (uintptr_t) (number + 1))); /* full: see above */
+        return true;
+    }
+    *ret_had = (uint64_t) (uintptr_t) had - 1;
+    return *ret_had == number;
+}
+
+/* A value is written once, so whoever sees it sees it at one revision (K2), and what a key holds at
+ * a revision is the same for everybody (K4). */
+static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t value)
+{
+    char text[KEY_SIZE + 1] = "";
+    uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
+    uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
+    uint64_t by_revision = place << REVISION_BITS | (uint64_t) revision;
+    uint64_t had = 0;
+    if (!keep_number(&r->seen, by_value, (uint64_t) revision, &had)) {
+        ERR_IGNORE((int) run_key_text(text, key).size);
+        run_fail(r, "K2",
+                 "key %s has value %" PRIu64 " at revision %" PRId64 " and had it at %" PRIu64,
+                 text, value, revision, had);
+    }
+    if (!keep_number(&r->seen, by_revision, value, &had)) {
+        ERR_IGNORE((int) run_key_text(text, key).size);
+        run_fail(r, "K4", "key %s at revision %" PRId64 " was %" PRIu64 " and is %" PRIu64, text,
+                 revision, had, value);
+    }
+    run_ledger_wrote(r, key, revision, DEED_PUT);
+}
+
+void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
+{
+    if (key.space == KEY_USER) {
+        return; /* their values are all the same */
+    }
+    uint64_t number =
+        key.space == KEY_LIST ? hash64_bytes(1, value) | 1 : run_value_number(r, key, value);
+    if (number == 0) {
+        run_fail(r, "P2", "revision %" PRId64 " has a value that nobody wrote", revision);
+    }
+    seen(r, key, revision, number);
+}
+
+/* Keeps what a client saw of a list. Lists are compared as text by the checker. */
+static void saw_list(struct run *r, struct run_client *c, struct run_key key,
+                     const struct told_key *told)
+{
+    char *text = xmalloc(told->value.size + 1);
+    if (told->value.size > 0) {
+        memcpy(text, told->value.data, told->value.size);
+    }
+    text[told->value.size] = '\0';
+    free(c->list_text[key.number]);
+    c->list_text[key.number] = text;
+    c->list_mod[key.number] = told->mod;
+    if (told->there) {
+        run_saw(r, key, told->mod, told->value);
+    }
+}
+
+/* A key was read; for the history. */
+static struct history_value saw(struct run *r, struct run_client *c, struct run_key key,
+                                const struct told_key *told)
+{
+    uint64_t value = 0;
+    if (key.space == KEY_LIST) {
+        saw_list(r, c, key, told);
+        return told->there ? history_value(r->history, told->value.data, told->value.size)
+                           : (struct history_value){NULL, 0};
+    }
+    if (told->there) {
+        value = run_value_number(r, key, told->value);
+        if (value == 0) {
+            run_fail(r, "P2", "client %u read what nobody wrote", c->id);
+        }
+        seen(r, key, told->mod, value);
+    }
+    if (key.space == KEY_REGISTER) {
+        c->known[key.number] = value;
+    }
+    return run_value(r, value);
+}
+
+static void wrote(struct run *r, struct run_client *c, int64_t revision)
+{
+    const struct run_op *op = &c->op;
+    char text[LIST_SIZE];
+    if (op->kind == SCENARIO_OP_APPEND) {
+        saw_list(r, c, op->key, &(struct told_key){true, run_list_extended(c, text), revision});
+    } else if (op->kind == SCENARIO_OP_DEL && op->key.space == KEY_LIST) {
+        saw_list(r, c, op->key, &(struct told_key){.there = false});
+    } else if (op->kind == SCENARIO_OP_DEL) {
+        c->known[op->key.number] = 0;
+    } else if (op->kind == SCENARIO_OP_TXN) {
+        seen(r, op->key, revision, op->value);
+        seen(r, run_pair_of(op->key), revision, op->value + 1);
+    } else {
+        seen(r, op->key, revision, op->value);
+        c->known[op->key.number] = op->value;
+    }
+}
+
+/* K7: a node does not go back before what it showed this client in this life. */
+static void check_local(struct run *r, struct run_client *c, int64_t revision)
+{
+    if (c->life != r->nodes[c->node].life) {
+        return; /* which life answered is not known */
+    }
+    if (c->local_node == c->node && c->local_life == c->life && revision < c->local_revision) {
+        run_fail(r, "K7", "node %u showed client %u revision %" PRId64 " after %" PRId64, c->node,
+                 c->id, revision, c->local_revision);
+    }
+    c->local_node = c->node;
+    c->local_life = c->life;
+    c->local_revision = revision;
+}
+
+static void check_order(struct run *r, struct run_client *c, int64_t revision, bool changed)
+{
+    int64_t floor = c->op.floor_revision;
+    if (changed ? revision <= floor : revision < floor) {
+        run_fail(r, changed ? "K4" : "R9",
+                 "client %u was answered by node %u at revision %" PRId64
+                 "; before it asked, %" PRId64 " was known",
+                 c->id, c->node, revision, floor);
+    }
+    r->revisions += changed ? 1 : 0;
+    if (revision > r->revision_floor) {
+        r->revision_floor = revision;
+    }
+}
+
+/* Ends. */
+
+static void answer_txn(struct run *r, struct run_client *c, const struct told *told)
+{
+    if (c->op.variant == TXN_WRITE) {
+        return;
+    }
+    struct history_pair *reads = history_pairs(r->history, 2);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct run_key key = i == 0 ? c->op.key : run_pair_of(c->op.key);
+        reads[i] = (struct history_pair){run_key_number(r, key), saw(r, c, key, &told->keys[i])};
+    }
+    struct history_op *h = history_at(r->history, c->op.number);
+    h->reads = reads;
+    h->reads_count = 2;
+}
+
+/* Returns whether the store was changed. */
+static bool answer_op(struct run *r, struct run_client *c, const struct told *told)
+{
+    const struct run_op *op = &c->op;
+    bool recorded = op->number != NEVER_RECORDED;
+    struct history_op *h = recorded ? history_at(r->history, op->number) : NULL;
+    switch (op->kind) {
+    case SCENARIO_OP_GET:
+        h->value = saw(r, c, op->key, &told->keys[0]);
+        h->ok = h->value.data != NULL;
+        return false;
+    case SCENARIO_OP_CAS:
+    case SCENARIO_OP_APPEND:
+        h->ok = told->succeeded;
+        if (!told->succeeded) {
+            ERR_IGNORE((int) saw(r, c, op->key, &told->keys[0]).size);
+            return false;
+        }
+        break;
+    case SCENARIO_OP_DEL:
+        h->ok = told->deleted > 0;
+        if (h->ok) {
+            run_ledger_wrote(r, op->key, told->revision, DEED_DELETE);
+        }
+        break;
+    case SCENARIO_OP_TXN:
+        answer_txn(r, c, told);
+        if (op->variant == TXN_READ) {
+            return false;
+        }
+        break;
+    case SCENARIO_OP_COMPACT:
+        return false;
+    default:
+        break;
+    }
+    wrote(r, c, told->revision);
+    return op->kind != SCENARIO_OP_DEL || told->deleted > 0;
+}
+
+static void answered_write(struct run *r)
+{
+    uint64_t now = run_now(r);
+    uint64_t before_us = r->write_us != 0 ? r->write_us : scenario_start_us(r->scenario);
+    if (now > before_us && now <= r->length_us) {
+        r->result->gap_us = u64_max(r->result->gap_us, now - before_us);
+    }
+    r->write_us = now;
+    trigger_write(&r->trigger, now);
+    run_wake(r, trigger_due(&r->trigger));
+}
+
+enum op_end run_op_answer(struct run *r, struct run_client *c,
+                          const struct ProtobufCMessage *response, bool current)
+{
+    struct told told;
+    told_of(response, &told);
+    if (!is_whole(&c->op, &told)) {
+        return OP_NO_ANSWER;
+    }
+    if (c->op.kind == SCENARIO_OP_LOCAL) {
+        ERR_IGNORE((int) saw(r, c, c->op.key, &told.keys[0]).size);
+        check_local(r, c, told.revision);
+        run_count(r, COUNT_READS_OK);
+        return OP_DONE;
+    }
+    bool changed = answer_op(r, c, &told);
+    /* What was read without a quorum is left to the checker of histories. */
+    if (current) {
+        check_order(r, c, told.revision, changed);
+    }
+    if (c->op.kind == SCENARIO_OP_APPEND && !changed) {
+        return OP_LOST_A_RACE;
+    }
+    run_count(r, run_op_writes(&c->op) ? COUNT_WRITES_OK : COUNT_READS_OK);
+    if (run_op_writes(&c->op) && c->preloads == 0) {
+        answered_write(r);
+    }
+    run_op_end(r, c, HIST_OK);
+    return OP_DONE;
+}
+
+void run_op_end(struct run *r, struct run_client *c, uint8_t result)
+{
+    if (c->op.number != NEVER_RECORDED) {
+        struct history_op *h = history_at(r->history, c->op.number);
+        h->result = result;
+        h->return_ns = run_tick_ns(r);
+    }
+}

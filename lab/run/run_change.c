@@ -1,0 +1,296 @@
+/*
+ * run_change.c - operators, who change the configuration, and what they may be told (C8).
+ *
+ * An operator does what `synod cluster` does. It reads which configuration runs, and asks to end
+ * that one. Without an answer it repeats its call at the next node, and it never gives up. At last
+ * it asks one more node, which must give the same answer.
+ *
+ * A change of the members begins anew when another one came first, because the cluster makes
+ * changes by itself. After a refusal that time may cure, the operator waits and tries a few times
+ * more.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/version.h"
+#include "lab/run/run_internal.h"
+
+enum {
+    TIMEOUT_ELECTIONS = 4,
+    REPEAT_US = 20000,
+    REFUSALS_MAX = 4,
+};
+
+/* Configurations. */
+
+/* Keeps what was not known yet. False: something else is known. */
+static bool merge(uint64_t *known, uint64_t told)
+{
+    *known = *known == 0 ? told : *known;
+    return told == 0 || *known == told;
+}
+
+/* Traces of processes may come later than answers, so whoever tells first is believed. */
+void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told)
+{
+    ASSERT(told->number <= CONFIGURATION_NUMBER_MAX);
+    if (told->number > r->newest) {
+        size_t size = sizeof *r->configurations;
+        r->configurations = xrealloc(r->configurations, (told->number + 1) * size);
+        memset(&r->configurations[r->newest + 1], 0, (told->number - r->newest) * size);
+        r->newest = told->number;
+    }
+    struct run_configuration *known = &r->configurations[told->number];
+    known->number = told->number;
+    known->engine = known->engine == 0 ? told->engine : known->engine;
+    if (told->listed) {
+        known->listed = true;
+        memcpy(known->members, told->members, sizeof known->members);
+    }
+    if (known->engine != told->engine || !merge(&known->index, told->index) ||
+        !merge(&known->change, told->change)) {
+        run_fail(r, "C8",
+                 "node %u says that configuration %u runs %s behind slot %" PRIu64
+                 " by change %" PRIu64 "; it runs %s behind slot %" PRIu64 " by change %" PRIu64,
+                 node, told->number, engine_name(engine_by_id(told->engine)), told->index,
+                 told->change, engine_name(engine_by_id(known->engine)), known->index,
+                 known->change);
+    }
+}
+
+const struct engine_ops *run_engine(const struct run *r)
+{
+    return engine_by_id(r->configurations[r->newest].engine);
+}
+
+/* Calls. */
+
+static void sleep_us(struct run *r, struct run_operator *o, uint64_t us)
+{
+    o->wake_us = run_now(r) + us;
+    run_wake(r, o->wake_us);
+}
+
+static uint32_t client_of(const struct run *r, const struct run_operator *o)
+{
+    return SCENARIO_CLIENTS_MAX + (uint32_t) (o - r->operators);
+}
+
+static void call(struct run *r, struct run_operator *o)
+{
+    const struct run_call call = {.client = client_of(r, o),
+                                  .node = o->node,
+                                  .bound = true,
+                                  .change = &o->change,
+                                  .newcomer = o->subject,
+                                  .timeout_us = run_elections(r, TIMEOUT_ELECTIONS)};
+    o->waits = true;
+    o->floor = r->told;
+    sleep_us(r, o, call.timeout_us + PATIENCE_US);
+    r->world->ops->call(r->world, &call);
+}
+
+/* When the faults are over, only nodes that heal have to answer. */
+static void ask_next_node(struct run *r, struct run_operator *o)
+{
+    const struct scenario *s = r->scenario;
+    do {
+        o->node = o->node % s->nodes + 1;
+    } while (r->phase > PHASE_FAULTS && s->mode == SCENARIO_LIVENESS && !s->core[o->node]);
+    sleep_us(r, o, REPEAT_US);
+}
+
+bool run_change(struct run *r, uint32_t node, const struct scenario_step *step)
+{
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
+        struct run_operator *o = &r->operators[i];
+        if (o->state == OPERATOR_FREE) {
+            *o = (struct run_operator){.state = OPERATOR_READS,
+                                       .step = *step,
+                                       .subject = node,
+                                       .node = step->b != 0 ? step->b : node};
+            sleep_us(r, o, 0);
+            return true;
+        }
+    }
+    return false;
+}
+
+void run_operators_turn(struct run *r, uint64_t now)
+{
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX && !run_over(r); i++) {
+        struct run_operator *o = &r->operators[i];
+        if (o->state == OPERATOR_FREE || o->wake_us > now) {
+            continue;
+        }
+        if (o->waits) {
+            r->world->ops->cancel(r->world, client_of(r, o));
+            o->waits = false;
+            ask_next_node(r, o);
+        } else if (o->state == OPERATOR_ACTS) {
+            o->state = OPERATOR_CONFIRMS;
+            ask_next_node(r, o);
+            run_member_changed(r, o);
+        } else {
+            call(r, o);
+        }
+    }
+}
+
+uint64_t run_operators_due(const struct run *r)
+{
+    uint64_t due_us = UINT64_MAX;
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
+        if (r->operators[i].state != OPERATOR_FREE) {
+            due_us = u64_min(due_us, r->operators[i].wake_us);
+        }
+    }
+    return due_us;
+}
+
+bool run_operators_idle(const struct run *r)
+{
+    return run_operators_due(r) == UINT64_MAX;
+}
+
+/* Answers. */
+
+static void go_home(struct run *r, struct run_operator *o)
+{
+    o->state = OPERATOR_FREE;
+    run_wake(r, run_now(r)); /* the end of the run may wait for it */
+}
+
+/* For a node that is no member the operator names an id that nobody has. */
+static struct change change_of(const struct run_operator *o, const struct run_configuration *now)
+{
+    static const uint8_t kinds[STEP_KINDS] = {
+        [STEP_ADD] = CHANGE_ADD,         [STEP_REMOVE] = CHANGE_REMOVE,
+        [STEP_RETIRE] = CHANGE_REMOVE,   [STEP_REPLACE] = CHANGE_REPLACE,
+        [STEP_PROMOTE] = CHANGE_PROMOTE, [STEP_RAISE] = CHANGE_FORMAT,
+        [STEP_PRIORITIZE] = CHANGE_UPDATE};
+    struct change change = {.from = now->number,
+                            .kind = kinds[o->step.kind],
+                            .rules = o->step.rules};
+    uint8_t what = o->step.what;
+    uint8_t next = (uint8_t) (now->engine % (SCENARIO_ENGINE_NEXT - 1) + 1);
+    uint32_t member = now->members[o->subject].id;
+    if (change.kind == CHANGE_ENGINE) {
+        change.engine = what == SCENARIO_ENGINE_SAME   ? now->engine
+                        : what == SCENARIO_ENGINE_NEXT ? next
+                                                       : what;
+    } else if (change.kind == CHANGE_FORMAT) {
+        change.format = FORMAT_NEWEST + 1;
+    } else if (change.kind == CHANGE_ADD) {
+        change.attributes.suffrage = what;
+    } else {
+        change.member = member != 0 ? member : NODE_ID_MAX;
+    }
+    if (change.kind == CHANGE_UPDATE) {
+        change.sets_priority = true;
+        change.attributes = (struct member_attributes){.has_priority = true, .priority = what};
+    }
+    return change;
+}
+
+/* False: it is no refusal, or none that this change can get. */
+static bool take_refusal(struct run *r, struct run_operator *o, int err)
+{
+    const struct run_member *m = &r->configurations[o->change.from].members[o->subject];
+    bool passes = err == (o->change.kind == CHANGE_FORMAT ? ERR_MEMBER_OLD : ERR_MEMBER_BEHIND) ||
+                  (err == ERR_ROOM && o->change.rules != RULES_FORCE) ||
+                  ((err == ERR_TOO_MANY_LEARNERS || err == ERR_TOO_FEW_STARTED) &&
+                   o->change.rules == RULES_ETCD);
+    bool stays =
+        m->id == 0 ? err == ERR_MEMBER_UNKNOWN
+        : o->change.kind == CHANGE_ADD
+            ? err == ERR_MEMBER_NAME || err == ERR_MEMBER_ADDRESS || err == ERR_TOO_MANY_MEMBERS
+            : m->suffrage == SUFFRAGE_VOTER && (err == ERR_MEMBER_VOTES || err == ERR_LAST_VOTER);
+    if (o->state != OPERATOR_CHANGES || o->change.kind == CHANGE_ENGINE || !(passes || stays)) {
+        return false;
+    }
+    run_count(r, COUNT_REFUSED);
+    if (passes && ++o->refusals < REFUSALS_MAX && r->phase == PHASE_FAULTS) {
+        sleep_us(r, o, run_elections(r, 1));
+    } else {
+        go_home(r, o);
+    }
+    return true;
+}
+
+static void take_read(struct run *r, struct run_operator *o, const struct run_configuration *told)
+{
+    run_configuration(r, o->node, told);
+    if (told->number < o->floor) {
+        run_fail(r, "R9", "node %u says that configuration %u runs; before the call, %u was known",
+                 o->node, told->number, o->floor);
+    }
+    o->change = change_of(o, &r->configurations[told->number]);
+    o->change.id = ++r->changes;
+    o->state = OPERATOR_CHANGES;
+    sleep_us(r, o, 0);
+}
+
+static void take_outcome(struct run *r, struct run_operator *o, const struct run_answer *answer)
+{
+    struct run_configuration told = answer->configuration;
+    bool won = answer->err == OK;
+    told.change = won ? o->change.id : 0;
+    run_configuration(r, o->node, &told);
+    const char *wrong =
+        told.number != o->change.from + 1 ? "that is not the next number"
+        : won && o->change.engine != 0 && told.engine != o->change.engine
+            ? "it asked for another engine"
+        : !won && r->configurations[told.number].change == o->change.id ? "it has won"
+        : o->state == OPERATOR_CONFIRMS && won != o->won ? "it was told otherwise before"
+                                                         : NULL;
+    if (wrong != NULL) {
+        run_fail(r, "C8",
+                 "node %u answers change %" PRIu64
+                 " of configuration %u with %s and configuration %u, but %s",
+                 o->node, o->change.id, o->change.from, err_name(answer->err), told.number, wrong);
+    } else if (o->state == OPERATOR_CHANGES) {
+        r->result->counts[COUNT_SUPERSEDED] += won ? 0 : 1;
+        o->won = won;
+        o->state = won ? OPERATOR_ACTS : OPERATOR_CONFIRMS;
+        if (won) {
+            sleep_us(r, o, 0); /* the node that answers is still in its turn */
+        } else {
+            ask_next_node(r, o);
+        }
+    } else if (!won && o->change.kind != CHANGE_ENGINE && r->phase <= PHASE_SETTLE) {
+        o->state = OPERATOR_READS;
+        o->change = (struct change){0};
+        sleep_us(r, o, 0);
+    } else {
+        go_home(r, o);
+    }
+}
+
+void run_operator_answered(struct run *r, struct run_operator *o, const struct run_answer *answer)
+{
+    const struct run_configuration *told = &answer->configuration;
+    bool reads = o->state == OPERATOR_READS;
+    ASSERT(o->waits);
+    o->waits = false;
+    if (run_unavailable(answer->err)) {
+        ask_next_node(r, o);
+        return;
+    }
+    if (take_refusal(r, o, answer->err)) {
+        return;
+    }
+    if ((answer->err != OK && (reads || answer->err != ERR_SUPERSEDED)) ||
+        engine_by_id(told->engine) == NULL || told->number > CONFIGURATION_NUMBER_MAX) {
+        run_fail(r, "C8", "node %u answers an operator with %s and names no configuration. %s",
+                 o->node, err_name(answer->err), answer->text == NULL ? "" : answer->text);
+        return;
+    }
+    r->told = (uint32_t) u64_max(r->told, told->number);
+    if (reads) {
+        take_read(r, o, told);
+    } else {
+        take_outcome(r, o, answer);
+    }
+}

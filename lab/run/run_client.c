@@ -1,0 +1,762 @@
+/*
+ * run_client.c - clients: when they call, whom, what, and what they do without an answer.
+ *
+ * Each has one call at a time. A client with a session tries a write again, through any node and
+ * under the same name, until it knows the outcome or loses patience; then it comes back under a new
+ * name in the history.
+ *
+ * A new kind of operation is a line in SCENARIO_OP_MAP, its keys in `choose`, its request in
+ * run_call.c and its answer in run_answer.c.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "kv/state/session/session.h"
+#include "lab/run/call_log.h"
+#include "lab/run/run_internal.h"
+#include "lab/run/zipf.h"
+#include "lab/scenario/site.h"
+
+enum {
+    ATTEMPTS_MAX = 12,
+    RETRY_MIN_US = 1000,
+    RETRY_SPREAD_US = 50000,
+    ABANDONED_PERMILLE = 20,
+    PAST_ONE_IN = 25,
+    PAST_MAX = SESSION_ANSWERS / 2, /* what is kept for certain, with some under way */
+};
+
+uint32_t run_keys_of(const struct run *r, uint8_t space)
+{
+    uint32_t keys = r->scenario->keys;
+    if (space == KEY_USER) {
+        return r->scenario->users > 0 ? RIGHTS_KEYS : 0;
+    }
+    if (space == KEY_LEASED) {
+        return HOLDER_KEYS * r->scenario->holders;
+    }
+    if (space == KEY_LIST) {
+        return (uint32_t) u64_min((keys + 1) / 2, LISTS_MAX);
+    }
+    return space == KEY_REGISTER ? keys : (keys + 3) / 4;
+}
+
+bool run_op_writes(const struct run_op *op)
+{
+    switch (op->kind) {
+    case SCENARIO_OP_GET:
+    case SCENARIO_OP_LOCAL:
+        return false;
+    case SCENARIO_OP_TXN:
+        return op->variant != TXN_READ;
+    default:
+        return true;
+    }
+}
+
+static bool is_local(const struct run *r, const struct run_op *op)
+{
+    return op->kind == SCENARIO_OP_LOCAL ||
+           (op->kind == SCENARIO_OP_GET && r->scenario->reads_local && !op->final);
+}
+
+/* When. */
+
+static void sleep_us(struct run *r, struct run_client *c, uint64_t us)
+{
+    c->wake_us = run_now(r) + us;
+    run_wake(r, c->wake_us);
+}
+
+/* With a rate, others than the client say when it calls again. */
+static bool by_rate(const struct run *r)
+{
+    return r->scenario->rate != 0 && r->phase == PHASE_FAULTS;
+}
+
+static bool is_free(const struct run_client *c)
+{
+    return c->state == CLIENT_THINKS && c->wake_us == UINT64_MAX;
+}
+
+/* Whether the client has a key to preload or to read back, which it does without a pause. It takes
+ * the next one of the keys that all clients share. */
+static bool has_chore(struct run *r, struct run_client *c)
+{
+    if (c->finals == 0 && r->keys.unread > 0) {
+        c->finals = r->keys.unread--;
+    }
+    if (run_now(r) >= r->scenario->preload_us) {
+        c->preloads = 0; /* if keys are missing, the run is void */
+    } else if (c->preloads == 0 && r->keys.unclaimed > 0) {
+        c->preloads = r->keys.unclaimed--;
+    }
+    return c->finals > 0 || c->preloads > 0;
+}
+
+static void think(struct run *r, struct run_client *c)
+{
+    const struct scenario_span *span = &r->scenario->think;
+    c->state = CLIENT_THINKS;
+    c->wake_us = UINT64_MAX;
+    c->again = false;
+    if (has_chore(r, c)) {
+        sleep_us(r, c, 0);
+    } else if (r->stopping) {
+        c->state = CLIENT_DONE;
+        run_wake(r, run_now(r)); /* it may be the last one */
+    } else if (!by_rate(r)) {
+        uint64_t idle_us = u64_max(r->scenario->preload_us, run_now(r)) - run_now(r);
+        sleep_us(r, c, idle_us + rng_between(&c->rng, span->min, span->max));
+    }
+}
+
+static void try_again(struct run *r, struct run_client *c)
+{
+    c->again = true;
+    c->state = CLIENT_THINKS;
+    sleep_us(r, c, RETRY_MIN_US + rng_below(&c->rng, RETRY_SPREAD_US));
+}
+
+/* A time drawn from the exponential distribution of mean 1, in 2^-32. By comparisons alone (J. von
+ * Neumann, 1951), as a logarithm need not be the same in every build. */
+static uint64_t exponential(struct rng *rng)
+{
+    for (uint64_t whole = 0;; whole += UINT64_C(1) << 32) {
+        uint64_t first = rng_u64(rng) >> 32;
+        uint64_t last = first;
+        bool odd = true;
+        for (;;) {
+            uint64_t next = rng_u64(rng) >> 32;
+            if (next >= last) {
+                break;
+            }
+            last = next;
+            odd = !odd;
+        }
+        if (odd) {
+            return whole + first;
+        }
+    }
+}
+
+/* The moments of calls are a Poisson process: they depend on no answer. */
+static void next_moment(struct run *r)
+{
+    r->moment_us += exponential(&r->rate_rng) * 1000000 / r->scenario->rate >> 32;
+}
+
+/* What. */
+
+static uint8_t choose_kind(struct run *r, struct run_client *c)
+{
+    const uint32_t *mix = r->scenario->mix;
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < SCENARIO_OPS; i++) {
+        sum += mix[i];
+    }
+    uint64_t at = rng_below(&c->rng, u64_max(sum, 1));
+    for (uint8_t i = 0; i < SCENARIO_OPS; i++) {
+        if (at < mix[i]) {
+            return i;
+        }
+        at -= mix[i];
+    }
+    return SCENARIO_OP_PUT; /* an empty mix */
+}
+
+/* A session that the table forgot begins anew with 1: such a write is not safe to repeat. */
+static bool may_be_forgotten(const struct run *r, uint64_t sequence)
+{
+    return sequence == 1 &&
+           r->scenario->options[OPTION_SESSIONS] < UINT64_C(2) * SCENARIO_CLIENTS_MAX;
+}
+
+/* K2: whoever asks again for what was done, though more was done since, gets the first answer. */
+static bool choose_past(struct run *r, struct run_client *c)
+{
+    bool kept = c->past.sequence != 0 && c->past.sequence + PAST_MAX > c->sequence &&
+                c->past.sequence < c->sequence;
+    if (!kept || r->phase == PHASE_STRICT || !rng_chance(&c->rng, 1, PAST_ONE_IN) ||
+        may_be_forgotten(r, c->past.sequence)) {
+        return false;
+    }
+    c->op = c->past;
+    c->op.attempts = 0;
+    return true;
+}
+
+static void choose(struct run *r, struct run_client *c)
+{
+    struct run_op *op = &c->op;
+    uint8_t space = KEY_REGISTER;
+    *op = (struct run_op){.kind = choose_kind(r, c)};
+    if (op->kind == SCENARIO_OP_APPEND) {
+        space = KEY_LIST;
+    } else if (op->kind == SCENARIO_OP_TXN) {
+        space = KEY_PAIR_A;
+        op->variant = (uint8_t) rng_below(&c->rng, TXN_VARIANTS);
+    } else if (op->kind == SCENARIO_OP_GET && r->scenario->mix[SCENARIO_OP_APPEND] > 0 &&
+               rng_chance(&c->rng, 1, 3)) {
+        space = KEY_LIST;
+    }
+    op->key.space = space;
+    op->key.number =
+        zipf_draw((struct zipf){run_keys_of(r, space), r->scenario->zipf_hundredths}, &c->rng);
+}
+
+/* The reads of the end: every key once, from the last to the first. */
+static void choose_final(struct run *r, struct run_client *c)
+{
+    uint32_t number = --c->finals;
+    uint8_t space = 0;
+    if (r->keys.many) {
+        c->op =
+            (struct run_op){.kind = SCENARIO_OP_GET, .final = true, .key = r->keys.called[number]};
+        c->finals = 0;
+        return;
+    }
+    while (number >= run_keys_of(r, space)) {
+        number -= run_keys_of(r, space++);
+        ASSERT(space < KEY_SPACES);
+    }
+    c->op = (struct run_op){.kind = SCENARIO_OP_GET, .final = true, .key = {space, number}};
+}
+
+bool run_is_well(const struct run *r, uint32_t node)
+{
+    return (r->scenario->mode == SCENARIO_SAFETY || r->scenario->core[node]) && run_serves(r, node);
+}
+
+uint32_t run_any_node(const struct run *r, struct rng *rng)
+{
+    uint32_t nodes = r->scenario->nodes;
+    uint32_t id = (uint32_t) rng_between(rng, 1, nodes);
+    for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
+        bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
+        if (r->phase == PHASE_STRICT || r->stopping ? run_is_well(r, id) : known) {
+            break;
+        }
+    }
+    return id;
+}
+
+/* Clients stay at their sites until the faults end. */
+static bool at_sites(const struct run *r)
+{
+    return r->scenario->sites.count > 0 && r->phase == PHASE_FAULTS;
+}
+
+/* Local reads stay with one node. A client at a site has chosen its node before it travelled. */
+static uint32_t choose_node(struct run *r, struct run_client *c)
+{
+    if (at_sites(r)) {
+        return c->node;
+    }
+    bool stays = c->op.kind == SCENARIO_OP_LOCAL && r->phase != PHASE_STRICT;
+    return stays ? c->id % r->scenario->nodes + 1 : run_any_node(r, &c->rng);
+}
+
+/* The log of calls. */
+
+static bool is_logged(const struct run *r, const struct run_client *c)
+{
+    return r->hooks->calls != NULL && !c->op.final && c->op.sequence == 0 && c->preloads == 0;
+}
+
+static void log_start(struct run *r, const struct run_client *c)
+{
+    if (!is_logged(r, c)) {
+        return;
+    }
+    if (c->op.attempts > 1) {
+        call_log_newest(r->hooks->calls, c->id)->retried = true;
+    }
+    call_log_add(r->hooks->calls, &(struct logged_call){.start_us = run_now(r),
+                                                        .end_us = UINT64_MAX,
+                                                        .client = c->id,
+                                                        .node = (uint8_t) c->node,
+                                                        .kind = c->op.kind,
+                                                        .writes = run_op_writes(&c->op)});
+}
+
+static void log_end(struct run *r, const struct run_client *c, enum call_outcome outcome)
+{
+    if (is_logged(r, c)) {
+        struct logged_call *call = call_log_newest(r->hooks->calls, c->id);
+        call->end_us = run_now(r);
+        call->node = (uint8_t) c->node;
+        call->outcome = (uint8_t) outcome;
+    }
+}
+
+/* Calls. */
+
+static void call(struct run *r, struct run_client *c)
+{
+    bool local = is_local(r, &c->op);
+    bool ending = r->phase == PHASE_STRICT || r->stopping;
+    struct run_call call = {.client = c->id,
+                            .node = choose_node(r, c),
+                            .bound = local || ending || at_sites(r),
+                            .writes = run_op_writes(&c->op),
+                            .again = run_op_writes(&c->op) && c->op.attempts > 1,
+                            .local = local,
+                            .caller = run_root(r),
+                            .current = !local && c->op.sequence == 0,
+                            .timeout_us = r->phase == PHASE_STRICT ? r->strict_timeout_us
+                                                                   : r->scenario->timeout_us};
+    if (!call.again) { /* an earlier attempt may be answered */
+        c->op.floor_revision = r->revision_floor;
+    }
+    if (c->session != 0 && call.writes) {
+        call.session = c->session;
+        call.sequence = c->op.sequence != 0 ? c->op.sequence : c->sequence;
+    }
+    c->node = call.node;
+    if (c->state != CLIENT_TRAVELS) {
+        log_start(r, c);
+    }
+    c->life = r->nodes[call.node].life;
+    c->strict = r->phase == PHASE_STRICT;
+    c->abandoned =
+        !ending && r->scenario->answers_us == 0 && rng_chance(&c->rng, ABANDONED_PERMILLE, 1000);
+    c->state = CLIENT_WAITS;
+    sleep_us(r, c,
+             c->abandoned ? rng_between(&c->rng, 0, call.timeout_us / 4)
+                          : call.timeout_us + PATIENCE_US);
+    run_count(r, COUNT_CALLS);
+    call.tag = run_op_encode(r, c, local);
+    call.request = buf_bytes(&r->request);
+    r->world->ops->call(r->world, &call);
+}
+
+/* A client at a site pays the whole round trip to its node before the call. Its latency is then the
+ * same as if it paid one half each way, and the worlds need not know where clients are. */
+static void travel(struct run *r, struct run_client *c)
+{
+    const struct scenario_sites *sites = &r->scenario->sites;
+    c->node = run_nearest_node(r, c);
+    uint64_t trip_us = sites_round_trip_us(sites, sites_of_client(sites, c->id), c->node);
+    if (trip_us == 0) {
+        call(r, c);
+    } else {
+        c->state = CLIENT_TRAVELS;
+        log_start(r, c);
+        sleep_us(r, c, trip_us);
+    }
+}
+
+static void begin(struct run *r, struct run_client *c)
+{
+    if (!c->again) {
+        if (c->finals > 0) {
+            choose_final(r, c);
+            run_op_begin(r, c);
+        } else if (c->preloads > 0) {
+            c->op = (struct run_op){.kind = SCENARIO_OP_PUT,
+                                    .key = {KEY_REGISTER, c->preloads - 1}};
+            run_op_begin(r, c);
+        } else if (!choose_past(r, c)) {
+            choose(r, c);
+            run_op_begin(r, c);
+        }
+    }
+    c->op.attempts++;
+    if (at_sites(r)) {
+        travel(r, c);
+    } else {
+        call(r, c);
+    }
+}
+
+/* With a rate: a call takes one of the clients that are free, if there is one. */
+static void begin_any(struct run *r)
+{
+    uint32_t free_ones[SCENARIO_CLIENTS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        if (is_free(&r->clients[i])) {
+            free_ones[count++] = i;
+        }
+    }
+    if (count == 0) {
+        run_count(r, COUNT_MISSED);
+    } else {
+        begin(r, &r->clients[free_ones[rng_below(&r->rate_rng, count)]]);
+    }
+}
+
+/* Ends of calls. */
+
+static void new_session(struct run_client *c)
+{
+    c->session = SESSION_CLIENT_BIT | (((c->session >> 16 & 0xffffffff) + 1) << 16) | (c->id + 1);
+    c->sequence = 1;
+    c->past.sequence = 0;
+}
+
+/* Ends an operation that has not been carried out, as far as the client knows. */
+static void drop_op(struct run *r, struct run_client *c)
+{
+    bool unknown = c->op.unknown;
+    if (is_logged(r, c)) {
+        call_log_newest(r->hooks->calls, c->id)->uncertain = unknown;
+    }
+    run_op_end(r, c, unknown ? HIST_UNKNOWN : HIST_FAIL);
+    if (unknown && c->op.sequence == 0) {
+        c->name = ++r->names;
+        c->sequence++; /* the old one may still be applied */
+    }
+    think(r, c);
+    if (c->wake_us < run_now(r) + RETRY_MIN_US) { /* or it may be refused for ever at one moment */
+        sleep_us(r, c, RETRY_MIN_US);
+    }
+}
+
+static void give_up(struct run *r, struct run_client *c)
+{
+    run_count(r, c->op.unknown ? COUNT_UNKNOWN : COUNT_FAILED);
+    drop_op(r, c);
+}
+
+static bool may_retry(const struct run *r, struct run_client *c)
+{
+    const struct run_op *op = &c->op;
+    if (op->final || r->phase == PHASE_STRICT) {
+        return !op->unknown;
+    }
+    if (op->attempts >= ATTEMPTS_MAX ||
+        (op->unknown && (c->session == 0 || may_be_forgotten(r, c->sequence)))) {
+        return false;
+    }
+    return rng_chance(&c->rng, r->scenario->retry_percent, 100);
+}
+
+bool run_unavailable(int err)
+{
+    switch (err) {
+    case ERR_NOT_BEGUN:
+    case ERR_DISK_HANGS:
+    case ERR_TIMEOUT:
+    case ERR_NO_LEADER:
+    case ERR_TOO_MANY_REQUESTS:
+    case ERR_UNREACHABLE: /* the world's own: the node is down */
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* What a call may be answered with besides OK. */
+static bool legal(const struct run *r, const struct run_client *c, int err)
+{
+    switch (err) {
+    case ERR_SESSION_EXPIRED:
+        return run_op_writes(&c->op) && (c->session != 0 || !r->world->names);
+    case ERR_NO_SPACE_QUOTA: /* K2: not to the repetition of a put that was applied */
+        return r->scenario->options[OPTION_QUOTA] != 0 && run_op_writes(&c->op) &&
+               c->op.sequence == 0 && c->op.kind != SCENARIO_OP_DEL &&
+               c->op.kind != SCENARIO_OP_COMPACT;
+    case ERR_FORMAT_OLD:
+        return c->op.kind == SCENARIO_OP_DEL && scenario_upgrades(r->scenario);
+    case ERR_COMPACTED:
+    case ERR_FUTURE_REVISION:
+        return c->op.kind == SCENARIO_OP_COMPACT;
+    default:
+        return run_unavailable(err);
+    }
+}
+
+static void over_well(struct run *r, struct run_client *c)
+{
+    c->answered++;
+    c->failures = 0;
+    if (c->preloads > 0) {
+        c->preloads = 0;
+        r->keys.unloaded -= run_now(r) <= r->scenario->preload_us ? 1 : 0;
+    }
+    if (c->op.final) {
+        run_progress(r);
+    }
+    if (run_op_writes(&c->op) && c->session != 0 && c->op.sequence == 0) {
+        if (c->op.kind == SCENARIO_OP_PUT) {
+            c->past = c->op;
+            c->past.sequence = c->sequence;
+            c->past.number = NEVER_RECORDED; /* the history has it already */
+        }
+        c->sequence++;
+    }
+    think(r, c);
+}
+
+/* The call ended without an answer. */
+static void over_badly(struct run *r, struct run_client *c, int err, const char *text)
+{
+    (void) snprintf(c->last, sizeof c->last, "%s %s", err_name(err), text == NULL ? "" : text);
+    if (!legal(r, c, err)) {
+        run_fail(r, "", "client %u was answered by node %u: %s; that says nothing to this call",
+                 c->id, c->node, c->last);
+        return;
+    }
+    if (c->strict && err == ERR_TIMEOUT && r->phase == PHASE_STRICT) {
+        run_fail(r, "R11",
+                 "client %u got no answer from node %u, which has a connected majority: %s", c->id,
+                 c->node, c->last);
+        return;
+    }
+    if (r->scenario->answers_us != 0 &&
+        r->phase != PHASE_GRACE) { /* at its end the run itself gives up the open calls */
+        run_fail(r, "R11",
+                 "the script expects answers, but a call of client %u to node %u failed: %s", c->id,
+                 c->node, c->last);
+        return;
+    }
+    c->failures += c->abandoned ? 0 : 1;
+    c->answered += err == ERR_FORMAT_OLD; /* a client may do nothing but delete */
+    /* Of a session that expired: a second copy of its batch may find the session known again. */
+    c->op.unknown = c->op.unknown ||
+                    (run_op_writes(&c->op) && (err == ERR_TIMEOUT || err == ERR_SESSION_EXPIRED));
+    if (err == ERR_SESSION_EXPIRED && c->session != 0) {
+        give_up(r, c);
+        new_session(c);
+    } else if ((err == ERR_NO_SPACE_QUOTA || err == ERR_FORMAT_OLD) && c->session != 0) {
+        c->op.unknown = false; /* K3: this answers for all earlier tries, too */
+        c->sequence++;
+        give_up(r, c);
+    } else if (err != ERR_FORMAT_OLD && may_retry(r, c)) {
+        run_count(r, COUNT_RETRIES);
+        try_again(r, c);
+    } else {
+        give_up(r, c);
+    }
+}
+
+/* Nobody answered, or nobody wants to know any more. */
+static void leave(struct run *r, struct run_client *c)
+{
+    if (c->abandoned) {
+        run_count(r, COUNT_ABANDONED);
+    }
+    log_end(r, c, c->abandoned ? CALL_ABANDONED : CALL_TIMED_OUT);
+    r->world->ops->cancel(r->world, c->id);
+    over_badly(r, c, ERR_TIMEOUT, c->abandoned ? "abandoned" : "");
+}
+
+/* Whether a compare-and-swap that has just been answered found another value. */
+static bool lost_swap(const struct run *r, const struct run_op *op)
+{
+    return (op->kind == SCENARIO_OP_CAS || op->kind == SCENARIO_OP_APPEND) &&
+           !history_get(r->history, op->number)->ok;
+}
+
+void run_answered(struct run *r, uint32_t client, const struct run_answer *answer)
+{
+    if (client >= RUN_USERS_FIRST) {
+        run_user_answered(r, &r->users[client - RUN_USERS_FIRST], answer);
+        return;
+    }
+    if (client >= RUN_HOLDERS_FIRST) {
+        run_holder_answered(r, &r->holders[client - RUN_HOLDERS_FIRST], answer);
+        return;
+    }
+    if (client >= SCENARIO_CLIENTS_MAX) {
+        run_operator_answered(r, &r->operators[client - SCENARIO_CLIENTS_MAX], answer);
+        return;
+    }
+    struct run_client *c = &r->clients[client];
+    ASSERT(c->state == CLIENT_WAITS);
+    c->node = answer->node;
+    if (answer->err == ERR_COMPACTED && c->op.kind == SCENARIO_OP_COMPACT) {
+        log_end(r, c, CALL_ANSWERED);
+        over_well(r, c); /* somebody else did, that far or further */
+        return;
+    }
+    if (answer->err != OK) {
+        log_end(r, c, answer->err == ERR_TIMEOUT ? CALL_TIMED_OUT : CALL_REFUSED);
+        over_badly(r, c, answer->err, answer->text);
+        return;
+    }
+    bool current = !is_local(r, &c->op) && c->op.sequence == 0;
+    enum op_end end = run_op_answer(r, c, answer->response, current);
+    log_end(r, c, lost_swap(r, &c->op) ? CALL_CONFLICT : CALL_ANSWERED);
+    switch (end) {
+    case OP_DONE:
+        over_well(r, c);
+        break;
+    case OP_LOST_A_RACE:
+        c->sequence += c->session != 0 ? 1 : 0; /* this one was used */
+        c->op.unknown = false;
+        if (c->op.attempts < ATTEMPTS_MAX && run_list_fits(c)) {
+            try_again(r, c);
+        } else {
+            drop_op(r, c); /* every call was answered, so nothing has failed */
+        }
+        break;
+    default:
+        run_fail(r, "", "node %u answered client %u with what is no answer to its call", c->node,
+                 c->id);
+        break;
+    }
+}
+
+/* All clients. */
+
+void run_clients_begin(struct run *r)
+{
+    r->moment_us = u64_max(run_now(r), scenario_workload_us(r->scenario));
+    r->warm_up_us = scenario_warm_up_us(r->scenario);
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        struct run_client *c = &r->clients[i];
+        c->id = i;
+        c->known = run_keys_known(&r->keys, i);
+        c->name = ++r->names;
+        rng_init(&c->rng, r->scenario->seed ^ UINT64_C(0x636c69656e74) ^ (uint64_t) i << 50);
+        if (r->world->names && rng_chance(&c->rng, 3, 4)) {
+            new_session(c);
+        }
+        think(r, c);
+        c->wake_us = u64_max(c->wake_us, r->scenario->answers_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->streams; i++) {
+        r->streams[i].number = i;
+        rng_init(&r->streams[i].rng,
+                 r->scenario->seed ^ UINT64_C(0x7761746368) ^ (uint64_t) i << 50);
+    }
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        r->holders[i].number = i;
+        rng_init(&r->holders[i].rng,
+                 r->scenario->seed ^ UINT64_C(0x6c65617365) ^ (uint64_t) i << 50);
+    }
+    run_users_begin(r);
+    if (by_rate(r)) {
+        next_moment(r);
+    }
+}
+
+void run_clients_release(struct run *r)
+{
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        for (uint32_t key = 0; key < LISTS_MAX; key++) {
+            free(r->clients[i].list_text[key]);
+        }
+    }
+    for (uint32_t i = 0; i < r->scenario->users; i++) {
+        arena_release(&r->users[i].arena);
+    }
+}
+
+void run_clients_turn(struct run *r, uint64_t now)
+{
+    if (now >= r->warm_up_us) {
+        r->warm_up_us = UINT64_MAX;
+        r->result->warm_cpu_leader_us = r->result->cpu_leader_us;
+        run_count_world(r, r->result->warm_counts);
+    }
+    while (by_rate(r) && r->moment_us <= now && !run_over(r)) {
+        next_moment(r);
+        begin_any(r);
+    }
+    for (uint32_t i = 0; i < r->scenario->clients && !run_over(r); i++) {
+        struct run_client *c = &r->clients[i];
+        if (c->wake_us > now || c->state == CLIENT_DONE) {
+            continue;
+        }
+        if (c->state == CLIENT_THINKS) {
+            begin(r, c);
+        } else if (c->state == CLIENT_TRAVELS) {
+            call(r, c);
+        } else {
+            leave(r, c);
+        }
+    }
+    for (uint32_t i = 0; i < r->scenario->streams && !run_over(r); i++) {
+        if (r->streams[i].wake_us <= now) {
+            run_stream_turn(r, &r->streams[i]);
+        }
+    }
+    for (uint32_t i = 0; i < r->scenario->holders && !run_over(r); i++) {
+        if (r->holders[i].wake_us <= now) {
+            run_holder_turn(r, &r->holders[i]);
+        }
+    }
+    for (uint32_t i = 0; i < r->scenario->users && !run_over(r); i++) {
+        if (r->users[i].wake_us <= now) {
+            run_user_turn(r, &r->users[i]);
+        }
+    }
+}
+
+uint64_t run_clients_due(const struct run *r)
+{
+    uint64_t due_us = by_rate(r) ? r->moment_us : UINT64_MAX;
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        due_us = u64_min(due_us, r->clients[i].wake_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->streams; i++) {
+        due_us = u64_min(due_us, r->streams[i].wake_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        due_us = u64_min(due_us, r->holders[i].wake_us);
+    }
+    for (uint32_t i = 0; i < r->scenario->users; i++) {
+        due_us = u64_min(due_us, r->users[i].wake_us);
+    }
+    return due_us;
+}
+
+void run_clients_think(struct run *r)
+{
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        if (is_free(&r->clients[i])) {
+            think(r, &r->clients[i]);
+        }
+    }
+}
+
+void run_clients_stop(struct run *r)
+{
+    r->stopping = true;
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        struct run_client *c = &r->clients[i];
+        if (c->state == CLIENT_THINKS && !c->again) {
+            think(r, c);
+        }
+    }
+}
+
+void run_clients_leave(struct run *r)
+{
+    for (uint32_t i = 0; i < r->scenario->clients && !run_over(r); i++) {
+        if (r->clients[i].state == CLIENT_WAITS) {
+            leave(r, &r->clients[i]);
+        }
+    }
+}
+
+bool run_clients_idle(const struct run *r)
+{
+    for (uint32_t i = 0; i < r->scenario->clients; i++) {
+        if (r->clients[i].state != CLIENT_DONE) {
+            return false;
+        }
+    }
+    return run_operators_idle(r);
+}
+
+void run_clients_final(struct run *r)
+{
+    if (r->keys.many) {
+        r->keys.unread = r->keys.called_count;
+        for (uint32_t i = 0; i < r->scenario->clients; i++) {
+            think(r, &r->clients[i]);
+        }
+        return;
+    }
+    struct run_client *c = &r->clients[0];
+    for (uint8_t space = 0; space < KEY_LEASED && r->scenario->clients > 0; space++) {
+        c->finals += run_keys_of(r, space);
+    }
+    think(r, c);
+}

@@ -1,0 +1,83 @@
+/*
+ * run_outage.c - see run_outage.h.
+ */
+#include "lab/run/run_outage.h"
+
+#include "base/mem.h"
+#include "lab/run/run_internal.h"
+
+/* The time within which all nodes notice that a quorum is gone, or find a leader when it is back.
+ * A leader must first step down, and its followers must then miss it. */
+static uint64_t notice_us(const struct run *r)
+{
+    return run_elections(r, 4) + 2 * r->scenario->options[OPTION_GOSSIP];
+}
+
+/* Whether the founders are still the voters, and all nodes learn of a fault in time. */
+static bool can_judge(const struct run *r)
+{
+    static const enum run_counter blurring[] = {COUNT_CLOCK_STOPS, COUNT_CLOCK_DRIFTS,
+                                                COUNT_CLOCK_JUMPS, COUNT_SLOW_NODES,
+                                                COUNT_CLOGGED,     COUNT_WIPES};
+    bool clear = r->world->shows_log && r->newest == 0 && !r->outages.links_degraded;
+    for (size_t i = 0; i < ARRAY_SIZE(blurring); i++) {
+        clear = clear && r->result->counts[blurring[i]] == 0;
+    }
+    return clear;
+}
+
+static uint32_t founders(const struct run *r)
+{
+    return r->scenario->nodes - r->scenario->spare;
+}
+
+static bool hears_majority(const struct run *r, uint32_t node)
+{
+    uint32_t heard = 0;
+    for (uint32_t from = 1; from <= founders(r); from++) {
+        heard += r->nodes[from].up && (from == node || !r->links[from][node].cut) ? 1 : 0;
+    }
+    return r->nodes[node].up && heard > founders(r) / 2;
+}
+
+static uint64_t well_so_far_us(const struct run *r)
+{
+    const struct run_outages *o = &r->outages;
+    uint64_t lasted_us = o->well ? run_now(r) - o->well_since_us : 0;
+    return o->well_total_us + lasted_us - u64_min(lasted_us, notice_us(r));
+}
+
+void run_outages_update(struct run *r)
+{
+    struct run_outages *o = &r->outages;
+    bool no_quorum = true;
+    bool well = true;
+    for (uint32_t node = 1; node <= founders(r); node++) {
+        no_quorum = no_quorum && !hears_majority(r, node);
+        for (uint32_t from = 1; from <= founders(r); from++) {
+            well = well && r->nodes[from].up && !r->broken[from][node];
+        }
+    }
+    uint64_t lasted_us = run_now(r) - o->since_us;
+    if (o->no_quorum && !no_quorum && lasted_us >= notice_us(r) && can_judge(r)) {
+        run_holders_spare(r, lasted_us - notice_us(r));
+    }
+    if (well != o->well) {
+        o->well_total_us = well_so_far_us(r);
+        o->well_since_us = run_now(r);
+    }
+    o->since_us = o->no_quorum ? o->since_us : run_now(r);
+    o->no_quorum = no_quorum;
+    o->well = well;
+}
+
+uint64_t run_well_us(const struct run *r)
+{
+    static const enum run_counter delaying[] = {COUNT_RESTARTS, COUNT_PAUSES, COUNT_SLOW_DISKS,
+                                                COUNT_HUNG_DISKS, COUNT_SNAPSHOTS};
+    bool clear = can_judge(r);
+    for (size_t i = 0; i < ARRAY_SIZE(delaying); i++) {
+        clear = clear && r->result->counts[delaying[i]] == 0;
+    }
+    return clear ? well_so_far_us(r) : 0;
+}

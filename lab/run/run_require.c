@@ -1,0 +1,143 @@
+/*
+ * run_require.c - has the run done what its script requires?
+ *
+ * A run that misses a requirement is void: it has broken no property, but it was not the run that
+ * the script is about. Basic Paxos has no leader, so if it ran at any time, nothing is required of
+ * leaders and elections.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "lab/run/run_internal.h"
+#include "lab/scenario/scenario_require.h"
+
+static const struct {
+    uint8_t counter; /* enum run_counter */
+    bool simulated;
+} COUNTS[] = {
+#define X(name, word, simulated) {COUNT_##name, simulated},
+    REQUIRED_COUNT_MAP(X)
+#undef X
+};
+
+/* The engines that have run, as a bitmap of 1 << enum engine_id. */
+static uint32_t engines_of(const struct run *r)
+{
+    uint32_t engines = 0;
+    for (uint32_t i = 0; i <= r->newest; i++) {
+        uint8_t engine = r->configurations[i].engine;
+        engines |= engine != 0 && engine < 32 ? 1U << engine : 0;
+    }
+    return engines;
+}
+
+static bool always_had_leaders(const struct run *r)
+{
+    for (uint32_t i = 0; i <= r->newest; i++) {
+        const struct engine_ops *engine = engine_by_id(r->configurations[i].engine);
+        if (engine != NULL && !engine_has_leader(engine)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool can_become_true(const struct run *r, const struct scenario_when *when)
+{
+    bool of_leaders = when->kind == WHEN_LEADER_CHANGES || when->kind == WHEN_LEADER_IS ||
+                      when->kind == WHEN_NO_LEADER || when->kind == WHEN_ELECTION;
+    return !of_leaders || always_had_leaders(r);
+}
+
+/* Each function below returns whether the run has met a requirement, and otherwise prints why not.
+ */
+
+static bool often_enough(uint64_t times, const struct scenario_when *when, struct printer *why)
+{
+    if (times == 0) {
+        printer_put(why, "never happened");
+    } else if (times < when->times) {
+        printer_put(why, "happened only %" PRIu64 " of %" PRIu32 " times", times, when->times);
+    }
+    return times >= u64_max(when->times, 1);
+}
+
+static bool faults_happened(const struct run *r, const uint64_t *counts, struct printer *why)
+{
+    uint64_t failed = counts[COUNT_EIO_WRITES] + counts[COUNT_EIO_SYNCS] + counts[COUNT_ENOSPC];
+    for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
+        const struct scenario_step *step = &r->scenario->steps[i];
+        if (r->steps.done[i] < u64_max(step->when.times, 1) && can_become_true(r, &step->when)) {
+            printer_put(why, "`");
+            scenario_put_step(why, step);
+            printer_put(why, "` ");
+            return often_enough(r->steps.done[i], &step->when, why);
+        }
+    }
+    if (failed < r->steps.disk_errors) {
+        printer_put(why, "only %" PRIu64 " of %" PRIu32 " disk errors hit a write", failed,
+                    r->steps.disk_errors);
+    }
+    return failed >= r->steps.disk_errors;
+}
+
+static bool leader_was_in_place(const struct scenario_requirement *q,
+                                const struct trigger_seen *seen, struct printer *why)
+{
+    if (seen->leader == 0) {
+        printer_put(why, "no node led then");
+    } else if (q->kind == REQUIRE_LEADER_AT && seen->leader != q->when.node) {
+        printer_put(why, "node %" PRIu32 " led", seen->leader);
+    } else if (q->kind == REQUIRE_LEADER_STAYS && seen->times > 0) {
+        printer_put(why, "node %" PRIu32 " lost the lead at %.3f s", seen->leader,
+                    (double) seen->first_us / 1e6);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static bool is_met(const struct run *r, uint32_t index, const uint64_t *counts, struct printer *why)
+{
+    const struct scenario_requirement *q = &r->scenario->requirements[index];
+    const struct trigger_seen *seen = &r->trigger.seen[index];
+    switch (q->kind) {
+    case REQUIRE_FAULTS:
+        return faults_happened(r, counts, why);
+    case REQUIRE_CONDITION:
+        return !can_become_true(r, &q->when) || often_enough(seen->times, &q->when, why);
+    case REQUIRE_COUNT:
+        return (COUNTS[q->what].simulated && r->world->real) ||
+               often_enough(counts[COUNTS[q->what].counter], &q->when, why);
+    case REQUIRE_MARK:
+        return (engines_of(r) & ~mark_engines(q->what)) != 0 ||
+               often_enough(r->result->marks[q->what], &q->when, why);
+    default:
+        return !always_had_leaders(r) || leader_was_in_place(q, seen, why);
+    }
+}
+
+void run_check_requirements(struct run *r)
+{
+    const struct scenario *s = r->scenario;
+    uint64_t counts[RUN_COUNTS];
+    struct buf line;
+    run_count_world(r, counts);
+    if (r->keys.unloaded > 0) {
+        (void) snprintf(r->result->unmet, sizeof r->result->unmet,
+                        "preload: %" PRIu32 " of %" PRIu32 " keys were not written in time",
+                        r->keys.unloaded, s->keys);
+    }
+    buf_init(&line, sizeof r->result->unmet - 1);
+    for (uint32_t i = 0; i < s->requirements_count && !run_is_void(r->result); i++) {
+        struct printer why = {.out = &line};
+        buf_clear(&line);
+        scenario_put_requirement(&why, &s->requirements[i]);
+        printer_put(&why, ": ");
+        if (!is_met(r, i, counts, &why)) {
+            (void) snprintf(r->result->unmet, sizeof r->result->unmet, "%.*s", (int) line.size,
+                            (const char *) line.data);
+        }
+    }
+    buf_release(&line);
+}

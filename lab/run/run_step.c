@@ -1,0 +1,272 @@
+/*
+ * run_step.c - what breaks, and what mends it: the steps of the scenario.
+ *
+ * A new fault of nodes or disks is a line in `faults` and a case in the `fault` of each world.
+ */
+#include "lab/run/run_internal.h"
+#include "lab/scenario/roles.h"
+
+enum need { ANY_NODE, NODE_UP, NODE_DOWN };
+
+/* Steps that the world carries out: how often they happened, what they excuse, and which nodes they
+ * can happen to: damage needs a disk that nobody uses. */
+static const struct {
+    uint8_t count; /* enum run_counter; 0: the world counts what comes of it */
+    uint8_t reason;
+    uint8_t need; /* enum need */
+} faults[STEP_KINDS] = {
+    [STEP_PAUSE] = {COUNT_PAUSES, 0, NODE_UP},
+    [STEP_SLOW] = {COUNT_SLOW_NODES, 0, ANY_NODE},
+    [STEP_TRANSFER] = {COUNT_TRANSFERS, 0, ANY_NODE},
+    [STEP_RELOAD] = {0, 0, NODE_UP},
+    [STEP_DISK_SLOW] = {COUNT_SLOW_DISKS, 0, ANY_NODE},
+    [STEP_DISK_DELAY] = {COUNT_SLOW_DISKS, 0, ANY_NODE},
+    [STEP_DISK_HANG] = {COUNT_HUNG_DISKS, 0, ANY_NODE},
+    [STEP_STATE_HANG] = {COUNT_HUNG_DISKS, 0, ANY_NODE},
+    [STEP_DISK_LIE] = {COUNT_LYING_DISKS, 0, ANY_NODE},
+    [STEP_DISK_EIO] = {0, REASON_DISK_FAILS, ANY_NODE},
+    [STEP_DISK_ENOSPC] = {0, REASON_DISK_FAILS, ANY_NODE},
+    [STEP_DISK_FLIP] = {COUNT_FLIPS, REASON_DAMAGED, NODE_DOWN},
+    [STEP_DISK_LOSE] = {COUNT_LOST_FILES, REASON_DAMAGED, NODE_DOWN},
+    [STEP_DISK_WIPE] = {COUNT_WIPES, REASON_WIPED, NODE_DOWN},
+    [STEP_DISK_SAVE] = {0, 0, ANY_NODE},
+    [STEP_DISK_RESTORE] = {COUNT_ROLLBACKS, REASON_OLD_IMAGE, NODE_DOWN},
+    [STEP_CLOCK_STOP] = {COUNT_CLOCK_STOPS, 0, ANY_NODE},
+    [STEP_CLOCK_JUMP] = {COUNT_CLOCK_JUMPS, 0, ANY_NODE},
+    [STEP_CLOCK_DRIFT] = {COUNT_CLOCK_DRIFTS, 0, ANY_NODE},
+};
+
+static void note(struct run *r, uint32_t node, const struct scenario_step *step, uint8_t count)
+{
+    run_note(r, node, scenario_step_note(step->kind));
+    if (count != 0) {
+        r->result->counts[count]++;
+    }
+}
+
+/* Links. */
+
+/* Is this step, of `node` where it names nodes, about the link? */
+static bool concerns(const struct scenario_step *step, uint32_t node, uint32_t from, uint32_t to)
+{
+    switch (step->kind) {
+    case STEP_ISOLATE:
+    case STEP_REJOIN:
+        return from == node || to == node;
+    case STEP_PARTITION:
+        return step->group[from] == 0 || step->group[from] != step->group[to];
+    case STEP_HEAL:
+        return true;
+    default:
+        return (from == step->a && to == step->b) ||
+               (step->both && from == step->b && to == step->a);
+    }
+}
+
+/* Tells the world what r->links says of this link. */
+static void apply_link(struct run *r, uint32_t from, uint32_t to)
+{
+    struct link_state state = run_link_between(r->scenario, &r->links[from][to], from, to);
+    r->world->ops->link(r->world, from, to, &state);
+    run_outages_update(r);
+}
+
+static void join(struct run *r, uint32_t from, uint32_t to)
+{
+    if (r->broken[from][to]) {
+        r->broken[from][to] = false;
+        r->links[from][to] = r->world->link;
+        apply_link(r, from, to);
+    }
+}
+
+static void change_link(struct run *r, const struct scenario_step *step, uint32_t from, uint32_t to)
+{
+    struct link_state *state = &r->links[from][to];
+    switch (step->kind) {
+    case STEP_CUT:
+    case STEP_ISOLATE:
+    case STEP_PARTITION:
+        state->cut = true;
+        break;
+    case STEP_CLOG:
+        state->clog_until_us = u64_max(state->clog_until_us, run_now(r) + step->for_us);
+        break;
+    case STEP_QUALITY:
+        state->delay = step->delay;
+        state->loss_permyriad = step->loss_permyriad;
+        state->duplicate_permyriad = step->duplicate_permyriad;
+        state->rate = step->rate != 0 ? step->rate : r->world->link.rate;
+        state->reorder = scenario_reorders(r->scenario, step);
+        break;
+    default:
+        join(r, from, to);
+        return;
+    }
+    r->broken[from][to] = true;
+    r->outages.links_degraded |= step->kind == STEP_QUALITY;
+    apply_link(r, from, to);
+}
+
+static void link_step(struct run *r, const struct scenario_step *step, uint32_t node)
+{
+    static const uint8_t counts[STEP_KINDS] = {[STEP_CUT] = COUNT_CUTS,
+                                               [STEP_ISOLATE] = COUNT_ISOLATIONS,
+                                               [STEP_PARTITION] = COUNT_PARTITIONS,
+                                               [STEP_HEAL] = COUNT_HEALS};
+    note(r, node, step, counts[step->kind]);
+    for (uint32_t a = 1; a <= r->scenario->nodes; a++) {
+        for (uint32_t b = 1; b <= r->scenario->nodes; b++) {
+            if (a != b && concerns(step, node, a, b)) {
+                change_link(r, step, a, b);
+            }
+        }
+    }
+}
+
+/* Nodes. */
+
+void run_start_node(struct run *r, uint32_t node)
+{
+    if (!r->nodes[node].up && !r->nodes[node].out) {
+        run_note(r, node, scenario_step_note(STEP_RESTART));
+        run_count(r, COUNT_RESTARTS);
+        r->world->ops->start(r->world, node);
+    }
+}
+
+static bool stop_node(struct run *r, const struct scenario_step *step, uint32_t node)
+{
+    bool power = step->kind == STEP_POWER_LOSS;
+    if (!r->nodes[node].up) {
+        return false;
+    }
+    note(r, node, step, power ? COUNT_POWER_LOSSES : COUNT_CRASHES);
+    r->world->ops->stop(r->world, node, power);
+    return true;
+}
+
+static bool fault(struct run *r, const struct scenario_step *step, uint32_t node)
+{
+    uint8_t need = faults[step->kind].need;
+    bool possible = need == ANY_NODE || (need == NODE_UP) == r->nodes[node].up;
+    bool ends = (step->kind == STEP_DISK_SLOW && step->amount == 1) || /* see scenario_undo */
+                (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
+    if (!possible || !r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
+        return !scenario_step_harms(step->kind); /* a transfer to the leader has nothing to do */
+    }
+    note(r, node, step, ends ? 0 : faults[step->kind].count);
+    r->nodes[node].reasons |= faults[step->kind].reason;
+    r->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
+    if (step->kind == STEP_CLOCK_JUMP || step->kind == STEP_CLOCK_DRIFT) {
+        run_clock_fault(r, node, step);
+    }
+    return true;
+}
+
+/* Returns whether the step has happened to this node. */
+static bool step_node(struct run *r, const struct scenario_step *step, uint32_t node)
+{
+    switch (step->kind) {
+    case STEP_ISOLATE:
+    case STEP_REJOIN:
+        link_step(r, step, node);
+        return true;
+    case STEP_POWER_LOSS:
+    case STEP_CRASH:
+        return stop_node(r, step, node);
+    case STEP_CHANGE:
+    case STEP_ADD:
+    case STEP_REMOVE:
+    case STEP_RETIRE:
+    case STEP_REPLACE:
+    case STEP_PROMOTE:
+    case STEP_PRIORITIZE:
+    case STEP_RAISE:
+        if (!run_change(r, node, step)) {
+            return false;
+        }
+        note(r, node, step, 0);
+        return true;
+    case STEP_RESTART:
+        run_start_node(r, node);
+        return true;
+    default:
+        return fault(r, step, node);
+    }
+}
+
+/* Steps. */
+
+static struct roles roles_now(const struct run *r)
+{
+    bool voters[SCENARIO_NODES_MAX + 1] = {false};
+    uint32_t leader = run_leader(r);
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        voters[i] = r->nodes[i].up && run_is_member(r, i) && run_votes(run_member(r, i));
+    }
+    return roles_assign(voters, leader != 0 ? leader : r->trigger.last_leader, leader != 0);
+}
+
+static bool take_step(struct run *r, const struct roles *roles, const struct scenario_step *named)
+{
+    struct scenario_step step;
+    if (!roles_resolve(roles, named, r->scenario->nodes, &step)) {
+        return false;
+    }
+    bool happened = scenario_step_names_link(step.kind) || step.kind == STEP_PARTITION ||
+                    step.kind == STEP_HEAL;
+    if (happened) {
+        link_step(r, &step, step.a);
+    } else {
+        for (uint32_t i = 1; i <= r->scenario->nodes && !run_over(r); i++) {
+            if (i == step.a || step.a == SCENARIO_NODE_ALL) {
+                happened = step_node(r, &step, i) || happened;
+            }
+        }
+    }
+    trigger_undo(&r->trigger, &step, step.a, run_now(r));
+    return happened;
+}
+
+bool run_step(struct run *r, const struct scenario_step *step)
+{
+    const struct roles roles = roles_now(r);
+    return take_step(r, &roles, step);
+}
+
+/* Steps that are due at the same moment see the same roles, so that several lines can describe one
+ * topology, and `crash leader follower1` hits the two nodes that had these roles before it. */
+void run_take_steps(struct run *r, uint64_t now)
+{
+    struct trigger_due due;
+    struct roles roles = {{0}};
+    uint64_t roles_us = UINT64_MAX;
+    while (!run_over(r) && trigger_next(&r->trigger, now, &due)) {
+        if (due.at_us != roles_us) {
+            roles = roles_now(r);
+            roles_us = due.at_us;
+        }
+        run_count(r, COUNT_EVENTS);
+        if (take_step(r, &roles, &due.step) && due.origin != TRIGGER_END) {
+            r->steps.done[due.origin]++;
+        }
+    }
+}
+
+void run_heal(struct run *r, bool all)
+{
+    for (uint32_t a = 1; a <= r->scenario->nodes; a++) {
+        for (uint32_t b = 1; b <= r->scenario->nodes; b++) {
+            if (a != b && (all || scenario_heals(r->scenario, a, b))) {
+                join(r, a, b);
+            }
+        }
+    }
+    for (uint32_t i = 1; i <= r->scenario->nodes && !run_over(r); i++) {
+        if (all || r->scenario->core[i]) {
+            r->world->ops->mend(r->world, i);
+            run_start_node(r, i);
+        }
+    }
+}

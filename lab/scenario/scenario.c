@@ -1,0 +1,219 @@
+/*
+ * scenario.c - scenarios as objects: their defaults, their steps, their file.
+ */
+#include "lab/scenario/scenario.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "kv/config/config_keys.h"
+#include "kv/replica/replica.h"
+#include "lab/scenario/scenario_field.h"
+
+enum { START_ELECTIONS = 8, WARM_UP_ELECTIONS = 4, WARM_UP_PARTS = 4 };
+
+/* Where an option stands in struct replica_options. */
+static const struct {
+    uint8_t option;
+    uint8_t size;
+    uint16_t offset;
+} MEMBERS[] = {
+#define X(name, word, unit, min, max, member)                                                      \
+    {OPTION_##name, sizeof((struct replica_options *) 0)->member,                                  \
+     offsetof(struct replica_options, member)},
+    SCENARIO_REPLICA_OPTION_MAP(X)
+#undef X
+};
+
+void scenario_replica_options(const struct scenario *s, struct replica_options *o)
+{
+    for (uint32_t i = 0; i < ARRAY_SIZE(MEMBERS); i++) {
+        field_set_number((uint8_t *) o + MEMBERS[i].offset, MEMBERS[i].size,
+                         s->options[MEMBERS[i].option]);
+    }
+}
+
+uint64_t scenario_workload_us(const struct scenario *s)
+{
+    return u64_max(s->answers_us, s->preload_us);
+}
+
+uint64_t scenario_start_us(const struct scenario *s)
+{
+    return u64_max(START_ELECTIONS * s->options[OPTION_ELECTION], scenario_workload_us(s));
+}
+
+uint64_t scenario_warm_up_us(const struct scenario *s)
+{
+    if (s->warm_up_us != 0) {
+        return s->warm_up_us;
+    }
+    uint64_t begin_us = scenario_workload_us(s);
+    uint64_t end_us = begin_us + u64_min(WARM_UP_ELECTIONS * s->options[OPTION_ELECTION],
+                                              (s->length_us - begin_us) / WARM_UP_PARTS);
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        const struct scenario_step *step = &s->steps[i];
+        bool sets_stage = step->when.kind == WHEN_TIME && step->at_us <= begin_us;
+        if (!sets_stage) {
+            end_us = u64_min(end_us, u64_max(step->at_us, begin_us));
+        }
+    }
+    return end_us;
+}
+
+uint32_t scenario_founders(const struct scenario *s)
+{
+    return s->nodes - s->spare;
+}
+
+bool scenario_coordinates(const struct scenario *s)
+{
+    return s->streams > 0 || s->holders > 0 || s->users > 0;
+}
+
+bool scenario_upgrades(const struct scenario *s)
+{
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        if (s->steps[i].kind == STEP_UPGRADE || s->steps[i].kind == STEP_DOWNGRADE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool scenario_reorders(const struct scenario *s, const struct scenario_step *step)
+{
+    bool network = s->reorder != REORDER_UNSAID
+                       ? s->reorder == REORDER_ON
+                       : s->loss_permyriad != 0 || s->duplicate_permyriad != 0;
+    if (step == NULL) {
+        return network;
+    }
+    if (step->reorder != REORDER_UNSAID) {
+        return step->reorder == REORDER_ON;
+    }
+    bool own_delay = step->delay.min != s->delay.min || step->delay.max != s->delay.max;
+    return network || (own_delay && step->delay.min != step->delay.max) ||
+           step->loss_permyriad > s->loss_permyriad ||
+           step->duplicate_permyriad > s->duplicate_permyriad;
+}
+
+bool scenario_heals(const struct scenario *s, uint32_t a, uint32_t b)
+{
+    return s->core[a] && s->core[b] && (s->hub == 0 || s->hub == a || s->hub == b);
+}
+
+/* The options have the defaults of the server, with one exception: a script has no quota unless it
+ * sets one. */
+void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t seed)
+{
+    struct replica_options r;
+    replica_options_init(&r);
+    *s = (struct scenario){
+        .engine = engine,
+        .nodes = 3,
+        .seed = seed,
+        .length_us = 20000000,
+        .mode = SCENARIO_SAFETY,
+        .options = {[OPTION_DISK_BUFFER] = DEFAULT_WRITE_BUFFER_BYTES,
+                    [OPTION_PEER_QUEUE] = DEFAULT_PEER_QUEUE_BYTES,
+                    [OPTION_WASTE_CHECK] = 1},
+        /* about 25 calls a second in all */
+        .clients = 4,
+        .keys = 5,
+        .think = {50000, 250000},
+        .timeout_us = 5000000,
+        .mix =
+            {
+                [SCENARIO_OP_PUT] = 3,
+                [SCENARIO_OP_GET] = 3,
+                [SCENARIO_OP_CAS] = 2,
+                [SCENARIO_OP_DEL] = 1,
+                [SCENARIO_OP_APPEND] = 2,
+                [SCENARIO_OP_TXN] = 2,
+                [SCENARIO_OP_LOCAL] = 1,
+            },
+        .retry_percent = 50,
+        .delay = {100, 3000},
+        .log_disk = {100, 1500},
+        .state_disk = {500, 5000},
+        .reads = {50, 2000},
+    };
+    for (uint32_t i = 0; i < ARRAY_SIZE(MEMBERS); i++) {
+        s->options[MEMBERS[i].option] =
+            field_number((const uint8_t *) &r + MEMBERS[i].offset, MEMBERS[i].size);
+    }
+}
+
+void scenario_release(struct scenario *s)
+{
+    free(s->steps);
+    s->steps = NULL;
+    s->steps_count = 0;
+    s->steps_capacity = 0;
+}
+
+void scenario_copy(struct scenario *to, const struct scenario *from)
+{
+    *to = *from;
+    to->steps_capacity = from->steps_count;
+    to->steps = NULL;
+    if (from->steps_count > 0) {
+        to->steps = xmemdup(from->steps, from->steps_count * sizeof *from->steps);
+    }
+}
+
+void scenario_add(struct scenario *s, const struct scenario_step *step)
+{
+    ASSERT(s->steps_count < SCENARIO_STEPS_MAX);
+    if (s->steps_count == s->steps_capacity) {
+        s->steps_capacity = s->steps_capacity == 0 ? 64 : 2 * s->steps_capacity;
+        s->steps = xrealloc(s->steps, s->steps_capacity * sizeof *s->steps);
+    }
+    uint32_t at = s->steps_count++;
+    while (at > 0 && s->steps[at - 1].at_us > step->at_us) {
+        s->steps[at] = s->steps[at - 1];
+        at--;
+    }
+    s->steps[at] = *step;
+}
+
+int scenario_load(const char *path, struct scenario *ret_scenario, struct buf *error)
+{
+    struct buf text;
+    size_t before = error == NULL ? 0 : error->size;
+    FILE *file = fopen(path, "rb");
+    int err = file != NULL ? OK : errno == ENOENT || errno == ENOTDIR ? ERR_NOT_FOUND : ERR_IO;
+    buf_init(&text, SCENARIO_TEXT_MAX);
+    scenario_init(ret_scenario, NULL, 1);
+    ERR_IGNORE(scenario_error(error, "%s: %s", path, file == NULL ? strerror(errno) : ""));
+    for (size_t size = 1; err == OK && size > 0;) {
+        char part[4096];
+        size = fread(part, 1, sizeof part, file);
+        if (ferror(file) != 0) {
+            ERR_IGNORE(scenario_error(error, "it cannot be read"));
+            err = ERR_IO;
+        } else if (buf_append(&text, part, size) != OK) {
+            ERR_IGNORE(scenario_error(error, "it is larger than 1 MiB, too large for a scenario"));
+            err = ERR_TOO_LARGE;
+        }
+    }
+    if (err == OK) {
+        err = scenario_parse(buf_bytes(&text), ret_scenario, error);
+    }
+    if (err == OK) {
+        err = scenario_check(ret_scenario, error);
+    }
+    if (err == OK && error != NULL) {
+        buf_truncate(error, before);
+    }
+    if (file != NULL) {
+        (void) fclose(file); /* it was read only */
+    }
+    buf_release(&text);
+    return err;
+}

@@ -1,0 +1,258 @@
+/*
+ * scenario_check.c - is a scenario a possible one? Each number is within its bounds
+ * (scenario_field.c); here is what depends on several of them, and on the steps before.
+ */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text/parse.h"
+#include "lab/scenario/scenario_require.h"
+#include "lab/scenario/site.h"
+
+static int check_mode(const struct scenario *s, struct buf *error)
+{
+    uint32_t core = 0;
+    if (s->mode == SCENARIO_SAFETY) {
+        return OK;
+    }
+    for (uint32_t i = 0; i <= SCENARIO_NODES_MAX; i++) {
+        if (s->core[i] && (i == 0 || i > s->nodes)) {
+            return scenario_error(error,
+                                  "mode: node %u of the core is not there; nodes 1 to %u are", i,
+                                  s->nodes);
+        }
+        core += s->core[i] ? 1 : 0;
+    }
+    if (s->hub != 0 && !s->core[s->hub]) {
+        return scenario_error(error, "mode: node %u, the hub, is not of the core", s->hub);
+    }
+    return 2 * core > s->nodes
+               ? OK
+               : scenario_error(error,
+                                "mode: a core of %u of %u nodes is no majority, which takes %u",
+                                core, s->nodes, s->nodes / 2 + 1);
+}
+
+/* Is there a property of this name? */
+static bool is_known_property(const char *name)
+{
+    static const struct {
+        char family;
+        uint64_t last;
+    } families[] = {{'R', 12}, {'P', 14}, {'K', 7}, {'D', 9}, {'C', 12}, {'N', 1}};
+    struct bytes digits = bytes_str(name + 1);
+    uint64_t number = 0;
+    for (uint32_t i = 0; i < ARRAY_SIZE(families); i++) {
+        if (name[0] == families[i].family) {
+            return parse_digits(digits, &number) == OK && number >= 1 && number <= families[i].last;
+        }
+    }
+    return false;
+}
+
+/* Numbers that an option bounds. */
+static int check_limits(const struct scenario *s, struct buf *error)
+{
+    const struct {
+        const char *what;
+        uint64_t number;
+        const char *limit;
+        uint8_t option;
+        uint8_t unit;
+        uint8_t below; /* 1: not even the limit itself */
+    } limits[] = {
+        {"option heartbeat", s->options[OPTION_HEARTBEAT], "below option election", OPTION_ELECTION,
+         UNIT_TIME, 1},
+        {"option backoff-min", s->options[OPTION_BACKOFF_MIN], "at most option backoff-max",
+         OPTION_BACKOFF_MAX, UNIT_TIME, 0},
+        {"value", s->value.max, "at most option message-bytes", OPTION_MESSAGE_BYTES, UNIT_BYTES,
+         0},
+        {"value", s->value.max, "at most option call-bytes", OPTION_CALL_BYTES, UNIT_BYTES, 0},
+    };
+    for (uint32_t i = 0; i < ARRAY_SIZE(limits); i++) {
+        uint64_t most = s->options[limits[i].option];
+        if (limits[i].number + limits[i].below > most) {
+            char has[FIELD_TEXT_MAX];
+            char limit[FIELD_TEXT_MAX];
+            field_number_text(limits[i].unit, limits[i].number, has);
+            field_number_text(limits[i].unit, most, limit);
+            return scenario_error(error, "%s: %s is not %s, %s", limits[i].what, has,
+                                  limits[i].limit, limit);
+        }
+    }
+    return OK;
+}
+
+/* What contradicts what, and why. */
+static int check_pairs(const struct scenario *s, struct buf *error)
+{
+    uint64_t weights = 0;
+    for (uint32_t i = 0; i < SCENARIO_OPS; i++) {
+        weights += s->mix[i];
+    }
+    uint32_t surplus = 0;
+    for (uint32_t i = s->nodes + 1; i <= SCENARIO_NODES_MAX; i++) {
+        surplus += s->priorities[i];
+    }
+    const struct {
+        bool wrong;
+        const char *why;
+    } pairs[] = {
+        {s->spare >= s->nodes, "nodes: all are spare; one at least must found the cluster"},
+        {s->voters != 0 && s->mode != SCENARIO_SAFETY, "expect voters: it needs `mode safety`"},
+        {s->settled_us != 0 && s->mode != SCENARIO_SAFETY,
+         "expect settled: it needs `mode safety`"},
+        {s->last_leader > s->nodes, "expect leader: there is no such node"},
+        {surplus != 0, "priorities: there are more of them than nodes"},
+        {s->renewal_us != 0 && s->holders == 0, "expect renewals: there are no holders of leases"},
+        {s->rate != 0 && s->clients == 0, "rate: nobody calls: there are no clients"},
+        {s->preload_us != 0 && s->clients == 0, "preload: there are no clients to put the keys"},
+        {s->preload_us >= s->length_us, "preload: the time must lie before `length`"},
+        {s->keys > SCENARIO_FEW_KEYS && scenario_coordinates(s),
+         "keys: with streams, holders or users there are at most 64"},
+        {s->reads_local && s->clients == 0, "reads local: nobody reads: there are no clients"},
+        {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,
+         "reads local: there are no gets in the mix"},
+        {weights == 0 && s->clients > 0,
+         "mix: the clients have nothing to do; one weight at least is above 0"},
+        {s->expect_red && (s->gap_elections != 0 || s->answers_us != 0),
+         "expect red: a run that is to be red cannot be expected to be available as well"},
+        {s->answers_us >= s->length_us, "expect answers: the time must lie before `length`"},
+        {s->warm_up_us >= s->length_us, "warm-up: it must end before `length`"},
+        {!s->expect_red && s->expect_property[0] != '\0', "expect: a property is for `expect red`"},
+        {s->expect_property[0] != '\0' && !is_known_property(s->expect_property),
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C12, N1"},
+    };
+    for (uint32_t i = 0; i < ARRAY_SIZE(pairs); i++) {
+        if (pairs[i].wrong) {
+            return scenario_error(error, "%s", pairs[i].why);
+        }
+    }
+    return OK;
+}
+
+/* ---- Steps ---- */
+
+/* What the steps so far did, as far as it can be known without running them. */
+struct progress {
+    uint64_t down_until_us[SCENARIO_NODES_MAX + 1]; /* certainly; 0: up or unknown */
+    bool saved[SCENARIO_NODES_MAX + 1];
+};
+
+/* At the time of the step, or when its condition becomes true. */
+static bool is_down(const struct scenario_step *step, const struct progress *g)
+{
+    if (step->when.kind != WHEN_TIME) {
+        return step->when.kind == WHEN_STOPS && step->when.node == step->a;
+    }
+    return step->at_us < g->down_until_us[step->a];
+}
+
+static int check_damage(const struct scenario *s, const struct scenario_step *step,
+                        const struct progress *g, struct buf *error)
+{
+    if (!is_down(step, g)) {
+        return scenario_error(error,
+                              "node %u must be down there: a `power-loss %u` or `crash %u` comes "
+                              "before, and no restart in between",
+                              step->a, step->a, step->a);
+    }
+    if (step->kind == STEP_DISK_RESTORE && !g->saved[step->a]) {
+        return scenario_error(error, "there is nothing to put back: `disk %u save` comes before",
+                              step->a);
+    }
+    return s->mode == SCENARIO_LIVENESS && s->core[step->a]
+               ? scenario_error(error, "node %u is of the core, which must not lose its disk",
+                                step->a)
+               : OK;
+}
+
+static void progress_step(struct progress *g, const struct scenario_step *step)
+{
+    bool down = step->kind == STEP_POWER_LOSS || step->kind == STEP_CRASH;
+    uint64_t until = step->for_us == 0 ? UINT64_MAX : step->at_us + step->for_us;
+    if (step->when.kind != WHEN_TIME) {
+        return; /* it may never be */
+    }
+    for (uint32_t i = 1; i <= SCENARIO_NODES_MAX; i++) {
+        if (step->a != i && step->a != SCENARIO_NODE_ALL) {
+            continue;
+        }
+        if (down && step->at_us < g->down_until_us[i]) { /* it was: the first end is the end */
+            g->down_until_us[i] = u64_min(g->down_until_us[i], until);
+        } else if (down || step->kind == STEP_RESTART) {
+            g->down_until_us[i] = down ? until : 0;
+        }
+    }
+    if (step->kind == STEP_DISK_SAVE) {
+        g->saved[step->a] = true;
+    }
+}
+
+static int check_step(const struct scenario *s, const struct scenario_step *step,
+                      const struct progress *g, struct buf *error)
+{
+    int err = scenario_check_step(s, step, error);
+    if (err == OK && step->at_us > s->length_us) {
+        char length[FIELD_TEXT_MAX];
+        field_number_text(UNIT_TIME, s->length_us, length);
+        err = scenario_error(error, "it is behind the end, length %s", length);
+    }
+    if (err == OK && step->when.kind == WHEN_WRITES && s->clients == 0) {
+        err = scenario_error(error, "nobody writes: there are no clients");
+    }
+    if (err == OK && scenario_step_needs_down(step->kind)) {
+        err = check_damage(s, step, g, error);
+    }
+    return err;
+}
+
+static int check_steps(const struct scenario *s, struct buf *error)
+{
+    struct progress g = {0};
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        const struct scenario_step *step = &s->steps[i];
+        struct buf why;
+        struct buf text;
+        buf_init(&why, SCENARIO_ERROR_MAX / 2);
+        buf_init(&text, SCENARIO_ERROR_MAX / 4);
+        int err = check_step(s, step, &g, &why);
+        if (err != OK) {
+            scenario_print_step(step, &text);
+            err = scenario_error(error, "`%.*s`: %.*s", (int) text.size, (char *) text.data,
+                                 (int) why.size, (char *) why.data);
+        }
+        buf_release(&text);
+        buf_release(&why);
+        if (err != OK) {
+            return err;
+        }
+        progress_step(&g, step);
+    }
+    return OK;
+}
+
+int scenario_check(const struct scenario *s, struct buf *error)
+{
+    int err = OK;
+    for (const struct field *f = scenario_fields; f->line != NULL && err == OK; f++) {
+        err = field_check(f, s, error);
+    }
+    if (err == OK) {
+        err = check_mode(s, error);
+    }
+    if (err == OK) {
+        err = check_limits(s, error);
+    }
+    if (err == OK) {
+        err = check_pairs(s, error);
+    }
+    if (err == OK) {
+        err = sites_check(s, error);
+    }
+    if (err == OK) {
+        err = check_steps(s, error);
+    }
+    return err != OK ? err : scenario_check_requirements(s, error);
+}

@@ -1,0 +1,612 @@
+/*
+ * scenario_step.c - what happens and when: the lines that begin with `at` and `when`.
+ * SCENARIO_STEP_MAP and SCENARIO_WHEN_MAP have the form of each; a form is walked word by word to
+ * read, print or check it.
+ */
+#include "lab/scenario/scenario_step.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text/parse.h"
+#include "lab/scenario/roles.h"
+
+#define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+/* Traits of steps. */
+enum { HARMS = 1, LEADER = 2, ALL = 4, DOWN = 8, FOLLOWER = 16 };
+
+static const char *const STEP_FORMS[] = {
+#define X(name, form, note, end, traits) [STEP_##name] = form,
+    SCENARIO_STEP_MAP(X)
+#undef X
+};
+
+static const struct {
+    const char *note;
+    uint8_t end;
+    uint8_t traits;
+} STEPS[] = {
+#define X(name, form, note, end, traits) [STEP_##name] = {note, STEP_##end, traits},
+    SCENARIO_STEP_MAP(X)
+#undef X
+};
+
+static const char *const WHEN_FORMS[] = {
+#define X(name, form) [WHEN_##name] = form,
+    SCENARIO_WHEN_MAP(X)
+#undef X
+};
+
+const char *scenario_step_note(uint8_t kind)
+{
+    ASSERT(kind < STEP_KINDS);
+    return STEPS[kind].note;
+}
+
+bool scenario_step_harms(uint8_t kind)
+{
+    ASSERT(kind < STEP_KINDS);
+    return (STEPS[kind].traits & HARMS) != 0;
+}
+
+bool scenario_step_names_link(uint8_t kind)
+{
+    return kind == STEP_CUT || kind == STEP_JOIN || kind == STEP_CLOG || kind == STEP_QUALITY;
+}
+
+bool scenario_note_harms(const char *note)
+{
+    for (uint8_t kind = 0; kind < STEP_KINDS; kind++) {
+        if (strcmp(STEPS[kind].note, note) == 0) {
+            return scenario_step_harms(kind);
+        }
+    }
+    return false;
+}
+
+bool scenario_undo(const struct scenario_step *step, uint32_t node, struct scenario_step *ret_step)
+{
+    struct scenario_step end = {.kind = STEPS[step->kind].end, .a = node};
+    if (step->for_us == 0 || end.kind == STEP_NONE) {
+        return false;
+    }
+    if (end.kind == STEP_JOIN) {
+        end.a = step->a;
+        end.b = step->b;
+        end.both = step->both;
+    } else if (end.kind == STEP_HEAL) {
+        end.a = 0;
+    }
+    end.amount = end.kind == STEP_DISK_SLOW ? 1 : 0;
+    *ret_step = end;
+    return true;
+}
+
+/* ---- Forms ---- */
+
+/* The word of a form at a place; empty behind the last. */
+static struct bytes form_word(const char *form, uint32_t place)
+{
+    for (; place > 0 && *form != '\0'; place--) {
+        form += strcspn(form, " ");
+        form += *form == ' ' ? 1 : 0;
+    }
+    return bytes_of(form, strcspn(form, " "));
+}
+
+static bool is_operand(struct bytes word)
+{
+    return word.size > 0 && strchr(CAPITALS, word.data[0]) != NULL;
+}
+
+/* ---- Reading ---- */
+
+/* A step that is being read: one for each node, as they may end at times of their own. */
+struct draft {
+    struct scenario *scenario;
+    struct scenario_step step;
+    uint32_t nodes[SCENARIO_NODES_MAX + SCENARIO_ROLES + 2]; /* `all` and `it` are two more */
+    uint32_t nodes_count;
+};
+
+static bool node_of(struct bytes word, uint32_t *ret_node)
+{
+    uint64_t node = word_is(word, "all")  ? SCENARIO_NODE_ALL
+                    : word_is(word, "it") ? SCENARIO_NODE_IT
+                                          : role_by_name(word);
+    bool good =
+        node != 0 || (parse_digits(word, &node) == OK && node >= 1 && node <= SCENARIO_NODES_MAX);
+    *ret_node = (uint32_t) node;
+    return good;
+}
+
+static int read_nodes(struct reader *r, struct draft *d)
+{
+    struct bytes word;
+    uint32_t node = 0;
+    do {
+        int err = reader_next(r, "a node", &word);
+        if (err == OK && !node_of(word, &node)) {
+            err = reader_bad(r, word,
+                             "a node is expected: 1 to %d, leader, follower, follower1 to "
+                             "follower%d, all or it",
+                             SCENARIO_NODES_MAX, SCENARIO_ROLES - 1);
+        }
+        for (uint32_t i = 0; i < d->nodes_count && err == OK; i++) {
+            if (d->nodes[i] == node) {
+                err = reader_bad(r, word, "each node is named once");
+            }
+        }
+        if (err != OK) {
+            return err;
+        }
+        d->nodes[d->nodes_count++] = node;
+    } while (reader_more(r) && !reader_peek_elections(r) && node_of(r->words[r->at], &node));
+    return OK;
+}
+
+/* `1->2`, `1<->2` or `leader->follower`. */
+static int read_link(struct reader *r, struct scenario_step *step)
+{
+    struct bytes word;
+    int err = reader_next(r, "a link such as 1->2", &word);
+    if (err != OK) {
+        return err;
+    }
+    const uint8_t *arrow = memmem(word.data, word.size, "->", 2);
+    size_t before = arrow == NULL ? 0 : (size_t) (arrow - word.data);
+    step->both = before > 0 && word.data[before - 1] == '<';
+    if (arrow == NULL || !node_of(bytes_of(word.data, before - (step->both ? 1 : 0)), &step->a) ||
+        !node_of(bytes_of(arrow + 2, word.size - before - 2), &step->b)) {
+        return reader_bad(r, word, "a link is expected: 1->2, or 1<->2 for both directions");
+    }
+    return OK;
+}
+
+/* Returns where the step keeps the group of the nodes that the word names; NULL if it names none.
+ */
+static uint8_t *group_of(struct scenario_step *step, struct bytes word)
+{
+    uint32_t node = 0;
+    if (!node_of(word, &node)) {
+        return word_is(word, "rest") ? &step->rest_group : NULL;
+    }
+    return is_role(node)                ? &step->role_group[role_index(node)]
+           : node <= SCENARIO_NODES_MAX ? &step->group[node]
+                                        : NULL;
+}
+
+static int read_groups(struct reader *r, struct scenario_step *step)
+{
+    uint8_t group = 1;
+    bool empty = true;
+    while (reader_more(r) && !reader_peek(r, "for")) {
+        struct bytes word = r->words[r->at++];
+        uint8_t *member = group_of(step, word);
+        if (word_is(word, "|") && !empty) {
+            group++;
+            empty = true;
+        } else if (member != NULL && *member == 0) {
+            *member = group;
+            empty = false;
+        } else {
+            return reader_bad(r, word, "groups of nodes are expected, each node once: 1 2 | 3 4 5");
+        }
+    }
+    struct bytes word;
+    return empty ? reader_next(r, "a node of the partition", &word) : OK;
+}
+
+/* What is left out is as the network has it. */
+static int read_quality(struct reader *r, struct draft *d)
+{
+    struct fields_seen seen = {0};
+    struct bytes word;
+    uint32_t first = r->at;
+    d->step.delay = d->scenario->delay;
+    d->step.loss_permyriad = d->scenario->loss_permyriad;
+    d->step.duplicate_permyriad = d->scenario->duplicate_permyriad;
+    int err = reader_fields(r, step_fields, "link", &d->step, &seen);
+    if (err == OK && r->at == first) {
+        err = reader_next(r, "delay, loss, duplicate, rate or reorder", &word);
+        err = err != OK
+                  ? err
+                  : reader_bad(r, word, "delay, loss, duplicate, rate or reorder is expected");
+    }
+    return err;
+}
+
+/* `kind` is what the form is of; `disk 1 slow 200ms` becomes `disk 1 delay 200ms`. */
+static int read_operand(struct reader *r, struct bytes operand, struct draft *d, uint32_t *kind)
+{
+    if (word_is(operand, "NODE")) {
+        if (*kind == STEP_RESTART && !reader_more(r)) {
+            d->nodes[d->nodes_count++] = SCENARIO_NODE_ALL;
+            return OK;
+        }
+        return read_nodes(r, d);
+    }
+    if (word_is(operand, "LINK")) {
+        return read_link(r, &d->step);
+    }
+    if (word_is(operand, "GROUPS")) {
+        return read_groups(r, &d->step);
+    }
+    if (word_is(operand, "QUALITY")) {
+        return read_quality(r, d);
+    }
+    if (word_is(operand, "HOW")) {
+        return reader_fields(r, step_fields, "how", &d->step, &(struct fields_seen){0});
+    }
+    if (word_is(operand, "CALL") && !reader_more(r)) {
+        d->step.what = SCENARIO_CALL_SYNC;
+        return OK;
+    }
+    if (word_is(operand, "FOR")) {
+        (void) reader_skip(r, "for"); /* a time there can only be how long it lasts */
+    }
+    if (word_is(operand, "FACTOR") && reader_more(r)) {
+        uint64_t factor;
+        const char *cause;
+        if (parse_count(r->words[r->at], &factor, &cause) != OK || reader_peek_elections(r)) {
+            *kind = STEP_DISK_DELAY;
+            operand = bytes_str("TIME");
+        }
+    }
+    return reader_field(r, field_find(step_fields, "", operand), &d->step);
+}
+
+/* The forms in `range` have the same words up to `place`: those stay that go on with the next word
+ * of the line. */
+static int narrow(struct reader *r, const char *what, const char *const *forms, uint32_t place,
+                  struct scenario_span *range)
+{
+    char list[SCENARIO_ERROR_MAX / 2] = "";
+    struct bytes last = {NULL, 0};
+    struct scenario_span found = {range->max, range->max};
+    if (!reader_more(r)) {
+        return scenario_error(r->error, "the line ends where a %s is expected", what);
+    }
+    for (uint64_t i = range->min; i < range->max; i++) {
+        struct bytes next = form_word(forms[i], place);
+        if (bytes_equal(next, r->words[r->at])) {
+            found = (struct scenario_span){u64_min(found.min, i), i + 1};
+        }
+        /* All words up to an operand tell more than the first. */
+        next.size = strcspn((const char *) next.data, CAPITALS);
+        next.size -= next.data[next.size] == '\0' ? 0 : 1;
+        if (!bytes_equal(next, last)) {
+            list_add(list, sizeof list, next);
+        }
+        last = next;
+    }
+    if (found.min == range->max) {
+        return reader_bad(r, r->words[r->at], "unknown %s; one of %s", what, list);
+    }
+    r->at++;
+    *range = found;
+    return OK;
+}
+
+static int read_form(struct reader *r, const char *what, const char *const *forms, uint32_t count,
+                     struct draft *d, uint32_t *ret_kind)
+{
+    struct scenario_span range = {0, count};
+    *ret_kind = 0;
+    for (uint32_t place = 0;; place++) {
+        struct bytes word = form_word(forms[*ret_kind], place);
+        int err = OK;
+        if (word.size == 0) {
+            return OK;
+        }
+        if (is_operand(word)) {
+            err = read_operand(r, word, d, ret_kind);
+        } else {
+            err = narrow(r, what, forms, place, &range);
+            *ret_kind = (uint32_t) range.min;
+        }
+        if (err != OK) {
+            return err;
+        }
+    }
+}
+
+int scenario_read_condition(struct reader *r, struct scenario_when *ret_when)
+{
+    struct draft d = {0};
+    uint32_t kind = 0;
+    int err = read_form(r, "condition", WHEN_FORMS + 1, WHEN_KINDS - 1, &d, &kind);
+    if (err == OK) {
+        *ret_when = d.step.when;
+        ret_when->kind = (uint8_t) (kind + 1);
+    }
+    return err;
+}
+
+int scenario_read_step(struct reader *r, struct scenario *s, bool when)
+{
+    struct draft d = {.scenario = s};
+    struct fields_seen seen = {0};
+    uint32_t kind = WHEN_TIME;
+    int err;
+    if (when) {
+        err = scenario_read_condition(r, &d.step.when);
+        if (err == OK) {
+            err = reader_fields(r, step_fields, "when", &d.step, &seen);
+        }
+    } else {
+        err = reader_field(r, field_find(step_fields, "when", bytes_str("from")), &d.step);
+    }
+    if (err == OK) {
+        err = read_form(r, "fault", STEP_FORMS, STEP_KINDS, &d, &kind);
+        d.step.kind = (uint8_t) kind;
+    }
+    if (err == OK && STEPS[kind].end != STEP_NONE && reader_peek(r, "for")) {
+        err = read_operand(r, bytes_str("FOR"), &d, &kind);
+    }
+    for (uint32_t i = 0; i < u64_max(d.nodes_count, 1) && err == OK; i++) {
+        if (s->steps_count == SCENARIO_STEPS_MAX) {
+            return scenario_error(r->error, "more than %d steps", SCENARIO_STEPS_MAX);
+        }
+        d.step.a = d.nodes_count == 0 ? d.step.a : d.nodes[i];
+        scenario_add(s, &d.step);
+    }
+    return err;
+}
+
+/* ---- Printing ---- */
+
+void printer_put(struct printer *p, const char *format, ...)
+{
+    char text[SCENARIO_ERROR_MAX];
+    va_list args;
+    va_start(args, format);
+    (void) vsnprintf(text, sizeof text, format, args); /* no line is longer */
+    va_end(args);
+    if (p->err == OK) {
+        p->err = buf_append(p->out, text, strlen(text));
+    }
+}
+
+void printer_fields(struct printer *p, const struct field *table, const char *line,
+                    const void *base)
+{
+    char text[FIELD_TEXT_MAX];
+    for (const struct field *f = table; f->line != NULL; f++) {
+        field_text(f, base, text);
+        if (strcmp(f->line, line) == 0 && !(f->optional && strcmp(text, "0") == 0)) {
+            printer_put(p, "%s%s %s", f->word[0] == '\0' ? "" : " ", f->word, text);
+        }
+    }
+}
+
+static void put_node(struct printer *p, uint32_t node)
+{
+    if (node > SCENARIO_NODES_MAX) {
+        printer_put(p, "%s",
+                    node == SCENARIO_NODE_ALL  ? "all"
+                    : node == SCENARIO_NODE_IT ? "it"
+                                               : role_name(node));
+    } else {
+        printer_put(p, "%u", node);
+    }
+}
+
+static void put_groups(struct printer *p, const struct scenario_step *step)
+{
+    const char *between = "";
+    for (uint32_t group = 1; group <= UINT8_MAX; group++) {
+        for (uint32_t node = 1; node <= SCENARIO_NODES_MAX; node++) {
+            if (step->group[node] == group) {
+                printer_put(p, "%s%u", between, node);
+                between = " ";
+            }
+        }
+        for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {
+            if (step->role_group[i] == group) {
+                printer_put(p, "%s%s", between, role_name(role_at(i)));
+                between = " ";
+            }
+        }
+        if (step->rest_group == group) {
+            printer_put(p, "%srest", between);
+            between = " ";
+        }
+        between = between[0] == '\0' ? "" : " | ";
+    }
+}
+
+static void put_form(struct printer *p, const char *form, const struct scenario_step *step)
+{
+    for (uint32_t place = 0;; place++) {
+        struct bytes word = form_word(form, place);
+        char text[FIELD_TEXT_MAX];
+        if (word.size == 0) {
+            return;
+        }
+        if (word_is(word, "QUALITY") || word_is(word, "HOW")) {
+            printer_fields(p, step_fields, word_is(word, "HOW") ? "how" : "link", step);
+            continue;
+        }
+        printer_put(p, " ");
+        if (!is_operand(word)) {
+            printer_put(p, "%.*s", (int) word.size, (const char *) word.data);
+        } else if (word_is(word, "NODE")) {
+            put_node(p, step->a);
+        } else if (word_is(word, "LINK")) {
+            put_node(p, step->a);
+            printer_put(p, step->both ? "<->" : "->");
+            put_node(p, step->b);
+        } else if (word_is(word, "GROUPS")) {
+            put_groups(p, step);
+        } else {
+            field_text(field_find(step_fields, "", word), step, text);
+            printer_put(p, "%s%s", word_is(word, "FOR") ? "for " : "", text);
+        }
+    }
+}
+
+void scenario_put_condition(struct printer *p, const struct scenario_when *when)
+{
+    put_form(p, WHEN_FORMS[when->kind], &(struct scenario_step) {.when = *when});
+}
+
+void scenario_put_step(struct printer *p, const struct scenario_step *step)
+{
+    if (step->when.kind == WHEN_TIME) {
+        char text[FIELD_TEXT_MAX];
+        field_number_text(UNIT_TIME, step->at_us, text);
+        printer_put(p, "at %s", text);
+    } else {
+        printer_put(p, "when");
+        put_form(p, WHEN_FORMS[step->when.kind], step);
+        printer_fields(p, step_fields, "when", step);
+    }
+    put_form(p, STEP_FORMS[step->kind], step);
+    if (step->for_us != 0 && STEPS[step->kind].end != STEP_NONE) {
+        put_form(p, "FOR", step);
+    }
+}
+
+void scenario_print_step(const struct scenario_step *step, struct buf *out)
+{
+    struct printer p = {.out = out};
+    scenario_put_step(&p, step);
+}
+
+/* ---- Checking ---- */
+
+static int check_peer(const struct scenario *s, uint32_t node, struct buf *error)
+{
+    return node >= 1 && node <= s->nodes
+               ? OK
+               : scenario_error(error, "node %u is not there; nodes 1 to %u are", node, s->nodes);
+}
+
+static int check_target(const struct scenario *s, uint32_t target, struct buf *error)
+{
+    if (target == SCENARIO_NODE_ALL || target == SCENARIO_NODE_IT) {
+        return scenario_error(error, "this one takes a role, or a node's number, 1 to %u",
+                              s->nodes);
+    }
+    if (!is_role(target)) {
+        return check_peer(s, target, error);
+    }
+    return role_index(target) < s->nodes
+               ? OK
+               : scenario_error(error, "there is no %s in a cluster of %u", role_name(target),
+                                s->nodes);
+}
+
+static int check_node(const struct scenario *s, const struct scenario_step *step, struct buf *error)
+{
+    uint8_t traits = STEPS[step->kind].traits;
+    bool it = step->a == SCENARIO_NODE_IT;
+    if (it && (step->when.kind == WHEN_TIME || step->when.kind == WHEN_WRITES)) {
+        return scenario_error(error, "`it` needs a condition that a node makes true");
+    }
+    if ((it || step->a == SCENARIO_NODE_ALL) && (traits & (LEADER | ALL)) != 0) {
+        return OK;
+    }
+    if (is_role(step->a) &&
+        ((traits & LEADER) != 0 || ((traits & FOLLOWER) != 0 && step->a != SCENARIO_NODE_LEADER))) {
+        return check_target(s, step->a, error);
+    }
+    return step->a >= SCENARIO_NODE_FOLLOWER
+               ? scenario_error(error, "this one takes %sa node's number, 1 to %u",
+                                (traits & FOLLOWER) != 0 ? "a follower, or " : "", s->nodes)
+               : check_peer(s, step->a, error);
+}
+
+static int check_link(const struct scenario *s, const struct scenario_step *step, struct buf *error)
+{
+    int err = check_target(s, step->a, error);
+    if (err == OK) {
+        err = check_target(s, step->b, error);
+    }
+    if (err == OK && step->a == step->b && is_role(step->a)) {
+        return scenario_error(error, "a link joins two nodes; this names one role twice");
+    }
+    return err != OK || step->a != step->b
+               ? err
+               : scenario_error(error, "a link joins two nodes; this names node %u twice", step->a);
+}
+
+static int check_groups(const struct scenario *s, const struct scenario_step *step,
+                        struct buf *error)
+{
+    int err = OK;
+    bool named = false;
+    bool by_role = false;
+    for (uint32_t i = 1; i <= SCENARIO_NODES_MAX && err == OK; i++) {
+        err = step->group[i] != 0 ? check_peer(s, i, error) : OK;
+        named = named || step->group[i] != 0;
+    }
+    for (uint32_t i = 0; i < SCENARIO_ROLES && err == OK; i++) {
+        err = step->role_group[i] != 0 ? check_target(s, role_at(i), error) : OK;
+        by_role = by_role || step->role_group[i] != 0;
+    }
+    if (err == OK && named && by_role) {
+        return scenario_error(error, "a partition names nodes by number or by role, not both, "
+                                     "because a node could then be on two sides");
+    }
+    return err != OK || named || by_role
+               ? err
+               : scenario_error(error, "no node is named; to cut everybody off use isolate all");
+}
+
+static int check_fields(const struct scenario_step *step, const char *line, struct buf *error)
+{
+    int err = OK;
+    for (const struct field *f = step_fields; f->line != NULL && err == OK; f++) {
+        err = strcmp(f->line, line) == 0 ? field_check(f, step, error) : OK;
+    }
+    return err;
+}
+
+static int check_form(const struct scenario *s, const char *form, const struct scenario_step *step,
+                      struct buf *error)
+{
+    int err = OK;
+    for (uint32_t place = 0; err == OK; place++) {
+        struct bytes word = form_word(form, place);
+        if (word.size == 0) {
+            return OK;
+        }
+        err = !is_operand(word)         ? OK
+              : word_is(word, "NODE")   ? check_node(s, step, error)
+              : word_is(word, "PEER")   ? check_peer(s, step->when.node, error)
+              : word_is(word, "LINK")   ? check_link(s, step, error)
+              : word_is(word, "GROUPS") ? check_groups(s, step, error)
+              : word_is(word, "HOW")    ? check_peer(s, step->b == 0 ? 1 : step->b, error)
+              : word_is(word, "QUALITY")
+                  ? check_fields(step, "link", error)
+                  : field_check(field_find(step_fields, "", word), step, error);
+    }
+    return err;
+}
+
+int scenario_check_step(const struct scenario *s, const struct scenario_step *step,
+                        struct buf *error)
+{
+    int err = check_form(s, WHEN_FORMS[step->when.kind], step, error);
+    if (err == OK && step->when.kind != WHEN_TIME) {
+        err = check_fields(step, "when", error);
+    }
+    if (err == OK) {
+        err = check_form(s, STEP_FORMS[step->kind], step, error);
+    }
+    if (err == OK && STEPS[step->kind].end != STEP_NONE) {
+        err = check_form(s, "FOR", step, error);
+    }
+    return err;
+}
+
+bool scenario_step_needs_down(uint8_t kind)
+{
+    return (STEPS[kind].traits & DOWN) != 0;
+}

@@ -1,0 +1,213 @@
+/*
+ * swarm_change.c - changes of the configuration and snapshots, and faults that are aimed at them.
+ *
+ * They come on top of all other faults of a seed. Most seeds have none, and some only renew, so
+ * that each engine still has long runs of its own.
+ */
+#include "base/mem.h"
+#include "lab/scenario/swarm_internal.h"
+
+enum {
+    CHANGES_PERCENT = 40,
+    SNAPSHOTS_PERCENT = 30,
+    UPGRADES_PERCENT = 12,
+    PRIORITIES_PERCENT = 25,
+    PRIORITY_DRAWN_MAX = 2,
+    OCCASIONS_MAX = 12,
+    CALL_BYTES = 100, /* that a call adds to the state, roughly */
+};
+
+uint64_t swarm_moment(const struct swarm *w)
+{
+    return w->s->delay.max + w->s->log_disk.max;
+}
+
+/* Through one node, or through several at about the same time (C8). */
+static void change(struct swarm *w, uint64_t at_us, bool renews)
+{
+    for (uint64_t i = swarm_chance(w, 33) ? swarm_draw(w, 2, 3) : 1; i > 0; i--) {
+        struct scenario_step step = {.at_us = at_us, .kind = STEP_CHANGE, .a = swarm_node(w)};
+        step.what = renews ? SCENARIO_ENGINE_SAME
+                           : (uint8_t) swarm_draw(w, ENGINE_PAXOS, SCENARIO_ENGINE_NEXT);
+        swarm_emit(w, step);
+        at_us += swarm_draw(w, 0, swarm_moment(w));
+    }
+}
+
+static struct scenario_step any_fault(struct swarm *w)
+{
+    static const uint8_t kinds[] = {STEP_POWER_LOSS, STEP_POWER_LOSS, STEP_CRASH, STEP_ISOLATE,
+                                    STEP_ISOLATE,    STEP_DISK_HANG,  STEP_PAUSE};
+    struct scenario_step step = {.kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)]};
+    step.a = swarm_chance(w, 50) ? SCENARIO_NODE_LEADER : swarm_node(w);
+    step.for_us = swarm_draw(w, 1, swarm_chance(w, 50) ? 4 * swarm_moment(w) : 4 * w->election_us);
+    return step;
+}
+
+void swarm_aim(struct swarm *w, uint64_t at_us)
+{
+    struct scenario_step step = any_fault(w);
+    step.at_us = at_us;
+    /* A condition might become true in the time that is reserved for an old image. */
+    if (w->reserved_us != 0 || swarm_chance(w, 33)) {
+        step.at_us += swarm_draw(w, 0, 4 * swarm_moment(w));
+    } else {
+        step.when.kind = swarm_chance(w, 50) ? WHEN_ENDS : WHEN_BEGINS;
+        step.when.after_us = swarm_chance(w, 33) ? 0 : swarm_draw(w, 0, swarm_moment(w));
+        step.when.times = swarm_chance(w, 50) ? 0 : swarm_node(w);
+        step.a = swarm_chance(w, 15) ? SCENARIO_NODE_ALL : SCENARIO_NODE_IT;
+    }
+    swarm_emit(w, step);
+}
+
+/* A node misses some changes, and maybe an election before them (C10, C11). */
+static void away(struct swarm *w, uint64_t at_us, bool renews)
+{
+    struct scenario_step step = any_fault(w);
+    step.at_us = at_us;
+    for (uint64_t i = swarm_draw(w, 1, 4); i > 0; i--) {
+        at_us += swarm_draw(w, swarm_moment(w), 3 * w->election_us);
+        change(w, at_us, renews);
+    }
+    step.for_us = at_us - step.at_us + swarm_draw(w, 0, 3 * w->election_us);
+    swarm_emit(w, step);
+}
+
+static void draw_changes(struct swarm *w)
+{
+    bool renews = swarm_chance(w, 25);
+    uint64_t aimed_max = swarm_draw(w, 0, 3);
+    for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
+        uint64_t at_us = swarm_draw(w, w->begin_us, w->end_us);
+        if (i == 1 && swarm_chance(w, 33)) { /* those who heal have to finish it (R11) */
+            at_us = w->end_us - swarm_draw(w, 1, 6 * swarm_moment(w));
+        }
+        if (swarm_chance(w, 25)) {
+            away(w, at_us, renews);
+        } else {
+            change(w, at_us, renews);
+        }
+        for (uint64_t k = swarm_draw(w, 0, aimed_max); k > 0; k--) {
+            swarm_aim(w, at_us);
+        }
+    }
+}
+
+/* Few levels, so that ties are common. */
+static void draw_priorities(struct swarm *w, bool changes)
+{
+    for (uint32_t node = 1; node <= w->s->nodes; node++) {
+        w->s->priorities[node] = (uint8_t) swarm_draw(w, 0, PRIORITY_DRAWN_MAX);
+    }
+    for (uint64_t i = changes ? swarm_draw(w, 0, 3) : 0; i > 0; i--) {
+        struct scenario_step step = {.kind = STEP_PRIORITIZE, .a = swarm_node(w)};
+        step.at_us = swarm_draw(w, w->begin_us, w->end_us);
+        step.what = (uint8_t) swarm_draw(w, 0, PRIORITY_DRAWN_MAX);
+        swarm_emit(w, step);
+    }
+}
+
+void swarm_changes(struct swarm *w)
+{
+    swarm_domain(w, DOMAIN_CHANGES);
+    bool changes = swarm_chance(w, CHANGES_PERCENT);
+    if (changes) {
+        draw_changes(w);
+    }
+    if (swarm_chance(w, PRIORITIES_PERCENT)) {
+        draw_priorities(w, changes);
+    }
+}
+
+/* Most nodes get the new program. Around each raise, one may get the old one again (U1, U2). */
+void swarm_upgrades(struct swarm *w)
+{
+    bool calm = true; /* such runs are rare, and stay so */
+    for (uint32_t i = 0; i < w->s->steps_count; i++) {
+        uint8_t kind = w->s->steps[i].kind;
+        calm = calm && (kind == STEP_CLOCK_DRIFT || !scenario_step_harms(kind));
+    }
+    swarm_domain(w, DOMAIN_UPGRADES);
+    if (!swarm_chance(w, UPGRADES_PERCENT) || calm || w->reserved_us != 0 ||
+        scenario_coordinates(w->s)) {
+        return;
+    }
+    for (uint32_t node = 1; node <= w->s->nodes; node++) {
+        uint64_t last_us = swarm_chance(w, 80) ? w->end_us / 4 : w->end_us;
+        swarm_emit(w, (struct scenario_step){.at_us = swarm_draw(w, 0, last_us),
+                                             .kind = STEP_UPGRADE,
+                                             .a = node});
+    }
+    for (uint64_t i = swarm_draw(w, 1, 4); i > 0; i--) {
+        struct scenario_step step = {.kind = STEP_RAISE, .a = swarm_node(w)};
+        step.at_us = swarm_draw(w, w->begin_us, w->end_us);
+        swarm_emit(w, step);
+        step.a = swarm_node(w);
+        step.kind = STEP_DOWNGRADE;
+        step.at_us += swarm_magnitude(w, swarm_moment(w) + 1, swarm_moment(w) + 2 * w->election_us);
+        swarm_emit(w, step);
+        step.kind = STEP_UPGRADE;
+        step.at_us += swarm_draw(w, 1, 4 * w->election_us);
+        swarm_emit(w, step);
+    }
+}
+
+/* At the sender or the receiver of a chunk, or around the write that switches to the snapshot. */
+static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
+{
+    static const uint8_t conditions[] = {WHEN_CHUNK_LEAVES, WHEN_CHUNK_ARRIVES, WHEN_INSTALLS};
+    struct scenario_step step = any_fault(w);
+    step.at_us = at_us;
+    step.a = swarm_chance(w, 80) ? SCENARIO_NODE_IT : step.a;
+    step.for_us *= swarm_chance(w, 33) ? 4 : 1; /* longer than a receiver waits for its sender */
+    step.when.kind = conditions[swarm_draw(w, 0, ARRAY_SIZE(conditions) - 1)];
+    step.when.after_us =
+        swarm_magnitude(w, w->s->log_disk.min / 2, 4 * (swarm_moment(w) + w->s->state_disk.max));
+    swarm_emit(w, step);
+}
+
+/* Under load a node only catches up if the logs outlast a transfer. So in liveness mode they hold
+ * the calls of some election time-outs, and snapshots travel as fast as in production. */
+static void shorten_logs(struct swarm *w)
+{
+    struct scenario *s = w->s;
+    uint64_t think_us = (s->think.min + s->think.max) / 2;
+    if (s->mode == SCENARIO_LIVENESS) {
+        s->options[OPTION_TRIM_KEEP] = s->clients * (1 + 8 * w->election_us / think_us);
+        s->options[OPTION_MESSAGE_BYTES] = 1 << 20;
+    } else {
+        s->options[OPTION_TRIM_KEEP_BYTES] = swarm_magnitude(w, 256, 1 << 15);
+        /* A transfer has many chunks, and still ends in the time that the run has to settle. */
+        uint64_t state_bytes = CALL_BYTES * s->clients * w->end_us / think_us;
+        s->options[OPTION_MESSAGE_BYTES] = 256 + state_bytes / swarm_magnitude(w, 16, 128);
+        s->options[OPTION_SNAPSHOT_RATE] =
+            state_bytes * 1000000 / (w->election_us * swarm_magnitude(w, 1, 16));
+        s->options[OPTION_DISK_FREE] = swarm_chance(w, 30) ? SCENARIO_TERA : 0;
+    }
+}
+
+void swarm_snapshots(struct swarm *w)
+{
+    swarm_domain(w, DOMAIN_SNAPSHOTS);
+    if (!swarm_chance(w, SNAPSHOTS_PERCENT)) {
+        return;
+    }
+    shorten_logs(w);
+    if (w->s->nodes < 3 || w->reserved_us != 0) {
+        return;
+    }
+    if (swarm_chance(w, 67)) { /* those who heal may need this node (R11) */
+        swarm_emit(w, (struct scenario_step){.at_us = swarm_draw(w, w->end_us / 4, w->end_us),
+                                             .kind = STEP_ISOLATE,
+                                             .a = swarm_node(w)});
+    }
+    for (uint64_t i = swarm_draw(w, 1, OCCASIONS_MAX); i > 0; i--) {
+        struct scenario_step step = any_fault(w);
+        step.at_us = swarm_draw(w, w->begin_us, w->end_us);
+        step.for_us = swarm_draw(w, w->election_us, 6 * w->election_us);
+        swarm_emit(w, step);
+        for (uint64_t k = swarm_draw(w, 0, 2); k > 0; k--) {
+            aim_at_snapshot(w, step.at_us);
+        }
+    }
+}

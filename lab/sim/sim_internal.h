@@ -1,0 +1,377 @@
+/*
+ * sim_internal.h - what the files of the simulated cluster share.
+ *
+ * The simulator is a world of lab/run, which drives clients, faults and the end.
+ *
+ *     sim.c          events in the order of virtual time
+ *     sim_node.c     a node: the pump of kv/server/server.c over virtual time, without threads
+ *     sim_io.c       its disk jobs: log, state, reads, and what a crash does to those under way
+ *     sim_network.c  messages between nodes; sim_link.c: one link; sim_wire.c: their sizes
+ *     sim_greet.c    connections: hellos and their answers; how clusters begin is judged there
+ *     sim_member.c   how a machine gets an id and loses it
+ *     sim_space.c    disks of a limited size, and the properties of healing
+ *     sim_format.c   programs of two formats, and what must hold among them
+ *     sim_fault.c    what can break
+ *     sim_call.c     calls of clients
+ *     sim_watch.c    their Watch streams, and the chosen log that these are judged by
+ *
+ * Every domain draws from a generator of its own, so that a scenario with one fault less is still
+ * much the same run.
+ */
+#ifndef SYNOD_LAB_SIM_SIM_INTERNAL_H
+#define SYNOD_LAB_SIM_SIM_INTERNAL_H
+
+#include "base/arena.h"
+#include "base/map.h"
+#include "base/rng.h"
+#include "kv/datadir/node_data.h"
+#include "kv/membership/join.h"
+#include "kv/replica/replica.h"
+#include "lab/check/observer.h"
+#include "lab/check/waste.h"
+#include "lab/run/run.h"
+#include "lab/sim/disk.h"
+#include "lab/sim/sim.h"
+#include "lab/sim/sim_link.h"
+
+enum event_kind {
+    EVENT_WAKE,     /* a node's deadline */
+    EVENT_MESSAGE,  /* one arrives that is not part of a link's stream */
+    EVENT_LINK,     /* the next message of the link from `peer` is due */
+    EVENT_LOSS,     /* a node learns that a link to or from `peer` has lost messages */
+    EVENT_LOG,      /* a group of log writes, or a trim, is complete */
+    EVENT_STATE,    /* a flush is complete */
+    EVENT_SNAPSHOT, /* the first job of a state transfer is complete */
+    EVENT_LOAD,
+    EVENT_FETCH,
+    EVENT_BROKEN,    /* a client notices that the node it asked is gone */
+    EVENT_HELLO,     /* or its answer arrives */
+    EVENT_DIAL,      /* a node tries its connections that did not come up */
+    EVENT_CONFIGURE, /* a configuration is durable */
+};
+
+struct event {
+    uint64_t time_us;
+    uint64_t number; /* of events at one time the older goes first */
+    uint32_t kind;   /* enum event_kind */
+    uint32_t node;   /* or client */
+    uint64_t life;   /* of the node; 0: any */
+    uint32_t peer;   /* the node at the other end of a link */
+    uint32_t wake_number; /* see struct link */
+    /* message: struct flight; fetch: struct replica_fetch; load: struct load; hello: struct
+     * greeting */
+    void *object;
+};
+
+/* A hello on its way. */
+struct greeting {
+    struct peer_hello hello;
+    struct node_key key;
+    uint64_t connection; /* number of the one it is on */
+    uint32_t node;       /* that says it */
+    uint64_t life;       /* of that node */
+    bool answer;
+    bool refused; /* and the connection is closed by who answers */
+};
+
+/* Log writes of one group or a trim, under way or waiting. */
+struct job {
+    struct list_node node;
+    struct log_write *write; /* NULL: a trim */
+    struct log_pos trim;
+};
+
+enum connection_state { CONNECTION_DOWN, CONNECTION_DIALLED, CONNECTION_UP };
+
+/* Whom a node dials. */
+struct sim_peer {
+    uint32_t id;
+    uint32_t node;       /* at its address */
+    uint64_t connection; /* number of the last one */
+    uint8_t dialled;     /* enum connection_state */
+};
+
+/* With what a node asks for an id. */
+struct claim {
+    bool made; /* else it is a founder, or has its welcome */
+    struct node_key proof;
+    struct node_key key; /* the new one; none: not made yet */
+    uint32_t since;      /* the first configuration that knows the proof */
+};
+
+/* The bytes that states take on a node's disk. */
+struct sim_space {
+    uint64_t state;
+    uint64_t index; /* of that state */
+    uint64_t spare;
+    bool spare_is_empty;
+    uint64_t evidence;
+    uint64_t evidence_index; /* of the newest state among the evidence */
+    uint64_t measure_us;     /* when the node measures its disk next */
+};
+
+struct node {
+    uint32_t number;      /* of the machine */
+    uint32_t id;          /* as it ran last; 0: it had none */
+    struct claim command; /* what it does with an empty disk */
+    struct claim claim;   /* on its disk */
+    bool applies;         /* it is up without a replica, and shows its claim */
+    bool leaves;          /* it is removed, and takes no more calls */
+    uint32_t contact;     /* the node that it showed the claim to last */
+    struct sim_peer peers[2 * SCENARIO_NODES_MAX];
+    uint32_t peers_count;
+    uint64_t heard_us[OBSERVER_ID_MAX + 1]; /* by id: when its last message came */
+    uint64_t life; /* counts starts here; the incarnation is the log store's count */
+    uint64_t incarnation;
+    struct node_key key;               /* on its disk; none: no key was made yet */
+    uint32_t keys;                     /* that it had so far */
+    struct configuration table;        /* as its disk holds it */
+    struct configuration *configuring; /* under way */
+    uint16_t program;                  /* the newest format that it knows */
+    bool upgraded;                     /* it had the newer program at some time */
+    bool restored;                     /* an old image was put back */
+    struct sim_disk *disk;
+    struct sim_space space;
+    uint64_t joined_index; /* of the stop-sign in its welcome; 0 for a founder */
+    bool harmed[SCENARIO_FILE_STATE + 1]; /* by enum scenario_file: a fault has hit it */
+    struct sim_disk_image *saved;
+    struct node_key saved_key;
+    struct node_data data;   /* open while it is up */
+    struct replica *replica; /* NULL unless up */
+    struct rng rng;          /* of its disk times */
+    bool limited;            /* by the last STEP_RELOAD */
+    uint64_t wake_us;
+    struct list log_queue;
+    struct list log_group; /* under way */
+    struct state_flush *flush;
+    struct list snapshot_jobs; /* the first one is under way */
+    uint32_t fetches;          /* under way */
+    uint64_t factor;           /* disk times are multiplied by it */
+    uint64_t delay_us;         /* and each sync takes so much longer */
+    uint64_t hung_until_us;
+    uint64_t state_hung_until_us; /* the same, but the log goes on */
+    bool disk_troubled;           /* it was slow or hung at some time */
+    bool time_troubled;           /* its clock was wrong, or it got too little CPU */
+    uint64_t log_since_us;        /* of log_group */
+    uint64_t flush_since_us;
+    uint64_t elections;     /* as sim_io_judge saw them last */
+    uint64_t lies_until_us; /* what it says is synced is not */
+    uint64_t paused_until_us;
+    uint64_t slow_until_us;
+    uint64_t turn_us; /* while slow: what a turn takes */
+    uint64_t busy_until_us;
+    /* its clock: local = local_us + (now - anchor_us) * (1 + ppm / 10^6); it stands still
+     * until anchor_us */
+    uint64_t anchor_us;
+    uint64_t local_us;
+    int64_t ppm;
+};
+
+/* A call of a client that is not answered yet. */
+struct call {
+    uint64_t id; /* at the replica; 0: none */
+    uint32_t node;
+    uint64_t life;
+    uint64_t floor; /* of the observer */
+    bool writes;
+    bool current;
+    uint64_t asked_us;
+    struct change change; /* id 0: the call is none */
+};
+
+struct sim_stream {
+    struct node *node; /* NULL: it is not open */
+    struct watch_stream *stream;
+    bool named;      /* by the hub, and not emptied since */
+    uint64_t credit; /* responses that its client will read */
+};
+
+/* What a film needs beyond the hooks of a run. It only listens. ctx NULL: nobody does. */
+struct sim_tap {
+    void (*write)(void *ctx, const struct log_write *w);     /* a node hands it to its disk */
+    void (*arrives)(void *ctx, const struct flight *flight); /* and its node is about to take it */
+    void (*call)(void *ctx, const struct run_call *call);
+    void (*answer)(void *ctx, uint32_t client, const struct run_answer *answer); /* NULL: none */
+    void *ctx;
+};
+
+struct sim {
+    struct world world; /* first: the run has a pointer to it */
+    const struct scenario *scenario;
+    const struct run_hooks *hooks;
+    struct sim_tap tap;
+    struct run_result *result;
+    struct run *run;
+    struct observer *observer;
+    uint64_t now_us;
+    uint64_t run_us; /* when the run wants its next turn */
+    struct event *heap;
+    size_t heap_count, heap_capacity;
+    uint64_t event_number;
+    struct node nodes[SCENARIO_NODES_MAX + 1];                         /* by number */
+    struct link links[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
+    struct waste waste[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* of each link */
+    struct call calls[RUN_CALLERS_MAX];                                /* by client */
+    struct sim_stream streams[SCENARIO_STREAMS_MAX];
+    struct state *replayed; /* the chosen log, applied; NULL unless scenario_coordinates */
+    struct map proposed;    /* index and checksum -> value, until that is replayed */
+    struct arena scratch;   /* of one message of the client API */
+    uint64_t largest_state;  /* in bytes, of all nodes so far */
+    uint64_t call_number;
+    uint64_t connection_number;
+    struct configuration file;          /* the founders, as their file lists them */
+    struct configuration newest;        /* of all that were chosen, without texts; at first zero */
+    uint8_t homes[OBSERVER_ID_MAX + 1]; /* by id: its machine */
+    bool upgrades;                      /* scenario_upgrades */
+    uint16_t format;                    /* that the cluster has chosen, */
+    uint64_t format_index;              /* behind this slot */
+    struct rng network_rng;
+    struct rng fault_rng;
+    struct arena arena;
+    struct buf head; /* scratch of messages */
+    bool begun;      /* a quorum has: from now on clients may have been answered */
+};
+
+/* sim.c. The first three are sim_execute in steps, for a test that looks inside. */
+struct sim *sim_new(const struct scenario *scenario, const struct run_hooks *hooks,
+                    struct run_result *ret_result);
+void sim_run_until(struct sim *sim, uint64_t time_us); /* or until the run ends */
+void sim_free(struct sim *sim);
+uint64_t sim_next_us(const struct sim *sim); /* when something is due next; UINT64_MAX: never */
+void sim_count(struct sim *sim, enum run_counter count);
+void sim_push(struct sim *sim, struct event event);
+struct trace_sink sim_sink(struct sim *sim); /* takes the events of nodes */
+
+/* sim_node.c */
+void sim_node_init(struct sim *sim, uint32_t number);
+void sim_node_release(struct node *n);
+void sim_node_start(struct sim *sim, struct node *n);
+/* The node has its welcome: it makes its stores and starts on them. */
+void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *answer,
+                   const struct welcome *welcome);
+/* Power loss or death of the process. It is up. */
+void sim_node_stop(struct sim *sim, struct node *n, bool power);
+/* Its replica or a store failed: the process ends, and that must have a reason. */
+void sim_node_fatal(struct sim *sim, struct node *n, int err, const char *where);
+void sim_node_event(struct sim *sim, struct event *event);
+/* Around every input: time first; afterwards everything it caused is carried out. leave returns at
+ * once when the node is gone meanwhile. */
+void sim_node_enter(struct sim *sim, struct node *n);
+void sim_node_leave(struct sim *sim, struct node *n);
+void sim_node_wake(struct sim *sim, struct node *n, uint64_t at_us); /* a turn then, or earlier */
+uint64_t sim_node_local(const struct sim *sim, const struct node *n);
+/* The first moment from now on at which its clock shows this time; UINT64_MAX: never. */
+uint64_t sim_node_virtual(const struct sim *sim, const struct node *n, uint64_t local);
+void sim_node_clock(struct sim *sim, struct node *n, uint64_t jump_us, int64_t ppm);
+void sim_node_stop_clock(struct sim *sim, struct node *n, uint64_t until_us);
+
+/* sim_io.c */
+void sim_io_write(struct node *n, struct log_write *write);
+void sim_io_trim(struct node *n, struct log_pos pos);
+void sim_io_configure(struct sim *sim, struct node *n, const struct configuration *configuration);
+void sim_io_start(struct sim *sim, struct node *n);
+void sim_io_flush(struct sim *sim, struct node *n, struct state_flush *flush);
+void sim_io_snapshot(struct sim *sim, struct node *n, struct snapshot_job *job);
+void sim_io_load(struct sim *sim, struct node *n, const struct load *load);
+void sim_io_fetch(struct sim *sim, struct node *n, const struct replica_fetch *fetch);
+void sim_io_event(struct sim *sim, struct node *n, struct event *event);
+/* The node dies: some of what is under way reaches the disk, the rest is dropped. */
+void sim_io_judge(struct sim *sim, struct node *n); /* D10, at the end of a turn */
+void sim_io_abandon(struct sim *sim, struct node *n, bool power);
+void sim_io_release(struct node *n); /* drops all of it */
+
+/* sim_network.c */
+void sim_network_post(struct sim *sim, struct node *n, struct message *m);
+void sim_network_event(struct sim *sim, struct node *n, const struct event *event);
+void sim_network_change(struct sim *sim, uint32_t from, uint32_t to,
+                        const struct link_state *state);
+/* The node has started, has other peers, or is no longer paused, so its links may work again. */
+void sim_network_resume(struct sim *sim, const struct node *n);
+void sim_network_gone(struct sim *sim, const struct node *n); /* it has stopped */
+/* When a hello that leaves now is there. */
+uint64_t sim_network_arrival(struct sim *sim, const struct link *link);
+bool sim_network_loses(struct sim *sim, const struct link *link);
+
+/* sim_greet.c */
+void sim_greet_all(struct sim *sim); /* every node dials the peers it lacks and can reach */
+void sim_greet_again(struct sim *sim, struct node *n);        /* it dials every peer again */
+void sim_greet_peers(struct sim *sim, struct node *n);        /* its replica has other peers */
+struct sim_peer *sim_greet_peer(struct node *n, uint32_t id); /* NULL: it is none */
+void sim_greet_later(struct sim *sim, const struct node *n, uint64_t after_us);   /* EVENT_DIAL */
+bool sim_greet_reaches(const struct sim *sim, const struct node *n, uint32_t to); /* a replica? */
+/* Fills in who says it. False: it is lost. */
+bool sim_greet_say(struct sim *sim, const struct node *n, uint32_t to, struct greeting *greeting);
+void sim_greet_gone(struct sim *sim, struct node *n); /* its connections break */
+void sim_greet_event(struct sim *sim, struct node *n, struct event *event); /* HELLO, DIAL */
+/* What the node's disk holds now, durably. Fails the run if two clusters have begun. */
+void sim_greet_table(struct sim *sim, struct node *n, const struct configuration *table);
+/* Is it the last node whose disk knows that the cluster has begun? */
+bool sim_greet_last(const struct sim *sim, const struct node *n);
+
+/* sim_member.c */
+struct member_attributes sim_attributes(uint32_t node); /* the texts are static */
+uint32_t sim_node_at(const char *address);
+struct node_key sim_ticket(const struct change *change); /* none under etcd's rules */
+struct node_key sim_new_key(struct node *n); /* opaque: its number and how many it had */
+/* The node makes the write of C2. Only the stop-sign says whose change has won. */
+void sim_member_chosen(struct sim *sim, const struct node *n, const struct stop_sign *sign);
+void sim_invite(struct world *w, uint32_t node, const struct change *change);
+void sim_member_heal(struct sim *sim, struct node *n);  /* it is down: it applies by its old key */
+void sim_member_apply(struct sim *sim, struct node *n); /* it starts with a claim */
+void sim_member_event(struct sim *sim, struct node *n, const struct event *event); /* it applies */
+void sim_member_turn(struct sim *sim, struct node *n); /* after each; a removed node may end */
+bool sim_member_stranded(const struct sim *sim, const struct node *n); /* as in run_status */
+/* Sometimes a stranger says a hello first: the same claim, or a chain of its own making. */
+bool sim_member_forge(struct sim *sim, const struct node *n, const struct greeting *g,
+                      struct greeting *ret_forged);
+
+/* sim_space.c */
+void sim_space_options(const struct sim *sim, struct replica_options *o);
+void sim_space_turn(struct sim *sim, struct node *n); /* before each turn's output is taken */
+void sim_space_set_aside(struct node *n);             /* its state becomes evidence */
+void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_job *job);
+void sim_space_refused(struct sim *sim, const struct node *n); /* a put, for NOSPACE (D12) */
+/* Whether the node, which has ended with this error, decides to replace itself (D12). */
+bool sim_space_heals(struct sim *sim, const struct node *n, int cause);
+/* The node shows its state to a client (K10); `what` says how, as in "answers a read". */
+void sim_space_shown(struct sim *sim, const struct node *n, const char *what);
+
+/* sim_format.c */
+void sim_format_options(const struct sim *sim, const struct node *n, struct replica_options *o);
+void sim_format_install(struct sim *sim, struct node *n, bool newer); /* restarts it if it is up */
+void sim_format_chosen(struct sim *sim, const struct configuration *c, uint64_t index);
+void sim_format_handed(struct sim *sim, const struct node *n, const struct log_write *w);
+void sim_format_turn(struct sim *sim, const struct node *n); /* after each */
+/* It is down, because it lacks the cluster's format. Its operator upgrades and starts it. */
+void sim_format_refused(struct sim *sim, struct node *n);
+
+/* sim_wire.c */
+uint64_t sim_wire_size(const struct message *m, const struct envelope *envelope); /* of a frame */
+
+/* sim_fault.c: operations of the world */
+bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step, uint64_t until_us);
+void sim_mend(struct world *w, uint32_t node);
+void sim_link(struct world *w, uint32_t from, uint32_t to, const struct link_state *state);
+void sim_wipe(struct sim *sim, struct node *n); /* its disk is a new one */
+
+/* sim_call.c: operations of the world */
+void sim_call(struct world *w, const struct run_call *call);
+void sim_cancel(struct world *w, uint32_t client);
+void sim_ask(struct world *w, uint32_t node);
+uint64_t sim_applied(struct world *w, uint32_t node);
+void sim_call_reply(struct sim *sim, struct node *n, const struct replica_reply *reply);
+void sim_call_broken(struct sim *sim, uint32_t client, uint64_t id); /* EVENT_BROKEN */
+void sim_calls_break(struct sim *sim, const struct node *n);         /* the node is gone */
+
+/* sim_watch.c */
+void sim_replay_init(struct sim *sim);
+void sim_replay_release(struct sim *sim);
+void sim_replay_keep(struct sim *sim, const struct log_write *w); /* its values may be chosen */
+void sim_replay(struct sim *sim);                              /* tells the run what is committed */
+void sim_streams_turn(struct sim *sim, const struct node *n);  /* after each replica_take */
+void sim_streams_break(struct sim *sim, const struct node *n); /* before its replica is freed */
+void sim_watch(struct world *w, uint32_t stream, uint32_t node, struct caller caller);
+void sim_send(struct world *w, uint32_t stream, const struct Api__WatchRequest *request);
+void sim_read(struct world *w, uint32_t stream, uint64_t responses);
+
+#endif

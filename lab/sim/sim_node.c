@@ -1,0 +1,502 @@
+/*
+ * sim_node.c - a simulated node: the pump of server.c over virtual time, without threads, and
+ * its own clock.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/version.h"
+#include "lab/sim/sim_internal.h"
+#include "lab/support/test_signer.h"
+
+#define CLUSTER_NAME "simulated"
+#define DISK "disk"
+
+enum {
+    TAKES_MAX = 4,
+    TURN_US = 20, /* until a replica with more work gets its next turn */
+};
+
+/* The node's own clock. */
+
+uint64_t sim_node_local(const struct sim *sim, const struct node *n)
+{
+    uint64_t passed = sim->now_us - u64_min(n->anchor_us, sim->now_us);
+    return n->local_us + passed * (uint64_t) (1000000 + n->ppm) / 1000000;
+}
+
+uint64_t sim_node_virtual(const struct sim *sim, const struct node *n, uint64_t local)
+{
+    if (local <= sim_node_local(sim, n)) {
+        return sim->now_us;
+    }
+    uint64_t ahead = local - n->local_us;
+    if (ahead > UINT64_C(1) << 40) {
+        return UINT64_MAX;
+    }
+    uint64_t rate = (uint64_t) (1000000 + n->ppm);
+    return n->anchor_us + (ahead * 1000000 + rate - 1) / rate;
+}
+
+static void set_wake(struct sim *sim, struct node *n)
+{
+    uint64_t deadline = replica_deadline(n->replica);
+    uint64_t at = deadline == UINT64_MAX ? deadline : sim_node_virtual(sim, n, deadline);
+    at = u64_max(at, sim->now_us + 1);
+    if (replica_busy(n->replica) || replica_has_output(n->replica)) {
+        at = sim->now_us + TURN_US;
+    }
+    sim_node_wake(sim, n, at);
+}
+
+void sim_node_wake(struct sim *sim, struct node *n, uint64_t at_us)
+{
+    if (at_us != UINT64_MAX && (n->wake_us <= sim->now_us || at_us < n->wake_us)) {
+        n->wake_us = at_us;
+        sim_push(sim, (struct event){.time_us = at_us,
+                                     .kind = EVENT_WAKE,
+                                     .node = n->number,
+                                     .life = n->life});
+    }
+}
+
+void sim_node_clock(struct sim *sim, struct node *n, uint64_t jump_us, int64_t ppm)
+{
+    n->local_us = sim_node_local(sim, n) + jump_us;
+    n->anchor_us = u64_max(n->anchor_us, sim->now_us);
+    n->ppm = ppm;
+    if (n->replica != NULL) {
+        n->wake_us = 0; /* the one planned is of the old clock */
+        set_wake(sim, n);
+    }
+}
+
+void sim_node_stop_clock(struct sim *sim, struct node *n, uint64_t until_us)
+{
+    n->local_us = sim_node_local(sim, n);
+    n->anchor_us = until_us;
+    sim_node_clock(sim, n, 0, n->ppm);
+}
+
+/* The turn. */
+
+static void carry_out(struct sim *sim, struct node *n, struct replica_output *out)
+{
+    struct list_node *node;
+    if (!n->table.begun && (!list_empty(&out->writes) || !list_empty(&out->messages) ||
+                            out->flush != NULL || out->replies_count > 0)) {
+        run_fail(sim->run, "D3", "node %u takes part before it has begun", n->number);
+    }
+    if (out->configuration != NULL) {
+        sim_io_configure(sim, n, out->configuration);
+    }
+    if (out->peers) {
+        sim_greet_peers(sim, n);
+    }
+    if (out->greet) {
+        sim_greet_again(sim, n);
+    }
+    while ((node = list_pop_front(&out->writes)) != NULL) {
+        struct log_write *w = list_entry(node, struct log_write, node);
+        observer_handed(sim->observer, n->id, w);
+        if (sim->tap.ctx != NULL) {
+            sim->tap.write(sim->tap.ctx, w);
+        }
+        sim_replay_keep(sim, w);
+        sim_format_handed(sim, n, w);
+        if (w->stop_sign != NULL) {
+            sim_member_chosen(sim, n, w->stop_sign);
+        }
+        sim_io_write(n, w);
+    }
+    if (out->trim.index != 0) {
+        sim_io_trim(n, out->trim);
+    }
+    sim_io_start(sim, n);
+    if (out->flush != NULL) {
+        sim_io_flush(sim, n, out->flush);
+    }
+    for (uint32_t i = 0; i < out->loads_count; i++) {
+        sim_io_load(sim, n, &out->loads[i]);
+    }
+    for (uint32_t i = 0; i < out->fetches_count; i++) {
+        sim_io_fetch(sim, n, &out->fetches[i]);
+    }
+    while ((node = list_pop_front(&out->snapshot_jobs)) != NULL) {
+        sim_io_snapshot(sim, n, list_entry(node, struct snapshot_job, node));
+    }
+    sim_replay(sim);
+    sim_streams_turn(sim, n);
+    for (uint32_t i = 0; i < out->replies_count; i++) {
+        sim_call_reply(sim, n, &out->replies[i]);
+    }
+    while ((node = list_pop_front(&out->messages)) != NULL) {
+        sim_network_post(sim, n, list_entry(node, struct message, node));
+    }
+}
+
+void sim_node_enter(struct sim *sim, struct node *n)
+{
+    replica_tick(n->replica, sim_node_local(sim, n));
+}
+
+void sim_node_leave(struct sim *sim, struct node *n)
+{
+    sim_space_turn(sim, n);
+    for (uint32_t i = 0; i < TAKES_MAX && (i == 0 || replica_has_output(n->replica)); i++) {
+        struct replica_output out;
+        int err = replica_take(n->replica, &out);
+        if (err != OK) {
+            sim_node_fatal(sim, n, err, "a turn");
+            return;
+        }
+        carry_out(sim, n, &out);
+    }
+    if (sim->now_us < n->slow_until_us) {
+        n->busy_until_us = sim->now_us + n->turn_us;
+    }
+    sim_io_judge(sim, n);
+    sim_format_turn(sim, n);
+    set_wake(sim, n);
+    sim_member_turn(sim, n);
+}
+
+void sim_node_event(struct sim *sim, struct event *event)
+{
+    struct node *n = &sim->nodes[event->node];
+    if ((n->replica == NULL && !n->applies) || (event->life != 0 && event->life != n->life)) {
+        return;
+    }
+    uint64_t free_us = u64_max(n->paused_until_us, n->busy_until_us);
+    if (free_us > sim->now_us) {
+        if (event->kind == EVENT_WAKE && event->time_us == n->wake_us) {
+            n->wake_us = free_us;
+        }
+        event->time_us = free_us;
+        sim_push(sim, *event);
+        event->object = NULL;
+        return;
+    }
+    if (n->applies) {
+        sim_member_event(sim, n, event);
+        return;
+    }
+    switch (event->kind) {
+    case EVENT_WAKE:
+        if (event->time_us == n->wake_us) {
+            sim_node_enter(sim, n);
+            sim_node_leave(sim, n);
+        }
+        break;
+    case EVENT_MESSAGE:
+    case EVENT_LINK:
+    case EVENT_LOSS:
+        sim_network_event(sim, n, event);
+        break;
+    case EVENT_HELLO:
+    case EVENT_DIAL:
+        sim_greet_event(sim, n, event);
+        break;
+    default:
+        sim_io_event(sim, n, event);
+        break;
+    }
+}
+
+/* Start. */
+
+static void options_fill(const struct sim *sim, const struct node *n, struct replica_options *o)
+{
+    replica_options_init(o);
+    o->engine = sim->scenario->engine;
+    o->name = CLUSTER_NAME;
+    o->incarnation = n->incarnation;
+    o->file = n->command.made ? NULL : &sim->file;
+    o->gate.waits = sim->begun; /* C13: only the first start has --init */
+    o->consensus.members = sim->file.members;
+    o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
+    o->consensus.trace = sim_sink((struct sim *) sim);
+    o->priority = sim->scenario->priorities[n->number];
+    scenario_replica_options(sim->scenario, o);
+    sim_format_options(sim, n, o);
+    sim_space_options(sim, o);
+}
+
+static bool disk_has(void *ctx, const char *path)
+{
+    const struct node *n = ctx;
+    bool key = strcmp(path, DISK "/key") == 0;
+    return key ? !node_key_none(&n->key) : sim_disk_has(n->disk, path);
+}
+
+static int open_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
+                    struct error *error)
+{
+    struct node *n = ctx;
+    (void) path;
+    (void) error;
+    if (create) {
+        n->key = sim_new_key(n);
+    }
+    *ret_key = n->key;
+    return OK;
+}
+
+static int set_aside(void *ctx, const char *path, struct error *error)
+{
+    struct node *n = ctx;
+    (void) error;
+    sim_disk_set_aside(n->disk, path);
+    sim_space_set_aside(n);
+    return OK;
+}
+
+/* What the disk holds, told to the observer before the node says a word. */
+static int observe(struct sim *sim, struct node *n, const struct node_data *data,
+                   struct error *error)
+{
+    struct logstore_recovery all = {0};
+    int err = logstore_recover(data->log, 1, &all, error);
+    const struct configuration *table = &all.configuration;
+    if (err == OK && !n->restored &&
+        (n->table.begun > table->begun ||
+         (n->table.members.count > 0 && table->members.count == 0))) {
+        run_fail(sim->run, "D4", "node %u forgot whom it agreed with", n->number);
+    }
+    if (err == OK) {
+        sim_greet_table(sim, n, table);
+        n->joined_index = all.welcome.id != 0 ? all.welcome.sign.index : 0;
+        n->space.spare = 0;
+        n->space.measure_us = 0;
+        if (n->harmed[SCENARIO_FILE_STATE]) {
+            observer_state_harmed(sim->observer, n->id);
+        }
+        observer_recovered(sim->observer, n->id, &all, state_applied(data->machine), n->restored);
+    }
+    logstore_recovery_release(&all);
+    return err;
+}
+
+static struct node_data_options data_options(struct sim *sim, struct node *n,
+                                             const struct replica_options *options,
+                                             struct identity *identity)
+{
+    *identity = (struct identity){.node = n->number,
+                                  .engine = engine_number(sim->scenario->engine),
+                                  .name = CLUSTER_NAME};
+    return (struct node_data_options){
+        .dir = DISK,
+        .log_store = &sim_store_ops,
+        .state_store = &sim_store_ops,
+        .identity = identity,
+        .members = &options->consensus.members,
+        .machine = &options->state,
+        .format_max = options->format_max,
+        .create = true,
+        .open_key = open_key,
+        .set_aside = n->harmed[SCENARIO_FILE_STATE] ? set_aside : NULL,
+        .device = n->disk,
+        .exists = disk_has,
+        .ctx = n,
+    };
+}
+
+static int make_replica(struct node *n, struct replica_options *options, struct node_data *data)
+{
+    options->incarnation = data->incarnation;
+    options->consensus.self = data->id;
+    options->key = data->key;
+    options->consensus.signer = test_signer(&n->key);
+    int err = replica_new(options, &data->recovery, data->machine, &n->replica);
+    if (err == OK) {
+        data->machine = NULL; /* the replica's now */
+    }
+    return err;
+}
+
+static void give_up(struct sim *sim, struct node *n, int cause)
+{
+    observer_lost(sim->observer, n->id);
+    /* A real node reports a log that is gone as damage, too. */
+    if (sim_space_heals(sim, n, cause == ERR_NOT_FOUND ? ERR_CORRUPT : cause)) {
+        sim_space_set_aside(n);
+        sim_member_heal(sim, n);
+    }
+}
+
+/* A node that does not start, or died of an error, must have a reason that was given to it. */
+static void judge(struct sim *sim, struct node *n, int err, const char *where, const char *text)
+{
+    if (err == ERR_VERSION) {
+        sim_format_refused(sim, n);
+        return;
+    }
+    /* Damage to the state alone is none, unless the node is alone with a trimmed log. */
+    bool damaged = err == ERR_COMPACTED ? n->harmed[SCENARIO_FILE_STATE]
+                                        : (err == ERR_CORRUPT || err == ERR_NOT_FOUND) &&
+                                              n->harmed[SCENARIO_FILE_LOG];
+    uint32_t reasons = err == ERR_STALE                       ? REASON_OLD_IMAGE
+                       : err == ERR_EMPTY                     ? REASON_WIPED
+                       : damaged                              ? REASON_DAMAGED
+                       : err == ERR_IO || err == ERR_NO_SPACE ? REASON_DISK_FAILS
+                                                              : 0;
+    switch (run_node_ended(sim->run, n->number, reasons)) {
+    case REASON_DAMAGED:
+        if (!n->table.begun) { /* it has promised nothing: its operator makes it anew */
+            sim_wipe(sim, n);
+            run_node_wiped(sim->run, n->number);
+            break;
+        }
+        give_up(sim, n, err);
+        break;
+    case REASON_OLD_IMAGE:
+        give_up(sim, n, err);
+        break;
+    case REASON_WIPED:
+    case REASON_DISK_FAILS:
+        (void) sim_space_heals(sim, n, err); /* it fails the run if the node would */
+        break;
+    default: {
+        const char *property = err == ERR_DIVERGED                              ? "R5"
+                               : err == ERR_CORRUPT || err == ERR_STATE_DAMAGED ? "D4"
+                                                                                : "";
+        run_fail(sim->run, property, "node %u ended at %s without a reason: %s %s", n->number,
+                 where, err_name(err), text);
+        break;
+    }
+    }
+}
+
+static void does_not_start(struct sim *sim, struct node *n, int err, struct error *error)
+{
+    sim_disk_kill(n->disk);
+    run_note(sim->run, n->number, "does not start");
+    judge(sim, n, err, "start", error_line(error).text);
+}
+
+void sim_node_start(struct sim *sim, struct node *n)
+{
+    struct replica_options options;
+    struct identity identity;
+    struct node_data data = {0};
+    struct error error = {0};
+    if (n->replica != NULL || run_over(sim->run)) {
+        return;
+    }
+    if (n->claim.made) {
+        sim_member_apply(sim, n);
+        return;
+    }
+    n->life++;
+    options_fill(sim, n, &options);
+    const struct node_data_options open = data_options(sim, n, &options, &identity);
+    int err = node_data_open(&open, &data, &error);
+    if (err == OK) {
+        n->id = data.id;
+        err = observe(sim, n, &data, &error);
+    }
+    if (err == OK) {
+        err = make_replica(n, &options, &data);
+    }
+    if (err == OK) {
+        n->incarnation = data.incarnation;
+        n->data = data;
+        n->wake_us = 0;
+        n->busy_until_us = 0;
+        run_node_up(sim->run, n->number);
+        sim_greet_peers(sim, n);
+        sim_node_enter(sim, n);
+        sim_node_leave(sim, n);
+    } else {
+        node_data_close(&data); /* before the disk is as after the death of a process */
+        does_not_start(sim, n, err, &error);
+    }
+}
+
+void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *answer,
+                   const struct welcome *welcome)
+{
+    struct replica_options options;
+    struct identity identity;
+    struct error error = {0};
+    options_fill(sim, n, &options);
+    const struct node_data_options open = data_options(sim, n, &options, &identity);
+    sim_disk_wipe(n->disk); /* what an earlier attempt has left */
+    int err = node_data_join(&open, &answer->configuration, welcome, &error);
+    if (err == OK) {
+        n->id = welcome->id;
+        n->key = n->claim.key;
+        n->claim = (struct claim){.since = answer->known};
+        n->restored = false;
+        sim_disk_image_free(n->saved);
+        n->saved = NULL;
+        run_node_is(sim->run, n->number, n->id);
+        sim_greet_table(sim, n, &answer->configuration);
+        sim_node_start(sim, n);
+    } else {
+        does_not_start(sim, n, err, &error);
+    }
+}
+
+/* Stop. */
+
+void sim_node_stop(struct sim *sim, struct node *n, bool power)
+{
+    n->leaves = false;
+    n->paused_until_us = 0;
+    if (n->applies) {
+        n->applies = false;
+        run_node_down(sim->run, n->number);
+        return;
+    }
+    sim_io_abandon(sim, n, power);
+    observer_crashed(sim->observer, n->id);
+    sim_streams_break(sim, n);
+    replica_free(n->replica);
+    n->replica = NULL;
+    if (power) {
+        sim_disk_crash(n->disk);
+    } else {
+        sim_disk_kill(n->disk);
+    }
+    node_data_close(&n->data);
+    run_node_down(sim->run, n->number);
+    sim_greet_gone(sim, n);
+    sim_network_gone(sim, n);
+    sim_calls_break(sim, n);
+}
+
+void sim_node_fatal(struct sim *sim, struct node *n, int err, const char *where)
+{
+    run_note(sim->run, n->number, err_name(err));
+    sim_node_stop(sim, n, false);
+    judge(sim, n, err, where, "");
+}
+
+void sim_node_init(struct sim *sim, uint32_t number)
+{
+    struct node *n = &sim->nodes[number];
+    const struct scenario *s = sim->scenario;
+    const struct sim_disk_options disk = {.seed = s->seed ^ (uint64_t) number << 48,
+                                          .buffer_bytes = s->options[OPTION_DISK_BUFFER]};
+    n->number = number;
+    n->disk = sim_disk_new(&disk);
+    n->factor = 1;
+    n->program = FORMAT_NEWEST;
+    n->anchor_us = sim->now_us;
+    rng_init(&n->rng, s->seed ^ (uint64_t) number << 40);
+    n->local_us = rng_between(&n->rng, 1, 1000000000); /* clocks agree in nothing */
+    list_init(&n->log_queue);
+    list_init(&n->log_group);
+    list_init(&n->snapshot_jobs);
+}
+
+void sim_node_release(struct node *n)
+{
+    sim_io_release(n);
+    replica_free(n->replica);
+    node_data_close(&n->data);
+    sim_disk_image_free(n->saved);
+    sim_disk_free(n->disk);
+}

@@ -1,0 +1,174 @@
+/*
+ * sim_space.c - disks of a limited size, and what must hold when a node heals, joins or drops an
+ * old state (D11, D12, K10).
+ *
+ * With `option disk-fill N`, every disk grows with the largest state in the cluster, so that this
+ * state takes N percent of it. Above 50, a disk always holds one state with its reserve, and never
+ * two. Only states take space in this model: the node's own, a snapshot, and the evidence.
+ *
+ * Otherwise disks never fill. With `option disk-free BYTES`, nodes always measure that much free
+ * space, so they keep their logs for the receivers of their snapshots.
+ */
+#include <inttypes.h>
+
+#include "kv/membership/heal.h"
+#include "lab/sim/sim_internal.h"
+
+enum {
+    BUFFER_BYTES = 4096,
+    SLACK_BYTES = 16 * BUFFER_BYTES, /* the part of the reserve that an empty state needs */
+    MEASURE_US = 100 * 1000,
+};
+
+static uint64_t fill_percent(const struct sim *sim)
+{
+    return sim->scenario->options[OPTION_DISK_FILL];
+}
+
+void sim_space_options(const struct sim *sim, struct replica_options *o)
+{
+    if (fill_percent(sim) != 0) {
+        o->space.log_bytes = 1;
+        o->space.buffer_bytes = BUFFER_BYTES;
+        o->call_bytes_max = u64_min(o->call_bytes_max, 2 * (uint64_t) BUFFER_BYTES);
+    }
+}
+
+static uint64_t capacity(const struct sim *sim)
+{
+    return (sim->largest_state * 100 / fill_percent(sim)) + SLACK_BYTES;
+}
+
+static uint64_t free_bytes(const struct sim *sim, const struct node *n)
+{
+    const struct sim_space *s = &n->space;
+    return capacity(sim) - u64_min(capacity(sim), s->state + s->spare + s->evidence);
+}
+
+static void endless_disk_measure(const struct sim *sim, struct node *n)
+{
+    uint64_t bytes = sim->scenario->options[OPTION_DISK_FREE];
+    if (bytes == 0 || sim->now_us < n->space.measure_us) {
+        return;
+    }
+    n->space.measure_us = sim->now_us + MEASURE_US;
+    const struct disk_measure disk = {.free = bytes,
+                                      .log = BUFFER_BYTES,
+                                      .state = state_size_in_use(replica_state(n->replica)),
+                                      .flushed = replica_flushed_bytes(n->replica)};
+    replica_disk_measured(n->replica, &disk);
+}
+
+void sim_space_turn(struct sim *sim, struct node *n)
+{
+    struct sim_space *s = &n->space;
+    if (fill_percent(sim) == 0) {
+        endless_disk_measure(sim, n);
+        return;
+    }
+    const struct state *state = replica_state(n->replica);
+    s->state = state_size_in_use(state);
+    s->index = state_applied(state);
+    sim->largest_state = u64_max(sim->largest_state, s->state);
+    if (sim->now_us < s->measure_us) {
+        return;
+    }
+    s->measure_us = sim->now_us + MEASURE_US;
+    uint64_t unwritten = u64_min(state_unwritten(state), s->state); /* not on the disk yet */
+    replica_disk_measured(n->replica,
+                          &(struct disk_measure) {.free = free_bytes(sim, n) + unwritten,
+                                                  .state = s->state - unwritten,
+                                                  .evidence = s->evidence,
+                                                  .flushed = replica_flushed_bytes(n->replica)});
+}
+
+void sim_space_refused(struct sim *sim, const struct node *n)
+{
+    if (fill_percent(sim) != 0 && sim->scenario->options[OPTION_QUOTA] == 0) {
+        run_fail(sim->run, "D12", "node %u refuses a put, and every disk can hold the state",
+                 n->number);
+    }
+}
+
+void sim_space_set_aside(struct node *n)
+{
+    n->space.evidence += n->space.state;
+    n->space.evidence_index = u64_max(n->space.evidence_index, n->space.index);
+    n->space.state = 0;
+}
+
+/* D11: the disks count, not what their nodes have said. */
+static void judge_drop(struct sim *sim, const struct node *n, uint64_t index)
+{
+    const struct run_member *members = run_members(sim->run, sim->newest.number);
+    uint32_t voters = 0;
+    uint32_t holders = 0;
+    for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+        if (run_votes(&members[i])) {
+            voters++;
+            holders += i != n->number && sim->nodes[i].id == members[i].id &&
+                       observer_disk(sim->observer, members[i].id).flushed >= index;
+        }
+    }
+    if (holders <= voters / 2) {
+        run_fail(sim->run, "D11",
+                 "node %u drops a state of index %" PRIu64 ", and only %u of %u voters hold one",
+                 n->number, index, holders, voters);
+    }
+}
+
+void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_job *job)
+{
+    struct sim_space *s = &n->space;
+    if (fill_percent(sim) == 0) {
+        return;
+    }
+    if (job->kind == SNAPSHOT_WRITE) {
+        s->spare = state_size_in_use(job->last ? job->state : n->data.spare.machine);
+        if (free_bytes(sim, n) == 0) {
+            run_fail(sim->run, "D11", "node %u fills its disk with a snapshot", n->number);
+        }
+    } else if (job->kind == SNAPSHOT_DROP_EVIDENCE) {
+        judge_drop(sim, n, s->evidence_index);
+        s->evidence = 0;
+        run_note(sim->run, n->number, "drops its evidence");
+    } else if (job->kind == SNAPSHOT_SWITCH && s->spare_is_empty) {
+        judge_drop(sim, n, s->index);
+        observer_state_dropped(sim->observer, n->id);
+        run_note(sim->run, n->number, "drops its state");
+    } else if (job->kind == SNAPSHOT_EMPTY) {
+        observer_state_harmed(sim->observer, n->id); /* a restart may now find the empty state */
+    }
+    if (job->kind == SNAPSHOT_SWITCH || job->kind == SNAPSHOT_DISCARD) {
+        s->spare = 0;
+    }
+    if (job->kind == SNAPSHOT_EMPTY || job->kind == SNAPSHOT_WRITE) {
+        s->spare_is_empty = job->kind == SNAPSHOT_EMPTY;
+    }
+}
+
+bool sim_space_heals(struct sim *sim, const struct node *n, int cause)
+{
+    const struct configuration *members = sim->newest.number > 0 ? &sim->newest : &sim->file;
+    const struct heal_facts facts = {.cause = cause,
+                                     .automatic = sim->scenario->options[OPTION_HEAL] != 0,
+                                     .voters = heal_voters(members, n->id)};
+    if (heal_decide(&facts).action != HEAL_REPLACE) {
+        return false;
+    }
+    if (cause != ERR_STALE && !(cause == ERR_CORRUPT && n->harmed[SCENARIO_FILE_LOG])) {
+        run_fail(sim->run, "D12", "node %u gives up its id and a sound log after %s", n->number,
+                 err_name(cause));
+    }
+    return true;
+}
+
+void sim_space_shown(struct sim *sim, const struct node *n, const char *what)
+{
+    uint64_t applied = state_applied(replica_state(n->replica));
+    if (applied < n->joined_index) {
+        run_fail(sim->run, "K10",
+                 "node %u %s at index %" PRIu64 ", and it has joined at index %" PRIu64, n->number,
+                 what, applied, n->joined_index);
+    }
+}

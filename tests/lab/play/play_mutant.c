@@ -1,6 +1,0 @@
-/*
- * play_mutant.c - the name of the broken rule: none. The Makefile fills it in for a mutant.
- */
-#include "tests/lab/play/play.h"
-
-const char play_mutant[PLAY_MUTANT_SIZE] = "";

@@ -1,0 +1,223 @@
+/*
+ * test_links.c - the simulator's links: bandwidth, order and lanes; what a break loses, and who is
+ * told; which copies count as waste (N1); and the expectations of scripts about the network.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "lab/check/waste.h"
+#include "lab/run/measure.h"
+#include "lab/sim/sim.h"
+#include "lab/sim/sim_link.h"
+#include "lab/support/entries.h"
+#include "tests/support/test.h"
+
+enum { MS = 1000, RATE = 1000000, DELAY_US = 10 * MS }; /* a byte takes a microsecond */
+
+static const struct link_state SLOW = {.rate = RATE};
+
+struct sending {
+    enum message_lane lane;
+    uint64_t size;
+    uint64_t now_us;
+    uint64_t delay_us;
+};
+
+static void post(struct link *link, struct sending sending)
+{
+    struct flight *flight = xcalloc(1, sizeof *flight);
+    flight->lane = sending.lane;
+    flight->size = sending.size;
+    flight->delay_us = sending.delay_us;
+    link_transmit(link, flight, sending.now_us);
+    link_insert_take(link, flight);
+}
+
+/* Takes the next flight, which must have this size, and returns when it is due. */
+static uint64_t next_due_us(struct link *link, uint64_t size)
+{
+    uint64_t due_us = link_next_us(link);
+    struct flight *flight = link_detach(link);
+    assert_int_equal(flight->size, size);
+    sim_flight_free(flight);
+    return due_us;
+}
+
+TEST(test_link_lane_keeps_its_order_whatever_the_delays)
+{
+    struct link link;
+    link_init(&link, &SLOW);
+    post(&link, (struct sending) {LANE_BULK, 1000, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 2000, 0, 1});
+    assert_int_equal(link_backlog(&link, LANE_BULK, 0), 3000);
+    assert_int_equal(next_due_us(&link, 1000), 1000 + DELAY_US);
+    assert_int_equal(next_due_us(&link, 2000), 3001);
+    assert_int_equal(link_next_us(&link), UINT64_MAX);
+    assert_int_equal(link_backlog(&link, LANE_BULK, 0), 0);
+}
+
+TEST(test_link_urgent_message_waits_only_for_the_router_and_delays_the_rest)
+{
+    struct link link;
+    link_init(&link, &SLOW);
+    post(&link, (struct sending) {LANE_BULK, 20000, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 1500000, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_URGENT, 100, 5000, DELAY_US});
+    assert_int_equal(next_due_us(&link, 20000), 20000 + DELAY_US);
+    assert_int_equal(next_due_us(&link, 100), 5000 + 50 * MS + 100 + DELAY_US);
+    assert_int_equal(next_due_us(&link, 1500000), 1520100 + DELAY_US);
+}
+
+TEST(test_link_break_loses_the_end_of_a_lane)
+{
+    struct link link;
+    link_init(&link, &SLOW);
+    post(&link, (struct sending) {LANE_BULK, 1000, 0, 1});
+    post(&link, (struct sending) {LANE_BULK, 1001, 0, DELAY_US});
+    post(&link, (struct sending) {LANE_BULK, 1002, 0, 1}); /* it is due in time, but behind a gap */
+    assert_int_equal(link_break(&link, 5000, 4000), 2);
+    assert_int_equal(next_due_us(&link, 1000), 1001);
+    post(&link,
+         (struct sending) {LANE_BULK, 9000, 4000, 1}); /* it has not left at the next break */
+    assert_int_equal(link_break(&link, UINT64_MAX, 5000), 1);
+}
+
+TEST(test_link_queue_leaves_at_the_new_rate)
+{
+    struct link link;
+    link_init(&link, &SLOW);
+    post(&link, (struct sending) {LANE_BULK, RATE, 0, DELAY_US});
+    link_change(&link, &(struct link_state) {.rate = UINT64_C(1000) * RATE}, 7);
+    assert_int_equal(next_due_us(&link, RATE), 7 + 1000 + DELAY_US);
+}
+
+/* Carries the same large value each time. Returns its size. */
+static uint64_t carry(struct waste *w, enum message_type type, struct log_pos pos)
+{
+    struct message *m = message_new(type, 2);
+    struct value *value = value_numbered(1, 50000);
+    m->epoch = pos.epoch;
+    message_add_entry(m, &(struct entry) {pos.index, pos.epoch, value});
+    waste_carry(w, m);
+    uint64_t size = m->bytes;
+    value_unref(value);
+    message_free(m);
+    return size;
+}
+
+TEST(test_waste_is_a_copy_without_an_excuse_or_a_new_proposal)
+{
+    struct waste w = {0};
+    uint64_t size = carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {1, 1});
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {1, 2});
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
+    waste_excuse(&w);
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
+    assert_int_equal(w.first_bytes, size);
+    assert_int_equal(w.repeated_bytes, 3 * size);
+    assert_int_equal(w.wasted_bytes, 0);
+    carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
+    assert_int_equal(w.wasted_bytes, size);
+    assert_false(waste_exceeds_bound(&w));
+    carry(&w, MSG_PAXOS_LEARN_REPLY, (struct log_pos) {2, 3});
+    assert_int_equal(w.wasted_bytes, 2 * size);
+    assert_true(waste_exceeds_bound(&w));
+    carry(&w, MSG_PULL_REPLY, (struct log_pos) {3, 3}); /* a log may hold a batch twice */
+    assert_int_equal(w.wasted_bytes, 2 * size);
+    waste_release(&w);
+}
+
+static void parse_raft(const char *lines, struct scenario *ret_scenario)
+{
+    char text[512];
+    (void) snprintf(text, sizeof text, "scenario 2\nengine raft\nlength 3s\n%s\n", lines);
+    assert_int_equal(scenario_parse(bytes_str(text), ret_scenario, NULL), OK);
+    assert_int_equal(scenario_check(ret_scenario, NULL), OK);
+}
+
+static void run_raft(const char *lines, struct run_result *ret_result)
+{
+    struct scenario s;
+    parse_raft(lines, &s);
+    sim_execute(&s, NULL, ret_result);
+    scenario_release(&s);
+}
+
+TEST(test_links_reorder_and_report_losses_as_the_script_says)
+{
+    static const struct {
+        const char *lines;
+        bool reorders;
+        bool reports; /* more than the first connections do */
+    } cases[] = {
+        {"network delay 1ms..40ms", false, false},
+        {"network delay 1ms..40ms reorder on", true, false},
+        {"network delay 1ms..40ms loss 1%", true, false},
+        {"network delay 1ms..40ms loss 1% reorder off", false, false},
+        {"at 1s link 1<->2 delay 1ms..90ms", true, false},
+        {"at 1s link 1<->2 delay 1ms..90ms reorder off", false, false},
+        {"network delay 1ms..40ms\nat 1s link 1<->2 rate 1MiB", false, false},
+        {"at 1s cut 1->2 for 500ms", false, true},
+        {"at 1s crash 2 for 500ms", false, true},
+        {"option peer-queue 200\nat 1s pause 2 for 1s", false, true},
+        {"network delay 1ms..40ms reorder on\nat 1s cut 1->2 for 500ms", true, false},
+    };
+    struct run_result calm;
+    run_raft("", &calm);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct run_result r;
+        run_raft(cases[i].lines, &r);
+        if (r.red || (r.counts[COUNT_REORDERED] > 0) != cases[i].reorders ||
+            (r.counts[COUNT_LOSS_REPORTS] > calm.counts[COUNT_LOSS_REPORTS]) != cases[i].reports) {
+            fail_msg("%s: %s", cases[i].lines, r.red ? r.text : "other counts than expected");
+        }
+    }
+}
+
+TEST(test_links_expectations_fail_only_if_they_are_missed)
+{
+    static const struct {
+        const char *met;
+        const char *missed;
+    } cases[] = {
+        {"expect writes 10", "expect writes 1000"},
+        {"expect leaders 1", "expect leaders 1\nat 1s crash leader"},
+        {"expect settled within 1s", "expect settled within 1ms\nat 1s crash 3"},
+        {"clients 4 value 64KiB\nexpect overhead 20%", "expect overhead 20%"},
+        {"clients 1 holders 2\nexpect renewals within 1s",
+         "clients 1 holders 2\nexpect renewals within 100us"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct run_result r;
+        run_raft(cases[i].met, &r);
+        assert_string_equal(r.text, "");
+        run_raft(cases[i].missed, &r);
+        assert_non_null(strstr(r.text, "the script"));
+    }
+}
+
+static double raft_round_trips_per_commit(const char *lines)
+{
+    struct scenario s;
+    struct record record;
+    struct measured measured;
+    parse_raft(lines, &s);
+    record_init(&record, &s, false);
+    const struct run_hooks hooks = record_hooks(&record);
+    sim_execute(&s, &hooks, &record.result);
+    assert_false(record.result.red);
+    measure_record(&record, &measured);
+    record_release(&record);
+    scenario_release(&s);
+    return measured.values[MEASURE_ROUNDS];
+}
+
+/* Where appends overtake each other, followers refuse them and the leader has to send them again.
+ */
+TEST(test_links_raft_commits_in_one_round_trip_unless_they_reorder)
+{
+    double in_order = raft_round_trips_per_commit("clients 64 rate 1000");
+    assert_true(in_order > 0.995 && in_order < 1.005);
+    assert_true(raft_round_trips_per_commit("clients 64 rate 1000\nnetwork reorder on") > 1.05);
+}
