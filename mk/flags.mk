@@ -25,7 +25,10 @@ $(error BUILD=$(BUILD) is unknown: use release, debug, asan or tsan)
 endif
 # musl gives each thread the stack size that the program names, or else only 128 KiB.
 LDFLAGS_release := -pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,stack-size=8388608
-LDFLAGS_asan := -fsanitize=address,undefined
+# gcc's sanitizers define crypt_r, so the linker would drop the library in which they look for the real one.
+KEEP_CRYPT := -Wl,--no-as-needed -lcrypt
+LDFLAGS_asan := -fsanitize=address,undefined $(KEEP_CRYPT)
+LDFLAGS_tsan := $(KEEP_CRYPT) -Wl,--defsym=syscall=libuv_close_syscall
 LDFLAGS_fuzz := -fsanitize=address,undefined
 
 # Enums serve as plain constants here. Newer versions of clang warn of arithmetic on them, as for C++.

@@ -117,6 +117,10 @@ GOLD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(TESTS) $(FUZZERS): private LDFLAGS_release += $(GOLD)
 $(TESTS): private LDFLAGS_asan += $(GOLD)
 
+ifeq ($(BUILD),tsan)
+$(PROGRAMS) $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN): $(OBJ)/tests/support/libuv_close.o
+endif
+
 $(OUT)/broken/%.c: lab/engines/broken/%.sed lab/engines/template.c
 	@mkdir -p $(@D)
 	@sed -f $^ >$@

@@ -317,7 +317,7 @@ def test_the_image_has_the_sources_and_the_libraries():
     if not (shutil.which("readelf") and Path("/etc/debian_version").exists()
             and Path("/etc/debian_version").read_text().startswith("12")):
         raise Skip("the names of the packages are those of Debian 12")
-    needed = re.findall(r"NEEDED.*\[(lib(?!asan|ubsan).*)\]", run("readelf", "-d", SYNOD).stdout)
+    needed = re.findall(r"NEEDED.*\[(lib(?!asan|tsan|ubsan).*)\]", run("readelf", "-d", SYNOD).stdout)
     owners = run("dpkg", "-S", *(f"*-gnu/{name}" for name in needed)).stdout
     packages = set(re.findall(r"^([^: ]+):", owners, re.M)) - {"libc6", "libgcc-s1"}
     assert packages and packages <= set(text.split()), packages - set(text.split())

@@ -43,8 +43,7 @@ os.environ["SYNOD_INIT_DELAY"] = "0"  # the clusters of tests are new: their fou
 # Exit codes of the program (kv/cli/cli.h).
 OK, REFUSED, USAGE, UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE = range(7)
 # The sanitizers and a busy machine make everything slower; deadlines are generous, never waited out.
-SANITIZED = os.environ.get("BUILD") in ("asan", "tsan")
-PATIENCE = 60.0 if SANITIZED else 30.0
+PATIENCE = 60.0 if os.environ.get("BUILD") in ("asan", "tsan") else 30.0
 # For one call. It ends before PATIENCE does, so that the program says what it was waiting for.
 CALL_TIMEOUT = f"{PATIENCE - 5:.0f}s"
 # Every cluster has these settings of `timing`, unless its test sets them.
