@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 /* The object of `type` whose `member` is at `ptr`. */
-#define container_of(ptr, type, member)                                                            \
+#define container_of(ptr, type, member) /* NOLINTNEXTLINE(bugprone-casting-through-void) */        \
     ((type *) (void *) (&((char *) (ptr))[-(ptrdiff_t) offsetof(type, member)]))
 
 /* The number of elements of an array (not of a pointer). */

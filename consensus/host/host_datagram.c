@@ -7,7 +7,7 @@
  *     entry      index, epoch, kind, count, crc, size | the bytes of the value
  *
  * All numbers but the checksum are varints. A datagram without a message is a hello. The rules for
- * lives and lost records are those of kv/replica/replica_message.c (R6, D9).
+ * lives and lost records are those of kv/replica/core/mailbox.c (R6, D9).
  */
 #include <stdlib.h>
 

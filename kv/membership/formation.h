@@ -19,14 +19,14 @@
  *
  * An empty disk does not prove that the cluster is new, because it may only be unmounted (C13). So
  * two things can hold a founder before (b). It listens for a while, so that the members of a
- * cluster that exists can dial it (replica_greet.c believes them). And it may have to wait for an
+ * cluster that exists can dial it (handshake.c believes them). And it may have to wait for an
  * order. One founder gets that from the operator. The others get it from that founder's table,
  * which has the keys of their disks, so that an order never counts for a later, empty disk.
  *
  * Founders that were restored from a backup each propose a first revision, by the clock of their
  * restore. A node that is shown a higher one goes back to (b) with it, so all take the highest.
  *
- * A state machine without I/O, time or chance: the replica (replica_greet.c) brings what was
+ * A state machine without I/O, time or chance: the replica (handshake.c) brings what was
  * said and has carried out what follows.
  */
 #ifndef SYNOD_KV_MEMBERSHIP_FORMATION_H

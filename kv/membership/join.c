@@ -1,5 +1,5 @@
 /*
- * join.c - see join.h. The members' side is in replica_admit.c.
+ * join.c - see join.h. The members' side is in kv/replica/cluster/reconfig.c.
  */
 #include "kv/membership/join.h"
 

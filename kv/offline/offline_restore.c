@@ -40,7 +40,7 @@ static int write_chunk(struct restore *r, bool last)
     return job.err;
 }
 
-/* The hash lets founders see that they have the same file (replica_greet.c). */
+/* The hash lets founders see that they have the same file (handshake.c). */
 static void add_meta(struct restore *r, struct row_meta meta)
 {
     uint8_t row[ROW_META_SIZE];

@@ -1,5 +1,5 @@
 /*
- * replica.c - life of a replica, its turn, and its status.
+ * replica.c - makes a replica from its modules, and runs its turns.
  *
  * The turn: tick, then any inputs, then take. Take lets the engine, the state machine and the
  * calls work on each other until nothing moves (or a limit of the turn is reached) and hands over
@@ -15,15 +15,16 @@
 #include "base/version.h"
 #include "kv/replica/replica_defaults.h"
 #include "kv/replica/replica_internal.h"
-#include "kv/state/lease/lease.h"
+#include "kv/watch/watch_feed.h"
 
 enum {
-    SATURATED_ROUNDS = 12, /* of the last 16 */
+    TAKE_ROUNDS_MAX = 1000, /* between the engine and itself in one turn */
+    WORK_KEYS_MAX = 128,    /* keys that a compaction looks at in one turn */
 };
 
 void replica_options_init(struct replica_options *o)
 {
-    *o = (struct replica_options){
+    *o = (struct replica_options) {
         .format_max = FORMAT_NEWEST,
         .format_of = request_format,
         .log_memory_max = DEFAULT_LOG_MEMORY_BYTES,
@@ -66,10 +67,9 @@ static bool options_valid(const struct replica_options *o)
            o->batch_commands_max > 0 && o->batch_commands_max <= SEQUENCES_MAX / 2 &&
            o->calls_max > 0 && o->call_bytes_max > 0 && o->apply_lag_max > 0 &&
            o->unwritten_max > 0 && o->fetch_rows_max > 0 && o->retry_us > 0 &&
-           o->read_retry_us > 0 && o->gossip_us > 0 &&
-           o->flush_operations > 0 && o->flush_bytes > 0 && o->leases_max > 0 &&
-           o->watch.progress_us > 0 && o->consensus.signer.sign != NULL &&
-           o->consensus.signer.verify != NULL;
+           o->read_retry_us > 0 && o->gossip_us > 0 && o->flush_operations > 0 &&
+           o->flush_bytes > 0 && o->leases_max > 0 && o->watch.progress_us > 0 &&
+           o->consensus.signer.sign != NULL && o->consensus.signer.verify != NULL;
 }
 
 /* Is this node, as the options describe it, the one that the disk belongs to? */
@@ -108,103 +108,172 @@ static int recovery_check(const struct logstore_recovery *recovery, const struct
  * hint says. */
 static int engine_start(struct replica *r, const struct logstore_recovery *recovery)
 {
-    uint64_t applied = state_applied(r->state);
+    struct context *ctx = &r->ctx;
+    uint64_t applied = state_applied(ctx->state);
     uint64_t chosen = u64_max(applied, u64_min(recovery->hard.commit, recovery->last));
-    r->log = log_new(r->options.log_memory_max, r->options.log_slots_max, recovery->trimmed);
-    int err = log_restore(r->log, recovery->entries, recovery->entries_count, recovery->promises,
+    ctx->log = log_new(ctx->options.log_memory_max, ctx->options.log_slots_max, recovery->trimmed);
+    int err = log_restore(ctx->log, recovery->entries, recovery->entries_count, recovery->promises,
                           recovery->promises_count, chosen);
     if (err != OK) {
         return ERR_CORRUPT;
     }
-    log_apply_to(r->log, applied);
-    r->stateless = applied < recovery->trimmed.index;
+    log_apply_to(ctx->log, applied);
+    ctx->stateless = applied < recovery->trimmed.index;
     /* K10: clients may have seen all that came before the join, also at this very address. */
     uint64_t joined = recovery->welcome.id != 0 ? recovery->welcome.sign.index : 0;
-    r->replay_to = u64_max(log_commit(r->log), joined);
-    r->reclaim.evidence_index = u64_max(recovery->last, joined);
-    ERR_IGNORE(log_epoch_at(r->log, applied, &r->entry_epoch)); /* else the next flush knows it */
-    r->flush_epoch = r->entry_epoch;
-    struct consensus_options options = r->options.consensus;
-    options.lineage = (struct lineage){
+    state_check_require(&r->check, u64_max(log_commit(ctx->log), joined));
+    r->reclaimer.evidence_index = u64_max(recovery->last, joined);
+    struct log_pos pos = {.index = state_durable(ctx->state)};
+    ERR_IGNORE(log_epoch_at(ctx->log, applied, &pos.epoch)); /* else the next flush knows it */
+    flusher_reset(&r->flusher, pos);
+    applier_reset(&r->applier, pos.epoch);
+    struct consensus_options options = ctx->options.consensus;
+    options.lineage = (struct lineage) {
         .founders = &r->formation.table,
         .signs = recovery->signs,
         .count = recovery->signs_count,
         .forgotten = recovery->forgotten,
     };
-    return consensus_new(r->options.engine, &options, &recovery->hard, r->log, &r->consensus);
+    return consensus_new(ctx->options.engine, &options, &recovery->hard, ctx->log, &ctx->consensus);
 }
 
-static void lists_init(struct replica *r)
+/* The modules. */
+
+static void before_members_change(void *owner)
 {
-    list_init(&r->calls_free);
-    list_init(&r->changes);
-    list_init(&r->lessor.collected);
-    list_init(&r->releases);
-    list_init(&r->fetches_waiting);
-    list_init(&r->hash_calls);
-    list_init(&r->defragment.calls);
-    list_init(&r->defragment.next_calls);
-    list_init(&r->results);
-    list_init(&r->results_parked);
-    list_init(&r->discarded);
-    list_init(&r->held);
-    list_init(&r->loop);
-    list_init(&r->out_messages);
-    list_init(&r->out_writes);
-    list_init(&r->out_jobs);
+    struct replica *r = owner;
+    state_check_vouch(&r->check);
 }
 
-static struct replica *replica_alloc(const struct replica_options *options, struct state *state)
+/* Every module that has an array by peer.slot must be named here. */
+static void on_peer_removed(void *owner, const struct peer *peer)
+{
+    struct replica *r = owner;
+    state_check_forget(&r->check, peer);
+    read_queue_forget(&r->reads, peer);
+    snapshot_sender_forget(&r->sender, peer);
+    leadership_forget(&r->leadership, peer);
+}
+
+/* A module's pointer to another has the same name as that module's field in struct replica. */
+#define USES(name) .name = &r->name
+
+static void modules_connect(struct replica *r)
+{
+    r->members = (struct members) {USES(ctx), USES(formation), .owner = r,
+                                   .before_change = before_members_change,
+                                   .on_peer_removed = on_peer_removed};
+    r->mailbox = (struct mailbox) {USES(ctx), USES(members)};
+    r->check = (struct state_check) {USES(ctx), USES(members)};
+
+    r->clock = (struct stage_clock) {USES(ctx)};
+    r->calls = (struct call_table) {USES(ctx), USES(members), USES(output), USES(clock)};
+    r->forwards = (struct forward_queue) {USES(ctx), USES(members), USES(mailbox)};
+    r->writes = (struct write_queue) {USES(ctx),   USES(members), USES(mailbox), USES(check),
+                                      USES(clock), USES(calls),   USES(forwards)};
+    r->fetcher = (struct row_fetcher) {USES(ctx), USES(output)};
+    r->results = (struct result_queue) {USES(ctx), USES(clock), USES(calls), USES(fetcher)};
+    r->reads = (struct read_queue) {USES(ctx),   USES(members), USES(mailbox), USES(check),
+                                    USES(clock), USES(calls),   USES(fetcher), USES(results)};
+    r->watches = (struct watch_feeder) {USES(ctx), USES(check), USES(fetcher)};
+    r->lessor = (struct lessor) {USES(ctx), USES(members), USES(calls), USES(writes)};
+
+    r->flusher = (struct flusher) {USES(ctx), USES(output)};
+    r->trimmer = (struct trimmer) {USES(ctx), USES(output), USES(flusher)};
+    r->applier = (struct applier) {USES(ctx),     USES(output),  USES(check),   USES(writes),
+                                   USES(fetcher), USES(results), USES(flusher), USES(trimmer)};
+    r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
+    r->disk = (struct disk_monitor) {USES(ctx),     USES(members), USES(calls),
+                                     USES(flusher), USES(trimmer), USES(applier)};
+    r->sender = (struct snapshot_sender) {USES(ctx),    USES(members), USES(mailbox),
+                                          USES(output), USES(check),   USES(flusher)};
+    r->views = (struct view_table) {USES(ctx),   USES(output),  USES(calls),
+                                    USES(reads), USES(flusher), USES(applier)};
+    r->defragmenter = (struct defragmenter) {USES(ctx),   USES(members), USES(output),
+                                             USES(calls), USES(sender),  USES(views)};
+    r->space = (struct space_monitor) {USES(ctx),    USES(members), USES(output),      USES(calls),
+                                       USES(writes), USES(flusher), USES(defragmenter)};
+    r->reclaimer = (struct reclaimer) {USES(ctx), USES(members), USES(space)};
+    r->receiver = (struct snapshot_receiver) {USES(ctx),    USES(members), USES(mailbox),
+                                              USES(output), USES(space),   USES(reclaimer)};
+
+    r->leadership = (struct leadership) {USES(ctx), USES(members), USES(writes), USES(disk)};
+    r->reconfig = (struct reconfig) {USES(ctx),   USES(members), USES(mailbox),
+                                     USES(calls), USES(reads),   USES(leadership)};
+    r->gossip = (struct gossip) {USES(ctx),     USES(members), USES(mailbox), USES(check),
+                                 USES(flusher), USES(disk),    USES(space),   USES(leadership)};
+    r->handshake =
+        (struct handshake) {USES(ctx), USES(formation), USES(members), USES(check), USES(reconfig)};
+}
+
+static struct replica *replica_alloc(const struct replica_options *options,
+                                     const struct logstore_recovery *recovery, struct state *state)
 {
     struct replica *r = xcalloc(1, sizeof *r);
-    r->options = *options;
-    r->state = state;
-    r->hub = watch_hub_new(&options->watch);
-    r->self = options->consensus.self;
-    r->engine = options->engine;
-    r->session = session_of_node(r->self, options->incarnation);
-    r->sequence_next = 1;
-    r->install.id = options->incarnation << 32; /* no chunk for an earlier life fits */
-    r->flush_at_us = UINT64_MAX;
-    r->flush_index = state_durable(state);
-    lists_init(r);
-    timer_wheel_init(&r->wheel);
-    map_init(&r->calls, replica_calls_max(r, true));
-    map_init(&r->batches, SIZE_MAX / 64);       /* bounded by call_bytes_max and the window */
-    map_init(&r->batches_index, SIZE_MAX / 64); /* the same */
-    map_init(&r->fetches, SIZE_MAX / 64);       /* bounded by what replica_call_admit lets in */
-    replica_writes_init(r);
-    replica_reads_init(r);
-    priority_init(&r->priority, replica_patience_us(r));
+    r->ctx.options = *options;
+    r->ctx.state = state;
+    r->ctx.self = options->consensus.self;
+    r->ctx.engine = options->engine;
+    if (recovery->configuration.begun) {
+        r->ctx.options.consensus.members = recovery->configuration.members;
+    }
+    timer_wheel_init(&r->ctx.wheel);
+    modules_connect(r);
+    mailbox_init(&r->mailbox, recovery->written);
+    output_init(&r->output);
+    call_table_init(&r->calls);
+    forward_queue_init(&r->forwards);
+    write_queue_init(&r->writes);
+    row_fetcher_init(&r->fetcher);
+    result_queue_init(&r->results);
+    read_queue_init(&r->reads);
+    r->watches.hub = watch_hub_new(&options->watch);
+    lessor_init(&r->lessor);
+    view_table_init(&r->views);
+    defragmenter_init(&r->defragmenter);
+    snapshot_receiver_init(&r->receiver);
+    leadership_init(&r->leadership);
+    reconfig_init(&r->reconfig);
     return r;
+}
+
+/* Every node has the table of the initial members, even one that joins or has lost its state. Only
+ * a state that is empty, or still as a restore has left it, is below the first revision. */
+static void first_revision_set(struct replica *r)
+{
+    const struct configuration *table = &r->formation.table;
+    if (table->begun && (int64_t) table->first_revision > state_revision(r->ctx.state)) {
+        state_begin_at(r->ctx.state, (int64_t) table->first_revision);
+    }
 }
 
 /* Who leads, as far as the engine knows, or stands in for a leader. A change is the moment to send
  * everything again that may have been lost with the old one. */
 static void leader_refresh(struct replica *r)
 {
+    struct context *ctx = &r->ctx;
     struct consensus_status status;
-    consensus_status(r->consensus, &status);
-    if (status.configuration != r->configuration) {
-        r->configuration = status.configuration;
-        r->engine = engine_by_id(status.engine);
-        replica_roster_follow(r);
+    consensus_status(ctx->consensus, &status);
+    if (status.configuration != ctx->configuration) {
+        ctx->configuration = status.configuration;
+        ctx->engine = engine_by_id(status.engine);
+        members_follow_engine(&r->members);
     }
     if (status.role == ROLE_OBSERVER) {
-        status.proposer = replica_proposer_heard(r);
+        status.proposer = members_proposer_heard(&r->members);
     }
-    bool leaders = engine_has_leader(r->engine); /* else an epoch is no change */
-    bool changed = status.proposer != r->leader || (leaders && status.epoch != r->epoch);
-    r->role = status.role;
-    r->leader = status.proposer;
-    r->epoch = status.epoch;
-    if (changed && r->leader != 0) {
-        replica_batches_hurry(r);
-        replica_reads_hurry(r, UINT64_MAX);
-        r->changes_retry_us = 0;
+    bool leaders = engine_has_leader(ctx->engine); /* else an epoch is no change */
+    bool changed = status.proposer != ctx->leader || (leaders && status.epoch != ctx->epoch);
+    ctx->role = status.role;
+    ctx->leader = status.proposer;
+    ctx->epoch = status.epoch;
+    if (changed && ctx->leader != 0) {
+        write_queue_leader_changed(&r->writes);
+        read_queue_ask_again(&r->reads, UINT64_MAX);
+        reconfig_leader_changed(&r->reconfig);
     }
-    if (changed && r->leader == r->self && r->peers_count > r->roster.voters.count) {
-        r->gossip_at_us = r->now_us; /* observers have no other way to learn it */
+    if (changed && ctx->leader == ctx->self && r->members.count > r->members.voters.count) {
+        context_gossip_now(ctx); /* observers have no other way to learn it */
     }
 }
 
@@ -218,60 +287,28 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
     if (err != OK) {
         return err;
     }
-    struct replica *r = replica_alloc(options, state);
-    if (recovery->configuration.begun) {
-        r->options.consensus.members = recovery->configuration.members;
-    }
+    struct replica *r = replica_alloc(options, recovery, state);
+    struct context *ctx = &r->ctx;
     err = engine_start(r, recovery);
     if (err != OK) {
-        r->state = NULL; /* the caller keeps it on failure */
+        ctx->state = NULL; /* the caller keeps it on failure */
         replica_free(r);
         return err;
     }
-    r->written = recovery->written;
-    r->dirty = true;
-    formation_init(&r->formation, options->name, r->self, &options->key,
-                   &r->options.consensus.members, options->first_revision, &recovery->configuration,
+    ctx->dirty = true;
+    formation_init(&r->formation, options->name, ctx->self, &options->key,
+                   &ctx->options.consensus.members, options->first_revision,
+                   &recovery->configuration,
                    !recovery->configuration.begun && recovery->trimmed.index > 0,
                    options->format_max, options->gate);
-    replica_state_begin(r);
-    replica_roster_init(r, &recovery->welcome);
+    first_revision_set(r);
+    members_reset(&r->members, &recovery->welcome);
     leader_refresh(r);
-    replica_gossip_init(r);
-    replica_trim_init(r, recovery);
+    state_check_reset(&r->check);
+    trimmer_init(&r->trimmer, recovery);
     logstore_recovery_release(recovery);
     *ret_replica = r;
     return OK;
-}
-
-static void out_release(struct replica *r)
-{
-    message_list_free(&r->out_messages);
-    message_list_free(&r->held);
-    message_list_free(&r->loop);
-    struct list_node *node;
-    while ((node = list_pop_front(&r->out_writes)) != NULL) {
-        log_write_free(list_entry(node, struct log_write, node));
-    }
-    for (uint32_t i = 0; i < 2; i++) {
-        struct out_arrays *out = &r->out[i];
-        for (uint32_t k = 0; i == r->out_now && k < out->replies_count; k++) {
-            state_result_free(out->replies[k].result);
-        }
-        free(out->loads);
-        free(out->fetches);
-        free(out->replies);
-    }
-    while ((node = list_pop_front(&r->out_jobs)) != NULL) {
-        snapshot_job_free(list_entry(node, struct snapshot_job, node));
-    }
-    for (uint32_t i = 0; i < r->peers_count; i++) {
-        replica_source_release(&r->peers[i].source);
-    }
-    for (uint32_t i = 0; i < VIEWS_MAX; i++) {
-        value_unref(r->views[i].chunk);
-    }
-    free(r->holds);
 }
 
 void replica_free(struct replica *r)
@@ -279,24 +316,44 @@ void replica_free(struct replica *r)
     if (r == NULL) {
         return;
     }
-    replica_calls_close(r);
-    replica_writes_release(r);
-    replica_apply_release(r);
-    if (r->state != NULL && r->out_flush != NULL) {
-        state_flush_done(r->state, r->out_flush);
-    }
-    out_release(r);
-    replica_calls_release(r);
-    replica_roster_release(r);
-    value_unref(r->change);
-    consensus_free(r->consensus);
-    log_free(r->log);
-    watch_hub_free(r->hub);
-    state_free(r->state);
-    state_free(r->install.state);
-    snapshot_label_release(&r->install.label);
-    chunk_ring_release(&r->install.chunks);
+    call_table_release(&r->calls); /* first, because other modules hold calls */
+    reconfig_release(&r->reconfig);
+    snapshot_receiver_release(&r->receiver);
+    view_table_release(&r->views);
+    snapshot_sender_release(&r->sender);
+    applier_release(&r->applier);
+    flusher_release(&r->flusher);
+    result_queue_release(&r->results);
+    row_fetcher_release(&r->fetcher);
+    write_queue_release(&r->writes);
+    forward_queue_release(&r->forwards);
+    output_release(&r->output);
+    mailbox_release(&r->mailbox);
+    members_release(&r->members);
+    consensus_free(r->ctx.consensus);
+    log_free(r->ctx.log);
+    watch_hub_free(r->watches.hub);
+    state_free(r->ctx.state);
     free(r);
+}
+
+void replica_reload(struct replica *r, const struct replica_options *options)
+{
+    struct replica_options *o = &r->ctx.options;
+    o->call_bytes_max = options->call_bytes_max;
+    o->apply_lag_max = options->apply_lag_max;
+    o->snapshot_rate = options->snapshot_rate;
+    o->space.quota_bytes = options->space.quota_bytes;
+    o->compaction = options->compaction;
+    o->priority = options->priority;
+    compactor_reload(&r->compactor);
+}
+
+void replica_stop(struct replica *r)
+{
+    r->ctx.stopping = true;
+    r->ctx.dirty = true;
+    context_gossip_now(&r->ctx);
 }
 
 /* Time. */
@@ -305,233 +362,290 @@ static void timer_fire(struct replica *r, struct timer *t)
 {
     switch (t->kind) {
     case TIMER_CALL:
-        replica_call_expire(r, container_of(t, struct call, timer));
+        call_table_expire(&r->calls, container_of(t, struct call, timer));
         break;
     case TIMER_BATCH:
-        replica_batch_retry(r, container_of(t, struct batch, timer));
+        write_queue_timer(&r->writes, t);
         break;
     case TIMER_ROUND:
-        replica_round_retry(r, container_of(t, struct read_round, timer));
+        read_queue_timer(&r->reads, t);
         break;
     default:
         UNREACHABLE();
     }
 }
 
-void replica_reload(struct replica *r, const struct replica_options *options)
+/* All periodic work happens in a round of gossip. */
+static void gossip_round(struct replica *r)
 {
-    r->options.call_bytes_max = options->call_bytes_max;
-    r->options.apply_lag_max = options->apply_lag_max;
-    r->options.snapshot_rate = options->snapshot_rate;
-    r->options.space.quota_bytes = options->space.quota_bytes;
-    r->options.compaction = options->compaction;
-    r->options.priority = options->priority;
-    r->compactor.pause_end_us =
-        u64_min(r->compactor.pause_end_us, r->now_us + options->compaction.interval_us);
+    members_tick(&r->members);
+    disk_monitor_tick(&r->disk);
+    leadership_tick(&r->leadership, r->reconfig.wanted != NULL);
+    if (state_check_tick(&r->check)) {
+        call_table_refuse_all(&r->calls, ERR_CONTESTED);
+    }
+    gossip_send(&r->gossip);
+    reconfig_promote(&r->reconfig);
+    compactor_tick(&r->compactor);
+    snapshot_receiver_tick(&r->receiver);
 }
 
 void replica_tick(struct replica *r, uint64_t now_us)
 {
-    ASSERT(now_us >= r->now_us);
-    replica_stages_tick(r, now_us);
-    r->now_us = now_us;
+    struct context *ctx = &r->ctx;
+    stage_clock_tick(&r->clock, now_us);
+    ctx->now_us = now_us;
     if (!r->formation.table.begun) {
-        r->dirty |= formation_tick(&r->formation, now_us);
+        ctx->dirty |= formation_tick(&r->formation, now_us);
         return;
     }
-    timer_wheel_advance(&r->wheel, now_us);
-    if (!r->started) {
-        r->started = true;
-        r->started_us = now_us;
-        r->gossip_at_us = now_us;
-        r->dirty = true; /* what was recovered may have to be applied */
-        if (log_commit(r->log) > state_applied(r->state)) {
-            replica_mark(r, r->stateless ? MARK_REPLICA_STATELESS : MARK_REPLICA_REPLAY);
+    timer_wheel_advance(&ctx->wheel, now_us);
+    if (!ctx->started) {
+        ctx->started = true;
+        ctx->started_us = now_us;
+        ctx->dirty = true; /* what was recovered may have to be applied */
+        context_gossip_now(ctx);
+        if (log_commit(ctx->log) > state_applied(ctx->state)) {
+            context_mark(ctx, ctx->stateless ? MARK_REPLICA_STATELESS : MARK_REPLICA_REPLAY);
         }
     }
-    consensus_tick(r->consensus, now_us);
+    consensus_tick(ctx->consensus, now_us);
     leader_refresh(r);
     struct timer *t;
-    while ((t = timer_wheel_pop(&r->wheel)) != NULL) {
+    while ((t = timer_wheel_pop(&ctx->wheel)) != NULL) {
         timer_fire(r, t);
-        r->dirty = true;
+        ctx->dirty = true;
     }
-    replica_leases_tick(r);
+    lessor_tick(&r->lessor);
     /* Gossip may be a little early or late, so that it can ride along with a heartbeat. The others
-     * wait only an election time-out longer (replica_patience_us). */
-    uint64_t slack_us = u64_min(r->options.gossip_us, r->options.consensus.election_us) / 8;
-    if (now_us + 2 * slack_us >= r->gossip_at_us) {
-        r->gossip_at_us = now_us + r->options.gossip_us + slack_us;
-        replica_roster_tick(r);
-        replica_disk_tick(r);
-        replica_priority_tick(r);
-        replica_gossip_send(r);
-        replica_promote(r);
-        replica_compact_tick(r);
-        replica_install_consider(r);
+     * wait only an election time-out longer (context_peer_timeout_us). */
+    uint64_t slack_us = u64_min(ctx->options.gossip_us, ctx->options.consensus.election_us) / 8;
+    if (now_us + 2 * slack_us >= ctx->gossip_at_us) {
+        ctx->gossip_at_us = now_us + ctx->options.gossip_us + slack_us;
+        gossip_round(r);
     }
-    if (now_us >= r->flush_at_us || now_us >= replica_install_deadline(r) ||
-        (!list_empty(&r->reads_new) && now_us >= r->reads_retry_us) ||
-        (!list_empty(&r->changes) && now_us >= r->changes_retry_us)) {
-        r->dirty = true;
+    if (now_us >= r->flusher.due_us || now_us >= snapshot_receiver_deadline(&r->receiver) ||
+        now_us >= read_queue_deadline(&r->reads) || now_us >= reconfig_deadline(&r->reconfig)) {
+        ctx->dirty = true;
     }
 }
 
 uint64_t replica_deadline(const struct replica *r)
 {
-    if (!r->started) {
+    const struct context *ctx = &r->ctx;
+    if (!ctx->started) {
         return r->formation.table.begun ? 0 : formation_deadline(&r->formation);
     }
-    uint64_t at = u64_min(consensus_deadline(r->consensus), timer_wheel_deadline(&r->wheel));
-    at = u64_min(at, r->gossip_at_us);
-    at = u64_min(at, replica_leases_deadline(r));
-    if (r->flush_at_us > r->now_us) { /* else only a completion can help */
-        at = u64_min(at, r->flush_at_us);
+    uint64_t at = u64_min(consensus_deadline(ctx->consensus), timer_wheel_deadline(&ctx->wheel));
+    at = u64_min(at, ctx->gossip_at_us);
+    at = u64_min(at, lessor_deadline(&r->lessor));
+    if (r->flusher.due_us > ctx->now_us) { /* else only a completion can help */
+        at = u64_min(at, r->flusher.due_us);
     }
-    if (!list_empty(&r->reads_new) && r->reads_retry_us > r->now_us) {
-        at = u64_min(at, r->reads_retry_us);
+    if (read_queue_deadline(&r->reads) > ctx->now_us) {
+        at = u64_min(at, read_queue_deadline(&r->reads));
     }
-    at = u64_min(at, replica_install_deadline(r));
-    at = u64_min(at, u64_max(r->now_us, replica_watches_deadline(r)));
-    return list_empty(&r->changes) ? at : u64_min(at, r->changes_retry_us);
+    at = u64_min(at, snapshot_receiver_deadline(&r->receiver));
+    at = u64_min(at, u64_max(ctx->now_us, watch_feeder_deadline(&r->watches)));
+    return u64_min(at, reconfig_deadline(&r->reconfig));
 }
 
-/* The engine. */
+/* Completions. */
 
-static void send_all(struct replica *r, struct list *messages)
+void replica_configured(struct replica *r)
 {
-    struct list_node *node;
-    while ((node = list_pop_front(messages)) != NULL) {
-        replica_send(r, list_entry(node, struct message, node));
+    bool agreed = r->formation.table.members.count > 0;
+    bool all = formation_awaited(&r->formation) == 0;
+    formation_written(&r->formation);
+    first_revision_set(r);
+    members_reset(&r->members, NULL);
+    if (r->formation.table.begun && !all) {
+        context_mark(&r->ctx, MARK_REPLICA_TABLE_TAKEN);
+    } else if (!r->formation.table.begun && agreed) {
+        context_mark(&r->ctx, MARK_REPLICA_TABLE_AGAIN);
     }
-}
-
-/* Gives the engine its messages to itself. What it answers comes with the next ready. */
-static bool loop_step(struct replica *r)
-{
-    bool progress = !list_empty(&r->loop);
-    struct list_node *node;
-    while ((node = list_pop_front(&r->loop)) != NULL) {
-        struct message *m = list_entry(node, struct message, node);
-        int err = consensus_step(r->consensus, m);
-        ASSERT(err == OK); /* the engine made it for itself */
-        message_free(m);
-    }
-    return progress;
-}
-
-static void collect(struct replica *r)
-{
-    struct ready ready;
-    consensus_take(r->consensus, &ready);
-    if (ready.write != NULL) {
-        list_push_back(&r->out_writes, &ready.write->node);
-        replica_stages_write(r, ready.write);
-        r->space.logged_bytes += ready.write->bytes;
-        if (ready.write->snapshot != NULL || ready.write->switches) {
-            r->install.write = ready.write->id;
-        }
-    }
-    for (uint32_t i = 0; i < ready.loads_count; i++) {
-        struct load load = ready.loads[i];
-        load.id *= 2; /* ours are odd */
-        replica_push_load(r, load);
-    }
-    for (uint32_t i = 0; i < ready.reads_count; i++) {
-        replica_read_answer(r, &ready.reads[i]);
-    }
-    if (ready.ended != 0) {
-        message_list_free(&r->held);
-        r->holds_count = 0;
-        replica_batches_again(r);            /* C1 */
-        replica_reads_hurry(r, ready.ended); /* C5 */
-    }
-    send_all(r, &ready.now);
-    if (ready.after_write <= r->stored) {
-        ASSERT(r->holds_count == 0); /* an older ready cannot wait for a newer write */
-        send_all(r, &ready.after);
-    } else {
-        replica_hold(r, &ready.after, ready.after_write);
-    }
-    leader_refresh(r);
+    r->ctx.dirty = true;
 }
 
 void replica_log_stored(struct replica *r, uint64_t write_id)
 {
-    if (write_id <= r->stored) {
+    if (write_id <= r->ctx.stored) {
         return;
     }
-    r->stored = write_id;
-    consensus_stored(r->consensus, write_id);
+    r->ctx.stored = write_id;
+    consensus_stored(r->ctx.consensus, write_id);
     leader_refresh(r); /* a configuration may have begun */
-    replica_hold_release(r);
-    r->dirty = true;
+    mailbox_stored(&r->mailbox);
+    r->ctx.dirty = true;
+}
+
+/* Records an error that stops the node, and returns it. */
+static int fail_on(struct replica *r, int err)
+{
+    r->ctx.fatal = err != OK ? err : r->ctx.fatal;
+    return err;
+}
+
+int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entry_list *entries)
+{
+    r->ctx.dirty = true;
+    if (!err_is_fatal(err) && load_id % 2 == 0) {
+        consensus_loaded(r->ctx.consensus, load_id / 2, err, entries->entries, entries->count);
+        err = OK;
+    } else if (!err_is_fatal(err)) {
+        err = applier_loaded(&r->applier, load_id, err, entries);
+    }
+    entry_list_release(entries);
+    return fail_on(r, err);
+}
+
+void replica_log_trimmed(struct replica *r, struct log_pos pos)
+{
+    trimmer_done(&r->trimmer, pos);
+}
+
+void replica_state_flushed(struct replica *r, struct state_flush *flush, int err)
+{
+    flusher_done(&r->flusher, flush, err);
+}
+
+int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *const *rows,
+                         uint32_t count)
+{
+    struct fetch *f = row_fetcher_answered(&r->fetcher, fetch_id, count);
+    r->ctx.dirty = true;
+    if (f->result != NULL) {
+        return fail_on(r, result_queue_fetched(&r->results, f, rows, count));
+    }
+    if (f->reader != NULL) {
+        return fail_on(r, watch_feeder_fetched(&r->watches, f, rows, count));
+    }
+    bool for_read = r->fetcher.wanted_by == WANTED_READ;
+    int err = row_fetcher_provide(&r->fetcher, f, rows);
+    if (err == OK && for_read) {
+        /* The read cannot wait, because the state keeps the rows only until the next command. */
+        read_queue_begin_turn(&r->reads);
+        err = read_queue_run(&r->reads);
+    }
+    return fail_on(r, err);
+}
+
+/* The driver has put a snapshot, or an empty state, in the place of the old state. */
+static void state_switch(struct replica *r)
+{
+    state_check_require(&r->check, state_applied(r->ctx.state)); /* K7 */
+    const struct log_pos pos = snapshot_receiver_switch(&r->receiver);
+    first_revision_set(r);
+    state_check_reset(&r->check);
+    flusher_reset(&r->flusher, pos);
+    trimmer_state_replaced(&r->trimmer, pos);
+    applier_reset(&r->applier, pos.epoch);
+    write_queue_state_replaced(&r->writes);
+    snapshot_receiver_finish(&r->receiver);
+    context_gossip_now(&r->ctx);
+}
+
+void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
+{
+    ASSERT(!err_is_fatal(job->err));
+    r->ctx.dirty = true;
+    output_job_done(&r->output, job);
+    space_monitor_job_done(&r->space, job);
+    if (job->peer != 0) {
+        snapshot_sender_job_done(&r->sender, job);
+    } else if (job->view != 0) {
+        view_table_job_done(&r->views, job);
+    } else if (job->kind == SNAPSHOT_DEFRAGMENT) {
+        defragmenter_job_done(&r->defragmenter, job);
+    } else if (job->kind == SNAPSHOT_SWITCH) {
+        state_switch(r);
+    } else if (job->kind == SNAPSHOT_WRITE || job->kind == SNAPSHOT_EMPTY) {
+        snapshot_receiver_job_done(&r->receiver, job);
+    }
+    snapshot_job_free(job);
 }
 
 /* The end of a turn. */
 
-void replica_push_load(struct replica *r, struct load load)
-{
-    struct out_arrays *out = &r->out[r->out_now];
-    ARRAY_GROW(out->loads, out->loads_count, out->loads_capacity);
-    out->loads[out->loads_count++] = load;
-}
-
-void replica_push_fetch(struct replica *r, const struct fetch *fetch)
-{
-    struct out_arrays *out = &r->out[r->out_now];
-    ARRAY_GROW(out->fetches, out->fetches_count, out->fetches_capacity);
-    out->fetches[out->fetches_count++] = (struct replica_fetch){.id = fetch->id,
-                                                                .revisions = fetch->revisions,
-                                                                .count = fetch->count,
-                                                                .optional = fetch->optional};
-}
-
 bool replica_has_output(const struct replica *r)
 {
-    const struct out_arrays *out = &r->out[r->out_now];
-    return r->dirty || replica_busy(r) || !list_empty(&r->out_messages) ||
-           !list_empty(&r->out_writes) || !list_empty(&r->loop) || !list_empty(&r->out_jobs) ||
-           r->out_trim.index != 0 || r->out_flush != NULL || out->loads_count > 0 ||
-           out->fetches_count > 0 || out->replies_count > 0 || consensus_has_ready(r->consensus);
+    return r->ctx.dirty || replica_busy(r) || !list_empty(&r->mailbox.out) ||
+           !list_empty(&r->mailbox.loop) || !output_empty(&r->output) ||
+           consensus_has_ready(r->ctx.consensus);
 }
 
 bool replica_busy(const struct replica *r)
 {
-    return r->busy || !list_empty(&r->results) || !list_empty(&r->discarded) ||
-           replica_watches_deadline(r) <= r->now_us;
+    return r->ctx.busy || result_queue_busy(&r->results) ||
+           watch_feeder_deadline(&r->watches) <= r->ctx.now_us;
 }
 
-bool replica_overloaded(const struct replica *r)
+/* Takes the engine's output, and gives each part of it to the module that it concerns. */
+static void collect(struct replica *r)
 {
-    return state_unwritten(r->state) > r->options.unwritten_max;
+    struct ready ready;
+    consensus_take(r->ctx.consensus, &ready);
+    if (ready.write != NULL) {
+        list_push_back(&r->output.writes, &ready.write->node);
+        write_queue_stage_write(&r->writes, ready.write);
+        r->space.logged_bytes += ready.write->bytes;
+        snapshot_receiver_log_write(&r->receiver, ready.write);
+    }
+    for (uint32_t i = 0; i < ready.loads_count; i++) {
+        struct load load = ready.loads[i];
+        load.id *= 2; /* the applier's are odd */
+        output_add_load(&r->output, load);
+    }
+    for (uint32_t i = 0; i < ready.reads_count; i++) {
+        read_queue_answer(&r->reads, &ready.reads[i]);
+    }
+    if (ready.ended != 0) {
+        write_queue_configuration_ended(&r->writes);  /* C1 */
+        read_queue_ask_again(&r->reads, ready.ended); /* C5 */
+    }
+    mailbox_send_ready(&r->mailbox, &ready);
+    leader_refresh(r);
 }
 
-/* Lets everything that can move, move. */
+/* Whether nothing works on the state any more, so that a snapshot may replace it. */
+static bool at_rest(const struct replica *r)
+{
+    return !r->flusher.flushing && !applier_entry_open(&r->applier) && !r->applier.loading &&
+           map_size(&r->fetcher.fetches) == 0 && r->trimmer.in_flight == 0 &&
+           r->output.jobs_in_flight == 0;
+}
+
+/* Runs the engine, the state machine and the waiting calls until none makes progress, for at most
+ * TAKE_ROUNDS_MAX rounds. */
 static int settle(struct replica *r)
 {
+    struct context *ctx = &r->ctx;
     bool progress = true;
     for (uint32_t i = 0; progress; i++) {
         if (i == TAKE_ROUNDS_MAX) {
-            r->busy = true;
+            ctx->busy = true;
             break;
         }
-        progress = loop_step(r);
-        replica_resign(r);
-        progress |= replica_install_run(r);
-        progress |= replica_changes_run(r); /* before writes fill the window again */
-        replica_leases_run(r);
-        replica_reclaim_run(r); /* before the lack of space becomes an alarm */
-        replica_space_run(r);
-        progress |= replica_writes_send(r);
-        progress |= replica_reads_start(r);
-        if (consensus_has_ready(r->consensus)) {
+        progress = mailbox_deliver_own(&r->mailbox);
+        if (ctx->stopping) {
+            leadership_resign(&r->leadership);
+        }
+        progress |=
+            ctx->transfer != TRANSFER_NONE && snapshot_receiver_run(&r->receiver, at_rest(r));
+        progress |= reconfig_run(&r->reconfig); /* before writes fill the window again */
+        lessor_run(&r->lessor);
+        /* The reclaimer goes first, so that a lack of space which it can end raises no alarm. */
+        reclaimer_run(&r->reclaimer, ctx->transfer != TRANSFER_NONE ? r->receiver.bytes : 0);
+        space_monitor_run(&r->space);
+        progress |= write_queue_run(&r->writes);
+        progress |= read_queue_start_round(&r->reads);
+        if (consensus_has_ready(ctx->consensus)) {
             collect(r);
             progress = true;
         }
-        int err = replica_apply(r, &progress);
+        int err = applier_run(&r->applier, &progress);
         if (err == OK) {
-            err = replica_reads_run(r);
+            err = read_queue_run(&r->reads);
         }
         if (err != OK) {
             return err;
@@ -540,166 +654,72 @@ static int settle(struct replica *r)
     return OK;
 }
 
-static void hand_over(struct replica *r, struct replica_output *ret)
+static void flush(struct replica *r)
 {
-    struct out_arrays *out = &r->out[r->out_now];
-    list_init(&ret->messages);
-    list_init(&ret->writes);
-    list_splice_back(&ret->messages, &r->out_messages);
-    list_splice_back(&ret->writes, &r->out_writes);
-    list_init(&ret->snapshot_jobs);
-    list_splice_back(&ret->snapshot_jobs, &r->out_jobs);
-    ret->trim = r->out_trim;
-    ret->configuration = formation_write(&r->formation);
-    ret->greet = formation_greet(&r->formation);
-    ret->peers = r->out_peers;
-    r->out_peers = false;
-    ret->flush = r->out_flush;
-    ret->loads = out->loads;
-    ret->loads_count = out->loads_count;
-    ret->fetches = out->fetches;
-    ret->fetches_count = out->fetches_count;
-    ret->replies = out->replies;
-    ret->replies_count = out->replies_count;
-    r->out_trim = (struct log_pos){0};
-    r->out_flush = NULL;
-    r->out_now ^= 1;
-    out = &r->out[r->out_now];
-    out->loads_count = 0;
-    out->fetches_count = 0;
-    out->replies_count = 0;
+    result_queue_run_compactions(&r->results);
+    const struct flush_facts facts = {
+        .entry_open = applier_entry_open(&r->applier),
+        .epoch = r->applier.epoch,
+        .awaited = !list_empty(&r->results.compactions) || view_table_awaits_flush(&r->views),
+    };
+    flusher_run(&r->flusher, facts);
+}
+
+static void trim(struct replica *r)
+{
+    /* A node that gives up its state may count on its whole log for the next one. */
+    if (!r->disk.status.may_mend) {
+        uint64_t needed = snapshot_sender_needs(&r->sender);
+        trimmer_run(&r->trimmer, needed,
+                    needed != UINT64_MAX && space_monitor_log_may_grow(&r->space));
+    }
+}
+
+static int turn(struct replica *r)
+{
+    struct context *ctx = &r->ctx;
+    applier_begin_turn(&r->applier);
+    read_queue_begin_turn(&r->reads);
+    snapshot_sender_run(&r->sender);
+    view_table_run(&r->views);
+    flush(r); /* before applying runs ahead of our own log again */
+    int err = settle(r);
+    err = err != OK ? err : result_queue_run(&r->results);
+    if (err != OK) {
+        return err;
+    }
+    watch_feeder_run(&r->watches);
+    if (!applier_entry_open(&r->applier) && !watch_hub_delays_sweep(r->watches.hub, ctx->state) &&
+        state_work(ctx->state, WORK_KEYS_MAX)) {
+        ctx->busy = true;
+    }
+    flush(r);
+    defragmenter_run(&r->defragmenter);
+    trim(r);
+    write_queue_stage_turn(&r->writes);
+    r->clock.hindered[STAGE_QUEUE] = ctx->leader == 0 || !state_check_confirmed(&r->check);
+    r->clock.hindered[STAGE_APPLY] = applier_waits_for_disk(&r->applier);
+    compactor_observe(&r->compactor);
+    ctx->caught_up = ctx->caught_up || state_check_level_with_peers(&r->check);
+    return OK;
 }
 
 int replica_take(struct replica *r, struct replica_output *ret_output)
 {
-    if (r->fatal != OK) {
-        return r->fatal;
+    if (r->ctx.fatal != OK) {
+        return r->ctx.fatal;
     }
-    r->dirty = false;
-    r->busy = false;
-    if (!r->started) {
-        hand_over(r, ret_output);
-        return OK;
-    }
-    r->apply_budget = APPLY_COMMANDS_MAX;
-    r->reads_budget = READS_MAX;
-    replica_sources_run(r);
-    replica_views_run(r);
-    replica_flush(r); /* before applying runs ahead of our own log again */
-    int err = settle(r);
-    err = err != OK ? err : replica_results_run(r);
+    r->ctx.dirty = false;
+    r->ctx.busy = false;
+    int err = r->ctx.started ? turn(r) : OK;
     if (err != OK) {
-        r->fatal = err;
-        return err;
+        return fail_on(r, err);
     }
-    replica_watches_run(r);
-    if (!r->entry_open && !watch_hub_delays_sweep(r->hub, r->state) &&
-        state_work(r->state, WORK_KEYS_MAX)) {
-        r->busy = true;
-    }
-    replica_flush(r);
-    replica_defragment_run(r);
-    replica_trim(r);
-    replica_stages_follow(r);
-    replica_compact_note(r);
-    r->caught_up = r->caught_up || replica_level_with_peers(r);
-    hand_over(r, ret_output);
+    output_take(&r->output, ret_output);
+    list_init(&ret_output->messages);
+    list_splice_back(&ret_output->messages, &r->mailbox.out);
+    ret_output->configuration = formation_write(&r->formation);
+    ret_output->greet = formation_greet(&r->formation);
+    ret_output->peers = members_take_changed(&r->members);
     return OK;
-}
-
-/* Leadership, status. */
-
-int replica_transfer(struct replica *r, uint32_t to)
-{
-    int err = consensus_transfer(r->consensus, to);
-    r->dirty = true;
-    if (err == OK) {
-        replica_priority_choose(r, to);
-    }
-    return err;
-}
-
-static struct replica_peer_status peer_status(const struct replica *r, const struct peer *p)
-{
-    return (struct replica_peer_status){
-        .id = p->id,
-        .name = p->attributes->name,
-        .address = p->attributes->peer,
-        .format_max = p->format_max,
-        .voter = p->vote != 0,
-        .leaving = p->leaving,
-        .ready = replica_ready(r, p),
-        .incarnation = p->incarnation,
-        .applied = p->applied,
-        .heard_us = p->gossip_life != 0 ? p->heard_us : 0,
-        .present = p->heard_us != 0 && !replica_silent(r, p),
-        .snapshot = p->source.open,
-        .saturated = __builtin_popcount(p->full_rounds) >= SATURATED_ROUNDS,
-        .awaited = !r->formation.table.begun && (formation_awaited(&r->formation) & p->vote) != 0,
-        .agreed = p->agreed,
-        .differs = p->differs,
-    };
-}
-
-void replica_status(const struct replica *r, struct replica_status *ret_status)
-{
-    *ret_status = (struct replica_status){
-        .begun = r->formation.table.begun,
-        .removed = replica_removed(r),
-        .cluster_id = r->formation.table.cluster_id,
-        .format = (uint16_t) u64_max(replica_format(r), r->format_refused),
-        .applied = state_applied(r->state),
-        .durable_applied = r->durable,
-        .revision = state_revision(r->state),
-        .compact_revision = state_compact_revision(r->state),
-        .first_revision = r->formation.table.first_revision,
-        .hash = replica_state_hash(r),
-        .keys = state_keys(r->state),
-        .leases = leases_count(r->state),
-        .size_in_use = state_size_in_use(r->state),
-        .space = replica_space_status(r),
-        .disk = r->disk.status,
-        .incarnation = r->options.incarnation,
-        .calls = (uint32_t) map_size(&r->calls),
-        .caught_up = r->caught_up,
-        .contested = r->contested != 0,
-        .refusing = r->contested >= CONTEST_PATIENCE,
-        .writes = r->writes,
-        .reads = r->reads,
-        .retries = r->retries,
-        .forwards = r->forwards_sent,
-        .strays = r->strays,
-        .writes_pending = r->writes - r->writes_applied - r->writes_failed,
-        .writes_failed = r->writes_failed,
-        .counts = state_counts(r->state),
-        .refused = r->refused,
-        .refused_calls = r->refused_calls,
-        .refused_bytes = r->refused_bytes,
-        .call_bytes = r->call_bytes,
-        .log_first = log_first(r->log),
-        .defragmenting = r->defragment.running,
-        .stateless = r->stateless,
-        .snapshot_from =
-            r->install.stage != INSTALL_IDLE && !r->install.drops ? r->install.from : 0,
-        .snapshot_bytes = r->install.bytes,
-        .snapshots = r->install.count,
-        .election_us = r->options.consensus.election_us,
-        .priority_hand_overs = r->priority.hand_overs,
-    };
-    ret_status->alarms_count = alarms_list(r->state, &ret_status->alarms);
-    struct consensus_status *c = &ret_status->consensus;
-    consensus_status(r->consensus, c);
-    if (c->role == ROLE_OBSERVER) { /* its engine hears nobody */
-        c->proposer = r->leader;
-        c->leader = engine_has_leader(r->engine) ? r->leader : 0;
-        c->changing = c->changing && r->leader == 0;
-        c->heard = 0;
-    }
-    for (uint32_t i = 0; i < r->peers_count; i++) {
-        const struct peer *peer = &r->peers[i];
-        c->heard |= c->role == ROLE_OBSERVER && replica_present(r, peer) ? peer->vote : 0;
-        if (peer->id != r->self) {
-            ret_status->peers[ret_status->peers_count++] = peer_status(r, peer);
-        }
-    }
 }

@@ -19,7 +19,7 @@
  * outlast its deadline.
  *
  * After a start, writes and linearizable reads wait until a majority has shown that it had the
- * state that this node found on its disk (replica_gossip.c).
+ * state that this node found on its disk (state_check.h).
  *
  * A new cluster begins when its founding members have met (formation.h). Until then a replica
  * only greets: it starts no engine, sends and takes no message, and refuses every call with
@@ -178,7 +178,7 @@ enum formation_phase replica_phase(const struct replica *r);
  * `caller` of a call where that runs. For a call without one, ask auth_check_root before.
  * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max),
  * ERR_NOT_BEGUN (the founding members have not all met),
- * ERR_CONTESTED (another member has another state, and no majority has decided: replica_gossip.c),
+ * ERR_CONTESTED (another member has another state, and no majority has decided: state_check.h),
  * ERR_DISK_HANGS (disk_status.refusing),
  * ERR_NO_SPACE_QUOTA (a write without a session that NOSPACE refuses),
  * ERR_FORMAT_OLD (a write without a session whose tag is of a later format than the cluster's),
@@ -466,7 +466,7 @@ struct space_status {
     uint64_t states_dropped;   /* to make space for a snapshot, since the start */
 };
 
-/* As of the last round of gossip: see replica_disk.c. */
+/* As of the last round of gossip: see disk_monitor.h. */
 struct disk_status {
     uint64_t log_wait_us;   /* for so long writes of the log have waited, and none was done */
     uint64_t state_wait_us; /* of a flush, or of a read that applying waits for */

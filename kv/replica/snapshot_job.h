@@ -32,7 +32,7 @@ enum snapshot_job_kind {
     /* One store_defragment; `last`: it was the last. It is slow and needs no order, so the pump may
      * do it on another thread. None is under way during a SWITCH. */
     SNAPSHOT_DEFRAGMENT,
-    /* The disk cannot hold two states (replica_reclaim.c). */
+    /* The disk cannot hold two states (reclaimer.h). */
     SNAPSHOT_EMPTY,         /* like a last WRITE without rows: the spare database is empty */
     SNAPSHOT_DROP_EVIDENCE, /* deletes what disk_measure.evidence counts; it cannot fail */
 };

@@ -52,7 +52,7 @@ static uint64_t log_size(const struct space_plan *plan)
     return plan->limits[SPACE_LOG_KEEP] + plan->log_margin;
 }
 
-/* The reserve that replica_space.c computes for one node with an empty store. */
+/* The reserve that space_monitor.c computes for one node with an empty store. */
 static uint64_t reserve(const struct space_request *request, const struct space_plan *plan)
 {
     return log_size(plan) + (request->members * plan->limits[SPACE_CALLS]) +

@@ -20,7 +20,7 @@ enum stage {
 struct stages {
     uint64_t spent_us[STAGES_COUNT]; /* until since_us */
     uint64_t since_us;
-    uint64_t hindered_us; /* for replica_stages.c */
+    uint64_t hindered_us; /* for stage_clock.h */
     uint8_t stage;        /* enum stage */
 };
 

@@ -1,7 +1,7 @@
 /*
  * test_priority.c - the bits of a report, and what takes too long for test_replica_priority.c.
  */
-#include "kv/replica/priority.h"
+#include "kv/replica/cluster/priority.h"
 #include "tests/support/test.h"
 
 #define MINUTE_US UINT64_C(60000000)

@@ -2,7 +2,7 @@
  * test_replica_priority.c - when a leader hands over to a voter of higher priority, over a scripted
  * engine. Node 1 is under test, and the tests say what its peers gossip.
  */
-#include "kv/replica/priority.h"
+#include "kv/replica/cluster/priority.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 

@@ -127,9 +127,9 @@ TEST(test_replica_reclaim_size_of_a_snapshot_includes_rows_since_the_measurement
 {
     start(3);
     measure((struct disk_measure) {.free = 100 * MB});
-    assert_int_equal(replica_snapshot_size(node.replica), 0);
+    assert_int_equal(space_monitor_snapshot_size(&node.replica->space), 0);
     node_put_now(1, "a", "1");
-    assert_true(replica_snapshot_size(node.replica) > 0);
+    assert_true(space_monitor_snapshot_size(&node.replica->space) > 0);
 }
 
 TEST(test_replica_reclaim_snapshot_that_fits_leaves_the_old_state)
@@ -259,13 +259,13 @@ TEST(test_replica_reclaim_deletes_evidence_only_for_lack_of_space_and_with_a_quo
 static bool stands_aside(void)
 {
     gossip_round();
-    return (node_sent(MSG_REPLICA_GOSSIP)->seen & DISK_ASIDE) != 0;
+    return (node_sent(MSG_REPLICA_GOSSIP)->seen & DISK_DEGRADED) != 0;
 }
 
 TEST(test_replica_reclaim_observer_below_its_reserve_declines_the_vote)
 {
     start(3);
-    node.replica->roster.newest.attributes[0].suffrage = SUFFRAGE_STANDBY;
+    node.replica->members.newest.attributes[0].suffrage = SUFFRAGE_STANDBY;
     assert_true(stands_aside()); /* it does not know its disk yet */
     measure((struct disk_measure) {.free = 63 * MB});
     assert_true(stands_aside());

@@ -1,0 +1,125 @@
+/* forward_queue.c - the leader's side of forwarding. */
+#include "kv/replica/calls/forward_queue.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "kv/state/session/session.h"
+
+enum { FORWARDS_MAX = 1024 }; /* urgent batches may fill the queue to twice this */
+
+struct forward {
+    struct list_node node;
+    struct value *value;
+    uint64_t id; /* the sender's name for the batch */
+    uint32_t from;
+};
+
+static void drop(struct forward_queue *q, struct forward *f)
+{
+    ASSERT(q->count > 0);
+    ASSERT(q->bytes >= f->value->bytes.size);
+    list_remove(&f->node);
+    q->count--;
+    q->bytes -= f->value->bytes.size;
+    value_unref(f->value);
+    free(f);
+}
+
+void forward_queue_init(struct forward_queue *q)
+{
+    list_init(&q->lists[0]);
+    list_init(&q->lists[1]);
+}
+
+void forward_queue_release(struct forward_queue *q)
+{
+    for (uint32_t i = 0; i < ARRAY_SIZE(q->lists); i++) {
+        LIST_FOR_EACH_SAFE(&q->lists[i], node, after) {
+            drop(q, list_entry(node, struct forward, node));
+        }
+    }
+}
+
+static void reject(struct forward_queue *q, uint32_t to, uint64_t id)
+{
+    const struct context *ctx = q->ctx;
+    context_mark(ctx, MARK_REPLICA_FORWARD_REFUSED);
+    struct message *m = mailbox_message(q->mailbox, MSG_REPLICA_FORWARD_REPLY, to);
+    m->reject = true;
+    m->ctx = id;
+    m->epoch = ctx->epoch;
+    m->hint = (struct log_pos) {.index = ctx->leader, .epoch = ctx->epoch};
+    mailbox_send(q->mailbox, m);
+}
+
+static bool leading(const struct context *ctx)
+{
+    return engine_has_leader(ctx->engine) ? ctx->role == ROLE_LEADER : ctx->leader == ctx->self;
+}
+
+/* Each command must be in the session of a client or of the sender's incarnation. A session of a
+ * later incarnation of another node would make that node's commands count as old forever. And a
+ * command that the format lacks would stop nodes. */
+static bool commands_are_valid(const struct forward_queue *q, const struct value *value,
+                               const struct peer *peer)
+{
+    uint64_t session = session_of_node(peer->id, peer->incarnation);
+    struct command command;
+    size_t cursor = 0;
+    while (value_next(value, &cursor, &command)) {
+        if ((command.session != session && (command.session & SESSION_CLIENT_BIT) == 0) ||
+            !members_format_allows(q->members, command.tag)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
+                           const struct message *m)
+{
+    if (m->entries_count != 1 || m->entries[0].value->kind != VALUE_COMMANDS) {
+        mailbox_drop(q->mailbox, m, "not one batch");
+        return;
+    }
+    struct value *value = m->entries[0].value;
+    if (!commands_are_valid(q, value, peer)) {
+        mailbox_drop(q->mailbox, m, "commands that are unknown or in the name of another node");
+        return;
+    }
+    /* One batch always fits, because its sender may have a higher limit and would retry forever. */
+    bool urgent = m->commit != 0 && value->bytes.size <= URGENT_BYTES_MAX;
+    bool full =
+        !urgent && q->count > 0 && q->bytes + value->bytes.size > q->ctx->options.call_bytes_max;
+    if (!leading(q->ctx) || q->count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
+        reject(q, m->from, m->ctx);
+        return;
+    }
+    struct forward *f = xcalloc(1, sizeof *f);
+    f->value = value_ref(value);
+    f->id = m->ctx;
+    f->from = m->from;
+    list_push_back(&q->lists[urgent], &f->node);
+    q->count++;
+    q->bytes += value->bytes.size;
+}
+
+bool forward_queue_propose(struct forward_queue *q, bool urgent)
+{
+    const struct context *ctx = q->ctx;
+    struct list_node *node = list_first(&q->lists[urgent]);
+    if (node == NULL) {
+        return false;
+    }
+    struct forward *f = list_entry(node, struct forward, node);
+    if (!leading(ctx)) {
+        reject(q, f->from, f->id);
+    } else if (context_overloaded(ctx) || !consensus_can_propose(ctx->consensus) ||
+               consensus_propose(ctx->consensus, f->value) != OK) {
+        return false;
+    }
+    drop(q, f);
+    return true;
+}

@@ -1,0 +1,187 @@
+/* lessor.c - when a node renews and expires leases. */
+#include "kv/replica/calls/lessor.h"
+
+#include "base/mem.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/lease/lease.h"
+
+enum {
+    RENEW_IDS_MAX = 2048,
+    COLLECT_MIN_US = 5000,   /* after a renewal of n leases, the next waits n * n times this */
+    COLLECT_MAX_US = 100000, /* no renewal waits longer */
+    EXPIRE_PAUSE_US = 10000,
+    TTL_MIN = 2, /* seconds; etcd grants this with its default election timeout */
+};
+
+void lessor_init(struct lessor *l)
+{
+    list_init(&l->collected);
+}
+
+struct blob *lessor_grant_new(const struct lessor *l, struct bytes request)
+{
+    const struct replica_options *o = &l->ctx->options;
+    uint64_t election_ttl = (o->consensus.election_us * 3 / 2 + 999999) / 1000000;
+    const struct lease_terms terms = {
+        .ttl_min = (uint32_t) u64_max(election_ttl, TTL_MIN),
+        .leases_max = o->leases_max,
+        /* C9: the nodes that a repair has given up may have used the old seed's next ids. */
+        .id_seed = (l->members->formation->table.cluster_id ^ l->members->newest.repair << 1) | 1,
+    };
+    return lease_grant_new(request, terms);
+}
+
+/* Renewals. */
+
+/* If `err` is OK, the state is the one right after the renewal. */
+static void on_renewed(void *owner, struct call *call, int err)
+{
+    struct lessor *l = owner;
+    struct state *state = l->ctx->state;
+    LIST_FOR_EACH_SAFE(&call->riders, node, after) {
+        struct call *rider = list_entry(node, struct call, node);
+        int64_t ttl = leases_ttl(state, rider->lease);
+        int own_err = err != OK ? err : auth_check_lease(state, rider->caller, rider->lease);
+        struct replica_reply *reply = call_table_reply(l->calls, rider, own_err, NULL);
+        reply->renewed.ttl = ttl;
+        reply->renewed.revision = state_revision(state);
+    }
+}
+
+/* Proposes one renewal for the collected keep-alives of this caller, and returns their number. */
+static uint32_t renew_for(struct lessor *l, struct caller caller)
+{
+    int64_t ids[RENEW_IDS_MAX];
+    uint32_t count = 0;
+    struct call *call = call_table_open_internal(l->calls, l->collected_deadline_us, l, on_renewed);
+    call->caller = caller;
+    LIST_FOR_EACH_SAFE(&l->collected, node, after) {
+        const struct call *rider = list_entry(node, struct call, node);
+        if (caller_same(rider->caller, caller)) {
+            ASSERT(count < RENEW_IDS_MAX);
+            ids[count++] = rider->lease;
+            list_remove(node);
+            list_push_back(&call->riders, node);
+        }
+    }
+    write_queue_propose_take(l->writes, call, TAG_LEASE_RENEW, lease_renew_new(ids, count));
+    return count;
+}
+
+static void renew(struct lessor *l)
+{
+    uint32_t count = 0;
+    while (!list_empty(&l->collected)) {
+        count += renew_for(l, list_entry(list_first(&l->collected), struct call, node)->caller);
+    }
+    ASSERT(count <= l->collected_count);
+    l->collected_count = 0;
+    l->collected_deadline_us = 0;
+    l->renew_at_us =
+        l->ctx->now_us + u64_min((uint64_t) count * count * COLLECT_MIN_US, COLLECT_MAX_US);
+}
+
+void lessor_keep_alive(struct lessor *l, struct call *call,
+                       const struct replica_keep_alive_args *args)
+{
+    call->lease = args->lease;
+    call->caller = args->caller;
+    list_push_back(&l->collected, &call->node);
+    l->collected_deadline_us = u64_max(l->collected_deadline_us, args->deadline_us);
+    if (++l->collected_count == RENEW_IDS_MAX) {
+        renew(l);
+    }
+}
+
+/* Expiries. */
+
+static void on_expired(void *owner, struct call *call, int err)
+{
+    struct lessor *l = owner;
+    (void) call;
+    ASSERT(l->expiring);
+    l->expiring = false;
+    l->expiries += err == OK ? 1 : 0;
+    l->expire_at_us = u64_max(l->expire_at_us, l->ctx->now_us + EXPIRE_PAUSE_US);
+}
+
+/* Returns when this node may propose an expiry, or UINT64_MAX. */
+static uint64_t expire_at_us(const struct lessor *l)
+{
+    uint64_t due_us = leases_due_us(l->ctx->state);
+    if (due_us == UINT64_MAX || l->expiring || l->grace_us > 0 || l->ctx->leader != l->leader ||
+        !members_may_propose(l->members)) {
+        return UINT64_MAX;
+    }
+    return u64_max(due_us + l->stopped_us + members_deference_us(l->members), l->expire_at_us);
+}
+
+/* Whether no renewal could get through since the last tick, as far as this node knows. A pause of
+ * this process is an outage. An election among a quorum is one only if it drags on. */
+static bool in_outage(const struct lessor *l, uint64_t passed_us, bool connected)
+{
+    uint64_t timeout_us = context_peer_timeout_us(l->ctx);
+    if (passed_us > timeout_us) {
+        return true;
+    }
+    return !connected && (l->outage || !members_quorum_heard(l->members) ||
+                          l->ctx->now_us - l->connected_us > 2 * timeout_us);
+}
+
+/* After a disruption, the renewals that it held up go first. Only undisturbed time uses up the
+ * grace period. Leases that are due get it once, so a flapping cluster keeps none alive forever. */
+static void grace_tick(struct lessor *l, uint64_t passed_us, bool connected)
+{
+    const struct context *ctx = l->ctx;
+    if (!l->outage && connected && ctx->leader == l->leader) {
+        l->grace_us -= u64_min(l->grace_us, passed_us);
+    } else if (leases_due_us(ctx->state) > l->graced_us) {
+        l->grace_us = 2 * context_peer_timeout_us(ctx);
+        l->graced_us = ctx->now_us - l->stopped_us;
+    }
+}
+
+void lessor_tick(struct lessor *l)
+{
+    struct context *ctx = l->ctx;
+    uint64_t passed_us = ctx->now_us - l->tick_us;
+    bool connected = members_connected(l->members);
+    l->outage = in_outage(l, passed_us, connected);
+    if (l->outage) {
+        l->stopped_us += passed_us;
+        /* Gossip from before the outage may still arrive, unless the node has only just started. */
+        leases_outage(ctx->state, l->connected_us == 0 ? 0 : context_peer_timeout_us(ctx));
+    }
+    ASSERT(l->stopped_us <= ctx->now_us);
+    leases_tick(ctx->state, ctx->now_us - l->stopped_us);
+    grace_tick(l, passed_us, connected);
+    l->tick_us = ctx->now_us;
+    l->leader = ctx->leader;
+    l->connected_us = connected ? ctx->now_us : l->connected_us;
+    ctx->dirty = ctx->dirty || lessor_deadline(l) <= ctx->now_us;
+}
+
+void lessor_run(struct lessor *l)
+{
+    const struct context *ctx = l->ctx;
+    if (l->expiries != leases_expiries(ctx->state)) { /* another node is expiring leases */
+        l->expiries = leases_expiries(ctx->state);
+        l->expire_at_us = u64_max(l->expire_at_us, ctx->now_us + members_deference_us(l->members));
+    }
+    bool expire = expire_at_us(l) <= ctx->now_us;
+    if (l->collected_count > 0 && (expire || ctx->stopping || l->renew_at_us <= ctx->now_us)) {
+        renew(l);
+    }
+    if (expire) {
+        /* The call has no deadline, so a node that is cut off has at most one such command. */
+        struct call *call = call_table_open_internal(l->calls, UINT64_MAX, l, on_expired);
+        l->expiring = true;
+        write_queue_propose_take(l->writes, call, TAG_LEASE_EXPIRE, lease_expire_new(ctx->state));
+    }
+}
+
+/* Timers that run out need no deadline: the next round of gossip is soon enough to notice them. */
+uint64_t lessor_deadline(const struct lessor *l)
+{
+    return u64_min(expire_at_us(l), l->collected_count > 0 ? l->renew_at_us : UINT64_MAX);
+}

@@ -1,0 +1,219 @@
+/*
+ * replica_input.c - passes the calls of clients and the messages of peers on to the modules.
+ */
+#include "kv/replica/replica_internal.h"
+#include "kv/replica/replica_link.h"
+
+/* Calls. */
+
+static int admit(struct replica *r, uint64_t id, size_t bytes, bool keep_alive)
+{
+    int disk = r->disk.status.refusing ? ERR_DISK_HANGS : OK;
+    const struct call_admission admission = {
+        .id = id,
+        .bytes = bytes,
+        .keep_alive = keep_alive,
+        .obstacle = state_check_refuses(&r->check) ? ERR_CONTESTED : disk,
+        .fetches = map_size(&r->fetcher.fetches),
+    };
+    return call_table_admit(&r->calls, &admission);
+}
+
+int replica_write(struct replica *r, const struct replica_write_args *args)
+{
+    ASSERT(request_is_command(args->tag));
+    if (args->session != 0 && ((args->session & SESSION_CLIENT_BIT) == 0 || args->sequence == 0)) {
+        return ERR_INVALID; /* sessions without the top bit are those of nodes */
+    }
+    int err = admit(r, args->call, args->request.size, false);
+    if (err != OK) {
+        return err;
+    }
+    if (args->session == 0 && write_queue_full(&r->writes)) {
+        r->calls.refused++;
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    struct replica_write_args logged = *args;
+    struct blob *grant = NULL;
+    bool too_new = !members_format_allows(&r->members, args->tag);
+    if (too_new || space_monitor_refuses(&r->space, args)) {
+        if (args->session == 0) {
+            return too_new ? ERR_FORMAT_OLD : ERR_NO_SPACE_QUOTA;
+        }
+        /* Another attempt of this command may be applied, or still be in flight. Only the log can
+         * tell, so its name goes there without the bytes. Whichever comes first counts (K2, K3). */
+        logged.tag = TAG_REFUSED;
+        logged.request = alarm_refused(too_new);
+    } else if (args->tag == TAG_LEASE_GRANT) {
+        grant = lessor_grant_new(&r->lessor, args->request);
+        logged.request = blob_bytes(grant);
+    }
+    struct call *call = call_table_open(&r->calls, args->call, CALL_WRITE, args->deadline_us);
+    write_queue_add(&r->writes, call, &logged);
+    blob_unref(grant);
+    return OK;
+}
+
+int replica_read(struct replica *r, const struct replica_read_args *args)
+{
+    int err = admit(r, args->call, args->request.size, false);
+    if (err == OK) {
+        struct call *call = call_table_open(&r->calls, args->call, CALL_READ, args->deadline_us);
+        read_queue_add(&r->reads, call, args);
+    }
+    return err;
+}
+
+int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args)
+{
+    int err = admit(r, args->call, 0, true);
+    if (err == OK) {
+        struct call *call =
+            call_table_open(&r->calls, args->call, CALL_KEEP_ALIVE, args->deadline_us);
+        lessor_keep_alive(&r->lessor, call, args);
+    }
+    return err;
+}
+
+int replica_change(struct replica *r, const struct replica_change_args *args)
+{
+    int err = reconfig_validate(&args->change);
+    err = err != OK ? err : admit(r, args->call, 0, false);
+    if (err == OK) {
+        struct call *call = call_table_open(&r->calls, args->call, CALL_CHANGE, args->deadline_us);
+        reconfig_add(&r->reconfig, call, args);
+    }
+    return err;
+}
+
+int replica_scan(struct replica *r, const struct replica_scan_args *args)
+{
+    int err = admit(r, args->call, 0, false);
+    if (err == OK) {
+        enum call_kind kind = args->snapshot ? CALL_SNAPSHOT : CALL_HASH;
+        struct call *call = call_table_open(&r->calls, args->call, kind, args->deadline_us);
+        view_table_add(&r->views, call, args->revision);
+    }
+    return err;
+}
+
+int replica_snapshot_read(struct replica *r, uint64_t call)
+{
+    return view_table_read(&r->views, call);
+}
+
+void replica_snapshot_close(struct replica *r, uint64_t call)
+{
+    view_table_close(&r->views, call);
+}
+
+int replica_defragment(struct replica *r, uint64_t call)
+{
+    int err = admit(r, call, 0, false);
+    if (err == OK) {
+        defragmenter_ask(&r->defragmenter,
+                         call_table_open(&r->calls, call, CALL_DEFRAGMENT, UINT64_MAX));
+    }
+    return err;
+}
+
+struct stages replica_cancel(struct replica *r, uint64_t call)
+{
+    return call_table_cancel(&r->calls, call);
+}
+
+void replica_discard(struct replica *r, struct state_result *result)
+{
+    result_queue_discard(&r->results, result);
+}
+
+/* Messages. */
+
+/* Handles a message of the peer's replica. Errors: the fatal ones of replica_receive. */
+static int dispatch(struct replica *r, struct peer *peer, const struct message *m)
+{
+    int err = consensus_hear(r->ctx.consensus, m);
+    if (err_is_fatal(err)) {
+        return err;
+    }
+    if (m->type == MSG_REPLICA_GOSSIP) {
+        return gossip_receive(&r->gossip, peer, m); /* all configurations share one state */
+    }
+    if (m->type == MSG_REPLICA_CHUNK_ASK) {
+        snapshot_sender_receive(&r->sender, peer, m);
+    } else if (m->type == MSG_REPLICA_CHUNK) {
+        snapshot_receiver_receive(&r->receiver, peer, m);
+    } else if (err != OK) {
+        return OK; /* the sender asks again under the next configuration */
+    } else if (m->type == MSG_REPLICA_FORWARD) {
+        forward_queue_receive(&r->forwards, peer, m);
+    } else if (m->type == MSG_REPLICA_FORWARD_REPLY) {
+        write_queue_receive(&r->writes, m);
+    } else if (m->type == MSG_REPLICA_CHANGE || m->type == MSG_REPLICA_LEAD) {
+        reconfig_receive(&r->reconfig, m);
+    } else {
+        read_queue_receive(&r->reads, peer, m);
+    }
+    return OK;
+}
+
+int replica_receive(struct replica *r, const struct message *m, const struct envelope *envelope)
+{
+    struct context *ctx = &r->ctx;
+    struct peer *peer = ctx->fatal == OK ? mailbox_accept(&r->mailbox, m, envelope) : NULL;
+    if (peer == NULL) {
+        return ctx->fatal;
+    }
+    int err =
+        m->type < MSG_REPLICA_FORWARD ? consensus_step(ctx->consensus, m) : dispatch(r, peer, m);
+    if (err_is_fatal(err)) {
+        ctx->fatal = err;
+    } else if (err != OK) {
+        mailbox_drop(&r->mailbox, m, "refused by the engine");
+    }
+    return ctx->fatal;
+}
+
+void replica_link_lost(struct replica *r, uint32_t peer)
+{
+    if (r->ctx.started && r->ctx.fatal == OK) {
+        r->ctx.dirty = true;
+        consensus_link_lost(r->ctx.consensus, peer);
+        snapshot_receiver_link_lost(&r->receiver, peer);
+        write_queue_link_lost(&r->writes, peer);
+    }
+}
+
+int replica_greet(struct replica *r, const struct node_key *key, const struct peer_hello *hello,
+                  uint32_t dialled, bool reached, struct buf *why)
+{
+    return handshake_receive(&r->handshake, key, hello, dialled, reached, why);
+}
+
+/* Orders of the operator, and news about the disk. */
+
+int replica_order_begin(struct replica *r)
+{
+    r->ctx.dirty = true;
+    return formation_order(&r->formation);
+}
+
+int replica_transfer(struct replica *r, uint32_t to)
+{
+    int err = consensus_transfer(r->ctx.consensus, to);
+    r->ctx.dirty = true;
+    if (err == OK) {
+        leadership_choose(&r->leadership, to);
+    }
+    return err;
+}
+
+void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
+{
+    space_monitor_measured(&r->space, disk);
+}
+
+void replica_disk_damaged(struct replica *r, uint8_t damage)
+{
+    disk_monitor_damaged(&r->disk, damage);
+}

@@ -1,0 +1,238 @@
+/* applier.c - committed entries go into the state machine, and answers come out. */
+#include "kv/replica/storage/applier.h"
+
+#include "base/diag.h"
+#include "base/mem.h"
+
+enum {
+    COMMANDS_MAX = 1024,      /* applied in one turn, give or take an entry */
+    LOAD_BYTES_MAX = 1 << 20, /* of the entries that are loaded at once */
+};
+
+void applier_reset(struct applier *a, uint64_t epoch)
+{
+    ASSERT(!applier_entry_open(a));
+    ASSERT(!a->loading);
+    a->epoch = epoch;
+}
+
+void applier_release(struct applier *a)
+{
+    entry_list_release(&a->loaded);
+    value_unref(a->value);
+}
+
+/* Loading entries. */
+
+static void load(struct applier *a, uint64_t first)
+{
+    const struct context *ctx = a->ctx;
+    /* The entries in memory follow those that are not. */
+    uint64_t last = u64_min(log_commit(ctx->log), log_mem_first(ctx->log) - 1);
+    ASSERT(first <= last);
+    a->loading = true;
+    a->load_us = ctx->now_us;
+    a->load_id += 2;
+    output_add_load(a->output, (struct load) {.id = a->load_id | 1,
+                                              .first = first,
+                                              .last = last,
+                                              .bytes_max = LOAD_BYTES_MAX});
+}
+
+int applier_loaded(struct applier *a, uint64_t load_id, int err, struct entry_list *entries)
+{
+    ASSERT(a->loading);
+    ASSERT(load_id == (a->load_id | 1));
+    a->loading = false;
+    if (err != OK || entries->count == 0) {
+        DIAG_ERROR("node %u: entries after %llu are committed but not in the log (%s)",
+                   (unsigned) a->ctx->self, (unsigned long long) state_applied(a->ctx->state),
+                   err_text(err));
+        return ERR_CORRUPT;
+    }
+    entry_list_release(&a->loaded);
+    a->loaded = *entries;
+    a->loaded_at = 0;
+    *entries = (struct entry_list) {0};
+    return OK;
+}
+
+/* Finds an entry in memory or among the loaded ones, and borrows its value.
+ * Errors: ERR_AGAIN (it is being loaded), ERR_CORRUPT. */
+static int entry_get(struct applier *a, uint64_t index, struct entry *ret_entry)
+{
+    while (a->loaded_at < a->loaded.count && a->loaded.entries[a->loaded_at].index < index) {
+        a->loaded_at++;
+    }
+    if (a->loaded_at < a->loaded.count && a->loaded.entries[a->loaded_at].index == index) {
+        *ret_entry = a->loaded.entries[a->loaded_at];
+        return OK;
+    }
+    int err = log_entry(a->ctx->log, index, ret_entry);
+    if (err == ERR_AGAIN && !a->loading) {
+        load(a, index);
+    }
+    return err == OK || err == ERR_AGAIN ? err : ERR_CORRUPT; /* a committed entry must exist */
+}
+
+/* Applying entries. */
+
+static int entry_begin(struct applier *a)
+{
+    struct entry entry;
+    int err = entry_get(a, state_applied(a->ctx->state) + 1, &entry);
+    if (err != OK) {
+        return err;
+    }
+    log_ruler_add(&a->trimmer->ruler, (struct log_pos) {.index = entry.index, .epoch = entry.epoch},
+                  entry.value->bytes.size);
+    a->value = value_ref(entry.value);
+    a->epoch = entry.epoch;
+    a->batch = write_queue_applying(a->writes, entry.value);
+    a->cursor = 0;
+    a->position = 0;
+    return OK;
+}
+
+/* Notes if the sessions already knew the command that was just applied (K2). */
+static void verdict_note(struct applier *a, const struct command *command)
+{
+    bool client = (command->session & SESSION_CLIENT_BIT) != 0;
+    switch (state_verdict(a->ctx->state)) {
+    case SESSION_DUPLICATE:
+        if (!client && (command->sequence & PROBE_BIT) != 0) {
+            write_queue_probe_applied(a->writes, command);
+        } else {
+            context_mark(a->ctx,
+                         client ? MARK_REPLICA_RETRY_ANSWERED : MARK_REPLICA_BATCH_APPLIED_ONCE);
+        }
+        break;
+    case SESSION_EXPIRED:
+        context_mark(a->ctx, MARK_REPLICA_SESSION_EXPIRED);
+        break;
+    default:
+        break;
+    }
+}
+
+static void look_ahead(struct applier *a)
+{
+    struct command commands[STATE_AHEAD_MAX];
+    size_t cursor = a->cursor;
+    uint32_t count = 0;
+    while (count < STATE_AHEAD_MAX && value_next(a->value, &cursor, &commands[count])) {
+        count++;
+    }
+    state_look_ahead(a->ctx->state, commands, count);
+}
+
+/* Errors: ERR_AGAIN (rows are being fetched), fatal ones. */
+static int entry_commands(struct applier *a)
+{
+    struct state *state = a->ctx->state;
+    struct command command;
+    size_t cursor = a->cursor;
+    while (value_next(a->value, &cursor, &command)) {
+        struct call *call = a->batch == NULL ? NULL : batch_call(a->batch, a->position);
+        struct state_result *result = NULL;
+        if (a->position % STATE_AHEAD_MAX == 0) {
+            look_ahead(a);
+        }
+        int err = state_apply(state, state_applied(state) + 1, &command, call != NULL, &result);
+        if (err == ERR_AGAIN) {
+            context_mark(a->ctx, MARK_REPLICA_APPLY_WANTS_ROWS);
+            row_fetcher_want(a->fetcher, WANTED_APPLY);
+        }
+        if (err != OK) {
+            return err;
+        }
+        verdict_note(a, &command);
+        ASSERT((call == NULL) == (result == NULL));
+        if (call != NULL) {
+            write_queue_detach(a->writes, call);
+            result_queue_add_write(a->results, call, result);
+        }
+        a->cursor = cursor;
+        a->position++;
+        a->budget -= a->budget > 0 ? 1 : 0;
+    }
+    return OK;
+}
+
+static int entry_end(struct applier *a)
+{
+    const struct context *ctx = a->ctx;
+    uint64_t index = state_applied(ctx->state) + 1;
+    state_apply_done(ctx->state, index);
+    ASSERT(state_applied(ctx->state) == index);
+    if (a->batch != NULL) {
+        write_queue_applied(a->writes, a->batch);
+        a->batch = NULL;
+    }
+    value_unref(a->value);
+    a->value = NULL;
+    a->budget -= a->budget > 0 ? 1 : 0; /* an entry without commands costs a little, too */
+    context_trace(ctx, (struct trace_event) {.kind = TRACE_APPLY,
+                                             .index = index,
+                                             .hash = state_hash(ctx->state)});
+    return state_check_applied(a->check, index);
+}
+
+void applier_begin_turn(struct applier *a)
+{
+    a->budget = COMMANDS_MAX;
+}
+
+int applier_run(struct applier *a, bool *ret_progress)
+{
+    struct context *ctx = a->ctx;
+    uint64_t before = state_applied(ctx->state);
+    int err = OK;
+    if (ctx->stateless) {
+        /* The engine's window must move on. The entries after the snapshot will be loaded again. */
+        if (log_applied(ctx->log) < log_commit(ctx->log)) {
+            consensus_applied(ctx->consensus, log_commit(ctx->log));
+            *ret_progress = true;
+        }
+        return OK;
+    }
+    while (err == OK &&
+           (applier_entry_open(a) || state_applied(ctx->state) < log_commit(ctx->log))) {
+        if (a->fetcher->wanted_by != WANTED_NONE || state_check_waits(a->check) ||
+            (!applier_entry_open(a) && (flusher_starves(a->flusher) || context_switching(ctx)))) {
+            break;
+        }
+        if (a->budget == 0) {
+            ctx->busy = true;
+            break;
+        }
+        err = applier_entry_open(a) ? OK : entry_begin(a);
+        if (err == OK) {
+            err = entry_commands(a);
+        }
+        if (err == OK) {
+            err = entry_end(a);
+        }
+    }
+    if (state_applied(ctx->state) > before) {
+        consensus_applied(ctx->consensus, state_applied(ctx->state));
+        *ret_progress = true;
+    }
+    return err == ERR_AGAIN ? OK : err;
+}
+
+static bool reading(const struct applier *a)
+{
+    return a->fetcher->wanted_by != WANTED_NONE || a->loading;
+}
+
+bool applier_waits_for_disk(const struct applier *a)
+{
+    return reading(a) ||
+           (state_applied(a->ctx->state) < log_commit(a->ctx->log) && flusher_starves(a->flusher));
+}
+
+uint64_t applier_read_wait_us(const struct applier *a)
+{
+    return reading(a) ? a->ctx->now_us - u64_max(a->fetcher->wanted_us, a->load_us) : 0;
+}

@@ -1,0 +1,93 @@
+/* disk_monitor.c - judges this node's disks against those of its peers. */
+#include "kv/replica/storage/disk_monitor.h"
+
+#include "base/mem.h"
+
+/* Returns how long jobs take at the fastest of the other voters, or 0 if none is heard. A voter
+ * that has just started does not know its disk yet. */
+static uint64_t peers_lag_us(const struct members *ms)
+{
+    uint64_t best_us = UINT64_MAX;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        bool knows = peer->disk_lag_us != 0 || peer->applied >= ms->level;
+        if (peer->id != ms->ctx->self && peer->vote != 0 && members_present(ms, peer) && knows) {
+            best_us = u64_min(best_us, peer->disk_lag_us);
+        }
+    }
+    return best_us == UINT64_MAX ? 0 : best_us;
+}
+
+static void watch_waits(struct disk_monitor *d)
+{
+    struct context *ctx = d->ctx;
+    const struct flusher *flusher = d->flusher;
+    uint64_t stuck_us = ctx->options.consensus.disk_stuck_us;
+    uint64_t read_us = applier_read_wait_us(d->applier);
+    uint64_t state_us = u64_max(read_us, flusher->flushing ? ctx->now_us - flusher->since_us : 0);
+    /* A process that was paused has not yet seen what the disk has done meanwhile. */
+    const struct disk_report report = {.own_us = d->suspect ? state_us : 0,
+                                       .peers_us = peers_lag_us(d->members)};
+    const struct disk_verdict verdict = consensus_disks(ctx->consensus, report);
+    bool log = verdict.write_wait_us > stuck_us;
+    bool hangs = d->suspect && (log || state_us > stuck_us);
+    d->suspect = log || state_us > stuck_us;
+    ctx->degraded = hangs && verdict.aside;
+    d->lag_us = u64_max(verdict.write_lag_us, u64_max(state_us, flusher->took_us));
+
+    /* A flush holds up no call until memory is full. */
+    bool refusing = ctx->degraded && (log || read_us > stuck_us || context_overloaded(ctx));
+    if (refusing && !d->status.refusing) {
+        call_table_refuse_all(d->calls, ERR_DISK_HANGS);
+    }
+    const char *disk = log ? "log" : "state";
+    d->status = (struct disk_status) {.log_wait_us = verdict.write_wait_us,
+                                      .state_wait_us = state_us,
+                                      .hangs = hangs ? disk : NULL,
+                                      .refusing = refusing};
+}
+
+/*
+ * A node that gives up its log loses its vote, and only a quorum of others can replace it. A node
+ * that gives up its state needs a source for the next one. Without these, a damaged copy in a
+ * running node is worth more than none. Nodes go one by one, the lowest id first, once all have
+ * heard of each other.
+ */
+static bool may_rebuild(const struct disk_monitor *d)
+{
+    const struct context *ctx = d->ctx;
+    const struct members *ms = d->members;
+    uint64_t sound_logs = 0;
+    bool whole = log_trimmed(ctx->log).index == 0 && d->trimmer->in_flight == 0;
+    bool source = d->damage == DAMAGE_STATE && whole;
+    if (d->damage == 0 || ctx->now_us < d->damage_us + context_peer_timeout_us(ctx)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        if (peer->id == ctx->self || !members_ready(ms, peer)) {
+            continue;
+        }
+        if (peer->disk_flaws != 0 && peer->id < ctx->self) {
+            return false;
+        }
+        sound_logs |= (peer->disk_flaws & DAMAGE_LOG) == 0 ? peer->vote : 0;
+        source = source || (peer->disk_flaws & DAMAGE_STATE) == 0;
+    }
+    return source && (d->damage == DAMAGE_STATE || quorum_reached(&ms->voters, sound_logs));
+}
+
+void disk_monitor_tick(struct disk_monitor *d)
+{
+    watch_waits(d);
+    d->status.may_mend = may_rebuild(d);
+    ASSERT(!d->status.refusing || d->status.hangs != NULL);
+}
+
+void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage)
+{
+    if (damage != d->damage) {
+        d->damage = damage;
+        d->damage_us = d->ctx->now_us;
+    }
+}

@@ -1,0 +1,34 @@
+/*
+ * disk_monitor.h - notices a disk that hangs, and decides when a node may give up data that is
+ * damaged but has not been needed yet (docs/disks.md).
+ *
+ * Gossip tells how long each node's disks take, and what flaws they have. So a node knows whether
+ * the others can do better than itself, or can do without it.
+ */
+#ifndef SYNOD_KV_REPLICA_STORAGE_DISK_MONITOR_H
+#define SYNOD_KV_REPLICA_STORAGE_DISK_MONITOR_H
+
+#include "kv/replica/storage/applier.h"
+
+struct disk_monitor {
+    struct context *ctx;
+    const struct members *members;
+    struct call_table *calls;
+    const struct flusher *flusher;
+    const struct trimmer *trimmer;
+    const struct applier *applier;
+
+    struct disk_status status;
+    uint64_t lag_us;    /* how long the slower of this node's disks takes */
+    bool suspect;       /* a job was already too old in the last round of gossip */
+    uint8_t damage;     /* bits of enum disk_damage */
+    uint64_t damage_us; /* when `damage` last changed */
+};
+
+/* Updates `status` and context.degraded, and fails the open calls when the node begins to refuse.
+ * Call it once in each round of gossip. */
+void disk_monitor_tick(struct disk_monitor *d);
+/* Implements replica_disk_damaged. */
+void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage);
+
+#endif

@@ -1,0 +1,83 @@
+/* flusher.c - writes the state to the disk in batches of entries. */
+#include "kv/replica/storage/flusher.h"
+
+#include "base/assert.h"
+
+enum { OVERDUE_FACTOR = 4 }; /* times what makes a flush due, until applying pauses for it */
+
+void flusher_reset(struct flusher *f, struct log_pos pos)
+{
+    ASSERT(!f->flushing);
+    f->pos = pos;
+    f->durable = state_durable(f->ctx->state);
+    f->due_us = UINT64_MAX;
+}
+
+void flusher_release(struct flusher *f)
+{
+    if (f->output->flush != NULL) {
+        state_flush_done(f->ctx->state, f->output->flush);
+    }
+}
+
+void flusher_run(struct flusher *f, struct flush_facts facts)
+{
+    const struct context *ctx = f->ctx;
+    const struct replica_options *o = &ctx->options;
+    const struct state_pending pending = state_pending(ctx->state);
+    uint64_t applied = state_applied(ctx->state);
+    ASSERT(f->pos.index <= applied);
+    if (applied == f->pos.index && pending.operations == 0) {
+        return;
+    }
+    if (f->due_us == UINT64_MAX) {
+        f->due_us = ctx->now_us + o->flush_us;
+    }
+    bool due = facts.awaited || ctx->now_us >= f->due_us ||
+               pending.operations >= o->flush_operations || pending.bytes >= o->flush_bytes;
+    /* A view that is being opened is labelled with `pos`, so the database must stay there. */
+    bool frozen = f->output->opens_in_flight > 0 || context_switching(ctx);
+    if (!due || frozen || f->flushing || facts.entry_open || applied > log_stable(ctx->log)) {
+        return;
+    }
+    f->due_us = UINT64_MAX;
+    f->flushing_bytes = pending.bytes;
+    f->output->flush = state_flush_begin(ctx->state);
+    if (f->output->flush != NULL) {
+        f->flushing = true;
+        f->since_us = ctx->now_us;
+        f->pos =
+            (struct log_pos) {.index = state_flush_index(f->output->flush), .epoch = facts.epoch};
+        ASSERT(f->durable <= f->pos.index);
+    }
+}
+
+void flusher_done(struct flusher *f, struct state_flush *flush, int err)
+{
+    struct context *ctx = f->ctx;
+    ASSERT(f->flushing);
+    ASSERT(state_flush_index(flush) == f->pos.index);
+    f->flushing = false;
+    state_flush_done(ctx->state, flush);
+    if (err != OK) {
+        ctx->fatal = err; /* D6: nothing of the flush counts, and the node stops */
+        return;
+    }
+    f->durable = f->pos.index;
+    f->took_us = ctx->now_us - f->since_us;
+    f->flushed_bytes += f->flushing_bytes;
+    ctx->dirty = true;
+}
+
+bool flusher_starves(const struct flusher *f)
+{
+    const struct context *ctx = f->ctx;
+    const struct replica_options *o = &ctx->options;
+    if (f->flushing || state_applied(ctx->state) <= log_stable(ctx->log)) {
+        return false;
+    }
+    const struct state_pending pending = state_pending(ctx->state);
+    return (f->due_us != UINT64_MAX && ctx->now_us >= f->due_us + OVERDUE_FACTOR * o->flush_us) ||
+           pending.operations / OVERDUE_FACTOR >= o->flush_operations ||
+           pending.bytes / OVERDUE_FACTOR >= o->flush_bytes;
+}

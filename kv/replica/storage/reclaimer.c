@@ -1,0 +1,113 @@
+/* reclaimer.c - decides whether a snapshot fits, and which old state may go. */
+#include "kv/replica/storage/reclaimer.h"
+
+#include "base/mem.h"
+
+enum {
+    HEADROOM_BUFFERS = 4,  /* times the write buffers of the state, which a transfer leaves free */
+    OVERFLOW_TIMEOUT = 20, /* peer timeouts until a failed attempt is forgotten */
+    /* A chunk is written whole, so even a tiny disk keeps space for two of the largest. */
+    HEADROOM_MIN = 512 * 1024,
+};
+
+/* A node trims its log only up to its durable state (R10). That gives a lower bound for a peer of
+ * version 1.0.0, which does not report the index itself. */
+static uint64_t durable_index(const struct peer *peer)
+{
+    return u64_max(peer->durable, peer->applied >= peer->trimmed ? peer->trimmed : 0);
+}
+
+/* Whether a quorum of the voters, this node not included, has a sound state up to this index. */
+static bool others_hold(const struct members *ms, uint64_t index)
+{
+    uint64_t holders = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        if (peer->configuration > ms->newest.number) {
+            return false; /* this node does not know yet who the voters are */
+        }
+        if (members_present(ms, peer) && peer->gossip_incarnation == peer->incarnation &&
+            (peer->disk_flaws & (DAMAGE_LOG | DAMAGE_STATE)) == 0 && durable_index(peer) >= index) {
+            ASSERT(peer->id != ms->ctx->self); /* a node gets no gossip from itself */
+            holders |= peer->vote;
+        }
+    }
+    return quorum_reached(&ms->voters, holders);
+}
+
+bool reclaimer_may_drop_state(const struct reclaimer *c)
+{
+    return others_hold(c->members, log_commit(c->ctx->log) + 1);
+}
+
+static bool may_drop_evidence(const struct reclaimer *c)
+{
+    return c->space->disk.evidence > 0 && others_hold(c->members, c->evidence_index);
+}
+
+/* With storage.reserve off, nothing has scaled the write buffers to a tiny disk. */
+static uint64_t headroom_wanted(const struct reclaimer *c)
+{
+    const struct disk_measure *disk = &c->space->disk;
+    uint64_t bytes = HEADROOM_BUFFERS * c->ctx->options.space.buffer_bytes;
+    uint64_t share = u64_max((disk->free + disk->state) / 8, HEADROOM_MIN);
+    return c->space->measured ? u64_min(bytes, share) : bytes;
+}
+
+enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender)
+{
+    const struct space_monitor *s = c->space;
+    const struct disk_measure *disk = &s->disk;
+    ASSERT(c->ctx->transfer == TRANSFER_NONE);
+    if (s->outdated || s->discarding || s->deleting_evidence) {
+        return PLAN_WAIT;
+    }
+    uint64_t learned = c->ctx->now_us < c->overflow_until_us ? c->free_before : 0;
+    uint64_t old_state = state_applied(c->ctx->state) > 0 ? disk->state : 0;
+    c->headroom = headroom_wanted(c);
+    c->needed = u64_max(sender->state_bytes, learned) + c->headroom;
+    c->wait = SNAPSHOT_WAIT_NONE;
+    if (!s->measured || c->needed <= disk->free) {
+        c->free_before = disk->free;
+        c->overflow_until_us = 0;
+        return PLAN_RECEIVE;
+    }
+    if (may_drop_evidence(c)) {
+        return PLAN_WAIT; /* reclaimer_run deletes the evidence first */
+    }
+    if (c->needed <= disk->free + old_state && reclaimer_may_drop_state(c)) {
+        return PLAN_DROP_STATE;
+    }
+    bool fits = c->needed <= disk->free + old_state + disk->evidence;
+    c->wait = fits ? SNAPSHOT_WAIT_QUORUM : SNAPSHOT_WAIT_SPACE;
+    return PLAN_WAIT;
+}
+
+void reclaimer_unneeded(struct reclaimer *c)
+{
+    c->wait = SNAPSHOT_WAIT_NONE;
+    c->needed = 0;
+}
+
+bool reclaimer_paused(const struct reclaimer *c)
+{
+    return c->space->measured && c->space->disk.free < c->headroom + c->space->received_bytes;
+}
+
+bool reclaimer_overflows(struct reclaimer *c)
+{
+    const struct space_monitor *s = c->space;
+    if (!s->measured || s->disk.free >= c->headroom || s->deleting_evidence || s->outdated) {
+        return false;
+    }
+    c->overflow_until_us = c->ctx->now_us + OVERFLOW_TIMEOUT * context_peer_timeout_us(c->ctx);
+    return true;
+}
+
+void reclaimer_run(struct reclaimer *c, uint64_t received)
+{
+    if (may_drop_evidence(c) && !c->space->deleting_evidence && !c->space->outdated &&
+        space_monitor_tight(c->space, c->needed - u64_min(c->needed, received))) {
+        space_monitor_delete(c->space, SNAPSHOT_DROP_EVIDENCE);
+    }
+}

@@ -1,0 +1,48 @@
+/*
+ * reclaimer.h - makes space for a new state on a disk that cannot hold two of them
+ * (docs/state-transfer.md).
+ *
+ * A node has two kinds of old state: the one that a snapshot is about to replace, and the evidence,
+ * which it has set aside when it healed. D11: it deletes either one only while a quorum of other
+ * voters holds a durable state that is at least as new. Otherwise it waits.
+ *
+ * Two nodes may decide at the same moment, each by gossip that the other is about to make untrue.
+ * So a node that drops its own state counts only peers whose state is newer than its commit index.
+ * Then no two nodes count each other. If a peer that was counted drops its state too, it has
+ * counted a quorum with even newer states, and the node with the newest state counts nobody who
+ * drops. Evidence needs no such care, because nobody counts it.
+ */
+#ifndef SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
+#define SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
+
+#include "kv/replica/storage/space_monitor.h"
+
+struct reclaimer {
+    const struct context *ctx;
+    const struct members *members;
+    struct space_monitor *space;
+    uint64_t evidence_index; /* no state that this node has set aside is newer than this */
+
+    enum snapshot_wait wait;
+    uint64_t needed;            /* the free bytes that the wanted snapshot needs, or 0 */
+    uint64_t headroom;          /* the bytes that a transfer leaves free */
+    uint64_t free_before;       /* the free bytes when the last transfer began */
+    uint64_t overflow_until_us; /* until then, free_before is known to be too little */
+};
+
+enum snapshot_plan { PLAN_RECEIVE, PLAN_DROP_STATE, PLAN_WAIT };
+
+/* Decides what a node does that needs this peer's snapshot, and notes why it waits. */
+enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender);
+/* The node no longer needs a snapshot. */
+void reclaimer_unneeded(struct reclaimer *c);
+/* Whether the transfer must pause until the disk has been measured again. */
+bool reclaimer_paused(const struct reclaimer *c);
+/* Whether the transfer must end for lack of space. The next plan then takes that into account. */
+bool reclaimer_overflows(struct reclaimer *c);
+bool reclaimer_may_drop_state(const struct reclaimer *c);
+
+/* Deletes the evidence if that is due. `received` bytes of the wanted snapshot are on the disk. */
+void reclaimer_run(struct reclaimer *c, uint64_t received);
+
+#endif

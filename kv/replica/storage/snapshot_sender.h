@@ -1,0 +1,71 @@
+/*
+ * snapshot_sender.h - sends snapshots to peers (docs/state-transfer.md).
+ *
+ * The sender keeps a window of chunks in flight (consensus/flow.h), and the receiver says how many
+ * it has written. So the window follows the slowest of the link, the receiver's disk and its
+ * throttle. A receiver of version 1.0.0 takes one chunk at a time. The sender has no timer for
+ * messages: it sends a chunk again only if the receiver asks for that.
+ *
+ * The first chunks hold the stop-signs that the receiver lacks. The others hold rows of the state
+ * database as it was when the receiver first asked.
+ */
+#ifndef SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
+#define SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
+
+#include "consensus/flow.h"
+#include "kv/replica/core/mailbox.h"
+#include "kv/replica/core/state_check.h"
+#include "kv/replica/storage/chunk_ring.h"
+#include "kv/replica/storage/flusher.h"
+
+/* The snapshot that one peer has asked for last. */
+struct source {
+    uint64_t id;           /* the receiver's name for the transfer; 0 if it has never asked */
+    uint64_t incarnation;  /* the receiver's */
+    bool active;           /* the transfer has begun, and was not dropped */
+    bool wanted;           /* it waits for its view of the state database */
+    bool open;             /* the database holds that view */
+    bool busy;             /* a job is in flight */
+    bool pipelined;        /* the receiver takes a window of chunks */
+    uint64_t caught_up_us; /* from then on the receiver counts as caught up; 0 if unknown */
+    uint64_t applied;      /* the receiver's index as last seen after the installation, or 0 */
+    uint64_t progress_us;  /* when the receiver last wrote a chunk or applied an entry */
+    uint64_t asked_us;
+    struct log_pos pos;     /* the last entry in the snapshot */
+    uint64_t epoch;         /* the epoch of the snapshot's label */
+    uint32_t configuration; /* the one whose stop-sign goes next */
+    uint64_t chunks;        /* how many have been made so far */
+    uint64_t bytes;         /* the size of those chunks */
+    struct chunk_ring sent; /* the chunks that the receiver has not written yet */
+    struct flow flow;       /* its positions are numbers of chunks, plus 1 */
+};
+
+struct snapshot_sender {
+    const struct context *ctx;
+    const struct members *members;
+    struct mailbox *mailbox;
+    struct output *output;
+    const struct state_check *check;
+    const struct flusher *flusher;
+
+    struct source sources[NODES_MAX]; /* by peer.slot */
+};
+
+void snapshot_sender_release(struct snapshot_sender *tx);
+/* Ends the transfer to a node that is no longer a peer. */
+void snapshot_sender_forget(struct snapshot_sender *tx, const struct peer *peer);
+
+/* Handles a MSG_REPLICA_CHUNK_ASK. */
+void snapshot_sender_receive(struct snapshot_sender *tx, const struct peer *peer,
+                             const struct message *m);
+/* Opens the views that are wanted, and ends the transfers that are over. Call it once in a turn. */
+void snapshot_sender_run(struct snapshot_sender *tx);
+/* A job that names a peer is done. */
+void snapshot_sender_job_done(struct snapshot_sender *tx, const struct snapshot_job *job);
+
+/* Returns the index after which receivers need this node's log, or UINT64_MAX if none does. */
+uint64_t snapshot_sender_needs(const struct snapshot_sender *tx);
+/* Whether the state database holds a view for this peer. */
+bool snapshot_sender_open(const struct snapshot_sender *tx, const struct peer *peer);
+
+#endif

@@ -1,0 +1,356 @@
+/* space_monitor.c - the reserve of the disk, the alarm NOSPACE, and when to defragment. */
+#include "kv/replica/storage/space_monitor.h"
+
+#include "base/mem.h"
+
+enum {
+    QUOTA_CLEAR_PERCENT = 90,
+    LOG_GROWTH_PERCENT = 70, /* of the disk, up to which the log grows for a snapshot's receiver */
+    SILENT_ALARM_TIMEOUT = 40, /* peer timeouts until the alarm of a silent member is dropped */
+    DEFRAGMENT_AGAIN_US = 30000000,
+    EMPTY_STORE = 1 << 20, /* bytes that a store may take without any row */
+    LOG_EXCESS = 16 << 20, /* bytes by which the log may exceed its plan: two default segments */
+    LOG_RESERVE_MIN = 4 << 20,
+};
+
+/* The figures. */
+
+static bool disk_watched(const struct space_monitor *s)
+{
+    return s->ctx->options.space.log_bytes != 0 && s->measured;
+}
+
+/* A snapshot takes space only until it has replaced the old state, so the figures of that time say
+ * nothing about what the cluster may write. They are also void while the evidence is being deleted,
+ * and until the peers have had time to tell whether it may be. */
+static bool disk_known(const struct space_monitor *s)
+{
+    const struct context *ctx = s->ctx;
+    bool undecided =
+        s->disk.evidence > 0 && ctx->now_us < ctx->started_us + context_peer_timeout_us(ctx);
+    return s->measured && !s->outdated && !s->discarding && ctx->transfer == TRANSFER_NONE &&
+           !s->deleting_evidence && !undecided;
+}
+
+/* Whatever this node writes, each neighbour writes to the same disk. */
+static uint64_t with_neighbours(const struct space_monitor *s, uint64_t bytes)
+{
+    return bytes * (1 + s->ctx->options.space.neighbours);
+}
+
+/* Returns the size of the rows that have come since the last measurement. */
+static uint64_t unmeasured(const struct space_monitor *s)
+{
+    return s->flusher->flushed_bytes - s->disk.flushed + state_unwritten(s->ctx->state);
+}
+
+static uint64_t disk_free(const struct space_monitor *s)
+{
+    return s->disk.free - u64_min(s->disk.free, with_neighbours(s, unmeasured(s)));
+}
+
+/* What the state may still write after the alarm: the puts that all members have admitted, the
+ * deletion of every key, and what the store copies at once. */
+static uint64_t state_reserve(const struct space_monitor *s)
+{
+    const struct replica_options *o = &s->ctx->options;
+    return s->members->count * o->call_bytes_max + state_size_to_delete(s->ctx->state) +
+           o->space.buffer_bytes + u64_min(state_size_in_use(s->ctx->state), o->space.copy_bytes);
+}
+
+static uint64_t log_growth_max(const struct space_monitor *s)
+{
+    uint64_t log_bytes = s->ctx->options.space.log_bytes;
+    return log_bytes - u64_min(log_bytes, s->disk.log);
+}
+
+/* The log goes on under an alarm, so all that it may ever take is reserved. Then its size, which
+ * swings, does not move the verdict either. */
+static uint64_t disk_reserve(const struct space_monitor *s)
+{
+    return with_neighbours(s, state_reserve(s) + (s->disk.log_apart ? 0 : log_growth_max(s)));
+}
+
+/* Whether the log has a disk of its own that it may outgrow. Its segments keep the size that they
+ * were created with, so a log that has moved to a small disk can exceed its planned size. */
+static bool log_disk_may_fill(const struct space_monitor *s)
+{
+    return s->disk.log_apart &&
+           s->disk.log + s->disk.log_free < s->ctx->options.space.log_bytes + LOG_EXCESS;
+}
+
+/* Every entry since the measurement counts as growth. The log may never reach its full size, so
+ * the reserve holds only the puts in flight and the commands that follow the alarm. */
+static struct space_status log_disk(const struct space_monitor *s)
+{
+    uint64_t grown = u64_min(s->logged_bytes, s->disk.log_free);
+    uint64_t reserve =
+        u64_min(s->members->count * s->ctx->options.call_bytes_max, log_growth_max(s));
+    struct space_status disk = {.disk_free = s->disk.log_free - grown,
+                                .disk_reserve = reserve + LOG_RESERVE_MIN};
+    disk.disk_percent = (s->disk.log + grown + disk.disk_reserve) * 100 /
+                        u64_max(s->disk.log + s->disk.log_free, 1);
+    return disk;
+}
+
+static bool log_disk_short(const struct space_monitor *s, bool alarm)
+{
+    const struct space_status disk = log_disk(s);
+    return log_disk_may_fill(s) &&
+           disk.disk_free < disk.disk_reserve + (alarm ? disk.disk_reserve / 4 : 0);
+}
+
+/* A log that reuses its files does not grow, and only a measurement can tell. */
+bool space_monitor_measure_due(const struct space_monitor *s)
+{
+    if (s->outdated || !disk_watched(s) || !log_disk_may_fill(s)) {
+        return s->outdated;
+    }
+    uint64_t slack = s->disk.log_free - u64_min(s->disk.log_free, log_disk(s).disk_reserve);
+    return slack > 0 && s->logged_bytes > slack / 4;
+}
+
+struct space_status space_monitor_status(const struct space_monitor *s)
+{
+    struct space_status status = {.quota = s->ctx->options.space.quota_bytes};
+    if (status.quota != 0) {
+        status.quota_percent = state_size_of_puts(s->ctx->state) * 100 / status.quota;
+    }
+    if (disk_watched(s)) {
+        uint64_t used = with_neighbours(s, (s->disk.log_apart ? 0 : s->disk.log) + s->disk.state);
+        status.disk_free = disk_free(s);
+        status.disk_reserve = disk_reserve(s);
+        status.disk_percent =
+            (used + status.disk_reserve) * 100 / u64_max(used + status.disk_free, 1);
+        const struct space_status log = log_disk(s);
+        if (log_disk_may_fill(s) && log.disk_percent > status.disk_percent) {
+            status.disk_free = log.disk_free;
+            status.disk_reserve = log.disk_reserve;
+            status.disk_percent = log.disk_percent;
+            status.of_log_disk = true;
+        }
+    }
+    status.declines_vote = s->ctx->caught_up && disk_known(s) && space_monitor_declines_vote(s);
+    return status;
+}
+
+uint64_t space_monitor_snapshot_size(const struct space_monitor *s)
+{
+    uint64_t in_use = state_size_in_use(s->ctx->state);
+    return s->measured ? u64_min(in_use, s->disk.state + unmeasured(s)) : in_use;
+}
+
+bool space_monitor_tight(const struct space_monitor *s, uint64_t bytes)
+{
+    uint64_t reserve = disk_watched(s) ? disk_reserve(s) : 0;
+    return disk_free(s) < reserve + reserve / 4 + bytes;
+}
+
+/* The log stops growing well before the warning, so that trimming it again prevents the alarm. */
+bool space_monitor_log_may_grow(const struct space_monitor *s)
+{
+    if (!s->measured || s->disk.log == 0) {
+        return false; /* nobody knows what is free, or the log is in memory */
+    }
+    if (s->disk.log_apart) {
+        return log_disk(s).disk_percent < LOG_GROWTH_PERCENT;
+    }
+    uint64_t used = with_neighbours(s, s->disk.log + s->disk.state);
+    uint64_t needed = used + with_neighbours(s, s->logged_bytes) + disk_reserve(s);
+    return needed * 100 < (used + disk_free(s)) * LOG_GROWTH_PERCENT;
+}
+
+bool space_monitor_declines_vote(const struct space_monitor *s)
+{
+    const struct context *ctx = s->ctx;
+    const struct alarm *alarms;
+    if (ctx->options.space.log_bytes == 0 || configuration_votes(&s->members->newest, ctx->self)) {
+        return false;
+    }
+    /* If the voters are short of space themselves, this node's alarm would change nothing. */
+    for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
+        if ((alarms[i].causes & ALARM_BY_DISK) != 0) {
+            return false;
+        }
+    }
+    return !disk_known(s) || disk_free(s) < disk_reserve(s) || log_disk_short(s, false);
+}
+
+/* The alarm. */
+
+/* Returns the causes of this member's own alarm, as far as it has applied the log. */
+static uint8_t causes_logged(const struct context *ctx)
+{
+    const struct alarm *alarms;
+    uint8_t causes = 0;
+    for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
+        causes |= alarms[i].member == ctx->self ? alarms[i].causes : 0;
+    }
+    return causes & ALARM_BY_MEMBER;
+}
+
+/* Returns the free bytes beyond the reserve that end an alarm. A defragmentation takes space before
+ * it gives any back. */
+static uint64_t disk_margin(const struct space_monitor *s)
+{
+    bool copies =
+        s->defragmenter->running || state_compact_revision(s->ctx->state) > s->defragmented;
+    return copies ? disk_reserve(s) : with_neighbours(s, state_reserve(s) / 4);
+}
+
+/* D12: the reclaimer is about to delete the evidence, so that counts as free. It stands in for at
+ * most half of the reserve, because the deletion may have to wait for a quorum. */
+static bool disk_short(const struct space_monitor *s, bool alarm)
+{
+    uint64_t evidence = u64_min(s->disk.evidence, disk_reserve(s) / 2);
+    return disk_free(s) + evidence < disk_reserve(s) + (alarm ? disk_margin(s) : 0) ||
+           log_disk_short(s, alarm);
+}
+
+/* Returns the causes that this member's alarm should have. A cause goes only when there is clearly
+ * space again, and stays as it is while the node cannot know. The cluster does not need an
+ * observer, so no observer may stop it. */
+static uint8_t causes_found(const struct space_monitor *s)
+{
+    const struct context *ctx = s->ctx;
+    uint8_t logged = causes_logged(ctx);
+    bool quota = (logged & ALARM_BY_QUOTA) != 0;
+    bool disk = (logged & ALARM_BY_DISK) != 0;
+    uint64_t quota_bytes = ctx->options.space.quota_bytes;
+    if (ctx->caught_up) {
+        uint64_t limit = quota ? quota_bytes * QUOTA_CLEAR_PERCENT / 100 : quota_bytes;
+        quota = quota_bytes != 0 && state_size_of_puts(ctx->state) >= limit;
+    }
+    if (disk_known(s)) {
+        disk = disk_watched(s) && disk_short(s, disk);
+    }
+    uint8_t causes = (uint8_t) ((quota ? ALARM_BY_QUOTA : 0) | (disk ? ALARM_BY_DISK : 0));
+    return configuration_votes(&s->members->newest, ctx->self) ? causes : 0;
+}
+
+/* An alarm that a client has raised is left to the state machine. It says nothing about disks, and
+ * a put that follows its disarming must find it gone. */
+bool space_monitor_refuses(const struct space_monitor *s, const struct replica_write_args *args)
+{
+    const struct context *ctx = s->ctx;
+    const struct alarm *alarms;
+    uint64_t quota_bytes = ctx->options.space.quota_bytes;
+    uint8_t causes = causes_found(s);
+    for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
+        causes |= alarms[i].causes & ALARM_BY_MEMBER;
+    }
+    bool full = causes != 0 || (quota_bytes != 0 && ctx->role != ROLE_OBSERVER &&
+                                state_size_of_puts(ctx->state) + s->calls->bytes >= quota_bytes);
+    return full && ctx->caught_up && alarm_nospace_refuses(args->tag, args->request);
+}
+
+/* Returns a member that can no longer take back its alarm, or 0. If the member only seems to be
+ * gone, it raises the alarm again. */
+static uint32_t member_gone(const struct space_monitor *s)
+{
+    const struct context *ctx = s->ctx;
+    const struct alarm *alarms;
+    for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
+        uint32_t id = (uint32_t) alarms[i].member;
+        if ((alarms[i].causes & ALARM_BY_MEMBER) == 0 || id == ctx->self) {
+            continue;
+        }
+        const struct peer *peer = members_peer(s->members, id);
+        if (peer == NULL || peer->vote == 0 ||
+            ctx->now_us > u64_max(u64_max(peer->heard_us, ctx->started_us), s->dropped_us) +
+                              SILENT_ALARM_TIMEOUT * context_peer_timeout_us(ctx)) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+static void on_alarm_done(void *owner, struct call *call, int err)
+{
+    struct space_monitor *s = owner;
+    (void) call;
+    (void) err; /* the next run compares the causes again */
+    ASSERT(s->proposing);
+    s->proposing = false;
+}
+
+void space_monitor_run(struct space_monitor *s)
+{
+    const struct context *ctx = s->ctx;
+    if (s->proposing || ctx->stopping || ctx->stateless) {
+        return;
+    }
+    uint32_t member = ctx->self;
+    uint8_t causes = causes_found(s);
+    if (causes == causes_logged(ctx)) {
+        member = member_gone(s);
+        causes = 0;
+        if (member == 0 || !ctx->caught_up || !members_may_propose(s->members) ||
+            members_deference_us(s->members) > 0) {
+            return;
+        }
+        s->dropped_us = ctx->now_us;
+    }
+    struct call *call = call_table_open_internal(s->calls, UINT64_MAX, s, on_alarm_done);
+    s->proposing = true;
+    write_queue_propose_take(s->writes, call, TAG_ALARM_CAUSES, alarm_causes_new(member, causes));
+}
+
+/* Changes on the disk. */
+
+/* To get rid of garbage, the store copies what is in use. So the more space there is, the more
+ * garbage may gather first. */
+static bool defragment_due(const struct space_monitor *s)
+{
+    const struct context *ctx = s->ctx;
+    uint64_t in_use = state_size_in_use(ctx->state);
+    bool alarm = (causes_found(s) & ALARM_BY_DISK) != 0;
+    if (state_compact_revision(ctx->state) <= s->defragmented) {
+        /* The last run may have failed, or a snapshot may have kept its rows alive. */
+        bool left = s->defragmenter->err != OK || s->disk.state > in_use + in_use / 2 + EMPTY_STORE;
+        return alarm && left && ctx->now_us >= s->defragmented_us + DEFRAGMENT_AGAIN_US;
+    }
+    bool warning = space_monitor_status(s).disk_percent >= SPACE_WARNING_PERCENT;
+    uint64_t allowed = warning ? in_use / 4 : in_use + ctx->options.space.copy_bytes / 4;
+    return alarm || s->disk.state > in_use + allowed + EMPTY_STORE;
+}
+
+void space_monitor_measured(struct space_monitor *s, const struct disk_measure *disk)
+{
+    s->disk = *disk;
+    s->measured = true;
+    s->outdated = false;
+    s->received_bytes = 0;
+    s->logged_bytes = 0;
+    s->ctx->dirty = true;
+    if (!s->defragmenter->running && defragment_due(s)) {
+        s->defragmented = state_compact_revision(s->ctx->state);
+        s->defragmented_us = s->ctx->now_us;
+        defragmenter_ask(s->defragmenter, NULL);
+    }
+}
+
+void space_monitor_delete(struct space_monitor *s, enum snapshot_job_kind kind)
+{
+    (void) output_add_job(s->output, kind);
+    if (kind == SNAPSHOT_DISCARD) {
+        s->discarding = s->measured;
+    } else {
+        ASSERT(kind == SNAPSHOT_DROP_EVIDENCE);
+        ASSERT(!s->deleting_evidence);
+        s->deleting_evidence = true;
+    }
+}
+
+void space_monitor_job_done(struct space_monitor *s, const struct snapshot_job *job)
+{
+    if (job->kind == SNAPSHOT_WRITE) {
+        s->received_bytes += job->chunk->bytes.size;
+    } else if (job->kind == SNAPSHOT_DROP_EVIDENCE) {
+        s->deleting_evidence = false;
+        s->outdated = true;
+    } else if (job->kind == SNAPSHOT_DISCARD || job->kind == SNAPSHOT_SWITCH) {
+        s->discarding = false;
+        s->outdated = s->measured;
+    }
+}

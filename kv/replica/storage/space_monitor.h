@@ -1,0 +1,62 @@
+/*
+ * space_monitor.h - watches the quota and the free space of the disk (docs/space.md).
+ *
+ * A voter judges only itself, and puts its verdict into the log as its NOSPACE alarm. The state
+ * machine then refuses puts on all nodes alike. The node does not wait for that: it refuses its own
+ * clients at once, so that their bytes stay out of the log.
+ */
+#ifndef SYNOD_KV_REPLICA_STORAGE_SPACE_MONITOR_H
+#define SYNOD_KV_REPLICA_STORAGE_SPACE_MONITOR_H
+
+#include "kv/replica/storage/defragmenter.h"
+
+struct space_monitor {
+    struct context *ctx;
+    const struct members *members;
+    struct output *output;
+    struct call_table *calls;
+    struct write_queue *writes;
+    const struct flusher *flusher;
+    struct defragmenter *defragmenter;
+
+    struct disk_measure disk; /* the last measurement */
+    bool measured;            /* there has been one */
+    bool outdated;            /* a whole state was deleted after it */
+    uint64_t received_bytes;  /* how much of a snapshot was written after it */
+    uint64_t logged_bytes;    /* the entries that went to the log after it; replica.c adds them */
+    bool discarding;          /* an unfinished snapshot is being deleted */
+    bool deleting_evidence;   /* the states that healing has set aside are being deleted */
+
+    bool proposing;           /* a command that sets an alarm's causes is in flight */
+    uint64_t dropped_us;      /* when this node last dropped the alarm of another */
+    int64_t defragmented;     /* the compact revision when it last asked for a defragmentation */
+    uint64_t defragmented_us; /* when that was */
+};
+
+/* These implement replica_disk_measured and replica_disk_measure_due. */
+void space_monitor_measured(struct space_monitor *s, const struct disk_measure *disk);
+bool space_monitor_measure_due(const struct space_monitor *s);
+
+/* Proposes to raise or drop an alarm, if that is due. */
+void space_monitor_run(struct space_monitor *s);
+/* Whether a client's write must be refused for lack of space. */
+bool space_monitor_refuses(const struct space_monitor *s, const struct replica_write_args *args);
+
+/* Starts a SNAPSHOT_DISCARD or a SNAPSHOT_DROP_EVIDENCE. The figures are void until the job is done
+ * and the disk has been measured again. */
+void space_monitor_delete(struct space_monitor *s, enum snapshot_job_kind kind);
+/* Call it for every job that is done. */
+void space_monitor_job_done(struct space_monitor *s, const struct snapshot_job *job);
+
+/* Returns the status without the fields about snapshots. */
+struct space_status space_monitor_status(const struct space_monitor *s);
+/* Returns a low estimate of the size of this node's snapshot. */
+uint64_t space_monitor_snapshot_size(const struct space_monitor *s);
+/* Whether the disk would be near or below its reserve after this many more bytes. */
+bool space_monitor_tight(const struct space_monitor *s, uint64_t bytes);
+/* Whether the disk has room for a log that is longer than trim_keep_bytes. */
+bool space_monitor_log_may_grow(const struct space_monitor *s);
+/* Whether this observer must not be promoted: as a voter it might raise NOSPACE at once (D12). */
+bool space_monitor_declines_vote(const struct space_monitor *s);
+
+#endif
