@@ -75,7 +75,7 @@ THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/
 THREADED_PROCESS := backup dead_disk heal large maintenance names rebuild scrub service snapshot \
                     stop tls users
 tsan-test:
-	@$(SUBMAKE) BUILD=tsan $(addprefix build/tsan/,synod synod-bench shim_preload.so $(THREADED_C:%=tests/%))
+	@$(SUBMAKE) BUILD=tsan all $(THREADED_C:%=build/tsan/tests/%)
 	@scripts/run-tests --build tsan $(THREADED_C:%=%.c) $(THREADED_PROCESS:%=process/test_%.py)
 
 # The compilers of conda-forge bring an old C library of their own, and look for no other headers.
