@@ -17,11 +17,11 @@ EMBED_chart_library := $(wildcard $(CHART_JS))
 EMBED_chart_licence := $(if $(EMBED_chart_library),$(wildcard $(CHART_JS_LICENCE)))
 
 # Engines of one's own (docs/own-engine.md). Nothing calls them, so a program names their objects.
-OWN_SRC := $(sort $(wildcard lab/engines/*.c)) $(addprefix build/,$(wildcard lab/engines/*.c))
+OWN_SRC := $(sort $(wildcard lab/engines/*.c)) $(addprefix build/,$(wildcard tests/engines/*.c))
 OWN_OBJ := $(OWN_SRC:%.c=$(OBJ)/%.o)
 
-# An engine that was written for release 1.0.0 is in lab/engines, and has that release's includes.
-build/lab/engines/%.c: lab/engines/%.c
+# An engine that was written for release 1.0.0 is in tests/engines, and has that release's includes.
+build/tests/engines/%.c: tests/engines/%.c
 	@mkdir -p $(@D)
 	@sed -E -e '1i#line 1 "$<"' -e 's,"tests/support/,"lab/support/,' \
 	  -e 's,"consensus/(acceptor|learner|accept_queue)\.h,"consensus/roles/\1.h,' $< > $@
