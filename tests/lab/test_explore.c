@@ -158,7 +158,7 @@ TEST(test_explore_one_change_is_walked_to_the_end)
         /* From Basic Paxos to an engine with a leader, that search has too many states. So one
          * search keeps the order of messages, and in the other writes are durable at once. */
         {"led-bare+fifo-n3c0r0t0x1d0p1", NEVER, LONG, RESTARTED},
-        {"led-bare+instant-n3c0r0t0x1d0p1", NEVER, LONG, RESTARTED},
+        {"led-bare+instant-n3c0r0t0x1d0p1", NEVER, LONG, PULLED},
         {"led-bare-n3c1r0t0x0d0p1", LONG, NEVER, SERVED | PULLED | CUT},
         {"led-bare+fifo+instant-n3c1r0t0x0d0p1", SHORT, LONG, SERVED | PULLED | CUT},
         {"led-bare+fifo+instant-n3c0r0t0x1d0p1", NEVER, SHORT, PULLED},
