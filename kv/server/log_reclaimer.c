@@ -20,7 +20,6 @@ enum {
 static void round_run(void *state, struct list *jobs)
 {
     struct log_pace *pace = state;
-    /* NOLINTNEXTLINE(bugprone-casting-through-void): that is how list_entry works. */
     struct reclaim_round *round = list_entry(list_first(jobs), struct reclaim_round, job.node);
     ASSERT(pace->began_us != 0);
     round->err = logstore_reclaim(pace->log, pace->margin / ROUND_PARTS / 2);

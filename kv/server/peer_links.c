@@ -409,7 +409,6 @@ static void send_one(struct peer_links *l, struct peer_link *p, const struct mes
 void peer_links_send(struct peer_links *l, struct list *messages)
 {
     while (!list_empty(messages)) {
-        /* NOLINTNEXTLINE(bugprone-casting-through-void): that is how container_of works. */
         struct message *m = container_of(list_pop_front(messages), struct message, node);
         struct peer_link *p = peer_links_find(l, m->to);
         if (p != NULL) {
