@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "net/peer/send_limit.h"
 #include "net/peer/transport_internal.h"
 
 /* A node that finds the queue full tries again after a second. */
@@ -20,6 +21,7 @@
 struct transport {
     struct transport_shared shared;
     uv_tcp_t listener;
+    uv_timer_t poll; /* runs while a connection waits for room (send_limit.h) */
     struct porter *porter;
     uint16_t port;
     struct list links; /* struct link */
@@ -149,6 +151,9 @@ int transport_new(struct uv_loop_s *loop, const struct transport_options *option
         return listen_failed(error, options, ERR_IO, "no handle");
     }
     transport_hold(&t->shared);
+    (void) uv_timer_init(loop, &t->poll); /* it cannot fail */
+    t->poll.data = t;
+    transport_hold(&t->shared);
     t->porter = porter_new(&t->shared, &t->listener);
     const char *why = "";
     int err = options->listen_host == NULL ? OK : transport_listen(t, options, &why);
@@ -225,6 +230,19 @@ void transport_flush(struct transport *t)
     }
 }
 
+static void on_poll(uv_timer_t *timer)
+{
+    transport_flush(timer->data);
+}
+
+void transport_flush_soon(struct transport_shared *shared)
+{
+    struct transport *t = container_of(shared, struct transport, shared);
+    if (!uv_is_active((const uv_handle_t *) &t->poll)) {
+        (void) uv_timer_start(&t->poll, on_poll, SEND_LIMIT_POLL_MS, 0); /* fails once closed */
+    }
+}
+
 void transport_redial(struct transport *t)
 {
     LIST_FOR_EACH(&t->links, node) {
@@ -270,5 +288,6 @@ void transport_close(struct transport *t, void (*on_closed)(void *ctx), void *ct
         link_close(list_entry(n, struct link, node));
     }
     porter_close(t->porter);
+    uv_close((uv_handle_t *) &t->poll, on_handle_closed);
     uv_close((uv_handle_t *) &t->listener, on_handle_closed);
 }

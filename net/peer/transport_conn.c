@@ -3,7 +3,8 @@
  *
  * Frames wait in clear. In each turn of the loop as many as fit in SEND_SIZE are encrypted, small
  * parts together and large ones from where they are, and written at once. What the socket does not
- * take is kept, and no more is encrypted until it is gone.
+ * take is kept, and no more is encrypted until it is gone. On a long path, frames also wait for
+ * room (send_limit.h).
  */
 
 #include "base/text/text.h"
@@ -21,6 +22,7 @@
 #include "base/mem.h"
 #include "net/listener.h"
 #include "net/peer/frame.h"
+#include "net/peer/send_limit.h"
 
 /* Parts below this are copied into the frame. */
 #define PART_COPY_MAX ((size_t) 512)
@@ -56,6 +58,8 @@ struct conn {
     struct frame_reader reader;
     size_t turn_size; /* taken since the last pause */
     uint32_t writes;  /* under way */
+    struct send_limit limit;
+    uint64_t room; /* bytes that may be written before the limit is asked again */
     struct out_frame *first;
     struct out_frame *last;
     uint32_t part; /* of the first frame: the one to encrypt next, and how much of it is done */
@@ -175,16 +179,18 @@ static void queue_advance(struct conn *c, size_t size)
     }
 }
 
-/* Encrypts up to SEND_SIZE bytes of the queue in as few records as can be. */
+/* Encrypts as much of the queue as there is room for, up to SEND_SIZE, in as few records as can be.
+ */
 static int queue_encrypt(struct conn *c)
 {
     uint8_t *record = c->shared->record;
     size_t filled = 0;
     int err = OK;
-    for (size_t total = 0, n = 0; err == OK && c->first != NULL && total < SEND_SIZE; total += n) {
+    size_t most = (size_t) u64_min(c->room, SEND_SIZE);
+    for (size_t total = 0, n = 0; err == OK && c->first != NULL && total < most; total += n) {
         const struct frame_part *p = &c->first->parts[c->part];
         const uint8_t *from = p->data + c->offset;
-        n = (size_t) u64_min(p->size - c->offset, SEND_SIZE - total);
+        n = (size_t) u64_min(p->size - c->offset, most - total);
         if (filled == 0 && n >= TLS_RECORD_SIZE) {
             n -= n % TLS_RECORD_SIZE;
             err = tls_send(&c->tls, bytes_of(from, n));
@@ -198,6 +204,7 @@ static int queue_encrypt(struct conn *c)
             filled = 0;
         }
         queue_advance(c, n);
+        c->room -= n;
     }
     return err == OK ? tls_send(&c->tls, bytes_of(record, filled)) : err;
 }
@@ -263,9 +270,22 @@ static void write_out(struct conn *c)
     }
 }
 
+static bool has_room(struct conn *c)
+{
+    if (c->room == 0) {
+        uv_os_fd_t fd = -1;
+        (void) uv_fileno((const uv_handle_t *) &c->tcp, &fd); /* without one, there is no limit */
+        c->room = send_limit_room(&c->limit, tcp_path_of(fd), uv_now(c->shared->loop));
+    }
+    if (c->room == 0) {
+        transport_flush_soon(c->shared);
+    }
+    return c->room > 0;
+}
+
 void conn_flush(struct conn *c)
 {
-    while (c->first != NULL && c->writes == 0 && !c->closing) {
+    while (c->first != NULL && c->writes == 0 && !c->closing && has_room(c)) {
         int err = queue_encrypt(c);
         write_out(c);
         if (err != OK) {

@@ -47,6 +47,9 @@ struct transport_shared {
 void transport_hold(struct transport_shared *shared);
 void transport_drop(struct transport_shared *shared);
 
+/* Makes sure that transport_flush runs within SEND_LIMIT_POLL_MS. */
+void transport_flush_soon(struct transport_shared *shared);
+
 /* An address without its port, as a number: equal for those of one host, and not 0. An IPv6 host
  * has a whole network of addresses. */
 uint64_t transport_origin(const struct sockaddr *address);

@@ -1,0 +1,37 @@
+/*
+ * send_limit.h - how many bytes one TCP connection may have in the kernel and on a long path.
+ *
+ * TCP finds the rate of a path by overfilling the queue of its slowest router. The urgent lane
+ * shares that queue, and on a long path it needs more than an election timeout to repair a loss. So
+ * a connection writes only what the path delivers in a little more than its shortest round trip.
+ * The rest waits in the transport's queue. The windows of consensus/flow.h cannot do that, because
+ * they count whole messages, and one value may be several times as large as the router's queue.
+ */
+#ifndef SYNOD_NET_PEER_SEND_LIMIT_H
+#define SYNOD_NET_PEER_SEND_LIMIT_H
+
+#include <stdint.h>
+
+enum { SEND_LIMIT_POLL_MS = 4 }; /* a connection without room asks again after this time */
+
+/* What the kernel knows of a connection. All zeros: nothing. */
+struct tcp_path {
+    uint64_t unacknowledged; /* bytes that were written, whether or not they have left */
+    uint64_t rate;           /* bytes a second that were delivered lately */
+    uint64_t shortest_us;    /* round trip */
+    uint64_t smoothed_us;    /* round trip */
+};
+
+/* All zeros is a new connection. */
+struct send_limit {
+    uint64_t rates[2];  /* the highest rate in this period, and in the one before */
+    uint64_t period_ms; /* when this period began */
+};
+
+/* Asks the kernel about a TCP socket. */
+struct tcp_path tcp_path_of(int fd);
+
+/* Returns how many bytes may be written before the next call; 0: none now. */
+uint64_t send_limit_room(struct send_limit *l, struct tcp_path path, uint64_t now_ms);
+
+#endif
