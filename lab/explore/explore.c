@@ -17,7 +17,7 @@
  * the visited one has more. explore_reduce.c leaves out more.
  *
  * A crash takes along what is in flight to the node, as its connections end; what it sent stays
- * until the receiver has heard of the new life (kv/replica/replica_message.c: stray).
+ * until the receiver has heard of the new life (kv/replica/core/mailbox.c).
  */
 #include "lab/explore/explore.h"
 
