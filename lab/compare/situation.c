@@ -25,7 +25,7 @@ static const struct {
     {"e8-constrained-election", "The hub's log is stale", MEASURE_DOWN},
     {"lossy-links", "Links lose messages", MEASURE_PUT_P99},
     {"slow-disk-of-the-leader", "Disks are slow", MEASURE_PUT_P99},
-    {"five-regions", "Five regions, any leader", MEASURE_PUT_P50},
+    {"five-regions-fixed-leader", "Five regions", MEASURE_PUT_P50},
 };
 
 uint32_t situation_scripts(const char *ret_names[COMPARE_SCRIPTS_MAX])

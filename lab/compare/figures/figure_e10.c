@@ -51,10 +51,10 @@ static void plan(struct experiment *e)
 #define NONE(measure_) .number = {.measure = measure_, .stat = STAT_SUM}
 
 static const struct claim CLAIMS[] = {
-    {ENGINES, "3 nodes", NULL, "21 % of failures last", NONE(CUT_UNRECOVERED)},
-    {ENGINES, "5 nodes", NULL, "21 % of failures last", NONE(CUT_UNRECOVERED)},
-    {ENGINES, "3 nodes", NULL, "80 % catastrophic", NONE(CUT_CORE_DOWN)},
-    {ENGINES, "5 nodes", NULL, "80 % catastrophic", NONE(CUT_CORE_DOWN)},
+    {ENGINES, "3 nodes", NULL, NULL, NONE(CUT_UNRECOVERED)},
+    {ENGINES, "5 nodes", NULL, NULL, NONE(CUT_UNRECOVERED)},
+    {ENGINES, "3 nodes", NULL, NULL, NONE(CUT_CORE_DOWN)},
+    {ENGINES, "5 nodes", NULL, NULL, NONE(CUT_CORE_DOWN)},
     /* More than is promised: it is enough that one node can gather a quorum. */
     {"multipaxos|raft", "*", NULL, NULL, NONE(CUT_HUB_DOWN)},
     /* A leaderless engine serves there only who asks that very node: short runs can end before. */
