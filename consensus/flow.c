@@ -11,6 +11,8 @@
 /* Longer rounds count as this long, so that no product overflows. */
 #define ROUND_MAX_US UINT64_C(60000000)
 
+enum { LONG_ROUND_US = 175000 };
+
 void flow_init(struct flow *f, struct flow_limits limits)
 {
     ASSERT(limits.messages_max > 0);
@@ -84,6 +86,28 @@ void flow_sent(struct flow *f, uint64_t now_us, struct flow_message message)
     f->highest = u64_max(f->highest, message.position);
 }
 
+/* How long a round may take while the window is full. A router often queues only one round trip of
+ * data. If that is full, heartbeats are lost. */
+static uint64_t allowed_us(const struct flow *f)
+{
+    return f->shortest_us * 11 / 8 + FLOW_QUEUE_US;
+}
+
+/* Returns the highest of this target and those of the last few rounds. A single round may be slow
+ * although the link is not full, because TCP pauses to measure or to repair a loss. On a long link,
+ * a window that followed each such round would need seconds to grow again. */
+static uint64_t highest_target(struct flow *f, uint64_t target, uint64_t now_us)
+{
+    uint64_t length_us = 2 * allowed_us(f);
+    if (now_us - f->period_us >= length_us) {
+        f->targets[1] = now_us - f->period_us < 2 * length_us ? f->targets[0] : 0;
+        f->targets[0] = 0;
+        f->period_us = now_us;
+    }
+    f->targets[0] = u64_max(f->targets[0], target);
+    return u64_max(f->targets[0], f->targets[1]);
+}
+
 /*
  * Within this round the link has delivered the message and all that was ahead of it. That rate may
  * be lower than the link's, because the sender had no more to send. So it lowers the window only if
@@ -99,10 +123,11 @@ static void measure(struct flow *f, const struct flow_record *record, uint64_t n
     if (alone || f->shortest_us == 0 || took_us < f->shortest_us) {
         f->shortest_us = took_us;
     }
-    /* A router often queues only one round trip of data. If that is full, heartbeats are lost. */
-    uint64_t allowed_us = f->shortest_us * 11 / 8 + FLOW_QUEUE_US;
-    uint64_t target = (record->ahead + record->bytes) * allowed_us / took_us;
-    if (took_us <= allowed_us) {
+    uint64_t target = (record->ahead + record->bytes) * allowed_us(f) / took_us;
+    if (f->shortest_us >= LONG_ROUND_US) {
+        target = highest_target(f, target, now_us);
+    }
+    if (took_us <= allowed_us(f)) {
         target = u64_max(target, f->window);
     } else if (target < FLOW_WINDOW_MIN || target < record->bytes) {
         /* Perhaps there is no queue, and the path or the disk has become slower. A message that
@@ -141,6 +166,8 @@ void flow_lost_to(struct flow *f, uint64_t position)
         pop(f);
     }
     f->window = u64_max(f->window / 2, FLOW_WINDOW_MIN);
+    f->targets[0] = 0;
+    f->targets[1] = 0;
 }
 
 void flow_suspect(struct flow *f)

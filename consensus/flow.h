@@ -62,6 +62,8 @@ struct flow {
     uint64_t shortest_us; /* round time without a queue; 0: not measured */
     uint64_t round_us;    /* smoothed round time; 0: not measured */
     uint64_t probe_us;    /* when a probe is due, if anything is in flight */
+    uint64_t targets[2];  /* the largest window that rounds suggested: in this period, and before */
+    uint64_t period_us;   /* when this period began */
 };
 
 void flow_init(struct flow *f, struct flow_limits limits);

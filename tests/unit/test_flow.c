@@ -91,6 +91,30 @@ TEST(test_flow_loss_halves_the_window_and_a_copy_is_not_timed)
     flow_release(&f);
 }
 
+/* Sends four messages at once, which are answered together. Returns the time of the answer. */
+static uint64_t round_of(struct flow *f, uint64_t now_us, uint64_t took_us)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        flow_sent(f, now_us, (struct flow_message) {f->highest + 1, FLOW_WINDOW_FIRST / 4});
+    }
+    flow_acked(f, (struct flow_ack) {.position = f->highest, .now_us = now_us + took_us});
+    return now_us + took_us;
+}
+
+TEST(test_flow_window_of_a_long_link_shrinks_only_if_rounds_stay_slow)
+{
+    struct flow f = flow_new();
+    uint64_t now_us = round_of(&f, 0, 200000);
+    uint64_t window = f.window;
+    now_us = round_of(&f, now_us, 500000);
+    assert_int_equal(f.window, window);
+    for (uint32_t round = 0; round < 3; round++) {
+        now_us = round_of(&f, now_us, 500000);
+    }
+    assert_true(f.window < window);
+    flow_release(&f);
+}
+
 /* After a pause, TCP takes several round trips for a large message although the link is empty. */
 TEST(test_flow_slow_start_does_not_raise_the_shortest_round)
 {
