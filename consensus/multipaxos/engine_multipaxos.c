@@ -186,7 +186,7 @@ void mp_follow(struct multipaxos *mp, uint32_t leader, uint64_t ballot, bool con
     if (mp->role != ROLE_FOLLOWER || v->leader != leader) {
         mp_step_down(mp, "follows another");
     }
-    *v = (struct mp_view){leader, ballot, mp->e.now_us, confirmed, 0};
+    *v = (struct mp_view){leader, ballot, mp->e.now_us, confirmed, false, 0};
     mp_election_reset(mp);
     if (!confirmed && waited && !mp_gives_time(mp)) {
         mp->election_us = stand_us;
@@ -208,7 +208,9 @@ static bool accept_leader(struct multipaxos *mp, const struct message *m)
     if (acceptor_promise_all(&mp->acceptor, &mp->e, m->epoch) != ACCEPTOR_YES) {
         return false; /* else: who missed the prepare promises now, which is always safe */
     }
-    if (m->from != mp->e.options.self) {
+    /* The news that a leader gave up overtakes its last accepts, which travel in the bulk lane. */
+    bool late = mp->view.resigned && m->epoch == mp->view.ballot && m->type == MSG_PAXOS_ACCEPT;
+    if (m->from != mp->e.options.self && !late) {
         mp_follow(mp, m->from, m->epoch, true);
     }
     return true;
@@ -310,6 +312,7 @@ static void on_heartbeat(struct multipaxos *mp, const struct message *m)
         /* It gave up. Those who can lead find out soon. */
         uint64_t due_us = mp->election_us;
         mp_step_down(mp, "leader gave up");
+        mp->view.resigned = true;
         mp->election_us = u64_min(due_us, mp->e.now_us + timer_retry(&mp->e.options, &mp->e.rng));
     } else if (mp->role == ROLE_FOLLOWER && mp->view.leader == 0) {
         mp->election_us = reach_election_at(&mp->reach, &mp->e, mp->election_us);
