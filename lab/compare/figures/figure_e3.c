@@ -196,12 +196,13 @@ static void show(struct figure *f)
     }
     figure_finding(
         f,
-        "With short tails Multi-Paxos has a new command committed sooner, because no candidate "
-        "fails for its log. With values of 1 KiB Raft is sooner from about %.2g MB of tail on at "
-        "0.25 ms, and from %.2g MB at 15 ms: it sends what a quorum lacks once, while Paxos has it "
-        "sent to who leads and by it to everybody again.",
-        crossover(&f->e, 0, 1, ELECTION_COMMITTED) / 1e6,
-        crossover(&f->e, 1, 1, ELECTION_COMMITTED) / 1e6);
+        "Where logs differ by a short tail, Multi-Paxos has a new command committed sooner, "
+        "because no candidate fails for its log. With values of 1 KiB and 0.25 ms one way, Raft is "
+        "sooner from about %.2g MB of tail on: it sends what a quorum lacks once, while Paxos has "
+        "it sent to the new leader and from there to everybody. At 15 ms the implementations "
+        "differ too: a new Raft leader waits one round trip for its first append before it sends "
+        "more.",
+        crossover(&f->e, 0, 1, ELECTION_COMMITTED) / 1e6);
 }
 
 const struct figure_ops figure_e3 = {
