@@ -61,8 +61,7 @@ void write_queue_init(struct write_queue *q)
 
 static void batches_free(struct list *l)
 {
-    struct list_node *node;
-    while ((node = list_pop_front(l)) != NULL) {
+    LIST_FOR_EACH_SAFE(l, node, after) {
         struct batch *b = list_entry(node, struct batch, node);
         value_unref(b->value);
         free(b->calls);
