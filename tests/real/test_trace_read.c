@@ -58,7 +58,6 @@ static int poll(struct bench *b)
         memcpy(b->text, error.data, error.size);
     }
     b->text[error.size] = '\0';
-    buf_release(&error);
     return err;
 }
 
@@ -137,9 +136,8 @@ TEST(test_trace_read_poll_what_the_writer_flushes_is_read)
 {
     struct bench b;
     struct trace_json *writer = NULL;
-    struct buf error;
+    struct error error = {0};
     bench_init(&b);
-    buf_init(&error, 256);
     for (uint32_t life = 0; life < 2; life++) {
         assert_int_equal(trace_json_new(b.path, &writer, &error), OK);
         struct trace_sink sink = trace_json_sink(writer);
@@ -161,7 +159,6 @@ TEST(test_trace_read_poll_what_the_writer_flushes_is_read)
         assert_int_equal(b.events[i].time_us, 100 + i);
         assert_int_equal(b.events[i].index, i % 10);
     }
-    buf_release(&error);
     bench_release(&b);
 }
 
