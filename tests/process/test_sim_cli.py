@@ -388,6 +388,8 @@ def test_a_picture_as_text_and_html():
     some = expect(sim("show", "raft:3", "--from", "1s", "--to", "2s", "--max", 5000), GREEN).stdout
     times = [float(t) for t in re.findall(r"(?m)^ +(\d+\.\d{6}) ", some)]
     assert times and min(times) >= 1 and max(times) <= 2, (times[:3], times[-3:])
+    everything = expect(sim("show", "raft:3", "--from", "1s", "--to", "2s", "--max", 5000, "--all"), GREEN).stdout
+    assert "gossip" in everything and "gossip" not in some
 
 
 def test_a_picture_of_a_red_run_ends_with_the_violation():
