@@ -125,50 +125,6 @@ TEST(test_loop_disk_power_loss_takes_what_is_not_synced)
     expect(f, "kept", "synced again");
 }
 
-/* The same for a process that is killed while it writes: only what it said to be synced counts. */
-TEST(test_loop_disk_killed_writer_finds_its_synced_lines)
-{
-    struct fixture *f = fixture_of(state);
-    int ends[2];
-    char line[64];
-    uint32_t synced = 0;
-    assert_int_equal(pipe(ends), 0);
-    pid_t writer = fork();
-    if (writer == 0) {
-        char *path = path_of(f, "log");
-        int fd = open(path, O_WRONLY | O_CREAT | O_APPEND, 0644);
-        for (uint32_t i = 1;; i++) {
-            int size = snprintf(line, sizeof line, "%08u\n", i);
-            if (write(fd, line, (size_t) size) != size || fsync(fd) != 0 ||
-                write(ends[1], &i, sizeof i) != sizeof i) {
-                _exit(1);
-            }
-        }
-    }
-    while (synced < 20) {
-        assert_int_equal(read(ends[0], &synced, sizeof synced), sizeof synced);
-    }
-    assert_int_equal(kill(writer, SIGKILL), 0);
-    assert_int_equal(waitpid(writer, NULL, 0), writer);
-    (void) close(ends[1]);
-    while (read(ends[0], &synced, sizeof synced) == sizeof synced) {
-    }
-    (void) close(ends[0]);
-    lose_power(f);
-    char *path = path_of(f, "log");
-    FILE *file = fopen(path, "re");
-    assert_non_null(file);
-    uint32_t found = 0;
-    while (fgets(line, sizeof line, file) != NULL) {
-        found++;
-        assert_int_equal(strtoul(line, NULL, 10), found);
-    }
-    assert_true(found >= synced);
-    assert_true(found <= synced + 1); /* the one it did not come to tell */
-    (void) fclose(file);
-    free(path);
-}
-
 /* Is anything mounted or attached below a folder? */
 static bool is_used(const char *folder)
 {

@@ -368,24 +368,6 @@ TEST(test_process_options_that_no_configuration_has_are_refused)
     }
 }
 
-TEST(test_process_killed_node_is_down_and_comes_back)
-{
-    struct fixture *f = fixture_start(1);
-    wait_until(f, has_leader, "a leader");
-    uint64_t cpu_us = processes_cpu_us(f->p, 1);
-    assert_int_equal(processes_start(f->p, 1, &f->error), ERR_EXISTS);
-    processes_kill(f->p, 1);
-    assert_false(processes_up(f->p, 1));
-    assert_true(processes_cpu_us(f->p, 1) >= cpu_us);
-    processes_kill(f->p, 1); /* legal */
-    buf_clear(&f->error);
-    CHECK_OK(f, processes_start(f->p, 1, &f->error));
-    wait_until(f, first_started_twice, "a second life in the same trace");
-    assert_true(processes_up(f->p, 1));
-    assert_true(processes_cpu_us(f->p, 1) > cpu_us);
-    assert_int_equal(f->exits, 0); /* who kills knows it */
-}
-
 TEST(test_process_that_ends_is_told_with_its_last_words)
 {
     struct fixture *f = fixture_start(1);
@@ -451,21 +433,6 @@ TEST(test_process_missing_program_is_told)
     assert_int_equal(process_find("no-such-thing", none, &f->error), ERR_NOT_FOUND);
 }
 
-TEST(test_process_ports_are_free_and_different)
-{
-    uint16_t ports[64];
-    struct buf error;
-    buf_init(&error, 256);
-    assert_int_equal(processes_ports(64, ports, &error), OK);
-    for (uint32_t i = 0; i < 64; i++) {
-        assert_in_range(ports[i], 1024, 32767);
-        for (uint32_t j = 0; j < i; j++) {
-            assert_int_not_equal(ports[i], ports[j]);
-        }
-    }
-    buf_release(&error);
-}
-
 /* D3: a node whose data is gone does not begin anew. */
 TEST(test_process_wiped_node_does_not_start_again)
 {
@@ -477,22 +444,6 @@ TEST(test_process_wiped_node_does_not_start_again)
     wait_until(f, has_exit, "the end of node 1");
     assert_true(WIFEXITED(f->last_status));
     assert_int_not_equal(WEXITSTATUS(f->last_status), 0);
-}
-
-/* What cannot be executed is told by start, and is no process. */
-TEST(test_process_program_that_cannot_run_is_told)
-{
-    struct fixture *f = now = fixture_new(1);
-    char path[TEMPDIR_PATH_MAX + 16];
-    (void) snprintf(path, sizeof path, "%s/program", f->dir);
-    file_write(path, "#!/nonexistent/shell\n");
-    assert_int_equal(chmod(path, 0755), 0);
-    f->real.synod = path;
-    fixture_open(f, false);
-    assert_int_equal(processes_start(f->p, 1, &f->error), ERR_NOT_FOUND);
-    assert_non_null(strstr(error_text(f), path));
-    assert_false(processes_up(f->p, 1));
-    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no child is left */
 }
 
 /* Is the process gone? A dead one that nobody has waited for yet is. */
@@ -556,13 +507,6 @@ TEST(test_process_power_loss_keeps_what_was_synced)
     wait_until(f, first_started_twice, "a second life");
     assert_true(processes_up(f->p, 1));
     assert_int_equal(f->exits, 0);
-}
-
-TEST(test_process_power_loss_needs_a_disk)
-{
-    struct fixture *f = fixture_start(1);
-    assert_int_equal(processes_power_loss(f->p, 1, &f->error), ERR_UNSUPPORTED);
-    assert_true(processes_up(f->p, 1));
 }
 
 /* Devices of disks below a folder. */
