@@ -75,6 +75,17 @@ static char *name_of(const char *path)
     return name;
 }
 
+/* The order of the paths is another: "a-b.fault" comes before "a.fault". */
+static int by_name(const void *left_path, const void *right_path)
+{
+    char *left = name_of(*(char *const *) left_path);
+    char *right = name_of(*(char *const *) right_path);
+    int order = strcmp(left, right);
+    free(left);
+    free(right);
+    return order;
+}
+
 static int load(const char *path, struct compare_script *ret, struct buf *error)
 {
     ret->path = xstrdup(path);
@@ -135,6 +146,9 @@ int library_load(char *const *words, uint32_t count, struct compare_script **ret
     int err = OK;
     buf_init(&looked, 8 * PATH_TEXT_MAX);
     find_library(&library, &looked);
+    if (library.gl_pathc > 0) {
+        qsort((void *) library.gl_pathv, library.gl_pathc, sizeof *library.gl_pathv, by_name);
+    }
     uint32_t wanted = count == 0 ? (uint32_t) library.gl_pathc : count;
     *ret_scripts = xcalloc((size_t) wanted + 1, sizeof **ret_scripts);
     *ret_count = 0;
