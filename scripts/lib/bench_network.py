@@ -25,9 +25,9 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from unittest import SkipTest
 
 from small_disk import become_root
-from synod_cluster import Skip
 
 CLONE_NEWNET = 0x40000000
 TUNSETIFF, TUNSETOFFLOAD = 0x400454CA, 0x400454D0
@@ -84,7 +84,7 @@ def isolate() -> str | None:
             become_root()
         os.close(enter_new_namespace())
         os.close(os.open("/dev/net/tun", os.O_RDWR))
-    except (OSError, Skip) as error:
+    except (OSError, SkipTest) as error:
         return f"they need /dev/net/tun, and root or user namespaces: {error}"
     return None
 

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "tests/support/test.h"
 
@@ -75,8 +76,8 @@ TEST(test_send_limit_reads_the_kernel_figures_of_a_connection)
     socklen_t size = sizeof address;
     int listener = socket(AF_INET, SOCK_STREAM, 0);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_true(listener >= 0);
-    assert_true(fd >= 0);
+    ASSERT(listener >= 0);
+    ASSERT(fd >= 0);
     assert_int_equal(bind(listener, (struct sockaddr *) &address, size), 0);
     assert_int_equal(listen(listener, 1), 0);
     assert_int_equal(getsockname(listener, (struct sockaddr *) &address, &size), 0);
