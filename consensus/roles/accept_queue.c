@@ -161,6 +161,24 @@ static struct message *take_waiting(struct accept_queue *q, struct engine *e, ui
     return m;
 }
 
+/* Takes the oldest proposals out of flight while they are chosen. A node of 1.0.0 answers no probe,
+ * and no accept for a slot that it has trimmed, so they would fill the window forever. */
+static void forget_chosen(struct accept_peer *peer, const struct log *l, struct flow *flow)
+{
+    bool forgot = false;
+    LIST_FOR_EACH_SAFE(&peer->flying, node, after) {
+        if (!is_chosen(l, item_of(node)->entry.index)) {
+            break;
+        }
+        item_free(&peer->flying, item_of(node));
+        forgot = true;
+    }
+    if (forgot) {
+        const struct accept_item *oldest = item_of(list_first(&peer->flying));
+        flow_lost_to(flow, oldest == NULL ? peer->serial : oldest->serial - 1);
+    }
+}
+
 static struct message *take_probe(struct accept_queue *q, struct engine *e, uint32_t rank)
 {
     struct accept_peer *peer = &q->peers[rank];
@@ -174,6 +192,7 @@ static struct message *take_probe(struct accept_queue *q, struct engine *e, uint
         if ((count & (count - 1)) == 0 || count % TIMEOUTS_OLD_MAX == 0) {
             accept_add(m, &oldest->entry);
         }
+        forget_chosen(peer, e->log, &e->flows[rank]);
     }
     return m;
 }
