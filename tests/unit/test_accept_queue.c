@@ -132,3 +132,19 @@ TEST(test_accept_queue_old_peer_gets_the_oldest_proposal_ever_more_rarely)
     }
     accept_queue_clear(&queue);
 }
+
+TEST(test_accept_queue_chosen_proposal_does_not_block_an_old_peer_that_never_answers_it)
+{
+    start_queue(true);
+    struct value *large = value_numbered(1, FLOW_WINDOW_FIRST);
+    const struct entry lost = {1, BALLOT, large};
+    accept_queue_add(&queue, engine, &lost);
+    add(2);
+    assert_int_equal(next().last, 1);
+    assert_int_equal(log_choose(engine->log, &lost), OK);
+    value_unref(large);
+    assert_int_equal(next().serial, 0);
+    assert_int_not_equal(time_out().serial, 0);
+    assert_int_equal(next().first, 2);
+    accept_queue_clear(&queue);
+}
