@@ -59,7 +59,9 @@ def load(name):
 
 @functools.cache
 def compared():
-    files = [write(name + ".fault", SHORT + fault) for name, fault in FAULTS.items()]
+    # One script must have no down-time at all. With several clients, a duel of Basic Paxos can cause a little.
+    alone = SHORT.replace("clients 4", "clients 1")
+    files = [write(name + ".fault", (alone if name == "jump" else SHORT) + fault) for name, fault in FAULTS.items()]
     expect(sim("compare", *files, "--trials", 2, "-o", path("compare")), GREEN)
     return load("compare")
 
