@@ -60,6 +60,7 @@ static void fill_standard_descriptors(void)
  * two functions stand before those of the C library, for all code in the process.
  */
 static bool is_node;
+static bool syncs = true;
 static int (*next_fsync)(int fd);
 static int (*next_fdatasync)(int fd);
 
@@ -84,12 +85,18 @@ static int synced_or_exit(int fd, int result)
 
 int fsync(int fd)
 {
-    return synced_or_exit(fd, next_fsync(fd));
+    return syncs ? synced_or_exit(fd, next_fsync(fd)) : 0;
 }
 
 int fdatasync(int fd)
 {
-    return synced_or_exit(fd, next_fdatasync(fd));
+    return syncs ? synced_or_exit(fd, next_fdatasync(fd)) : 0;
+}
+
+/* Only etcd's --unsafe-no-fsync asks for this. */
+static void stop_syncing(void)
+{
+    syncs = false;
 }
 
 /* The service manager may mean another process, whose environment this one has inherited. */
@@ -133,14 +140,18 @@ int main(int argc, char **argv)
         .program = "/proc/self/exe",
         .name = argc > 0 ? argv[0] : "synod",
         .seed = make_seed(),
+        .stop_syncing = stop_syncing,
     };
 
     /* A peer or a reader of our output that is gone is an error code, not the end. */
     (void) signal(SIGPIPE, SIG_IGN); /* fails only for a bad signal */
     (void) signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, we could not wait for a child */
-    is_node = argc > 1 && strcmp(argv[1], "serve") == 0;
+    bool serves = argc > 1 && strcmp(argv[1], "serve") == 0;
+    is_node = serves || cli_is_named_etcd(env.name) || (argc > 1 && strcmp(argv[1], "etcd") == 0);
     if (is_node) {
         block_sighup();
+    }
+    if (serves) {
         (void) prctl(PR_SET_NAME, "synod"); /* else ps calls a node of `cluster up` "exe" */
     }
     *(void **) &next_fsync = dlsym(RTLD_NEXT, "fsync");

@@ -53,6 +53,7 @@ static const struct cli_command *const commands[] = {
     &cli_cluster_renew,
     &cli_cluster_format,
     &cli_serve,
+    &cli_etcd,
     &cli_cert,
     &cli_status,
     &cli_why,
@@ -484,8 +485,17 @@ static int run_command(struct cli *cli, int argc, char **argv)
     return code == CLI_OK ? c->run(cli, &args) : code;
 }
 
+bool cli_is_named_etcd(const char *program)
+{
+    const char *slash = strrchr(program, '/');
+    return strcmp(slash == NULL ? program : slash + 1, "etcd") == 0;
+}
+
 static int dispatch(struct cli *cli, int argc, char **argv)
 {
+    if (argc > 0 && cli_is_named_etcd(argv[0])) {
+        return cli_etcd_run(cli, argv + 1);
+    }
     if (argc < 2) {
         cli_help_overview(cli);
         return CLI_USAGE;
@@ -505,6 +515,9 @@ static int dispatch(struct cli *cli, int argc, char **argv)
     cli->command = cli_command_find(argv[1], argc > 2 ? argv[2] : "");
     if (cli->command == NULL) {
         return unknown_command(cli, argc, argv);
+    }
+    if (cli->command == &cli_etcd) {
+        return cli_etcd_run(cli, argv + 2);
     }
     int words = is_group(argv[1]) ? 2 : 1;
     return run_command(cli, argc - words, argv + words);

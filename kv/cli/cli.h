@@ -7,6 +7,7 @@
 #ifndef SYNOD_KV_CLI_CLI_H
 #define SYNOD_KV_CLI_CLI_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "net/tls/tls_channel.h"
@@ -35,7 +36,11 @@ struct cli_env {
     const char *program;       /* path to run this program again */
     const char *name;          /* how the user called it, for hints */
     uint64_t seed;
+    void (*stop_syncing)(void); /* makes fsync do nothing; call it before any thread starts */
 };
+
+/* Whether the program was started through a link named etcd. It then acts as `synod etcd`. */
+bool cli_is_named_etcd(const char *program);
 
 /* Runs one command; the result is an enum cli_exit, or the status of what `lock` ran. Reorders
  * argv. */

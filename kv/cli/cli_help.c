@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/config/etcd/etcd_flags.h"
 
 static const char *const formats[] = {"simple", "json", NULL};
 
@@ -117,6 +118,9 @@ void cli_help_command(struct cli *cli, const struct cli_command *command)
     cli_print(cli, "\nFlags:\n");
     for (uint32_t i = 0; cli_flag_at(command, i) != NULL; i++) {
         ERR_IGNORE(cli_describe(cli_flag_at(command, i), 1, &cli->out)); /* no limit */
+    }
+    if (command == &cli_etcd) {
+        etcd_flags_describe(&cli->out);
     }
     if (command->examples[0] != '\0') {
         cli_print(cli, "\nExamples:\n");

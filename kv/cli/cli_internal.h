@@ -33,6 +33,8 @@ enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
 struct cli;
 struct config;
 struct config_address;
+struct etcd_input;
+struct etcd_node;
 struct snapshot_file;
 struct why_views;
 struct Api__ChangeRequest;
@@ -110,7 +112,7 @@ extern const struct cli_command cli_member_replace, cli_member_promote, cli_memb
 extern const struct cli_command cli_repair_plan, cli_repair_apply, cli_members, cli_migrate;
 extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
 extern const struct cli_command cli_cluster_start, cli_cluster_stop, cli_why, cli_top;
-extern const struct cli_command cli_cluster_init;
+extern const struct cli_command cli_cluster_init, cli_etcd;
 extern const struct cli_command cli_cluster_engine, cli_cluster_renew, cli_cluster_format;
 extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_watch, cli_compact;
 extern const struct cli_command cli_lease_grant, cli_lease_revoke, cli_lease_ttl, cli_lease_list;
@@ -286,6 +288,20 @@ int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *
  * offline_restore. Gives an exit code. */
 int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const char *dir,
                       const struct snapshot_file *file, uint64_t first_revision);
+
+/* Whether the data directory itself says which member of which cluster it is. */
+bool cli_has_member_file(const char *dir);
+
+/* Logs the notes of the input, and runs the node that etcd's flags describe. `c` is made from its
+ * settings. Returns an exit code. */
+int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *node,
+                   const struct etcd_input *in);
+
+/* ---- cli_etcd.c ---- */
+
+/* Runs cli_etcd, which has no function `run` because it reads its flags by etcd's rules. The
+ * arguments end with NULL. Returns an exit code. */
+int cli_etcd_run(struct cli *cli, char *const *arguments);
 
 /* ---- cli_snapshot.c ---- */
 

@@ -287,7 +287,7 @@ static int member_finish(const struct config_source *s, struct config *c, struct
     if (m->peer.host == NULL) {
         return config_fail(s, m->line, "member %u needs \"peer: host:port\"", m->id);
     }
-    if (m->client.host == NULL) {
+    if (m->client.host == NULL && !c->translated) {
         return config_fail(s, m->line, "member %u needs \"client: host:port\"", m->id);
     }
     if (m->name == NULL) {
@@ -367,8 +367,11 @@ static int items_set(const struct config_source *s, struct config *c,
     return OK;
 }
 
-static int parse_utf8(struct bytes text, const char *file, bool joined, struct config **ret_config,
-                      struct buf *error)
+/* Where a text comes from, which decides what it may leave out. */
+enum origin { ORIGIN_FILE, ORIGIN_JOINED, ORIGIN_TRANSLATED };
+
+static int parse_utf8(struct bytes text, const char *file, enum origin origin,
+                      struct config **ret_config, struct buf *error)
 {
     struct config_source s = {.file = file, .error = error};
     struct config *c = xcalloc(1, sizeof *c);
@@ -376,7 +379,8 @@ static int parse_utf8(struct bytes text, const char *file, bool joined, struct c
     c->file = arena_strdup(&c->arena, file);
     c->lines = arena_alloc(&c->arena, KEYS_COUNT * sizeof *c->lines);
     memset(c->lines, 0, KEYS_COUNT * sizeof *c->lines);
-    c->joined = joined;
+    c->joined = origin != ORIGIN_FILE;
+    c->translated = origin == ORIGIN_TRANSLATED;
     defaults_set(c);
     const struct config_item *items;
     uint32_t count;
@@ -402,6 +406,7 @@ static int parse(struct bytes raw, const char *file, bool joined, struct config 
                  struct buf *error)
 {
     const struct config_source s = {.file = file, .error = error};
+    const enum origin origin = joined ? ORIGIN_JOINED : ORIGIN_FILE;
     struct buf storage;
     struct buf plain;
     struct bytes text = {NULL, 0};
@@ -409,7 +414,7 @@ static int parse(struct bytes raw, const char *file, bool joined, struct config 
     buf_init(&plain, SIZE_MAX / 2);
     int rc =
         unicode_decode(raw, &storage, &text) == OK
-            ? parse_utf8(text, file, joined, ret_config, error)
+            ? parse_utf8(text, file, origin, ret_config, error)
             : config_fail(&s, config_line_at(buf_bytes(&storage), storage.size), UNICODE_MALFORMED);
     size_t odd = unicode_find_odd_space(text);
     if (rc != OK && odd < text.size) {
@@ -417,7 +422,7 @@ static int parse(struct bytes raw, const char *file, bool joined, struct config 
         if (error != NULL) {
             buf_clear(error);
         }
-        rc = parse_utf8(buf_bytes(&plain), file, joined, ret_config, error);
+        rc = parse_utf8(buf_bytes(&plain), file, origin, ret_config, error);
         if (rc == OK) {
             config_warn(*ret_config, config_line_at(text, odd),
                         "the file has no-break spaces, which are read as plain ones; replace them");
@@ -431,6 +436,12 @@ static int parse(struct bytes raw, const char *file, bool joined, struct config 
 int config_parse(struct bytes text, const char *file, struct config **ret_config, struct buf *error)
 {
     return parse(text, file, false, ret_config, error);
+}
+
+int config_parse_translated(struct bytes text, const char *file, struct config **ret_config,
+                            struct buf *error)
+{
+    return parse_utf8(text, file, ORIGIN_TRANSLATED, ret_config, error);
 }
 
 int config_read(const char *path, struct buf *text, struct buf *error)

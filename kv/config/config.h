@@ -109,6 +109,7 @@ struct config {
     const char *tls_ca;
 
     bool joined;      /* of config_load_joined */
+    bool translated;  /* of config_parse_translated */
     const char *file; /* name in error messages */
     uint32_t *lines;  /* of each key in the file, as in config_key_at; 0: the default holds */
     struct config_warning *warnings; /* a list; config_set_node may add to it */
@@ -134,6 +135,11 @@ MUST_USE int config_read(const char *path, struct buf *text, struct buf *error);
 /* As config_load, for text in memory; `file` names it in errors. Errors: ERR_INVALID. */
 MUST_USE int config_parse(struct bytes text, const char *file, struct config **ret_config,
                           struct buf *error);
+
+/* Like config_parse, for the UTF-8 text that kv/config/etcd makes. It need not list members, and a
+ * member need not have a client address, whose host is then NULL. */
+MUST_USE int config_parse_translated(struct bytes text, const char *file,
+                                     struct config **ret_config, struct buf *error);
 
 /* What config_reload has done with a setting that the file gives another value. */
 enum config_fate {

@@ -23,9 +23,6 @@ struct relation {
     const char *rule; /* "A must be <rule> B" */
 };
 
-/* What a frame to a peer holds beside values: the heads of PEER_ENTRIES_MAX entries. */
-#define FRAME_HEADS (3 * CONFIG_MIB)
-
 static const struct relation RELATIONS[] = {
     {"timing", "heartbeat_ms", 2, 0, "timing", "election_ms", "at most half of"},
     {"timing", "backoff_min_ms", 1, 0, "timing", "backoff_max_ms", "at most"},
@@ -35,10 +32,11 @@ static const struct relation RELATIONS[] = {
     {"limits", "request_bytes_max", 1, 0, "limits", "call_bytes_max", "at most"},
     {"limits", "response_bytes_max", 1, CONFIG_MIB, "limits", "clients_bytes_max",
      "1MiB smaller than"},
-    {"limits", "request_bytes_max", 1, FRAME_HEADS, "limits", "frame_bytes_max",
+    {"limits", "request_bytes_max", 1, CONFIG_FRAME_HEADS, "limits", "frame_bytes_max",
      "3MiB smaller than"},
-    {"limits", "batch_bytes_max", 1, FRAME_HEADS, "limits", "frame_bytes_max", "3MiB smaller than"},
-    {"limits", "message_bytes_max", 1, FRAME_HEADS, "limits", "frame_bytes_max",
+    {"limits", "batch_bytes_max", 1, CONFIG_FRAME_HEADS, "limits", "frame_bytes_max",
+     "3MiB smaller than"},
+    {"limits", "message_bytes_max", 1, CONFIG_FRAME_HEADS, "limits", "frame_bytes_max",
      "3MiB smaller than"},
     {"limits", "frame_bytes_max", 1, 0, "limits", "peer_queue_bytes_max", "at most"},
     {"storage", "flush_bytes", 1, 0, "limits", "state_unwritten_bytes_max", "at most"},
@@ -198,7 +196,7 @@ static int snapshot_rate_check(const struct config_source *s, const struct confi
 
 bool config_address_equal(const struct config_address *a, const struct config_address *b)
 {
-    return a->port == b->port && strcmp(a->host, b->host) == 0;
+    return a->port == b->port && a->port != 0 && strcmp(a->host, b->host) == 0;
 }
 
 /* Whether two members, or the two ends of one, want the same address. */

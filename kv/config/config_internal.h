@@ -37,6 +37,9 @@ enum {
     CONFIG_WORD_MAX = 255,  /* characters of a key, name, host */
 };
 
+/* What a frame to a peer holds beside values: the heads of PEER_ENTRIES_MAX entries. */
+#define CONFIG_FRAME_HEADS (3 * CONFIG_MIB)
+
 /* Replaces the error's text by "file:line: message" (line 0: without) and returns ERR_INVALID. */
 MUST_USE int config_fail(const struct config_source *s, uint32_t line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -66,6 +69,12 @@ bool config_needs_value(const struct config_item *item);
  * arena. Errors: ERR_INVALID. */
 MUST_USE int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,
                               const struct config_item **ret_items, uint32_t *ret_count);
+
+/* Like config_yaml_read, for a file of another program, such as etcd. All items are VALUEs. One at
+ * the top has its name in `section`, and no key. The elements of a list are joined with commas. */
+MUST_USE int config_yaml_read_foreign(const struct config_source *s, struct bytes text,
+                                      struct arena *a, const struct config_item **ret_items,
+                                      uint32_t *ret_count);
 
 /* Reads a number of this type, and sets `cause` as base/text/parse.h does. Errors: ERR_INVALID. */
 MUST_USE int config_value_parse(enum config_type type, const char *text, uint64_t *ret_number,

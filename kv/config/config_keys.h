@@ -49,7 +49,8 @@
       "the node's certificate for clients, placeholders as in data_dir; empty: no TLS")            \
     T(tls, key, "", "its private key")                                                             \
     T(tls, ca, "", "authorities that sign certificates of clients; empty: clients show none")      \
-    T(tls, client_certs, "auto", "required or optional; auto: required if there is a tls.ca")
+    T(tls, client_certs, "auto", "required or optional; auto: required if there is a tls.ca")      \
+    B(tls, cert_users, true, "a client's certificate logs it in as the user of its common name")
 
 #define CONFIG_TIMING_KEYS(N, B, T)                                                                \
     N(timing, election_ms, CONFIG_DURATION, 10, 50000, DEFAULT_ELECTION_MS,                        \

@@ -70,6 +70,7 @@ struct pair {
 
 struct reading {
     const struct config_source *source;
+    bool foreign; /* the file has the shape of config_yaml_read_foreign */
     yaml_document_t *document;
     struct arena *arena;
     struct config_item *items;
@@ -321,6 +322,52 @@ static int section_read(struct reading *r, struct config_item item, const struct
     return mapping_read(r, pair->value, item, key_read);
 }
 
+/* Reads a value of another program's file. Errors: ERR_INVALID. */
+static int foreign_value_read(struct reading *r, struct config_item item, const yaml_node_t *value)
+{
+    const char *name = item.key == NULL ? item.section : item.key;
+    int rc = OK;
+    item.kind = CONFIG_ITEM_VALUE;
+    if (value->type != YAML_SEQUENCE_NODE) {
+        rc = is_null(value) ? OK : scalar_read(r, value, name, &item.value);
+        return rc == OK ? item_add(r, item) : rc;
+    }
+    struct buf joined;
+    buf_init(&joined, CONFIG_TEXT_MAX);
+    for (const yaml_node_item_t *p = value->data.sequence.items.start;
+         rc == OK && p < value->data.sequence.items.top; p++) {
+        const char *element = "";
+        const yaml_node_t *node = yaml_document_get_node(r->document, *p);
+        rc = visit(r, node);
+        rc = rc != OK ? rc : scalar_read(r, node, name, &element);
+        if (rc == OK && buf_printf(&joined, "%s%s", joined.size == 0 ? "" : ",", element) != OK) {
+            rc = config_fail(r->source, item.line, "%s is longer than %d bytes", name,
+                             CONFIG_TEXT_MAX);
+        }
+    }
+    if (joined.size > 0) {
+        item.value = text_in(r->arena, "%.*s", (int) joined.size, (const char *) joined.data);
+    }
+    buf_release(&joined);
+    return rc == OK ? item_add(r, item) : rc;
+}
+
+/* Errors: ERR_INVALID. */
+static int foreign_key_read(struct reading *r, struct config_item item, const struct pair *pair)
+{
+    item.key = pair->name;
+    return foreign_value_read(r, item, pair->value);
+}
+
+/* Errors: ERR_INVALID. */
+static int foreign_top_read(struct reading *r, struct config_item item, const struct pair *pair)
+{
+    item.section = pair->name;
+    return pair->value->type == YAML_MAPPING_NODE
+               ? mapping_read(r, pair->value, item, foreign_key_read)
+               : foreign_value_read(r, item, pair->value);
+}
+
 /* Reads the root of a document that is not empty. Errors: ERR_INVALID. */
 static int root_read(struct reading *r, const yaml_node_t *root)
 {
@@ -328,12 +375,14 @@ static int root_read(struct reading *r, const yaml_node_t *root)
         return config_fail(r->source, line_of(root), "a second document in the file");
     }
     if (root->type != YAML_MAPPING_NODE) {
-        return config_fail(r->source, line_of(root), "expected sections such as \"cluster:\"");
+        return config_fail(r->source, line_of(root), "expected %s",
+                           r->foreign ? "\"key: value\" lines" : "sections such as \"cluster:\"");
     }
     r->items = arena_alloc(r->arena, CONFIG_ITEMS_MAX * sizeof *r->items);
     r->pairs = xcalloc(VISITS_MAX, sizeof *r->pairs);
     r->merges = xcalloc(VISITS_MAX, sizeof(const yaml_node_t *));
-    int rc = mapping_read(r, root, (struct config_item) {0}, section_read);
+    int rc = mapping_read(r, root, (struct config_item) {0},
+                          r->foreign ? foreign_top_read : section_read);
     free(r->pairs);
     free((void *) r->merges);
     return rc;
@@ -401,9 +450,10 @@ static int tokens_check(const struct config_source *s, struct bytes text)
     return rc;
 }
 
-int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,
-                     const struct config_item **ret_items, uint32_t *ret_count)
+static int text_read(struct reading r, struct bytes text, const struct config_item **ret_items,
+                     uint32_t *ret_count)
 {
+    const struct config_source *s = r.source;
     int rc = tokens_check(s, text);
     if (rc != OK) {
         return rc;
@@ -411,7 +461,7 @@ int config_yaml_read(const struct config_source *s, struct bytes text, struct ar
     yaml_parser_t parser;
     yaml_document_t document;
     parser_open(&parser, text);
-    struct reading r = {.source = s, .document = &document, .arena = a};
+    r.document = &document;
     /* Templates leave empty documents before and after the real one. */
     for (bool more = true; rc == OK && more;) {
         if (!yaml_parser_load(&parser, &document)) {
@@ -424,7 +474,7 @@ int config_yaml_read(const struct config_source *s, struct bytes text, struct ar
         yaml_document_delete(&document);
     }
     yaml_parser_delete(&parser);
-    if (rc == OK && r.items == NULL) {
+    if (rc == OK && r.items == NULL && !r.foreign) {
         return config_fail(s, 0, "the file is empty; see cluster-configs/ for examples");
     }
     if (rc == OK) {
@@ -432,4 +482,17 @@ int config_yaml_read(const struct config_source *s, struct bytes text, struct ar
         *ret_count = r.count;
     }
     return rc;
+}
+
+int config_yaml_read(const struct config_source *s, struct bytes text, struct arena *a,
+                     const struct config_item **ret_items, uint32_t *ret_count)
+{
+    return text_read((struct reading) {.source = s, .arena = a}, text, ret_items, ret_count);
+}
+
+int config_yaml_read_foreign(const struct config_source *s, struct bytes text, struct arena *a,
+                             const struct config_item **ret_items, uint32_t *ret_count)
+{
+    return text_read((struct reading) {.source = s, .foreign = true, .arena = a}, text, ret_items,
+                     ret_count);
 }

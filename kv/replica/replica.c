@@ -379,6 +379,7 @@ static void timer_fire(struct replica *r, struct timer *t)
 static void gossip_round(struct replica *r)
 {
     members_tick(&r->members);
+    reconfig_announce(&r->reconfig);
     disk_monitor_tick(&r->disk);
     leadership_tick(&r->leadership, r->reconfig.wanted != NULL);
     if (state_check_tick(&r->check)) {

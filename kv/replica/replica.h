@@ -68,6 +68,9 @@ struct replica_options {
     /* Ids, names and addresses as this node's file lists them; borrowed for the replica's life;
      * NULL legal. They count for a member of the same id and name, unless a change has moved it. */
     const struct configuration *file;
+    /* The client address that this node announces, for a cluster whose members have no common
+     * file. It is borrowed like `file`. NULL: only an operator changes the address. */
+    const char *own_client;
     uint64_t incarnation;
     uint64_t first_revision; /* of a new cluster, up to FIRST_REVISION_MAX; 0: the usual */
     struct formation_gate gate;

@@ -271,7 +271,9 @@ static bool client_decrypt(struct client *c, struct bytes *in)
         buf_clear(&clients->plain);
     } else if (stranger && tls_channel_secured(c->tls)) {
         stranger_leave(c);
-        api_connection_certify(&c->api, tls_channel_name(c->tls));
+        if (clients->port->context->options->cert_users) {
+            api_connection_certify(&c->api, tls_channel_name(c->tls));
+        }
     }
     clients->strangers_us += stranger ? server_now_us() - began_us : 0;
     *in = buf_bytes(&clients->plain);

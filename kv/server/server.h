@@ -48,6 +48,7 @@ struct server_options {
     uint32_t connections_max;
     struct tls_files tls; /* of the client port; without `cert` it speaks plain text */
     enum tls_role tls_role;
+    bool cert_users;         /* a client's certificate names its user */
     uint32_t handshakes_max; /* each lasts transport.handshake_timeout_ms at most */
 
     struct transport_options transport; /* only limits, times and seed */

@@ -9,6 +9,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/state/auth/auth.h"
 #include "proto/refusal.h"
 
 enum {
@@ -348,9 +349,11 @@ static void log_member(const struct status_log *l, uint32_t id, const struct mem
     } else if (strcmp(was->peer, is->peer) != 0 || strcmp(was->client, is->client) != 0) {
         DIAG_INFO("node %u (%s) has moved: peers reach it at %s, clients at %s", id, is->name,
                   is->peer, is->client);
+        const struct server_options *o = l->context->options;
+        bool announced = o->replica.own_client != NULL;
         if (id == l->context->dir->data.id &&
-            (!listens(l->context->options->listen_peer, was->peer, is->peer) ||
-             !listens(l->context->options->listen_client, was->client, is->client))) {
+            (!listens(o->listen_peer, was->peer, is->peer) ||
+             (!announced && !listens(o->listen_client, was->client, is->client)))) {
             DIAG_WARN("this node still listens where it did; restart it at its new addresses");
         }
     }
@@ -416,6 +419,7 @@ void status_log_start(struct status_log *l)
     replica_status(l->context->replica, &status);
     const char *engine = engine_name(engine_by_id(status.consensus.engine));
     l->configuration = status.consensus.configuration;
+    l->last_at_start = status.consensus.last;
     DIAG_INFO("node %u (%s), configuration %u, engine %s, start %" PRIu64 ": %s %s with %" PRIu64
               " keys at revision %" PRId64 ", log up to entry %" PRIu64 ", applied up to %" PRIu64,
               data->id, l->context->name, status.consensus.configuration, engine, data->incarnation,
@@ -439,6 +443,20 @@ void status_log_start(struct status_log *l)
     }
 }
 
+/* A node knows whether there are users only when it has applied its log, and caught up. */
+static void log_open_access(struct status_log *l, const struct replica_status *status)
+{
+    const struct server_options *o = l->context->options;
+    bool known = status->caught_up && status->applied >= l->last_at_start;
+    bool open = o->api.tls && o->tls_role == TLS_SERVER && known &&
+                !auth_enabled(replica_state(l->context->replica));
+    if (open && !l->open_warned) {
+        DIAG_WARN("tls.client_certs is optional and auth is off, so anybody who reaches this node "
+                  "can read and write all keys; set it to required, or run 'synod auth enable'");
+    }
+    l->open_warned = known ? open : l->open_warned;
+}
+
 void status_log_update(struct status_log *l, const struct replica_status *status)
 {
     log_snapshots_out(l, status);
@@ -446,6 +464,7 @@ void status_log_update(struct status_log *l, const struct replica_status *status
     log_awaited(l, status);
     log_states(l, status);
     log_space(l, status);
+    log_open_access(l, status);
     log_configuration(l, &status->consensus);
     log_hand_over(l, status);
     log_leader(l, &status->consensus);

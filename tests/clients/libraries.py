@@ -38,6 +38,18 @@ def etcd_program(name):
     return build(name, ".", "build", f"go.etcd.io/etcd/{'server' if name == 'etcd' else name}/v3")
 
 
+def etcd_3_4():
+    """Unpacks the server of Debian 12. Installing its package would start a service."""
+    folder = output_folder("etcd-3.4")
+    program = os.path.join(folder, "usr/bin/etcd")
+    if not os.path.exists(program):
+        need("apt", "apt-get", "dpkg-deb")
+        prepare(folder, "sh", "-c", "apt-get -qq download etcd-server && dpkg-deb -x etcd-server_*.deb .")
+    if "Version: 3.4." not in subprocess.check_output([program, "--version"], text=True):
+        raise Skip("this system's etcd-server is not etcd 3.4")
+    return program
+
+
 def start_etcd(c):
     etcd = etcd_program("etcd")
     peers = {n.name: f"http://{n.host}:{n.peer_port}" for n in c.nodes.values()}

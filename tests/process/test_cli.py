@@ -23,7 +23,7 @@ COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down",
             "user add", "user passwd", "user delete", "user get", "user list", "user grant-role",
             "user revoke-role", "role add", "role delete", "role get", "role list", "auth enable",
             "role grant-permission", "role revoke-permission", "auth disable", "auth status", "cert",
-            "why", "cluster start", "cluster stop"]
+            "why", "etcd", "cluster start", "cluster stop"]
 
 shared = None  # one node for the cases that only need a server
 

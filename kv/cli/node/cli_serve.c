@@ -15,6 +15,7 @@
 #include "kv/cli/node/cli_cluster.h"
 #include "kv/cli/node/cli_review.h"
 #include "kv/config/config.h"
+#include "kv/config/etcd/etcd_node.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/store_dir.h"
 #include "kv/offline/offline.h"
@@ -149,8 +150,7 @@ static const char *text_or(const struct cli_args *args, uint32_t flag, const cha
     return args->values[flag].set ? args->values[flag].text : otherwise;
 }
 
-/* Whether the directory says itself which member of which cluster it is. */
-static bool has_card(const char *dir)
+bool cli_has_member_file(const char *dir)
 {
     return node_dir_has(dir, "members") || node_dir_has(dir, "joining/members");
 }
@@ -201,6 +201,7 @@ struct serve {
     struct configuration file;
     struct ticket ticket;
     struct cluster_buttons buttons;
+    const struct etcd_node *etcd; /* NULL unless etcd's flags describe the node */
 };
 
 /* Name, engine and members of the cluster, if the file describes one. */
@@ -223,7 +224,7 @@ static int map_cluster(struct cli *cli, struct serve *s)
         s->file.attributes[i] = (struct member_attributes){
             .name = m->name,
             .peer = cli_address(cli, "", &m->peer),
-            .client = cli_address(cli, "", &m->client),
+            .client = m->client.host == NULL ? "" : cli_address(cli, "", &m->client),
         };
     }
     s->file.number = 1; /* the first change takes the texts into the log */
@@ -382,6 +383,7 @@ static void map_tls(struct cli *cli, const struct config *c, const struct cli_ar
                  ? cli_cert_files(cli, dir, CLI_CERT_NODE, text_or(args, SERVE_NAME, c->self->name))
                  : (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
     o->tls_role = strcmp(c->tls.client_certs, "optional") == 0 ? TLS_SERVER : TLS_SERVER_STRICT;
+    o->cert_users = c->tls.cert_users;
     o->api.tls = o->tls.cert != NULL;
     bool strict = o->tls.ca != NULL && o->tls_role == TLS_SERVER_STRICT;
     o->replica.client_security = !o->api.tls ? CLIENT_SECURITY_PLAIN
@@ -463,6 +465,7 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     o->transport.seed = cli->env->seed;
     o->notify_socket = cli->env->notify_socket;
     o->watchdog_us = cli->env->watchdog_us;
+    o->replica.own_client = s->etcd == NULL ? NULL : s->etcd->client;
     return map_gate(cli, args, s);
 }
 
@@ -568,8 +571,8 @@ static void warn_of_etcd_variables(const struct cli_env *env)
 {
     for (char *const *v = env->variables; v != NULL && *v != NULL; v++) {
         if (strncmp(*v, "ETCD_", strlen("ETCD_")) == 0) { /* its value may be a secret */
-            DIAG_WARN("the variable %.*s is ignored: synod takes none of etcd's settings; see "
-                      "'synod serve --help-config'",
+            DIAG_WARN("the variable %.*s is ignored: 'synod serve' takes none of etcd's settings; "
+                      "'synod etcd' does",
                       (int) u64_min(strcspn(*v, "=\r\n"), 100), *v);
         }
     }
@@ -578,7 +581,7 @@ static void warn_of_etcd_variables(const struct cli_env *env)
 /* A node that has made its own data beside etcd's goes on with that. */
 static int refuse_etcd_directory(struct cli *cli, const char *dir)
 {
-    if (!node_dir_has(dir, "member/.") || node_dir_has(dir, "key") || has_card(dir)) {
+    if (!node_dir_has(dir, "member/.") || node_dir_has(dir, "key") || cli_has_member_file(dir)) {
         return CLI_OK;
     }
     return cli_fail(cli, CLI_LOCAL,
@@ -590,7 +593,9 @@ static int refuse_etcd_directory(struct cli *cli, const char *dir)
 static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
     set_log(s->config, args);
-    warn_of_etcd_variables(cli->env);
+    if (s->etcd == NULL) {
+        warn_of_etcd_variables(cli->env);
+    }
     int code = s->config->joined ? choose_joined(cli, s->config, args)
                                  : choose_node(cli, s->config, args->values[SERVE_NODE].text);
     if (code == CLI_OK) {
@@ -717,6 +722,35 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
     return code;
 }
 
+int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *node,
+                   const struct etcd_input *in)
+{
+    struct serve s = {.config = c, .etcd = node, .options.unasked = node->local};
+    /* Several members may advertise a wildcard, and the cluster admits no address twice. Such a
+     * node joins without one, and then announces it if no other has. */
+    bool unique = strstr(node->client, "0.0.0.0:") != node->client &&
+                  strstr(node->client, "[::]:") != node->client;
+    const struct cli_args args = {
+        .values = {
+            [SERVE_DATA_DIR] = {.set = true, .text = node->data_dir},
+            [SERVE_NAME] = {.set = true, .text = node->name},
+            [SERVE_LISTEN_PEER] = {.set = true, .text = node->listen_peer},
+            [SERVE_PEER] = {.set = node->join != NULL, .text = node->peer},
+            [SERVE_CLIENT] = {.set = node->join != NULL && unique, .text = node->client},
+            [SERVE_INIT] = {.set = node->bootstraps},
+        }};
+    diag_set_sink(diag_stderr_sink, NULL);
+    set_log(c, &args);
+    for (uint32_t i = 0; i < in->notes_count; i++) {
+        DIAG_WARN("%s", in->notes[i]);
+    }
+    if (node->join != NULL && ticket_parse(node->join, &s.ticket, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
+    s.options.join = node->join != NULL ? &s.ticket : NULL;
+    return serve(cli, &args, &s);
+}
+
 /* Whether the directory is absent, or holds only an empty `log` that somebody has prepared. An
  * empty directory does not count, because it may be a disk that is not mounted. */
 static bool is_new(const char *dir)
@@ -732,7 +766,7 @@ static bool is_new(const char *dir)
 /* Gives CLI_OK if a node without a file may open or make its data in `dir`. */
 static int admit_alone(struct cli *cli, const struct cli_args *args, const char *dir, bool absent)
 {
-    if (has_card(dir) || node_dir_has(dir, "log")) {
+    if (cli_has_member_file(dir) || node_dir_has(dir, "log")) {
         return CLI_OK;
     }
     if (node_dir_has(dir, "cluster.yaml")) {
@@ -775,7 +809,7 @@ static int load(struct cli *cli, struct cli_args *args, struct serve *s)
         }
         v[SERVE_DATA_DIR] = (struct cli_value){.set = true, .text = dir};
     }
-    bool used = dir != NULL && has_card(dir);
+    bool used = dir != NULL && cli_has_member_file(dir);
     bool joined = !v[SERVE_CHECK].set && (used || v[SERVE_JOIN].set || path == NULL);
     int err = alone && !used
                   ? load_alone(cli, args, s)

@@ -115,6 +115,20 @@ void reconfig_promote(struct reconfig *rc)
     }
 }
 
+void reconfig_announce(struct reconfig *rc)
+{
+    const struct context *ctx = rc->ctx;
+    const char *client = ctx->options.own_client;
+    const struct member_attributes *self = configuration_member(&rc->members->newest, ctx->self);
+    if (client != NULL && self != NULL && ctx->caught_up && strcmp(self->client, client) != 0) {
+        const struct change change = {.kind = CHANGE_UPDATE,
+                                      .rules = RULES_ETCD,
+                                      .member = ctx->self,
+                                      .attributes.client = client};
+        ERR_IGNORE(ask_once(rc, &change)); /* the next round asks again */
+    }
+}
+
 /* Returns the member whose place a join request is good for, or 0. */
 static uint32_t claimed(const struct reconfig *rc, const struct node_key *key,
                         const struct peer_claim *claim)

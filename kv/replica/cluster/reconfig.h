@@ -43,6 +43,9 @@ enum claim_verdict reconfig_join(struct reconfig *rc, const struct node_key *key
                                  const struct peer_claim *claim);
 /* Promotes the observers that have caught up. Call it once in each round of gossip. */
 void reconfig_promote(struct reconfig *rc);
+/* Asks for a change while this member's client address is not options.own_client. Call it once in
+ * each round of gossip. */
+void reconfig_announce(struct reconfig *rc);
 
 /* Handles a MSG_REPLICA_CHANGE or a MSG_REPLICA_LEAD. */
 void reconfig_receive(struct reconfig *rc, const struct message *m);

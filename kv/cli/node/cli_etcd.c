@@ -1,0 +1,122 @@
+/*
+ * cli_etcd.c - `synod etcd`, and the program under the name etcd: runs the node of `synod serve`
+ * from etcd's flags. kv/config/etcd reads and translates them.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/diag.h"
+#include "base/version.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/config/config.h"
+#include "kv/config/etcd/etcd_node.h"
+#include "kv/datadir/node_dir.h"
+#include "net/address.h"
+
+/* Replaces the port 0 in HOST:0 with one that is free now on all addresses. Returns an exit code.
+ */
+static int choose_port(struct cli *cli, const char **address)
+{
+    const char *colon = strrchr(*address, ':');
+    if (strcmp(colon, ":0") != 0) {
+        return CLI_OK;
+    }
+    struct sockaddr_in any = {.sin_family = AF_INET};
+    socklen_t size = sizeof any;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool found = fd >= 0 && bind(fd, (struct sockaddr *) &any, size) == 0 &&
+                 getsockname(fd, (struct sockaddr *) &any, &size) == 0;
+    int number = errno;
+    if (fd >= 0) {
+        (void) close(fd); /* nothing was written */
+    }
+    *address = cli_format(cli, "%.*s:%u", (int) (colon - *address), *address, ntohs(any.sin_port));
+    return found ? CLI_OK
+                 : cli_fail(cli, CLI_LOCAL, "cannot find a free port for peers: %s",
+                            strerror(number));
+}
+
+/* The log is written to stderr, so this puts the target in its place. Returns an exit code. */
+static int redirect_log(struct cli *cli, const struct etcd_node *node)
+{
+    if (node->log_to_stdout) {
+        (void) dup2(STDOUT_FILENO, STDERR_FILENO); /* both are open */
+    }
+    if (node->log_file == NULL) {
+        return CLI_OK;
+    }
+    int fd = open(node->log_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    if (fd < 0) {
+        return cli_fail(cli, CLI_LOCAL, "cannot open %s for --log-outputs: %s", node->log_file,
+                        strerror(errno));
+    }
+    (void) dup2(fd, STDERR_FILENO); /* both are open */
+    (void) close(fd);               /* nothing was written */
+    return CLI_OK;
+}
+
+static enum etcd_data data_in(const char *dir)
+{
+    if (cli_has_member_file(dir)) {
+        return ETCD_DATA_MEMBER;
+    }
+    return node_dir_has(dir, "alone") ? ETCD_DATA_ALONE : ETCD_DATA_NONE;
+}
+
+static int run_node(struct cli *cli, struct etcd_input *in)
+{
+    struct etcd_node node;
+    struct config *config = NULL;
+    if (etcd_node_make(in, data_in(etcd_data_dir(in)), &node) != OK ||
+        config_parse_translated(bytes_str(node.settings), "the settings from etcd's flags", &config,
+                                &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
+    if (node.no_sync) {
+        cli->env->stop_syncing();
+        etcd_input_note(in, "--unsafe-no-fsync: this node does not sync its files, so a crash of "
+                            "its machine can lose acknowledged writes");
+    }
+    int code = choose_port(cli, &node.listen_peer);
+    code = code != CLI_OK ? code : redirect_log(cli, &node);
+    code = code != CLI_OK ? code : cli_serve_etcd(cli, config, &node, in);
+    config_free(config);
+    return code;
+}
+
+int cli_etcd_run(struct cli *cli, char *const *arguments)
+{
+    struct etcd_input in = {.arena = &cli->arena, .error = &cli->error};
+    cli->command = &cli_etcd;
+    if (etcd_input_read(&in, arguments, cli->env->variables) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
+    if (in.help) {
+        cli_help_command(cli, &cli_etcd);
+        return CLI_OK;
+    }
+    if (in.version) { /* scripts take the third word of the first line */
+        cli_print(cli, "etcd Version: %s\n", SYNOD_API_VERSION);
+        return cli_version.run(cli, NULL);
+    }
+    return run_node(cli, &in);
+}
+
+const struct cli_command cli_etcd = {
+    .group = "Nodes and clusters",
+    .name = "etcd",
+    .summary = "run one node from etcd's flags, variables or file",
+    .description =
+        "This is the node of 'synod serve' with the command line and the defaults of etcd 3.4 to "
+        "3.7.\nThe program does the same when it is started through a link named etcd.\n\n"
+        "Each flag has a variable: ETCD_DATA_DIR stands for --data-dir. Set only one of the two.\n"
+        "--config-file takes the place of all other flags and variables.\n\n"
+        "Without data, --initial-cluster-state new, which is the default, begins a new cluster. "
+        "Nodes\nwhose disks are all unmounted then serve an empty store, so change it to "
+        "'existing' after the\nfirst start. 'synod etcd --help' says what each flag does.\n",
+    .examples = "  synod etcd --data-dir /var/lib/etcd\n"
+                "  synod etcd --config-file /etc/etcd/etcd.conf.yml\n",
+};

@@ -1,0 +1,268 @@
+/* etcd_node.c - translates etcd's URLs and members. See etcd_node.h. */
+#include "kv/config/etcd/etcd_node.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash/hash.h"
+#include "base/text/parse.h"
+#include "consensus/configuration.h"
+#include "kv/config/etcd/etcd_translation.h"
+
+struct url {
+    const char *address; /* HOST:PORT */
+    bool tls;
+};
+
+struct initial_member {
+    const char *name; /* "" for a member that was added and has not started */
+    struct url peer;
+};
+
+struct initial_cluster {
+    struct initial_member members[MEMBERS_MAX]; /* in the order of their names */
+    uint32_t count;
+    const struct initial_member *self;
+};
+
+/* Each function of this file fails only with ERR_INVALID. */
+
+/* ---- URLs */
+
+static int url_read(struct etcd_translation *t, const struct etcd_value *from, const char *text,
+                    struct url *ret_url)
+{
+    if (strncmp(text, "unix", strlen("unix")) == 0) {
+        return ETCD_FAIL(t, "%s is refused: Synod has no unix sockets", from->origin);
+    }
+    bool tls = strncmp(text, "https://", strlen("https://")) == 0;
+    bool known = tls || strncmp(text, "http://", strlen("http://")) == 0;
+    const char *address = known ? strchr(text, '/') + 2 : "";
+    size_t size = strlen(address);
+    bool any_port = from == etcd_value(t, "listen-peer-urls") && size > 2 &&
+                    strcmp(address + size - 2, ":0") == 0;
+    const char *checked =
+        any_port ? text_in(t->in->arena, "%.*s1", (int) (size - 1), address) : address;
+    struct bytes host;
+    uint16_t port;
+    const char *cause;
+    if (parse_address(bytes_str(checked), &host, &port, &cause) != OK ||
+        address[strspn(address, NAME_CHARACTERS ":%[]")] != '\0') {
+        return ETCD_FAIL(t, "%s needs URLs such as http://HOST:PORT, not '%.80s'", from->origin,
+                         text);
+    }
+    *ret_url = (struct url) {address, tls};
+    return OK;
+}
+
+/* Reads a flag that must have exactly one URL. */
+static int single_url_read(struct etcd_translation *t, const char *flag, struct url *ret_url)
+{
+    const struct etcd_value *v = etcd_value(t, flag);
+    const char *rest = v->text;
+    const char *first = etcd_list_next(t, &rest);
+    return rest[0] == '\0'
+               ? url_read(t, v, first, ret_url)
+               : ETCD_FAIL(t, "%s is refused: Synod takes only one URL there", v->origin);
+}
+
+/* ---- The initial cluster */
+
+static int member_order(const void *a, const void *b)
+{
+    return strcmp(((const struct initial_member *) a)->name,
+                  ((const struct initial_member *) b)->name);
+}
+
+static int name_check(struct etcd_translation *t, const struct etcd_value *from, const char *name)
+{
+    return configuration_name_valid(name)
+               ? OK
+               : ETCD_FAIL(t,
+                           "%s: a member's name must be 1 to 63 letters, digits, '.', '_' or '-', "
+                           "not '%.80s'",
+                           from->origin, name);
+}
+
+static int member_read(struct etcd_translation *t, char *entry, struct initial_cluster *c)
+{
+    const struct etcd_value *v = etcd_value(t, "initial-cluster");
+    char *equals = strchr(entry, '=');
+    if (equals == NULL) {
+        return ETCD_FAIL(t, "%s needs NAME=URL for each member, not '%.80s'", v->origin, entry);
+    }
+    *equals = '\0';
+    for (uint32_t i = 0; i < c->count && entry[0] != '\0'; i++) {
+        if (strcmp(c->members[i].name, entry) == 0) {
+            return ETCD_FAIL(t,
+                             "%s names %.80s twice: a member has one peer URL, but a host name "
+                             "may stand for several addresses",
+                             v->origin, entry);
+        }
+    }
+    if (c->count == MEMBERS_MAX) {
+        return ETCD_FAIL(t, "%s has more than %d members", v->origin, MEMBERS_MAX);
+    }
+    struct initial_member *m = &c->members[c->count++];
+    m->name = entry;
+    return url_read(t, v, equals + 1, &m->peer);
+}
+
+/* Sorts the members, so that all nodes give them the same ids however they list them. */
+static int cluster_read(struct etcd_translation *t, struct initial_cluster *c)
+{
+    const struct etcd_value *v = etcd_value(t, "initial-cluster");
+    const struct etcd_value *advertised = etcd_value(t, "initial-advertise-peer-urls");
+    struct url own;
+    int err = single_url_read(t, "initial-advertise-peer-urls", &own);
+    const char *list =
+        v->given ? v->text : text_in(t->in->arena, "%s=%s", t->node.name, advertised->text);
+    for (char *entry; err == OK && (entry = etcd_list_next(t, &list)) != NULL;) {
+        err = entry[0] == '\0' ? OK : member_read(t, entry, c);
+    }
+    if (err != OK) {
+        return err;
+    }
+    qsort(c->members, c->count, sizeof *c->members, member_order);
+    const struct initial_member key = {.name = t->node.name};
+    c->self = bsearch(&key, c->members, c->count, sizeof *c->members, member_order);
+    if (c->self == NULL) {
+        return ETCD_FAIL(t, "%s has no member '%s'; correct it, or %s", v->origin, t->node.name,
+                         etcd_value(t, "name")->origin);
+    }
+    /* etcd accepts two host names for one address, which only a lookup could tell from a mistake.
+     */
+    if (strcmp(own.address, c->self->peer.address) != 0) {
+        etcd_input_note(t->in, "%s has %s, but this member's peers dial %s, as %s says",
+                        advertised->origin, own.address, c->self->peer.address, v->origin);
+    }
+    return OK;
+}
+
+/* A token may be any text. The default token stands for the default name, so that a directory that
+ * was restored without a configuration fits it. */
+static void translate_token(struct etcd_translation *t)
+{
+    const char *token = etcd_value(t, "initial-cluster-token")->text;
+    if (strcmp(token, etcd_flag_at(etcd_flag_find(bytes_str("initial-cluster-token")))->preset) !=
+        0) {
+        etcd_set_text(t, "cluster.name",
+                      configuration_name_valid(token) ? token
+                                                      : text_in(t->in->arena, "token-%016" PRIx64,
+                                                                hash64_bytes(0, bytes_str(token))));
+    }
+}
+
+/* No flag tells a member where the others serve clients, so each announces that later. */
+static int translate_bootstrap(struct etcd_translation *t, const struct initial_cluster *c)
+{
+    t->node.bootstraps = true;
+    text_add(&t->yaml, "cluster.members:\n");
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct initial_member *m = &c->members[i];
+        if (name_check(t, etcd_value(t, "initial-cluster"), m->name) != OK) {
+            return ERR_INVALID;
+        }
+        text_add(&t->yaml, "- {id: %u, name: '%s', peer: '%s'", i + 1, m->name, m->peer.address);
+        if (c->count == 1) {
+            text_add(&t->yaml, ", client: '%s'", t->node.client);
+        }
+        text_add(&t->yaml, "}\n");
+    }
+    return OK;
+}
+
+static int translate_join(struct etcd_translation *t, const struct initial_cluster *c)
+{
+    for (uint32_t i = 0; i < c->count; i++) {
+        const char *address = c->members[i].peer.address;
+        if (&c->members[i] != c->self) {
+            t->node.join = t->node.join == NULL
+                               ? address
+                               : text_in(t->in->arena, "%s,%s", t->node.join, address);
+        }
+    }
+    t->node.peer = c->self->peer.address;
+    return t->node.join != NULL
+               ? OK
+               : ETCD_FAIL(t,
+                           "%s has no data, and %s is 'existing', but --initial-cluster names no "
+                           "other member to join; mount the disk, or give the values that 'etcdctl "
+                           "member add' printed",
+                           t->node.data_dir, etcd_value(t, "initial-cluster-state")->origin);
+}
+
+static int translate_members(struct etcd_translation *t, enum etcd_data data)
+{
+    const struct etcd_value *state = etcd_value(t, "initial-cluster-state");
+    bool existing = strcmp(state->text, "existing") == 0;
+    if (!existing && strcmp(state->text, "new") != 0) {
+        return ETCD_FAIL(t, "%s must be new or existing, not '%.40s'", state->origin, state->text);
+    }
+    if (data == ETCD_DATA_MEMBER) {
+        return OK;
+    }
+    struct initial_cluster c = {0};
+    if (cluster_read(t, &c) != OK) {
+        return ERR_INVALID;
+    }
+    t->node.local = c.count == 1 && strcmp(c.self->peer.address, "localhost:2380") == 0;
+    if (data == ETCD_DATA_ALONE) { /* as after etcdutl's restore, the other members do not count */
+        c.members[0] = *c.self;
+        c.count = 1;
+        return translate_bootstrap(t, &c);
+    }
+    translate_token(t);
+    return existing ? translate_join(t, &c) : translate_bootstrap(t, &c);
+}
+
+/* ---- Where the node listens */
+
+static int translate_listeners(struct etcd_translation *t, bool *ret_https)
+{
+    const struct etcd_value *listened = etcd_value(t, "listen-client-urls");
+    struct url peer;
+    struct url client;
+    struct url advertised;
+    if (listened->given && !etcd_value(t, "advertise-client-urls")->given) {
+        return ETCD_FAIL(t, "%s needs --advertise-client-urls", listened->origin);
+    }
+    if (single_url_read(t, "listen-peer-urls", &peer) != OK ||
+        single_url_read(t, "listen-client-urls", &client) != OK ||
+        single_url_read(t, "advertise-client-urls", &advertised) != OK) {
+        return ERR_INVALID;
+    }
+    t->node.listen_peer = peer.address;
+    t->node.client = advertised.address;
+    etcd_set_text(t, "node.listen_client", client.address);
+    *ret_https = client.tls;
+    return OK;
+}
+
+const char *etcd_data_dir(const struct etcd_input *in)
+{
+    const struct etcd_value *dir = etcd_input_value(in, "data-dir");
+    return dir->given ? dir->text
+                      : text_in(in->arena, "%s.etcd", etcd_input_value(in, "name")->text);
+}
+
+int etcd_node_make(struct etcd_input *in, enum etcd_data data, struct etcd_node *ret_node)
+{
+    struct etcd_translation t = {.in = in};
+    bool https = false;
+    buf_init(&t.yaml, SIZE_MAX / 2);
+    t.node.name = etcd_value(&t, "name")->text;
+    t.node.data_dir = etcd_data_dir(in);
+    t.node.no_sync = etcd_value(&t, "unsafe-no-fsync")->number != 0;
+    int err = name_check(&t, etcd_value(&t, "name"), t.node.name);
+    err = err != OK ? err : translate_listeners(&t, &https);
+    err = err != OK ? err : translate_members(&t, data);
+    err = err != OK ? err : etcd_settings_translate(&t, https);
+    if (err == OK) {
+        t.node.settings = text_in(in->arena, "%.*s", (int) t.yaml.size, (const char *) t.yaml.data);
+        *ret_node = t.node;
+    }
+    buf_release(&t.yaml);
+    return err;
+}

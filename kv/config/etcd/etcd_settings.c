@@ -1,0 +1,308 @@
+/* etcd_settings.c - translates etcd's flags for timing, limits, TLS and the log into settings. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text/json.h"
+#include "base/text/parse.h"
+#include "base/text/unicode.h"
+#include "kv/config/config_internal.h"
+#include "kv/config/etcd/etcd_translation.h"
+
+/* These numbers are etcd's. */
+enum {
+    HEARTBEATS_PER_ELECTION_MIN = 5,
+    REQUEST_BASE_MS = 5000,
+    GRPC_OVERHEAD = 512 * 1024,
+    HOUR_MS = 3600 * 1000,
+};
+#define QUOTA_DEFAULT (2 * CONFIG_GIB)
+
+char *etcd_list_next(struct etcd_translation *t, const char **list)
+{
+    if (**list == '\0') {
+        return NULL;
+    }
+    size_t size = strcspn(*list, ",");
+    const struct bytes element = unicode_trim(bytes_of(*list, size));
+    *list += size + ((*list)[size] == ',');
+    return text_in(t->in->arena, "%.*s", (int) element.size, (const char *) element.data);
+}
+
+static bool list_has(struct etcd_translation *t, const char *list, const char *word)
+{
+    for (const char *element; (element = etcd_list_next(t, &list)) != NULL;) {
+        if (strcmp(element, word) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void etcd_set_text(struct etcd_translation *t, const char *setting, const char *text)
+{
+    text_add(&t->yaml, "%s: ", setting);
+    json_text(&(struct json) {.out = &t->yaml}, NULL, bytes_str(text));
+    text_add(&t->yaml, "\n");
+}
+
+static const struct config_key *key_of(const char *section, const char *key)
+{
+    const struct config_key *k = config_key_at(config_key_find(section, key));
+    ASSERT(k != NULL);
+    return k;
+}
+
+/* Sets a number that follows from a flag, which the error then names. Errors: ERR_INVALID. */
+static int set_number(struct etcd_translation *t, const struct etcd_value *from,
+                      const struct config_key *k, int64_t number)
+{
+    char min[32];
+    char max[32];
+    if (number < 0 || (uint64_t) number < k->min || (uint64_t) number > k->max) {
+        return ETCD_FAIL(t, "%s %.40s is out of range: it sets %s.%s, which goes from %s to %s",
+                         from->origin, from->text, k->section, k->key,
+                         config_value_format(k->type, k->min, min),
+                         config_value_format(k->type, k->max, max));
+    }
+    const char *unit = k->type == CONFIG_DURATION ? "ms" : k->type == CONFIG_SIZE ? "B" : "";
+    text_add(&t->yaml, "%s.%s: %" PRId64 "%s\n", k->section, k->key, number, unit);
+    return OK;
+}
+
+/* ---- Timing and limits. Each function fails only with ERR_INVALID. */
+
+static int translate_numbers(struct etcd_translation *t)
+{
+    static const struct {
+        const char *flag;
+        const char *section;
+        const char *key;
+        bool zero_is_default;
+    } rows[] = {
+        {"election-timeout", "timing", "election_ms", false},
+        {"heartbeat-interval", "timing", "heartbeat_ms", false},
+        {"pre-vote", "consensus", "pre_vote", false},
+        {"max-txn-ops", "limits", "txn_ops_max", false},
+        {"max-request-bytes", "limits", "request_bytes_max", false},
+        {"watch-progress-notify-interval", "timing", "watch_progress_ms", true},
+        {"warning-unary-request-duration", "timing", "slow_request_ms", true},
+    };
+    int err = OK;
+    for (size_t i = 0; err == OK && i < ARRAY_SIZE(rows); i++) {
+        const struct etcd_value *v = etcd_value(t, rows[i].flag);
+        if (v->number != 0 || !rows[i].zero_is_default) {
+            err = set_number(t, v, key_of(rows[i].section, rows[i].key), v->number);
+        }
+    }
+    return err;
+}
+
+/* translate_numbers has checked the ranges. */
+static int translate_timeouts(struct etcd_translation *t)
+{
+    const struct etcd_value *election = etcd_value(t, "election-timeout");
+    const struct etcd_value *heartbeat = etcd_value(t, "heartbeat-interval");
+    if (heartbeat->number == 0 ||
+        heartbeat->number * HEARTBEATS_PER_ELECTION_MIN > election->number) {
+        return ETCD_FAIL(t, "%s (%s ms) must be above 0, and at most a fifth of %s (%s ms)",
+                         heartbeat->origin, heartbeat->text, election->origin, election->text);
+    }
+    return set_number(t, election, key_of("timing", "request_timeout_ms"),
+                      REQUEST_BASE_MS + (2 * election->number));
+}
+
+/* Raises the limits that a request must fit into. */
+static int translate_request_size(struct etcd_translation *t)
+{
+    static const struct {
+        const char *key;
+        uint64_t margin;
+    } rows[] = {
+        {"receive_bytes_max", GRPC_OVERHEAD},    {"call_bytes_max", 0},
+        {"frame_bytes_max", CONFIG_FRAME_HEADS}, {"peer_queue_bytes_max", CONFIG_FRAME_HEADS},
+        {"response_bytes_max", GRPC_OVERHEAD},   {"clients_bytes_max", GRPC_OVERHEAD + CONFIG_MIB},
+    };
+    const struct etcd_value *v = etcd_value(t, "max-request-bytes");
+    int err = OK;
+    for (size_t i = 0; err == OK && i < ARRAY_SIZE(rows); i++) {
+        const struct config_key *k = key_of("limits", rows[i].key);
+        uint64_t needed = (uint64_t) v->number + rows[i].margin;
+        err = needed > k->number ? set_number(t, v, k, (int64_t) needed) : OK;
+    }
+    return err;
+}
+
+static int translate_capacity(struct etcd_translation *t)
+{
+    const struct etcd_value *quota = etcd_value(t, "quota-backend-bytes");
+    const struct etcd_value *streams = etcd_value(t, "max-concurrent-streams");
+    int64_t bytes = quota->number == 0 ? (int64_t) QUOTA_DEFAULT : quota->number;
+    int err = set_number(t, quota, key_of("limits", "quota_bytes"), bytes < 0 ? 0 : bytes);
+    if (err != OK || streams->number == 0) {
+        return err;
+    }
+    /* etcd's way to say "no limit" is 2^32 - 1. */
+    const struct config_key *k = key_of("limits", "streams_max");
+    return set_number(t, streams, k,
+                      streams->number > (int64_t) k->max ? (int64_t) k->max : streams->number);
+}
+
+static int translate_compaction(struct etcd_translation *t)
+{
+    const struct etcd_value *mode = etcd_value(t, "auto-compaction-mode");
+    const struct etcd_value *keep = etcd_value(t, "auto-compaction-retention");
+    bool periodic = strcmp(mode->text, "periodic") == 0;
+    if (!periodic && strcmp(mode->text, "revision") != 0) {
+        return ETCD_FAIL(t, "%s must be periodic or revision, not '%.40s'", mode->origin,
+                         mode->text);
+    }
+    uint64_t count = 0;
+    int64_t amount = 0;
+    if (parse_digits(bytes_str(keep->text), &count) == OK) {
+        amount = (int64_t) u64_min(count, INT64_MAX / HOUR_MS) * (periodic ? HOUR_MS : 1);
+    } else if (!periodic || etcd_duration_parse(keep->text, &amount) != OK) {
+        return ETCD_FAIL(t, "%s must be %s, not '%.40s'", keep->origin,
+                         periodic ? "a number of hours, or a duration such as 30m"
+                                  : "a number of revisions",
+                         keep->text);
+    }
+    const char *key = periodic ? "history_keep_ms" : "history_keep_revisions";
+    int err = set_number(t, keep, key_of("limits", key), amount);
+    /* etcd compacts once in each period of retention, so a short one also sets the interval. */
+    const struct config_key *interval = key_of("timing", "compaction_ms");
+    bool sooner = periodic && amount > 0 && (uint64_t) amount < interval->number;
+    return err == OK && sooner ? set_number(t, keep, interval, amount) : err;
+}
+
+static int translate_gates(struct etcd_translation *t)
+{
+    static const char always[] =
+        "InitialCorruptCheck,CompactHashCheck,LeaseCheckpoint,LeaseCheckpointPersist";
+    static const char idle[] = "AllAlpha,AllBeta,FastLeaseKeepAlive,PriorityRequest,"
+                               "SetMemberLocalAddr,StopGRPCServiceOnDefrag,"
+                               "TxnModeWriteWithSharedBuffer";
+    const struct etcd_value *v = etcd_value(t, "feature-gates");
+    const char *list = v->text;
+    for (char *gate; (gate = etcd_list_next(t, &list)) != NULL;) {
+        char *equals = strchr(gate, '=');
+        bool on = false;
+        if (equals == NULL || parse_bool(bytes_str(equals + 1), &on) != OK) {
+            return ETCD_FAIL(t, "%s needs NAME=true or NAME=false, not '%.60s'", v->origin, gate);
+        }
+        *equals = '\0';
+        if (list_has(t, idle, gate)) {
+            etcd_input_note(t->in, "%s: %s has no effect: it tunes etcd itself", v->origin, gate);
+        } else if (!list_has(t, always, gate)) {
+            return ETCD_FAIL(t, "%s: etcd has no feature gate '%.60s'", v->origin, gate);
+        } else if (!on) {
+            etcd_input_note(t->in, "%s: %s is always on in Synod", v->origin, gate);
+        }
+    }
+    return OK;
+}
+
+/* ---- TLS */
+
+/* Synod's protocol versions and cipher suites are fixed, so the flags must allow all of them. */
+static int check_protocols(struct etcd_translation *t)
+{
+    static const char *const suites[] = {
+        "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+        "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305",  "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
+    };
+    const struct etcd_value *min = etcd_value(t, "tls-min-version");
+    const struct etcd_value *max = etcd_value(t, "tls-max-version");
+    const struct etcd_value *allowed = etcd_value(t, "cipher-suites");
+    bool narrow = strcmp(min->text, "TLS1.2") != 0;
+    if (narrow || (max->given && strcmp(max->text, "TLS1.3") != 0)) {
+        return ETCD_FAIL(t, "%s %.20s is refused: Synod always offers TLS1.2 and TLS1.3",
+                         (narrow ? min : max)->origin, (narrow ? min : max)->text);
+    }
+    for (size_t i = 0; allowed->given && i < ARRAY_SIZE(suites); i++) {
+        /* Go has two names for each ChaCha20 suite, and one begins with the other. */
+        if (strstr(allowed->text, suites[i]) == NULL) {
+            return ETCD_FAIL(t, "%s is refused: it lacks %s, which Synod always offers",
+                             allowed->origin, suites[i]);
+        }
+    }
+    return OK;
+}
+
+static int translate_tls(struct etcd_translation *t, bool https)
+{
+    const struct etcd_value *cert = etcd_value(t, "cert-file");
+    const struct etcd_value *key = etcd_value(t, "key-file");
+    const struct etcd_value *ca = etcd_value(t, "trusted-ca-file");
+    const struct etcd_value *auth = etcd_value(t, "client-cert-auth");
+    const char *urls = etcd_value(t, "listen-client-urls")->origin;
+    if (!https) {
+        const struct etcd_value *idle = auth->number != 0 ? auth
+                                        : ca->given       ? ca
+                                        : key->given      ? key
+                                                          : cert;
+        return idle->given ? ETCD_FAIL(t,
+                                       "%s would protect nothing, because %s has no https URL; "
+                                       "write https there, or remove the flags for TLS",
+                                       idle->origin, urls)
+                           : OK;
+    }
+    if (!cert->given || !key->given) {
+        return ETCD_FAIL(t, "%s has an https URL, which needs --cert-file and --key-file", urls);
+    }
+    if (auth->number != 0 && !ca->given) {
+        return ETCD_FAIL(t,
+                         "%s needs --trusted-ca-file: Synod does not let the system's authorities "
+                         "vouch for clients",
+                         auth->origin);
+    }
+    etcd_set_text(t, "tls.cert", cert->text);
+    etcd_set_text(t, "tls.key", key->text);
+    etcd_set_text(t, "tls.ca", ca->text);
+    etcd_set_text(t, "tls.cert_users", auth->number != 0 ? "true" : "false");
+    return check_protocols(t);
+}
+
+/* ---- The log */
+
+static int translate_log(struct etcd_translation *t)
+{
+    const struct etcd_value *level = etcd_value(t, "log-level");
+    const struct etcd_value *format = etcd_value(t, "log-format");
+    const struct etcd_value *outputs = etcd_value(t, "log-outputs");
+    bool quiet = list_has(t, "dpanic,panic,fatal", level->text);
+    if (!quiet && !list_has(t, "debug,info,warn,error", level->text)) {
+        return ETCD_FAIL(t, "%s must be debug, info, warn, error, panic or fatal, not '%.40s'",
+                         level->origin, level->text);
+    }
+    if (!list_has(t, "json,console", format->text)) {
+        return ETCD_FAIL(t, "%s must be json or console, not '%.40s'", format->origin,
+                         format->text);
+    }
+    bool debug = etcd_value(t, "debug")->number != 0;
+    etcd_set_text(t, "node.log_level", debug ? "debug" : quiet ? "error" : level->text);
+    etcd_set_text(t, "node.log_format", strcmp(format->text, "json") == 0 ? "json" : "text");
+    const char *rest = outputs->text;
+    const char *first = etcd_list_next(t, &rest);
+    t->node.log_to_stdout = strcmp(first, "stdout") == 0;
+    t->node.log_file = list_has(t, "default,stderr,stdout,systemd/journal", first) ? NULL : first;
+    if (rest[0] != '\0') {
+        etcd_input_note(t->in, "%s: the log goes only to %s, not to %s", outputs->origin, first,
+                        rest);
+    }
+    return OK;
+}
+
+int etcd_settings_translate(struct etcd_translation *t, bool https)
+{
+    int err = translate_numbers(t);
+    err = err != OK ? err : translate_timeouts(t);
+    err = err != OK ? err : translate_request_size(t);
+    err = err != OK ? err : translate_capacity(t);
+    err = err != OK ? err : translate_compaction(t);
+    err = err != OK ? err : translate_gates(t);
+    err = err != OK ? err : translate_tls(t, https);
+    return err != OK ? err : translate_log(t);
+}

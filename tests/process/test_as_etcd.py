@@ -1,0 +1,243 @@
+"""Nodes that run from etcd's command line (docs/etcd-flags.md)."""
+
+import json
+import os
+import re
+import shutil
+import ssl
+import subprocess
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from commands import etcdctl
+from etcd_flags import flag_table
+from shim import FAIL_SYNC, Shim
+from synod_cluster import LOCAL, OK, PATIENCE, ROOT, SYNOD, USAGE, Cluster, Skip, synod, wait_for
+
+
+def peer_url(n):
+    return f"http://{n.host}:{n.peer_port}"
+
+
+def flags_of(n, scheme="http"):
+    return {
+        "name": n.name,
+        "data-dir": n.data_dir,
+        "listen-client-urls": f"{scheme}://{n.endpoint}",
+        "advertise-client-urls": f"{scheme}://{n.endpoint}",
+        "listen-peer-urls": peer_url(n),
+        "initial-advertise-peer-urls": peer_url(n),
+    }
+
+
+def words(flags):
+    return [f"--{name}={value}" for name, value in flags.items()]
+
+
+def variables(flags):
+    return {"ETCD_" + name.upper().replace("-", "_"): value for name, value in flags.items()}
+
+
+def link(c):
+    path = Path(c.dir, "etcd")
+    if not path.exists():
+        path.symlink_to(os.path.abspath(SYNOD))
+    return str(path)
+
+
+def post(n, path, body, context=None):
+    opener = urllib.request.build_opener(
+        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+    )
+    url = f"{'https' if context else 'http'}://{n.endpoint}/v3/{path}"
+    with opener.open(url, json.dumps(body).encode(), PATIENCE) as answer:
+        return json.load(answer)
+
+
+def client_urls(n):
+    return {m.get("name"): m.get("clientURLs") for m in post(n, "cluster/member/list", {})["members"]}
+
+
+def test_version_and_help_have_the_lines_that_scripts_look_for():
+    with Cluster(nodes=1) as c:
+        for command in [link(c), "--version"], [SYNOD, "etcd", "-version"]:
+            text = subprocess.check_output(command, text=True)
+            assert re.match(r"etcd Version: 3\.7\.\d+\nsynod ", text), text
+        assert "\n  --unsafe-no-fsync" in subprocess.check_output([link(c), "-h"], text=True)
+
+
+def test_the_page_has_the_table_of_the_program():
+    """SYNOD_RECORD=1 writes the table into the page."""
+    made = ""
+    for fate, rows in flag_table().items():
+        made += f"\n### {fate}\n\n| flag | in Synod |\n|---|---|\n"
+        for names, text in rows:
+            cell = " ".join(f"`{name}`" + (f" ({default})" if default else "") for name, default in names)
+            made += f"| {cell.replace('(*)', '(`*`)')} | {text} |\n"
+    page = Path(ROOT, "docs/etcd-flags.md")
+    if os.environ.get("SYNOD_RECORD"):
+        page.write_text(page.read_text().split("\n### ")[0] + made)
+    assert "\n### " + page.read_text().split("\n### ", 1)[1] == made
+
+
+def test_flags_variables_and_a_file_make_one_cluster_whose_members_announce_their_addresses():
+    with Cluster(nodes=3) as c:
+        members = [f"{n.name}={peer_url(n)}" for n in c.nodes.values()]
+        flags = {
+            i: flags_of(c[i]) | {"initial-cluster": ",".join(members[i:] + members[:i]), "initial-cluster-token": "t"}
+            for i in c.ids
+        }
+        file = Path(c.dir, "etcd.yml")
+        file.write_text("".join(f"{name}: {value}\n" for name, value in flags[3].items()))
+        c[1].spawn([SYNOD, "etcd", *words(flags[1]), "--snapshot-count=10000"])
+        c[2].spawn([link(c)], env=variables(flags[2]))
+        c[3].spawn([link(c), "--config-file", file])
+        c.wait_ready()
+        c.put("k", "v")
+        expected = {n.name: [f"http://{n.endpoint}"] for n in c.nodes.values()}
+        wait_for(lambda: all(client_urls(n) == expected for n in c.nodes.values()), "all client URLs")
+        lines = [json.loads(line)["msg"] for line in c[1].log().splitlines()]
+        assert sum("--snapshot-count has no effect" in line for line in lines) == 1
+
+        # With data, neither the state nor the initial cluster counts, but a new client URL does.
+        c.kill()
+        expected["n2"] = [f"http://localhost:{c[2].client_port}"]
+        flags[1] |= {"initial-cluster-state": "existing", "initial-cluster-token": "other"}
+        flags[2] |= {"initial-cluster": members[1], "advertise-client-urls": expected["n2"][0]}
+        for i in 1, 2:
+            c[i].spawn([link(c), *words(flags[i])])
+        c.wait_ready(1, 2)
+        wait_for(lambda: client_urls(c[1]) == expected, "the new client URL")
+        assert c.get("k", node=2) == "v"
+
+
+@pytest.mark.parametrize("learner", [False, True])
+def test_a_member_starts_with_the_variables_that_etcdctl_prints(learner):
+    if not shutil.which("etcdctl"):
+        raise Skip("etcdctl is not in PATH")
+    with Cluster(nodes=2) as c:
+        c[1].spawn([link(c), *words(flags_of(c[1]))])
+        c.wait_ready(1)
+        c.put("k", "v", node=1)
+        printed = etcdctl(c, "member", "add", "n2", f"--peer-urls={peer_url(c[2])}", f"--learner={learner}", node=1)
+        env = variables(flags_of(c[2])) | dict(re.findall(r'^(ETCD_\w+)="(.*)"$', printed, re.M))
+        assert env["ETCD_INITIAL_CLUSTER_STATE"] == "existing"
+        c[2].spawn([link(c)], env=env)
+        c[2].says("serving clients")
+        assert client_urls(c[1])["n2"] == [f"http://{c[2].endpoint}"]
+        if learner:
+            assert post(c[1], "cluster/member/list", {})["members"][1]["isLearner"]
+
+            def promoted():
+                try:
+                    return post(c[1], "cluster/member/promote", {"ID": "2"})
+                except urllib.error.HTTPError:
+                    return None
+
+            wait_for(promoted, "the promotion")
+        c[1].says("(n2) is promoted")
+        c.kill(2)
+        c[2].spawn([link(c)], env=env)
+        c.wait_ready()
+        assert c.get("k", node=2) == "v"
+
+        # A member that has lost its disk does not come back empty.
+        c.kill(2)
+        shutil.rmtree(c[2].data_dir)
+        c[2].spawn([link(c)], env=env)
+        assert c[2].wait() == LOCAL and "expects no new member" in c[2].log()
+
+
+def test_an_empty_directory_one_dash_and_peer_port_0_will_do():
+    with Cluster(nodes=1) as c:
+        os.mkdir(c[1].data_dir)
+        flags = flags_of(c[1]) | {"listen-peer-urls": "http://127.0.0.1:0", "log-outputs": f"{c.dir}/out"}
+        c[1].spawn([link(c), *(word for name, value in flags.items() for word in (f"-{name}", value))])
+        c.wait_ready()
+        assert "serving clients" in Path(c.dir, "out").read_text() and c[1].log() == ""
+
+
+def test_a_restored_directory_starts_with_any_name_and_token():
+    with Cluster(nodes=2) as c:
+        c[1].spawn([link(c), *words(flags_of(c[1]))])
+        c.wait_ready(1)
+        c.put("k", "v", node=1)
+        assert synod("snapshot", "save", f"{c.dir}/s", "--endpoints", c[1].endpoint).returncode == OK
+        assert synod("snapshot", "restore", f"{c.dir}/s", "--data-dir", c[2].data_dir).returncode == OK
+        for _ in range(2):
+            c[2].spawn([link(c), *words(flags_of(c[2])), "--initial-cluster-token=t"])
+            c.wait_ready(2)
+            assert c.get("k", node=2) == "v" and client_urls(c[2]) == {"n2": [f"http://{c[2].endpoint}"]}
+            c.stop(2)
+
+
+def test_a_refusal_leaves_the_directory_alone():
+    with Cluster(nodes=1) as c:
+        refused = synod("etcd", *words(flags_of(c[1])), "--force-new-cluster")
+        assert refused.returncode == USAGE and b"--force-new-cluster is refused: " in refused.stderr
+        assert not os.path.exists(c[1].data_dir)
+        Path(c[1].data_dir, "member/snap").mkdir(parents=True)
+        refused = synod("etcd", *words(flags_of(c[1])))
+        assert refused.returncode == LOCAL and b"holds the data of etcd" in refused.stderr
+        assert os.listdir(c[1].data_dir) == ["member"]
+
+
+@pytest.mark.parametrize("syncs", [True, False])
+def test_a_failing_sync_ends_the_node_unless_it_was_told_not_to_sync(syncs):
+    with Cluster(nodes=1) as c:
+        c[1].command_line = lambda *_: [link(c), *words(flags_of(c[1])), f"--unsafe-no-fsync={not syncs}"]
+        shim = Shim(c[1])
+        shim.page[FAIL_SYNC] = 5  # EIO
+        os.mkdir(c[1].data_dir)
+        shim.start()
+        if syncs:
+            assert c[1].wait() == LOCAL and "does not try again" in c[1].log()
+        else:
+            c.wait_ready()
+            c.put("k", "v")
+            assert "can lose acknowledged writes" in c[1].log()
+
+
+@pytest.mark.parametrize("names_user", [True, False])
+def test_a_certificate_names_a_user_only_with_client_cert_auth(names_user):
+    with Cluster(nodes=1) as c:
+        certs = f"{c.dir}/certs"
+        assert synod("cert", "--config", c.config_path, "--dir", certs).returncode == OK
+        files = {"cert-file": "node-n1.crt", "key-file": "node-n1.key", "trusted-ca-file": "ca.crt"}
+        flags = flags_of(c[1], "https") | {name: f"{certs}/{file}" for name, file in files.items()}
+        c[1].spawn([link(c), *words(flags), f"--client-cert-auth={names_user}"])
+        c[1].says("leads")
+        context = ssl.create_default_context(cafile=f"{certs}/ca.crt")
+        with pytest.raises(OSError, match=r"(?i)certificate.required|reset|EOF|closed|pipe"):
+            post(c[1], "maintenance/status", {}, context)
+        root = ["--cacert", f"{certs}/ca.crt", "--cert", f"{certs}/user-root.crt", "--key", f"{certs}/user-root.key"]
+        context.load_cert_chain(root[3], root[5])
+        post(c[1], "auth/user/add", {"name": "root", "password": "secret"}, context)
+        post(c[1], "auth/role/add", {"name": "root"}, context)
+        post(c[1], "auth/user/grant", {"user": "root", "role": "root"}, context)
+        post(c[1], "auth/enable", {}, context)
+        assert (c.cli("put", "k", "v", *root).returncode == OK) == names_user
+
+
+def test_optional_certificates_draw_a_warning_while_auth_is_off():
+    warning = "anybody who reaches this node can read and write all keys"
+    with Cluster(nodes=1, sections={"tls": {"client_certs": "optional"}}) as c:
+        certs = f"{c.dir}/certs"
+        assert synod("cert", "--config", c.config_path, "--dir", certs).returncode == OK
+        context = ssl.create_default_context(cafile=f"{certs}/ca.crt")
+        c[1].start("--tls-dir", certs)
+        c[1].says(warning)
+        post(c[1], "auth/user/add", {"name": "root", "password": "secret"}, context)
+        post(c[1], "auth/role/add", {"name": "root"}, context)
+        post(c[1], "auth/user/grant", {"user": "root", "role": "root"}, context)
+        post(c[1], "auth/enable", {}, context)
+        c.kill()
+        assert c[1].log().count(warning) == 1
+        os.remove(c[1].log_path)
+        c[1].start("--tls-dir", certs)
+        c[1].says("leads")
+        post(c[1], "auth/authenticate", {"name": "root", "password": "secret"}, context)
+        assert warning not in c[1].log()

@@ -1,0 +1,300 @@
+/* test_etcd_node.c - from etcd's flags, variables and file to a configuration. */
+#include "kv/config/etcd/etcd_node.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/text/text.h"
+#include "kv/config/config.h"
+#include "tests/support/test.h"
+
+#define TLS                                                                                        \
+    "--listen-client-urls=https://a:1 --advertise-client-urls=https://a:1 --cert-file=c "          \
+    "--key-file=k "
+
+enum { WORDS_MAX = 32 };
+
+static struct arena arena;
+static struct buf error;
+static struct etcd_input input;
+static struct etcd_node node;
+static struct config *config;
+static enum etcd_data data;
+static char path[64];
+
+static int setup(void **state)
+{
+    (void) state;
+    arena_init(&arena, 4096, SIZE_MAX);
+    buf_init(&error, 4096);
+    data = ETCD_DATA_NONE;
+    strcpy(path, "/tmp/synod-test-XXXXXX");
+    return close(mkstemp(path));
+}
+
+static int teardown(void **state)
+{
+    (void) state;
+    config_free(config);
+    config = NULL;
+    buf_release(&error);
+    arena_release(&arena);
+    return unlink(path);
+}
+
+TEST_FIXTURE(setup, teardown)
+
+/* Translates a line as a shell would run it: words that begin with ETCD are variables. Returns the
+ * error, or "". */
+static const char *translate(const char *line)
+{
+    char *lists[2][WORDS_MAX] = {{NULL}, {NULL}};
+    size_t counts[2] = {0, 0};
+    char *rest = NULL;
+    for (char *word = strtok_r(arena_strdup(&arena, line), " ", &rest); word != NULL;
+         word = strtok_r(NULL, " ", &rest)) {
+        bool variable = strncmp(word, "ETCD", 4) == 0;
+        lists[variable][counts[variable]++] = word;
+    }
+    config_free(config);
+    config = NULL;
+    buf_clear(&error);
+    input = (struct etcd_input) {.arena = &arena, .error = &error};
+    int err = etcd_input_read(&input, lists[0], lists[1]);
+    err = err != OK ? err : etcd_node_make(&input, data, &node);
+    err = err != OK ? err : config_parse_translated(bytes_str(node.settings), "-", &config, &error);
+    assert_int_equal(err == OK, error.size == 0);
+    assert_true(err != OK || config->warnings == NULL);
+    return err == OK ? "" : text_in(&arena, "%.*s", (int) error.size, (const char *) error.data);
+}
+
+static const char *translate_file(const char *text, const char *line)
+{
+    FILE *file = fopen(path, "w");
+    assert_true(fputs(text, file) >= 0 && fclose(file) == 0);
+    return translate(text_in(&arena, "%s%s", line, path));
+}
+
+static bool noted(const char *words)
+{
+    for (uint32_t i = 0; i < input.notes_count; i++) {
+        if (strstr(input.notes[i], words) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+#define assert_accepted(result) assert_string_equal((result), "")
+
+static void assert_says(const char *result, const char *words)
+{
+    if (strstr(result, words) == NULL) {
+        fail_msg("'%s' lacks '%s'", result, words);
+    }
+}
+
+TEST(test_etcd_node_without_flags_has_etcds_defaults)
+{
+    assert_accepted(translate(""));
+    assert_string_equal(node.name, "default");
+    assert_string_equal(node.data_dir, "default.etcd");
+    assert_string_equal(node.listen_peer, "localhost:2380");
+    assert_string_equal(node.client, "localhost:2379");
+    assert_true(node.bootstraps && node.local && !node.no_sync && node.log_file == NULL);
+    assert_int_equal(config->cluster.members_count, 1);
+    assert_int_equal(config->timing.election_ms, 1000);
+    assert_int_equal(config->timing.heartbeat_ms, 100);
+    assert_int_equal(config->timing.request_timeout_ms, 7000);
+    assert_int_equal(config->timing.watch_progress_ms, 600000);
+    assert_int_equal(config->limits.quota_bytes, 2 * CONFIG_GIB);
+    assert_int_equal(config->limits.history_keep_ms, 0);
+    assert_string_equal(config->node.log_format, "json");
+    assert_int_equal(input.notes_count, 0);
+}
+
+TEST(test_etcd_node_flags_are_read_as_go_reads_them)
+{
+    assert_accepted(translate("-name a --name=b -max-txn-ops=7 --pre-vote=F -debug "
+                              "--quota-backend-bytes -1 "
+                              "--experimental-watch-progress-notify-interval 5s --"));
+    assert_string_equal(node.data_dir, "b.etcd");
+    assert_int_equal(config->limits.txn_ops_max, 7);
+    assert_int_equal(config->limits.quota_bytes, 0);
+    assert_int_equal(config->timing.watch_progress_ms, 5000);
+    assert_false(config->consensus.pre_vote);
+    assert_string_equal(config->node.log_level, "debug");
+}
+
+TEST(test_etcd_node_variables_count_unless_they_are_empty_or_unknown)
+{
+    assert_accepted(translate("ETCD_NAME=v ETCD_DATA_DIR= ETCD_VERSION=3.5 ETCD_ROOT_PASSWORD=hush "
+                              "ETCDCTL_API=3 ETCD_SNAPSHOT_COUNT=5 --max-txn-ops 9"));
+    assert_string_equal(node.data_dir, "v.etcd");
+    assert_int_equal(config->limits.txn_ops_max, 9);
+    assert_int_equal(input.notes_count, 3);
+    assert_true(noted("ETCD_VERSION") && noted("ETCD_ROOT_PASSWORD") && !noted("hush"));
+    assert_true(noted("ETCD_SNAPSHOT_COUNT has no effect"));
+}
+
+TEST(test_etcd_node_file_replaces_flags_and_variables)
+{
+    const char *text = "name: f\n"
+                       "data-dir:\n"
+                       "cors:\n"
+                       "listen-client-urls: https://a:1\n"
+                       "watch-progress-notify-interval: 5000000000\n"
+                       "auto-compaction-retention: \"1\"\n"
+                       "log-outputs: [x.log, stderr]\n"
+                       "colour: red\n"
+                       "client-transport-security:\n"
+                       "  cert-file: c\n"
+                       "  key-file: k\n"
+                       "  trusted-ca-file: ca\n"
+                       "  client-cert-auth: true\n"
+                       "  auto-tls: false\n";
+    assert_accepted(translate_file(text, "ETCD_NAME=v --name n --wal-dir w --config-file "));
+    assert_string_equal(node.data_dir, "f.etcd");
+    assert_string_equal(node.log_file, "x.log");
+    assert_string_equal(config->tls.ca, "ca");
+    assert_true(config->tls.cert_users);
+    assert_int_equal(config->timing.watch_progress_ms, 5000);
+    assert_int_equal(config->limits.history_keep_ms, 3600000);
+    assert_int_equal(input.notes_count, 5);
+    assert_true(noted("ETCD_NAME does not count") && noted("--wal-dir does not count"));
+    assert_true(noted(":8: colour has no effect"));
+    assert_accepted(translate_file("# nothing\n", "ETCD_CONFIG_FILE="));
+    assert_int_equal(input.notes_count, 0);
+}
+
+TEST(test_etcd_node_bad_file_is_refused_with_its_line)
+{
+    static const char *const cases[][2] = {
+        {"\nelection-timeout: soon", ":2: election-timeout must be a whole number"},
+        {"peer-transport-security: {allowed-cn: [a]}", "allowed-cn is refused"},
+        {"client-transport-security: {ca-file: a}", "ca-file is not a setting of etcd"},
+        {"cert-file: a\nclient-transport-security: {cert-file: b}", "sets the same as"},
+        {"discovery-config: {endpoints: [a]}", "endpoints is refused"},
+        {"name: [{a: b}]", ":1: name must be a single value"},
+        {"- name", ":1: expected \"key: value\" lines"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        assert_says(translate_file(cases[i][0], "--config-file="), cases[i][1]);
+    }
+}
+
+TEST(test_etcd_node_bad_flags_are_refused_with_the_cause)
+{
+    static const char *const cases[][2] = {
+        {"--data-dri x", "did you mean --data-dir?"},
+        {"--name", "--name needs a value"},
+        {"--client-cert-auth true", "'true' is not a flag"},
+        {"grpc-proxy start", "Synod has no grpc-proxy"},
+        {"--snapshot-count --client-cert-auth", "--snapshot-count must be a whole number"},
+        {"--name a ETCD_NAME=", "--name and the variable ETCD_NAME are both set"},
+        {"ETCD_PRE_VOTE=perhaps", "ETCD_PRE_VOTE must be true or false"},
+        {"--watch-progress-notify-interval 5", "must be a duration"},
+        {"--name a/b", "--name: a member's name"},
+        {"--election-timeout 60000", "--election-timeout 60000 is out of range"},
+        {"--heartbeat-interval 201", "at most a fifth of --election-timeout (1000 ms)"},
+        {"--auto-compaction-mode revision --auto-compaction-retention 1h", "number of revisions"},
+        {"--feature-gates Magic=true", "no feature gate 'Magic'"},
+        {"--listen-client-urls http://a:1", "needs --advertise-client-urls"},
+        {"--listen-peer-urls a:1", "needs URLs such as"},
+        {"--listen-peer-urls http://a:1/path", "needs URLs such as"},
+        {"--initial-cluster other=http://a:1", "has no member 'default'"},
+        {"--initial-cluster default=http://a:1,default=http://b:1", "names default twice"},
+        {"--initial-cluster default=http://a:1,b=http://a:1", "share an address"},
+        {"--initial-cluster-state old", "must be new or existing"},
+        {"--initial-cluster-state existing", "names no other member"},
+        {"--config-file /dev/null/x", "/dev/null/x: "},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        assert_says(translate(cases[i][0]), cases[i][1]);
+    }
+}
+
+TEST(test_etcd_node_protection_that_would_be_missing_is_refused)
+{
+    static const char *const cases[][2] = {
+        {"--client-cert-auth", "--client-cert-auth would protect nothing"},
+        {"--cert-file c --key-file k", "would protect nothing"},
+        {TLS "--key-file=", "needs --cert-file and --key-file"},
+        {TLS "--client-cert-auth", "needs --trusted-ca-file"},
+        {TLS "--tls-max-version TLS1.2", "--tls-max-version TLS1.2 is refused"},
+        {"--auth-token jwt,pub-key=a", "--auth-token is refused"},
+        {"ETCD_FORCE_NEW_CLUSTER=1", "ETCD_FORCE_NEW_CLUSTER is refused"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        assert_says(translate(cases[i][0]), cases[i][1]);
+    }
+    assert_accepted(translate(TLS "--trusted-ca-file ca"));
+    assert_false(config->tls.cert_users);
+}
+
+TEST(test_etcd_node_each_flag_meets_the_fate_of_its_row)
+{
+    for (uint32_t row = 0; etcd_flag_at(row) != NULL; row++) {
+        const struct etcd_flag *f = etcd_flag_at(row);
+        const char *other = f->kind == ETCD_DURATION         ? "7s"
+                            : f->kind != ETCD_SWITCH         ? "7"
+                            : strcmp(f->preset, "true") == 0 ? "false"
+                                                             : "true";
+        assert_int_equal(etcd_flag_find(bytes_str(f->name)), row);
+        if (f->fate == ETCD_NO_EFFECT) {
+            assert_accepted(translate(text_in(&arena, "--%s=%s", f->name, other)));
+            assert_true(input.notes_count == 1 && noted(f->name) && noted("has no effect"));
+        } else if (f->fate == ETCD_REFUSED) {
+            assert_says(translate(text_in(&arena, "--%s=%s", f->name, other)), etcd_flag_text(row));
+            assert_accepted(translate(text_in(&arena, "--%s=%s", f->name, f->preset)));
+        }
+    }
+}
+
+TEST(test_etcd_node_dependent_limits_follow_their_flags)
+{
+    assert_accepted(translate("--max-request-bytes 300000000 --election-timeout 20000 "
+                              "--max-concurrent-streams 4294967295 "
+                              "--auto-compaction-retention 1m"));
+    assert_int_equal(config->limits.request_bytes_max, 300000000);
+    assert_int_equal(config->limits.receive_bytes_max, 300000000 + (512 * 1024));
+    assert_int_equal(config->timing.request_timeout_ms, 45000);
+    assert_int_equal(config->limits.streams_max, 1000000);
+    assert_int_equal(config->limits.history_keep_ms, 60000);
+    assert_int_equal(config->timing.compaction_ms, 60000);
+    assert_accepted(translate("--auto-compaction-mode revision --auto-compaction-retention 1000"));
+    assert_int_equal(config->limits.history_keep_revisions, 1000);
+    assert_int_equal(config->limits.history_keep_ms, 0);
+}
+
+#define CLUSTER "--name b --initial-cluster c=http://c:1,b=http://b:1,a=http://[::1]:1 "
+
+TEST(test_etcd_node_members_get_their_ids_in_the_order_of_their_names)
+{
+    assert_accepted(translate(CLUSTER "--initial-cluster-token k8s"));
+    assert_true(node.bootstraps && !node.local && node.join == NULL);
+    assert_string_equal(config->cluster.name, "k8s");
+    assert_string_equal(config_find_member(config, 1)->peer.host, "::1");
+    assert_string_equal(config_find_member(config, 3)->name, "c");
+    assert_accepted(translate(CLUSTER "--initial-cluster-token a/b="));
+    const char *first = arena_strdup(&arena, config->cluster.name);
+    assert_accepted(translate(CLUSTER "--initial-cluster-token a/c="));
+    assert_string_not_equal(config->cluster.name, first);
+}
+
+TEST(test_etcd_node_initial_flags_count_only_without_data)
+{
+    assert_accepted(translate(CLUSTER "--initial-cluster-state existing"));
+    assert_true(!node.bootstraps && config->cluster.members_count == 0);
+    assert_string_equal(node.join, "[::1]:1,c:1");
+    assert_string_equal(node.peer, "b:1");
+    data = ETCD_DATA_ALONE;
+    assert_accepted(
+        translate(CLUSTER "--initial-cluster-state existing --initial-cluster-token t"));
+    assert_true(node.join == NULL && config->cluster.members_count == 1);
+    assert_string_equal(config->cluster.name, "synod");
+    data = ETCD_DATA_MEMBER;
+    assert_accepted(translate("--name z --initial-cluster nonsense"));
+    assert_true(!node.bootstraps && node.join == NULL && config->cluster.members_count == 0);
+}
