@@ -80,6 +80,7 @@ struct api_process {
 struct api_options {
     uint64_t seed; /* of the ids of changes; another at each node and in each life */
     bool tls;      /* clients reach the members by https */
+    bool etcd_snapshots; /* Snapshot sends etcd's format, unless the client asks for Synod's */
     uint32_t txn_ops_max;
     uint32_t request_bytes_max; /* etcd: 1.5 MiB; a larger write is "too large" */
     size_t response_bytes_max;  /* of one encoded answer */

@@ -15,16 +15,16 @@
 #include "base/version.h"
 #include "kv/api/api.h"
 #include "kv/api/snapshot_head.h"
+#include "kv/disk/bolt/bolt_reader.h"
+#include "kv/offline/etcd/etcd_file.h"
 #include "kv/state/rows.h"
 #include "kv/state/state.h"
 
 enum {
     BLOCK = SNAPSHOT_FILE_BLOCK,
     ROW_SIZE_MAX = 1 << 30, /* of a request, too */
-    BBOLT_MAGIC_AT = 16,
 };
 
-#define BBOLT_MAGIC 0xed0cdaed
 #define OTHER_COPY "use another copy, or an older backup"
 
 static int unreadable(const struct snapshot_file *f, struct error *error)
@@ -122,6 +122,9 @@ static uint64_t padding(const struct snapshot_file *f)
 int snapshot_file_rows(const struct snapshot_file *f, snapshot_row_fn *fn, void *ctx,
                        struct error *error)
 {
+    if (f->etcd != NULL) {
+        return etcd_file_rows(f->etcd, "restoring", fn, ctx, error);
+    }
     uint8_t block[BLOCK];
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
     struct pass p = pass_begin(f, BLOCK + f->rows_size);
@@ -148,26 +151,19 @@ static bool number_of(const char *head, const char *label, int base, uint64_t *r
     return at != NULL && end != at + strlen(label);
 }
 
-static int foreign(const struct snapshot_file *f, const char *head, struct error *error)
+static int foreign(const struct snapshot_file *f, struct error *error)
 {
-    bool bbolt = enc_get_u32((const uint8_t *) head + BBOLT_MAGIC_AT) == BBOLT_MAGIC;
-    if (bbolt) {
-        return FAIL_ADVISE(error, ERR_MALFORMED,
-                           CAUSE("%s is a snapshot of etcd, which Synod cannot read", f->name),
-                           ADVICE(
-                               "restore it with etcdutl, and copy its keys as docs/etcd.md shows"));
-    }
     if (f->size == 0) {
         return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is empty", f->name), ADVICE(OTHER_COPY));
     }
-    return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is no snapshot of Synod", f->name),
+    return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is no snapshot of Synod or etcd", f->name),
                        ADVICE("'synod snapshot save' makes one"));
 }
 
 static int parse_head(struct snapshot_file *f, const char *head, struct error *error)
 {
     if (!bytes_has_prefix(bytes_str(head), bytes_str(SNAPSHOT_FILE_MAGIC))) {
-        return foreign(f, head, error);
+        return foreign(f, error);
     }
     if (number_of(head, SNAPSHOT_FILE_MAGIC, 10, &f->format) && f->format > SNAPSHOT_FILE_FORMAT) {
         return FAIL_ADVISE(error, ERR_VERSION,
@@ -215,6 +211,9 @@ static int read_ends(struct snapshot_file *f, struct error *error)
     if (fread(head, 1, BLOCK, f->stream) < BLOCK && ferror(f->stream)) {
         return unreadable(f, error);
     }
+    if (bolt_has_magic(bytes_of(head, BLOCK))) {
+        return etcd_file_open(f, error);
+    }
     int err = parse_head(f, head, error);
     if (err == OK && (fseeko(f->stream, -SNAPSHOT_FILE_SUM_SIZE, SEEK_END) != 0 ||
                       fread(f->sum, sizeof f->sum, 1, f->stream) != 1)) {
@@ -228,13 +227,17 @@ static int read_ends(struct snapshot_file *f, struct error *error)
 struct trial {
     struct state *state;
     int err;
+    struct revision last; /* of the last record that the state was given */
 };
 
 /* Goes on behind an error, so that the checksum says first whether the file is as it was saved. */
 static int try_row(void *ctx, struct bytes key, struct bytes value)
 {
     struct trial *t = ctx;
-    t->err = t->err != OK ? t->err : state_restore_row(t->state, key, value);
+    if (t->err == OK) {
+        ERR_IGNORE(row_record_key_parse(key, &t->last)); /* other rows leave it alone */
+        t->err = state_restore_row(t->state, key, value);
+    }
     return OK;
 }
 
@@ -242,6 +245,14 @@ static int judge(const struct snapshot_file *f, const struct trial *t, struct er
 {
     const struct state *s = t->state;
     int err = t->err != OK ? t->err : state_restore_done(t->state);
+    if (err != OK && f->etcd != NULL) {
+        return FAIL_ADVISE(error, ERR_CORRUPT,
+                           CAUSE("%s is damaged: its history has a gap or a contradiction near "
+                                 "revision %" PRId64,
+                                 f->name, t->last.main),
+                           ADVICE("use another copy; or compact etcd at its newest revision, and "
+                                  "take a new snapshot"));
+    }
     if (err == ERR_VERSION) {
         return FAIL_ADVISE(error, err, CAUSE("%s has rows that this synod does not know", f->name),
                            ADVICE("use the version that saved it, or a newer one"));
@@ -253,24 +264,33 @@ static int judge(const struct snapshot_file *f, const struct trial *t, struct er
     return OK;
 }
 
-int snapshot_file_check(FILE *stream, const char *name, struct snapshot_file *ret_file,
-                        struct error *error)
+int snapshot_file_check(FILE *stream, const char *name, struct progress_sink progress,
+                        struct snapshot_file *ret_file, struct error *error)
 {
-    struct snapshot_file f = {.stream = stream, .name = name};
+    struct snapshot_file f = {.stream = stream, .name = name, .progress = progress};
     int err = read_ends(&f, error);
     if (err != OK) {
         return err;
     }
     const struct state_options options = {.sessions_max = (uint32_t) f.sessions_max};
     struct trial t = {.state = state_new(&options)};
-    err = snapshot_file_rows(&f, try_row, &t, error);
+    err = f.etcd != NULL ? etcd_file_rows(f.etcd, "checking", try_row, &t, error)
+                         : snapshot_file_rows(&f, try_row, &t, error);
     err = err != OK ? err : judge(&f, &t, error);
     if (err == OK) {
         f.keys = state_keys(t.state);
         *ret_file = f;
+    } else {
+        snapshot_file_release(&f);
     }
     state_free(t.state);
     return err;
+}
+
+void snapshot_file_release(struct snapshot_file *f)
+{
+    etcd_file_free(f->etcd);
+    f->etcd = NULL;
 }
 
 bool snapshot_file_seal(const struct snapshot_file *f, uint32_t member, int64_t compact_revision)

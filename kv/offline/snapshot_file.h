@@ -1,7 +1,7 @@
 /*
  * snapshot_file.h - reads the file that Maintenance.Snapshot sends
  * (kv/api/services/api_snapshot.c), and completes one that is made offline. docs/storage-format.md
- * has its format.
+ * has its format. A file of etcd is read through the same functions (etcd/etcd_file.h).
  *
  * Blocking. Thread: the caller's.
  */
@@ -14,6 +14,9 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "kv/offline/progress.h"
+
+struct etcd_file;
 
 enum { SNAPSHOT_FILE_SUM_SIZE = 32 };
 
@@ -23,6 +26,8 @@ struct snapshot_file {
     uint64_t size;
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE]; /* SHA-256 of all before it */
     uint64_t keys;
+    struct progress_sink progress; /* only a file of etcd reports to it */
+    struct etcd_file *etcd;        /* owned; NULL unless the file has etcd's format */
     /* The head. */
     uint64_t format;
     uint64_t cluster;
@@ -37,11 +42,14 @@ struct snapshot_file {
 /*
  * Reads the whole stream from its beginning, and checks it as a node checks its state at a start.
  * So it needs the memory of the index of keys. `error` gets one line.
- * Errors: ERR_MALFORMED (no snapshot of Synod), ERR_VERSION (of a newer one), ERR_CORRUPT (cut or
- * damaged), ERR_IO.
+ * Errors: ERR_MALFORMED (not a snapshot), ERR_VERSION (of a newer one), ERR_CORRUPT (cut or
+ * damaged), ERR_IO, and those of etcd_file_open.
  */
-MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct snapshot_file *ret_file,
-                                 struct error *error);
+MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct progress_sink progress,
+                                 struct snapshot_file *ret_file, struct error *error);
+
+/* Frees what a successful check has made. The stream stays open. */
+void snapshot_file_release(struct snapshot_file *file);
 
 /* Key and value are borrowed for the call. */
 typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);

@@ -77,6 +77,7 @@ static int scan_record(struct scan *s, struct bytes key, struct bytes value)
 int scan_row(struct scan *s, struct bytes key, struct bytes value)
 {
     struct bytes rest;
+    etcd_size_add(&s->etcd, key, value);
     switch (key.size == 0 ? 0 : key.data[0]) {
     case ROW_META:
         return scan_meta(s, value);

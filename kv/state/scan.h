@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "kv/state/etcd/etcd_export.h"
 
 struct state;
 
@@ -22,6 +23,7 @@ struct scan {
     int64_t revision;
     int64_t compact_revision;
     uint64_t state_hash;
+    struct etcd_size etcd; /* what the rows so far would take in a snapshot of etcd's format */
 };
 
 /* If the database has no rows, its revisions are those of this state. The state's thread. */

@@ -1,22 +1,20 @@
-"""docs/etcd.md: its table has every call of etcd, and its commands work."""
+"""docs/etcd.md: its table has every call of etcd, and its commands work, as do those of moving-from-etcd.md."""
 
-import json
 import os
 import re
 import shutil
 import subprocess
-import threading
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from libraries import BUILT, HERE, etcd_program, start_etcd
+from libraries import BUILT, HERE, etcd_program
 from console import NETWORK, blocks, console
-from synod_cluster import PATIENCE, ROOT, Cluster, Skip, wait_for
+from synod_cluster import ROOT, Skip
 
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
 os.environ["PATH"] = f"{BUILT}:{os.environ['PATH']}"
-KUBERNETES, TO_SYNOD, TO_ETCD, COPY, CUT_OVER = blocks("docs/etcd.md")
+KUBERNETES, = blocks("docs/etcd.md")
+SAVE, RESTORE, VERIFY, BACK = blocks("docs/moving-from-etcd.md")
 
 
 def test_the_table_has_every_call():
@@ -41,51 +39,29 @@ def test_kubernetes_outlives_a_node():
         run(KUBERNETES)
 
 
-def etcdctl(machine, *words):
-    return subprocess.run(["etcdctl", "--endpoints", f"{NETWORK}{machine}:2379",
-                           f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s", *words],
-                          capture_output=True, text=True)
-
-
-def move(run, start, old, new):
-    """A client writes until the cut-over. Gives the keys that it leaves."""
-    stop, written = threading.Event(), []
-
-    def write():
-        while not stop.is_set():
-            key = f"from{old}/{len(written)}"
-            assert etcdctl(old, "put", key, key).returncode == 0
-            written.append(key)
-
-    def more_writes():
-        count = len(written) + 5
-        wait_for(lambda: len(written) > count or writer.done(), "more writes")
-
-    lease = etcdctl(old, "lease", "grant", "600").stdout.split()[1]
-    etcdctl(old, "put", "leased", "v", "--lease", lease)
-    with ThreadPoolExecutor() as pool:
-        writer = pool.submit(write)
-        try:
-            run(start)
-            more_writes()
-            run(COPY)
-            wait_for(lambda: etcdctl(new, "get", "leased").stdout, "the first pass")
-            more_writes()
-        finally:
-            stop.set()
-        writer.result()
-    run(CUT_OVER)
-    last = json.loads(etcdctl(old, "get", "k", "-w", "json").stdout)["header"]["revision"]
-    copies = json.loads(etcdctl(new, "get", "", "--prefix", "-w", "json").stdout)["kvs"]
-    assert min(kv["create_revision"] for kv in copies) > last
-    assert "compacted" in etcdctl(new, "watch", "k", f"--rev={last + 1}").stderr
-    return written
-
-
-def test_keys_move_to_synod_and_back():
-    with Cluster(nodes=1) as etcd, console() as run:
-        etcd[1].host, etcd[1].client_port = f"{NETWORK}9", 2379
-        start_etcd(etcd)
-        written = move(run, TO_SYNOD, 9, 1) + move(run, TO_ETCD, 1, 7)
-        found = etcdctl(7, "get", "", "--prefix", "--keys-only").stdout.split()
-        assert found == sorted([*written, "moved-to"]), found
+def test_keys_leases_and_users_move_to_synod_and_back():
+    old = f"{NETWORK}9"
+    with console() as run:
+        run(f"""\
+db9$ synod cert --config ../synod.yaml --dir ../certs
+db9$ synod cert --node etcd --hosts {old},{NETWORK}7 --dir ../certs
+db9$ etcd --listen-peer-urls http://{old}:2380 --listen-client-urls https://{old}:2379 \
+--advertise-client-urls https://{old}:2379 --cert-file ../certs/node-etcd.crt --key-file ../certs/node-etcd.key \
+--trusted-ca-file ../certs/ca.crt --client-cert-auth &
+db9$ export ETCDCTL_CACERT=../certs/ca.crt ETCDCTL_CERT=../certs/user-root.crt ETCDCTL_KEY=../certs/user-root.key
+db9$ e() {{ etcdctl --endpoints https://{old}:2379 "$@"; }}
+db9$ until e put plain 1; do sleep 1; done
+db9$ e put leased 2 --lease $(e lease grant 600 | cut -d' ' -f2)
+db9$ e user add root:secret && e user grant-role root root && e auth enable
+""")
+        for block in SAVE, RESTORE, VERIFY:
+            run(block)
+        run("you$ synod put later 3 --endpoints $NEW\n")
+        run(BACK)
+        run(VERIFY)
+        run("""\
+you$ etcdctl --endpoints $NEW --user root:secret get '' --prefix
+later 3 leased 2 plain 1
+you$ etcdctl --endpoints $NEW lease list
+found 1 leases ...
+""")

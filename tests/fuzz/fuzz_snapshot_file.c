@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     file.data[(how.data[0] + 256U * how.data[1]) % file.size] ^= how.data[2];
     ASSERT(buf_append(&file, SHA256(file.data, file.size, sum), sizeof sum) == OK);
     FILE *stream = fmemopen(file.data, file.size - how.data[3], "r");
-    int err = snapshot_file_check(stream, "file", &checked, &error);
+    int err = snapshot_file_check(stream, "file", (struct progress_sink){0}, &checked, &error);
     ASSERT(err == OK || size > how.size || how.data[2] != 0 || how.data[3] != 0);
     ASSERT(err != OK || how.data[3] == 0);
     ASSERT(err == OK || (error.code != OK && strchr(error_line(&error).text, '\n') == NULL));

@@ -237,7 +237,7 @@ def test_bad_files_get_one_line_and_make_no_directory():
     def sealed(data):
         return data[:-32] + hashlib.sha256(data[:-32]).digest()
     cases = [(b"", "is empty"), (b"key,value\n", "no snapshot of Synod"),
-             (bytes(16) + bytes.fromhex("edda0ced") + bytes(4096), "a snapshot of etcd"),
+             (bytes(16) + bytes.fromhex("edda0ced") + bytes(4096), "page 0 has a wrong checksum"),
              (good.replace(b"format 1", b"format 9"), "has format 9, and this synod reads snapshots up to format 1"),
              (good[:100], "damaged"), (good[:-1], "is cut"), (good[:512], "is cut"), (good + b"\n", "damaged"),
              (sealed(flipped(good.index(b"new", 512))), "no sound state"),

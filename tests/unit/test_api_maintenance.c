@@ -299,6 +299,21 @@ TEST(test_api_snapshot_of_an_empty_state_is_its_head)
     expect_restored(&status);
 }
 
+TEST(test_api_snapshot_has_etcds_format_by_option_unless_the_client_objects)
+{
+    front_end();
+    front_make(1);
+    front.options.etcd_snapshots = true;
+    front_start();
+    data.state = node.state;
+    download(snapshot_ask());
+    assert_memory_equal(file.data + 16, "\xed\xda\x0c\xed", 4);
+    buf_clear(&file);
+    download(front_unary(SNAPSHOT, API_NEW(SnapshotRequest, snapshot_request,
+                                           .synod_format = PB_TEXT("synod"))));
+    assert_memory_equal(file.data, "Synod snapshot", 14);
+}
+
 TEST(test_api_snapshot_waits_for_a_read_point)
 {
     front.reads_stalled = true;

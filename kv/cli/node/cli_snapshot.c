@@ -15,6 +15,8 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/disk/bolt/bolt_reader.h"
+#include "kv/offline/etcd/etcd_file.h"
 #include "kv/offline/revision_leap.h"
 #include "kv/offline/snapshot_file.h"
 #include "kv/server/server.h"
@@ -25,6 +27,65 @@
 enum { SAVE_TRIES = 3 }; /* the node may stop, or take a peer's state */
 
 #define GROUP "Backups"
+
+static void show_progress(void *ctx, const struct progress *p)
+{
+    struct cli *cli = ctx;
+    cli_note("synod %s: %s: %s of %s", cli->command->name, p->activity,
+             cli_size(cli, (int64_t) p->done), cli_size(cli, (int64_t) p->total));
+}
+
+static int check_file(struct cli *cli, FILE *stream, const char *name, struct snapshot_file *ret_file)
+{
+    return snapshot_file_check(stream, name, (struct progress_sink){show_progress, cli}, ret_file,
+                               &cli->failure);
+}
+
+static void close_file(struct snapshot_file *f)
+{
+    snapshot_file_release(f);
+    (void) fclose(f->stream); /* nothing was written */
+}
+
+/* Reports where Synod's copy of a file of etcd differs from it. */
+static void warn_of_changes(const struct cli *cli, const struct etcd_summary *s)
+{
+    const char *command = cli->command->name;
+    for (uint64_t i = 0; i < u64_min(s->detached, ETCD_FILE_EXAMPLES); i++) {
+        cli_note("synod %s: warning: the lease %016" PRIx64 " of the key '%s' is not in the file",
+                 command, (uint64_t) s->examples[i].lease, s->examples[i].key);
+    }
+    if (s->detached > 0) {
+        cli_note("synod %s: warning: keys that are detached from a missing lease, and will not "
+                 "expire: %" PRIu64,
+                 command, s->detached);
+    }
+    if (s->dropped > 0) {
+        cli_note("synod %s: warning: permissions that allow nothing, and are left out: %" PRIu64,
+                 command, s->dropped);
+    }
+}
+
+static void print_etcd_fields(struct cli *cli, const struct etcd_summary *s, struct json *j)
+{
+    const struct {
+        const char *name;
+        uint64_t count;
+    } fields[] = {
+        {"leases", s->leases}, {"users", s->users}, {"roles", s->roles}, {"detached", s->detached}};
+    if (j != NULL) {
+        json_text(j, "layout", bytes_str("etcd"));
+    } else {
+        cli_print(cli, "layout    etcd\n");
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
+        if (j != NULL) {
+            json_u64(j, fields[i].name, fields[i].count);
+        } else {
+            cli_print(cli, "%-10s%" PRIu64 "\n", fields[i].name, fields[i].count);
+        }
+    }
+}
 
 static void print_file(struct cli *cli, const struct snapshot_file *f)
 {
@@ -40,6 +101,9 @@ static void print_file(struct cli *cli, const struct snapshot_file *f)
                   "revision  %" PRIu64 "\nkeys      %" PRIu64 "\nsize      %s\nhash      %s\n"
                   "cluster   %s\nformat    %" PRIu64 "\n",
                   f->revision, f->keys, cli_size(cli, (int64_t) f->size), sum, cluster, format);
+        if (f->etcd != NULL) {
+            print_etcd_fields(cli, etcd_file_summary(f->etcd), NULL);
+        }
         return;
     }
     struct json j = {.out = &cli->out};
@@ -50,11 +114,18 @@ static void print_file(struct cli *cli, const struct snapshot_file *f)
     json_text(&j, "hash", bytes_str(sum));
     json_text(&j, "cluster", bytes_str(cluster));
     json_u64(&j, "format", format);
+    if (f->etcd != NULL) {
+        print_etcd_fields(cli, etcd_file_summary(f->etcd), &j);
+    }
     json_end_object(&j);
     cli_print(cli, "\n");
 }
 
 /* ---- save ---- */
+
+enum { SAVE_SYNOD, SAVE_ETCD };
+
+static const char *const save_formats[] = {[SAVE_SYNOD] = "synod", [SAVE_ETCD] = "etcd", NULL};
 
 struct save {
     struct cli *cli;
@@ -64,6 +135,8 @@ struct save {
     bool named;       /* the file has it */
     FILE *stream;
 
+    struct cli_value format; /* the flag; without it, a real etcd may send its own */
+    struct progress progress;
     uint64_t call;
     uint64_t heard_ms; /* 0: no answer yet */
     bool ended;
@@ -123,6 +196,10 @@ static void on_message(void *ctx, const struct client_result *result)
         client_cancel(client_blocking_client(s->cli->client), s->call);
         on_done(s, result);
     }
+    if (part != NULL && s->format.number == SAVE_ETCD) {
+        s->progress.total = s->progress.done + part->blob.len + part->remaining_bytes;
+        progress_add(&s->progress, part->blob.len);
+    }
     s->heard_ms = cli_now_ms();
 }
 
@@ -142,8 +219,10 @@ static bool download(struct save *s)
     if (s->result.outcome != CLIENT_OK && strstr(s->result.text, "learner") == NULL) {
         return false;
     }
+    Api__SnapshotRequest request = API__SNAPSHOT_REQUEST__INIT;
+    request.synod_format = PB_TEXT(save_formats[s->format.number]);
     call = (struct client_request){.path = CLIENT_SNAPSHOT,
-                                   .message = blob_new(0),
+                                   .message = pb_blob(&request.base),
                                    .timeout_ms = cli->patience_ms,
                                    .endpoint = s->result.endpoint,
                                    .once = true,
@@ -151,6 +230,7 @@ static bool download(struct save *s)
                                    .on_message = on_message,
                                    .on_done = on_done,
                                    .ctx = s};
+    s->progress = (struct progress){.sink = {show_progress, cli}, .activity = "receiving"};
     s->heard_ms = 0;
     s->ended = false;
     s->call = client_call(client, &call);
@@ -169,16 +249,32 @@ static bool download(struct save *s)
     return true;
 }
 
-static int fetch(struct cli *cli, FILE *stream, void *path)
+/* Synod 1.0.0 and etcd ignore the format that the request asks for. */
+static int check_format(const struct save *s)
 {
-    struct save *s = &(struct save){.cli = cli, .path = path, .stream = stream};
+    uint8_t head[SNAPSHOT_FILE_BLOCK];
+    const ssize_t size = pread(fileno(s->stream), head, sizeof head, 0);
+    const bool etcd = bolt_has_magic(bytes_of(head, size < 0 ? 0 : (size_t) size));
+    if (!s->format.set || etcd == (s->format.number == SAVE_ETCD)) {
+        return CLI_OK;
+    }
+    return cli_fail(s->cli, CLI_REFUSED, "nothing was saved: %s",
+                    etcd ? "this server is etcd, and sends only its own format; leave out --format"
+                         : "this node is too old to send etcd's format; upgrade it first");
+}
+
+static int fetch(struct cli *cli, FILE *stream, void *ctx)
+{
+    const struct cli_args *args = ctx;
+    struct save *s = &(struct save){
+        .cli = cli, .path = args->words[0], .stream = stream, .format = args->values[0]};
     for (uint32_t tries = 1;; tries++) {
         bool found = download(s);
         if (s->number != 0 || fflush(s->stream) != 0) {
             return cannot_write(s, s->number != 0 ? s->number : errno);
         }
         if (s->result.outcome == CLIENT_OK) {
-            return CLI_OK;
+            return check_format(s);
         }
         if (!found || s->result.status != GRPC_UNAVAILABLE || tries == SAVE_TRIES) {
             ERR_IGNORE(buf_printf(&s->cli->error, "nothing was saved: "));
@@ -191,17 +287,16 @@ static int fetch(struct cli *cli, FILE *stream, void *path)
     }
 }
 
-static int publish(struct save *s)
+static int publish(struct save *s, struct snapshot_file *file)
 {
     struct cli *cli = s->cli;
-    struct snapshot_file file;
     char self[32];
     int fd = fileno(s->stream);
     if (fsync(fd) != 0) {
         return cannot_write(s, errno);
     }
     (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so the check reads from the disk */
-    if (snapshot_file_check(s->stream, "the new snapshot", &file, &cli->failure) != OK) {
+    if (check_file(cli, s->stream, "the new snapshot", file) != OK) {
         return cli_fail(cli, CLI_LOCAL, "nothing was saved: %s", error_line(&cli->failure).text);
     }
     (void) snprintf(self, sizeof self, "/proc/self/fd/%d", fd); /* it fits */
@@ -213,7 +308,7 @@ static int publish(struct save *s)
     if (node_dir_sync(s->dir, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    print_file(cli, &file);
+    print_file(cli, file);
     return CLI_OK;
 }
 
@@ -221,9 +316,11 @@ int cli_snapshot_write(struct cli *cli, const char *path,
                        int (*fill)(struct cli *cli, FILE *stream, void *ctx), void *ctx)
 {
     struct save s = {.cli = cli, .path = path};
+    struct snapshot_file file = {0};
     int code = open_part(&s);
     code = code != CLI_OK ? code : fill(cli, s.stream, ctx);
-    code = code != CLI_OK ? code : publish(&s);
+    code = code != CLI_OK ? code : publish(&s, &file);
+    snapshot_file_release(&file);
     if (s.named) {
         (void) unlink(s.part); /* the first failure is reported */
     }
@@ -236,8 +333,14 @@ int cli_snapshot_write(struct cli *cli, const char *path,
 static int run_save(struct cli *cli, const struct cli_args *args)
 {
     int code = cli_connect(cli);
-    return code != CLI_OK ? code : cli_snapshot_write(cli, args->words[0], fetch, args->words[0]);
+    return code != CLI_OK ? code
+                          : cli_snapshot_write(cli, args->words[0], fetch, (void *) (uintptr_t) args);
 }
+
+static const struct cli_flag save_flags[] = {
+    {"format", 0, FLAG_CHOICE, "FORMAT", "synod (default), or etcd for 'etcdutl snapshot restore'",
+     save_formats},
+};
 
 const struct cli_command cli_snapshot_save = {
     .group = GROUP,
@@ -249,7 +352,9 @@ const struct cli_command cli_snapshot_save = {
         "needs\na quorum. With users, it needs root. FILE is replaced only when the new snapshot "
         "is complete,\nchecked and on the disk. Only its owner may read it: it has all values and "
         "the hashes of passwords.\n",
-    .examples = "  synod snapshot save backup.snap\n",
+    .examples = "  synod snapshot save backup.snap\n"
+                "  synod snapshot save --format etcd backup.db\n",
+    CLI_FLAGS(save_flags),
     .client = true,
     .run = run_save,
 };
@@ -262,9 +367,12 @@ static int open_file(struct cli *cli, const char *path, struct snapshot_file *re
     if (stream == NULL) {
         return cli_fail(cli, CLI_LOCAL, "cannot open %s: %s", path, strerror(errno));
     }
-    if (snapshot_file_check(stream, path, ret_file, &cli->failure) != OK) {
+    if (check_file(cli, stream, path, ret_file) != OK) {
         (void) fclose(stream); /* nothing was written */
         return cli_fail_error(cli, CLI_LOCAL);
+    }
+    if (ret_file->etcd != NULL) {
+        warn_of_changes(cli, etcd_file_summary(ret_file->etcd));
     }
     return CLI_OK;
 }
@@ -276,7 +384,7 @@ static int run_status(struct cli *cli, const struct cli_args *args)
     if (code == CLI_OK) {
         cli->json = args->values[0].number == 1;
         print_file(cli, &file);
-        (void) fclose(file.stream); /* nothing was written */
+        close_file(&file);
     }
     return code;
 }
@@ -287,7 +395,8 @@ const struct cli_command cli_snapshot_status = {
     .arguments = "FILE",
     .summary = "check a backup, and show what it holds",
     .description = "Reads the whole file, and needs no cluster. It exits with 0 only if the file "
-                   "can be restored.\n",
+                   "can be restored.\nFILE may also be a snapshot of etcd, or the member/snap/db "
+                   "of a stopped etcd.\n",
     .examples = "  synod snapshot status backup.snap\n"
                 "  synod snapshot status backup.snap -w json\n",
     .flags = &cli_common_flags[COMMON_WRITE_OUT],
@@ -343,7 +452,7 @@ int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value 
                         path, ret_file->revision, first);
     }
     if (code != CLI_OK) {
-        (void) fclose(ret_file->stream); /* nothing was written */
+        close_file(ret_file);
         return code;
     }
     *ret_first_revision = first;
@@ -362,7 +471,7 @@ static const struct cli_flag restore_flags[] = {
     [RESTORE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
                                 "go on at this revision (default: chosen by the clock)", NULL},
     [RESTORE_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
-                         "go on at the file's revision; not for clients of the old cluster", NULL},
+                         "go on at the file's revision; only if no client saw a later one", NULL},
 };
 
 static int run_restore(struct cli *cli, const struct cli_args *args)
@@ -387,7 +496,7 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
     if (code == CLI_OK) {
         code =
             cli_serve_restore(cli, c, v[RESTORE_NODE].text, v[RESTORE_DATA_DIR].text, &file, first);
-        (void) fclose(file.stream); /* nothing was written */
+        close_file(&file);
     }
     if (code == CLI_OK) {
         cli_print(cli, "keys: %" PRIu64 " of revision %" PRIu64 "; first revision: %" PRIu64 "%s\n",
@@ -413,6 +522,9 @@ const struct cli_command cli_snapshot_restore = {
         "that the old\none has given out, and its history is compacted, so watchers read anew.\n"
         "Give --first-revision if Synod 1.0.0 restored or repaired the old cluster after the\n"
         "backup was made.\n\n"
+        "FILE may also be a snapshot of etcd, or the member/snap/db of a stopped etcd. If etcd's "
+        "clients\nwere stopped before the snapshot, --keep-history lets them go on at the same "
+        "revisions.\n\n"
         "To mend one member of a cluster that still has a quorum, use 'synod member replace' "
         "instead.\n",
     .examples =

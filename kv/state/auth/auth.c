@@ -153,9 +153,7 @@ static int plan_role(const struct auth *t, const struct order *o)
     if (o->tag == TAG_ROLE_ADD) {
         return bytes_empty(f->name) ? ERR_ROLE_EMPTY : known ? ERR_ROLE_EXISTS : OK;
     }
-    bool bounded = !bytes_empty(f->end) && !bytes_equal(f->end, bytes_of("", 1));
-    bool no_range = bytes_empty(f->key) || (bounded && bytes_compare(f->key, f->end) >= 0);
-    if ((o->tag == TAG_ROLE_GRANT && no_range) ||
+    if ((o->tag == TAG_ROLE_GRANT && !permit_has_range(f)) ||
         (o->tag == TAG_ROLE_DELETE && t->enabled && bytes_equal(f->name, AUTH_ROOT))) {
         return ERR_AUTH_MANAGEMENT;
     }

@@ -59,6 +59,8 @@ uint32_t facts_before(const struct auth *t, const struct fact *like);
 const struct fact *fact_at(const struct auth *t, uint32_t at, const struct fact *like);
 const struct fact *fact_find(const struct auth *t, const struct fact *like); /* NULL: none */
 bool auth_has_role(const struct auth *t, struct bytes user, struct bytes role);
+/* Whether the key and the end of a permit form a range that holds at least one key. */
+bool permit_has_range(const struct fact *permit);
 /* The first key behind the range of a permit; empty: there is none. */
 struct bytes permit_limit(const struct fact *permit);
 /* The permit that ends later. Either may be NULL. */

@@ -47,6 +47,12 @@ bool auth_has_role(const struct auth *t, struct bytes user, struct bytes role)
     return fact_find(t, &(struct fact){.kind = FACT_GRANT, .name = user, .key = role}) != NULL;
 }
 
+bool permit_has_range(const struct fact *permit)
+{
+    bool bounded = !bytes_empty(permit->end) && !bytes_equal(permit->end, bytes_of("", 1));
+    return !bytes_empty(permit->key) && (!bounded || bytes_compare(permit->key, permit->end) < 0);
+}
+
 struct bytes permit_limit(const struct fact *permit)
 {
     if (bytes_empty(permit->end)) {

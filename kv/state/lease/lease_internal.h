@@ -86,6 +86,9 @@ void lease_detach(struct leases *t, int64_t id, struct bytes key);
 
 /* ---- lease_rows.c ---- */
 
+/* Adds the row of this kind and name, which lists these numbers; without numbers, its deletion. */
+void lease_rows_add(struct rows *rows, enum row_kind kind, uint64_t name, const int64_t *numbers,
+                    size_t count);
 void lease_row_put(struct leases *t, const struct lease *lease);
 void lease_row_delete(struct leases *t, int64_t id); /* after the lease is gone */
 /* Records that those of these leases that exist have got the newest renewal number. */

@@ -28,23 +28,28 @@ struct journal_row {
     int64_t ids[];
 };
 
-/* Queues a row for the next flush; without numbers, its deletion. */
-static void row_write(struct leases *t, enum row_kind kind, uint64_t name, const int64_t *numbers,
-                      size_t count)
+void lease_rows_add(struct rows *rows, enum row_kind kind, uint64_t name, const int64_t *numbers,
+                    size_t count)
 {
     struct blob *row = count == 0 ? NULL : blob_new(ROW_CHECK_SIZE + 8 * count);
-    uint8_t *key = rows_add_take(&t->unwritten, KEY_SIZE, row);
+    uint8_t *key = rows_add_take(rows, KEY_SIZE, row);
     key[0] = ROW_LEASE;
     key[1] = (uint8_t) kind;
     enc_put_be64(key + 2, name);
-    t->unwritten_bytes += KEY_SIZE;
     if (row != NULL) {
         for (size_t i = 0; i < count; i++) {
             enc_put_u64(row->data + ROW_CHECK_SIZE + 8 * i, (uint64_t) numbers[i]);
         }
         row_seal(bytes_of(key, KEY_SIZE), row->data, row->size);
-        t->unwritten_bytes += row->size;
     }
+}
+
+/* Queues a row for the next flush; without numbers, its deletion. */
+static void row_write(struct leases *t, enum row_kind kind, uint64_t name, const int64_t *numbers,
+                      size_t count)
+{
+    lease_rows_add(&t->unwritten, kind, name, numbers, count);
+    t->unwritten_bytes += KEY_SIZE + t->unwritten.list[t->unwritten.count - 1].bytes.size;
 }
 
 /* The caller fills in the number and the ids. */

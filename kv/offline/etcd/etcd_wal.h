@@ -1,0 +1,23 @@
+/*
+ * etcd_wal.h - decides whether the database of a stopped etcd member has all that its write-ahead
+ * log (WAL) has.
+ *
+ * etcd acknowledges a write when it is in the WAL, and commits the database later. So the database
+ * of a member that was killed can lack acknowledged writes. Blocking. Thread: the caller's.
+ */
+#ifndef SYNOD_KV_OFFLINE_ETCD_ETCD_WAL_H
+#define SYNOD_KV_OFFLINE_ETCD_ETCD_WAL_H
+
+#include <stdint.h>
+
+#include "base/error.h"
+
+/*
+ * Reads the WAL in `dir`. It returns OK only if the WAL is sound, reaches the entry `applied`, and
+ * has no later entry that could change keys, leases or users. `error` gets a cause without advice.
+ * Errors: ERR_NOT_FOUND (there is no WAL), ERR_MISMATCH (it has more, or less), ERR_CORRUPT,
+ * ERR_IO.
+ */
+MUST_USE int etcd_wal_check(const char *dir, uint64_t applied, struct error *error);
+
+#endif

@@ -1,0 +1,164 @@
+"""Data moves between Synod and real etcd 3.4 and 3.7 by snapshot, and nothing changes on the way."""
+
+import base64
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from libraries import etcd_program, need, output_folder, prepare
+
+from commands import said
+from synod_cluster import LOCAL, OK, PATIENCE, Cluster, Skip, synod, wait_for
+
+ETCDCTL, ETCDUTL = etcd_program("etcdctl"), etcd_program("etcdutl")
+ROOT_USER = "--user=root:secret"
+
+
+@pytest.fixture(scope="module", params=["3.4", "3.7"])
+def release(request):
+    """Gives the server, and the program that restores its snapshots."""
+    if request.param == "3.7":
+        return etcd_program("etcd"), ETCDUTL
+    need("apt", "apt-get", "dpkg")
+    folder = Path(output_folder("etcd-3.4"))
+    if not (folder / "usr/bin/etcdctl").exists():  # Unpacked only, so that no service starts.
+        prepare(folder, "apt-get", "download", "etcd-server", "etcd-client")
+        for package in sorted(folder.glob("*.deb"), reverse=True):
+            prepare(folder, "dpkg", "-x", package, ".")
+    if "Version: 3.4" not in subprocess.check_output([folder / "usr/bin/etcd", "--version"], text=True):
+        raise Skip("only Debian 12 has etcd 3.4")
+    return folder / "usr/bin/etcd", folder / "usr/bin/etcdctl"
+
+
+def ctl(node, *words, stdin="", code=0):
+    command = [ETCDCTL, "--endpoints", node.endpoint, f"--command-timeout={PATIENCE}s", *map(str, words)]
+    result = subprocess.run(command, input=stdin, capture_output=True, text=True)
+    assert result.returncode == code, result
+    return result.stdout + (result.stderr if code else "")
+
+
+def identity(node):
+    peer = f"http://{node.host}:{node.peer_port}"
+    return ["--name=e", f"--data-dir={node.data_dir}", f"--initial-cluster=e={peer}",
+            f"--initial-advertise-peer-urls={peer}"]
+
+
+@contextlib.contextmanager
+def etcd(release, snapshot=None):
+    with Cluster(nodes=1) as c:
+        node = c[1]
+        if snapshot:
+            for words in ["status"], ["restore", *identity(node)]:
+                subprocess.run([release[1], "snapshot", *words, snapshot], check=True, capture_output=True)
+        node.spawn([release[0], *identity(node), "--bcrypt-cost=4", "--heartbeat-interval=20",
+                    "--election-timeout=200", f"--listen-peer-urls=http://{node.host}:{node.peer_port}",
+                    f"--listen-client-urls=http://{node.endpoint}",
+                    f"--advertise-client-urls=http://{node.endpoint}"])
+        wait_for(lambda: node.http("/health")[0] == 200, "etcd")
+        yield node
+
+
+@contextlib.contextmanager
+def restored(file, *flags, nodes=1):
+    with Cluster(nodes=nodes) as c:
+        for n in c.nodes.values():
+            result = synod("snapshot", "restore", file, "--config", c.config_path, "--node", n.id,
+                           "--data-dir", n.data_dir, *flags)
+            assert result.returncode == OK, result
+        c.start(ready=False)
+        wait_for(lambda: all(n.ready() for n in c.nodes.values()), "the restored cluster")
+        yield c
+
+
+def save_for_etcd(c, file, *flags):
+    result = synod("snapshot", "save", "--format=etcd", file, "--endpoints", c[1].endpoint, *flags)
+    assert result.returncode == OK, result
+
+
+def fill(node):
+    """Writes history, values larger than a page, a lease and users. Gives the lease."""
+    lease = ctl(node, "lease", "grant", 600).split()[1]
+    for line in ("put a 1", "put gone 1", "put a 2", "del gone", f"put leased 1 --lease={lease}", "put a 3"):
+        ctl(node, *line.split())
+    for batch in range(2):
+        puts = "".join(f"put k{batch}/{i} {'v' * 20000}\n" for i in range(59))
+        ctl(node, "txn", stdin=f"\n{puts}\n\n")
+    ctl(node, "put", "large", stdin="x" * 1000000)
+    for line in ("del k0/ --prefix", "compact 4", "user add root:secret", "user add alice:wonder",
+                 "user add robot --no-password", "role add root", "role add reader",
+                 "role grant-permission reader read a", "user grant-role alice reader",
+                 "user grant-role root root", "auth enable"):
+        ctl(node, *line.split())
+    return lease
+
+
+def contents(node, lease):
+    def ask(*words):
+        answer = json.loads(ctl(node, ROOT_USER, "-w", "json", *words))
+        return answer.pop("header", {}).get("revision"), answer
+
+    assert ctl(node, "--user=alice:wonder", "get", "a") == "a\n3\n"
+    assert "permission denied" in ctl(node, "--user=alice:wonder", "put", "a", 4, code=1)
+    assert "compacted" in ctl(node, ROOT_USER, "get", "a", "--rev=3", code=1)
+    held = ask("lease", "timetolive", lease, "--keys")[1]
+    assert (held["granted-ttl"], held["keys"]) == (600, [base64.b64encode(b"leased").decode()])
+    return [*(ask("get", "", "--prefix", f"--rev={revision}") for revision in (4, 5, 9, 0)),
+            ask("user", "list"), ask("user", "get", "alice"), ask("role", "get", "reader")]
+
+
+def test_everything_moves_there_and_back(release, tmp_path):
+    there, back = tmp_path / "there.db", tmp_path / "back.db"
+    with etcd(release) as node:
+        lease = fill(node)
+        expected = contents(node, lease)
+        ctl(node, ROOT_USER, "snapshot", "save", there)
+    status = json.loads(synod("snapshot", "status", there, "-w", "json").stdout)
+    assert [status[name] for name in ("revision", "keys", "leases", "users", "roles")] == [11, 62, 1, 3, 2]
+    with restored(there, "--keep-history", nodes=3) as c:
+        assert contents(c[2], lease) == expected
+        save_for_etcd(c, back, ROOT_USER)
+    with etcd(release, back) as node:
+        assert contents(node, lease) == expected
+        for line in "del k1/ --prefix", "del large", "compact 13 --physical", "defrag", "put a 4":
+            ctl(node, ROOT_USER, *line.split())
+
+
+def test_revisions_that_leapt_stay(release, tmp_path):
+    first, second, third = (tmp_path / name for name in "abc")
+    with etcd(release) as node:
+        ctl(node, "put", "a", 1)
+        ctl(node, "snapshot", "save", first)
+    with restored(first, "--first-revision=5000") as c:
+        save_for_etcd(c, second)
+    with etcd(release, second) as node:
+        ctl(node, "snapshot", "save", third)
+        assert json.loads(ctl(node, "put", "b", 1, "-w", "json"))["header"]["revision"] == 5001
+    with restored(third, "--keep-history") as c:
+        assert json.loads(ctl(c[1], "put", "b", 1, "-w", "json"))["header"]["revision"] == 5001
+        assert c.get("a") == "1"
+
+
+def test_the_database_of_a_member_needs_its_wal(release, tmp_path):
+    with etcd(release) as node:
+        db = Path(node.data_dir, "member/snap/db")
+        ctl(node, "put", "a", 1)
+        ctl(node, "snapshot", "save", tmp_path / "early")
+        ctl(node, "put", "a", 2)
+        said(synod("snapshot", "status", db), LOCAL, "in use by a running etcd")
+        node.stop()
+        with restored(db) as c:
+            assert c.get("a") == "2"
+        os.makedirs(tmp_path / "member/snap")
+        alone = shutil.copy(db, tmp_path / "member/snap")
+        said(synod("snapshot", "status", alone), LOCAL, "there is no WAL", "--skip-hash-check")
+        subprocess.run([release[1], "snapshot", "restore", alone, "--skip-hash-check",
+                        "--data-dir", tmp_path / "again"], check=True, capture_output=True)
+        assert synod("snapshot", "status", tmp_path / "again/member/snap/db").returncode == OK
+        db.write_bytes((tmp_path / "early").read_bytes()[:-32])  # as a kill leaves it
+        said(synod("snapshot", "restore", db, "--data-dir", tmp_path / "new"), LOCAL,
+             "its WAL has a change", "etcdctl snapshot save")
+        assert not (tmp_path / "new").exists()

@@ -1,0 +1,74 @@
+"""Snapshots in etcd's format, without etcd. tests/clients/test_etcd_snapshots.py has the real one."""
+
+import hashlib
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from commands import said
+from synod_cluster import LOCAL, OK, Cluster, synod
+
+
+def save(c):
+    file = Path(c.dir, "file.db")
+    result = synod("snapshot", "save", "--format=etcd", file, "--endpoints", c[1].endpoint)
+    assert result.returncode == OK, result
+    return file, result
+
+
+def sealed(pages):
+    return pages + hashlib.sha256(pages).digest()
+
+
+def test_a_key_whose_lease_is_missing_is_detached_and_reported():
+    with Cluster(nodes=1) as c, Cluster(nodes=1) as new:
+        c.start()
+        lease = synod("lease", "grant", "600", "--endpoints", c[1].endpoint).stdout.split()[1].decode()
+        for key, flags in ("orphan", ["--lease", lease]), ("freed", ["--lease", lease]), ("freed", []):
+            c.put(key, "v", flags=flags)
+        file, _ = save(c)
+        pages = bytearray(file.read_bytes()[:-32])
+        pages[3 * 4096 + 10] = 0  # the number of rows in the leaf of leases
+        file.write_bytes(sealed(pages))
+        result = synod("snapshot", "restore", file, "--keep-history", "--config", new.config_path,
+                       "--data-dir", new[1].data_dir)
+        assert result.returncode == OK and b"'orphan'" in result.stderr and b"freed" not in result.stderr
+        new.start()
+        assert "lease" not in json.loads(new.cli("get", "orphan", "-w", "json").stdout)["kvs"][0]
+        assert "lease" in json.loads(new.cli("get", "freed", "--rev=3", "-w", "json").stdout)["kvs"][0]
+
+
+def test_a_damaged_file_gets_one_line_and_leaves_nothing():
+    with Cluster(nodes=1) as c:
+        c.start()
+        c.put("a", "1")
+        file, _ = save(c)
+        good = file.read_bytes()
+
+        def changed(at):
+            return good[:at] + b"\xff" + good[at + 1:-32]
+
+        for data, words in ((good[:9000], "is cut"), (good[:-32], "no SHA-256"), (good[:-1], "damaged"),
+                            (changed(9000) + good[-32:], "do not fit its SHA-256"),
+                            (sealed(changed(4096 + 32)), "page 1 has a wrong checksum"),
+                            (sealed(changed(8192 + 15)), "page 2 has a wrong header"),
+                            (sealed(changed(8192 + 11)), "page 2 is not a valid leaf"),
+                            (sealed(changed(8192 + 23)), "outside its bounds"),
+                            (sealed(changed(8192 + 40)), "invalid row")):
+            file.write_bytes(data)
+            said(synod("snapshot", "restore", file, "--data-dir", f"{c.dir}/new"), LOCAL, words)
+            assert not os.path.exists(f"{c.dir}/new")
+
+
+@pytest.mark.long
+def test_a_large_file_shows_progress():
+    with Cluster(nodes=1) as c:
+        c.start()
+        for i in range(130):  # more leaves than one branch holds
+            c.put(f"k{i}", "v" * 300000)
+        file, result = save(c)
+        assert b"receiving: 33.6 MB of " in result.stderr, result
+        result = synod("snapshot", "restore", file, "--data-dir", f"{c.dir}/new")
+        assert b"restoring: 33.6 MB of " in result.stderr and b"keys: 130 " in result.stdout, result
