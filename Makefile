@@ -105,7 +105,7 @@ help:
 	@echo 'make install            programs, systemd unit, manual pages, completion: to DESTDIR and PREFIX=$(PREFIX)'
 	@echo 'make install-library    only libsynod-consensus, its headers and pkg-config file: LIBDIR=$(LIBDIR)'
 	@echo 'make deb                the same as make install, in Debian packages: PACKAGE_DIR=$(PACKAGE_DIR) RELEASE=$(RELEASE)'
-	@echo 'make rpm                and in packages for RHEL 9 and Fedora: main, devel and static'
+	@echo 'make rpm                and in packages for RHEL 9 and Fedora: main, etcd, devel and static'
 	@echo 'make compile_commands.json   for editors'
 	@echo 'make clean              remove build/'
 	@echo 'BUILD=release|debug|asan|tsan   which build; now $(BUILD)'

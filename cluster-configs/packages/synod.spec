@@ -27,6 +27,16 @@ program, the simulator, and the consensus engines as a shared library.
 
 The package starts no node and restarts none. Its removal keeps the data.
 
+%package etcd
+Summary:        Synod under the name etcd
+License:        MIT
+Requires:       %{name}%{?_isa} = %{version}-%{release}
+Conflicts:      etcd
+
+%description etcd
+This package makes /usr/bin/etcd a link to synod, which then takes the flags,
+the variables and the configuration file of etcd. It brings no service.
+
 %package devel
 Summary:        Headers of libsynod-consensus
 License:        MIT
@@ -49,6 +59,7 @@ package has it as an archive.
 # Links the programs once more, with other libraries, in a folder of their own.
 make -s -C '%{synod_tree}' install DESTDIR=%{buildroot} PREFIX=%{_prefix} LIBDIR=%{_libdir} \
   BIN=%{_builddir} LIBS='%{synod_libs}'
+ln -s synod %{buildroot}%{_bindir}/etcd
 gzip -9n %{buildroot}%{_mandir}/man?/*
 install -D -m 644 -t %{buildroot}%{_defaultlicensedir}/synod %{_sourcedir}/copyright
 
@@ -92,6 +103,9 @@ fi
 %{_datadir}/bash-completion
 %{_datadir}/fish
 %{_datadir}/zsh
+
+%files etcd
+%{_bindir}/etcd
 
 %files devel
 %{_includedir}/synod

@@ -15,13 +15,13 @@ DURABILITY = {"--data-dir", "--wal-dir", "--initial-cluster-state", "--initial-c
 
 def flags_in_help(program):
     """By name: the section, and the default or None."""
-    done = subprocess.run([program, "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    text = subprocess.check_output([program, "--help"], stderr=subprocess.STDOUT, text=True)
     section, flags = "", {}
-    for line in done.stdout.splitlines():
+    for line in text.splitlines():
         section = line if re.fullmatch(r"\w.*:", line) else section
         if found := re.match(r"  (?:etcd )?(--[\w-]+)(?: '?(.*?)'?)?$", line):
             flags[found[1]] = section, found[2]
-    assert len(flags) > 70, done.stdout
+    assert len(flags) > 70, text
     return flags
 
 

@@ -49,9 +49,7 @@ def link(c):
 
 
 def post(n, path, body, context=None):
-    opener = urllib.request.build_opener(
-        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
-    )
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
     url = f"{'https' if context else 'http'}://{n.endpoint}/v3/{path}"
     with opener.open(url, json.dumps(body).encode(), PATIENCE) as answer:
         return json.load(answer)

@@ -41,6 +41,9 @@ def packages(kind):
     if not shutil.which({"deb": "dpkg-gencontrol", "rpm": "rpmbuild"}[kind]):
         raise Skip(f"the tools of make {kind} are not there")
     out("make", "-o", "package-parts", kind, f"PACKAGE_DIR={WORK.name}", "RELEASE=7")
+    # It conflicts with an etcd that this machine may have, so the other tests must not install it.
+    (link,) = glob.glob(f"{WORK.name}/synod-etcd*.{kind}")
+    os.rename(link, f"{WORK.name}/etcd-{kind}")
     return sorted(glob.glob(f"{WORK.name}/*-7[._]*.{kind}"))
 
 
@@ -95,6 +98,19 @@ def test_the_rpms_hold_it_too_and_need_only_what_rhel_9_has():
     needed = re.findall(r"^(.*)\(64bit\)$", query("--requires", main), re.M)
     lacking = [name for name in needed if not re.fullmatch(rhel_9, name)]
     assert "libssl.so.3()" in needed and not lacking, lacking
+
+
+@pytest.mark.parametrize("kind", ["deb", "rpm"])
+def test_a_package_of_its_own_has_the_name_etcd(kind):
+    packages(kind)
+    package, root = f"{WORK.name}/etcd-{kind}", f"{WORK.name}/link-{kind}"
+    if kind == "deb":
+        out("dpkg-deb", "--extract", package, root)
+        assert out("dpkg-deb", "--field", package, "Conflicts") == "etcd-server\n"
+    else:
+        out("sh", "-c", 'mkdir -p "$1" && rpm2archive - <"$0" | tar -xzpC "$1"', package, root)
+        assert out("rpm", "--dbpath", f"{WORK.name}/db", "-qp", "--conflicts", package) == "etcd\n"
+    assert {name: link for name, link in contents(root).items() if "/doc/" not in name} == {"usr/bin/etcd": "synod"}
 
 
 def life_of_a_node(install, upgrade, remove, purge):
