@@ -39,12 +39,13 @@ def etcd_program(name):
 
 
 def etcd_3_4():
-    """Unpacks the server of Debian 12. Installing its package would start a service."""
+    """Unpacks the server of Debian 12, and etcdctl beside it. Installing the packages would start a service."""
     folder = output_folder("etcd-3.4")
     program = os.path.join(folder, "usr/bin/etcd")
-    if not os.path.exists(program):
+    if not os.path.exists(program + "ctl"):
         need("apt", "apt-get", "dpkg-deb")
-        prepare(folder, "sh", "-c", "apt-get -qq download etcd-server && dpkg-deb -x etcd-server_*.deb .")
+        prepare(folder, "sh", "-c", "apt-get -qq download etcd-server etcd-client && "
+                "dpkg-deb -x etcd-server_*.deb . && dpkg-deb -x etcd-client_*.deb .")
     if "Version: 3.4." not in subprocess.check_output([program, "--version"], text=True):
         raise Skip("this system's etcd-server is not etcd 3.4")
     return program

@@ -1,4 +1,4 @@
-"""docs/etcd.md: its table has every call of etcd, and its commands work, as do those of moving-from-etcd.md."""
+"""docs/etcd.md: its table has every call of etcd, and its commands work, as do those of docs/moving-from-etcd.md."""
 
 import os
 import re

@@ -9,10 +9,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import etcd_program, need, output_folder, prepare
+from libraries import etcd_3_4, etcd_program
 
 from commands import said
-from synod_cluster import LOCAL, OK, PATIENCE, Cluster, Skip, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, Cluster, synod, wait_for
 
 ETCDCTL, ETCDUTL = etcd_program("etcdctl"), etcd_program("etcdutl")
 ROOT_USER = "--user=root:secret"
@@ -23,20 +23,12 @@ def release(request):
     """Gives the server, and the program that restores its snapshots."""
     if request.param == "3.7":
         return etcd_program("etcd"), ETCDUTL
-    need("apt", "apt-get", "dpkg")
-    folder = Path(output_folder("etcd-3.4"))
-    if not (folder / "usr/bin/etcdctl").exists():  # Unpacked only, so that no service starts.
-        prepare(folder, "apt-get", "download", "etcd-server", "etcd-client")
-        for package in sorted(folder.glob("*.deb"), reverse=True):
-            prepare(folder, "dpkg", "-x", package, ".")
-    if "Version: 3.4" not in subprocess.check_output([folder / "usr/bin/etcd", "--version"], text=True):
-        raise Skip("only Debian 12 has etcd 3.4")
-    return folder / "usr/bin/etcd", folder / "usr/bin/etcdctl"
+    return etcd_3_4(), Path(etcd_3_4()).with_name("etcdctl")
 
 
 def ctl(node, *words, stdin="", code=0):
     command = [ETCDCTL, "--endpoints", node.endpoint, f"--command-timeout={PATIENCE}s", *map(str, words)]
-    result = subprocess.run(command, input=stdin, capture_output=True, text=True)
+    result = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
     assert result.returncode == code, result
     return result.stdout + (result.stderr if code else "")
 
@@ -47,6 +39,11 @@ def identity(node):
             f"--initial-advertise-peer-urls={peer}"]
 
 
+def listening(node):
+    return [f"--listen-peer-urls=http://{node.host}:{node.peer_port}",
+            f"--listen-client-urls=http://{node.endpoint}", f"--advertise-client-urls=http://{node.endpoint}"]
+
+
 @contextlib.contextmanager
 def etcd(release, snapshot=None):
     with Cluster(nodes=1) as c:
@@ -55,9 +52,7 @@ def etcd(release, snapshot=None):
             for words in ["status"], ["restore", *identity(node)]:
                 subprocess.run([release[1], "snapshot", *words, snapshot], check=True, capture_output=True)
         node.spawn([release[0], *identity(node), "--bcrypt-cost=4", "--heartbeat-interval=20",
-                    "--election-timeout=200", f"--listen-peer-urls=http://{node.host}:{node.peer_port}",
-                    f"--listen-client-urls=http://{node.endpoint}",
-                    f"--advertise-client-urls=http://{node.endpoint}"])
+                    "--election-timeout=200", *listening(node)])
         wait_for(lambda: node.http("/health")[0] == 200, "etcd")
         yield node
 
@@ -125,6 +120,16 @@ def test_everything_moves_there_and_back(release, tmp_path):
         assert contents(node, lease) == expected
         for line in "del k1/ --prefix", "del large", "compact 13 --physical", "defrag", "put a 4":
             ctl(node, ROOT_USER, *line.split())
+
+
+def test_a_backup_job_works_under_the_name_etcd(release, tmp_path):
+    with Cluster(nodes=1) as c:
+        c[1].spawn([c.program, "etcd", *identity(c[1]), *listening(c[1])])
+        c.wait_ready()
+        c.put("a", "1")
+        ctl(c[1], "snapshot", "save", tmp_path / "nightly.db")
+    with etcd(release, tmp_path / "nightly.db") as node:
+        assert ctl(node, "get", "a") == "a\n1\n"
 
 
 def test_revisions_that_leapt_stay(release, tmp_path):

@@ -121,6 +121,7 @@ def test_the_leftovers_of_etcd_do_not_pass_in_silence():
         c[1].start(env={"ETCD_AUTH_TOKEN": "hush", "ETCDCTL_API": "3"})
         assert c[1].wait() == LOCAL and os.listdir(c[1].data_dir) == ["member"]
         log = c[1].log()
+        assert "synod snapshot restore" in log and "/member/snap/db" in log
         assert "holds the data of etcd" in log and "ETCD_AUTH_TOKEN is ignored" in log
         assert "hush" not in log and "ETCDCTL" not in log
         shutil.rmtree(member)

@@ -466,6 +466,7 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     o->notify_socket = cli->env->notify_socket;
     o->watchdog_us = cli->env->watchdog_us;
     o->replica.own_client = s->etcd == NULL ? NULL : s->etcd->client;
+    o->api.etcd_snapshots = s->etcd != NULL;
     return map_gate(cli, args, s);
 }
 
@@ -585,9 +586,10 @@ static int refuse_etcd_directory(struct cli *cli, const char *dir)
         return CLI_OK;
     }
     return cli_fail(cli, CLI_LOCAL,
-                    "data directory %s holds the data of etcd (member/), which synod cannot read; "
-                    "give another --data-dir, and copy the keys as docs/etcd.md describes",
-                    dir);
+                    "data directory %s holds the data of etcd (member/); stop etcd, import it with "
+                    "'synod snapshot restore %s/member/snap/db --data-dir NEW', and start from "
+                    "NEW; for several members, see docs/moving-from-etcd.md",
+                    dir, dir);
 }
 
 static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)

@@ -35,7 +35,8 @@ static void show_progress(void *ctx, const struct progress *p)
              cli_size(cli, (int64_t) p->done), cli_size(cli, (int64_t) p->total));
 }
 
-static int check_file(struct cli *cli, FILE *stream, const char *name, struct snapshot_file *ret_file)
+static int check_file(struct cli *cli, FILE *stream, const char *name,
+                      struct snapshot_file *ret_file)
 {
     return snapshot_file_check(stream, name, (struct progress_sink){show_progress, cli}, ret_file,
                                &cli->failure);
@@ -333,8 +334,8 @@ int cli_snapshot_write(struct cli *cli, const char *path,
 static int run_save(struct cli *cli, const struct cli_args *args)
 {
     int code = cli_connect(cli);
-    return code != CLI_OK ? code
-                          : cli_snapshot_write(cli, args->words[0], fetch, (void *) (uintptr_t) args);
+    void *ctx = (void *) (uintptr_t) args; /* fetch only reads it */
+    return code != CLI_OK ? code : cli_snapshot_write(cli, args->words[0], fetch, ctx);
 }
 
 static const struct cli_flag save_flags[] = {
