@@ -172,6 +172,17 @@ def test_a_restored_directory_starts_with_any_name_and_token():
             c.stop(2)
 
 
+def test_etcdctl_saves_a_snapshot_in_the_format_of_etcd():
+    if not shutil.which("etcdctl"):
+        raise Skip("etcdctl is not in PATH")
+    with Cluster(nodes=1) as c:
+        c[1].spawn([link(c), *words(flags_of(c[1]))])
+        c.wait_ready()
+        c.put("k", "v")
+        etcdctl(c, "snapshot", "save", f"{c.dir}/s")
+        assert Path(c.dir, "s").read_bytes()[16:20] == b"\xed\xda\x0c\xed"  # the magic number of bbolt
+
+
 def test_a_refusal_leaves_the_directory_alone():
     with Cluster(nodes=1) as c:
         refused = synod("etcd", *words(flags_of(c[1])), "--force-new-cluster")
@@ -179,7 +190,7 @@ def test_a_refusal_leaves_the_directory_alone():
         assert not os.path.exists(c[1].data_dir)
         Path(c[1].data_dir, "member/snap").mkdir(parents=True)
         refused = synod("etcd", *words(flags_of(c[1])))
-        assert refused.returncode == LOCAL and b"holds the data of etcd" in refused.stderr
+        assert refused.returncode == LOCAL and f"restore {c[1].data_dir}/member/snap/db" in refused.stderr.decode()
         assert os.listdir(c[1].data_dir) == ["member"]
 
 
