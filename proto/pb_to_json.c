@@ -19,6 +19,12 @@ void pb_to_json_begin(struct pb_to_json *w, const struct ProtobufCMessageDescrip
     json_begin_object(&w->json, NULL);
 }
 
+void pb_to_json_fork(struct pb_to_json *w, const struct pb_to_json *from, struct buf *out)
+{
+    *w = *from;
+    w->json.out = out;
+}
+
 bool pb_to_json_open(const struct pb_to_json *w)
 {
     return w->depth > 0;

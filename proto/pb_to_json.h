@@ -34,6 +34,9 @@ struct pb_to_json {
 void pb_to_json_begin(struct pb_to_json *w, const struct ProtobufCMessageDescriptor *type,
                       size_t size, struct buf *out);
 
+/* Makes `w` a writer that goes on where `from` stands, and appends to `out`. */
+void pb_to_json_fork(struct pb_to_json *w, const struct pb_to_json *from, struct buf *out);
+
 /* Whether a message is begun and not complete. */
 bool pb_to_json_open(const struct pb_to_json *w);
 

@@ -5,7 +5,7 @@
  * One file per service (etcd's api_kv and so on, and our own api_configuration) fills a table of
  * methods; this module finds the method, keeps the call while the replica works on it and writes
  * the answer into the connection it came from (api_connection). A call may also
- * come as JSON (api_gateway); what else HTTP/1.1 asks (api_http) is answered at once. A call is
+ * come as JSON (api_gateway); what else HTTP asks (api_http) is answered at once. A call is
  * known to the replica by a number, never by a pointer: its client may vanish meanwhile. Loop
  * thread only.
  */
@@ -114,7 +114,8 @@ struct api_connection {
     bool failed;            /* what came breaks the protocol */
     struct grpc *grpc;      /* NULL unless it speaks HTTP/2 */
     struct http1 http1;     /* empty unless it speaks HTTP/1.1 */
-    struct api_gateway *gateway; /* NULL until it makes a call in JSON */
+    struct api_exchange *exchange; /* NULL until it makes a request of HTTP/1.1 */
+    struct list exchanges_woken;   /* the struct api_exchange of HTTP/2 that have work */
     size_t requests;             /* bytes that its calls keep outside `grpc` */
     size_t answers;              /* and those of large answers that are not encoded yet */
     size_t bytes;                /* what it costs, as counted last */
@@ -126,6 +127,7 @@ struct api_connection {
     struct blob *common_name;  /* of its certificate; NULL: none */
     uint64_t hashed;           /* password_queue.turns at the last turn of this connection */
     uint64_t address;          /* a hash of the client's, without the port; the server sets it */
+    bool maybe_browser;        /* its TLS offered HTTP/1.1, as no library for gRPC does */
     bool loopback;             /* the same, in a local cluster: both ends are on loopback */
 };
 

@@ -88,7 +88,7 @@ static struct caller caller_of(struct api_call *call, const struct state *s)
                    ? (struct caller){enc_get_u64(token), enc_get_u64(token + LOGIN_AT)}
                    : (struct caller){.login = 1};
     }
-    if (call->token != NULL || c->common_name == NULL || c->grpc == NULL) {
+    if (call->token != NULL || c->common_name == NULL || (call->grpc_call & API_CALL_JSON) != 0) {
         return (struct caller){0};
     }
     struct bytes hash;

@@ -33,13 +33,14 @@ void api_connection_init(struct api *a, struct api_connection *c)
     *c = (struct api_connection){.api = a, .reads_max = 1};
     http1_init(&c->http1, a->options.grpc.headers_max);
     list_init(&c->reads_waiting);
+    list_init(&c->exchanges_woken);
     list_push_back(&a->connections, &c->node);
 }
 
 void api_connection_release(struct api_connection *c)
 {
     grpc_free(c->grpc); /* ends its calls */
-    api_gateway_release(c);
+    api_exchange_free(c->exchange);
     http1_release(&c->http1);
     blob_unref(c->common_name);
     c->api->bytes -= c->bytes;
@@ -58,16 +59,16 @@ void api_connection_certify(struct api_connection *c, struct bytes common_name)
 
 static void count(struct api_connection *c)
 {
-    size_t bytes = c->requests + c->answers +
-                   (c->protocol == HTTP_2 ? grpc_memory(c->grpc)
-                                          : http1_memory(&c->http1) + api_gateway_memory(c));
+    size_t bytes =
+        c->requests + c->answers +
+        (c->protocol == HTTP_2 ? grpc_memory(c->grpc)
+                               : http1_memory(&c->http1) + api_gateway_memory(c->exchange));
 
     c->api->bytes += bytes - c->bytes;
     c->bytes = bytes;
 }
 
-/* It has just been of use to its client. */
-static void refresh(struct api_connection *c)
+void api_connection_refresh(struct api_connection *c)
 {
     list_remove(&c->node);
     list_push_back(&c->api->connections, &c->node);
@@ -187,7 +188,7 @@ void api_returned(struct api_call *call)
 void api_answered(struct api_connection *c)
 {
     count(c);
-    refresh(c);
+    api_connection_refresh(c);
     if (!has_room(c)) {
         c->reads_max = 1;
     } else if (c->reads_max < c->api->options.grpc.streams_max) {
@@ -217,6 +218,19 @@ static int feed(struct api_connection *c, struct bytes in)
     return c->protocol == HTTP_2 ? grpc_feed(c->grpc, in) : http1_feed(&c->http1, in);
 }
 
+/* A browser speaks HTTP/2 over TLS, so a page could write gRPC and pass the gateway's guard. */
+static void begin_unless_page(void *ctx, struct grpc *g, const struct grpc_begin *call)
+{
+    for (uint32_t i = 0; i < call->metadata_count; i++) {
+        if (bytes_equal(call->metadata[i].name, bytes_str("origin"))) {
+            api_wire_finish(ctx, call->call, GRPC_PERMISSION_DENIED,
+                            "synod: no web page may call gRPC, and this request has an Origin");
+            return;
+        }
+    }
+    api_callbacks(ctx).on_begin(ctx, g, call);
+}
+
 /* The first bytes, perhaps one by one. */
 static int begin(struct api_connection *c, struct bytes in)
 {
@@ -227,11 +241,13 @@ static int begin(struct api_connection *c, struct bytes in)
         return OK;
     }
     if (protocol == HTTP_2) {
-        const struct grpc_callbacks callbacks = api_callbacks(c);
+        struct grpc_callbacks callbacks = api_callbacks(c);
+        callbacks.on_begin = c->maybe_browser ? begin_unless_page : callbacks.on_begin;
         err = grpc_new_server(&callbacks, &c->api->options.grpc, &c->grpc);
         if (err != OK) {
             return err;
         }
+        http2_serve(c->grpc, &api_exchange_callbacks);
     }
     c->protocol = (uint8_t) protocol;
     err = feed(c, before);
@@ -276,17 +292,21 @@ struct bytes api_connection_output(struct api_connection *c)
     reads_resume(c);
     if (c->protocol == HTTP_2) {
         grpc_set_chunk(c->grpc, chunk_size(c));
-        out = grpc_output(c->grpc);
+        do {
+            if (!list_empty(&c->exchanges_woken)) {
+                api_exchanges_work(c, u64_min(chunk_size(c), JSON_CHUNK));
+            }
+            out = grpc_output(c->grpc);
+        } while (out.size == 0 && !list_empty(&c->exchanges_woken) && !grpc_broken(c->grpc));
     } else {
         const int err = http1_next(&c->http1, &request);
         c->api->refused.wire.headers += err == ERR_TOO_LARGE;
         if (err == OK) {
-            if (!api_gateway_begin(c, &request)) {
-                api_http(c->api, &request, &c->http1);
-            }
-            refresh(c);
+            api_exchange_http1(c, &request);
+            api_connection_refresh(c);
         }
-        api_gateway_work(c, u64_min(chunk_size(c), JSON_CHUNK));
+        api_gateway_read(c->exchange);
+        api_gateway_write(c->exchange, u64_min(chunk_size(c), JSON_CHUNK));
         out = http1_output(&c->http1);
     }
     count(c);
@@ -301,7 +321,7 @@ void api_connection_sent(struct api_connection *c, size_t size)
         http1_sent(&c->http1);
     }
     if (size >= PROGRESS_BYTES) {
-        refresh(c);
+        api_connection_refresh(c);
     }
     count(c);
 }
@@ -328,9 +348,10 @@ bool api_calls_open(const struct api *a)
 {
     LIST_FOR_EACH(&a->connections, node) {
         const struct api_connection *c = container_of(node, struct api_connection, node);
+        const struct api_gateway *g = c->exchange == NULL ? NULL : c->exchange->gateway;
         if (c->protocol == HTTP_2
                 ? !grpc_finished(c->grpc) && grpc_busy(c->grpc)
-                : http1_busy(&c->http1) && (c->gateway == NULL || !c->gateway->lasting)) {
+                : http1_busy(&c->http1) && (g == NULL || !g->lasting)) {
             return true;
         }
     }

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "kv/api/api_call.h"
+#include "kv/api/http/api_exchange.h"
 #include "kv/api/stream_set.h"
 #include "kv/api/token_cache.h"
 
@@ -78,8 +79,11 @@ void api_submitted(struct api_call *call);
 /* An answer was put into the connection. */
 void api_answered(struct api_connection *c);
 
-/* Answers what http1_next gave: the live page, /health, /livez, /readyz, /version and /metrics. */
-void api_http(struct api *a, const struct http1_request *request, struct http1 *h);
+/* The connection has just been of use to its client. */
+void api_connection_refresh(struct api_connection *c);
+
+/* Answers an HTTP request for the live page, /health, /livez, /readyz, /version and /metrics. */
+void api_http(struct api *a, const struct http1_request *request, const struct http_exchange *x);
 
 /* Counts a call that ends with this enum grpc_status. */
 void api_count_end(const struct api_call *call, int status);
@@ -92,7 +96,7 @@ void api_header(const struct api *a, struct Api__ResponseHeader *header);
 
 /* ---- api_page.c ---- */
 
-/* Who sends a request of HTTP/1.1. Each may do what those before it may. */
+/* Who sends an HTTP request. Each may do what those before it may. */
 enum api_sender {
     API_FOREIGN_PAGE,
     API_PAGE,       /* the live page of this cluster */
@@ -101,10 +105,11 @@ enum api_sender {
 };
 
 /* For the live page it also adds the headers that let it read the answer. */
-enum api_sender api_page_sender(struct api_connection *c, const struct http1_request *request);
+enum api_sender api_page_sender(const struct api *a, const struct http1_request *request,
+                                const struct http_exchange *x);
 
 /* Gives the type of the page's file with this path, and adds its headers; NULL: there is none. */
-const char *api_page_file(const struct api *a, struct bytes path, struct http1 *h,
+const char *api_page_file(const struct api *a, struct bytes path, const struct http_exchange *x,
                           struct bytes *ret_body);
 
 /* ---- api_caller.c ---- */
@@ -124,13 +129,23 @@ void api_wire_cancel(struct api_connection *c, uint32_t call);
 void api_wire_set_user(struct api_connection *c, uint32_t call, struct api_call *user);
 struct api_call *api_wire_user(const struct api_connection *c, uint32_t call);
 
-/* One more call may stay open for ever. */
-void api_wire_lasting(struct api_connection *c);
+/* The call may stay open for ever. */
+void api_wire_lasting(struct api_connection *c, uint32_t call);
 
 /* ---- api_stream.c ---- */
 
 /* The next bytes of a message that has `size` in all; copied. Errors: ERR_LIMIT. */
 MUST_USE int api_send_part(struct api_call *call, struct bytes part, uint64_t size);
+
+/* The part of a stream's current message that was not pulled yet: `piece`, and then `shared`. */
+struct api_message_rest {
+    struct bytes piece;
+    const struct bytes *shared;
+    uint32_t shared_count;
+};
+
+/* The result is valid until the next pull, or the end of the call. */
+struct api_message_rest api_stream_rest(const struct api_call *call);
 
 /* Makes the call a stream of this kind, whatever its method and the limits say. */
 void api_stream_open(struct api_call *call, const struct api_stream_ops *ops);

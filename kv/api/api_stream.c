@@ -64,7 +64,7 @@ void api_stream_open(struct api_call *call, const struct api_stream_ops *ops)
     s->entry.connection_count = &call->connection->streams;
     stream_set_add(&a->streams, &s->entry);
     if (!s->ops->finite) {
-        api_wire_lasting(call->connection);
+        api_wire_lasting(call->connection, call->grpc_call);
     }
 }
 
@@ -157,6 +157,12 @@ int api_send_part(struct api_call *call, struct bytes part, uint64_t size)
     s->owed = (s->owed > 0 ? s->owed : size) - part.size;
     call->api->sent_bytes += part.size;
     return err;
+}
+
+struct api_message_rest api_stream_rest(const struct api_call *call)
+{
+    const struct api_stream *s = call->stream;
+    return (struct api_message_rest){s->piece, s->shared, s->shared_count};
 }
 
 static bool half_sent(const struct api_stream *s)

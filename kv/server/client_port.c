@@ -274,6 +274,7 @@ static bool client_decrypt(struct client *c, struct bytes *in)
         if (clients->port->context->options->cert_users) {
             api_connection_certify(&c->api, tls_channel_name(c->tls));
         }
+        c->api.maybe_browser = tls_channel_offers_http1(c->tls);
     }
     clients->strangers_us += stranger ? server_now_us() - began_us : 0;
     *in = buf_bytes(&clients->plain);

@@ -88,7 +88,9 @@ void grpc_call_end(struct grpc *g, struct grpc_call *call, int status, struct by
         return;
     }
     call->ended = true;
-    if (call->begun && g->callbacks.on_end != NULL) {
+    if (call->http != NULL) {
+        http2_close(call->http);
+    } else if (call->begun && g->callbacks.on_end != NULL) {
         g->callbacks.on_end(g->callbacks.ctx, g, call->id, status, text, refused);
     }
     call->user = NULL;
@@ -191,7 +193,10 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     if (call != NULL && call->begun && (g->server || call->http_status == 200)) {
         grpc_message_receive(g, call, bytes_of(data, size));
     }
-    if (call != NULL && call->held) {
+    if (call != NULL && call->http != NULL) {
+        http2_receive(call->http, bytes_of(data, size));
+        grpc_expect(g, nghttp2_session_consume_connection(session, size));
+    } else if (call != NULL && call->held) {
         call->unconsumed += size;
         grpc_expect(g, nghttp2_session_consume_connection(session, size));
     } else {

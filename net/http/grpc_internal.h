@@ -1,10 +1,11 @@
 /*
- * grpc_internal.h - what the files of the gRPC module share; private to net/http/grpc*.c.
+ * grpc_internal.h - what the files of the gRPC module share; private to net/http/.
  *
  * grpc.c         life of a connection, its calls, nghttp2's callbacks, input and output
  * grpc_message.c messages: cut out of DATA, and packed into DATA
  * grpc_server.c  request headers, answers, shutdown
  * grpc_client.c  requests, response headers
+ * http2.c        a server's requests that are not gRPC
  *
  * A call object lives from the first byte of its stream until nghttp2 closes the stream, because
  * nghttp2 keeps a pointer to it as the source of its data. The owner's view is shorter: from
@@ -25,6 +26,8 @@
 #include "base/map.h"
 #include "net/http/grpc.h"
 
+struct http2_callbacks;
+struct http2_stream;
 struct nghttp2_session;
 
 /* A message that waits for output. */
@@ -35,6 +38,7 @@ struct grpc_out {
 
 struct grpc_call {
     void *user;
+    struct http2_stream *http; /* NULL unless the request is not gRPC */
     uint32_t id;
     bool begun;         /* the owner knows the call */
     bool ended;         /* the owner is done with it: every function answers ERR_NOT_FOUND */
@@ -72,6 +76,8 @@ struct grpc_block {
     size_t size; /* as SETTINGS_MAX_HEADER_LIST_SIZE counts */
     struct arena arena;
     struct bytes path;
+    struct bytes method; /* server: unless it is POST */
+    struct bytes authority;
     uint64_t timeout_us;
     struct grpc_metadata *metadata; /* in the arena, as all bytes here */
     uint32_t metadata_count;
@@ -93,6 +99,7 @@ struct grpc_block {
 struct grpc {
     struct nghttp2_session *session;
     struct grpc_callbacks callbacks;
+    const struct http2_callbacks *http; /* NULL: requests that are not gRPC are refused */
     struct grpc_limits limits;
     bool server;
     bool inside;        /* a call into nghttp2, and so maybe a callback, is running */
@@ -161,8 +168,19 @@ void grpc_server_headers_done(struct grpc *g, struct grpc_call *call);
 void grpc_server_half_close(struct grpc *g, struct grpc_call *call);
 /* Ends a call whose input is bad: status to the client, on_end to the owner. */
 void grpc_server_fail(struct grpc *g, struct grpc_call *call, int status, const char *text);
+/* Lets the answer share the connection with others frame by frame. */
+void grpc_server_interleave(struct grpc *g, struct grpc_call *call);
 /* The PING came back, which only a shutdown sends. */
 void grpc_server_shutdown_acked(struct grpc *g);
+
+/* ---- http2.c */
+
+/* Hands the request in g->block to the owner, and sets call->http. */
+void http2_request_begin(struct grpc *g, struct grpc_call *call);
+/* Takes received DATA; `data` is empty at the end of the body. */
+void http2_receive(struct http2_stream *s, struct bytes data);
+/* Tells the owner, and frees the stream. */
+void http2_close(struct http2_stream *s);
 
 /* ---- grpc_client.c */
 

@@ -75,10 +75,14 @@ static void pseudo_header(struct grpc_block *b, struct bytes name, struct bytes 
     } else if (GRPC_IS(name, ":method")) {
         which = PSEUDO_METHOD;
         b->post = GRPC_IS(value, "POST");
+        if (!b->post) {
+            b->method = arena_copy(&b->arena, value);
+        }
     } else if (GRPC_IS(name, ":scheme")) {
         which = PSEUDO_SCHEME;
     } else if (GRPC_IS(name, ":authority")) {
         which = PSEUDO_AUTHORITY; /* any text: clients put a URL or the path of a socket there */
+        b->authority = arena_copy(&b->arena, value);
     }
     b->malformed = b->malformed || which == 0 || (b->pseudo & which) != 0 || b->regular ||
                    nghttp2_check_header_value(value.data, value.size) == 0;
@@ -115,6 +119,9 @@ void grpc_server_header(struct grpc *g, struct bytes name, struct bytes value)
         b->content_type_ok = content_type_is_grpc(value);
     } else if (bytes_has_prefix(name, bytes_str("grpc-"))) {
         grpc_header(b, name, value);
+        if (!b->content_type_ok) {
+            metadata_add(b, name, value); /* the request may turn out not to be gRPC */
+        }
     } else if (!GRPC_IS(name, "te") && !GRPC_IS(name, "user-agent")) {
         metadata_add(b, name, value);
     }
@@ -227,6 +234,12 @@ static ssize_t on_read(nghttp2_session *session, int32_t stream, uint8_t *to, si
     return (ssize_t) size;
 }
 
+void grpc_server_interleave(struct grpc *g, struct grpc_call *call)
+{
+    grpc_expect(g, nghttp2_session_change_extpri_stream_priority(g->session, (int32_t) call->id,
+                                                                 &priority_incremental, 1));
+}
+
 /* Gives nghttp2 the response headers, and the queue as the source of the data. */
 static void respond_begin(struct grpc *g, struct grpc_call *call)
 {
@@ -234,8 +247,7 @@ static void respond_begin(struct grpc *g, struct grpc_call *call)
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = on_read};
     call->submitted = true;
     if (!call->last || call->out_size > SHORT_ANSWER) {
-        grpc_expect(g, nghttp2_session_change_extpri_stream_priority(g->session, (int32_t) call->id,
-                                                                     &priority_incremental, 1));
+        grpc_server_interleave(g, call);
     }
     grpc_expect(g, nghttp2_submit_response(g->session, (int32_t) call->id, nva, ARRAY_SIZE(nva),
                                            &provider));
@@ -349,7 +361,9 @@ static bool refuse_request(struct grpc *g, struct grpc_call *call)
 {
     const struct grpc_block *b = &g->block;
     char text[TEXT_MAX];
-    if (!b->post) {
+    if (g->http != NULL && !b->content_type_ok) { /* only its size keeps it from the owner */
+        respond_status(g, call, "431", GRPC_RESOURCE_EXHAUSTED, "the header list is too large");
+    } else if (!b->post) {
         respond_status(g, call, "405", GRPC_INTERNAL, "the method of a gRPC request is POST");
     } else if (b->too_large) {
         respond_status(g, call, "200", GRPC_RESOURCE_EXHAUSTED, "the header list is too large");
@@ -378,6 +392,10 @@ void grpc_server_headers_done(struct grpc *g, struct grpc_call *call)
         grpc_reset(g, call, NGHTTP2_PROTOCOL_ERROR);
         return;
     }
+    if (!b->content_type_ok && !b->too_large && g->http != NULL) {
+        http2_request_begin(g, call);
+        return;
+    }
     if (refuse_request(g, call)) {
         call->ended = true;
         return;
@@ -396,6 +414,9 @@ void grpc_server_headers_done(struct grpc *g, struct grpc_call *call)
 void grpc_server_half_close(struct grpc *g, struct grpc_call *call)
 {
     if (call->ended || !call->begun) {
+        if (call->http != NULL) {
+            http2_receive(call->http, bytes_of(NULL, 0));
+        }
         return;
     }
     if (grpc_message_partial(call)) {

@@ -1,9 +1,10 @@
 /*
  * http1.c - see http1.h.
  *
- * Strict where a proxy in front could read a request otherwise (RFC 9112, 11.2): lines end with
- * CR LF, names of headers have no blanks, a header is one line, Host comes once, and
- * one header at most says where the body ends.
+ * It accepts what Go's server accepts, but is strict where a proxy in front could read a request
+ * otherwise (RFC 9112, 11.2): names of headers have no blanks, Host comes once, at most one header
+ * says where the body ends and it is not folded, and the lines of a chunked body end with CR LF. A
+ * request whose lines end in both ways is the last of its connection.
  */
 #include "net/http/http1.h"
 
@@ -16,6 +17,7 @@
 #include "base/mem.h"
 
 #define AHEAD_MAX ((size_t) 64 * 1024) /* beyond a head; then the input is full */
+#define BLANKS_MAX 4 /* bytes of empty lines that are skipped in front of a request */
 #define FEED_MAX ((size_t) 80 * 1024)
 
 /* What comes next of the body of a request. */
@@ -23,26 +25,32 @@ enum body { BODY_NONE = 0, BODY_SIZED, CHUNK_SIZE, CHUNK_DATA, CHUNK_END, TRAILE
 
 /* ---- The head of a request */
 
-/* The bytes up to the end of the first line, or else of the first empty one. Errors: ERR_AGAIN (not
- * all there), ERR_MALFORMED (a control character, or a line that does not end with CR LF),
- * ERR_TOO_LARGE. */
-static int lines_find(struct bytes in, bool one, size_t size_max, size_t *ret_size)
+enum line_end { END_CR_LF = 1, END_LF = 2 };
+
+/* The bytes up to the end of the first line, or else of the first empty one. `ends` comes with the
+ * set of enum line_end that is allowed, and returns those that were seen. Errors: ERR_AGAIN (not
+ * all there), ERR_MALFORMED (a control character, or another end of a line), ERR_TOO_LARGE. */
+static int lines_find(struct bytes in, bool one, size_t size_max, unsigned *ends, size_t *ret_size)
 {
+    const unsigned allowed = *ends;
     size_t line = 0; /* where it begins */
 
+    *ends = 0;
     for (size_t i = 0; i < in.size; i++) {
         uint8_t c = in.data[i];
         if (i == size_max) {
             return ERR_TOO_LARGE;
         }
-        if (c == '\n' && i > line && in.data[i - 1] == '\r') {
-            if (one || i == line + 1) {
+        const bool after_cr = i > line && in.data[i - 1] == '\r';
+        const unsigned end = after_cr ? END_CR_LF : END_LF;
+        if (c == '\n' && (allowed & end) != 0) {
+            *ends |= end;
+            if (one || i == line + after_cr) {
                 *ret_size = i + 1;
                 return OK;
             }
             line = i + 1;
-        } else if ((c < ' ' && c != '\t' && c != '\r') || c == 0x7f ||
-                   (i > line && in.data[i - 1] == '\r')) {
+        } else if ((c < ' ' && c != '\t' && c != '\r') || c == 0x7f || after_cr) {
             return ERR_MALFORMED;
         }
     }
@@ -60,6 +68,22 @@ static bool cut(struct bytes *in, const char *separator, struct bytes *ret_part)
     *ret_part = bytes_of(in->data, (size_t) (at - in->data));
     *in = bytes_of(at + size, in->size - ret_part->size - size);
     return true;
+}
+
+/* Takes the first line, with the lines that continue it if `folds`, and drops its end. Returns
+ * false if there is none, or it is empty. */
+static bool cut_line(struct bytes *in, bool folds, struct bytes *ret_line)
+{
+    const uint8_t *first = in->data;
+    struct bytes line;
+    do {
+        if (in->size == 0 || !cut(in, "\n", &line)) {
+            return false;
+        }
+        line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
+    } while (folds && line.size > 0 && in->size > 0 && (*in->data == ' ' || *in->data == '\t'));
+    *ret_line = bytes_of(first, (size_t) (line.data - first) + line.size);
+    return line.size > 0;
 }
 
 /* A method or the name of a header (RFC 9110, 5.6.2). */
@@ -102,14 +126,30 @@ static bool list_has(struct bytes list, const char *option)
     return is_text(trim(list), option);
 }
 
+void http1_target_split(struct bytes target, struct http1_request *request)
+{
+    request->query = bytes_of(NULL, 0);
+    if (target.size > 0 && cut(&target, "?", &request->path)) {
+        request->query = target;
+    } else {
+        request->path = target;
+    }
+}
+
+/* A later minor version is read as 1.1 (RFC 9110, 2.5). */
+static bool is_version(struct bytes b)
+{
+    const struct bytes major = bytes_str("HTTP/1.");
+    return b.size == major.size + 1 && bytes_has_prefix(b, major) && isdigit(b.data[major.size]);
+}
+
 /* "GET /health?serializable=true HTTP/1.1". Errors: ERR_MALFORMED. */
 static int request_line(struct bytes line, struct http1_request *request)
 {
     struct bytes target;
     struct bytes authority;
     if (!cut(&line, " ", &request->method) || !is_token(request->method) ||
-        !cut(&line, " ", &target) || target.size == 0 ||
-        !(bytes_equal(line, bytes_str("HTTP/1.1")) || bytes_equal(line, bytes_str("HTTP/1.0")))) {
+        !cut(&line, " ", &target) || target.size == 0 || !is_version(line)) {
         return ERR_MALFORMED;
     }
     request->old = line.data[line.size - 1] == '0';
@@ -119,12 +159,7 @@ static int request_line(struct bytes line, struct http1_request *request)
         target = path == NULL ? bytes_str("/")
                               : bytes_of(path, target.size - (size_t) (path - target.data));
     }
-    request->query = bytes_of(NULL, 0);
-    if (cut(&target, "?", &request->path)) {
-        request->query = target;
-    } else {
-        request->path = target;
-    }
+    http1_target_split(target, request);
     return OK;
 }
 
@@ -145,10 +180,15 @@ static bool take_number(struct bytes *in, uint64_t base, uint64_t *ret_number)
     return i > 0;
 }
 
+bool http1_length(struct bytes value, uint64_t *ret_size)
+{
+    return take_number(&value, 10, ret_size) && value.size == 0;
+}
+
 bool http1_header_next(struct bytes *headers, struct bytes *ret_name, struct bytes *ret_value)
 {
     struct bytes line;
-    if (!cut(headers, "\r\n", &line) || line.size == 0) {
+    if (!cut_line(headers, true, &line)) {
         return false;
     }
     if (!cut(&line, ":", ret_name)) {
@@ -164,16 +204,18 @@ int http1_parse(struct bytes in, size_t size_max, struct http1_request *ret_requ
     struct bytes line, name, value;
     uint32_t hosts = 0;
     uint32_t framings = 0;
-    int err = lines_find(in, false, size_max, &request.size);
+    unsigned ends = END_CR_LF | END_LF;
+    bool keep_alive = false;
+    int err = lines_find(in, false, size_max, &ends, &request.size);
     if (err != OK) {
         return err;
     }
     in.size = request.size;
-    if (!cut(&in, "\r\n", &line) || request_line(line, &request) != OK) {
+    if (!cut_line(&in, false, &line) || request_line(line, &request) != OK) {
         return ERR_MALFORMED;
     }
     request.headers = in;
-    request.last = request.old;
+    request.last = ends == (END_CR_LF | END_LF);
     bool valid = true;
     while (valid && http1_header_next(&in, &name, &value)) {
         valid = is_token(name);
@@ -181,6 +223,7 @@ int http1_parse(struct bytes in, size_t size_max, struct http1_request *ret_requ
             hosts++;
         } else if (is_text(name, "connection")) {
             request.last = request.last || list_has(value, "close");
+            keep_alive = keep_alive || list_has(value, "keep-alive");
         } else if (is_text(name, "expect")) {
             request.expects = !request.old && is_text(value, "100-continue");
         } else if (is_text(name, "transfer-encoding")) {
@@ -189,12 +232,13 @@ int http1_parse(struct bytes in, size_t size_max, struct http1_request *ret_requ
             valid = !request.old && is_text(value, "chunked");
         } else if (is_text(name, "content-length")) {
             framings++;
-            valid = take_number(&value, 10, &request.body_size) && value.size == 0;
+            valid = http1_length(value, &request.body_size);
         }
     }
     if (!valid || framings > 1 || hosts > 1 || (hosts == 0 && !request.old)) {
         return ERR_MALFORMED;
     }
+    request.last = request.last || (request.old && !keep_alive);
     *ret_request = request;
     return OK;
 }
@@ -247,7 +291,9 @@ bool http1_client_closed(const struct http1 *h)
 static int chunk_frame(struct http1 *h)
 {
     struct bytes in = buf_bytes(&h->in);
-    int err = lines_find(in, h->body != TRAILERS, h->body == CHUNK_END ? 2 : h->head_max, &in.size);
+    unsigned ends = END_CR_LF;
+    int err = lines_find(in, h->body != TRAILERS, h->body == CHUNK_END ? 2 : h->head_max, &ends,
+                         &in.size);
     if (err != OK) {
         return err;
     }
@@ -256,7 +302,7 @@ static int chunk_frame(struct http1 *h)
         h->body = h->body == CHUNK_END ? CHUNK_SIZE : BODY_NONE;
         return OK;
     }
-    if (!take_number(&in, 16, &h->left) || (in.size > 2 && trim(in).data[0] != ';')) {
+    if (!take_number(&in, 16, &h->left) || strchr(";\r", trim(in).data[0]) == NULL) {
         return ERR_MALFORMED;
     }
     h->body = h->left > 0 ? CHUNK_DATA : TRAILERS;
@@ -328,6 +374,12 @@ int http1_next(struct http1 *h, struct http1_request *ret_request)
         h->closed = err != ERR_AGAIN || h->ending;
         return ERR_AGAIN;
     }
+    /* Old clients send an empty line after a body (RFC 9112, 2.2). */
+    while (h->blanks < BLANKS_MAX && h->in.size > 0 &&
+           (*h->in.data == '\r' || *h->in.data == '\n')) {
+        buf_consume(&h->in, 1);
+        h->blanks++;
+    }
     err = http1_parse(buf_bytes(&h->in), h->head_max, ret_request);
     if (err == ERR_MALFORMED) {
         refuse(h, 400, "this is no request of HTTP/1.1\n");
@@ -340,6 +392,7 @@ int http1_next(struct http1 *h, struct http1_request *ret_request)
         return err;
     }
     buf_consume(&h->in, ret_request->size);
+    h->blanks = 0;
     h->left = ret_request->body_size;
     h->body = ret_request->chunked ? CHUNK_SIZE : h->left > 0 ? BODY_SIZED : BODY_NONE;
     h->answering = true;
@@ -360,6 +413,7 @@ const char *http1_reason(int status)
         int status;
         const char *reason;
     } reasons[] = {{200, "OK"},
+                   {307, "Temporary Redirect"},
                    {400, "Bad Request"},
                    {401, "Unauthorized"},
                    {403, "Forbidden"},
@@ -385,10 +439,11 @@ const char *http1_reason(int status)
 /* framing: the header that says where the body ends, or "". */
 static void put_head(struct http1 *h, int status, const char *type, const char *framing)
 {
-    int err =
-        buf_printf(&h->out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s%s", status,
-                   http1_reason(status), type, framing, status == 405 ? "Allow: GET, HEAD\r\n" : "",
-                   h->last ? "Connection: close\r\n" : "");
+    const char *connection = h->last  ? "Connection: close\r\n"
+                             : h->old ? "Connection: keep-alive\r\n"
+                                      : "";
+    int err = buf_printf(&h->out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s", status,
+                         http1_reason(status), type, framing, connection);
     ASSERT(err == OK); /* as in put */
     put(h, buf_bytes(&h->headers));
     put(h, bytes_str("\r\n"));
@@ -413,19 +468,36 @@ void http1_answer(struct http1 *h, int status, const char *type, struct bytes bo
 
 void http1_answer_begin(struct http1 *h, const char *type)
 {
+    h->last = h->last || h->old;
     put_head(h, 200, type, h->old ? "" : "Transfer-Encoding: chunked\r\n");
+}
+
+bool http1_between_chunks(const struct http1 *h)
+{
+    return !h->old && h->owed == 0;
+}
+
+void http1_answer_chunk(struct http1 *h, size_t size)
+{
+    char line[24];
+    ASSERT(http1_between_chunks(h) && size > 0);
+    (void) snprintf(line, sizeof line, "%zx\r\n", size); /* it fits */
+    put(h, bytes_str(line));
+    h->owed = size;
 }
 
 void http1_answer_add(struct http1 *h, struct bytes piece)
 {
-    char size[24];
     if (h->old) {
         put(h, piece);
     } else if (piece.size > 0) {
-        (void) snprintf(size, sizeof size, "%zx\r\n", piece.size); /* it fits */
-        put(h, bytes_str(size));
+        if (h->owed == 0) {
+            http1_answer_chunk(h, piece.size);
+        }
+        ASSERT(piece.size <= h->owed);
+        h->owed -= piece.size;
         put(h, piece);
-        put(h, bytes_str("\r\n"));
+        put(h, bytes_str(h->owed == 0 ? "\r\n" : ""));
     }
 }
 

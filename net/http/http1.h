@@ -42,7 +42,14 @@ struct http1_request {
  */
 MUST_USE int http1_parse(struct bytes in, size_t size_max, struct http1_request *ret_request);
 
-/* Takes the first header from `headers`; false: there is none. */
+/* Sets the path and the query of `request` from a target like "/health?serializable=true". */
+void http1_target_split(struct bytes target, struct http1_request *request);
+
+/* Reads the value of a Content-Length; false: it is not a number. */
+bool http1_length(struct bytes value, uint64_t *ret_size);
+
+/* Takes the first header from `headers`; false: there is none. The value of a header that is folded
+ * over several lines keeps its line breaks. */
 bool http1_header_next(struct bytes *headers, struct bytes *ret_name, struct bytes *ret_value);
 
 /* "Not Found" for 404. The statuses that have one are those that an answer may have. */
@@ -55,6 +62,8 @@ struct http1 {
     struct buf headers; /* of http1_answer_header */
     size_t head_max;
     uint64_t left;  /* bytes of the body, or of its current chunk */
+    size_t owed;    /* bytes that the current chunk of the answer still lacks */
+    uint8_t blanks; /* bytes of empty lines that were skipped since the last request */
     uint8_t body;   /* enum body in http1.c */
     bool answering; /* a request is handed out, and its answer is not complete */
     bool head_only; /* that request is a HEAD */
@@ -95,8 +104,8 @@ void http1_body_taken(struct http1 *h, size_t size);
 void http1_answer_header(struct http1 *h, const char *name, struct bytes value);
 
 /*
- * The whole answer to that request. type: of `body`, which is copied. With 405, GET and HEAD are
- * named as what is allowed. No function that answers may be called while a write is under way.
+ * The whole answer to that request. type: of `body`, which is copied. No function that answers
+ * may be called while a write is under way.
  */
 void http1_answer(struct http1 *h, int status, const char *type, struct bytes body);
 
@@ -104,6 +113,11 @@ void http1_answer(struct http1 *h, int status, const char *type, struct bytes bo
 void http1_answer_begin(struct http1 *h, const char *type);
 void http1_answer_add(struct http1 *h, struct bytes piece);
 void http1_answer_end(struct http1 *h);
+
+/* Makes the next pieces, of `size` bytes in all, one chunk. It is allowed only between chunks,
+ * which an answer for HTTP/1.0 never is. */
+void http1_answer_chunk(struct http1 *h, size_t size);
+bool http1_between_chunks(const struct http1 *h);
 
 /* Ends the connection behind the output that there is, without the end of the answer. */
 void http1_break(struct http1 *h);

@@ -30,6 +30,7 @@ struct tls_channel {
     uint32_t renewals;
     bool heard;
     bool plain; /* the client speaks HTTP/2 without TLS */
+    bool offers_http1;
     bool ended;
     char reason[256];
 };
@@ -132,8 +133,8 @@ static int failed(struct tls_channel *c)
         return alerted(c, reason - SSL_AD_REASON_OFFSET);
     }
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-        return broke(c, "it shows no certificate, and this node requires one; make one with "
-                        "'synod cert --user NAME'");
+        return broke(c, "it shows no certificate, and this node requires one of an authority in "
+                        "tls.ca; make one with 'synod cert --user NAME'");
     }
     if (reason == SSL_R_UNSUPPORTED_PROTOCOL) {
         return broke(c, "it speaks an old TLS; 1.2 or later is needed");
@@ -223,6 +224,44 @@ static int refuse_plain(struct tls_channel *c, struct bytes in)
     c->plain = true;
     c->stream.record_left = PREFACE_SIZE;
     return refuse_call(c, in);
+}
+
+/* ---- The application protocol (RFC 7301) */
+
+/* `name` has its length in front. Sets the results if the client offers it. */
+static bool offers(struct bytes offered, const char *name, const uint8_t **ret_name,
+                   uint8_t *ret_size)
+{
+    for (; offered.size > 0 && offered.data[0] < offered.size;
+         offered = bytes_after(offered, 1U + offered.data[0])) {
+        if (bytes_has_prefix(offered, bytes_str(name))) {
+            *ret_name = offered.data + 1;
+            *ret_size = offered.data[0];
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Proxies offer h2 and http/1.1, and forward gRPC in the one that is chosen, so h2 comes first. It
+ * forbids the ciphers with CBC (RFC 9113, 9.2.2). */
+int tls_choose_protocol(SSL *ssl, const uint8_t **ret_name, uint8_t *ret_size,
+                        const uint8_t *offered, unsigned size, void *ctx)
+{
+    struct tls_channel *c = SSL_get_app_data(ssl);
+    const struct bytes list = bytes_of(offered, size);
+    const SSL_CIPHER *cipher = SSL_get_pending_cipher(ssl);
+    (void) ctx;
+    c->offers_http1 = offers(list, "\x08http/1.1", ret_name, ret_size);
+    const bool found = ((cipher == NULL || SSL_CIPHER_is_aead(cipher) == 1) &&
+                        offers(list, "\x02h2", ret_name, ret_size)) ||
+                       c->offers_http1 || offers(list, "\x08http/1.0", ret_name, ret_size);
+    return found ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
+bool tls_channel_offers_http1(const struct tls_channel *c)
+{
+    return c->offers_http1;
 }
 
 /* ---- Lifetime */

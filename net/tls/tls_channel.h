@@ -112,6 +112,9 @@ bool tls_channel_secured(const struct tls_channel *c);
  * none, or one that has no common name, several, or a NUL in it. */
 struct bytes tls_channel_name(const struct tls_channel *c);
 
+/* Whether the client has offered HTTP/1.1 in its handshake, whatever was chosen. */
+bool tls_channel_offers_http1(const struct tls_channel *c);
+
 /* Why the channel broke or is bound to, and what to do; else "". "It" is the other end. */
 const char *tls_channel_reason(const struct tls_channel *c);
 

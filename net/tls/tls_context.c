@@ -26,7 +26,7 @@ enum {
     FILE_SIZE_MAX = 1 << 20,
     CHAIN_SIZE_MAX = 32 * 1024, /* of the other end's certificates */
     CHAIN_DEPTH_MAX = 8,
-    SECURITY_LEVEL = 2, /* 112 bits: RSA keys of 2048 bits, no SHA-1 */
+    SECURITY_LEVEL = 1, /* as in Go: RSA keys of 1024 bits or more, and no SHA-1 */
 };
 
 int tls_fail(struct buf *error, const char *format, ...)
@@ -215,21 +215,11 @@ static int trust(struct tls_context *c, const struct tls_texts *t, struct buf *e
             err = tls_fail(error, "%s is of no use for TLS: %s", t->files.ca, tls_error_text());
         }
     }
+    if (err == OK) {
+        tls_chain_setup(c->context, all);
+    }
     sk_X509_pop_free(all, X509_free);
     return err;
-}
-
-/* HTTP/2 carries only gRPC, whose clients offer nothing else. curl and Prometheus offer both. */
-static const uint8_t protocols[] = "\x08http/1.1\x02h2";
-
-static int choose_protocol(SSL *ssl, const uint8_t **ret_name, uint8_t *ret_size,
-                           const uint8_t *offered, unsigned size, void *ctx)
-{
-    (void) ssl;
-    (void) ctx;
-    int found = SSL_select_next_proto((uint8_t **) (uintptr_t) ret_name, ret_size, protocols,
-                                      sizeof protocols - 1, offered, size);
-    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
 /* Almost any function of OpenSSL would load the file, even one that computes a hash. So this one
@@ -244,12 +234,12 @@ static SSL_CTX *settings_new(void)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
     ASSERT(ctx != NULL);
-    /* The ciphers are those that HTTP/2 allows (RFC 9113, 9.2.2). With the groups of plain
-     * Diffie-Hellman, a stranger's hello could cost a hundred times as much. An authority counts
-     * also if another one has signed it, as in etcd. */
+    /* The ciphers are Go's. A client gets one with CBC only if it knows no other. With the groups
+     * of plain Diffie-Hellman, a stranger's hello could cost a hundred times as much. An authority
+     * counts also if another one has signed it, as in etcd. */
     bool good =
         SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
-        SSL_CTX_set_cipher_list(ctx, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1 &&
+        SSL_CTX_set_cipher_list(ctx, "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1") == 1 &&
         SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1 &&
         SSL_CTX_set_num_tickets(ctx, 0) == 1 &&
         X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN) == 1;
@@ -258,7 +248,8 @@ static SSL_CTX *settings_new(void)
     SSL_CTX_set_verify_depth(ctx, CHAIN_DEPTH_MAX);
     SSL_CTX_set_max_cert_list(ctx, CHAIN_SIZE_MAX);
     /* These three return the settings. */
-    (void) SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
+    (void) SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
+                                        SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     (void) SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     (void) SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     return ctx;
@@ -278,7 +269,7 @@ int tls_context_new(const struct tls_texts *texts, enum tls_role role,
                     (f->ca != NULL || SSL_CTX_set_default_verify_paths(c->context) == 1);
         ASSERT(good);
     } else {
-        SSL_CTX_set_alpn_select_cb(c->context, choose_protocol, NULL);
+        SSL_CTX_set_alpn_select_cb(c->context, tls_choose_protocol, NULL);
     }
     if (role == TLS_CLIENT || f->ca != NULL) {
         int strict = role == TLS_SERVER_STRICT ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;

@@ -33,6 +33,18 @@ void tls_attach(struct tls *s, struct ssl_ctx_st *context, bool accepted, struct
 void tls_on_message(int writing, int version, int type, const void *data, size_t size,
                     struct ssl_st *ssl, void *ctx);
 
+/* ---- tls_chain.c */
+
+/* Makes the context accept the certificate chains that Go accepts, and tell clients the names of
+ * its authorities. `trusted`, which is borrowed, holds the certificates of the context's store. */
+void tls_chain_setup(struct ssl_ctx_st *context, struct stack_st_X509 *trusted);
+
+/* ---- tls_channel.c */
+
+/* The ALPN callback of a node's channels. */
+int tls_choose_protocol(struct ssl_st *ssl, const uint8_t **ret_name, uint8_t *ret_size,
+                        const uint8_t *offered, unsigned size, void *ctx);
+
 /* ---- tls_identity.c */
 
 /* Makes a file of what was written to `text`, a BIO in memory: durable, and whole or not at all.

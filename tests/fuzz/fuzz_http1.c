@@ -76,7 +76,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     read_all(data + 1, size - 1, SIZE_MAX, &whole);
     read_all(data + 1, size - 1, (size_t) data[0] + 1, &pieces);
     ASSERT(bytes_equal(buf_bytes(&whole), buf_bytes(&pieces)));
-    ASSERT((err == ERR_AGAIN) == (whole.size == 0));
+    const bool skipped = size > 1 && (data[1] == '\r' || data[1] == '\n'); /* by http1_next only */
+    ASSERT(skipped || (err == ERR_AGAIN) == (whole.size == 0));
     buf_release(&whole);
     buf_release(&pieces);
     return 0;

@@ -104,7 +104,7 @@ def test_real_clients_are_served():
         said(run(SYNOD + "-bench", "put", "--total", 500, "--endpoints", c.url, *c.flags()), OK,
              "500 done, 0 failed")
         for version, offered, chosen in [(ssl.TLSVersion.TLSv1_2, ["h2"], "h2"),
-                                         (ssl.TLSVersion.TLSv1_3, ["h2", "http/1.1"], "http/1.1")]:
+                                         (ssl.TLSVersion.TLSv1_3, ["http/1.1", "h2"], "h2")]:
             context = c.context()
             context.maximum_version = version
             context.set_alpn_protocols(offered)

@@ -156,7 +156,9 @@ TEST(test_http1_the_connection_ends_when_no_request_can_follow)
     static const char answer[] = "HTTP/1.1 200 OK\r\nContent-Type: t\r\nContent-Length: 7\r\n"
                                  "Connection: close\r\n\r\nGET|/a|";
     expect(f, "GET /a HTTP/1.0\r\n\r\n", SIZE_MAX, answer, true);
-    expect(f, "GET /a HTTP/1.0\r\n" HOST "Connection: keep-alive\r\n\r\n", SIZE_MAX, answer, true);
+    expect(f, "GET /a HTTP/1.1\r\nHost: x\n\r\n", SIZE_MAX, answer, true); /* mixed ends of lines */
+    expect(f, "POST /echo HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", 1,
+           ANSWER(CLOSE) "POST|/echo|", true);
     expect(f, "GET /a HTT#P/1.1\r\n" HOST "\r\n", SIZE_MAX, answer, true);
     expect(f, "GET /a HTTP/1.1\r\n" HOST "\r\n#", SIZE_MAX, ANSWER(SIZED(7)) "GET|/a|", true);
     expect(f, "GET /a HTTP/1.1\r\n" HOST "\r\nGE$", SIZE_MAX, ANSWER(SIZED(7)) "GET|/a|", true);
@@ -164,6 +166,23 @@ TEST(test_http1_the_connection_ends_when_no_request_can_follow)
     expect(f, "POST /early HTTP/1.0\r\n" SIZED(2) "\r\nx", 1, ANSWER(SIZED(0) CLOSE), false);
     expect(f, "POST /early HTTP/1.0\r\n" SIZED(2) "\r\nxy", 1, ANSWER(SIZED(0) CLOSE), true);
     expect(f, "POST /early HTTP/1.1\r\n" HOST CHUNKED "\r\n#", 1, ANSWER(SIZED(0)), true);
+}
+
+TEST(test_http1_takes_what_etcd_takes)
+{
+    static const char *const requests[] = {
+        "\r\n\r\nGET /a HTTP/1.1\r\n" HOST "\r\n",
+        "GET /a HTTP/1.2\r\n" HOST "\r\n",
+        "GET /a HTTP/1.1\nHost: x\n\n",
+        "GET /a HTTP/1.1\r\n" HOST "A: b\r\n Content-Length: 1\r\n\r\n",
+        "GET /a HTTP/1.1\r\n" HOST CHUNKED "\r\n0 \r\n\r\n",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(requests); i++) {
+        expect(*state, requests[i], SIZE_MAX, ANSWER(SIZED(7)) "GET|/a|", false);
+        expect(*state, requests[i], 1, ANSWER(SIZED(7)) "GET|/a|", false);
+    }
+    expect(*state, "GET /a HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n", 1,
+           ANSWER(SIZED(7) "Connection: keep-alive\r\n") "GET|/a|", false);
 }
 
 TEST(test_http1_bodies_come_and_go_in_any_pieces)
@@ -204,7 +223,7 @@ TEST(test_http1_a_broken_body_ends_the_connection)
         "\r\n",
         "-1\r\n",
         "0x1\r\n",
-        "1 \r\n",
+        "1 1\r\n",
         " 1\r\n",
         "1;\n",
         "1\r\nxy\r\n",
@@ -232,15 +251,14 @@ TEST(test_http1_what_is_no_request_is_refused_at_once)
         "Content-Length: 31\r\nConnection: close\r\n\r\nthis is no request of HTTP/1.1\n";
     static const char *const bad[] = {
         "\x16\x03\x01", /* TLS */
-        "\r\n",
-        "GET /a HTTP/1.1\n",
+        "\r\n\r\n\r\n",
         "GET /a HTTP/1.1\rX",
         "GET /a\x7f",
         "GET /a HTTP/1.1\r\n" HOST "A: \x01",
         "GET /a HTTP/1.1\r\n\r\n",              /* no Host */
         "GET /a HTTP/1.1\r\n" HOST HOST "\r\n", /* two */
         "GET /a HTTP/1.0\r\n" HOST HOST "\r\n",
-        "GET /a HTTP/1.1\r\n" HOST " folded: 1\r\n\r\n",
+        "GET /a HTTP/1.1\r\n folded: 1\r\n" HOST "\r\n",
         "GET /a HTTP/1.1\r\n" HOST "A : 1\r\n\r\n",
         "GET /a HTTP/1.1\r\n" HOST "nothing\r\n\r\n",
         "GET /a HTTP/1.1\r\n" HOST ": 1\r\n\r\n",
@@ -253,6 +271,7 @@ TEST(test_http1_what_is_no_request_is_refused_at_once)
         /* A proxy might see the body end elsewhere. */
         POST SIZED(1) SIZED(1) "\r\n",
         POST SIZED(1) CHUNKED "\r\n",
+        POST "Transfer-Encoding:\r\n chunked\r\n\r\n",
         POST CHUNKED CHUNKED "\r\n",
         POST "Transfer-Encoding: gzip, chunked\r\n\r\n",
         POST "Transfer-Encoding: identity\r\n\r\n",

@@ -14,6 +14,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
+#include "kv/api/http/json_size.h"
 #include "net/http/grpc_text.h"
 #include "proto/election.pb-c.h"
 #include "proto/json_to_pb.h"
@@ -22,10 +23,11 @@
 #include "proto/rpc.pb-c.h"
 
 #define JSON "application/json"
+#define LINE_END "}\n" /* follows each message of a stream */
 
 enum {
-    CALL = 1,            /* the id of every call */
     PULL_MAX = 8 * 1024, /* bytes at a time */
+    MEASURE_PIECES = 4, /* so many times the size of an output is measured at a time */
     READ_MAX = 64,       /* requests of a stream at a time */
 };
 
@@ -163,22 +165,22 @@ static void error_write(struct buf *out, bool stream, int status, const char *te
 }
 
 /* Answers a request that becomes no call. */
-static void refuse(struct api_connection *c, int status, const char *text)
+static void refuse(struct api_exchange *e, int status, const char *text)
 {
     struct buf out;
     buf_init(&out, SIZE_MAX);
     error_write(&out, false, status, text);
-    http1_answer(&c->http1, http_status(status), JSON, buf_bytes(&out));
+    http_answer(&e->http, http_status(status), JSON, buf_bytes(&out));
     buf_release(&out);
 }
 
 /* ---- The head of a request */
 
 /* Fills in time-out and metadata, from the arena. False: it has refused the request. */
-static bool headers_read(struct api_connection *c, struct bytes headers, struct grpc_begin *begin)
+static bool headers_read(struct api_exchange *e, struct bytes headers, struct grpc_begin *begin)
 {
     static const char prefix[] = "grpc-metadata-";
-    struct arena *arena = &c->api->arena;
+    struct arena *arena = &e->connection->api->arena;
     struct grpc_metadata h = {0};
     arena_reset(arena);
     struct grpc_metadata *metadata =
@@ -200,44 +202,41 @@ static bool headers_read(struct api_connection *c, struct bytes headers, struct 
             char text[64];
             (void) snprintf(text, sizeof text, "invalid grpc-timeout: %.*s", (int) h.value.size,
                             (const char *) h.value.data); /* a longer one is cut */
-            refuse(c, GRPC_INVALID_ARGUMENT, text);
+            refuse(e, GRPC_INVALID_ARGUMENT, text);
             return false;
         }
     }
     return true;
 }
 
-static void call_begin(struct api_connection *c, const struct gateway_route *route,
+static void call_begin(struct api_exchange *e, const struct gateway_route *route,
                        struct bytes headers)
 {
     struct grpc_begin begin = {
-        .call = CALL,
+        .call = e->call_id,
         .path = bytes_str(route->method),
         .timeout_us = UINT64_MAX,
     };
-    if (!headers_read(c, headers, &begin)) {
+    if (!headers_read(e, headers, &begin)) {
         return;
     }
-    if (c->gateway == NULL) {
-        c->gateway = xmalloc(sizeof *c->gateway);
+    if (e->gateway == NULL) {
+        e->gateway = xmalloc(sizeof *e->gateway);
     }
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e->gateway;
     *g = (struct api_gateway){.route = route, .types = types_of(route->method)};
     buf_init(&g->pulled, SIZE_MAX);
     buf_init(&g->text, SIZE_MAX);
-    api_callbacks(c).on_begin(c, NULL, &begin);
+    api_callbacks(e->connection).on_begin(e->connection, NULL, &begin);
     if (g->call != NULL && g->types == NULL) {
         api_refuse(g->call, GRPC_UNIMPLEMENTED, "%s is not available in JSON", route->method);
     }
 }
 
-bool api_gateway_begin(struct api_connection *c, const struct http1_request *request)
+bool api_gateway_begin(struct api_exchange *e, const struct http1_request *request)
 {
     const struct bytes beta = bytes_str("/v3beta/");
     const struct bytes prefix = bytes_has_prefix(request->path, beta) ? beta : bytes_str("/v3/");
-    if (c->gateway != NULL) {
-        c->gateway->lasting = false;
-    }
     if (!bytes_has_prefix(request->path, prefix)) {
         return false;
     }
@@ -246,25 +245,29 @@ bool api_gateway_begin(struct api_connection *c, const struct http1_request *req
     while (i < ARRAY_SIZE(routes) && !bytes_equal(path, bytes_str(routes[i].path))) {
         i++;
     }
-    const enum api_sender sender = api_page_sender(c, request);
+    const enum api_sender sender = api_page_sender(e->connection->api, request, &e->http);
+    const bool options = bytes_equal(request->method, bytes_str("OPTIONS"));
+    if (options && sender == API_PROGRAM) {
+        return false;
+    }
     if (i == ARRAY_SIZE(routes)) {
-        refuse(c, GRPC_NOT_FOUND, "Not Found");
+        refuse(e, GRPC_NOT_FOUND, "Not Found");
     } else if (!sender_may(sender, routes[i].path)) {
-        refuse(c, GRPC_PERMISSION_DENIED,
+        refuse(e, GRPC_PERMISSION_DENIED,
                sender == API_FOREIGN_PAGE
                    ? "synod: the gateway refuses the Origin of this request, so that no other "
                      "web page can use it; open the live page by a member's client address, "
                      "or by an IP address"
                    : "synod: no web page may make this call from there; use the command synod");
-    } else if (sender != API_PROGRAM && bytes_equal(request->method, bytes_str("OPTIONS"))) {
+    } else if (options) {
         /* A browser asks this before it sends a token to another member than the page's own. */
-        http1_answer_header(&c->http1, "Access-Control-Allow-Headers", bytes_str("authorization"));
-        http1_answer_header(&c->http1, "Access-Control-Max-Age", bytes_str("600"));
-        http1_answer(&c->http1, 200, JSON, bytes_str("{}"));
+        http_answer_header(&e->http, "Access-Control-Allow-Headers", bytes_str("authorization"));
+        http_answer_header(&e->http, "Access-Control-Max-Age", bytes_str("600"));
+        http_answer(&e->http, 200, JSON, bytes_str("{}"));
     } else if (!bytes_equal(request->method, bytes_str("POST"))) {
-        refuse(c, GRPC_UNIMPLEMENTED, "Method Not Allowed");
+        refuse(e, GRPC_UNIMPLEMENTED, "Method Not Allowed");
     } else {
-        call_begin(c, &routes[i], request->headers);
+        call_begin(e, &routes[i], request->headers);
     }
     return true;
 }
@@ -272,22 +275,22 @@ bool api_gateway_begin(struct api_connection *c, const struct http1_request *req
 /* ---- The body of a request */
 
 /* Takes text up to the end of a message. Errors: ERR_AGAIN, and those that have ended the call. */
-static int request_read(struct api_connection *c, struct bytes *in)
+static int request_read(struct api_exchange *e, struct bytes *in)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e->gateway;
     struct blob *message;
     if (g->reader == NULL) {
-        g->reader = json_to_pb_new(g->types->input, c->api->options.grpc.message_max);
+        g->reader = json_to_pb_new(g->types->input, e->connection->api->options.grpc.message_max);
     }
     int err = json_to_pb_feed(g->reader, in, &message);
     if (err == OK) {
         json_to_pb_free(g->reader);
         g->reader = NULL;
         g->requests++;
-        api_callbacks(c).on_message(c, NULL, CALL, message);
+        api_callbacks(e->connection).on_message(e->connection, NULL, e->call_id, message);
         blob_unref(message);
     } else if (err != ERR_AGAIN) {
-        c->api->refused.wire.messages += err == ERR_TOO_LARGE;
+        e->connection->api->refused.wire.messages += err == ERR_TOO_LARGE;
         api_finish(g->call, err == ERR_TOO_LARGE ? GRPC_RESOURCE_EXHAUSTED : GRPC_INVALID_ARGUMENT,
                    json_to_pb_error(g->reader));
     }
@@ -295,9 +298,9 @@ static int request_read(struct api_connection *c, struct bytes *in)
 }
 
 /* A call with one request is executed only now, so a body that breaks off changes nothing. */
-static void body_end(struct api_connection *c)
+static void body_end(struct api_exchange *e)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e->gateway;
     struct bytes empty = bytes_str("{}");
     if (g->reader != NULL && json_to_pb_begun(g->reader)) {
         api_finish(g->call, GRPC_INVALID_ARGUMENT, "unexpected EOF");
@@ -305,30 +308,33 @@ static void body_end(struct api_connection *c)
     }
     json_to_pb_free(g->reader); /* of white space behind the last request; a watch may last */
     g->reader = NULL;
-    if (g->requests > 0 || api_takes_many(g->call) || request_read(c, &empty) == OK) {
-        api_callbacks(c).on_half_close(c, NULL, CALL);
+    if (g->requests > 0 || api_takes_many(g->call) || request_read(e, &empty) == OK) {
+        api_callbacks(e->connection).on_half_close(e->connection, NULL, e->call_id);
     }
 }
 
-static void body_read(struct api_connection *c)
+void api_gateway_read(struct api_exchange *e)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e == NULL ? NULL : e->gateway;
+    if (g == NULL) {
+        return;
+    }
     const uint64_t before = g->requests;
     int err = OK;
     while (err == OK && g->call != NULL && !g->call->half_closed && !g->held &&
            g->requests - before < READ_MAX) {
         struct bytes in;
-        err = http1_body(&c->http1, &in);
+        err = http_body(&e->http, &in);
         if (err == OK) {
             const size_t size = in.size;
             if (g->requests > 0 && !api_takes_many(g->call)) {
                 in.size = 0; /* as in etcd, what follows the one request is ignored */
             } else {
-                ERR_IGNORE(request_read(c, &in)); /* the loop sees that the call has ended */
+                ERR_IGNORE(request_read(e, &in)); /* the loop sees that the call has ended */
             }
-            http1_body_taken(&c->http1, size - in.size);
+            http_body_taken(&e->http, size - in.size);
         } else if (err == ERR_CLOSED) {
-            body_end(c);
+            body_end(e);
         } else if (err != ERR_AGAIN) {
             api_finish(g->call, GRPC_INVALID_ARGUMENT,
                        "synod: the body of the request breaks off, or its chunks are malformed");
@@ -342,9 +348,9 @@ static void body_read(struct api_connection *c)
 /* ---- The answer */
 
 /* Whether the call gave more bytes, or may. */
-static bool pull(struct api_connection *c)
+static bool pull(struct api_exchange *e)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e->gateway;
     if (!g->more || g->call == NULL) {
         return false;
     }
@@ -352,20 +358,26 @@ static bool pull(struct api_connection *c)
     int err = buf_reserve(&g->pulled, PULL_MAX);
     ASSERT(err == OK); /* it has no limit */
     size_t size =
-        api_callbacks(c).on_pull(c, NULL, CALL, g->pulled.data + g->pulled.size, PULL_MAX);
+        api_callbacks(e->connection)
+            .on_pull(e->connection, NULL, e->call_id, g->pulled.data + g->pulled.size, PULL_MAX);
     buf_advance(&g->pulled, size);
     g->more = g->more || size == PULL_MAX;
     return size > 0 || g->more;
 }
 
-static void text_send(struct api_connection *c)
+static void answer_begin(struct api_exchange *e)
 {
-    struct api_gateway *g = c->gateway;
-    if (!g->begun) {
-        http1_answer_begin(&c->http1, JSON);
-        g->begun = true;
+    if (!e->gateway->begun) {
+        http_answer_begin(&e->http, JSON);
+        e->gateway->begun = true;
     }
-    http1_answer_add(&c->http1, buf_bytes(&g->text));
+}
+
+static void text_send(struct api_exchange *e)
+{
+    struct api_gateway *g = e->gateway;
+    answer_begin(e);
+    http_answer_add(&e->http, buf_bytes(&g->text));
     buf_clear(&g->text);
 }
 
@@ -399,14 +411,16 @@ static int convert(struct api_gateway *g, size_t size_max)
 }
 
 /* Frees what the call has left, and ends it if it is still open. */
-static void call_release(struct api_connection *c)
+static void call_release(struct api_exchange *e)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e->gateway;
     if (g->call != NULL) {
-        api_callbacks(c).on_end(c, NULL, CALL, GRPC_CANCELED, bytes_str(NULL), false);
+        api_callbacks(e->connection)
+            .on_end(e->connection, NULL, e->call_id, GRPC_CANCELED, bytes_str(NULL), false);
     }
     blob_unref(g->reply);
     free(g->error);
+    json_size_free(g->measure);
     json_to_pb_free(g->reader);
     buf_release(&g->pulled);
     buf_release(&g->text);
@@ -414,92 +428,118 @@ static void call_release(struct api_connection *c)
 }
 
 /* The client sees that the answer is not complete. */
-static void answer_break(struct api_connection *c)
+static void answer_break(struct api_exchange *e)
 {
-    http1_break(&c->http1);
-    call_release(c);
+    http_break(&e->http);
+    call_release(e);
 }
 
 /* The call has ended, and all that it gave is converted. */
-static void answer_end(struct api_connection *c)
+static void answer_end(struct api_exchange *e)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e->gateway;
     const bool stream = g->route->answers != ONE;
     if (g->status != GRPC_OK) {
         if (g->begun && (!stream || pb_to_json_open(&g->writer))) {
-            answer_break(c); /* there is no place for the error */
+            answer_break(e); /* there is no place for the error */
             return;
         }
         buf_clear(&g->text);
         error_write(&g->text, stream, g->status, g->error);
     }
     if (g->begun) {
-        text_send(c);
-        http1_answer_end(&c->http1);
+        text_send(e);
+        http_answer_end(&e->http);
     } else {
-        http1_answer(&c->http1, http_status(g->status), JSON, buf_bytes(&g->text));
+        http_answer(&e->http, http_status(g->status), JSON, buf_bytes(&g->text));
     }
-    call_release(c);
+    call_release(e);
 }
 
-/* A message of a stream is one line, and one chunk if it fits: some clients decode each chunk. */
-static void answer_write(struct api_connection *c, size_t size_max)
+/* The text of the current message has outgrown one piece. Begins a chunk for all of it, and returns
+ * ERR_LIMIT as convert did. Errors: those of json_size_step. */
+static int chunk_begin(struct api_exchange *e, size_t size_max)
 {
-    struct api_gateway *g = c->gateway;
-    int err = OK;
-    while ((err == OK && http1_output(&c->http1).size < size_max) ||
-           (err == ERR_AGAIN && pull(c))) {
+    struct api_gateway *g = e->gateway;
+    size_t rest = 0;
+    if (g->measure == NULL) {
+        g->measure = json_size_new(&g->writer, buf_bytes(&g->pulled), g->call);
+    }
+    const int err = json_size_step(g->measure, g->call == NULL, MEASURE_PIECES * size_max, &rest);
+    if (err != OK) {
+        return err;
+    }
+    json_size_free(g->measure);
+    g->measure = NULL;
+    answer_begin(e);
+    http1_answer_chunk(e->http.http1, g->text.size + rest + strlen(LINE_END));
+    return ERR_LIMIT;
+}
+
+/* A message of a stream is one line, and one chunk: some clients decode each chunk by itself. */
+static void answer_write(struct api_exchange *e, size_t size_max)
+{
+    struct api_gateway *g = e->gateway;
+    const bool stream = g->route->answers != ONE;
+    int err = g->measure == NULL ? OK : ERR_LIMIT;
+    while ((err == OK && http_output(&e->http).size < size_max) || (err == ERR_AGAIN && pull(e))) {
         err = convert(g, size_max);
-        if (err == OK && g->route->answers != ONE) {
-            ERR_IGNORE(buf_append(&g->text, "}\n", 2)); /* it has no limit */
-            text_send(c);
+        if (err == OK && stream) {
+            ERR_IGNORE(buf_append_bytes(&g->text, bytes_str(LINE_END))); /* it has no limit */
+            text_send(e);
         }
     }
+    if (err == ERR_LIMIT && stream && e->http.http1 != NULL &&
+        http1_between_chunks(e->http.http1)) {
+        err = chunk_begin(e, size_max);
+    }
     if (err == ERR_MALFORMED) {
-        answer_break(c);
+        answer_break(e);
+    } else if (g->measure != NULL) {
+        api_wake(g->call); /* for another turn, although there is no output */
     } else if (err == ERR_LIMIT) {
-        text_send(c);
+        text_send(e);
     } else if (err == ERR_AGAIN && g->call == NULL) {
-        answer_end(c);
+        answer_end(e);
     } else if (g->pulled.size == 0 && g->text.size == 0) {
         buf_release(&g->pulled); /* most streams are idle */
         buf_release(&g->text);
     }
 }
 
-void api_gateway_work(struct api_connection *c, size_t size_max)
+void api_gateway_write(struct api_exchange *e, size_t size_max)
 {
-    struct api_gateway *g = c->gateway;
+    struct api_gateway *g = e == NULL ? NULL : e->gateway;
     if (g == NULL || g->route == NULL) {
         return;
     }
-    body_read(c);
     /* A client that has closed its side may be gone: it must not wait for a lock. The pump sees
      * that only as long as it reads, so what is sent far ahead of such a call is dropped. */
-    if (g->call != NULL && g->lasting && g->route->answers != EACH) {
-        if (http1_client_closed(&c->http1)) {
-            answer_break(c);
+    struct http1 *h = e->http.http1;
+    if (h != NULL && g->call != NULL && g->lasting && g->route->answers != EACH) {
+        if (http1_client_closed(h)) {
+            answer_break(e);
             return;
         }
-        if (g->call->half_closed && http1_full(&c->http1)) {
-            http1_end(&c->http1);
+        if (g->call->half_closed && http1_full(h)) {
+            http1_end(h);
         }
     }
-    answer_write(c, size_max);
+    answer_write(e, size_max);
 }
 
-size_t api_gateway_memory(const struct api_connection *c)
+size_t api_gateway_memory(const struct api_exchange *e)
 {
-    const struct api_gateway *g = c->gateway;
+    const struct api_gateway *g = e == NULL ? NULL : e->gateway;
     return g == NULL ? 0
                      : sizeof *g + blob_bytes(g->reply).size + json_to_pb_memory(g->reader) +
-                           g->pulled.cap + g->text.cap;
+                           g->pulled.cap + g->text.cap + json_size_memory(g->measure);
 }
 
-void api_gateway_release(struct api_connection *c)
+void api_gateway_release(struct api_exchange *e)
 {
-    if (c->gateway != NULL) {
-        call_release(c);
-        free(c->gateway);
+    if (e->gateway != NULL) {
+        call_release(e);
+        free(e->gateway);
     }
 }

@@ -1,5 +1,5 @@
 /*
- * api_http.c - what probes ask by HTTP/1.1, with etcd's paths and answers: health, version,
+ * api_http.c - what probes ask by HTTP, with etcd's paths and answers: health, version,
  * metrics. It also hands out the files of the live page.
  *
  * etcd's checks make a read. These look at what the node knows, so they never wait.
@@ -189,29 +189,33 @@ static const struct route *route_find(struct bytes path)
     return NULL;
 }
 
-void api_http(struct api *a, const struct http1_request *request, struct http1 *h)
+void api_http(struct api *a, const struct http1_request *request, const struct http_exchange *x)
 {
     const struct route *route = route_find(request->path);
     struct bytes file;
-    const char *file_type = api_page_file(a, request->path, h, &file);
+    const char *file_type = api_page_file(a, request->path, x, &file);
     const char *type = PLAIN;
     struct buf out;
     int status;
     buf_init(&out, SIZE_MAX);
-    if (route == NULL && file_type == NULL) {
+    if (bytes_equal(request->method, bytes_str("OPTIONS"))) {
+        status = 200; /* as in etcd, for any path and whatever the health: HAProxy checks so */
+    } else if (route == NULL && file_type == NULL) {
         status = answer(&out, 404,
                         "404 page not found; there are /, /health, /livez, /readyz, /version, "
                         "/metrics and /v3/...\n");
     } else if (!bytes_equal(request->method, bytes_str("GET")) &&
-               !bytes_equal(request->method, bytes_str("HEAD"))) {
+               !bytes_equal(request->method, bytes_str("HEAD")) &&
+               (route == NULL || route->answer != metrics)) {
+        http_answer_header(x, "Allow", bytes_str("GET, HEAD"));
         status = answer(&out, 405, "405 method not allowed: use GET\n");
     } else if (route == NULL) {
-        http1_answer(h, 200, file_type, file);
+        http_answer(x, 200, file_type, file);
         return;
     } else {
         status = route->answer(a, request, &out);
         type = route->type;
     }
-    http1_answer(h, status, type, buf_bytes(&out));
+    http_answer(x, status, type, buf_bytes(&out));
     buf_release(&out);
 }

@@ -99,9 +99,9 @@ static bool header_find(struct bytes headers, const char *wanted, struct bytes *
     return found;
 }
 
-enum api_sender api_page_sender(struct api_connection *c, const struct http1_request *request)
+enum api_sender api_page_sender(const struct api *a, const struct http1_request *request,
+                                const struct http_exchange *x)
 {
-    const struct api *a = c->api;
     const struct bytes scheme = bytes_str(scheme_of(a));
     struct bytes origin;
     struct bytes host = {0};
@@ -109,7 +109,7 @@ enum api_sender api_page_sender(struct api_connection *c, const struct http1_req
     if (!header_find(request->headers, "origin", &origin)) {
         return API_PROGRAM;
     }
-    if (!bytes_has_prefix(origin, scheme) ||
+    if (!bytes_has_prefix(origin, scheme) || memchr(origin.data, '\n', origin.size) != NULL ||
         !place_read(a, bytes_after(origin, scheme.size), &page)) {
         return API_FOREIGN_PAGE;
     }
@@ -121,9 +121,9 @@ enum api_sender api_page_sender(struct api_connection *c, const struct http1_req
     if (!here && !is_member(a, &page)) {
         return API_FOREIGN_PAGE;
     }
-    http1_answer_header(&c->http1, "Access-Control-Allow-Origin", origin);
+    http_answer_header(x, "Access-Control-Allow-Origin", origin);
     /* Else a browser shows the other members no client certificate. */
-    http1_answer_header(&c->http1, "Access-Control-Allow-Credentials", bytes_str("true"));
+    http_answer_header(x, "Access-Control-Allow-Credentials", bytes_str("true"));
     return is_loopback(&page) ? API_LOCAL_PAGE : API_PAGE;
 }
 
@@ -148,7 +148,7 @@ static void write_policy(const struct api *a, struct buf *out)
     ASSERT(err == OK); /* no limit but memory */
 }
 
-const char *api_page_file(const struct api *a, struct bytes path, struct http1 *h,
+const char *api_page_file(const struct api *a, struct bytes path, const struct http_exchange *x,
                           struct bytes *ret_body)
 {
     static const char *const files[][3] = {
@@ -171,10 +171,10 @@ const char *api_page_file(const struct api *a, struct bytes path, struct http1 *
     struct buf policy;
     buf_init(&policy, SIZE_MAX);
     write_policy(a, &policy);
-    http1_answer_header(h, "Content-Security-Policy", buf_bytes(&policy));
+    http_answer_header(x, "Content-Security-Policy", buf_bytes(&policy));
     buf_release(&policy);
     for (size_t k = 0; k < ARRAY_SIZE(headers); k++) {
-        http1_answer_header(h, headers[k][0], bytes_str(headers[k][1]));
+        http_answer_header(x, headers[k][0], bytes_str(headers[k][1]));
     }
     *ret_body = bytes_str(files[i][2]);
     return files[i][1];
