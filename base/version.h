@@ -10,8 +10,9 @@
  * their calls by it; Kubernetes wants three numbers and nothing behind them. */
 #define SYNOD_API_VERSION "3.7.0"
 
-/* The formats that this program knows (docs/upgrades.md). A format is all that nodes write to their
- * disks and say to each other. A cluster runs one; CONTRIBUTING.md says how to make the next. */
+/* The formats that this program knows (docs/guide/upgrades.md). A format is all that nodes write to
+ * their disks and say to each other. A cluster runs one; CONTRIBUTING.md says how to make the
+ * next. */
 #define FORMAT_FIRST 4
 #define FORMAT_NEWEST 4
 

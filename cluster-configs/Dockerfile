@@ -1,5 +1,5 @@
 # From the root of the tree: docker build -f cluster-configs/Dockerfile -t synod .
-# Without arguments, a container is a one-node store. See docs/service.md.
+# Without arguments, a container is a one-node store. See docs/guide/service.md.
 FROM debian:12-slim AS build
 WORKDIR /src
 COPY scripts/install-deps scripts/

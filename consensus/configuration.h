@@ -1,6 +1,6 @@
 /*
  * configuration.h - who the cluster is: its members, the public key that each is known by, and
- * the engine that they run (docs/configurations.md).
+ * the engine that they run (docs/learn/configurations.md).
  *
  * The founding members agree on number 0 before anything else (formation.h), and it is on the disk
  * of each (kv/disk/log/logstore.h). From then on a message counts only if it came from the key that
@@ -110,7 +110,7 @@ uint32_t configuration_id_max(const struct configuration *c);
 /* C9: whether a repair has made it, and no quorum has chosen it. It has one member. */
 bool configuration_forced(const struct configuration *c);
 
-/* The format that the cluster runs under this configuration (docs/upgrades.md). */
+/* The format that the cluster runs under this configuration (docs/guide/upgrades.md). */
 uint16_t configuration_format(const struct configuration *c);
 
 /* The same of its bytes, also of those that only a newer program decodes. */
@@ -135,7 +135,7 @@ bool configuration_equal(const struct configuration *a, const struct configurati
  * found: never 0. Two clusters have different ids even if all that people wrote down is equal. */
 uint64_t configuration_id(const struct configuration *c, const char *name);
 
-/* Fills `out` and returns how many bytes that took. docs/storage-format.md shows them.
+/* Fills `out` and returns how many bytes that took. docs/internals/storage-format.md shows them.
  * The texts must be valid (asserted). */
 size_t configuration_encode(const struct configuration *c, uint8_t out[CONFIGURATION_SIZE_MAX]);
 

@@ -13,7 +13,7 @@
  * accept or append is counted, by the same rule as everybody else's.
  *
  * An instance outlives its engines: at a chosen stop-sign it stops one and starts the next
- * (docs/configurations.md). Its caller only has to heed `ready.ended`.
+ * (docs/learn/configurations.md). Its caller only has to heed `ready.ended`.
  */
 #ifndef SYNOD_CONSENSUS_CONSENSUS_H
 #define SYNOD_CONSENSUS_CONSENSUS_H
@@ -217,7 +217,7 @@ void consensus_stamp(const struct consensus *c, struct message *m);
  * Errors: ERR_MISMATCH (it is of another configuration), ERR_FORKED (as consensus_step). */
 MUST_USE int consensus_hear(struct consensus *c, const struct message *m);
 
-/* State transfer (docs/state-transfer.md). */
+/* State transfer (docs/internals/state-transfer.md). */
 
 /* Pulls the chosen entries above commit from this other node, unless a pull is under way. */
 void consensus_pull(struct consensus *c, uint32_t from);

@@ -4,7 +4,7 @@
  * An engine is a `const struct engine_ops`, listed in the table of consensus.c or by engine_added.
  * It embeds `struct engine` first, changes the log only through log.h and speaks to the world only
  * through the output functions below. The facade (consensus.c) keeps time, counts writes, forbids
- * re-entry and hands the output over. docs/own-engine.md begins with a small one to copy.
+ * re-entry and hands the output over. docs/learn/own-engine.md begins with a small one to copy.
  */
 #ifndef SYNOD_CONSENSUS_ENGINE_H
 #define SYNOD_CONSENSUS_ENGINE_H
@@ -83,8 +83,8 @@ extern const struct engine_ops engine_paxos_ops;
 extern const struct engine_ops engine_multipaxos_ops;
 extern const struct engine_ops engine_raft_ops;
 
-/* A program that defines this has more engines (docs/own-engine.md); synod does not. NULL past the
- * end. */
+/* A program that defines this has more engines (docs/learn/own-engine.md); synod does not. NULL
+ * past the end. */
 const struct engine_ops *engine_added(uint32_t i);
 
 /* Runs in place of any of them at a node that is no voter. */

@@ -1,6 +1,7 @@
 /*
  * host.h - a ready caller of consensus.h, for a program that replicates a state machine of its own
- * (docs/library.md). The program brings a clock, datagrams and one file; the host does no I/O.
+ * (docs/learn/library.md). The program brings a clock, datagrams and one file; the host does no
+ * I/O.
  *
  * The members never change, and there are no snapshots: the whole log stays in memory and in the
  * file, and each start applies it again. The node `synod` does not use this; its caller of

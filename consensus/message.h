@@ -3,8 +3,8 @@
  * message.
  *
  * One struct serves Paxos, Multi-Paxos and Raft, so that transport, trace, simulator and wire
- * format know a single shape; docs/engines.md says which fields each message type uses. Not here:
- * the bytes on the wire (proto/wire_peer).
+ * format know a single shape; docs/learn/engines.md says which fields each message type uses. Not
+ * here: the bytes on the wire (proto/wire_peer).
  */
 #ifndef SYNOD_CONSENSUS_MESSAGE_H
 #define SYNOD_CONSENSUS_MESSAGE_H

@@ -13,7 +13,9 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	  @echo 'install: synod-sim play will show films only; for the playground, run make playground and install again')
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' lab/faults/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md
-	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/docs' docs/*.*
+	for part in docs/*/; do \
+	  install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$part $$part*.* || exit 1; \
+	done
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod.service,lib/systemd/system/synod.service)
 	$(call install_output,echo 'u synod - Synod /var/lib/synod',lib/sysusers.d/synod.conf)
@@ -25,7 +27,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	$(call install_output,$(BIN)/synod completion zsh,share/zsh/site-functions/_synod)
 	$(call install_output,$(BIN)/synod completion fish,share/fish/vendor_completions.d/synod.fish)
 
-# Packages (docs/install.md). An rpm from Debian holds the libraries that rpm systems lack, or have in
+# Packages (docs/guide/install.md). An rpm from Debian holds the libraries that rpm systems lack, or have in
 # other versions. RHEL 9 has glibc 2.34. Debian's archive of libgcc needs a later one, and so does
 # a part of libstdc++ that nothing calls. Only GNU ld forgets that need when it drops the part.
 RPM_ARCHIVES := uv_a protobuf-c nghttp2 yaml jansson ncursesw tinfo leveldb snappy stdc++

@@ -2,7 +2,7 @@
 
 .PHONY: library install-library
 
-# The engines for other programs (docs/library.md). Objects of its own, the same for every BUILD.
+# The engines for other programs (docs/learn/library.md). Objects of its own, the same for every BUILD.
 LIB := build/lib
 LIB_NAME := libsynod-consensus
 SONAME := $(LIB_NAME).so.$(basename $(VERSION))

@@ -6,7 +6,7 @@ EMBED_play_style := $(sort $(wildcard lab/play/page/*.css))
 EMBED_play_script := $(sort $(wildcard lab/play/page/*.js))
 EMBED_play_rules := $(GEN)/play/rules.json
 EMBED_play_lessons := $(GEN)/play/lessons.json
-LESSONS := $(wildcard docs/lessons/*.lesson)
+LESSONS := $(wildcard docs/learn/lessons/*.lesson)
 
 # The playground's engines: one WebAssembly module, and one for each rule that a lesson may break.
 WASM := build/wasm
@@ -37,8 +37,8 @@ $(GEN)/play/rules.json: scripts/check-rules lab/play/rules.txt $(wildcard consen
 	@mkdir -p $(@D)
 	@python3 $< --json > $@
 
-$(GEN)/play/lessons.json: scripts/lib/lessons.py docs/from-paxos-to-raft.md $(wildcard docs/primer-*.svg) \
-                          docs/lessons $(LESSONS)
+$(GEN)/play/lessons.json: scripts/lib/lessons.py docs/learn/from-paxos-to-raft.md $(wildcard docs/learn/primer-*.svg) \
+                          docs/learn/lessons $(LESSONS)
 	@mkdir -p $(@D)
 	@python3 $< > $@
 

@@ -97,7 +97,7 @@ soak: check
 	@scripts/run-tests --build $(BUILD) --soak $(or $(SECONDS),600)
 	@SYNOD_SIM=$(BIN)/synod-sim scripts/soak-real $(or $(SECONDS),600)
 
-# Which rule does this engine break? See docs/own-engine.md.
+# Which rule does this engine break? See docs/learn/own-engine.md.
 contract:
 	@$(SUBMAKE) -s $(BIN)/synod-sim $(CONTRACT)
 	@SYNOD_SIM=$(BIN)/synod-sim BUILD_DIR=$(OUT) scripts/contract '$(or $(ENGINE),template)' \

@@ -1,5 +1,5 @@
 # `make rpm` builds this from the objects of the tree. scripts/package defines the macros synod_*,
-# and puts the files "bundled" and "copyright" among the sources. See docs/install.md.
+# and puts the files "bundled" and "copyright" among the sources. See docs/guide/install.md.
 
 %global debug_package %{nil}
 %global _build_id_links none

@@ -1,5 +1,6 @@
 /*
- * host.c - the duties of docs/engines.md, "The contract", with a disk that the thread waits for.
+ * host.c - the duties of docs/learn/engines.md, "The contract", with a disk that the thread waits
+ * for.
  */
 #include "consensus/host.h"
 

@@ -33,7 +33,7 @@
  * accepted or puts a no-op. The wait is longer than the phases that the proposers report in their
  * heartbeats. It is random, so that seldom two do it at once; if they do it is a duel like others.
  *
- * Partial partitions (docs/comparing.md: E8, E9). A node that is not in touch with a quorum
+ * Partial partitions (docs/learn/comparing.md: E8, E9). A node that is not in touch with a quorum
  * (reach.h) starts and repeats nothing: its promises would hold slots that it can never finish. If
  * it hears a peer that is in touch with one, it takes no more values itself: they go to that peer,
  * and it asks for read points there.

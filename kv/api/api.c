@@ -374,7 +374,7 @@ static bool parse_number(struct bytes value, uint64_t *ret_number)
 }
 
 /* Client sessions: "synod-session" and "synod-sequence" make a write exactly-once over retries
- * through other nodes (docs/engines.md). */
+ * through other nodes (docs/learn/engines.md). */
 static bool read_session(struct api_call *call, const struct grpc_begin *begin)
 {
     return parse_number(metadata(begin, "synod-session", "0"), &call->session) &&
@@ -420,7 +420,8 @@ static int admit(struct api_call *call, const struct grpc_begin *begin)
         return ERR_CLIENT_VERSION;
     }
     call->needs_leader = bytes_equal(metadata(begin, "hasleader", ""), bytes_str("true"));
-    /* Not at once, as etcd does: a hand-over or a restart must fail no call (docs/restarts.md). */
+    /* Not at once, as etcd does: a hand-over or a restart must fail no call
+     * (docs/guide/restarts.md). */
     bool lost =
         a->lost_us <= a->node.now_us && a->node.now_us - a->lost_us >= a->options.election_us;
     return call->needs_leader && lost ? ERR_NO_LEADER : OK;

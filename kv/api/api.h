@@ -33,8 +33,8 @@ struct api_link {
     const char *error;      /* why it is not up; "": unknown */
 };
 
-/* Snapshot files (docs/storage-format.md). etcdctl finds the checksum by what is left of the length
- * behind whole blocks. */
+/* Snapshot files (docs/internals/storage-format.md). etcdctl finds the checksum by what is left of
+ * the length behind whole blocks. */
 #define SNAPSHOT_FILE_MAGIC "Synod snapshot, format "
 enum { SNAPSHOT_FILE_FORMAT = 1, SNAPSHOT_FILE_BLOCK = 512 };
 

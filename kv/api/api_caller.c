@@ -1,5 +1,5 @@
 /*
- * api_caller.c - who makes a call, and whether its method is for that user (docs/auth.md).
+ * api_caller.c - who makes a call, and whether its method is for that user (docs/guide/auth.md).
  *
  * A token is the base64 of
  *

@@ -1,5 +1,5 @@
 /*
- * api_slow.c - one line in the log for a read or write that was slow (docs/monitoring.md).
+ * api_slow.c - one line in the log for a read or write that was slow (docs/guide/monitoring.md).
  *
  * What makes one request slow makes thousands slow, so a period has few lines and then a count.
  * A line shows no value, and no byte of a key that could pass for a part of the log.

@@ -1,5 +1,6 @@
 /*
- * snapshot_head.h - the text at the beginning of a snapshot file (docs/storage-format.md).
+ * snapshot_head.h - the text at the beginning of a snapshot file
+ * (docs/internals/storage-format.md).
  */
 #ifndef SYNOD_KV_API_SNAPSHOT_HEAD_H
 #define SYNOD_KV_API_SNAPSHOT_HEAD_H

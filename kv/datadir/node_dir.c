@@ -1,5 +1,5 @@
 /*
- * node_dir.c - see node_dir.h. docs/storage-format.md has the bytes of the card.
+ * node_dir.c - see node_dir.h. docs/internals/storage-format.md has the bytes of the card.
  */
 #include "kv/datadir/node_dir.h"
 

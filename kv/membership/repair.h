@@ -1,6 +1,6 @@
 /*
  * repair.h - C9: from the disks that have survived the loss of a quorum to one node that goes on
- * alone (docs/repair.md). It only computes, on the thread that owns the values.
+ * alone (docs/guide/repair.md). It only computes, on the thread that owns the values.
  *
  *     1 ...... heir's chosen | ... chosen | ...... held | raise | rivals | forced stop-sign
  *                 untouched     copied       merged

@@ -1,6 +1,6 @@
 /*
- * dump.h - what is in a data directory, as JSON lines (docs/inspecting.md) or as drawings
- * (docs/leveldb.md).
+ * dump.h - what is in a data directory, as JSON lines (docs/guide/inspecting.md) or as drawings
+ * (docs/internals/leveldb.md).
  *
  * A dump changes no file. It holds one line at a time, and what a read-only store needs. Damage is
  * a line like any other, and the dump goes on behind it. Blocking; the caller's thread.

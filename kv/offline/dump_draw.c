@@ -1,5 +1,6 @@
 /*
- * dump_draw.c - see dump.h: one database of LevelDB as drawings in text (docs/leveldb.md).
+ * dump_draw.c - see dump.h: one database of LevelDB as drawings in text
+ * (docs/internals/leveldb.md).
  *
  * As dump_leveldb.c, it takes no lock. A drawing shows one Version. If a running node deletes a
  * file of that Version too early, the drawing begins anew.

@@ -2,7 +2,7 @@
  * migrate_node.h - reads the data directory of one stopped node of Synod 0.1.0. It changes no file.
  *
  * Such a directory has two LevelDB databases, log/ and state/. Their rows are those of today
- * (docs/storage-format.md), except for the identity of the log:
+ * (docs/internals/storage-format.md), except for the identity of the log:
  *
  *     crc u32 | "SYNODLOG" | version 1 u32 | cluster id u64 | node u32 | engine u8 |
  *     number of members u32 | their ids, u32 each

@@ -11,10 +11,10 @@ struct snapshot_file;
 
 /*
  * Makes options->path the directory of a founder of a new cluster, with the state of a file that
- * snapshot_file_check has passed (docs/backup.md). first_revision: what this founder proposes,
- * above that of the file; 0: none. A directory that a crash or a failure leaves does not serve, and
- * the next call may use it. `error` gets one line. Errors: ERR_EXISTS (the directory is not empty),
- * ERR_INVALID (a store keeps nothing), ERR_LOCKED, ERR_CORRUPT (the file has changed),
+ * snapshot_file_check has passed (docs/guide/backup.md). first_revision: what this founder
+ * proposes, above that of the file; 0: none. A directory that a crash or a failure leaves does not
+ * serve, and the next call may use it. `error` gets one line. Errors: ERR_EXISTS (the directory is
+ * not empty), ERR_INVALID (a store keeps nothing), ERR_LOCKED, ERR_CORRUPT (the file has changed),
  * ERR_NO_SPACE, ERR_IO.
  */
 MUST_USE int offline_restore(const struct datadir_options *options,

@@ -1,5 +1,5 @@
 /*
- * offline_restore.c - a founder's data directory from a snapshot file (docs/backup.md).
+ * offline_restore.c - a founder's data directory from a snapshot file (docs/guide/backup.md).
  *
  * It makes a new directory, and installs the rows as a state transfer does (node_snapshot.c). They
  * count as entry 1 of a log that is trimmed behind it. So a member that lacks them cannot replay

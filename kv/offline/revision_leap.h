@@ -1,5 +1,6 @@
 /*
- * revision_leap.h - the revision at which a restored or repaired cluster goes on (docs/backup.md).
+ * revision_leap.h - the revision at which a restored or repaired cluster goes on
+ * (docs/guide/backup.md).
  *
  * Clients of the old cluster remember revisions that no surviving disk knows. A clock that ticks
  * faster than any cluster writes is above all of them, even after earlier restores and repairs.

@@ -1,7 +1,8 @@
 /*
  * snapshot_file.h - reads the file that Maintenance.Snapshot sends
- * (kv/api/services/api_snapshot.c), and completes one that is made offline. docs/storage-format.md
- * has its format. A file of etcd is read through the same functions (etcd/etcd_file.h).
+ * (kv/api/services/api_snapshot.c), and completes one that is made offline.
+ * docs/internals/storage-format.md has its format. A file of etcd is read through the same
+ * functions (etcd/etcd_file.h).
  *
  * Blocking. Thread: the caller's.
  */

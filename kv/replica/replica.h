@@ -43,7 +43,7 @@
 
 struct replica;
 
-/* See docs/space.md. */
+/* See docs/guide/space.md. */
 struct space_options {
     uint64_t quota_bytes;  /* for state_size_of_puts; 0: none */
     uint64_t log_bytes;    /* the most that the log takes on disk; 0: the disk needs no reserve */

@@ -2,7 +2,8 @@
  * space_plan.h - scales a node's default limits down until its disk reserve fits a small disk.
  *
  * The reserve (space_monitor.c) follows from a few limits whose defaults suit a disk of several
- * gigabytes. A node makes its plan once for each start. docs/space.md has the resulting figures.
+ * gigabytes. A node makes its plan once for each start. docs/guide/space.md has the resulting
+ * figures.
  */
 #ifndef SYNOD_KV_REPLICA_SPACE_PLAN_H
 #define SYNOD_KV_REPLICA_SPACE_PLAN_H

@@ -1,5 +1,5 @@
 /*
- * stages.h - where the time of a call has gone, as its node sees it (docs/monitoring.md).
+ * stages.h - where the time of a call has gone, as its node sees it (docs/guide/monitoring.md).
  *
  * A stopwatch that runs in one stage at a time. The replica has the time of a turn's start only, so
  * it hands the stopwatch over running, and the pump stops it by its own clock.

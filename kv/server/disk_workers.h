@@ -1,5 +1,6 @@
 /*
- * disk_workers.h - the threads that do a node's disk I/O (docs/architecture.md lists them).
+ * disk_workers.h - the threads that do a node's disk I/O (docs/internals/architecture.md lists
+ * them).
  *
  * The log writer makes everything that is queued durable with one synced batch: group commit. A
  * failed write or read is final: the node stops with the reason (D6).

@@ -1,6 +1,6 @@
 /*
  * server_heal.c - what a node does that cannot serve from its data directory: it joins by the token
- * in its command, or heals by its old key, or says what somebody must do (docs/members.md).
+ * in its command, or heals by its old key, or says what somebody must do (docs/guide/members.md).
  */
 #include <stdio.h>
 #include <string.h>
@@ -110,7 +110,7 @@ static int heal_on(struct server *s, int cause, struct error *error)
     return err;
 }
 
-/* The log is sound, so the node keeps its id (docs/state-transfer.md). */
+/* The log is sound, so the node keeps its id (docs/internals/state-transfer.md). */
 static int rebuild(const struct server *s, struct error *error)
 {
     const char *dir = s->dir.path;

@@ -1,6 +1,6 @@
 /*
  * server_metrics.c - the figures that only the pump knows: disks, sockets, peers, the process.
- * Names, labels and buckets are etcd's where the meaning is the same (docs/monitoring.md).
+ * Names, labels and buckets are etcd's where the meaning is the same (docs/guide/monitoring.md).
  */
 #include <dirent.h>
 #include <inttypes.h>

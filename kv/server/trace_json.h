@@ -1,5 +1,6 @@
 /*
- * trace_json.h - trace events as JSON lines in a file; docs/architecture.md has the fields.
+ * trace_json.h - trace events as JSON lines in a file; docs/internals/architecture.md has the
+ * fields.
  *
  * Loop thread only. Lines are buffered and written once per turn by trace_json_flush.
  */

@@ -1,6 +1,6 @@
 /*
  * alarm.h - etcd's alarms, a part of the state machine. While one stands, all nodes refuse the same
- * commands (docs/space.md). Owner's thread.
+ * commands (docs/guide/space.md). Owner's thread.
  */
 #ifndef SYNOD_KV_STATE_ALARM_H
 #define SYNOD_KV_STATE_ALARM_H

@@ -2,7 +2,8 @@
  * scan.h - one pass over the rows of a state database: checks each, and hashes the history of keys.
  *
  * It needs no state machine, so any thread may do it. The hash is CRC-32C over "key" and then, for
- * each record, its revision and its mvccpb.KeyValue as etcd stores them (docs/maintenance.md).
+ * each record, its revision and its mvccpb.KeyValue as etcd stores them
+ * (docs/guide/maintenance.md).
  */
 #ifndef SYNOD_KV_STATE_SCAN_H
 #define SYNOD_KV_STATE_SCAN_H

@@ -1,9 +1,9 @@
 /*
  * rights.h - who may do what, at each moment of the chosen log (K9).
  *
- * This is a naive model of docs/auth.md, and it uses no code of the nodes. It knows a few names,
- * and a few keys at which ranges begin and end: the probes. So a range is the set of its probes,
- * and a user may read it if some permission covers each of them.
+ * This is a naive model of docs/guide/auth.md, and it uses no code of the nodes. It knows a few
+ * names, and a few keys at which ranges begin and end: the probes. So a range is the set of its
+ * probes, and a user may read it if some permission covers each of them.
  */
 #ifndef SYNOD_LAB_CHECK_RIGHTS_H
 #define SYNOD_LAB_CHECK_RIGHTS_H

@@ -149,7 +149,7 @@ const struct cmd cmd_show = {
              "violation. Of a green seed: its first election and writes. Of a green script:\n"
              "a change of leader after a fault.\n",
     .notes = "  To begin with, one election and one put:\n"
-             "  synod-sim show --scenario docs/one-put.fault -e raft --to 0.6s\n"
+             "  synod-sim show --scenario docs/learn/one-put.fault -e raft --to 0.6s\n"
              "  synod-sim show raft:42\n"
              "  synod-sim show --scenario red.txt --html red.html\n"
              "  synod-sim show raft:42 --from 2s --to 2.3s --max 1000 --html run.html\n"

@@ -104,7 +104,7 @@ static void print_command(const struct story *story, const char *label, const ch
 static void print_red(const struct story *story, const struct run_result *r, FILE *out)
 {
     (void) fprintf(out,
-                   "  property   %s in docs/properties.md\n  what       %s\n"
+                   "  property   %s in docs/internals/properties.md\n  what       %s\n"
                    "  when       %.6f s of %s time\n",
                    r->property[0] == '\0' ? "none" : r->property, r->text, (double) r->at_us / 1e6,
                    story->real ? "real" : "virtual");

@@ -4,7 +4,7 @@
  *     cp lab/engines/template.c lab/engines/mine.c     the file's name is the engine's
  *     make contract ENGINE=mine                            says which rule it breaks
  *
- * docs/own-engine.md explains the steps, and docs/properties.md ids such as P6.
+ * docs/learn/own-engine.md explains the steps, and docs/internals/properties.md ids such as P6.
  *
  * Every node plays the three roles of Paxos Made Simple. The acceptor (consensus/roles/acceptor.h)
  * and the learner (consensus/roles/learner.h) are those of the server. The proposer is here. It

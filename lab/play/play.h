@@ -117,10 +117,10 @@
  * `writes` became durable, on all disks together. `leaderless` is the time in which no node led
  * that a majority followed and could reach; null under Basic Paxos, which has no leader.
  *
- * A violation is a broken rule of docs/properties.md, or a failed ASSERT (property "ASSERT"; the
- * session then stands still). Harm is what follows from it, from bad to worst: `split` (two values
- * are chosen for one slot), `stale` (a get misses a put that was acknowledged before it began), and
- * `lost` (a node applies another value in the slot of an acknowledged put).
+ * A violation is a broken rule of docs/internals/properties.md, or a failed ASSERT (property
+ * "ASSERT"; the session then stands still). Harm is what follows from it, from bad to worst:
+ * `split` (two values are chosen for one slot), `stale` (a get misses a put that was acknowledged
+ * before it began), and `lost` (a node applies another value in the slot of an acknowledged put).
  *
  * IN JAVASCRIPT, session.js defines `Session`, in a page and for node's require():
  *

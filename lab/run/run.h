@@ -231,7 +231,7 @@ enum run_reason run_node_ended(struct run *r, uint32_t node, uint32_t reasons);
 void run_node_wiped(struct run *r, uint32_t node);
 void run_reason_gone(struct run *r, uint32_t node, enum run_reason reason);
 
-/* A violation, of a property of docs/properties.md or ""; the first one stays. */
+/* A violation, of a property of docs/internals/properties.md or ""; the first one stays. */
 void run_fail(struct run *r, const char *property, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

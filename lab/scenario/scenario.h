@@ -3,7 +3,7 @@
  *
  * A scenario comes from a seed (swarm.h) or from a file, a fault script, and is the unit that is
  * run, compared, shrunk and kept. Both back ends carry it out: the simulator (sim.h) and real
- * processes (lab/real/real.h). docs/testing.md has the grammar of the text:
+ * processes (lab/real/real.h). docs/internals/testing.md has the grammar of the text:
  *
  *     scenario 2
  *     engine raft
@@ -17,7 +17,7 @@
  * A new fault, condition, option or operation of clients is a line of the maps below, and a new
  * number a line of scenario_field.c: reading, printing, checks and shrinking follow from it.
  *
- * A node of a scenario is a machine. The id of the member on it may change (docs/members.md).
+ * A node of a scenario is a machine. The id of the member on it may change (docs/guide/members.md).
  *
  * All times are microseconds: virtual in the simulator, real since the cluster was up in the other.
  */

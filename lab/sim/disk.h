@@ -1,6 +1,6 @@
 /*
- * disk.h - the model disk: what docs/storage-format.md says of LevelDB, and the disk below it, with
- * faults.
+ * disk.h - the model disk: what docs/internals/storage-format.md says of LevelDB, and the disk
+ * below it, with faults.
  *
  * One sim_disk is the disk of one node. Its databases are told apart by the last part of
  * their paths: "log" is the log, any other is a state. Each is made of files as LevelDB makes

@@ -1,5 +1,5 @@
 /*
- * own_engine.h - makes a file of lab/engines an engine (docs/own-engine.md).
+ * own_engine.h - makes a file of lab/engines an engine (docs/learn/own-engine.md).
  *
  * The Makefile links these files into synod-sim, the playground and the contract tests, and never
  * into synod. There engine_by_name and engine_by_id find them, but engine_at does not: "all

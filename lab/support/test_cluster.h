@@ -127,7 +127,8 @@ struct test_cluster {
     uint64_t watched_us;
     struct test_hooks hooks; /* for the test to set */
     struct list packets;     /* of struct test_packet, oldest first */
-    /* The parts of `failure`: when, which id of docs/properties.md or which call, and the sentence.
+    /* The parts of `failure`: when, which id of docs/internals/properties.md or which call, and the
+     * sentence.
      */
     uint64_t failure_us;
     const char *failure_property;

@@ -1,6 +1,6 @@
 """Reads the lessons of the playground, and the primer.
 
-docs/playground.md describes a lesson's file. The page gets what this module reads as JSON
+docs/learn/playground.md describes a lesson's file. The page gets what this module reads as JSON
 (lab/play/page/lesson.js shows it), and tests/process/test_lessons.py holds it against the engines.
 
     python3 scripts/lib/lessons.py      prints that JSON
@@ -13,7 +13,7 @@ import re
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PRIMER = "docs/from-paxos-to-raft.md"
+PRIMER = "docs/learn/from-paxos-to-raft.md"
 NEEDED = ("title", "start", "question", "hint", "goal", "step", "answer")
 OPTIONAL = ("engines", "instead", "astray", "break", "broken")
 PLAYED = ("break", "start", "step", "instead", "astray")  # parts that have lines of a script
@@ -95,7 +95,7 @@ def lesson_of(path):
 
 def lessons():
     """All lessons, in the order of their numbers. Raises Mistake."""
-    paths = glob.glob("docs/lessons/*.lesson", root_dir=ROOT)
+    paths = glob.glob("docs/learn/lessons/*.lesson", root_dir=ROOT)
     return [lesson_of(path) for path in sorted(paths, key=lambda p: (p.index("-"), p))]
 
 
@@ -105,7 +105,7 @@ def primer():
     title, text = head.split("\n", 1)
     words = [re.fullmatch(r"(.*?)\n+!\[(.*?)\]\((.*?)\)(.*)", word, re.S) for word in words]
     return {"title": title, "text": text.strip(),
-            "words": [{"title": word[1], "alt": word[2], "svg": read("docs/" + word[3]),
+            "words": [{"title": word[1], "alt": word[2], "svg": read("docs/learn/" + word[3]),
                        "text": word[4].strip()} for word in words]}
 
 

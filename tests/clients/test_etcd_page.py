@@ -1,4 +1,4 @@
-"""docs/etcd.md: its table has every call of etcd, and its commands work, as do those of docs/moving-from-etcd.md."""
+"""docs/guide/etcd.md: its table has every call of etcd, and its commands work, as do those of docs/guide/moving-from-etcd.md."""
 
 import os
 import re
@@ -13,8 +13,8 @@ from synod_cluster import ROOT, Skip
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
 os.environ["PATH"] = f"{BUILT}:{os.environ['PATH']}"
-KUBERNETES, = blocks("docs/etcd.md")
-SAVE, RESTORE, VERIFY, BACK = blocks("docs/moving-from-etcd.md")
+KUBERNETES, = blocks("docs/guide/etcd.md")
+SAVE, RESTORE, VERIFY, BACK = blocks("docs/guide/moving-from-etcd.md")
 
 
 def test_the_table_has_every_call():
@@ -25,7 +25,7 @@ def test_the_table_has_every_call():
     calls = {"Auth" if service == "Auth" else f"{service}.{method}"
              for service, body in re.findall(r"^service (\w+) {(.*?)^}", protos, re.M | re.S)
              for method in re.findall(r"^\s*rpc (\w+)", body, re.M)}
-    rows = re.findall(r"^\|(.*?)\|.*\|.*`.*\|$", Path(ROOT, "docs/etcd.md").read_text(), re.M)
+    rows = re.findall(r"^\|(.*?)\|.*\|.*`.*\|$", Path(ROOT, "docs/guide/etcd.md").read_text(), re.M)
     missing = calls - set(re.findall(r"`(.*?)`", "".join(rows)))
     assert "Election.Observe" in calls and not missing, f"no row with a test: {missing}"
 
@@ -35,7 +35,7 @@ def test_kubernetes_outlives_a_node():
         if not shutil.which(tool):
             raise Skip(f"{tool} is not in PATH")
     with console() as run:
-        run(blocks("docs/operations.md")[0])
+        run(blocks("docs/guide/operations.md")[0])
         run(KUBERNETES)
 
 

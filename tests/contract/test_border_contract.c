@@ -1,6 +1,6 @@
 /*
  * test_border_contract.c - the log goes on from every engine under every engine
- * (docs/configurations.md).
+ * (docs/learn/configurations.md).
  */
 #include "consensus/consensus_internal.h"
 #include "lab/support/test_signer.h"

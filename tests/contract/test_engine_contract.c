@@ -5,7 +5,7 @@
  * step (test_cluster.h); these tests make the weather and ask for progress.
  *
  * scripts/contract reads the comment above each test, and shows it when the test fails. It begins
- * with the rule: an id of docs/properties.md ("Raft's/that of Paxos"), or a function of
+ * with the rule: an id of docs/internals/properties.md ("Raft's/that of Paxos"), or a function of
  * consensus.h.
  */
 

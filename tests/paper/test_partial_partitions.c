@@ -1,7 +1,7 @@
 /*
- * test_partial_partitions.c - some links between members break, not all (docs/comparing.md: E8 is
- * of the Omni-Paxos paper, E9 the outage of 2020). Every engine serves again within four election
- * time-outs, and then leaders do not change for ever.
+ * test_partial_partitions.c - some links between members break, not all (docs/learn/comparing.md:
+ * E8 is of the Omni-Paxos paper, E9 the outage of 2020). Every engine serves again within four
+ * election time-outs, and then leaders do not change for ever.
  */
 #include <string.h>
 

@@ -2,7 +2,7 @@
  * test_paxos_paper.c - the rules of Paxos Made Simple, one test each, in the order of the paper.
  *
  * The node under test is node 1; the test plays its peers (one_engine.h). Ids P1..P14 are those of
- * docs/properties.md; P1a, P2c and the like are the paper's.
+ * docs/internals/properties.md; P1a, P2c and the like are the paper's.
  */
 
 #include "tests/support/one_engine.h"

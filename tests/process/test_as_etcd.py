@@ -1,4 +1,4 @@
-"""Nodes that run from etcd's command line (docs/etcd-flags.md)."""
+"""Nodes that run from etcd's command line (docs/reference/etcd-flags.md)."""
 
 import json
 import os
@@ -75,7 +75,7 @@ def test_the_page_has_the_table_of_the_program():
         for names, text in rows:
             cell = " ".join(f"`{name}`" + (f" ({default})" if default else "") for name, default in names)
             made += f"| {cell.replace('(*)', '(`*`)')} | {text} |\n"
-    page = Path(ROOT, "docs/etcd-flags.md")
+    page = Path(ROOT, "docs/reference/etcd-flags.md")
     if os.environ.get("SYNOD_RECORD"):
         page.write_text(page.read_text().split("\n### ")[0] + made)
     assert "\n### " + page.read_text().split("\n### ", 1)[1] == made

@@ -1,4 +1,4 @@
-"""The known attacks on a server of HTTP and protobuf, and the limits of docs/limits.md. During each
+"""The known attacks on a server of HTTP and protobuf, and the limits of docs/guide/limits.md. During each
 attack the node's memory stays bounded, and it serves another client."""
 
 import contextlib

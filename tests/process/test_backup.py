@@ -1,4 +1,4 @@
-"""snapshot save, status and restore on real nodes and files (docs/backup.md)."""
+"""snapshot save, status and restore on real nodes and files (docs/guide/backup.md)."""
 
 import contextlib
 import functools
@@ -367,4 +367,4 @@ def test_a_token_of_the_old_cluster_is_refused():
 
 def test_the_commands_of_the_page():
     with console() as run:
-        run("".join(blocks("docs/operations.md")[:1] + blocks("docs/backup.md")))
+        run("".join(blocks("docs/guide/operations.md")[:1] + blocks("docs/guide/backup.md")))

@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""`synod inspect`, `dump` and `check` on the files of real nodes (docs/inspecting.md, docs/leveldb.md).
+"""`synod inspect`, `dump` and `check` on the files of real nodes (docs/guide/inspecting.md, docs/internals/leveldb.md).
 
 test_damage.py, here and in tests/crash, compares the verdict of a check with what a start does.
 """
@@ -344,13 +344,13 @@ def test_inspect_beside_a_busy_node():
 
 def test_the_commands_of_the_page():
     with console() as run:
-        for block in blocks("docs/operations.md")[:1] + blocks("docs/inspecting.md"):
+        for block in blocks("docs/guide/operations.md")[:1] + blocks("docs/guide/inspecting.md"):
             run(block)
 
 
 def test_the_page_on_leveldb():
     """Its sequence numbers, of 17 digits, are random. Then the node goes on without filters."""
-    page = re.sub(r"\b\d{17}\b", "...", "".join(blocks("docs/leveldb.md"))).replace("127.0.0.1", NETWORK + "1")
+    page = re.sub(r"\b\d{17}\b", "...", "".join(blocks("docs/internals/leveldb.md"))).replace("127.0.0.1", NETWORK + "1")
     with console() as run:
         try:
             run(f"you$ export SYNOD_ENDPOINTS={NETWORK}1:2379\n" + page)

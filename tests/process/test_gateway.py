@@ -215,5 +215,5 @@ def test_the_page_works_with_curl():
     if not shutil.which("curl"):
         raise Skip("curl is not there")
     with one_node() as n, console() as run:
-        for block in blocks("docs/gateway.md"):
+        for block in blocks("docs/guide/gateway.md"):
             run(block.replace("127.0.0.1:2379", n.endpoint))

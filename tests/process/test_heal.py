@@ -1,4 +1,4 @@
-"""Nodes that get a new id: by `serve --join`, or by healing (docs/members.md)."""
+"""Nodes that get a new id: by `serve --join`, or by healing (docs/guide/members.md)."""
 
 import os
 import re

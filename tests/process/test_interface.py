@@ -1,4 +1,4 @@
-"""The present build has everything that a release has offered (docs/upgrades.md).
+"""The present build has everything that a release has offered (docs/guide/upgrades.md).
 
 tests/releases/VERSION/interface.txt lists what that release had. Never take a line out: if a test
 here fails, bring the item back.

@@ -1,4 +1,4 @@
-"""Each lesson of docs/lessons says the truth about the engines, also with its rule broken.
+"""Each lesson of docs/learn/lessons says the truth about the engines, also with its rule broken.
 
 It plays the lessons by `synod-sim frames`, without a browser. tests/pages/test_lessons.py clicks
 through them.
@@ -72,7 +72,7 @@ def falsehoods(lesson, broken):
 
 
 def test_lessons_are_true():
-    example = re.search(r"```\n(title:.*?)```", lessons.read("docs/playground.md"), re.S)[1]
+    example = re.search(r"```\n(title:.*?)```", lessons.read("docs/learn/playground.md"), re.S)[1]
     every = lessons.lessons() + [lessons.lesson_of(write("0-example.lesson", example))]
     wrong = [f"{lesson['name']}{', broken' if broken else ''}: {text}"
              for lesson in every for broken in {False, "break" in lesson}
@@ -81,7 +81,7 @@ def test_lessons_are_true():
 
 
 def test_the_page_lists_each_lesson_with_its_number():
-    listed = re.findall(r"^\| (\d+)\. .*`#lesson=([\w-]+)`", lessons.read("docs/playground.md"), re.M)
+    listed = re.findall(r"^\| (\d+)\. .*`#lesson=([\w-]+)`", lessons.read("docs/learn/playground.md"), re.M)
     assert listed == [(str(i), lesson["name"]) for i, lesson in enumerate(lessons.lessons(), 1)]
 
 

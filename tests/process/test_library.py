@@ -1,4 +1,4 @@
-"""libsynod-consensus as it is installed, and docs/udp-example.c on it (docs/library.md).
+"""libsynod-consensus as it is installed, and docs/learn/udp-example.c on it (docs/learn/library.md).
 
 The library is the same for every BUILD. tests/unit/test_host.c runs its host under the sanitizers.
 """
@@ -16,7 +16,7 @@ from pathlib import Path
 
 from synod_cluster import ROOT, free_ports, wait_for
 
-EXAMPLE = Path(ROOT, "docs/udp-example.c")
+EXAMPLE = Path(ROOT, "docs/learn/udp-example.c")
 TOP = Path(tempfile.mkdtemp(prefix="synod-library-"))
 atexit.register(shutil.rmtree, TOP)
 LIB, INCLUDE = TOP / "opt/s/lib64", TOP / "opt/s/inc"

@@ -1,4 +1,4 @@
-"""Defragment, hashes and snapshots for clients, on real nodes and disks (docs/maintenance.md)."""
+"""Defragment, hashes and snapshots for clients, on real nodes and disks (docs/guide/maintenance.md)."""
 
 import hashlib
 import http.client
@@ -128,5 +128,5 @@ def test_hash_snapshot_auth_and_downgrade_over_json():
 
 def test_the_commands_of_the_page():
     with console() as run:
-        for block in blocks("docs/operations.md")[:1] + blocks("docs/maintenance.md"):
+        for block in blocks("docs/guide/operations.md")[:1] + blocks("docs/guide/maintenance.md"):
             run(block)

@@ -1,4 +1,4 @@
-"""`synod member` and `etcdctl member` (docs/members.md)."""
+"""`synod member` and `etcdctl member` (docs/guide/members.md)."""
 
 import json
 import shutil

@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""The template of an engine, and what `make contract` says of it (docs/own-engine.md).
+"""The template of an engine, and what `make contract` says of it (docs/learn/own-engine.md).
 
 `make check` builds the copies of lab/engines/broken, each with one broken rule.
 """
@@ -32,7 +32,7 @@ def test_the_template_breaks_no_rule():
 
 
 def test_each_broken_copy_is_told_its_rule_and_how_to_see_it():
-    rows = (ROOT / "docs/properties.md").read_text()
+    rows = (ROOT / "docs/internals/properties.md").read_text()
     scripts = sorted(ROOT.glob("lab/engines/broken/*.sed"))
     assert len(scripts) >= 4
     for script in scripts:

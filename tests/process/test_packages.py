@@ -1,5 +1,5 @@
 """make deb and make rpm: what the packages hold, and a node's life with each under systemd, from the
-installation to the removal (docs/install.md)."""
+installation to the removal (docs/guide/install.md)."""
 # run-tests: long
 
 import functools

@@ -1,4 +1,4 @@
-"""Leader priorities, and round-trip times in the commands (docs/networks.md)."""
+"""Leader priorities, and round-trip times in the commands (docs/guide/networks.md)."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""A node whose state alone is damaged rebuilds it, and keeps its id (docs/state-transfer.md)."""
+"""A node whose state alone is damaged rebuilds it, and keeps its id (docs/internals/state-transfer.md)."""
 
 import os
 import re

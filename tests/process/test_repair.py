@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""`synod repair` (docs/repair.md). tests/crash/test_repair.c judges the merge."""
+"""`synod repair` (docs/guide/repair.md). tests/crash/test_repair.c judges the merge."""
 
 import json
 import os

@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""`synod repair` with nodes whose logs are damaged (D14, docs/repair.md)."""
+"""`synod repair` with nodes whose logs are damaged (D14, docs/guide/repair.md)."""
 
 import shutil
 from pathlib import Path

@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""The scrubber finds damage in cold files of running nodes, and none where there is none (docs/disks.md)."""
+"""The scrubber finds damage in cold files of running nodes, and none where there is none (docs/guide/disks.md)."""
 
 import glob
 import os

@@ -1,5 +1,5 @@
 """A node as a service: without a file, under a manager, its log in JSON, SIGHUP, and the files that
-we ship for all that (docs/service.md)."""
+we ship for all that (docs/guide/service.md)."""
 
 import contextlib
 import json

@@ -410,12 +410,12 @@ def test_first_pictures_begin_with_an_election():
     text = expect(sim("show", "raft:42"), GREEN, "from the first election on").stdout
     assert "candidate" in text.splitlines()[3] and "* leader" in text, text
     for engine, leaders in ("raft", 1), ("multipaxos", 1), ("paxos", 0):
-        text = expect(sim("show", "--scenario", os.path.join(ROOT, "docs/one-put.fault"), "-e", engine,
+        text = expect(sim("show", "--scenario", os.path.join(ROOT, "docs/learn/one-put.fault"), "-e", engine,
                           "--to", "0.6s"), GREEN).stdout
         seen = [text.count(words) for words in ("* leader of", "<- call ", "-> OK", "refused")]
         assert seen == [leaders, 1, 1, 0], text
         if engine == "raft":
-            quoted = blocks("docs/testing.md", "")
+            quoted = blocks("docs/internals/testing.md", "")
             assert set(next(b for b in quoted if "seconds  1" in b).splitlines()) < set(text.splitlines())
 
 

@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""The quota, disks that fill up, automatic compaction and the first revision (docs/space.md)."""
+"""The quota, disks that fill up, automatic compaction and the first revision (docs/guide/space.md)."""
 
 import contextlib
 import json

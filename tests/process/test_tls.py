@@ -1,4 +1,4 @@
-"""TLS at the client port, with synod, etcdctl, curl and Python's ssl as clients (docs/tls.md)."""
+"""TLS at the client port, with synod, etcdctl, curl and Python's ssl as clients (docs/guide/tls.md)."""
 
 import contextlib
 import http.client
@@ -354,5 +354,5 @@ def test_local_cluster_prints_commands_that_work():
 
 def test_commands_of_the_page():
     with console() as run_block:
-        for block in blocks("docs/tls.md"):
+        for block in blocks("docs/guide/tls.md"):
             run_block(block)

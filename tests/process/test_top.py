@@ -1,4 +1,4 @@
-"""`synod top` in a terminal of tmux, and without one (docs/live-page.md)."""
+"""`synod top` in a terminal of tmux, and without one (docs/guide/live-page.md)."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""Several programs in one cluster, and directories of other programs (docs/upgrades.md).
+"""Several programs in one cluster, and directories of other programs (docs/guide/upgrades.md).
 
 Beside the present program there are two, which the test builds below build/upgrade:
 

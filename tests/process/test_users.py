@@ -1,4 +1,4 @@
-"""Users and roles on real nodes, with synod, etcdctl and the JSON gateway (docs/auth.md)."""
+"""Users and roles on real nodes, with synod, etcdctl and the JSON gateway (docs/guide/auth.md)."""
 
 import contextlib
 import json
@@ -98,8 +98,8 @@ def test_the_walk_through_of_the_page():
     if not shutil.which("curl") or not shutil.which("jq"):
         raise Skip("curl or jq is not in PATH")
     with console() as run_block:
-        run_block(blocks("docs/operations.md")[0])
-        for block in blocks("docs/auth.md"):
+        run_block(blocks("docs/guide/operations.md")[0])
+        for block in blocks("docs/guide/auth.md"):
             run_block(block)
 
 

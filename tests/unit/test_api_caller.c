@@ -1,6 +1,6 @@
 /*
  * test_api_caller.c - whom the API believes, and when a node that may lag must catch up first
- * (docs/auth.md).
+ * (docs/guide/auth.md).
  */
 #include <openssl/evp.h>
 

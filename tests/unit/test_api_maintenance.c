@@ -250,7 +250,7 @@ static uint64_t head_number(const char *name, int base)
     return strtoull(line + strlen(name), NULL, base);
 }
 
-/* As docs/storage-format.md says. */
+/* As docs/internals/storage-format.md says. */
 static void expect_restored(const struct replica_status *status)
 {
     struct node_data other = {

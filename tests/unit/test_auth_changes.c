@@ -1,6 +1,6 @@
 /*
  * test_auth_changes.c - what changes of users and roles must take away, and what they must leave
- * (docs/auth.md).
+ * (docs/guide/auth.md).
  */
 #include "kv/state/auth/auth.h"
 #include "lab/support/auth_make.h"

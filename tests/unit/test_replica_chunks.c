@@ -1,6 +1,6 @@
 /*
  * test_replica_chunks.c - flow control of a state transfer: the sender's window, the repair of lost
- * chunks, and the receiver's throttle (docs/state-transfer.md).
+ * chunks, and the receiver's throttle (docs/internals/state-transfer.md).
  */
 #include "consensus/flow.h"
 #include "kv/replica/replica_link.h"

@@ -1,6 +1,6 @@
 /*
  * test_replica_transfer.c - both ends of a state transfer, against a peer that lags, restarts or
- * lies (docs/state-transfer.md, "How a snapshot travels").
+ * lies (docs/internals/state-transfer.md, "How a snapshot travels").
  */
 #include "tests/support/stop_signs.h"
 #include "tests/support/test.h"

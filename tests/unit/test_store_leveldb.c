@@ -2,7 +2,7 @@
  * test_store_leveldb.c - what LevelDB really does, and that store_leveldb.c guards against it.
  *
  * The tests named test_leveldb_* look at LevelDB itself: each shows a behaviour that a guard of
- * ours exists for. When one fails, LevelDB changed: read docs/storage-format.md again.
+ * ours exists for. When one fails, LevelDB changed: read docs/internals/storage-format.md again.
  *
  * What a crash or a failed call leaves is in tests/crash/test_crash_points_files.c.
  */

@@ -1,6 +1,6 @@
 /*
  * api_snapshot.c - Maintenance.Snapshot: the state of this node as one file
- * (docs/storage-format.md has its two formats).
+ * (docs/internals/storage-format.md has its two formats).
  *
  * The stream holds one chunk of rows. It asks the replica for the next when the client has read it.
  * It ends when its caller is root no longer.

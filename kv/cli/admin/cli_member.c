@@ -1,5 +1,5 @@
 /*
- * cli_member.c - member add, remove, replace, promote, update and lead (docs/operations.md).
+ * cli_member.c - member add, remove, replace, promote, update and lead (docs/guide/operations.md).
  *
  * The server judges a change and words its refusals. The secret of a new member is made here, and
  * leaves this process only in the command that it prints.

@@ -141,7 +141,7 @@ const struct cli_command cli_inspect = {
 
 #define DUMP_TEXT                                                                                  \
     "\nEach line is a JSON object with a \"type\". No file changes. The dump goes on behind "      \
-    "damage, and then\nexits with 1. docs/inspecting.md explains the lines.\n"
+    "damage, and then\nexits with 1. docs/guide/inspecting.md explains the lines.\n"
 
 const struct cli_command cli_check = {
     .group = "Data directories",
@@ -192,7 +192,7 @@ const struct cli_command cli_dump_leveldb = {
         "Prints each VersionEdit of each MANIFEST, the Version that results, the batches "
         "of the write-ahead\nfiles, and each table with its blocks. The node may "
         "run.\n" DUMP_TEXT "\n--versions, --table and --lookup draw one database in text instead. "
-        "docs/leveldb.md explains them.\n",
+        "docs/internals/leveldb.md explains them.\n",
     .examples =
         "  synod dump leveldb --data-dir /var/lib/synod | jq 'select(.type == \"version\")'\n"
         "  synod dump leveldb --data-dir /var/lib/synod/state/series --versions\n",

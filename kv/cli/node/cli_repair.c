@@ -1,5 +1,5 @@
 /*
- * cli_repair.c - `synod repair plan` and `apply` (docs/repair.md).
+ * cli_repair.c - `synod repair plan` and `apply` (docs/guide/repair.md).
  *
  * A plan is no file: its id is a hash of the survivors' logs, and `apply` works it out again.
  */

@@ -588,7 +588,7 @@ static int refuse_etcd_directory(struct cli *cli, const char *dir)
     return cli_fail(cli, CLI_LOCAL,
                     "data directory %s holds the data of etcd (member/); stop etcd, import it with "
                     "'synod snapshot restore %s/member/snap/db --data-dir NEW', and start from "
-                    "NEW; for several members, see docs/moving-from-etcd.md",
+                    "NEW; for several members, see docs/guide/moving-from-etcd.md",
                     dir, dir);
 }
 

@@ -1,5 +1,5 @@
 /*
- * cli_snapshot.c - snapshot save, status and restore (docs/backup.md).
+ * cli_snapshot.c - snapshot save, status and restore (docs/guide/backup.md).
  */
 #include <errno.h>
 #include <fcntl.h>

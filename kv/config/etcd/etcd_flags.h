@@ -1,8 +1,9 @@
 /*
  * etcd_flags.h - the one table of the flags of etcd 3.4 to 3.7, and what Synod does with each.
  *
- * The parser, `synod etcd --help` and the table in docs/etcd-flags.md are all made from it. A flag
- * that concerns security or durability is honoured or refused; it never goes without effect.
+ * The parser, `synod etcd --help` and the table in docs/reference/etcd-flags.md are all made from
+ * it. A flag that concerns security or durability is honoured or refused; it never goes without
+ * effect.
  */
 #ifndef SYNOD_KV_CONFIG_ETCD_ETCD_FLAGS_H
 #define SYNOD_KV_CONFIG_ETCD_ETCD_FLAGS_H

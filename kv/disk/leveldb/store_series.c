@@ -11,7 +11,8 @@
  *     2. main:   all rows outside the series, and the ledger: where the series ends now, and
  *     3. series: what the ledger lists: deletes, and whatever follows them in the batch
  *
- * An open repeats 3 and deletes the rows behind the end. docs/storage-format.md has the ledger.
+ * An open repeats 3 and deletes the rows behind the end. docs/internals/storage-format.md has the
+ * ledger.
  */
 
 #include <stdio.h>

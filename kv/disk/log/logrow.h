@@ -1,9 +1,10 @@
 /*
  * logrow.h - the rows of a log in an ordered store: keys, encodings, checksums. No I/O.
  *
- * docs/storage-format.md shows every byte. Each row begins with a crc32c over the row's key and the
- * rest of the row, so that a row in the wrong place is as wrong as one with a flipped bit. Of an
- * entry it covers the head only: the head holds the value's own checksum, which covers the rest.
+ * docs/internals/storage-format.md shows every byte. Each row begins with a crc32c over the row's
+ * key and the rest of the row, so that a row in the wrong place is as wrong as one with a flipped
+ * bit. Of an entry it covers the head only: the head holds the value's own checksum, which covers
+ * the rest.
  */
 #ifndef SYNOD_KV_DISK_LOG_LOGROW_H
 #define SYNOD_KV_DISK_LOG_LOGROW_H

@@ -3,7 +3,7 @@
  *
  * A log is not a map: append a batch, cut a suffix, drop a prefix, read a range, recover. It is
  * kept as rows of any store (store.h), so the same rules run on segments, on LevelDB, in memory
- * and in the simulator. Rows: docs/storage-format.md.
+ * and in the simulator. Rows: docs/internals/storage-format.md.
  *
  * Every write is one atomic synced batch (group commit: several log_writes in a call). Threads:
  * open, recover, write, trim and close on the writer's; read, reclaim, settled, scrub, disk_size
@@ -37,7 +37,8 @@ struct identity {
     char name[CLUSTER_NAME_SIZE]; /* of the cluster */
 };
 
-/* What a node that is no founder gets from its cluster before it has any data (docs/members.md). */
+/* What a node that is no founder gets from its cluster before it has any data
+ * (docs/guide/members.md). */
 struct welcome {
     uint32_t id;           /* of this node; 0: there is no welcome */
     struct stop_sign sign; /* of a configuration with that id in it; the holder owns its value */

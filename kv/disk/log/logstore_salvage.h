@@ -1,5 +1,5 @@
 /*
- * logstore_salvage.h - what is left of a damaged log, for a repair (docs/repair.md).
+ * logstore_salvage.h - what is left of a damaged log, for a repair (docs/guide/repair.md).
  *
  * The rows that can still be read become a log in memory. Any write of the original may be missing
  * from it, so an entry may be missing or be one that was replaced later, and votes and promises may

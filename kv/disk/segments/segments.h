@@ -8,7 +8,7 @@
  * checksum and names its position. A crash leaves a sector as it was or as it was to be, so it
  * leaves no wrong checksum: that tells a torn record from a damaged one (D8). The sector behind the
  * last record is always there and sound: that tells the end from a lost or cut file.
- * docs/storage-format.md shows every byte.
+ * docs/internals/storage-format.md shows every byte.
  *
  * Threads: one appends; any may read at the same time, each with a window of its own. Every error
  * is fatal, and its words go to store_last_error of the owner.

@@ -1,5 +1,6 @@
 /*
- * priority.h - decides when a leader hands over to a voter of higher priority (docs/networks.md).
+ * priority.h - decides when a leader hands over to a voter of higher priority
+ * (docs/guide/networks.md).
  *
  * Elections ignore priorities, so a low priority never costs availability, and safety does not
  * depend on anything here. Only a working leader acts, by an ordinary hand-over.

@@ -1,5 +1,5 @@
 /*
- * compactor.h - compacts the history automatically, by time or by revisions (docs/space.md).
+ * compactor.h - compacts the history automatically, by time or by revisions (docs/guide/space.md).
  *
  * What is due follows from the state, so any voter may propose it, and a second proposal does no
  * harm. To save work, each voter first leaves the job to others (members_deference_us).

@@ -1,6 +1,6 @@
 /*
  * disk_monitor.h - notices a disk that hangs, and decides when a node may give up data that is
- * damaged but has not been needed yet (docs/disks.md).
+ * damaged but has not been needed yet (docs/guide/disks.md).
  *
  * Gossip tells how long each node's disks take, and what flaws they have. So a node knows whether
  * the others can do better than itself, or can do without it.

@@ -1,6 +1,6 @@
 /*
  * reclaimer.h - makes space for a new state on a disk that cannot hold two of them
- * (docs/state-transfer.md).
+ * (docs/internals/state-transfer.md).
  *
  * A node has two kinds of old state: the one that a snapshot is about to replace, and the evidence,
  * which it has set aside when it healed. D11: it deletes either one only while a quorum of other

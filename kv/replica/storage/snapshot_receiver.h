@@ -1,6 +1,6 @@
 /*
  * snapshot_receiver.h - asks a peer for a snapshot, writes it, and switches to it
- * (docs/state-transfer.md).
+ * (docs/internals/state-transfer.md).
  *
  *     IDLE -> ASKING <-> WRITING -> COMPLETE -> LOGGING -> SWITCHING -> IDLE
  *

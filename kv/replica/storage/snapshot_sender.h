@@ -1,5 +1,5 @@
 /*
- * snapshot_sender.h - sends snapshots to peers (docs/state-transfer.md).
+ * snapshot_sender.h - sends snapshots to peers (docs/internals/state-transfer.md).
  *
  * The sender keeps a window of chunks in flight (consensus/flow.h), and the receiver says how many
  * it has written. So the window follows the slowest of the link, the receiver's disk and its

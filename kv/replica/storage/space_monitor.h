@@ -1,5 +1,5 @@
 /*
- * space_monitor.h - watches the quota and the free space of the disk (docs/space.md).
+ * space_monitor.h - watches the quota and the free space of the disk (docs/guide/space.md).
  *
  * A voter judges only itself, and puts its verdict into the log as its NOSPACE alarm. The state
  * machine then refuses puts on all nodes alike. The node does not wait for that: it refuses its own

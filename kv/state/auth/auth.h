@@ -1,5 +1,5 @@
 /*
- * auth.h - users, roles and what they may do (docs/auth.md), beside their requests.
+ * auth.h - users, roles and what they may do (docs/guide/auth.md), beside their requests.
  *
  * The state decides about a request where it runs, so the log orders a write and a change of roles.
  * It knows a client as a `struct caller`. Passwords, tokens and certificates prove one: kv/api/.

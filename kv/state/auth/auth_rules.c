@@ -1,5 +1,5 @@
 /*
- * auth_rules.c - who may do what (docs/auth.md). A request without a rule here is root's.
+ * auth_rules.c - who may do what (docs/guide/auth.md). A request without a rule here is root's.
  *
  * A rule looks at the request, and at no key but those of a lease. So a refusal tells nothing about
  * which keys exist, or which way a transaction would have gone.

@@ -1,12 +1,12 @@
 /*
  * lesson.js - the lessons and the primer on the stage.
  *
- * Their text is not here: scripts/lib/lessons.py reads docs/lessons, and the page holds the result.
+ * Their text is not here: scripts/lib/lessons.py reads docs/learn/lessons, and the page holds the result.
  * A lesson is a script. This file plays it, and looks in the frames for the lesson's goal.
  */
 
 /*
- * Whether a condition of a lesson is true of these frames; docs/playground.md has the syntax.
+ * Whether a condition of a lesson is true of these frames; docs/learn/playground.md has the syntax.
  * tests/process/test_lessons.py does the same without a browser.
  */
 function holds(condition, frames) {

@@ -120,7 +120,7 @@ class Story {
             const {rule} = line;
             el(card, 'p.because', {}, line.event.text);
             const says = el(card, 'p.says');
-            el(says, 'span.property', {title: 'Its id in docs/properties.md'}, rule.property);
+            el(says, 'span.property', {title: 'Its id in docs/internals/properties.md'}, rule.property);
             says.append(' ', rule.says);
             const cite = el(card, 'p.cite');
             el(cite, 'cite', {}, citation(rule));

@@ -57,10 +57,10 @@ def run(shell, home, command):
 
 @contextlib.contextmanager
 def console():
-    """Gives a function that runs a block. /etc/synod.yaml is that of docs/operations.md."""
+    """Gives a function that runs a block. /etc/synod.yaml is that of docs/guide/operations.md."""
     with contextlib.ExitStack() as stack:
         root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="synod-test-")))
-        (root / "synod.yaml").write_text(blocks("docs/operations.md", "yaml")[0])
+        (root / "synod.yaml").write_text(blocks("docs/guide/operations.md", "yaml")[0])
         shells, token = {}, ""
 
         def run_block(text):

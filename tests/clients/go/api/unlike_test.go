@@ -1,6 +1,6 @@
 package api
 
-// Differences of docs/etcd.md that no other test shows.
+// Differences of docs/guide/etcd.md that no other test shows.
 
 import (
 	"testing"
