@@ -14,6 +14,7 @@ Figure = collections.namedtuple("Figure", "key unit divisor", defaults=[1])
 RATE, CPU = Figure("ops_per_second", "/s"), Figure("server_cpu_us_per_op", " µs")
 P_50, P_99, P_999 = (Figure(f"{p}_us", " ms", 1000) for p in ("p50", "p99", "p999"))
 SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), Figure("cores", " %", 0.01)
+WRITTEN = Figure("written_per_byte", "")
 
 # `against` is None: the marks are for the figure itself. FIRST: for its ratio to that of the first
 # system. The name of other work: for the ratio to its rate, or for what a p99.9 lies above its p50.
@@ -21,15 +22,25 @@ SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), F
 Row = collections.namedtuple("Row", "title work figure against must aim", defaults=[None, None])
 FIRST = object()
 ROWS = (
-    Row("CPU per put, 16 connections / 256 clients", "put", CPU, FIRST, 0.13, 0.10),
-    Row("puts a second, 16 / 256", "put", RATE, FIRST, 6, 8),
+    Row("CPU per put, 16 connections / 256 clients", "put", CPU, FIRST, 0.11, 0.10),
+    Row("puts a second, 16 / 256", "put", RATE, FIRST, 7, 8),
     Row("p99 of a put, 64 / 1,000", "tail", P_99, FIRST, 0.25, 0.2),
-    Row("CPU per put, 256 / 256", "connections", CPU, FIRST, 0.18, 0.15),
+    Row("CPU per put, 256 / 256", "connections", CPU, FIRST, 0.16, 0.15),
     Row("p50 of a put, one client at the leader", "one", P_50, FIRST, 0.4, 0.3),
     Row("p50 of a put, one client at a follower", "one at a follower", P_50, FIRST, 0.4, 0.3),
     Row("linearizable gets a second, 16 / 256", "get", RATE, FIRST, 7, 10),
     Row("CPU per get, 16 / 256", "get", CPU, FIRST, 0.12, 0.08),
     Row("puts of 1 MB a second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
+    Row("objects of 12 kB: puts a second, 16 / 128", "objects: put", RATE, FIRST, 3, 3),
+    Row("... CPU per put", "objects: put", CPU, FIRST, 0.33, 0.33),
+    Row("... bytes that a node writes for each byte", "objects: put", WRITTEN, FIRST),
+    Row("... overwriting under compaction: puts a second", "objects: overwrite", RATE, FIRST, 5.6, 5.6),
+    Row("... overwriting: CPU per put", "objects: overwrite", CPU, FIRST, 0.21, 0.21),
+    Row("... overwriting: bytes that a node writes for each byte", "objects: overwrite", WRITTEN, FIRST),
+    Row("... random gets a second", "objects: get", RATE, FIRST, 3, 3),
+    Row("... CPU per get", "objects: get", CPU, FIRST),
+    Row("... a backup, by each system's own command", "objects: backup", SECONDS, FIRST, 0.3, 0.3),
+    Row("... a backup, by etcdctl", "objects: backup by etcdctl", SECONDS, FIRST),
     Row("p99.9 of a probe, alone", "probe", P_999, None),
     Row("... while LevelDB flushes", "probe, flush", P_999, "probe", 50, 20),
     Row("... while the history and LevelDB are compacted", "probe, compaction", P_999, "probe", 50, 20),

@@ -1,0 +1,110 @@
+"""What scripts/bench measures with objects of the size that Kubernetes stores."""
+
+import contextlib
+import os
+import re
+import resource
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from bench_cluster import LONG, System, report
+from bench_links import call, revision
+from synod_cluster import ROOT
+
+Figures = dict[str, Any]
+
+KEYS, VALUE_BYTES, CLIENTS = 200_000, 12_000, 128
+COMPACTIONS = 8  # while as many puts as there are keys overwrite them
+IDLE_CORES = 0.1  # a cluster that uses less has no work left
+
+
+def find_etcdctl(etcd: str, folder: str) -> str | None:
+    """The program: the one beside etcd, or built from its Go module, or the one in PATH."""
+    beside, built = os.path.join(os.path.dirname(etcd), "etcdctl"), os.path.join(folder, "etcdctl")
+    if os.access(beside, os.X_OK):
+        return beside
+    build = ["go", "build", "-buildvcs=false", "-o", built, "go.etcd.io/etcd/etcdctl/v3"]
+    if shutil.which("go") and subprocess.call(build, cwd=os.path.join(ROOT, "tests/clients/go")) == 0:
+        return built
+    return shutil.which("etcdctl")
+
+
+def written_bytes(cluster: System) -> int:
+    """What all nodes have sent to the disk, as the kernel counts it."""
+    texts = (Path(f"/proc/{node.pid}/io").read_text() for node in cluster.nodes.values())
+    return sum(int(re.findall(r"^write_bytes: (\d+)", text, re.MULTILINE)[0]) for text in texts)
+
+
+def wait_until_idle(cluster: System) -> None:
+    """Waits for the work that a load has left behind, but not for ever: a node may scrub its disk."""
+    for _ in range(100):
+        before = cluster.cpu_seconds()
+        time.sleep(0.2)
+        if cluster.cpu_seconds() - before < 0.2 * IDLE_CORES:
+            return
+
+
+@contextlib.contextmanager
+def costs(cluster: System, run: Figures) -> Iterator[None]:
+    """Adds to the figures of a load of puts what it has cost, with the work that it has left behind."""
+    cpu, written = cluster.cpu_seconds(), written_bytes(cluster)
+    yield
+    wait_until_idle(cluster)
+    puts = max(run["done"], 1)
+    run["server_cpu_us_per_op"] = (cluster.cpu_seconds() - cpu) * 1e6 / puts
+    run["written_per_byte"] = (written_bytes(cluster) - written) / (len(cluster.nodes) * puts * VALUE_BYTES)
+
+
+def fill(cluster: System, keys: int) -> Figures:
+    run: Figures = {}
+    with costs(cluster, run):
+        run.update(cluster.run("put", total=keys, key_space=keys, sequential=True, value_size=VALUE_BYTES,
+                               clients=CLIENTS, timeout="60s"))
+    return run
+
+
+def overwrite(cluster: System, keys: int) -> Figures:
+    """Puts random keys. As in Kubernetes, each compaction goes up to the revision that the one before it saw."""
+    run: Figures = {}
+    leader = cluster.by_rank()[0]
+    seen = revision(leader)
+    with costs(cluster, run), cluster.load("put", total=keys, key_space=keys, value_size=VALUE_BYTES,
+                                           clients=CLIENTS, timeout="60s") as load:
+        while load.poll() is None:
+            time.sleep(0.1)
+            if (now := revision(leader)) >= seen + keys / COMPACTIONS:
+                assert call(leader, "kv/compaction", {"revision": seen}, LONG), "a compaction has failed"
+                seen = now
+        run.update(report(load))
+    return run
+
+
+def backup(cluster: System, program: str, path: str) -> Figures:
+    """Saves a snapshot of a follower. Both synod and etcdctl take this command, and sync the file."""
+    def cpu_seconds() -> float:
+        children = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return float(cluster.cpu_seconds() + children.ru_utime + children.ru_stime)
+
+    command = [program, "snapshot", "save", path, "--endpoints", cluster.by_rank()[-1].endpoint]
+    cpu, began = cpu_seconds(), time.monotonic()
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return {"seconds": time.monotonic() - began, "cpu_seconds": cpu_seconds() - cpu, "bytes": os.path.getsize(path)}
+
+
+def measure(cluster: System, keys: int, timed: dict[str, str], etcdctl: str | None) -> Iterator[tuple[str, Figures]]:
+    """Yields the name and the figures of each work. `timed` has the flags of a load that runs for some time."""
+    yield "objects: put", fill(cluster, keys)
+    yield "objects: get", cluster.run("get", key_space=keys, clients=CLIENTS, **timed)
+    own = etcdctl if cluster.engine == "etcd" else cluster.program
+    for work, program in (("objects: backup", own), ("objects: backup by etcdctl", etcdctl)):
+        if program is not None:
+            with tempfile.TemporaryDirectory() as folder:
+                yield work, backup(cluster, program, os.path.join(folder, "backup"))
+            os.sync()
+    yield "objects: overwrite", overwrite(cluster, keys)
