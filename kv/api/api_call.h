@@ -268,6 +268,7 @@ extern const struct api_method api_cluster_methods[];
 extern const struct api_method api_health_methods[];
 extern const struct api_method api_configuration_methods[];
 extern const struct api_method api_live_methods[];
+extern const struct api_method api_archive_methods[];
 
 /* These build the answers to Status and to a local Configuration.Get in the arena. The caller fills
  * in who answers. */

@@ -122,6 +122,9 @@ static uint64_t padding(const struct snapshot_file *f)
 int snapshot_file_rows(const struct snapshot_file *f, snapshot_row_fn *fn, void *ctx,
                        struct error *error)
 {
+    if (f->source.rows != NULL) {
+        return f->source.rows(f->source.self, fn, ctx, error);
+    }
     if (f->etcd != NULL) {
         return etcd_file_rows(f->etcd, "restoring", fn, ctx, error);
     }
@@ -287,8 +290,23 @@ int snapshot_file_check(FILE *stream, const char *name, struct progress_sink pro
     return err;
 }
 
+int snapshot_file_open(FILE *stream, const char *name, struct snapshot_file *ret_file,
+                       struct error *error)
+{
+    struct snapshot_file f = {.stream = stream, .name = name};
+    int err = read_ends(&f, error);
+    if (err == OK) {
+        *ret_file = f;
+    }
+    return err;
+}
+
 void snapshot_file_release(struct snapshot_file *f)
 {
+    if (f->source.free != NULL) {
+        f->source.free(f->source.self);
+        f->source = (struct snapshot_source) {0};
+    }
     etcd_file_free(f->etcd);
     f->etcd = NULL;
 }

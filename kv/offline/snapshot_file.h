@@ -21,6 +21,16 @@ struct etcd_file;
 
 enum { SNAPSHOT_FILE_SUM_SIZE = 32 };
 
+/* Key and value are borrowed for the call. */
+typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
+
+/* Gives the rows of a snapshot that no file holds, such as a moment of an archive. */
+struct snapshot_source {
+    int (*rows)(void *self, snapshot_row_fn *fn, void *ctx, struct error *error);
+    void (*free)(void *self);
+    void *self;
+};
+
 struct snapshot_file {
     FILE *stream;     /* borrowed, as the next */
     const char *name; /* for messages */
@@ -29,6 +39,7 @@ struct snapshot_file {
     uint64_t keys;
     struct progress_sink progress; /* only a file of etcd reports to it */
     struct etcd_file *etcd;        /* owned; NULL unless the file has etcd's format */
+    struct snapshot_source source; /* owned; all zero unless it stands in for `stream` */
     /* The head. */
     uint64_t format;
     uint64_t cluster;
@@ -49,11 +60,12 @@ struct snapshot_file {
 MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct progress_sink progress,
                                  struct snapshot_file *ret_file, struct error *error);
 
+/* Works like snapshot_file_check, but checks only the head and the size, and counts no keys. */
+MUST_USE int snapshot_file_open(FILE *stream, const char *name, struct snapshot_file *ret_file,
+                                struct error *error);
+
 /* Frees what a successful check has made. The stream stays open. */
 void snapshot_file_release(struct snapshot_file *file);
-
-/* Key and value are borrowed for the call. */
-typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
 
 /*
  * Calls fn for each row. Only OK at the end says that the rows were those of the checksum.

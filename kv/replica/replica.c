@@ -189,6 +189,7 @@ static void modules_connect(struct replica *r)
                                           USES(output), USES(check),   USES(flusher)};
     r->views = (struct view_table) {USES(ctx),   USES(output),  USES(calls),
                                     USES(reads), USES(flusher), USES(applier)};
+    r->log_reader = (struct log_reader) {USES(ctx), USES(output), USES(calls)};
     r->defragmenter = (struct defragmenter) {USES(ctx),   USES(members), USES(output),
                                              USES(calls), USES(sender),  USES(views)};
     r->space = (struct space_monitor) {USES(ctx),    USES(members), USES(output),      USES(calls),
@@ -230,6 +231,7 @@ static struct replica *replica_alloc(const struct replica_options *options,
     r->watches.hub = watch_hub_new(&options->watch);
     lessor_init(&r->lessor);
     view_table_init(&r->views);
+    log_reader_init(&r->log_reader);
     defragmenter_init(&r->defragmenter);
     snapshot_receiver_init(&r->receiver);
     leadership_init(&r->leadership);
@@ -319,6 +321,7 @@ void replica_free(struct replica *r)
     call_table_release(&r->calls); /* first, because other modules hold calls */
     reconfig_release(&r->reconfig);
     snapshot_receiver_release(&r->receiver);
+    log_reader_release(&r->log_reader);
     view_table_release(&r->views);
     snapshot_sender_release(&r->sender);
     applier_release(&r->applier);
@@ -490,7 +493,10 @@ static int fail_on(struct replica *r, int err)
 int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entry_list *entries)
 {
     r->ctx.dirty = true;
-    if (!err_is_fatal(err) && load_id % 2 == 0) {
+    if (!err_is_fatal(err) && load_id == LOG_READER_LOAD_ID) {
+        log_reader_loaded(&r->log_reader, err, entries);
+        err = OK;
+    } else if (!err_is_fatal(err) && load_id % 2 == 0) {
         consensus_loaded(r->ctx.consensus, load_id / 2, err, entries->entries, entries->count);
         err = OK;
     } else if (!err_is_fatal(err)) {

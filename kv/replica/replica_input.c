@@ -107,6 +107,35 @@ void replica_snapshot_close(struct replica *r, uint64_t call)
     view_table_close(&r->views, call);
 }
 
+struct replica_log_position replica_log_position(const struct replica *r)
+{
+    const struct state *state = r->ctx.state;
+    const bool whole = !applier_entry_open(&r->applier);
+    return (struct replica_log_position) {.cluster = r->formation.table.cluster_id,
+                                          .repair = r->members.newest.repair,
+                                          .first_revision = r->formation.table.first_revision,
+                                          .configuration = r->members.newest.number,
+                                          .first_index = log_first(r->ctx.log),
+                                          .index = state_applied(state),
+                                          .revision = whole ? state_revision(state) : 0,
+                                          .state_hash = whole ? state_hash(state) : 0};
+}
+
+int replica_log_read(struct replica *r, struct log_span span, struct buf *run, uint32_t *ret_count)
+{
+    return log_reader_read(&r->log_reader, span, run, ret_count);
+}
+
+int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
+{
+    int err = admit(r, call, 0, false);
+    if (err == OK) {
+        log_reader_load(&r->log_reader, call_table_open(&r->calls, call, CALL_SNAPSHOT, UINT64_MAX),
+                        span);
+    }
+    return err;
+}
+
 int replica_defragment(struct replica *r, uint64_t call)
 {
     int err = admit(r, call, 0, false);

@@ -20,6 +20,7 @@
 #include "kv/replica/cluster/gossip.h"
 #include "kv/replica/cluster/handshake.h"
 #include "kv/replica/storage/compactor.h"
+#include "kv/replica/storage/log_reader.h"
 #include "kv/replica/storage/snapshot_receiver.h"
 
 struct replica {
@@ -51,6 +52,7 @@ struct replica {
     struct disk_monitor disk;
     struct snapshot_sender sender;
     struct view_table views;
+    struct log_reader log_reader;
     struct defragmenter defragmenter;
     struct space_monitor space;
     struct reclaimer reclaimer;

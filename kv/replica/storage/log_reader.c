@@ -1,0 +1,98 @@
+/* log_reader.c - applied entries for clients, and the encoding of a run of them. */
+#include "kv/replica/storage/log_reader.h"
+
+#include "base/enc.h"
+#include "base/mem.h"
+
+void log_run_add(struct buf *run, const struct value *value)
+{
+    uint8_t head[LOG_RUN_ENTRY_HEAD] = {value->kind};
+    enc_put_u32(head + 1, value->count);
+    enc_put_u32(head + 5, value->crc);
+    enc_put_u32(head + 9, (uint32_t) value->bytes.size);
+    int err = buf_append(run, head, sizeof head);
+    err = err != OK ? err : buf_append_bytes(run, value->bytes);
+    ASSERT(err == OK); /* the buffer has no limit */
+}
+
+int log_run_next(struct bytes *rest, struct blob *owner, struct value **ret_value)
+{
+    struct reader in;
+    struct value_head head;
+    reader_init(&in, *rest);
+    head.kind = reader_u8(&in);
+    head.count = reader_u32(&in);
+    head.crc = reader_u32(&in);
+    const struct bytes bytes = reader_bytes(&in, reader_u32(&in));
+    int err = in.failed ? ERR_MALFORMED : value_new_adopt(&head, bytes, owner, ret_value);
+    if (err == OK) {
+        (void) blob_ref(owner); /* the value has taken this reference */
+        *rest = bytes_after(*rest, LOG_RUN_ENTRY_HEAD + bytes.size);
+    }
+    return err;
+}
+
+void log_reader_init(struct log_reader *l)
+{
+    list_init(&l->waiting);
+}
+
+void log_reader_release(struct log_reader *l)
+{
+    entry_list_release(&l->loaded);
+}
+
+int log_reader_read(struct log_reader *l, struct log_span span, struct buf *run,
+                    uint32_t *ret_count)
+{
+    ASSERT(span.first <= span.last);
+    ASSERT(span.last <= log_commit(l->ctx->log));
+    const bool loaded = l->loaded.count > 0 && l->loaded.entries[0].index == span.first;
+    uint32_t count = 0;
+    int err = OK;
+    for (uint64_t index = span.first; index <= span.last && run->size < LOG_RUN_BYTES; index++) {
+        struct entry entry;
+        if (loaded && count < l->loaded.count && l->loaded.entries[count].index == index) {
+            entry = l->loaded.entries[count];
+        } else if ((err = log_entry(l->ctx->log, index, &entry)) != OK) {
+            break;
+        }
+        log_run_add(run, entry.value);
+        count++;
+    }
+    if (loaded) {
+        entry_list_release(&l->loaded);
+    }
+    if (count == 0) {
+        return err == ERR_AGAIN ? err : ERR_COMPACTED;
+    }
+    *ret_count = count;
+    return OK;
+}
+
+void log_reader_load(struct log_reader *l, struct call *call, struct log_span span)
+{
+    list_push_back(&l->waiting, &call->node);
+    if (!l->loading) {
+        l->loading = true;
+        output_add_load(l->output,
+                        (struct load) {.id = LOG_READER_LOAD_ID,
+                                       .first = span.first,
+                                       .last = u64_min(span.last, log_mem_first(l->ctx->log) - 1),
+                                       .bytes_max = LOG_RUN_BYTES});
+    }
+}
+
+void log_reader_loaded(struct log_reader *l, int err, struct entry_list *entries)
+{
+    ASSERT(l->loading);
+    l->loading = false;
+    entry_list_release(&l->loaded);
+    l->loaded = *entries;
+    *entries = (struct entry_list) {0};
+    /* After a trim, each client learns from its next read whether that concerns it. */
+    err = err == OK && l->loaded.count == 0 ? ERR_COMPACTED : OK;
+    for (struct list_node *node; (node = list_first(&l->waiting)) != NULL;) {
+        call_table_reply(l->calls, list_entry(node, struct call, node), err, NULL);
+    }
+}

@@ -1,0 +1,37 @@
+/*
+ * log_reader.h - reads applied entries for clients (replica_log.h).
+ *
+ * Recent entries come from memory. For older ones, all clients together have one load in flight, so
+ * they cannot crowd out the loads of the engine and the applier.
+ */
+#ifndef SYNOD_KV_REPLICA_STORAGE_LOG_READER_H
+#define SYNOD_KV_REPLICA_STORAGE_LOG_READER_H
+
+#include "kv/replica/calls/call_table.h"
+#include "kv/replica/replica_log.h"
+
+/* The id of its loads. Those of the engine and the applier count up, and never get here. */
+#define LOG_READER_LOAD_ID UINT64_MAX
+
+struct log_reader {
+    struct context *ctx;
+    struct output *output;
+    struct call_table *calls;
+
+    struct list waiting; /* calls that the end of the load answers */
+    bool loading;
+    struct entry_list loaded; /* until a client takes them, or the next load ends */
+};
+
+void log_reader_init(struct log_reader *l);
+void log_reader_release(struct log_reader *l);
+
+/* These implement replica_log_read and replica_log_load. */
+MUST_USE int log_reader_read(struct log_reader *l, struct log_span span, struct buf *run,
+                             uint32_t *ret_count);
+void log_reader_load(struct log_reader *l, struct call *call, struct log_span span);
+
+/* The load has ended, without a fatal error. It empties `entries`. */
+void log_reader_loaded(struct log_reader *l, int err, struct entry_list *entries);
+
+#endif
