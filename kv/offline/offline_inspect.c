@@ -31,6 +31,7 @@ static const struct {
     {"lock", "keeps a second process out"},
     {"tls", "says that the node does not start without TLS for clients"},
     {"alone", "says that a restore has made a one-node store"},
+    {"initial-cluster", "the members with which a restore has told 'synod etcd' to begin"},
     {"joining", "new data in the making, while the node joins or heals"},
     {"damaged-", "data that the node has set aside as damaged"},
     {"removed-", "data of a member that the cluster has removed"},

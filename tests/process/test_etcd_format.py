@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from commands import said
-from synod_cluster import LOCAL, OK, Cluster, synod
+from synod_cluster import LOCAL, OK, USAGE, Cluster, synod
 
 
 def save(c):
@@ -72,3 +72,38 @@ def test_a_large_file_shows_progress():
         assert b"receiving: 33.6 MB of " in result.stderr, result
         result = synod("snapshot", "restore", file, "--data-dir", f"{c.dir}/new")
         assert b"restoring: 33.6 MB of " in result.stderr and b"keys: 130 " in result.stdout, result
+
+
+def test_the_members_of_a_restore_count_and_not_those_of_the_start():
+    with Cluster(nodes=1) as old, Cluster(nodes=3) as c:
+        old.start()
+        old.put("a", "1")
+        file, _ = save(old)
+        members = [f"{n.name}=http://{n.host}:{n.peer_port}" for n in c.nodes.values()]
+        cluster = f"--initial-cluster={','.join(members)}"
+        for flags, words in ((["--name=n1"], "need --initial-cluster"), ([cluster, "--name=n4"], "no member 'n4'"),
+                             ([cluster, "--config", c.config_path], "not both")):
+            said(synod("snapshot", "restore", file, "--data-dir", c[1].data_dir, *flags), USAGE, words)
+            assert not os.path.exists(c[1].data_dir)
+
+        def start(n):  # with the flags that kubeadm has written while the cluster grew
+            n.spawn([c.program, "etcd", f"--name={n.name}", f"--data-dir={n.data_dir}",
+                     f"--initial-cluster={','.join(members[:n.id])}", f"--initial-cluster-token={n.id}",
+                     f"--initial-cluster-state={'new' if n.id == 1 else 'existing'}",
+                     f"--listen-peer-urls=http://{n.host}:{n.peer_port}",
+                     f"--listen-client-urls=http://{n.endpoint}", f"--advertise-client-urls=http://{n.endpoint}"])
+
+        for n in c.nodes.values():
+            result = synod("snapshot", "restore", file, "--name", n.name, "--data-dir", n.data_dir, cluster)
+            assert result.returncode == OK, result
+        initial = Path(c[1].data_dir, "initial-cluster")
+        whole = initial.read_text()
+        initial.write_text(whole[:-1])
+        start(c[1])
+        assert c[1].wait() == LOCAL and "restore this member again" in c[1].log()
+        initial.write_text(whole)
+        for n in c.nodes.values():
+            start(n)
+        c.wait_ready()
+        c.put("b", "2", node=1)
+        assert [c.get(key, node=3) for key in "ab"] == ["1", "2"]

@@ -11,6 +11,7 @@
 #include "base/diag.h"
 #include "base/version.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/node/cli_etcd_restore.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
 #include "kv/datadir/node_dir.h"
@@ -70,7 +71,12 @@ static int run_node(struct cli *cli, struct etcd_input *in)
 {
     struct etcd_node node;
     struct config *config = NULL;
-    if (etcd_node_make(in, data_in(etcd_data_dir(in)), &node) != OK ||
+    const enum etcd_data data = data_in(etcd_data_dir(in));
+    int code = data == ETCD_DATA_NONE ? etcd_restore_recall(cli, in) : CLI_OK;
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (etcd_node_make(in, data, &node) != OK ||
         config_parse_translated(bytes_str(node.settings), "the settings from etcd's flags", &config,
                                 &cli->error) != OK) {
         return cli_fail_error(cli, CLI_USAGE);
@@ -80,7 +86,7 @@ static int run_node(struct cli *cli, struct etcd_input *in)
         etcd_input_note(in, "--unsafe-no-fsync: this node does not sync its files, so a crash of "
                             "its machine can lose acknowledged writes");
     }
-    int code = choose_port(cli, &node.listen_peer);
+    code = choose_port(cli, &node.listen_peer);
     code = code != CLI_OK ? code : redirect_log(cli, &node);
     code = code != CLI_OK ? code : cli_serve_etcd(cli, config, &node, in);
     config_free(config);

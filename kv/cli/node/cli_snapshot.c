@@ -13,6 +13,7 @@
 #include "base/text/json.h"
 #include "base/version.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/node/cli_etcd_restore.h"
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/bolt/bolt_reader.h"
@@ -460,7 +461,17 @@ int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value 
     return CLI_OK;
 }
 
-enum { RESTORE_CONFIG, RESTORE_NODE, RESTORE_DATA_DIR, RESTORE_FIRST_REVISION, RESTORE_HISTORY };
+enum {
+    RESTORE_CONFIG,
+    RESTORE_NODE,
+    RESTORE_DATA_DIR,
+    RESTORE_FIRST_REVISION,
+    RESTORE_HISTORY,
+    RESTORE_CLUSTER,
+    RESTORE_NAME,
+    RESTORE_TOKEN,
+    RESTORE_PEER_URL,
+};
 
 static const struct cli_flag restore_flags[] = {
     [RESTORE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE",
@@ -473,6 +484,13 @@ static const struct cli_flag restore_flags[] = {
                                 "go on at this revision (default: chosen by the clock)", NULL},
     [RESTORE_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
                          "go on at the file's revision; only if no client saw a later one", NULL},
+    [RESTORE_CLUSTER] = {"initial-cluster", 0, FLAG_TEXT, "LIST",
+                         "for 'synod etcd', in place of --config: NAME=URL of each member", NULL},
+    [RESTORE_NAME] = {"name", 0, FLAG_TEXT, "NAME", "member of --initial-cluster", NULL},
+    [RESTORE_TOKEN] = {"initial-cluster-token", 0, FLAG_TEXT, "TEXT",
+                       "name of that cluster (default: as for 'synod etcd')", NULL},
+    [RESTORE_PEER_URL] = {"initial-advertise-peer-urls", 0, FLAG_TEXT, "URL",
+                          "this member's URL; only compared with --initial-cluster", NULL},
 };
 
 static int run_restore(struct cli *cli, const struct cli_args *args)
@@ -480,7 +498,15 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
     const struct cli_value *v = args->values;
     struct snapshot_file file = {0};
     struct config *c = NULL;
+    struct etcd_restore member = {.name = v[RESTORE_NODE].text,
+                                  .data_dir = v[RESTORE_DATA_DIR].text};
+    const bool as_etcd = v[RESTORE_CLUSTER].set || v[RESTORE_NAME].set || v[RESTORE_TOKEN].set ||
+                         v[RESTORE_PEER_URL].set;
     uint64_t first = 0;
+    if (as_etcd && (v[RESTORE_CONFIG].set || v[RESTORE_NODE].set)) {
+        return cli_fail(cli, CLI_USAGE,
+                        "give --config and --node, or etcd's --initial-cluster and --name, not both");
+    }
     if (v[RESTORE_HISTORY].set && v[RESTORE_FIRST_REVISION].set) {
         return cli_fail(cli, CLI_USAGE, "give --keep-history or --first-revision, not both");
     }
@@ -491,12 +517,18 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
     if (v[RESTORE_CONFIG].set && config_load(v[RESTORE_CONFIG].text, &c, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    int code = cli_snapshot_open(cli, args->words[0],
+    const struct etcd_restore_flags flags = {.name = v[RESTORE_NAME].text,
+                                             .data_dir = v[RESTORE_DATA_DIR].text,
+                                             .cluster = v[RESTORE_CLUSTER].text,
+                                             .token = v[RESTORE_TOKEN].text,
+                                             .peer_url = v[RESTORE_PEER_URL].text};
+    int code = as_etcd ? etcd_restore_plan(cli, &flags, &member, &c) : CLI_OK;
+    code = code != CLI_OK ? code : cli_snapshot_open(cli, args->words[0],
                                  v[RESTORE_HISTORY].set ? NULL : &v[RESTORE_FIRST_REVISION], &file,
                                  &first);
     if (code == CLI_OK) {
-        code =
-            cli_serve_restore(cli, c, v[RESTORE_NODE].text, v[RESTORE_DATA_DIR].text, &file, first);
+        code = cli_serve_restore(cli, c, member.name, member.data_dir, &file, first);
+        code = code != CLI_OK || !as_etcd ? code : etcd_restore_finish(cli, &member);
         close_file(&file);
     }
     if (code == CLI_OK) {
@@ -525,7 +557,8 @@ const struct cli_command cli_snapshot_restore = {
         "backup was made.\n\n"
         "FILE may also be a snapshot of etcd, or the member/snap/db of a stopped etcd. If etcd's "
         "clients\nwere stopped before the snapshot, --keep-history lets them go on at the same "
-        "revisions.\n\n"
+        "revisions.\n"
+        "For nodes that run as 'synod etcd', name the members with the flags of etcdutl's restore.\n\n"
         "To mend one member of a cluster that still has a quorum, use 'synod member replace' "
         "instead.\n",
     .examples =
