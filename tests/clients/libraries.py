@@ -4,6 +4,7 @@ ENGINE chooses the engine. ENGINE=etcd runs etcd 3.7.4 in Synod's place, to test
 """
 
 import contextlib
+import fcntl
 import os
 import shutil
 import subprocess
@@ -38,14 +39,25 @@ def etcd_program(name):
     return build(name, ".", "build", f"go.etcd.io/etcd/{'server' if name == 'etcd' else name}/v3")
 
 
+def debian_packages(name, *packages):
+    """Unpacks these packages, and those that they need and this system lacks. Installing them would start a service.
+    Gives the folder."""
+    folder = output_folder(name)
+    with open(os.path.join(folder, "lock"), "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several test files run side by side
+        if not os.path.exists(os.path.join(folder, "complete")):
+            need("apt", "apt-get", "dpkg-deb")
+            prepare(folder, "sh", "-ec", """
+                apt-get -qq download $({ printf '%s\\n' "$@"
+                    apt-get --simulate --no-install-recommends install "$@" | awk '/^Inst/ { print $2 }'; } | sort -u)
+                for package in *.deb; do dpkg-deb -x "$package" .; done
+                rm *.deb && touch complete""", "sh", *packages)
+    return folder
+
+
 def etcd_3_4():
-    """Unpacks the server of Debian 12, and etcdctl beside it. Installing the packages would start a service."""
-    folder = output_folder("etcd-3.4")
-    program = os.path.join(folder, "usr/bin/etcd")
-    if not os.path.exists(program + "ctl"):
-        need("apt", "apt-get", "dpkg-deb")
-        prepare(folder, "sh", "-c", "apt-get -qq download etcd-server etcd-client && "
-                "dpkg-deb -x etcd-server_*.deb . && dpkg-deb -x etcd-client_*.deb .")
+    """The server of Debian 12, with etcdctl beside it."""
+    program = os.path.join(debian_packages("etcd-3.4", "etcd-server", "etcd-client"), "usr/bin/etcd")
     if "Version: 3.4." not in subprocess.check_output([program, "--version"], text=True):
         raise Skip("this system's etcd-server is not etcd 3.4")
     return program
