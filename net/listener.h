@@ -10,13 +10,19 @@
 
 #include <stdbool.h>
 
-struct uv_tcp_s;
+struct uv_pipe_s;
+struct uv_stream_s;
 
 /* Works like uv_accept, but takes a connection from the kernel's queue if libuv holds none.
  * Returns 0 or an error code of libuv. */
-int listener_accept(struct uv_tcp_s *listener, struct uv_tcp_s *connection);
+int listener_accept(struct uv_stream_s *listener, struct uv_stream_s *connection);
 
 /* Whether a connection is waiting in the kernel's queue. */
-bool listener_has_more(const struct uv_tcp_s *listener);
+bool listener_has_more(const struct uv_stream_s *listener);
+
+/* Works like uv_pipe_bind, but first deletes a socket at `path` on which nobody listens, such as
+ * the one that a killed process leaves. Returns 0 or an error code of libuv: UV_EADDRINUSE if a
+ * process listens there, UV_EEXIST if the file is not a socket. */
+int listener_bind_path(struct uv_pipe_s *listener, const char *path);
 
 #endif

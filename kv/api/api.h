@@ -80,6 +80,7 @@ struct api_process {
 struct api_options {
     uint64_t seed; /* of the ids of changes; another at each node and in each life */
     bool tls;      /* clients reach the members by https */
+    bool peer_tls; /* peers show certificates, so their addresses are listed with https */
     bool etcd_snapshots; /* Snapshot sends etcd's format, unless the client asks for Synod's */
     uint32_t txn_ops_max;
     uint32_t request_bytes_max; /* etcd: 1.5 MiB; a larger write is "too large" */
@@ -127,6 +128,7 @@ struct api_connection {
     struct blob *common_name;  /* of its certificate; NULL: none */
     uint64_t hashed;           /* password_queue.turns at the last turn of this connection */
     uint64_t address;          /* a hash of the client's, without the port; the server sets it */
+    bool probes_only;          /* it came to the metrics port; the server sets it */
     bool maybe_browser;        /* its TLS offered HTTP/1.1, as no library for gRPC does */
     bool loopback;             /* the same, in a local cluster: both ends are on loopback */
 };
@@ -197,8 +199,8 @@ bool api_calls_open(const struct api *a);
 struct api_connection *api_first_connection(const struct api *a);
 
 /* The connection on which nothing has been done for its client longest, among those for which
- * nothing is being done and that have no stream; or NULL. */
-struct api_connection *api_longest_idle(const struct api *a);
+ * nothing is being done, that have no stream, and that have this `probes_only`; or NULL. */
+struct api_connection *api_longest_idle(const struct api *a, bool probes_only);
 
 /* The connection that costs most, if all of them cost more than bytes_max: close it and ask again.
  * Else NULL. */

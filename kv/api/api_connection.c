@@ -80,11 +80,11 @@ struct api_connection *api_first_connection(const struct api *a)
     return node == NULL ? NULL : container_of(node, struct api_connection, node);
 }
 
-struct api_connection *api_longest_idle(const struct api *a)
+struct api_connection *api_longest_idle(const struct api *a, bool probes_only)
 {
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);
-        if (c->submitted == 0 && c->streams == 0) {
+        if (c->submitted == 0 && c->streams == 0 && c->probes_only == probes_only) {
             return c;
         }
     }
@@ -231,6 +231,13 @@ static void begin_unless_page(void *ctx, struct grpc *g, const struct grpc_begin
     api_callbacks(ctx).on_begin(ctx, g, call);
 }
 
+static void refuse_call(void *ctx, struct grpc *g, const struct grpc_begin *call)
+{
+    (void) g;
+    api_wire_finish(ctx, call->call, GRPC_UNIMPLEMENTED,
+                    "synod: this port serves only probes and metrics; use the client port");
+}
+
 /* The first bytes, perhaps one by one. */
 static int begin(struct api_connection *c, struct bytes in)
 {
@@ -243,6 +250,7 @@ static int begin(struct api_connection *c, struct bytes in)
     if (protocol == HTTP_2) {
         struct grpc_callbacks callbacks = api_callbacks(c);
         callbacks.on_begin = c->maybe_browser ? begin_unless_page : callbacks.on_begin;
+        callbacks.on_begin = c->probes_only ? refuse_call : callbacks.on_begin;
         err = grpc_new_server(&callbacks, &c->api->options.grpc, &c->grpc);
         if (err != OK) {
             return err;

@@ -85,6 +85,9 @@ void api_connection_refresh(struct api_connection *c);
 /* Answers an HTTP request for the live page, /health, /livez, /readyz, /version and /metrics. */
 void api_http(struct api *a, const struct http1_request *request, const struct http_exchange *x);
 
+/* Whether the metrics port serves this path: /metrics, or that of a probe. */
+bool api_http_is_probe(struct bytes path);
+
 /* Counts a call that ends with this enum grpc_status. */
 void api_count_end(const struct api_call *call, int status);
 

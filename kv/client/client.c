@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "base/text/url.h"
 #include "kv/client/client_internal.h"
 
 enum {
@@ -242,9 +243,10 @@ static void on_handle_closed(uv_handle_t *handle)
 
 bool client_speaks_tls(const struct tls_files *f, const char *name)
 {
-    return strncmp(name, "https://", 8) == 0 ||
-           (strncmp(name, "http://", 7) != 0 &&
-            (f->ca != NULL || f->cert != NULL || f->key != NULL));
+    struct url url = {0};
+    const char *cause;
+    ERR_IGNORE(url_parse(bytes_str(name), &url, &cause)); /* client_conn_new reports it */
+    return url_speaks_tls(&url, f->ca != NULL || f->cert != NULL || f->key != NULL);
 }
 
 static int endpoint_init(struct client *c, const char *name, struct buf *error)

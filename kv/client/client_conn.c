@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "base/text/text.h"
+#include "base/text/url.h"
 #include "net/address.h"
 #include "net/tls/tls_channel.h"
 
@@ -25,7 +26,12 @@ enum { READ_SIZE = 64 * 1024, REASON_MAX = 256 };
 enum conn_state { CONN_IDLE, CONN_RESOLVING, CONN_CONNECTING, CONN_UP };
 
 struct conn_socket {
-    uv_tcp_t tcp;
+    union {
+        uv_handle_t handle;
+        uv_stream_t stream;
+        uv_tcp_t tcp;
+        uv_pipe_t pipe;
+    };
     uv_connect_t connect;
     uv_write_t write;
     struct list_node node; /* in conn->sockets */
@@ -41,9 +47,10 @@ struct conn_socket {
 
 struct client_conn {
     struct client_conn_options options;
-    char *name; /* host:port, as written */
-    char *host;
+    char *name; /* host:port as written, or the whole URL of a unix socket */
+    char *host; /* for which the server's certificate must be */
     uint16_t port;
+    struct url url;
     uint8_t state; /* enum conn_state */
     bool closing;
     bool rejected;
@@ -60,37 +67,21 @@ static void try_address(struct client_conn *c, enum client_failure failure, cons
 
 /* ---- Names ---- */
 
-/* "host:port" or "[v6]:port" into host and port. */
-static int split_name(struct client_conn *c, struct buf *error)
+static int parse_endpoint(struct client_conn *c, const char *endpoint, struct buf *error)
 {
-    struct bytes host;
     const char *cause;
-    if (parse_address(bytes_str(c->name), &host, &c->port, &cause) != OK) {
-        bool url = strchr(c->name, '/') != NULL;
-        return TEXT_FAIL(error, ERR_INVALID, "endpoint '%s': %s", c->name,
-                         url ? "the scheme is http:// or https://, and no path follows the port"
-                             : cause);
+    if (url_parse(bytes_str(endpoint), &c->url, &cause) != OK) {
+        return TEXT_FAIL(error, ERR_INVALID, "endpoint '%s': %s", endpoint, cause);
     }
+    /* As in etcd's client, a socket that is named like HOST:PORT stands for that host. */
+    const char *slash = strrchr(c->url.address, '/');
+    struct bytes host = bytes_str("localhost");
+    ERR_IGNORE(parse_address(bytes_str(slash == NULL ? c->url.address : slash + 1), &host, &c->port,
+                             &cause));
+    c->name = xstrdup(c->url.is_path ? endpoint : c->url.address);
     c->host = xcalloc(1, host.size + 1);
     memcpy(c->host, host.data, host.size);
     return OK;
-}
-
-static int parse_endpoint(struct client_conn *c, const char *endpoint, struct buf *error)
-{
-    const char *name = endpoint;
-    if (strncmp(name, "https://", 8) == 0) {
-        name += 8;
-    } else if (strncmp(name, "http://", 7) == 0) {
-        name += 7;
-    }
-    size_t size = strlen(name);
-    if (size > 0 && name[size - 1] == '/') {
-        size--;
-    }
-    c->name = xcalloc(1, size + 1);
-    memcpy(c->name, name, size);
-    return split_name(c, error);
 }
 
 /* ---- Life and death ---- */
@@ -142,7 +133,7 @@ static void socket_close(struct conn_socket *s)
     if (s->conn->current == s) {
         s->conn->current = NULL;
     }
-    uv_close((uv_handle_t *) &s->tcp, on_socket_closed);
+    uv_close(&s->handle, on_socket_closed);
 }
 
 int client_conn_new(const struct client_conn_options *options, struct client_conn **ret_conn,
@@ -324,7 +315,7 @@ static void socket_flush(struct conn_socket *s)
         if (out.size == 0) {
             return;
         }
-        int n = uv_try_write((uv_stream_t *) &s->tcp, &b, 1);
+        int n = uv_try_write(&s->stream, &b, 1);
         if (n > 0 && s->tls == NULL) {
             grpc_sent(s->grpc, (size_t) n);
             continue;
@@ -334,7 +325,7 @@ static void socket_flush(struct conn_socket *s)
             continue;
         }
         s->write.data = s;
-        n = uv_write(&s->write, (uv_stream_t *) &s->tcp, &b, 1, on_written);
+        n = uv_write(&s->write, &s->stream, &b, 1, on_written);
         if (n < 0) {
             socket_lost(s, n);
             return;
@@ -408,14 +399,17 @@ static void connected(struct conn_socket *s)
         .on_goaway = on_goaway,
         .ctx = c,
     };
-    int err = grpc_new_client(&callbacks, &c->options.limits, c->name, &s->grpc);
+    int err = grpc_new_client(&callbacks, &c->options.limits, c->url.is_path ? c->host : c->name,
+                              &s->grpc);
 
     if (err != OK) {
         go_down(c, CLIENT_FAILURE_OTHER, "%s", err_text(err));
         return;
     }
-    ERR_IGNORE(uv_tcp_nodelay(&s->tcp, 1)); /* only slower without */
-    err = uv_read_start((uv_stream_t *) &s->tcp, on_alloc, on_read);
+    if (!c->url.is_path) {
+        ERR_IGNORE(uv_tcp_nodelay(&s->tcp, 1)); /* only slower without */
+    }
+    err = uv_read_start(&s->stream, on_alloc, on_read);
     if (err < 0) {
         go_down(c, CLIENT_FAILURE_OTHER, "cannot read: %s", uv_strerror(err));
         return;
@@ -467,19 +461,27 @@ static void on_timeout(uv_timer_t *timer)
     try_address(c, CLIENT_FAILURE_TIMEOUT, "connecting timed out");
 }
 
+/* The new socket becomes the current one. This makes no system call. */
+static struct conn_socket *socket_new(struct client_conn *c)
+{
+    struct conn_socket *s = xcalloc(1, sizeof *s);
+    ERR_IGNORE(c->url.is_path ? uv_pipe_init(c->options.loop, &s->pipe, 0)
+                              : uv_tcp_init(c->options.loop, &s->tcp));
+    s->conn = c;
+    s->handle.data = s;
+    s->connect.data = s;
+    list_push_back(&c->sockets, &s->node);
+    c->handles++;
+    c->current = s;
+    return s;
+}
+
 /* Tries the addresses that are left; `reason` is why the one before did not do. */
 static void try_address(struct client_conn *c, enum client_failure failure, const char *reason)
 {
     while (c->tried < c->addresses.count) {
         const struct sockaddr *address = (const struct sockaddr *) &c->addresses.at[c->tried++];
-        struct conn_socket *s = xcalloc(1, sizeof *s);
-        ERR_IGNORE(uv_tcp_init(c->options.loop, &s->tcp)); /* makes no socket yet: cannot fail */
-        s->conn = c;
-        s->tcp.data = s;
-        s->connect.data = s;
-        list_push_back(&c->sockets, &s->node);
-        c->handles++;
-        c->current = s;
+        struct conn_socket *s = socket_new(c);
         int rv = uv_tcp_connect(&s->connect, &s->tcp, address, on_connect);
         if (rv == 0) {
             ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0));
@@ -507,8 +509,13 @@ void client_conn_connect(struct client_conn *c)
     if (c->closing || c->state != CONN_IDLE) {
         return;
     }
-    c->state = CONN_RESOLVING;
+    c->state = c->url.is_path ? CONN_CONNECTING : CONN_RESOLVING;
     uv_update_time(c->options.loop); /* it stood still while the caller read files or waited */
     ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0)); /* not closing */
-    c->lookup = address_lookup_start(c->options.loop, c->host, c->port, on_resolved, c);
+    if (c->url.is_path) {
+        struct conn_socket *s = socket_new(c);
+        uv_pipe_connect(&s->connect, &s->pipe, c->url.address, on_connect);
+    } else {
+        c->lookup = address_lookup_start(c->options.loop, c->host, c->port, on_resolved, c);
+    }
 }

@@ -18,6 +18,7 @@
 #include "base/text/suggest.h"
 #include "base/text/text.h"
 #include "base/text/unicode.h"
+#include "base/text/url.h"
 #include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
 #include "kv/config/home_path.h"
@@ -615,9 +616,11 @@ static int self_set(struct config *c, const struct config_member *m, struct buf 
         rc = config_address_parse(c->node.listen_peer, &c->arena, &peer);
         ASSERT(rc == OK); /* config_check parsed it */
     }
-    if (c->node.listen_client[0] != '\0') {
-        rc = config_address_parse(c->node.listen_client, &c->arena, &client);
-        ASSERT(rc == OK); /* config_check parsed it */
+    const struct url_list urls = url_list_of(c->node.listen_client);
+    for (uint32_t i = urls.count; i-- > 0;) {
+        if (!urls.at[i].is_path) {
+            ERR_IGNORE(config_address_parse(urls.at[i].address, &c->arena, &client));
+        }
     }
     c->node.id = m->id;
     c->priority = c->self == m ? c->priority : m->priority;

@@ -101,7 +101,7 @@ struct config {
     const struct config_member *self;
     uint8_t priority; /* of `self`, or what config_reload has taken since */
     struct config_address listen_peer;
-    struct config_address listen_client;
+    struct config_address listen_client; /* the first of node.listen_client that has a port */
     const char *data_dir;   /* placeholders and ~ replaced */
     const char *trace_path; /* as data_dir; NULL: no trace */
     const char *tls_cert;   /* the same; NULL: none */

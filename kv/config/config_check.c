@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/suggest.h"
+#include "base/text/url.h"
 #include "consensus/consensus.h"
 #include "consensus/configuration.h"
 #include "kv/config/config_internal.h"
@@ -155,22 +156,33 @@ static int tls_check(const struct config_source *s, const struct config *c)
 }
 
 /* Errors: ERR_INVALID. */
+static int urls_check(const struct config_source *s, const struct config *c, const char *key,
+                      const char *text)
+{
+    struct url_list urls;
+    const char *cause;
+    return url_list_parse(text, &urls, &cause) == OK
+               ? OK
+               : config_fail(s, c->lines[config_key_find("node", key)],
+                             "node.%s must be host:port or a list of URLs, not \"%.80s\": %s", key,
+                             text, cause);
+}
+
+/* Errors: ERR_INVALID. */
 static int listen_check(const struct config_source *s, const struct config *c)
 {
-    const char *const keys[] = {"listen_peer", "listen_client"};
-    const char *const values[] = {c->node.listen_peer, c->node.listen_client};
     struct arena scratch;
+    struct config_address address;
     arena_init(&scratch, 512, SIZE_MAX);
     int rc = OK;
-    for (size_t i = 0; rc == OK && i < ARRAY_SIZE(keys); i++) {
-        struct config_address address;
-        if (values[i][0] != '\0' && config_address_parse(values[i], &scratch, &address) != OK) {
-            rc = config_fail(s, c->lines[config_key_find("node", keys[i])],
-                             "node.%s must be host:port, not \"%.80s\"", keys[i], values[i]);
-        }
+    if (c->node.listen_peer[0] != '\0' &&
+        config_address_parse(c->node.listen_peer, &scratch, &address) != OK) {
+        rc = config_fail(s, c->lines[config_key_find("node", "listen_peer")],
+                         "node.listen_peer must be host:port, not \"%.80s\"", c->node.listen_peer);
     }
     arena_release(&scratch);
-    return rc;
+    rc = rc != OK ? rc : urls_check(s, c, "listen_client", c->node.listen_client);
+    return rc != OK ? rc : urls_check(s, c, "listen_metrics", c->node.listen_metrics);
 }
 
 /* Errors: ERR_INVALID. */

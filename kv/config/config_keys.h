@@ -38,7 +38,9 @@
     T(node, data_dir, DEFAULT_DATA_ROOT "/{cluster}/{name}",                                       \
       "directory of the node; {cluster}, {name} and {id} are replaced")                            \
     T(node, listen_peer, "", "host:port to listen on for peers; empty: the member's own")          \
-    T(node, listen_client, "", "host:port to listen on for clients; empty: the member's own")      \
+    T(node, listen_client, "",                                                                     \
+      "list of host:port or http, https, unix or unixs URLs; empty: the member's own address")     \
+    T(node, listen_metrics, "", "such a list that serves only probes and metrics; empty: none")    \
     T(node, heal, "auto", "with damaged data: auto gets it anew from the cluster, ask stops")      \
     T(node, log_level, "info", "error, warn, info, or debug: also calls that fail")                \
     T(node, log_format, "text", "text, or json: one object a line")                                \

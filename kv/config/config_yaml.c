@@ -275,6 +275,52 @@ static int element_read(struct reading *r, struct config_item item, const yaml_n
     return rc == OK ? mapping_read(r, node, item, field_read) : rc;
 }
 
+/* Reads a scalar, or a list of them, which it joins with commas. Errors: ERR_INVALID. */
+static int joined_read(struct reading *r, struct config_item item, const yaml_node_t *value)
+{
+    const char *name = item.key == NULL ? item.section : item.key;
+    int rc = OK;
+    item.kind = CONFIG_ITEM_VALUE;
+    if (value->type != YAML_SEQUENCE_NODE) {
+        rc = is_null(value) ? OK : scalar_read(r, value, name, &item.value);
+        return rc == OK ? item_add(r, item) : rc;
+    }
+    struct buf joined;
+    buf_init(&joined, CONFIG_TEXT_MAX);
+    for (const yaml_node_item_t *p = value->data.sequence.items.start;
+         rc == OK && p < value->data.sequence.items.top; p++) {
+        const char *element = "";
+        const yaml_node_t *node = yaml_document_get_node(r->document, *p);
+        rc = visit(r, node);
+        rc = rc != OK ? rc : scalar_read(r, node, name, &element);
+        if (rc == OK && buf_printf(&joined, "%s%s", joined.size == 0 ? "" : ",", element) != OK) {
+            rc = config_fail(r->source, item.line, "%s is longer than %d bytes", name,
+                             CONFIG_TEXT_MAX);
+        }
+    }
+    if (joined.size > 0) {
+        item.value = text_in(r->arena, "%.*s", (int) joined.size, (const char *) joined.data);
+    } else if (rc == OK && !r->foreign) {
+        rc =
+            config_fail(r->source, item.line, "%s.%s is an empty list; fill it, or delete the line",
+                        item.section, item.key);
+    }
+    buf_release(&joined);
+    return rc == OK ? item_add(r, item) : rc;
+}
+
+/* Whether the setting is a list with commas, which a file may also write as a list of YAML. */
+static bool takes_list(const struct config_item *item)
+{
+    static const char *const keys[] = {"listen_client", "listen_metrics"};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        if (strcmp(item->key, keys[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Reads a key and its value: a scalar or a list. Errors: ERR_INVALID. */
 static int key_read(struct reading *r, struct config_item item, const struct pair *pair)
 {
@@ -286,6 +332,9 @@ static int key_read(struct reading *r, struct config_item item, const struct pai
     }
     if (value->type != YAML_SEQUENCE_NODE) {
         return value_read(r, item, value);
+    }
+    if (takes_list(&item)) {
+        return joined_read(r, item, value);
     }
     for (const yaml_node_item_t *p = value->data.sequence.items.start;
          p < value->data.sequence.items.top; p++) {
@@ -322,41 +371,11 @@ static int section_read(struct reading *r, struct config_item item, const struct
     return mapping_read(r, pair->value, item, key_read);
 }
 
-/* Reads a value of another program's file. Errors: ERR_INVALID. */
-static int foreign_value_read(struct reading *r, struct config_item item, const yaml_node_t *value)
-{
-    const char *name = item.key == NULL ? item.section : item.key;
-    int rc = OK;
-    item.kind = CONFIG_ITEM_VALUE;
-    if (value->type != YAML_SEQUENCE_NODE) {
-        rc = is_null(value) ? OK : scalar_read(r, value, name, &item.value);
-        return rc == OK ? item_add(r, item) : rc;
-    }
-    struct buf joined;
-    buf_init(&joined, CONFIG_TEXT_MAX);
-    for (const yaml_node_item_t *p = value->data.sequence.items.start;
-         rc == OK && p < value->data.sequence.items.top; p++) {
-        const char *element = "";
-        const yaml_node_t *node = yaml_document_get_node(r->document, *p);
-        rc = visit(r, node);
-        rc = rc != OK ? rc : scalar_read(r, node, name, &element);
-        if (rc == OK && buf_printf(&joined, "%s%s", joined.size == 0 ? "" : ",", element) != OK) {
-            rc = config_fail(r->source, item.line, "%s is longer than %d bytes", name,
-                             CONFIG_TEXT_MAX);
-        }
-    }
-    if (joined.size > 0) {
-        item.value = text_in(r->arena, "%.*s", (int) joined.size, (const char *) joined.data);
-    }
-    buf_release(&joined);
-    return rc == OK ? item_add(r, item) : rc;
-}
-
 /* Errors: ERR_INVALID. */
 static int foreign_key_read(struct reading *r, struct config_item item, const struct pair *pair)
 {
     item.key = pair->name;
-    return foreign_value_read(r, item, pair->value);
+    return joined_read(r, item, pair->value);
 }
 
 /* Errors: ERR_INVALID. */
@@ -365,7 +384,7 @@ static int foreign_top_read(struct reading *r, struct config_item item, const st
     item.section = pair->name;
     return pair->value->type == YAML_MAPPING_NODE
                ? mapping_read(r, pair->value, item, foreign_key_read)
-               : foreign_value_read(r, item, pair->value);
+               : joined_read(r, item, pair->value);
 }
 
 /* Reads the root of a document that is not empty. Errors: ERR_INVALID. */

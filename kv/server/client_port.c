@@ -9,6 +9,7 @@
 
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <uv.h>
 
@@ -34,12 +35,30 @@ enum {
 
 #define RAISE "; raise limits.handshakes_max, unless this is an attack"
 
+union client_socket {
+    uv_handle_t handle;
+    uv_stream_t stream;
+    uv_tcp_t tcp;
+    uv_pipe_t pipe;
+};
+
+struct client_listener {
+    union client_socket socket;
+    struct client_sockets *clients;
+    const struct client_address *address;
+    uint32_t taken; /* connections in this turn */
+    bool more;      /* a connection waits for the next turn */
+};
+
+/* Listeners whose connections share their places. */
 struct client_sockets {
     struct client_port *port;
-    uv_tcp_t listener;
+    struct client_listener listeners[URLS_MAX];
+    uint32_t listeners_count;
     bool listening;
-    uint32_t taken;        /* connections in this turn */
-    bool more;             /* a connection waits for the next turn */
+    bool probes_only;
+    bool loopback;         /* other machines reach none of the listeners */
+    uint32_t probes_count; /* of connections, if probes_only; otherwise the port counts them */
     struct list strangers; /* the oldest first */
     uint32_t strangers_count;
     uint64_t flood;        /* the address that crowds them, and whose handshakes fail; 0: none */
@@ -52,13 +71,13 @@ struct client_sockets {
 struct client {
     struct api_connection api;
     struct client_sockets *clients;
-    uv_tcp_t tcp;
+    union client_socket socket;
     uv_write_t write;
     uv_shutdown_t shutdown;
     struct tls_channel *tls;   /* NULL: plain text */
     struct list_node stranger; /* linked while it is one */
     uint64_t accepted_ms;
-    struct sockaddr_in6 address; /* or one of IPv4 */
+    struct sockaddr_in6 address; /* or one of IPv4; all zero at a unix socket */
     size_t output;               /* bytes of the API's output that `write` has to bring away */
     bool writing;
     bool heard;     /* a byte has come */
@@ -77,6 +96,11 @@ static void on_closed(uv_handle_t *handle)
     free(c);
 }
 
+static uint32_t *count_of(struct client_sockets *clients)
+{
+    return clients->probes_only ? &clients->probes_count : &clients->port->count;
+}
+
 static void stranger_leave(struct client *c)
 {
     if (list_node_linked(&c->stranger)) {
@@ -89,7 +113,7 @@ static void stranger_leave(struct client *c)
  * that only connects is no failure. */
 static void client_blame(struct client *c, const char *reason)
 {
-    char host[NI_MAXHOST] = "?";
+    char host[NI_MAXHOST] = "without an IP address";
     if (c->tls != NULL && tls_channel_reason(c->tls)[0] != '\0') {
         reason = tls_channel_reason(c->tls);
     }
@@ -121,11 +145,11 @@ static void client_close(struct client *c)
         c->clients->flood = c->api.address;
     }
     c->closing = true;
-    ASSERT(c->clients->port->count > 0);
-    c->clients->port->count--;
+    ASSERT(*count_of(c->clients) > 0);
+    (*count_of(c->clients))--;
     stranger_leave(c);
     api_connection_release(&c->api);
-    uv_close((uv_handle_t *) &c->tcp, on_closed);
+    uv_close(&c->socket.handle, on_closed);
 }
 
 /* All is written. A closed socket would answer the client's next frame with a reset, which destroys
@@ -138,7 +162,7 @@ static void client_finish(struct client *c)
     c->lingering = true;
     bool told = c->refused && list_node_linked(&c->stranger);
     if ((c->clients->listening && !told) || c->ended ||
-        uv_shutdown(&c->shutdown, (uv_stream_t *) &c->tcp, NULL) != 0) {
+        uv_shutdown(&c->shutdown, &c->socket.stream, NULL) != 0) {
         client_close(c);
     }
 }
@@ -201,7 +225,7 @@ static void client_flush(struct client *c)
         int n = 0;
         if (c->full && !api_connection_full(&c->api)) {
             c->full = false;
-            ERR_IGNORE(uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read)); /* it is open */
+            ERR_IGNORE(uv_read_start(&c->socket.stream, on_alloc, on_read)); /* it is open */
         }
         if (out.size == 0) {
             if (c->refused || api_connection_finished(&c->api)) {
@@ -210,7 +234,7 @@ static void client_flush(struct client *c)
             return;
         }
         if (!second) {
-            n = uv_try_write((uv_stream_t *) &c->tcp, &buf, 1);
+            n = uv_try_write(&c->socket.stream, &buf, 1);
         }
         second = true;
         if (n < 0 && n != UV_EAGAIN) {
@@ -226,7 +250,7 @@ static void client_flush(struct client *c)
         buf.len -= (size_t) n;
         c->write.data = c;
         c->writing = true;
-        if (uv_write(&c->write, (uv_stream_t *) &c->tcp, &buf, 1, on_written) != 0) {
+        if (uv_write(&c->write, &c->socket.stream, &buf, 1, on_written) != 0) {
             client_close(c);
         }
     }
@@ -343,10 +367,19 @@ static void client_dismiss(struct client *c)
     client_close(c);
 }
 
-/* Makes room for one more connection; false when every one has a call under way. */
-static bool make_room(struct client_port *port)
+/* Makes room for one more connection if all places are taken; false when every connection has a
+ * call under way, which those of probes never have. */
+static bool make_room(struct client_sockets *clients)
 {
-    struct api_connection *idle = api_longest_idle(port->api);
+    struct client_port *port = clients->port;
+    if (*count_of(clients) < (clients->probes_only ? CLIENT_PORT_PROBES_MAX : port->max)) {
+        return true;
+    }
+    struct api_connection *idle = api_longest_idle(port->api, clients->probes_only);
+    if (clients->probes_only) {
+        client_dismiss(container_of(idle, struct client, api));
+        return true;
+    }
     if ((idle == NULL ? port->refused : port->idle) == 0) {
         DIAG_WARN("%u clients are connected: %s; raise %s", port->count,
                   idle == NULL ? "all have open requests, so this node refuses new ones"
@@ -419,7 +452,9 @@ static void stranger_join(struct client *c)
 static uint64_t client_locate(struct client *c)
 {
     int size = sizeof c->address;
-    ERR_IGNORE(uv_tcp_getpeername(&c->tcp, (struct sockaddr *) &c->address, &size));
+    if (c->socket.handle.type == UV_TCP) {
+        ERR_IGNORE(uv_tcp_getpeername(&c->socket.tcp, (struct sockaddr *) &c->address, &size));
+    }
     c->address.sin6_port = 0; /* that of IPv4 lies there, too */
     return hash64_bytes(process_secret, bytes_of(&c->address, sizeof c->address));
 }
@@ -429,8 +464,7 @@ static bool client_is_local(const struct client *c)
 {
     char host[INET6_ADDRSTRLEN] = "";
     const struct client_port *port = c->clients->port;
-    return port->context->options->api.process != NULL &&
-           address_is_loopback(port->place.host.text) &&
+    return port->context->options->api.process != NULL && port->sockets->loopback &&
            uv_ip_name((const struct sockaddr *) &c->address, host, sizeof host) == 0 &&
            address_is_loopback(host);
 }
@@ -446,38 +480,52 @@ static bool client_floods(struct client *c, uint64_t address)
     return true;
 }
 
-/* Accepts the next connection, or sets `more` if that must wait for a later turn. */
-static void client_accept(struct client_sockets *clients)
+/* Makes no system call. */
+static void socket_init(union client_socket *socket, uv_loop_t *loop, bool is_path, void *data)
 {
+    ERR_IGNORE(is_path ? uv_pipe_init(loop, &socket->pipe, 0) : uv_tcp_init(loop, &socket->tcp));
+    socket->handle.data = data;
+}
+
+/* Whether a connection may begin its TLS handshake now. An old stranger gives way to it. */
+static bool handshake_may_begin(struct client_sockets *clients)
+{
+    return clients->strangers_count < clients->port->context->options->handshakes_max ||
+           stranger_expire(clients, STRANGER_SAFE_MS,
+                           "its TLS handshake had to give way to a newer one" RAISE);
+}
+
+/* Accepts the next connection, or sets `more` if that must wait for a later turn. */
+static void client_accept(struct client_listener *l)
+{
+    struct client_sockets *clients = l->clients;
     struct client_port *port = clients->port;
-    struct client *c;
-    clients->more = clients->taken == TURN_CONNECTIONS ||
-                    (clients->strangers_count >= port->context->options->handshakes_max &&
-                     !stranger_expire(clients, STRANGER_SAFE_MS,
-                                      "its TLS handshake had to give way to a newer one" RAISE));
-    if (clients->more) {
+    l->more = l->taken == TURN_CONNECTIONS || (l->address->tls && !handshake_may_begin(clients));
+    if (l->more) {
         return; /* else libuv would go on for as long as new ones come */
     }
-    clients->taken++;
-    c = xcalloc(1, sizeof *c);
+    l->taken++;
+    struct client *c = xcalloc(1, sizeof *c);
     c->clients = clients;
-    c->tcp.data = c;
-    ERR_IGNORE(uv_tcp_init(port->context->loop, &c->tcp)); /* makes no system call */
-    bool accepted = listener_accept(&clients->listener, &c->tcp) == 0;
+    socket_init(&c->socket, port->context->loop, l->address->is_path, c);
+    bool accepted = listener_accept(&l->socket.stream, &c->socket.stream) == 0;
     uint64_t address = client_locate(c);
-    if (!accepted || client_floods(c, address) || (port->count >= port->max && !make_room(port)) ||
-        uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read) != 0) {
+    if (!accepted || (l->address->tls && client_floods(c, address)) || !make_room(clients) ||
+        uv_read_start(&c->socket.stream, on_alloc, on_read) != 0) {
         c->closing = true;
-        uv_close((uv_handle_t *) &c->tcp, on_closed);
+        uv_close(&c->socket.handle, on_closed);
         return;
     }
-    ERR_IGNORE(uv_tcp_nodelay(&c->tcp, 1)); /* slower without, not wrong */
-    keep_alive(&c->tcp);
+    if (!l->address->is_path) {
+        ERR_IGNORE(uv_tcp_nodelay(&c->socket.tcp, 1)); /* slower without, not wrong */
+        keep_alive(&c->socket.tcp);
+    }
     api_connection_init(port->api, &c->api);
     c->api.address = address;
     c->api.loopback = client_is_local(c);
-    port->count++;
-    c->tls = server_tls_accept(port->tls);
+    c->api.probes_only = clients->probes_only;
+    (*count_of(clients))++;
+    c->tls = l->address->tls ? server_tls_accept(port->tls) : NULL;
     if (c->tls != NULL) {
         stranger_join(c);
     }
@@ -485,58 +533,137 @@ static void client_accept(struct client_sockets *clients)
 
 static void on_connection(uv_stream_t *listener, int status)
 {
-    struct client_sockets *clients = listener->data;
+    struct client_listener *l = listener->data;
     if (status < 0) {
         DIAG_WARN("cannot accept a client: %s", uv_strerror(status));
         return;
     }
     do {
-        client_accept(clients);
-    } while (!clients->more && listener_has_more(&clients->listener));
+        client_accept(l);
+    } while (!l->more && listener_has_more(listener));
 }
 
-static int bind_listener(struct client_port *port, struct client_sockets *clients,
-                         struct error *error)
+struct address_text client_address_text(const struct client_address *address)
 {
-    const char *host = port->place.host.text;
-    uint16_t number = port->place.port;
+    const struct server_place *place = &address->place;
+    const char *scheme = address->is_path ? (address->tls ? "unixs://" : "unix://")
+                                          : (address->tls ? "https://" : "");
+    struct address_text t;
+    (void) snprintf(t.text, sizeof t.text, "%s%.200s", scheme, /* numeric hosts and paths fit */
+                    address->is_path ? place->host.text
+                                     : address_text(place->host.text, place->port).text);
+    return t;
+}
+
+static int bind_listener(struct client_listener *l, struct error *error)
+{
+    const struct server_place *place = &l->address->place;
+    const char *whose = l->clients->probes_only ? "metrics" : "client";
     struct sockaddr_storage address;
-    int rc = address_parse(host, number, &address) == OK
-                 ? uv_tcp_bind(&clients->listener, (const struct sockaddr *) &address, 0)
-                 : UV_EINVAL;
-    if (rc == 0) {
-        rc = uv_listen((uv_stream_t *) &clients->listener, LISTEN_BACKLOG, on_connection);
+    int rc = UV_EINVAL;
+    if (l->address->is_path) {
+        rc = listener_bind_path(&l->socket.pipe, place->host.text);
+    } else if (address_parse(place->host.text, place->port, &address) == OK) {
+        rc = uv_tcp_bind(&l->socket.tcp, (const struct sockaddr *) &address, 0);
     }
+    rc = rc != 0 ? rc : uv_listen(&l->socket.stream, LISTEN_BACKLOG, on_connection);
+    if (rc == 0) {
+        return OK;
+    }
+    const struct address_text name =
+        l->address->is_path ? place->host : address_text(place->host.text, place->port);
     if (rc == UV_EADDRINUSE) {
         return FAIL_ADVISE(error, ERR_ADDRESS_IN_USE,
-                           CAUSE("client address %s is in use: another node or etcd runs there",
-                                 address_text(host, number).text),
-                           ADVICE("end it or choose another port"));
+                           CAUSE("%s address %s is in use: another node or etcd runs there", whose,
+                                 name.text),
+                           ADVICE("end it or choose another %s",
+                                  l->address->is_path ? "path" : "port"));
     }
-    if (rc != 0) {
-        return FAIL(error, ERR_IO, "client address %s: %s", address_text(host, number).text,
-                    uv_strerror(rc));
+    return FAIL(error, ERR_IO, "%s address %s: %s", whose, name.text,
+                rc == UV_EEXIST ? "this file is not a socket" : uv_strerror(rc));
+}
+
+static struct client_sockets *sockets_new(struct client_port *port,
+                                          const struct client_addresses *addresses)
+{
+    struct client_sockets *clients = xcalloc(1, sizeof *clients);
+    clients->port = port;
+    clients->probes_only = addresses == &port->probe_addresses;
+    clients->loopback = true;
+    for (uint32_t i = 0; i < addresses->count; i++) {
+        struct client_listener *l = &clients->listeners[clients->listeners_count++];
+        l->clients = clients;
+        l->address = &addresses->at[i];
+        socket_init(&l->socket, port->context->loop, l->address->is_path, l);
+        clients->loopback &=
+            l->address->is_path || address_is_loopback(l->address->place.host.text);
     }
-    return OK;
+    ERR_IGNORE(uv_timer_init(port->context->loop, &clients->timer));
+    clients->timer.data = clients;
+    list_init(&clients->strangers);
+    buf_init(&clients->plain, SIZE_MAX);
+    clients->listening = true;
+    return clients;
+}
+
+/* This function and the next three do nothing if `clients` is NULL. */
+static int sockets_bind(struct client_sockets *clients, struct error *error)
+{
+    int err = OK;
+    for (uint32_t i = 0; err == OK && clients != NULL && i < clients->listeners_count; i++) {
+        err = bind_listener(&clients->listeners[i], error);
+    }
+    return err;
+}
+
+static void sockets_end_turn(struct client_sockets *clients)
+{
+    if (clients == NULL) {
+        return;
+    }
+    clients->strangers_us = 0;
+    for (uint32_t i = 0; i < clients->listeners_count; i++) {
+        struct client_listener *l = &clients->listeners[i];
+        l->taken = 0;
+        if (l->more && clients->listening) {
+            on_connection(&l->socket.stream, 0);
+        }
+    }
+}
+
+static void sockets_stop_listening(struct client_sockets *clients)
+{
+    if (clients == NULL || !clients->listening) {
+        return;
+    }
+    clients->listening = false;
+    for (uint32_t i = 0; i < clients->listeners_count; i++) {
+        uv_close(&clients->listeners[i].socket.handle, NULL); /* this deletes a unix socket */
+    }
+    uv_close((uv_handle_t *) &clients->timer, NULL);
+}
+
+static void sockets_free(struct client_sockets *clients)
+{
+    if (clients != NULL) {
+        ASSERT(*count_of(clients) == 0);
+        buf_release(&clients->plain);
+        free(clients);
+    }
 }
 
 int client_port_start(struct client_port *port, struct server_context *context, struct api *api,
                       struct server_tls *tls, struct error *error)
 {
-    struct client_sockets *clients = xcalloc(1, sizeof *clients);
     port->context = context;
     port->api = api;
     port->tls = tls;
-    clients->port = port;
-    ERR_IGNORE(uv_tcp_init(port->context->loop, &clients->listener)); /* makes no system call */
-    ERR_IGNORE(uv_timer_init(port->context->loop, &clients->timer));
-    clients->listener.data = clients;
-    clients->timer.data = clients;
-    list_init(&clients->strangers);
-    buf_init(&clients->plain, SIZE_MAX);
-    clients->listening = true;
-    port->sockets = clients;
-    return bind_listener(port, clients, error);
+    port->sockets = sockets_new(port, &port->addresses);
+    if (port->probe_addresses.count > 0) {
+        port->probes = sockets_new(port, &port->probe_addresses);
+    }
+    int err = sockets_bind(port->sockets, error);
+    return err != OK ? err : sockets_bind(port->probes, error);
 }
 
 void client_port_flush(struct client_port *port)
@@ -545,25 +672,14 @@ void client_port_flush(struct client_port *port)
     while ((c = api_next_dirty(port->api)) != NULL) {
         client_flush(container_of(c, struct client, api));
     }
-    port->sockets->taken = 0;
-    port->sockets->strangers_us = 0;
-    if (port->sockets->more && port->sockets->listening) {
-        on_connection((uv_stream_t *) &port->sockets->listener, 0);
-    }
-}
-
-static void stop_listening(struct client_sockets *clients)
-{
-    if (clients->listening) {
-        clients->listening = false;
-        uv_close((uv_handle_t *) &clients->listener, NULL);
-        uv_close((uv_handle_t *) &clients->timer, NULL);
-    }
+    sockets_end_turn(port->sockets);
+    sockets_end_turn(port->probes);
 }
 
 void client_port_shutdown(struct client_port *port)
 {
-    stop_listening(port->sockets);
+    sockets_stop_listening(port->sockets);
+    sockets_stop_listening(port->probes);
     api_shutdown(port->api);
 }
 
@@ -581,7 +697,8 @@ void client_port_close(struct client_port *port)
     if (port->sockets == NULL) {
         return;
     }
-    stop_listening(port->sockets);
+    sockets_stop_listening(port->sockets);
+    sockets_stop_listening(port->probes);
     while ((c = api_first_connection(port->api)) != NULL) {
         client_close(container_of(c, struct client, api));
     }
@@ -589,9 +706,6 @@ void client_port_close(struct client_port *port)
 
 void client_port_release(struct client_port *port)
 {
-    ASSERT(port->count == 0);
-    if (port->sockets != NULL) {
-        buf_release(&port->sockets->plain);
-        free(port->sockets);
-    }
+    sockets_free(port->sockets);
+    sockets_free(port->probes);
 }

@@ -275,7 +275,8 @@ static int share_files(struct server *s, struct error *error)
     /* Each peer has two lanes in each direction. */
     uint64_t peers = UINT64_C(4) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
                      TRANSPORT_STRANGERS_MAX;
-    files -= u64_min(files, FILES_OWN + files / 5 + peers);
+    uint64_t probes = o->listen_metrics[0] != '\0' ? CLIENT_PORT_PROBES_MAX : 0;
+    files -= u64_min(files, FILES_OWN + files / 5 + peers + probes);
     s->clients.max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
     return OK;
 }
@@ -299,8 +300,9 @@ static int keep_tls(struct server *s, struct error *error)
     bool had = node_dir_has(dir, "tls");
     if (had && !s->options->api.tls) {
         return FAIL_ADVISE(error, ERR_INVALID,
-                           CAUSE("this node has served its clients with TLS, and now has no "
-                                 "certificate"),
+                           CAUSE("this node has served its clients with TLS, and now has no %s",
+                                 s->options->tls.cert == NULL ? "certificate"
+                                                              : "client address with TLS"),
                            ADVICE("give --tls-dir DIR, or a --config FILE with tls.cert; to "
                                   "serve in plain text, delete %s/tls",
                                   dir));
@@ -374,19 +376,6 @@ static int start(struct server *s, struct error *error)
     return client_port_start(&s->clients, &s->context, s->api, s->process->tls, error);
 }
 
-static void log_start(struct server *s)
-{
-    const struct server_options *o = s->options;
-    status_log_start(&s->status_log);
-    DIAG_INFO("serving clients on %s%s, peers on %s", o->api.tls ? "https://" : "",
-              address_text(s->clients.place.host.text, s->clients.place.port).text,
-              address_text(s->peer_place.host.text, s->peer_place.port).text);
-    if (!o->api.tls && !address_is_loopback(s->clients.place.host.text)) {
-        DIAG_WARN("this node listens beyond loopback without TLS: others on the network can read "
-                  "and change its clients' traffic; 'synod cert --help' says how to turn TLS on");
-    }
-}
-
 static void release(struct server *s)
 {
     client_port_release(&s->clients);
@@ -413,7 +402,8 @@ static int serve(struct server *s, struct error *error)
     }
     s->started = true;
     ERR_IGNORE(uv_prepare_start(&s->handles->prepare, turn)); /* cannot fail */
-    log_start(s);
+    status_log_start(&s->status_log);
+    server_listen_log(s);
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
     bool given_up = s->context.error.code == ERR_FORKED &&
                     configuration_forced(replica_members(s->context.replica));

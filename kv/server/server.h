@@ -44,7 +44,10 @@ struct server_options {
     uint64_t scrub_pause_us;
 
     const char *listen_peer; /* HOST:PORT; "": the member's own address */
-    const char *listen_client;
+    /* These two are valid for url_list_parse. HOST:PORT speaks TLS if there is a certificate,
+     * except in listen_metrics. */
+    const char *listen_client;  /* "": the member's own address */
+    const char *listen_metrics; /* serves only probes and metrics; "": there is no such port */
     uint32_t connections_max;
     struct tls_files tls; /* of the client port; without `cert` it speaks plain text */
     enum tls_role tls_role;

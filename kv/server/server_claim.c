@@ -134,13 +134,15 @@ static int hear_in_use(const struct claim *c, uint64_t waited_ms, struct buf *wh
 static int hear_insecure(const struct claim *c, struct buf *why)
 {
     bool certificates = c->answer.client_security == CLIENT_SECURITY_CERTIFICATES;
-    return TEXT_FAIL(why, ERR_INVALID,
-                     "this cluster %s, and this node would serve its keys %s; repeat this command "
-                     "with --tls-dir DIR, and with the cluster's tls settings if it has --config; "
-                     "the invitation is still open",
-                     certificates ? "demands certificates of its clients"
-                                  : "speaks TLS with its clients",
-                     c->server->options->api.tls ? "to clients without one" : "in plain text");
+    return TEXT_FAIL(
+        why, ERR_INVALID,
+        "this cluster %s, and this node would serve its keys %s; repeat this command "
+        "with --tls-dir DIR, without plain client addresses, and with the cluster's tls "
+        "settings if it has --config; "
+        "the invitation is still open",
+        certificates ? "demands certificates of its clients" : "speaks TLS with its clients",
+        c->applicant.client_security == CLIENT_SECURITY_PLAIN ? "in plain text"
+                                                              : "to clients without one");
 }
 
 static int hear(struct claim *c, struct contact *contact, struct buf *why)

@@ -91,13 +91,14 @@ MUST_USE int server_open(struct server *s, struct error *error);
 
 /* Functions that wait before the node serves run the loop. A signal ends them with ERR_CLOSED. */
 
-/* server_listen.c. Sets both places, from the options or else from `self`; waits until the
+/* server_listen.c. Sets all places, from the options or else from `self`; waits until the
  * machine has them. */
 MUST_USE int server_listen_find(struct server *s, const struct member_attributes *self,
                                 struct error *error);
 /* Whether the node could listen now, as far as its addresses are known. */
 MUST_USE int server_listen_try(struct server *s, const struct member_attributes *self,
                                struct error *error);
+void server_listen_log(const struct server *s); /* says where it listens, and warns of plain text */
 
 /* server_heal.c. `cause` has ended the last run, and `error` has its line. ERR_MEMBER_UNKNOWN
  * stands for a removed member. OK: there is new data to serve from. */

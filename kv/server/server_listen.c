@@ -121,19 +121,56 @@ static void find(struct server *s, const char *key, const char *address, struct 
     address_lookup_cancel(n.lookup);
 }
 
-static int find_both(struct server *s, const struct member_attributes *self)
+/* A list may name one place twice, also as a host name and its address. */
+static bool is_listed(const struct client_addresses *list, const struct client_address *a)
 {
-    const char *peer = s->options->listen_peer;
-    const char *client = s->options->listen_client;
-    find(s, "listen_peer", peer[0] != '\0' ? peer : self->peer, &s->peer_place);
-    find(s, "listen_client", client[0] != '\0' ? client : self->client, &s->clients.place);
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct client_address *b = &list->at[i];
+        if (a->place.port == b->place.port && a->tls == b->tls &&
+            strcmp(a->place.host.text, b->place.host.text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `tls`: whether an address without a scheme speaks it. A text that is not valid, as that of a
+ * member without a client address, gives an empty list. */
+static void find_list(struct server *s, const char *key, const char *text, bool tls,
+                      struct client_addresses *list)
+{
+    struct url_list urls = {0};
+    const char *cause;
+    ERR_IGNORE(url_list_parse(text, &urls, &cause));
+    list->count = 0;
+    for (uint32_t i = 0; i < urls.count; i++) {
+        const struct url *url = &urls.at[i];
+        struct client_address a = {.is_path = url->is_path, .tls = url_speaks_tls(url, tls)};
+        if (url->is_path) {
+            memcpy(a.place.host.text, url->address, URL_PATH_SIZE);
+        } else {
+            find(s, key, url->address, &a.place);
+        }
+        if ((a.is_path || a.place.port != 0) && !is_listed(list, &a)) {
+            list->at[list->count++] = a;
+        }
+    }
+}
+
+static int find_all(struct server *s, const struct member_attributes *self)
+{
+    const struct server_options *o = s->options;
+    find(s, "listen_peer", o->listen_peer[0] != '\0' ? o->listen_peer : self->peer, &s->peer_place);
+    find_list(s, "listen_client", o->listen_client[0] != '\0' ? o->listen_client : self->client,
+              o->tls.cert != NULL, &s->clients.addresses);
+    find_list(s, "listen_metrics", o->listen_metrics, false, &s->clients.probe_addresses);
     return s->process->signalled ? ERR_CLOSED : OK;
 }
 
 int server_listen_find(struct server *s, const struct member_attributes *self, struct error *error)
 {
-    int err = find_both(s, self);
-    if (err == OK && (s->peer_place.port == 0 || s->clients.place.port == 0)) {
+    int err = find_all(s, self);
+    if (err == OK && (s->peer_place.port == 0 || s->clients.addresses.count == 0)) {
         return FAIL_ADVISE(error, ERR_INVALID,
                            CAUSE("%s/members is lost, or does not say where node %u listens",
                                  s->dir.path, s->dir.data.id),
@@ -143,25 +180,66 @@ int server_listen_find(struct server *s, const struct member_attributes *self, s
     return err;
 }
 
-static int try_place(const struct server_place *place, const char *whom, struct error *error)
+/* `flag` is the last word of the flag that names the place. */
+static int try_place(const struct server_place *place, const char *flag, struct error *error)
 {
     int number = place->port == 0 ? 0 : address_try(place->host.text, place->port);
     if (number == 0) {
         return OK;
     }
     int err = number == EADDRINUSE ? ERR_ADDRESS_IN_USE : ERR_INVALID;
-    error_add(error, err, "cannot listen for %ss on %s: %s", whom,
+    error_add(error, err, "cannot listen for %s%s on %s: %s", flag,
+              strcmp(flag, "metrics") == 0 ? "" : "s",
               address_text(place->host.text, place->port).text, strerror(number));
     error_advise(error, "%s, or give --listen-%s; the command still works",
                  number == EADDRINUSE ? "end what runs there"
                                       : "use the machine that has this address",
-                 whom);
+                 flag);
     return err;
 }
 
 int server_listen_try(struct server *s, const struct member_attributes *self, struct error *error)
 {
-    int err = find_both(s, self);
+    int err = find_all(s, self);
     err = err != OK ? err : try_place(&s->peer_place, "peer", error);
-    return err != OK ? err : try_place(&s->clients.place, "client", error);
+    for (uint32_t i = 0; err == OK && i < s->clients.addresses.count; i++) {
+        err = try_place(&s->clients.addresses.at[i].place, "client", error);
+    }
+    for (uint32_t i = 0; err == OK && i < s->clients.probe_addresses.count; i++) {
+        err = try_place(&s->clients.probe_addresses.at[i].place, "metrics", error);
+    }
+    return err;
+}
+
+static void list_write(const struct client_addresses *list, struct buf *out)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        text_add(out, "%s%s", i == 0 ? "" : " and ", client_address_text(&list->at[i]).text);
+    }
+}
+
+void server_listen_log(const struct server *s)
+{
+    const struct client_addresses *clients = &s->clients.addresses;
+    struct buf line;
+    buf_init(&line, DIAG_TEXT_MAX);
+    list_write(clients, &line);
+    text_add(&line, ", peers on %s",
+             address_text(s->peer_place.host.text, s->peer_place.port).text);
+    text_add(&line, "%s", s->clients.probe_addresses.count > 0 ? ", probes and metrics on " : "");
+    list_write(&s->clients.probe_addresses, &line);
+    DIAG_INFO("serving clients on %.*s", (int) line.size, (const char *) line.data);
+    buf_release(&line);
+    for (const struct client_address *a = clients->at; a < clients->at + clients->count; a++) {
+        if (!a->tls && s->options->api.tls) {
+            DIAG_WARN("%s has no TLS, so whoever reaches it needs no certificate; probes need only "
+                      "node.listen_metrics",
+                      client_address_text(a).text);
+        } else if (!a->tls && !a->is_path && !address_is_loopback(a->place.host.text)) {
+            DIAG_WARN("this node listens beyond loopback without TLS: others on the network can "
+                      "read and change its clients' traffic; 'synod cert --help' says how to turn "
+                      "TLS on");
+            return;
+        }
+    }
 }

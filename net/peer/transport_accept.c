@@ -407,8 +407,8 @@ void porter_connection(struct porter *p)
     for (bool waiting = !p->more; waiting;) {
         p->taken++;
         visitor_accept(p);
-        waiting =
-            p->taken < TICK_CONNECTIONS && !p->shared->closing && listener_has_more(p->listener);
+        waiting = p->taken < TICK_CONNECTIONS && !p->shared->closing &&
+                  listener_has_more((const uv_stream_t *) p->listener);
     }
     if (!p->shared->closing && uv_is_active((const uv_handle_t *) &p->timer) == 0) {
         /* Cannot fail: the handle is initialised and not closing, the callback is not NULL. */

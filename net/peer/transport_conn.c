@@ -554,7 +554,7 @@ int conn_dial(struct conn *c, const struct sockaddr *address)
 int conn_accept(struct conn *c, struct uv_tcp_s *listener)
 {
     c->accepted = true;
-    int rv = listener_accept(listener, &c->tcp);
+    int rv = listener_accept((uv_stream_t *) listener, (uv_stream_t *) &c->tcp);
     return rv < 0 ? rv : uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read);
 }
 

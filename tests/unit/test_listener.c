@@ -40,13 +40,14 @@ TEST(test_listener_takes_the_connection_that_libuv_holds_and_then_those_of_the_k
         ASSERT(client >= 0);
         assert_int_equal(connect(client, (struct sockaddr *) &address, sizeof address), 0);
         assert_int_equal(poll(&queue, 1, -1), 1);
-        assert_true(listener_has_more(&listener));
+        assert_true(listener_has_more((uv_stream_t *) &listener));
         if (i == 0) {
             (void) uv_run(&loop, UV_RUN_NOWAIT); /* libuv takes this one, and holds it */
         }
         assert_int_equal(uv_tcp_init(&loop, &accepted[i]), 0);
-        assert_int_equal(listener_accept(&listener, &accepted[i]), 0);
-        assert_false(listener_has_more(&listener));
+        assert_int_equal(listener_accept((uv_stream_t *) &listener, (uv_stream_t *) &accepted[i]),
+                         0);
+        assert_false(listener_has_more((uv_stream_t *) &listener));
 
         char byte = 'x';
         const uv_buf_t out = uv_buf_init(&byte, 1);
@@ -55,7 +56,8 @@ TEST(test_listener_takes_the_connection_that_libuv_holds_and_then_those_of_the_k
         close(client);
     }
     assert_int_equal(uv_tcp_init(&loop, &accepted[CLIENTS]), 0);
-    assert_int_equal(listener_accept(&listener, &accepted[CLIENTS]), UV_EAGAIN);
+    assert_int_equal(listener_accept((uv_stream_t *) &listener, (uv_stream_t *) &accepted[CLIENTS]),
+                     UV_EAGAIN);
 
     for (int i = 0; i <= CLIENTS; i++) {
         uv_close((uv_handle_t *) &accepted[i], NULL);

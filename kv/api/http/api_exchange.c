@@ -80,7 +80,11 @@ static void serve(struct api_exchange *e, const struct http1_request *as_sent)
     ERR_IGNORE(grpc_percent_decode(&target, request.query));
     request.path = bytes_of(target.data, path_size);
     request.query = bytes_after(buf_bytes(&target), path_size);
-    if (!api_gateway_begin(e, &request)) {
+    if (e->connection->probes_only && !api_http_is_probe(request.path)) {
+        http_answer(&e->http, 404, "text/plain; charset=utf-8",
+                    bytes_str("404 page not found; this port serves only /health, /livez, /readyz "
+                              "and /metrics\n"));
+    } else if (!api_gateway_begin(e, &request)) {
         if (e->http.http2 != NULL) {
             postpone(e, &request);
         } else {

@@ -189,6 +189,12 @@ static const struct route *route_find(struct bytes path)
     return NULL;
 }
 
+bool api_http_is_probe(struct bytes path)
+{
+    const struct route *route = route_find(path);
+    return route != NULL && route->answer != version;
+}
+
 void api_http(struct api *a, const struct http1_request *request, const struct http_exchange *x)
 {
     const struct route *route = route_find(request->path);

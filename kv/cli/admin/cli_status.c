@@ -140,9 +140,10 @@ const char *cli_member_endpoint(struct cli *cli, const Api__ConfigurationMember 
 {
     struct address_text host;
     struct config_address a = {.host = host.text};
-    const char *scheme = like == cli_without_scheme(like)     ? ""
-                         : client_speaks_tls(&cli->tls, like) ? "https://"
-                                                              : "http://";
+    /* A unix socket says nothing about the TLS of the members' ports. */
+    const char *scheme = strstr(like, "://") == NULL || strncmp(like, "http", 4) != 0 ? ""
+                         : client_speaks_tls(&cli->tls, like)                         ? "https://"
+                                                                                      : "http://";
     bool has = !m->invited && address_split(m->client, &host, &a.port) == OK;
     return has ? cli_address(cli, scheme, &a) : NULL;
 }

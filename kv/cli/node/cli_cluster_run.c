@@ -173,7 +173,9 @@ static int check_addresses(struct run *r, struct node *n)
     if (config_set_node(config, n->id, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    n->listen_client = cli_address(cli, "", &config->listen_client);
+    n->listen_client = config->node.listen_client[0] != '\0'
+                           ? config->node.listen_client
+                           : cli_address(cli, "", &config->listen_client);
     n->listen_peer = cli_address(cli, "", &config->listen_peer);
     const struct config_address *const addresses[] = {&config->listen_client, &config->listen_peer};
     for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {

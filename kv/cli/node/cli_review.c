@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "base/mem.h"
+#include "base/text/url.h"
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/server/server.h"
@@ -85,6 +86,21 @@ static enum reach reach_of_listener(struct review *r, const char *key, const cha
     return address_split(text, &host, &a.port) == OK ? reach_of(r, key, &a) : otherwise;
 }
 
+/* Returns the furthest reach of the client addresses that speak plain text. `own` is that of the
+ * members' addresses, which count if node.listen_client is not set. */
+static enum reach reach_of_plain_text(struct review *r, bool tls, enum reach own)
+{
+    const struct url_list urls = url_list_of(r->listen_client);
+    enum reach furthest = urls.count == 0 && !tls ? own : REACH_UNKNOWN;
+    for (const struct url *url = urls.at; url < urls.at + urls.count; url++) {
+        enum reach reach = url->is_path
+                               ? REACH_LOOPBACK
+                               : reach_of_listener(r, "node.listen_client", url->address, own);
+        furthest = !url_speaks_tls(url, tls) && reach > furthest ? reach : furthest;
+    }
+    return furthest;
+}
+
 /* One address of a member. `spread`: some member is reached over a network. */
 static void review_address(struct review *r, const struct config_member *m, bool peer,
                            enum reach reach, bool spread)
@@ -142,8 +158,7 @@ static void review_addresses(struct review *r, bool tls)
         }
     }
     (void) reach_of_listener(r, "node.listen_peer", r->listen_peer, REACH_UNKNOWN); /* it warns */
-    if (reach_of_listener(r, "node.listen_client", r->listen_client, listens) >= REACH_NETWORK &&
-        !tls) {
+    if (reach_of_plain_text(r, tls, listens) >= REACH_NETWORK) {
         findings_add(&r->findings, FINDING_WARNING, c->file,
                      "clients speak plain text beyond loopback, so others on the network can read "
                      "and change their traffic; see 'synod help cert', then set tls.cert or give "

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text/url.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/node/cli_cluster.h"
 #include "kv/cli/node/cli_review.h"
@@ -32,6 +33,7 @@ enum {
     SERVE_CLIENT,
     SERVE_LISTEN_PEER,
     SERVE_LISTEN_CLIENT,
+    SERVE_LISTEN_METRICS,
     SERVE_TLS_DIR,
     SERVE_TRACE,
     SERVE_LOG_LEVEL,
@@ -66,8 +68,11 @@ static const struct cli_flag serve_flags[] = {
     [SERVE_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "its address for clients", NULL},
     [SERVE_LISTEN_PEER] = {"listen-peer", 0, FLAG_TEXT, "HOST:PORT",
                            "listen for peers here, not at the member's address", NULL},
-    [SERVE_LISTEN_CLIENT] = {"listen-client", 0, FLAG_TEXT, "HOST:PORT", "the same for clients",
+    [SERVE_LISTEN_CLIENT] = {"listen-client", 0, FLAG_TEXT, "URL,...",
+                             "the same for clients: HOST:PORT, or http, https, unix or unixs URLs",
                              NULL},
+    [SERVE_LISTEN_METRICS] = {"listen-metrics", 0, FLAG_TEXT, "URL,...",
+                              "also listen here, but serve only probes and metrics", NULL},
     [SERVE_TLS_DIR] = {"tls-dir", 0, FLAG_TEXT, "DIR",
                        "clients speak TLS; DIR has the files of 'synod cert'", NULL},
     [SERVE_TRACE] = {"trace", 0, FLAG_TEXT, "FILE", "write trace events to FILE", NULL},
@@ -373,6 +378,25 @@ static void map_places(const struct config *c, const struct cli_args *args,
     o->dir.state_filter_bits = (uint32_t) c->storage.state_filter_bits;
     o->listen_peer = text_or(args, SERVE_LISTEN_PEER, c->node.listen_peer);
     o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);
+    o->listen_metrics = text_or(args, SERVE_LISTEN_METRICS, c->node.listen_metrics);
+}
+
+/* How many addresses of a valid list speak TLS, and how many do not. */
+struct address_kinds {
+    uint32_t tls;
+    uint32_t plain;
+};
+
+/* `bare_tls`: whether an address without a scheme speaks TLS. */
+static struct address_kinds kinds_of(const char *list, bool bare_tls)
+{
+    const struct url_list urls = url_list_of(list);
+    struct address_kinds kinds = {0};
+    for (uint32_t i = 0; i < urls.count; i++) {
+        kinds.tls += url_speaks_tls(&urls.at[i], bare_tls);
+    }
+    kinds.plain = urls.count - kinds.tls;
+    return kinds;
 }
 
 static void map_tls(struct cli *cli, const struct config *c, const struct cli_args *args,
@@ -384,11 +408,43 @@ static void map_tls(struct cli *cli, const struct config *c, const struct cli_ar
                  : (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
     o->tls_role = strcmp(c->tls.client_certs, "optional") == 0 ? TLS_SERVER : TLS_SERVER_STRICT;
     o->cert_users = c->tls.cert_users;
-    o->api.tls = o->tls.cert != NULL;
+    const struct address_kinds kinds = kinds_of(o->listen_client, o->tls.cert != NULL);
+    o->api.tls = o->tls.cert != NULL && (kinds.tls > 0 || kinds.plain == 0);
     bool strict = o->tls.ca != NULL && o->tls_role == TLS_SERVER_STRICT;
-    o->replica.client_security = !o->api.tls ? CLIENT_SECURITY_PLAIN
-                                 : strict    ? CLIENT_SECURITY_CERTIFICATES
-                                             : CLIENT_SECURITY_TLS;
+    /* C14: a node is as open as its weakest address. */
+    o->replica.client_security = !o->api.tls || kinds.plain > 0 ? CLIENT_SECURITY_PLAIN
+                                 : strict                       ? CLIENT_SECURITY_CERTIFICATES
+                                                                : CLIENT_SECURITY_TLS;
+}
+
+/* Refuses settings for TLS that contradict each other. Returns an exit code. */
+static int check_tls(struct cli *cli, const struct serve *s)
+{
+    const struct server_options *o = &s->options;
+    bool asked = kinds_of(o->listen_client, false).tls + kinds_of(o->listen_metrics, false).tls > 0;
+    if (asked && o->tls.cert == NULL) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "an https or unixs address needs a certificate; set tls.cert and tls.key, "
+                        "or give --tls-dir");
+    }
+    if (!asked && o->tls.cert != NULL && !o->api.tls) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "the certificate would protect nothing, because no address in %.200s "
+                        "speaks TLS; write https there, or remove the settings for TLS",
+                        o->listen_client);
+    }
+    if (o->tls.ca == NULL && strcmp(s->config->tls.client_certs, "required") == 0) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "%s requires certificates of clients, but names no authority for them; set "
+                        "tls.ca, or give --tls-dir",
+                        s->config->file);
+    }
+    if (s->ticket.tls && !o->api.tls) {
+        return cli_fail(cli, CLI_USAGE,
+                        "this cluster's clients speak TLS, and without a certificate this node "
+                        "would serve its keys in plain text; give --tls-dir DIR");
+    }
+    return CLI_OK;
 }
 
 /* C13: what holds this node back if it has no data. --init overrides --wait-for-init, because the
@@ -450,16 +506,9 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     map_reloaded(s->config, o);
     map_places(s->config, args, o);
     map_tls(cli, s->config, args, o);
-    if (o->tls.ca == NULL && strcmp(s->config->tls.client_certs, "required") == 0) {
-        return cli_fail(cli, CLI_LOCAL,
-                        "%s requires certificates of clients, but names no authority for them; set "
-                        "tls.ca, or give --tls-dir",
-                        s->config->file);
-    }
-    if (s->ticket.tls && !o->api.tls) {
-        return cli_fail(cli, CLI_USAGE,
-                        "this cluster's clients speak TLS, and without a certificate this node "
-                        "would serve its keys in plain text; give --tls-dir DIR");
+    code = check_tls(cli, s);
+    if (code != CLI_OK) {
+        return code;
     }
     /* Only jitter; the server mixes node and incarnation into its own choices. */
     o->transport.seed = cli->env->seed;
@@ -514,6 +563,7 @@ static int reload(void *ctx, struct bytes text, struct buf *error)
         [SERVE_DATA_DIR] = "node.data_dir ",
         [SERVE_LISTEN_PEER] = "node.listen_peer ",
         [SERVE_LISTEN_CLIENT] = "node.listen_client ",
+        [SERVE_LISTEN_METRICS] = "node.listen_metrics ",
         [SERVE_TLS_DIR] = "tls.cert tls.key tls.ca ",
         [SERVE_TRACE] = "node.trace ",
         [SERVE_LOG_LEVEL] = "node.log_level ",
@@ -643,7 +693,16 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
     int given = v[SERVE_NAME].set + v[SERVE_PEER].set + v[SERVE_CLIENT].set;
     struct address_text host;
     uint16_t port;
-    for (uint32_t i = SERVE_PEER; i <= SERVE_LISTEN_CLIENT; i++) {
+    for (uint32_t i = SERVE_LISTEN_CLIENT; i <= SERVE_LISTEN_METRICS; i++) {
+        struct url_list urls = {0};
+        const char *cause = "it is empty";
+        if (v[i].set && (url_list_parse(v[i].text, &urls, &cause) != OK || urls.count == 0)) {
+            return cli_fail(cli, CLI_USAGE,
+                            "--%s must be HOST:PORT or a list of URLs, not '%.80s': %s",
+                            serve_flags[i].name, v[i].text, cause);
+        }
+    }
+    for (uint32_t i = SERVE_PEER; i <= SERVE_LISTEN_PEER; i++) {
         if (v[i].set && address_split(v[i].text, &host, &port) != OK) {
             return cli_fail(cli, CLI_USAGE, "--%s must be HOST:PORT, not '%.80s'",
                             serve_flags[i].name, v[i].text);
