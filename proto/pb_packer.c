@@ -21,6 +21,12 @@ void pb_packer_release(struct pb_packer *p)
     free(p->sizes);
 }
 
+void pb_packer_leave_gaps(struct pb_packer *p, const struct pb_gap *gaps, uint32_t count)
+{
+    p->gaps = gaps;
+    p->gaps_count = count;
+}
+
 static bool is_flat(const ProtobufCMessageDescriptor *type)
 {
     for (uint32_t i = 0; i < type->n_fields; i++) {
@@ -117,6 +123,19 @@ static void put_value(struct pb_packer *p, struct buf *out, const ProtobufCField
     }
 }
 
+/* Passes the next gap, if that is this field of this message. */
+static bool put_gap(struct pb_packer *p, const struct buf *out, const ProtobufCMessage *message,
+                    uint32_t field)
+{
+    const struct pb_gap *gap = p->gaps_passed < p->gaps_count ? &p->gaps[p->gaps_passed] : NULL;
+    if (gap == NULL || gap->message != message || gap->field != field) {
+        return false;
+    }
+    *(out == NULL ? &p->size : &p->gap_left) += gap->size;
+    p->gaps_passed++;
+    return true;
+}
+
 /* False: the walk is at its end. */
 static bool put_next(struct pb_packer *p, struct buf *out)
 {
@@ -141,7 +160,7 @@ static bool put_next(struct pb_packer *p, struct buf *out)
     } else if ((f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
         count = *(const uint32_t *) quantifier == f->id;
     }
-    if (frame->element < count) {
+    if (!put_gap(p, out, frame->message, f->id) && frame->element < count) {
         put_value(p, out, f, values, frame->element++);
     } else {
         frame->field++;
@@ -157,6 +176,8 @@ bool pb_packer_measure(struct pb_packer *p, size_t pieces)
             p->frames[0].field = 0;
             p->depth = 1;
             p->sizes_count = 0;
+            ASSERT(p->gaps_passed == p->gaps_count);
+            p->gaps_passed = 0;
             return true;
         }
     }
@@ -165,7 +186,7 @@ bool pb_packer_measure(struct pb_packer *p, size_t pieces)
 
 bool pb_packer_write(struct pb_packer *p, struct buf *out, size_t size)
 {
-    while (out->size < size) {
+    while (out->size < size && p->gap_left == 0) {
         if (!put_next(p, out)) {
             return true;
         }

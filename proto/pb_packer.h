@@ -18,6 +18,13 @@ struct pb_frame {
     uint64_t start;
 };
 
+/* A field of a message that the caller encodes itself, whatever the message has there. */
+struct pb_gap {
+    const struct ProtobufCMessage *message;
+    uint32_t field; /* its number */
+    uint64_t size;  /* of all its elements, with their tags */
+};
+
 /* Embedded. */
 struct pb_packer {
     uint64_t size; /* measured so far */
@@ -26,17 +33,24 @@ struct pb_packer {
     uint64_t *sizes; /* of the messages that have a frame, in the order in which they begin */
     uint32_t sizes_count;
     uint32_t sizes_capacity;
+    const struct pb_gap *gaps;
+    uint32_t gaps_count;
+    uint32_t gaps_passed;
+    uint64_t gap_left; /* bytes that the caller has to write next; it counts them down */
 };
 
 /* Borrows the message, unchanged, until the release. It is nested no deeper than PB_DEPTH_MAX. */
 void pb_packer_init(struct pb_packer *p, const struct ProtobufCMessage *message);
 void pb_packer_release(struct pb_packer *p);
 
+/* Borrows the gaps, which are in the order of the encoding. Call it before measuring. */
+void pb_packer_leave_gaps(struct pb_packer *p, const struct pb_gap *gaps, uint32_t count);
+
 /* Measures so many more fields and elements. True: `size` is that of the message. */
 bool pb_packer_measure(struct pb_packer *p, size_t pieces);
 
-/* After that: appends pieces until `out`, which has no limit, holds `size` bytes or more. True:
- * that was the end. */
+/* After that: appends pieces until `out`, which has no limit, holds `size` bytes or more, or
+ * until gap_left is not 0. True: that was the end. */
 bool pb_packer_write(struct pb_packer *p, struct buf *out, size_t size);
 
 #endif

@@ -113,6 +113,7 @@ static int64_t key_lease(const struct index_key *k)
 static void key_old(const struct index_key *k, struct index_old *ret_old)
 {
     ret_old->live = k->version > 0;
+    ret_old->weight = index_key_weight(k);
     ret_old->mod = key_mod(k);
     ret_old->create = k->create;
     ret_old->version = k->version;
@@ -122,7 +123,7 @@ static void key_old(const struct index_key *k, struct index_old *ret_old)
 /* Of a key that is live. */
 static struct index_item key_latest(const struct index_key *k)
 {
-    return (struct index_item){index_key_bytes(k), key_mod(k), true,
+    return (struct index_item){index_key_bytes(k), key_mod(k), index_key_weight(k), true,
                                k->create,          k->version, key_lease(k)};
 }
 
@@ -152,7 +153,8 @@ bool index_key_item(const struct index_key *k, struct revision before, struct in
         return false;
     }
     const struct index_past_rev *r = &k->past->revs[low - 1];
-    *ret_item = (struct index_item){.key = index_key_bytes(k), .mod = {r->main, (int64_t) r->sub}};
+    *ret_item = (struct index_item){
+        .key = index_key_bytes(k), .mod = {r->main, (int64_t) r->sub}, .weight = r->weight};
     return true;
 }
 

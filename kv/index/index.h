@@ -30,7 +30,8 @@ struct index_leaf;
 struct index_item {
     struct bytes key;
     struct revision mod;
-    bool latest; /* nothing newer is known; only then the next three are valid, else 0 */
+    uint32_t weight; /* see index_weigh */
+    bool latest;     /* nothing newer is known; only then the next three are valid, else 0 */
     int64_t create;
     int64_t version;
     int64_t lease;
@@ -39,6 +40,7 @@ struct index_item {
 /* What a change of a key replaced. */
 struct index_old {
     bool live;
+    uint32_t weight;     /* see index_weigh */
     struct revision mod; /* main 0: the key was not in the index at all */
     int64_t create;      /* 0 unless live, as the next two */
     int64_t version;
@@ -102,7 +104,7 @@ bool index_delete(struct index *x, struct bytes key, struct revision mod,
 void index_restore(struct index *x, struct bytes key, const struct index_state *state,
                    struct index_old *ret_old);
 
-/* Notes a number below 2^31 with the newest revision of a key; a sweep gives it back. `own_key` is
+/* Notes a number below 2^31 with the newest revision of a key; items and sweeps have it. `own_key` is
  * the index's copy, as in an item. */
 void index_weigh(struct index *x, struct bytes own_key, uint32_t weight);
 

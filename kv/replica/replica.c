@@ -173,6 +173,7 @@ static void modules_connect(struct replica *r)
                                       USES(clock), USES(calls),   USES(forwards)};
     r->fetcher = (struct row_fetcher) {USES(ctx), USES(output)};
     r->results = (struct result_queue) {USES(ctx), USES(clock), USES(calls), USES(fetcher)};
+    r->answers = (struct answer_feeder) {USES(ctx), USES(fetcher), USES(results)};
     r->reads = (struct read_queue) {USES(ctx),   USES(members), USES(mailbox), USES(check),
                                     USES(clock), USES(calls),   USES(fetcher), USES(results)};
     r->watches = (struct watch_feeder) {USES(ctx), USES(check), USES(fetcher)};
@@ -227,6 +228,7 @@ static struct replica *replica_alloc(const struct replica_options *options,
     write_queue_init(&r->writes);
     row_fetcher_init(&r->fetcher);
     result_queue_init(&r->results);
+    answer_feeder_init(&r->answers);
     read_queue_init(&r->reads);
     r->watches.hub = watch_hub_new(&options->watch);
     lessor_init(&r->lessor);
@@ -450,6 +452,7 @@ uint64_t replica_deadline(const struct replica *r)
         at = u64_min(at, read_queue_deadline(&r->reads));
     }
     at = u64_min(at, snapshot_receiver_deadline(&r->receiver));
+    at = u64_min(at, u64_max(ctx->now_us, answer_feeder_deadline(&r->answers)));
     at = u64_min(at, u64_max(ctx->now_us, watch_feeder_deadline(&r->watches)));
     return u64_min(at, reconfig_deadline(&r->reconfig));
 }
@@ -524,6 +527,10 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     if (f->result != NULL) {
         return fail_on(r, result_queue_fetched(&r->results, f, rows, count));
     }
+    if (f->for_page) {
+        answer_feeder_fetched(&r->answers, f, rows);
+        return OK;
+    }
     if (f->reader != NULL) {
         return fail_on(r, watch_feeder_fetched(&r->watches, f, rows, count));
     }
@@ -540,6 +547,7 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
 /* The driver has put a snapshot, or an empty state, in the place of the old state. */
 static void state_switch(struct replica *r)
 {
+    answer_feeder_leave_state(&r->answers);
     state_check_require(&r->check, state_applied(r->ctx.state)); /* K7 */
     const struct log_pos pos = snapshot_receiver_switch(&r->receiver);
     first_revision_set(r);
@@ -584,6 +592,7 @@ bool replica_has_output(const struct replica *r)
 bool replica_busy(const struct replica *r)
 {
     return r->ctx.busy || result_queue_busy(&r->results) ||
+           answer_feeder_deadline(&r->answers) <= r->ctx.now_us ||
            watch_feeder_deadline(&r->watches) <= r->ctx.now_us;
 }
 
@@ -690,7 +699,8 @@ static int turn(struct replica *r)
     snapshot_sender_run(&r->sender);
     view_table_run(&r->views);
     flush(r); /* before applying runs ahead of our own log again */
-    int err = settle(r);
+    int err = answer_feeder_run(&r->answers);
+    err = err != OK ? err : settle(r);
     err = err != OK ? err : result_queue_run(&r->results);
     if (err != OK) {
         return err;

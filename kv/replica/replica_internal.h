@@ -15,6 +15,7 @@
 #ifndef SYNOD_KV_REPLICA_REPLICA_INTERNAL_H
 #define SYNOD_KV_REPLICA_REPLICA_INTERNAL_H
 
+#include "kv/replica/calls/answer_feeder.h"
 #include "kv/replica/calls/lessor.h"
 #include "kv/replica/calls/watch_feeder.h"
 #include "kv/replica/cluster/gossip.h"
@@ -40,6 +41,7 @@ struct replica {
     struct write_queue writes;
     struct row_fetcher fetcher;
     struct result_queue results;
+    struct answer_feeder answers;
     struct read_queue reads;
     struct watch_feeder watches;
     struct lessor lessor;

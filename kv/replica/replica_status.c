@@ -73,6 +73,11 @@ struct watch_hub *replica_watch_hub(const struct replica *r)
     return r->watches.hub;
 }
 
+struct answer_feeder *replica_answer_feeder(struct replica *r)
+{
+    return &r->answers;
+}
+
 uint64_t replica_flushed_bytes(const struct replica *r)
 {
     return r->flusher.flushed_bytes;

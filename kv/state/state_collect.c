@@ -11,6 +11,10 @@
  * Filters and orders go through a heap with the last record on top. It never holds more than the
  * limit, and heapsort can pause after any record.
  *
+ * A large result is streamed (state_stream.h). Then FILL only measures the records, and runs again
+ * for each page to encode them. A long range in ascending key order is lazy: it skips SELECT and
+ * keeps no items, because FILL finds its records in the index.
+ *
  * The state moves on between two steps. A span reads the history before its revision, and the
  * sweep of a compaction waits for it (mvcc_compact.c). So its rows stay, and so do the keys that it
  * borrows from the index.
@@ -33,7 +37,10 @@ enum {
     SCAN_ITEMS = 32,
     QUEUE_MAX = 512,
     CHUNK_MAX = 64 * 1024,
-    PAGE_BYTES = 512 * 1024,
+    PAGE_BYTES = 512 * 1024,        /* of TAG_RANGE_PAGE */
+    STREAM_PAGE_BYTES = 192 * 1024, /* a page of a streamed result takes about one step */
+    RECORD_BYTES = 32,              /* what a record takes in such a page beside its key, about */
+    LAZY_MIN = 512,                 /* records */
 };
 
 enum phase { PHASE_NEXT = 0, PHASE_COUNT, PHASE_SELECT, PHASE_SORT, PHASE_FILL };
@@ -46,6 +53,7 @@ struct item {
     struct item *next; /* in the queue, or among the spare ones */
     int64_t order;     /* of the keys; it decides between equals, on all nodes alike */
     uint32_t sub;
+    uint32_t weight; /* see index_weigh; 0: not known */
     uint8_t wait; /* enum wait */
     bool known;   /* the numbers of `kv` are there */
     bool valued;  /* so is the value, in `row` */
@@ -81,6 +89,7 @@ static struct item *item_new(struct result *res, struct span *span, const struct
     item->kv.version = from->version;
     item->kv.lease = from->lease;
     item->sub = (uint32_t) from->mod.sub;
+    item->weight = from->weight;
     item->order = res->items++;
     res->pub.size += item_size(item);
     res->pub.work += ITEM_UNITS;
@@ -181,6 +190,7 @@ static int item_read(struct mvcc *m, struct result *res, struct item *item)
     item->wait = WAIT_NONE;
     item->known = true;
     item->valued = true;
+    item->weight = (uint32_t) (ROW_RECORD_KEY_SIZE + row.size);
     res->pub.size += record.value.size;
     res->pub.work += ITEM_UNITS + row.size / UNIT_BYTES;
     return OK;
@@ -320,14 +330,19 @@ static bool scan(const struct mvcc *m, struct result *res, uint64_t until)
     return ended;
 }
 
-static void select_begin(struct result *res, struct span *span)
+static void select_begin(const struct state *state, struct result *res, struct span *span)
 {
     const struct range_shape *s = &span->shape;
     uint64_t wanted = s->limit > 0 ? u64_min(span->found, (uint64_t) s->limit) : span->found;
     span->capacity = span->count_only ? 0 : (uint32_t) u64_min(wanted, INT32_MAX);
     res->phase = span->capacity == 0 ? PHASE_SORT : PHASE_SELECT;
     res->sorted = 0;
-    if (span->capacity > 0) {
+    if (span->capacity > LAZY_MIN && !needs_heap(s) && !s->descend && stream_allowed(state, res)) {
+        span->lazy = true;
+        span->count = span->capacity;
+        span->more = span->found > wanted;
+        res->phase = PHASE_SORT;
+    } else if (span->capacity > 0) {
         arena_widen(&res->arena, u64_min(span->capacity * sizeof(struct item), CHUNK_MAX));
         span->kvs = list_new(res, span->capacity * sizeof *span->kvs);
         span->more = !needs_heap(s) && span->found > wanted;
@@ -378,12 +393,12 @@ static void sort_one(struct result *res, struct span *span)
     heap_sink(res, span->kvs, last, kv);
 }
 
-static void span_begin(struct result *res, struct span *span)
+static void span_begin(const struct state *s, struct result *res, struct span *span)
 {
     if (span->source == SOURCE_RECORD) {
         res->span_at++;
     } else if (span->source == SOURCE_LEASES) {
-        select_begin(res, span);
+        select_begin(s, res, span);
     } else {
         res->scan = (struct index_scan){span->range, span->before, .skip = UINT64_MAX};
         res->phase = PHASE_COUNT;
@@ -402,7 +417,7 @@ static void span_answer(struct result *res, struct span *span, Api__KeyValue *kv
         Api__RangeResponse *r = (Api__RangeResponse *) span->response;
         r->kvs = span->kvs;
         r->n_kvs = span->filled;
-        r->more = span->more || span->filled < span->count;
+        r->more = span->more || (span->page && span->filled < span->count);
         r->count = span->source == SOURCE_RECORD ? r->count : (int64_t) span->found;
     } else if (kv == NULL) {
         return;
@@ -425,9 +440,48 @@ static void span_answer(struct result *res, struct span *span, Api__KeyValue *kv
     }
 }
 
+/* The size at which a result of TAG_RANGE_PAGE ends. It shrinks while memory is short. */
+static size_t page_size(const struct state *s)
+{
+    size_t size = s->stream_bytes > 0 ? u64_min(PAGE_BYTES, 4 * s->stream_bytes) : PAGE_BYTES;
+    return u64_min(size, s->options.answer_bytes_max / 4);
+}
+
+/* Measures or encodes a record of a streamed result, and lets go of its row. */
+static void fill_stream(struct result *res, struct item *item)
+{
+    struct span *span = item->span;
+    Api__KeyValue kv = item->kv;
+    kv.value.len = span->keys_only ? 0 : kv.value.len;
+    if (res->stream->encoding) {
+        stream_encode(res, span, &kv);
+        res->pub.work += kv.key.len / UNIT_BYTES;
+    } else {
+        size_t value_size = span->keys_only ? 0 : stream_value_size(&kv, item->weight);
+        res->filled++;
+        res->filled_size += stream_measure(res, span, &kv, value_size);
+    }
+    if (span->lazy) {
+        item_drop(res, item);
+        return;
+    }
+    if (span->keys_only && item->valued) { /* its key lies in the row */
+        struct bytes key = arena_copy(&res->arena, PB_BYTES(kv.key));
+        item->kv.key = PB_DATA(key);
+    }
+    item_drop_row(res, item);
+    if (span->response->descriptor == &api__put_response__descriptor) {
+        span_answer(res, span, &item->kv);
+    }
+}
+
 static void fill(const struct state *s, struct result *res, struct item *item)
 {
     struct span *span = item->span;
+    if (res->stream != NULL) {
+        fill_stream(res, item);
+        return;
+    }
     if (span->keys_only) {
         struct bytes key = arena_copy(&res->arena, PB_BYTES(item->kv.key));
         item->kv.key = PB_DATA(key);
@@ -437,21 +491,78 @@ static void fill(const struct state *s, struct result *res, struct item *item)
     span_answer(res, span, &item->kv);
     res->filled++;
     res->filled_size += item_size(item);
-    res->pub.done =
-        span->page && res->filled_size >= u64_min(PAGE_BYTES, s->options.answer_bytes_max / 4);
+    res->pub.done = span->page && !needs_heap(&span->shape) && res->filled_size >= page_size(s);
 }
 
-static void fill_next(struct mvcc *m, struct result *res, struct span *span)
+/* About how many bytes the record adds to the answer, or how many are read for it. */
+static size_t item_cost(const struct span *span, const struct item *item)
+{
+    return RECORD_BYTES + (span->keys_only && item->known ? item->kv.key.len : item->weight);
+}
+
+static bool page_full(const struct result *res)
+{
+    return res->stream != NULL && res->stream->planned >= STREAM_PAGE_BYTES;
+}
+
+static void fill_push(struct mvcc *m, struct result *res, struct item *item)
+{
+    bool values = !item->span->keys_only;
+    if (res->stream != NULL) {
+        values = values && res->stream->encoding;
+        res->stream->planned += res->stream->encoding ? item_cost(item->span, item) : 0;
+    }
+    res->sorted++;
+    queue_push(m, res, item, !item->valued && (values || !item->known));
+}
+
+static void fill_lazy(struct mvcc *m, struct result *res, struct span *span, uint64_t until)
+{
+    struct index_item found[SCAN_ITEMS];
+    res->scan.items = found;
+    res->scan.take = (uint32_t) u64_min(SCAN_ITEMS, span->count - res->sorted);
+    bool ended = scan(m, res, until);
+    for (const struct index_item *from = found; from < res->scan.items; from++) {
+        if (page_full(res)) {
+            res->scan.range.key = from->key;
+            return;
+        }
+        fill_push(m, res, item_new(res, span, from));
+    }
+    ASSERT(!ended || res->sorted == span->count);
+}
+
+static void fill_next(struct mvcc *m, struct result *res, struct span *span, uint64_t until)
 {
     if (res->sorted == span->count) {
         span_answer(res, span, NULL);
         res->sorted = 0;
         res->span_at++;
-        return;
+        if (res->stream != NULL) {
+            stream_enter_span(res, res->span_at);
+        }
+    } else if (span->lazy) {
+        fill_lazy(m, res, span, until);
+    } else {
+        struct item *item = item_of(span->kvs[res->sorted]);
+        item->span = span; /* the spans may have moved since result_record */
+        fill_push(m, res, item);
     }
-    struct item *item = item_of(span->kvs[res->sorted++]);
-    item->span = span; /* the spans may have moved since result_record */
-    queue_push(m, res, item, !item->valued && !(span->keys_only && item->known));
+}
+
+/* Whether the records that have been selected are to be streamed. */
+static bool is_large(const struct state *s, const struct result *res)
+{
+    size_t size = 0;
+    for (const struct span *span = res->spans; span < res->spans + res->spans_count; span++) {
+        if (span->lazy) {
+            return true;
+        }
+        for (uint32_t i = 0; i < span->count && size <= s->stream_bytes; i++) {
+            size += item_cost(span, item_of(span->kvs[i]));
+        }
+    }
+    return size > s->stream_bytes && stream_allowed(s, res);
 }
 
 /* ---- steps ---- */
@@ -483,7 +594,7 @@ static bool advance(struct state *s, struct result *res, uint64_t until)
     if (res->queued >= QUEUE_MAX || (res->phase == PHASE_SORT && res->queued > 0)) {
         return false;
     }
-    if (res->span_at == res->spans_count) {
+    if (res->span_at == res->spans_count || page_full(res)) {
         res->pub.done = res->phase == PHASE_FILL && res->queued == 0;
         if (res->phase == PHASE_FILL) {
             return res->pub.done;
@@ -491,12 +602,15 @@ static bool advance(struct state *s, struct result *res, uint64_t until)
         res->phase = PHASE_FILL;
         res->span_at = 0;
         res->sorted = 0;
+        if (is_large(s, res)) {
+            stream_open(res);
+        }
     } else if (res->phase == PHASE_NEXT) {
-        span_begin(res, span);
+        span_begin(s, res, span);
     } else if (res->phase == PHASE_COUNT) {
         if (scan(s->mvcc, res, until)) {
             span->found = UINT64_MAX - res->scan.skip;
-            select_begin(res, span);
+            select_begin(s, res, span);
         }
     } else if (res->phase == PHASE_SELECT && span->source == SOURCE_LEASES) {
         res->phase = leases_list_next(s->leases, res) ? PHASE_SELECT : PHASE_SORT;
@@ -505,7 +619,7 @@ static bool advance(struct state *s, struct result *res, uint64_t until)
     } else if (res->phase == PHASE_SORT) {
         sort_one(res, span);
     } else {
-        fill_next(s->mvcc, res, span);
+        fill_next(s->mvcc, res, span, until);
     }
     return true;
 }
@@ -535,13 +649,15 @@ void result_step(struct state *s, struct result *res, uint32_t units)
         } else if (!advance(s, res, until)) {
             queue_ask(res);
         }
-        if (pub->err == OK && pub->size > s->options.answer_bytes_max && !res->spans[0].page) {
+        size_t size = res->stream != NULL ? res->filled_size : pub->size;
+        if (pub->err == OK && size > s->options.answer_bytes_max && !res->spans[0].page) {
             pub->err = ERR_ANSWER_TOO_LARGE;
             pub->size = size_expected(res);
         }
         pub->done = pub->done || pub->err != OK;
     }
-    if (!pub->done && (res->phase == PHASE_COUNT || res->phase == PHASE_SELECT)) {
+    if (res->stream != NULL ||
+        (!pub->done && (res->phase == PHASE_COUNT || res->phase == PHASE_SELECT))) {
         struct blob *cursor = blob_copy(res->scan.range.key); /* a sweep may take that key */
         blob_unref(res->cursor);
         res->cursor = cursor;
@@ -558,7 +674,7 @@ bool result_shed_rows(struct result *res, size_t *budget)
     }
     for (; res->spans_count > 0; res->spans_count--) {
         struct span *span = &res->spans[res->spans_count - 1];
-        while (span->count > 0) {
+        while (span->count > 0 && !span->lazy) {
             if (*budget == 0) {
                 return false;
             }

@@ -5,6 +5,7 @@
  *     state_apply.c     commands of the log: decoded, exactly once, run; and reads
  *     state_result.c    results: made and freed
  *     state_collect.c   their records: counted, selected, sorted and filled in steps
+ *     state_stream.c    large ones: measured, and encoded in pages
  *     state_answer.c    results that a client session keeps
  */
 #ifndef SYNOD_KV_STATE_STATE_INTERNAL_H
@@ -20,11 +21,13 @@
 struct Api__KeyValue;
 struct item;
 struct lease;
+struct pb_gap;
 
 struct state {
 #define STATE_MEMBER(name) struct name *name;
     STATE_PARTS(STATE_MEMBER)
     struct state_options options;
+    size_t stream_bytes;  /* see state_stream_above */
     struct arena arena;   /* of the request being run, */
     struct caller caller; /* and who makes it */
 
@@ -85,6 +88,7 @@ struct span {
     bool page; /* it may end early, with `more`, to stay small */
 
     bool more;
+    bool lazy; /* it has no `kvs`, because its records are found when they are streamed */
     uint32_t count;
     uint32_t capacity;
     uint32_t filled;
@@ -99,6 +103,19 @@ struct listing {
     uint64_t last; /* serial number */
 };
 
+/* What a streamed result needs besides. */
+struct result_stream {
+    struct pb_gap *gaps; /* one for each span */
+    bool encoding;       /* the records have been measured */
+    struct buf page;
+    size_t planned; /* about the size that the page will have with the records that are queued */
+
+    /* Where the page begins. */
+    uint32_t begin_span;
+    uint32_t begin_record;
+    struct blob *begin_key;
+};
+
 struct result {
     struct state_result pub;
     struct list_node open; /* in mvcc.results until it is done */
@@ -109,6 +126,7 @@ struct result {
     uint32_t spans_count;
     uint32_t spans_capacity;
     struct listing listing;
+    struct result_stream *stream; /* NULL unless it is streamed */
 
     /* How far state_collect.c is. */
     uint8_t phase;
@@ -147,6 +165,23 @@ struct revision span_record(const struct span *span);
 void result_offer_lease(struct result *res, const struct lease *lease);
 void result_step(struct state *s, struct result *res, uint32_t units);
 bool result_shed_rows(struct result *res, size_t *budget); /* as state_result_shed */
+
+/* state_stream.c */
+
+/* Whether the result, which has a span, may be streamed. */
+bool stream_allowed(const struct state *s, const struct result *res);
+/* Makes it a streamed result, after its records have been selected. */
+void stream_open(struct result *res);
+void stream_close(struct result *res);
+/* Moves the walk over its records to the beginning of a span, or behind the last one. */
+void stream_enter_span(struct result *res, uint32_t at);
+/* Returns the size of a record's value, from its key, its numbers and its weight in the index. */
+size_t stream_value_size(const struct Api__KeyValue *kv, uint32_t weight);
+/* Adds the encoded size of a record to the span's gap, and returns it. It ignores kv->value. */
+size_t stream_measure(struct result *res, const struct span *span, const struct Api__KeyValue *kv,
+                      size_t value_size);
+/* Appends a record to the page. */
+void stream_encode(struct result *res, const struct span *span, const struct Api__KeyValue *kv);
 
 /* ---- answers kept by sessions ---- */
 

@@ -41,6 +41,9 @@ bool state_result_shed(struct state_result *pub, size_t *budget)
 {
     struct result *res = container_of(pub, struct result, pub);
     result_close(res);
+    if (res->stream != NULL) {
+        stream_close(res);
+    }
     if (!result_shed_rows(res, budget)) {
         return false;
     }
@@ -128,7 +131,7 @@ void result_finish(struct state *s, struct result *res, uint32_t units)
     if (!res->pub.done) {
         result_step(s, res, units);
     }
-    if (res->pub.done) {
+    if (res->pub.done && (res->stream == NULL || res->pub.err != OK)) {
         result_close(res);
     } else if (!list_node_linked(&res->open)) {
         list_push_back(&s->mvcc->results, &res->open);

@@ -38,10 +38,19 @@ static bool over(const struct result_queue *q, uint64_t factor)
     return q->bytes - first > factor * q->ctx->options.results_bytes_max;
 }
 
+static bool waits_for_senders(const struct result_queue *q, const struct state_result *result)
+{
+    return q->sending_bytes > q->ctx->options.results_bytes_max && !result->streamed &&
+           result->bytes > SMALL_BYTES;
+}
+
 /* Whether the result may take no more memory for now. A single row is allowed, as for any get. */
 static bool lacks_memory(const struct result_queue *q, const struct fetch *f)
 {
-    return f != q->first &&
+    if (f == q->first || (f->result->streamed && f->result->missing == 0)) {
+        return false; /* measuring takes no memory but that of the rows which it asks for */
+    }
+    return waits_for_senders(q, f->result) ||
            (is_large(q, f->result) ? over(q, 1)
                                    : f->result->missing != 1 && over(q, REFUSE_FACTOR));
 }
@@ -100,10 +109,7 @@ static void wait_for_step(struct result_queue *q, struct fetch *f)
         return;
     }
     f->optional = f->count - 1;
-    f->revisions = xrealloc(f->revisions, f->count * sizeof *f->revisions);
-    for (uint32_t i = 0; i < f->count; i++) {
-        f->revisions[i] = state_result_missing(f->result, i);
-    }
+    row_fetcher_list_missing(f, f->result);
     list_push_back(&q->waiting, &f->node);
     q->rows_waiting += f->count;
     fetches_start(q);
@@ -160,7 +166,8 @@ void result_queue_add(struct result_queue *q, struct call *call, struct state_re
 {
     if (result->done) {
         reply(q, call, result);
-    } else if (call->kind == CALL_READ && is_large(q, result) && over(q, REFUSE_FACTOR)) {
+    } else if (call->kind == CALL_READ && !result->streamed && is_large(q, result) &&
+               over(q, REFUSE_FACTOR)) {
         q->calls->refused++;
         call_table_reply(q->calls, call, ERR_TOO_MANY_REQUESTS, NULL);
         result_queue_discard(q, result);
@@ -204,6 +211,26 @@ void result_queue_run_compactions(struct result_queue *q)
     }
 }
 
+void result_queue_begin_sending(struct result_queue *q, size_t bytes)
+{
+    q->sending_bytes += bytes;
+}
+
+void result_queue_end_sending(struct result_queue *q, size_t bytes)
+{
+    ASSERT(q->sending_bytes >= bytes);
+    q->sending_bytes -= bytes;
+    if (q->sending_bytes <= q->ctx->options.results_bytes_max) {
+        list_splice_back(&q->runnable, &q->parked);
+    }
+}
+
+bool result_queue_waits_for_senders(const struct result_queue *q)
+{
+    const uint64_t factor = list_empty(&q->parked) ? REFUSE_FACTOR : 1;
+    return q->sending_bytes > factor * q->ctx->options.results_bytes_max;
+}
+
 int result_queue_fetched(struct result_queue *q, struct fetch *f, struct blob *const *rows,
                          uint32_t count)
 {
@@ -214,6 +241,9 @@ int result_queue_fetched(struct result_queue *q, struct fetch *f, struct blob *c
     q->bytes -= f->result->bytes;
     for (uint32_t i = 0; i < count; i++) {
         state_result_provide(f->result, i, rows[i]);
+    }
+    if (f->result->streamed) {
+        f->result->missing = 0; /* the next step frees these rows, so it need not wait for memory */
     }
     q->bytes += f->result->bytes;
     if (f->call == NULL) {
@@ -242,11 +272,12 @@ int result_queue_run(struct result_queue *q)
     while (err == OK && q->work < (uint64_t) TURN_STEPS * ctx->options.state.step &&
            (node = list_pop_front(&q->runnable)) != NULL) {
         struct fetch *f = list_entry(node, struct fetch, node);
-        if (q->first == NULL && lacks_memory(q, f)) {
+        if (q->first == NULL && lacks_memory(q, f) && !waits_for_senders(q, f->result)) {
             q->first = f;
         }
         if (lacks_memory(q, f)) {
             list_push_back(&q->parked, node);
+            timer_clear(&ctx->wheel, &f->call->timer); /* it is not stuck: its turn will come */
             continue;
         }
         /* A deadline is meant for a call that is stuck, and this one makes progress. */

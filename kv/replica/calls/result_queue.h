@@ -7,6 +7,9 @@
  * results_bytes_max, one of them goes on alone, because otherwise none might end. A result looks
  * small until it has its rows, and that of a write cannot be refused. So small ones wait, too, when
  * the limit is exceeded by far.
+ *
+ * A sorted result keeps memory for each key until its client has read it. While those that are
+ * being sent exceed the limit, no further one is collected.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_RESULT_QUEUE_H
 #define SYNOD_KV_REPLICA_CALLS_RESULT_QUEUE_H
@@ -28,6 +31,7 @@ struct result_queue {
     uint64_t rows_in_flight; /* how many rows are being read for results */
     uint64_t rows_waiting;   /* how many the fetches in `waiting` need */
     uint64_t bytes;          /* the memory of all unfinished results */
+    uint64_t sending_bytes;  /* the memory of the finished ones that are being sent */
     uint64_t work;           /* how much has been done in this turn */
 
     struct list compactions; /* calls that wait until the space of a compaction is released */
@@ -45,6 +49,12 @@ void result_queue_add_write(struct result_queue *q, struct call *call, struct st
 void result_queue_run_compactions(struct result_queue *q);
 /* Implements replica_discard. */
 void result_queue_discard(struct result_queue *q, struct state_result *result);
+
+/* A finished result keeps this much memory from the first call to the second. */
+void result_queue_begin_sending(struct result_queue *q, size_t bytes);
+void result_queue_end_sending(struct result_queue *q, size_t bytes);
+/* Whether those results need more memory than they may have. */
+bool result_queue_waits_for_senders(const struct result_queue *q);
 
 /* The rows of a fetch that serves a result have come. Errors: ERR_CORRUPT. */
 MUST_USE int result_queue_fetched(struct result_queue *q, struct fetch *f, struct blob *const *rows,

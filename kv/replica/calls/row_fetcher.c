@@ -38,6 +38,15 @@ struct fetch *row_fetcher_new(struct row_fetcher *rf)
     return f;
 }
 
+void row_fetcher_list_missing(struct fetch *f, const struct state_result *result)
+{
+    f->count = result->missing;
+    f->revisions = xrealloc(f->revisions, f->count * sizeof *f->revisions);
+    for (uint32_t i = 0; i < f->count; i++) {
+        f->revisions[i] = state_result_missing(result, i);
+    }
+}
+
 void row_fetcher_start(struct row_fetcher *rf, const struct fetch *f)
 {
     output_add_fetch(rf->output, (struct replica_fetch) {.id = f->id,

@@ -1,9 +1,9 @@
 /*
  * row_fetcher.h - keeps track of the rows that the driver reads from the state database.
  *
- * A fetch serves a result, a reader of the watch hub, or the state machine itself. In the last case
- * nothing is applied or evaluated until the rows have come. The state is not replaced while any
- * fetch exists.
+ * A fetch serves a result, a page of an answer, a reader of the watch hub, or the state machine
+ * itself. In the last case nothing is applied or evaluated until the rows have come. The state is
+ * not replaced while any fetch exists.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_ROW_FETCHER_H
 #define SYNOD_KV_REPLICA_CALLS_ROW_FETCHER_H
@@ -21,6 +21,8 @@ struct fetch {
     struct state_result *result; /* the result that it serves and owns, or NULL */
     struct call *call;           /* the call that waits for that result, or NULL */
     struct watch_reader *reader; /* the reader that it serves, or NULL */
+    struct answer_feed *feed;    /* the feed that waits for the rows, or NULL */
+    bool for_page;               /* it was started for a feed, which may have ended since */
 };
 
 /* Who has made the state machine ask for rows. */
@@ -41,6 +43,8 @@ void row_fetcher_release(struct row_fetcher *rf);
 
 /* Returns a new fetch without rows. It lives until row_fetcher_free. */
 struct fetch *row_fetcher_new(struct row_fetcher *rf);
+/* Makes the rows that the result misses those of the fetch. */
+void row_fetcher_list_missing(struct fetch *f, const struct state_result *result);
 /* Asks the driver for the fetch's rows. */
 void row_fetcher_start(struct row_fetcher *rf, const struct fetch *f);
 /* Returns the fetch that the driver has answered with `count` rows. */
