@@ -85,11 +85,14 @@ static bool take_record(struct wal *w, struct bytes bytes)
     if (w->crc != record[RECORD_CRC].number || type == 0 || type > TYPE_SNAPSHOT) {
         return false;
     }
+    /* The checksum does not cover the type. Only an entry has a fourth field, so that shows an
+     * entry whose type is damaged. */
+    if (!etcd_fields_parse(record[RECORD_DATA].bytes, f) ||
+        (type != TYPE_ENTRY && f[ENTRY_REQUEST].id != 0)) {
+        return false;
+    }
     if (type != TYPE_ENTRY && type != TYPE_SNAPSHOT) {
         return true;
-    }
-    if (!etcd_fields_parse(record[RECORD_DATA].bytes, f)) {
-        return false;
     }
     const uint64_t index = f[type == TYPE_ENTRY ? ENTRY_INDEX : SNAPSHOT_INDEX].number;
     w->last = u64_max(w->last, index);
@@ -100,6 +103,18 @@ static bool take_record(struct wal *w, struct bytes bytes)
     return true;
 }
 
+static bool rest_is_zeros(FILE *stream)
+{
+    static const uint8_t zeros[16 * 1024];
+    uint8_t block[sizeof zeros];
+    for (size_t size; (size = fread(block, 1, sizeof block, stream)) > 0;) {
+        if (memcmp(block, zeros, size) != 0) {
+            return false;
+        }
+    }
+    return !ferror(stream);
+}
+
 static int read_frames(struct wal *w, FILE *stream, const char *path, uint64_t file_size)
 {
     uint8_t frame[8];
@@ -108,7 +123,7 @@ static int read_frames(struct wal *w, FILE *stream, const char *path, uint64_t f
         const uint64_t word = enc_get_u64(frame);
         const uint64_t size = word & (UINT64_MAX >> 8);
         const uint64_t padded = size + (word >> 63 == 1 ? (word >> 56) & 7 : 0);
-        if (word == 0) {
+        if (word == 0 && rest_is_zeros(stream)) { /* a lost sector must not pass for the end */
             return OK;
         }
         buf_clear(&w->record);
