@@ -45,14 +45,14 @@ def listening(node):
 
 
 @contextlib.contextmanager
-def etcd(release, snapshot=None):
+def etcd(release, snapshot=None, restore=(), flags=()):
     with Cluster(nodes=1) as c:
         node = c[1]
         if snapshot:
-            for words in ["status"], ["restore", *identity(node)]:
+            for words in ["status"], ["restore", *identity(node), *restore]:
                 subprocess.run([release[1], "snapshot", *words, snapshot], check=True, capture_output=True)
         node.spawn([release[0], *identity(node), "--bcrypt-cost=4", "--heartbeat-interval=20",
-                    "--election-timeout=200", *listening(node)])
+                    "--election-timeout=200", *listening(node), *flags])
         wait_for(lambda: node.http("/health")[0] == 200, "etcd")
         yield node
 
@@ -141,10 +141,40 @@ def test_revisions_that_leapt_stay(release, tmp_path):
         save_for_etcd(c, second)
     with etcd(release, second) as node:
         ctl(node, "snapshot", "save", third)
-        assert json.loads(ctl(node, "put", "b", 1, "-w", "json"))["header"]["revision"] == 5001
+        assert revision_of_a_put(node) == 5001
     with restored(third, "--keep-history") as c:
-        assert json.loads(ctl(c[1], "put", "b", 1, "-w", "json"))["header"]["revision"] == 5001
+        assert revision_of_a_put(c[1]) == 5001
         assert c.get("a") == "1"
+
+
+def revision_of_a_put(node):
+    return json.loads(ctl(node, "put", "b", 1, "-w", "json"))["header"]["revision"]
+
+
+@pytest.mark.parametrize("release", ["3.7"], indirect=True)  # etcd 3.4 cannot bump
+def test_a_bumped_revision_stays(release, tmp_path):
+    bump = "--bump-revision=1000", "--mark-compacted"
+    first, second, third, fourth = (tmp_path / name for name in "abcd")
+    with etcd(release) as node:
+        ctl(node, "put", "a", 1)
+        ctl(node, "snapshot", "save", first)
+    subprocess.run([ETCDUTL, "snapshot", "restore", first, "--data-dir", tmp_path / "unstarted", *bump],
+                   check=True, capture_output=True)
+    with etcd(release, first, bump) as node:
+        ctl(node, "snapshot", "save", second)
+    for file in tmp_path / "unstarted/member/snap/db", second:
+        with restored(file, "--keep-history") as c:
+            save_for_etcd(c, third)
+            assert "compacted" in ctl(c[1], "get", "a", "--rev=1001", code=1)
+            assert ctl(c[1], "get", "", "--prefix", "--rev=1002") == "a\n1\n"
+            assert revision_of_a_put(c[1]) == 1003
+    with etcd(release, third, bump) as node:  # no key was written at the revision of this file
+        assert revision_of_a_put(node) == 2003
+        ctl(node, "snapshot", "save", fourth)
+    with restored(fourth, "--keep-history") as c:
+        assert "compacted" in ctl(c[1], "get", "a", "--rev=2001", code=1)
+        assert ctl(c[1], "get", "", "--prefix") == "a\n1\nb\n1\n"
+        assert revision_of_a_put(c[1]) == 2004
 
 
 def test_the_database_of_a_member_needs_its_wal(release, tmp_path):
