@@ -197,3 +197,39 @@ TEST(test_map_spreads_keys_that_come_in_strides)
         map_release(&m);
     }
 }
+
+/* Returns how many entries a visit finds in the newest table, which it looks at first. */
+static size_t entries_moved(const struct map *m)
+{
+    size_t count = 0;
+    for (size_t cursor = 0; map_next(m, &cursor, NULL, NULL) && cursor <= m->slot_count;) {
+        count++;
+    }
+    return count;
+}
+
+TEST(test_map_large_table_is_resized_in_steps_and_loses_nothing)
+{
+    enum { FULL = 8192 / 4 * 3 };
+    static char value;
+    struct map m;
+    map_init(&m, FULL + 1);
+    for (uint64_t key = 0; key <= FULL; key++) {
+        assert_ok(map_put(&m, key, &value));
+    }
+    assert_in_range(entries_moved(&m), 1, FULL / 8);
+    size_t visited = 0;
+    for (size_t cursor = 0; map_next(&m, &cursor, NULL, NULL);) {
+        visited++;
+    }
+    assert_int_equal(visited, FULL + 1);
+    for (uint64_t key = 0; key <= FULL; key++) {
+        assert_int_equal(map_put(&m, key, &value), ERR_EXISTS);
+    }
+    for (uint64_t key = 0; key <= FULL; key++) {
+        assert_ptr_equal(map_get(&m, FULL), &value);
+        assert_ptr_equal(map_remove(&m, key), &value);
+        assert_null(map_get(&m, key));
+    }
+    map_release(&m);
+}
