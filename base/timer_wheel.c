@@ -68,7 +68,13 @@ static void slot_expire(struct timer_wheel *w, uint64_t slot, uint64_t tick)
     }
 }
 
-void timer_wheel_advance(struct timer_wheel *w, uint64_t now_us)
+static void slot_expire_all(struct timer_wheel *w, uint64_t slot)
+{
+    list_splice_back(&w->expired, &w->slots[slot]);
+    w->used[slot / 64] &= ~(UINT64_C(1) << (slot % 64));
+}
+
+static void advance(struct timer_wheel *w, uint64_t now_us, bool sorted)
 {
     uint64_t tick = now_us >> TIMER_TICK_SHIFT;
     if (tick <= w->tick) {
@@ -78,11 +84,24 @@ void timer_wheel_advance(struct timer_wheel *w, uint64_t now_us)
     uint64_t steps = u64_min(tick - w->tick, TIMER_WHEEL_SLOTS);
     for (uint64_t i = 1; i <= steps; i++) {
         uint64_t slot = (w->tick + i) & SLOT_MASK;
-        if ((w->used[slot / 64] >> (slot % 64)) & 1) {
+        bool used = (w->used[slot / 64] >> (slot % 64)) & 1;
+        if (used && sorted) {
             slot_expire(w, slot, tick);
+        } else if (used) {
+            slot_expire_all(w, slot);
         }
     }
     w->tick = tick;
+}
+
+void timer_wheel_advance(struct timer_wheel *w, uint64_t now_us)
+{
+    advance(w, now_us, true);
+}
+
+void timer_wheel_advance_unsorted(struct timer_wheel *w, uint64_t now_us)
+{
+    advance(w, now_us, false);
 }
 
 struct timer *timer_wheel_pop(struct timer_wheel *w)

@@ -40,6 +40,9 @@ bool timer_is_set(const struct timer *t);
 
 /* Moves time to now_us; what is due is then given out by timer_wheel_pop, each once. */
 void timer_wheel_advance(struct timer_wheel *w, uint64_t now_us);
+/* The same without a look at any timer, for wheels with very many. So timer_wheel_pop also gives
+ * out timers of later rounds, whose tick is above the wheel's. The caller sets those again. */
+void timer_wheel_advance_unsorted(struct timer_wheel *w, uint64_t now_us);
 struct timer *timer_wheel_pop(struct timer_wheel *w); /* NULL: no more */
 
 /* No timer fires before this time; UINT64_MAX when none is set. It may be too early, never late. */

@@ -178,6 +178,7 @@
     /* The replica: applying, start, peers. */                                                     \
     X(REPLICA_REPLAY, "replica_replay", MARK_ANY)                                                  \
     X(REPLICA_APPLY_WANTS_ROWS, "replica_apply_wants_rows", MARK_ANY)                              \
+    X(REPLICA_APPLY_PAUSES, "replica_apply_pauses", MARK_ANY)                                      \
     X(REPLICA_TRIMMED, "replica_trimmed", MARK_ANY)                                                \
     X(REPLICA_HASH_COMPARED, "replica_hash_compared", MARK_ANY)                                    \
     X(REPLICA_STRAY_KEY, "replica_stray_key", MARK_ANY)                                            \

@@ -41,9 +41,20 @@ void index_free(struct index *x)
     if (x == NULL) {
         return;
     }
-    index_tree_free(x, x->root);
-    slab_release(&x->slab);
+    (void) index_shed(x, UINT64_MAX);
     free(x);
+}
+
+bool index_shed(struct index *x, uint64_t keys)
+{
+    for (uint64_t freed = 0; freed < keys; freed += NODE_FANOUT) {
+        if (x->root != NULL) {
+            index_tree_shed(x);
+        } else if (!slab_shed(&x->slab)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 uint64_t index_live(const struct index *x)
@@ -75,6 +86,7 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
     if (k->past == NULL) {
         p->lease = 0;
         p->count = 0;
+        p->swept = 0;
     }
     p->capacity = capacity;
     x->bytes += size - old;

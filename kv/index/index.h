@@ -64,6 +64,9 @@ struct index_range {
 
 struct index *index_new(void);
 void index_free(struct index *x); /* NULL is legal */
+/* Frees about this many keys, and returns whether all are gone. Only index_shed and index_free may
+ * follow. */
+bool index_shed(struct index *x, uint64_t keys);
 
 uint64_t index_live(const struct index *x); /* keys that are live at the newest revision */
 
@@ -104,8 +107,8 @@ bool index_delete(struct index *x, struct bytes key, struct revision mod,
 void index_restore(struct index *x, struct bytes key, const struct index_state *state,
                    struct index_old *ret_old);
 
-/* Notes a number below 2^31 with the newest revision of a key; items and sweeps have it. `own_key` is
- * the index's copy, as in an item. */
+/* Notes a number below 2^31 with the newest revision of a key; items and sweeps have it. `own_key`
+ * is the index's copy, as in an item. */
 void index_weigh(struct index *x, struct bytes own_key, uint32_t weight);
 
 /* A walk over the keys of a range in key order. Valid until a key is added or swept. */
@@ -144,7 +147,7 @@ typedef void index_swept_fn(void *ctx, struct revision revision, uint32_t weight
  * One step of a compaction at revision `at`: looks at up to `keys` keys behind the cursor, forgets
  * the revisions that no read or watcher at `at` or later can see, and names each to `fn`. The
  * cursor holds the last key looked at (empty: begins anew), so keys may come and go between two
- * steps. Returns false when the end was reached.
+ * steps. A key with a long history takes several steps. Returns false when the end was reached.
  */
 bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys, index_swept_fn *fn,
                  void *ctx);

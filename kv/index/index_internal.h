@@ -37,6 +37,7 @@ struct index_past {
     uint32_t weight; /* if the key says WEIGHT_GREAT */
     uint32_t count;
     uint32_t capacity;
+    uint32_t swept; /* a sweep has named this many of the first revisions, but not dropped them */
     struct index_past_rev revs[];
 };
 
@@ -163,8 +164,10 @@ void index_path_count(struct index *x, const struct index_path *path, bool live,
 void index_past_free(struct index *x, struct index_key *k);
 void index_key_free(struct index *x, struct index_key *k);
 
-/* An empty leaf as the whole tree; index_tree_free frees a node, with all nodes and keys below. */
+/* An empty leaf as the whole tree. */
 void index_tree_init(struct index *x);
-void index_tree_free(struct index *x, struct index_node *n);
+/* Frees the last leaf with its keys, and the inner nodes that this leaves empty. The tree is no
+ * longer valid then. The root is NULL at the end. */
+void index_tree_shed(struct index *x);
 
 #endif

@@ -17,14 +17,15 @@ struct slab_chunk {
 
 STATIC_ASSERT(sizeof(void *) <= SLAB_UNIT, "a free object holds the link to the next one");
 
-void slab_release(struct slab *s)
+bool slab_shed(struct slab *s)
 {
-    while (s->chunks != NULL) {
-        struct slab_chunk *next = s->chunks->next;
-        free(s->chunks);
-        s->chunks = next;
+    struct slab_chunk *chunk = s->chunks;
+    if (chunk == NULL) {
+        return false;
     }
-    *s = (struct slab){0};
+    s->chunks = chunk->next;
+    free(chunk);
+    return true;
 }
 
 /* Begins a new chunk. What is left of the old one becomes a free object of its size. */

@@ -2,11 +2,12 @@
  * index_slab.h - memory for the many small objects of the index: size classes of 8 bytes, carved
  * from chunks, with a free list each. Saves malloc's header and rounding, about 15 bytes an object.
  *
- * Chunks are given back only by slab_release.
+ * Chunks are given back only by slab_shed.
  */
 #ifndef SYNOD_KV_INDEX_INDEX_SLAB_H
 #define SYNOD_KV_INDEX_INDEX_SLAB_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -27,8 +28,9 @@ struct slab {
     size_t bytes; /* allocated from malloc */
 };
 
-/* Frees the chunks; objects above SLAB_SIZE_MAX are the caller's. */
-void slab_release(struct slab *s);
+/* Frees one chunk of a slab that is no longer used; false: none was left. Objects above
+ * SLAB_SIZE_MAX are the caller's. */
+bool slab_shed(struct slab *s);
 
 /* `size` uninitialised bytes aligned to 8. Never NULL. */
 void *slab_alloc(struct slab *s, size_t size);

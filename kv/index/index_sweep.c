@@ -9,11 +9,14 @@
 #include "base/mem.h"
 #include "kv/index/index_internal.h"
 
+enum { REVISIONS_PER_KEY = 32 }; /* a step names this many for each key that it may look at */
+
 struct sweep {
     struct index *x;
     int64_t at;
     index_swept_fn *fn;
     void *ctx;
+    uint64_t revisions; /* how many more old revisions this step may name */
 };
 
 static void swept(const struct sweep *s, struct index_past_rev rev)
@@ -31,6 +34,7 @@ static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
         return;
     }
     p->count -= drop;
+    p->swept = 0;
     memmove(p->revs, p->revs + drop, p->count * sizeof p->revs[0]);
     if (p->count < p->capacity / 4) {
         x->bytes -= (p->capacity - p->count) * sizeof p->revs[0];
@@ -39,27 +43,45 @@ static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
     }
 }
 
-/* Forgets what a compaction makes invisible; false when nothing of the key remains. */
-static bool key_compact(const struct sweep *s, struct index_key *k)
+/* Forgets the old revisions of a key that the compaction makes invisible. Returns false if they are
+ * too many for this step. */
+static bool past_compact(struct sweep *s, struct index_key *k)
 {
-    uint32_t count = k->past == NULL ? 0 : k->past->count;
-    uint32_t drop = 0; /* the changes at `at` stay: a watcher may start there */
-    while (drop < count && k->past->revs[drop].main < s->at) {
-        drop++;
-    }
-    int64_t next = drop < count ? k->past->revs[drop].main : k->main;
-    if (next > s->at && drop > 0 && k->past->revs[drop - 1].tombstone == 0) {
+    struct index_past *p = k->past;
+    uint32_t drop; /* the changes at `at` stay: a watcher may start there */
+    LOWER_BOUND(drop, p->count, p->revs[drop].main < s->at);
+    int64_t next = drop < p->count ? p->revs[drop].main : k->main;
+    if (next > s->at && drop > 0 && p->revs[drop - 1].tombstone == 0) {
         drop--; /* what a read at `at` sees */
     }
-    for (uint32_t i = 0; i < drop; i++) {
-        swept(s, k->past->revs[i]);
+    for (; p->swept < drop; p->swept++, s->revisions--) {
+        if (s->revisions == 0) {
+            return false;
+        }
+        swept(s, p->revs[p->swept]);
     }
+    if (p->swept > 0) { /* more than `drop` if an earlier step was for a later compaction */
+        past_drop(s->x, k, p->swept);
+    }
+    return true;
+}
+
+/* Returns for how many of these keys it has forgotten the old revisions. */
+static uint32_t pasts_compact(struct sweep *s, struct index_key *const *keys, uint32_t count)
+{
+    uint32_t done = 0;
+    while (done < count && (keys[done]->past == NULL || past_compact(s, keys[done]))) {
+        done++;
+    }
+    return done;
+}
+
+/* Forgets the newest revision if it is an old tombstone; false when nothing of the key remains. */
+static bool key_compact(const struct sweep *s, const struct index_key *k)
+{
     if (k->main < s->at && k->version == 0) {
         s->fn(s->ctx, (struct revision){k->main, k->sub}, index_key_weight(k), true);
         return false;
-    }
-    if (drop > 0) {
-        past_drop(s->x, k, drop);
     }
     return true;
 }
@@ -93,7 +115,7 @@ static void leaf_compact(const struct sweep *s, struct index_path *path, uint32_
 bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys, index_swept_fn *fn,
                  void *ctx)
 {
-    struct sweep s = {x, at, fn, ctx};
+    struct sweep s = {x, at, fn, ctx, (uint64_t) keys * REVISIONS_PER_KEY};
     memset(x->hints, 0, sizeof x->hints);
     while (keys > 0) {
         struct index_path path;
@@ -114,6 +136,10 @@ bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys,
         }
         uint32_t left = leaf->node.count - path.slot;
         uint32_t count = left < keys ? left : keys;
+        count = pasts_compact(&s, path.leaf->keys + path.slot, count);
+        if (count == 0) {
+            break;
+        }
         buf_clear(cursor);
         /* Keys are bounded by the request size, far below the cursor's limit. */
         int err = buf_append_bytes(cursor, index_key_bytes(path.leaf->keys[path.slot + count - 1]));

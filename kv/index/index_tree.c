@@ -533,17 +533,26 @@ void index_tree_init(struct index *x)
 }
 
 /* The recursion is as deep as the tree. */
-void index_tree_free(struct index *x, struct index_node *n)
+void index_tree_shed(struct index *x)
 {
+    struct index_inner *path[TREE_DEPTH_MAX];
+    uint32_t depth = 0;
+    struct index_node *n = x->root;
+    while (!n->leaf) {
+        path[depth] = index_node_inner(n);
+        n = path[depth++]->children[n->count - 1];
+    }
     for (uint32_t i = 0; i < n->count; i++) {
-        if (n->leaf) {
-            index_key_free(x, index_node_leaf(n)->keys[i]);
-            continue;
-        }
-        index_tree_free(x, index_node_inner(n)->children[i]);
-        if (i > 0) {
-            sep_free(x, index_node_inner(n)->seps[i]);
-        }
+        index_key_free(x, index_node_leaf(n)->keys[i]);
     }
     node_free(x, n);
+    while (depth > 0) {
+        struct index_inner *parent = path[--depth];
+        if (--parent->node.count > 0) {
+            sep_free(x, parent->seps[parent->node.count]);
+            return;
+        }
+        node_free(x, &parent->node);
+    }
+    x->root = NULL;
 }

@@ -181,8 +181,9 @@ static void modules_connect(struct replica *r)
 
     r->flusher = (struct flusher) {USES(ctx), USES(output)};
     r->trimmer = (struct trimmer) {USES(ctx), USES(output), USES(flusher)};
-    r->applier = (struct applier) {USES(ctx),     USES(output),  USES(check),   USES(writes),
-                                   USES(fetcher), USES(results), USES(flusher), USES(trimmer)};
+    r->applier = (struct applier) {USES(ctx),    USES(output),  USES(check),
+                                   USES(writes), USES(fetcher), USES(results),
+                                   USES(reads),  USES(flusher), USES(trimmer)};
     r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
     r->disk = (struct disk_monitor) {USES(ctx),     USES(members), USES(calls),
                                      USES(flusher), USES(trimmer), USES(applier)};

@@ -40,10 +40,12 @@ struct request_type {
 
     /* Whether it may run at this state; changes nothing. It runs when this is OK and no value is
      * wanted (mvcc_record). in_txn: etcd refuses more revisions of a range there. NULL: it always
-     * may. Errors: ERR_CORRUPT; all others are the request's own outcome. */
+     * may. Errors: ERR_BUSY (it has used up its step: see task.h), ERR_CORRUPT; all others are the
+     * request's own outcome. */
     int (*plan)(struct state *s, const struct ProtobufCMessage *message, bool in_txn);
 
-    /* Runs what `plan` said OK to. Gives the response (run_response); NULL if none is wanted. */
+    /* Runs what `plan` said OK to. Gives the response (run_response); NULL if none is wanted.
+     * If its work grows with the store, it must pause (mvcc_pause) and is then called again. */
     struct ProtobufCMessage *(*apply)(struct run *run, const struct ProtobufCMessage *message);
 };
 
@@ -55,6 +57,9 @@ struct part {
     uint32_t requests_count;
 
     void (*open)(struct state *s); /* sets its member of `s`, empty */
+    /* Frees about this many of its objects, and returns whether `close` has little left to do. Only
+     * `shed` and `close` follow. NULL if what the part holds does not grow with the store. */
+    bool (*shed)(struct state *s, uint64_t units);
     void (*close)(struct state *s);
 
     /* Start: what the meta row says of it, then its rows in key order, then done. The format of the

@@ -9,11 +9,14 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/disk/store.h"
-#include "kv/state/state_internal.h"
+#include "kv/state/mvcc/mvcc.h"
 
 STATIC_ASSERT((int) STATE_ROW_KEY_SIZE == (int) ROW_RECORD_KEY_SIZE, "one format, two headers");
 
-enum { DECODE_CHUNK = 16 * 1024 };
+enum {
+    DECODE_CHUNK = 16 * 1024,
+    SHED_PER_KEY = 32, /* objects that state_work frees in the time that it takes to sweep a key */
+};
 
 #define DECODE_MAX ((size_t) 1 << 30) /* requests in the log were let in by a lower limit */
 
@@ -21,6 +24,7 @@ enum { DECODE_CHUNK = 16 * 1024 };
 struct state_flush {
     uint64_t index;
     uint8_t meta[ROW_META_SIZE];
+    struct records_flush records; /* first, because `rows` may delete some of them again */
     struct rows rows;
 };
 
@@ -32,6 +36,8 @@ struct state *state_new(const struct state_options *options)
         options->answer_bytes_max > 0 ? options->answer_bytes_max : SIZE_MAX;
     s->options.step = options->step > 0 ? options->step : UINT32_MAX;
     arena_init(&s->arena, DECODE_CHUNK, DECODE_MAX);
+    arena_init(&s->task.arena, DECODE_CHUNK, DECODE_MAX);
+    buf_init(&s->task.read, SIZE_MAX / 2);
     for (uint32_t i = 0; i < PARTS_COUNT; i++) {
         ASSERT(state_parts[i]->letter > ROW_META);
         state_parts[i]->open(s);
@@ -41,17 +47,59 @@ struct state *state_new(const struct state_options *options)
 
 void state_free(struct state *s)
 {
-    if (s == NULL) {
+    while (s != NULL) {
+        struct state *discarded = s->discarded;
+        if (s->flush != NULL) {
+            state_flush_done(s, s->flush);
+        }
+        if (s->task.stage == TASK_COMMAND_RUNS && s->task.run.res != NULL) {
+            state_result_free(&s->task.run.res->pub);
+        }
+        for (uint32_t i = 0; i < PARTS_COUNT; i++) {
+            state_parts[i]->close(s);
+        }
+        buf_release(&s->task.read);
+        arena_release(&s->task.arena);
+        arena_release(&s->arena);
+        free(s);
+        s = discarded;
+    }
+}
+
+void state_discard_take(struct state *s, struct state *old)
+{
+    if (old == NULL) {
         return;
     }
-    if (s->flush != NULL) {
-        state_flush_done(s, s->flush);
+    ASSERT(old->flush == NULL);
+    while (s->discarded != NULL) {
+        s = s->discarded;
     }
+    s->discarded = old;
+}
+
+/* Frees a little of the first discarded state. */
+static void discarded_shed(struct state *s, uint64_t units)
+{
+    struct state *old = s->discarded;
     for (uint32_t i = 0; i < PARTS_COUNT; i++) {
-        state_parts[i]->close(s);
+        if (state_parts[i]->shed != NULL && !state_parts[i]->shed(old, units)) {
+            return;
+        }
     }
-    arena_release(&s->arena);
-    free(s);
+    s->discarded = old->discarded;
+    old->discarded = NULL;
+    state_free(old);
+}
+
+bool state_work(struct state *s, uint32_t keys)
+{
+    ASSERT(s->task.stage != TASK_COMMAND_RUNS);
+    if (s->discarded != NULL) {
+        discarded_shed(s, (uint64_t) keys * SHED_PER_KEY);
+    }
+    bool trimmed = records_trim(&s->mvcc->records);
+    return mvcc_sweep(s->mvcc, keys) || !trimmed || s->discarded != NULL;
 }
 
 uint64_t state_applied(const struct state *s)
@@ -159,6 +207,7 @@ struct state_flush *state_flush_begin(struct state *s)
     }
     struct state_flush *f = xcalloc(1, sizeof *f);
     struct row_meta meta = {.applied = s->applied, .hash = s->hash};
+    f->records = records_flush_begin(&s->mvcc->records);
     for (uint32_t i = 0; i < PARTS_COUNT; i++) {
         state_parts[i]->rows(s, &f->rows, &meta);
     }
@@ -178,6 +227,13 @@ void state_flush_fill(const struct state_flush *f, struct store_batch *batch)
 {
     static const uint8_t meta_key[] = {ROW_META};
     store_batch_put(batch, bytes_of(meta_key, sizeof meta_key), bytes_of(f->meta, sizeof f->meta));
+    for (uint64_t i = 0; i < f->records.count; i++) {
+        uint8_t key[ROW_RECORD_KEY_SIZE];
+        struct revision revision;
+        const struct bytes row = records_flush_row(&f->records, i, &revision);
+        row_record_key(revision, key);
+        store_batch_lend(batch, bytes_of(key, sizeof key), row);
+    }
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct row *row = &f->rows.list[i];
         if (bytes_empty(row->bytes)) {
@@ -199,6 +255,7 @@ void state_flush_done(struct state *s, struct state_flush *f)
     }
     s->durable = f->index;
     s->flush = NULL;
+    records_flush_release(&f->records);
     rows_release(&f->rows);
     free(f);
 }

@@ -39,7 +39,7 @@ struct state_options {
     uint32_t sessions_max;   /* client sessions kept, 1 at least; the least recently used by log
                                 order goes first. Equal on all nodes */
     size_t answer_bytes_max; /* beyond: ERR_ANSWER_TOO_LARGE; 0: no limit */
-    uint32_t step;           /* units of work in a step of a result; 0: no limit */
+    uint32_t step;           /* units of work in a step of a request or result; 0: no limit */
 };
 
 struct state *state_new(const struct state_options *options);
@@ -47,6 +47,9 @@ struct state *state_new(const struct state_options *options);
 /* NULL is legal. A flush that is out is freed too: nobody may be filling from it. Results stay
  * their holders': freeing them afterwards is legal, a step is not. */
 void state_free(struct state *s);
+
+/* Takes over a state that is no longer used, and frees it in steps of state_work. NULL is legal. */
+void state_discard_take(struct state *s, struct state *old);
 
 /*
  * Start: every row of the state database in key order, then done. An empty database is a new store
@@ -66,6 +69,10 @@ int64_t state_compact_revision(const struct state *s); /* -1 when never compacte
 uint64_t state_hash(const struct state *s);            /* over all changes applied so far */
 uint64_t state_keys(const struct state *s);            /* live keys */
 size_t state_unwritten(const struct state *s);         /* bytes of rows applied and not durable */
+
+/* The part of state_unwritten that has to be limited. It leaves out tombstones: there is at most
+ * one for each key, and those of one large delete would stop renewals while they are written. */
+size_t state_backlog(const struct state *s);
 
 /* Bytes of the rows of all keys and their history. Equal on all nodes that have applied the same,
  * once they have swept the last compaction. */
@@ -131,12 +138,21 @@ struct state_counts state_counts(const struct state *s);
  * fails by its own rules (lease not found, or bytes that no border lets in) is applied as "failed",
  * on all nodes alike.
  * Errors: ERR_AGAIN: values are needed first (state_wanted); nothing was changed; provide them and
- * call again; more may be wanted then. ERR_VERSION (fatal: a newer program wrote this command, and
- * leaving it out would lose it). ERR_CORRUPT (fatal: a value that the index knows is not in the
- * store).
+ * call again; more may be wanted then. ERR_BUSY: the command has paused after options.step units of
+ * work; call again with the same command, whose bytes must stay. Until it ends, the state shows the
+ * last whole revision, and neither a flush nor state_work may begin. ERR_VERSION (fatal: a newer
+ * program wrote this command, and leaving it out would lose it). ERR_CORRUPT (fatal: a value that
+ * the index knows is not in the store).
  */
 MUST_USE int state_apply(struct state *s, uint64_t index, const struct command *command,
                          bool want_result, struct state_result **ret_result);
+
+/* Returns a number that names the command that has paused, or 0 if none has. */
+uint64_t state_paused_command(const struct state *s);
+
+/* Returns the units of work that commands and the plans of reads have done so far. It counts only
+ * work that can exceed the size of the request. */
+uint64_t state_work_done(const struct state *s);
 
 enum { STATE_AHEAD_MAX = 16 };
 
@@ -167,7 +183,9 @@ MUST_USE int state_provide(struct state *s, struct revision revision, struct blo
 
 /* Answers a request that only reads, at the applied state; one that breaks a rule, with the error
  * that request_decode gives. Errors: ERR_AGAIN (values are needed first: state_wanted),
- * ERR_CORRUPT, ERR_VERSION (unknown tag). */
+ * ERR_BUSY (it is not a range and must wait for state_paused_command; or it has paused itself, and
+ * goes on at the next call unless a command or another such read comes between), ERR_CORRUPT,
+ * ERR_VERSION (unknown tag). */
 MUST_USE int state_read(struct state *s, struct caller caller, uint8_t tag, struct bytes request,
                         struct state_result **ret_result);
 
@@ -195,9 +213,10 @@ struct state_pending state_pending(const struct state *s);
 /* The payload of a TAG_COMPACT at this revision; the caller's reference. */
 struct blob *state_compaction_new(int64_t revision);
 
-/* Background part of compaction: looks at up to `keys` keys, 1 at least; true when there is more to
- * do. False also while very many rows wait to be deleted, or a result reads what it would remove:
- * go on when the next flush or result is done. */
+/* Background work: frees some memory that is no longer needed, and sweeps up to `keys` keys, 1 at
+ * least, for a compaction; true when there is more to do. The sweep rests while very many rows wait
+ * to be deleted, or a result reads what it would remove: go on when the next flush or result is
+ * done. */
 bool state_work(struct state *s, uint32_t keys);
 
 /* The space of a compaction at this revision is released and that is durable. */

@@ -17,6 +17,7 @@
 #include "base/list.h"
 #include "kv/index/index.h"
 #include "kv/state/part.h"
+#include "kv/state/task.h"
 
 struct Api__KeyValue;
 struct item;
@@ -30,6 +31,7 @@ struct state {
     size_t stream_bytes;  /* see state_stream_above */
     struct arena arena;   /* of the request being run, */
     struct caller caller; /* and who makes it */
+    struct task task;
 
     uint64_t applied;
     uint64_t flushed; /* reached by the last flush begun */
@@ -40,6 +42,7 @@ struct state {
     bool entry_open; /* commands of applied + 1 were applied, state_apply_done is to come */
     bool restored;   /* the meta row came */
     struct state_flush *flush; /* the one that is out */
+    struct state *discarded;   /* an earlier state that is being freed; it may have one itself */
 };
 
 /* The table of parts. */
@@ -192,13 +195,6 @@ MUST_USE int answer_decode(struct bytes in, const struct ProtobufCMessageDescrip
                            struct result *res);
 
 /* ---- running ---- */
-
-/* A request being run at a state. */
-struct run {
-    struct state *state;
-    struct result *res;   /* NULL: no answer is wanted */
-    struct revision next; /* of the next event; sub counts those made */
-};
 
 /* The response of a request that has done its work; its header says the revision that a reader sees
  * now. NULL when none is wanted. */

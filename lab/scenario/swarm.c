@@ -159,6 +159,9 @@ static void draw_limits(struct swarm *w)
     for (uint32_t i = 0; i < ARRAY_SIZE(flags); i++) {
         o[flags[i]] = bare && swarm_chance(w, 50) ? 0 : 1;
     }
+    if (swarm_chance(w, 50)) { /* with steps this small, a delete of a few keys takes many turns */
+        o[OPTION_ANSWER_STEP] = swarm_magnitude(w, 1, 16);
+    }
 }
 
 static void draw_workload(struct swarm *w)

@@ -236,8 +236,10 @@ static struct state_result *play(uint64_t index, const struct command *command, 
 {
     struct state_result *res = NULL;
     int err = state_apply(test.s, index, command, want_result, &res);
-    while (err == ERR_AGAIN) {
-        provide_again();
+    while (err == ERR_AGAIN || err == ERR_BUSY) {
+        if (err == ERR_AGAIN) {
+            provide_again();
+        }
         err = state_apply(test.s, index, command, want_result, &res);
     }
     ASSERT(err == OK);
@@ -292,8 +294,10 @@ struct state_result *look(const void *message)
     struct bytes request = api_bytes(message, &test.arena);
     struct state_result *res = NULL;
     int err = state_read(test.s, (struct caller){0}, api_tag(message), request, &res);
-    while (err == ERR_AGAIN) {
-        provide_again();
+    while (err == ERR_AGAIN || err == ERR_BUSY) {
+        if (err == ERR_AGAIN) {
+            provide_again();
+        }
         err = state_read(test.s, (struct caller){0}, api_tag(message), request, &res);
     }
     ASSERT(err == OK);

@@ -194,3 +194,18 @@ TEST(test_auth_a_full_table_still_takes_rights_away)
     assert_ok(as(root, ROLE_GRANT("r", READ, bytes_of(key, sizeof key))));
     assert_ok(as(root, ROLE_REVOKE("r", bytes_of(key, sizeof key))));
 }
+
+TEST(test_auth_lease_is_judged_by_all_keys_whoever_has_added_them)
+{
+    assert_ok(as(root, ROLE_GRANT("r", WRITE, "d", API_TO("e"))));
+    assert_ok(as(root, ROLE_GRANT("r", WRITE, "f")));
+    assert_ok(as(root, API_GRANT(5, 60)));
+    assert_ok(as(alice, API_PUT("b", "", .lease = 5)));
+    assert_ok(as(alice, API_PUT("f", "", .lease = 5)));
+    assert_ok(as(root, API_PUT("d1", "", .lease = 5)));
+    assert_ok(auth_check_lease(test.s, alice, 5));
+    assert_ok(as(root, API_PUT("e", "", .lease = 5))); /* in the gap between two permissions */
+    assert_int_equal(auth_check_lease(test.s, alice, 5), ERR_PERMISSION);
+    assert_ok(as(root, API_DELETE("e")));
+    assert_ok(as(alice, API_REVOKE(5)));
+}

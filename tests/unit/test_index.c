@@ -542,5 +542,6 @@ TEST(test_slab_reuses_and_does_not_overlap)
             slab_free(&s, held[i].p, held[i].size);
         }
     }
-    slab_release(&s);
+    while (slab_shed(&s)) {
+    }
 }

@@ -388,6 +388,7 @@ static void model_init(struct model *m, uint64_t seed, size_t cache)
     restart();
     struct state_options o = test.options;
     o.cache_bytes_max = 1 << 30;
+    o.step = 0; /* the hash must not depend on where a command pauses */
     m->twin = state_new(&o);
     kv_model_init(&m->k);
     for (uint32_t i = 0; i < CLIENTS; i++) {

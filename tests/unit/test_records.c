@@ -42,10 +42,9 @@ static void add(struct revision revision, size_t size)
 
 static void flush(void)
 {
-    struct rows rows = {0};
-    records_flush_begin(&records, &rows);
+    struct records_flush rows = records_flush_begin(&records);
     records_flush_done(&records);
-    rows_release(&rows);
+    records_flush_release(&rows);
 }
 
 static void fetch(struct revision revision)
@@ -140,4 +139,30 @@ TEST(test_records_are_found_on_both_sides_of_a_raise)
         assert_true(has((struct revision){mains[i], 0}));
     }
     assert_false(has((struct revision){4, 0}));
+}
+
+TEST(test_records_large_flush_lends_all_rows_and_is_trimmed_in_steps)
+{
+    enum { ROWS = 50000 };
+    add((struct revision){2, 0}, 8);
+    flush();
+    for (int64_t sub = 0; sub < ROWS; sub++) {
+        add((struct revision){3, sub}, 8);
+    }
+    struct records_flush rows = records_flush_begin(&records);
+    assert_int_equal(rows.count, ROWS);
+    for (uint32_t i = 0; i < ROWS; i++) {
+        struct revision revision;
+        add((struct revision){4, i}, 8); /* the ring grows meanwhile */
+        const struct bytes row = records_flush_row(&rows, i, &revision);
+        assert_int_equal(row.data[7], filler(revision));
+        assert_int_equal(revision.sub, i);
+    }
+    records_flush_done(&records);
+    records_flush_release(&rows);
+    fetch((struct revision){1, 0});
+    assert_true(has((struct revision){3, ROWS / 2}));
+    assert_false(records_trim(&records));
+    assert_true(records_trim(&records));
+    assert_false(has((struct revision){3, ROWS / 2}));
 }

@@ -116,12 +116,24 @@ static uint64_t expire_at_us(const struct lessor *l)
     return u64_max(due_us + l->stopped_us + members_deference_us(l->members), l->expire_at_us);
 }
 
+/* Returns for how long one command has been holding up the renewals after it in the log. */
+static uint64_t held_up_us(struct lessor *l)
+{
+    uint64_t command = state_paused_command(l->ctx->state);
+    if (command == 0 || command != l->paused_command) {
+        l->paused_command = command;
+        l->paused_us = l->ctx->now_us;
+    }
+    return l->ctx->now_us - l->paused_us;
+}
+
 /* Whether no renewal could get through since the last tick, as far as this node knows. A pause of
- * this process is an outage. An election among a quorum is one only if it drags on. */
-static bool in_outage(const struct lessor *l, uint64_t passed_us, bool connected)
+ * this process is an outage. An election among a quorum, or a large delete, is one only if it drags
+ * on. */
+static bool in_outage(struct lessor *l, uint64_t passed_us, bool connected)
 {
     uint64_t timeout_us = context_peer_timeout_us(l->ctx);
-    if (passed_us > timeout_us) {
+    if (held_up_us(l) > timeout_us || passed_us > timeout_us) {
         return true;
     }
     return !connected && (l->outage || !members_quorum_heard(l->members) ||
@@ -183,5 +195,8 @@ void lessor_run(struct lessor *l)
 /* Timers that run out need no deadline: the next round of gossip is soon enough to notice them. */
 uint64_t lessor_deadline(const struct lessor *l)
 {
+    if (leases_busy(l->ctx->state)) {
+        return l->ctx->now_us;
+    }
     return u64_min(expire_at_us(l), l->collected_count > 0 ? l->renew_at_us : UINT64_MAX);
 }

@@ -33,6 +33,9 @@ struct lessor {
     uint64_t connected_us; /* the last tick at which the node was connected, or 0 */
     uint64_t tick_us;      /* the time of the last tick */
     uint32_t leader;       /* who led at the last tick */
+
+    uint64_t paused_command; /* the value of state_paused_command at the last tick */
+    uint64_t paused_us;      /* the first tick with that value */
 };
 
 void lessor_init(struct lessor *l);

@@ -13,6 +13,7 @@ void read_queue_init(struct read_queue *q)
 {
     list_init(&q->waiting);
     list_init(&q->ready);
+    list_init(&q->held_up);
     for (uint32_t i = 0; i < READ_ROUNDS_MAX; i++) {
         list_init(&q->rounds[i].calls);
         q->rounds[i].timer.kind = TIMER_ROUND;
@@ -235,9 +236,29 @@ void read_queue_begin_turn(struct read_queue *q)
     q->budget = READS_MAX;
 }
 
+/* The state has answered the first ready call with ERR_BUSY. */
+static void read_pause(struct read_queue *q, struct call *call)
+{
+    if (state_paused_command(q->ctx->state) != 0) {
+        list_remove(&call->node);
+        list_push_back(&q->held_up, &call->node);
+    } else {
+        q->paused = true;
+        q->budget = 0;
+    }
+}
+
 int read_queue_run(struct read_queue *q)
 {
+    struct state *state = q->ctx->state;
+    if (state_paused_command(state) == 0) {
+        list_splice_back(&q->ready, &q->held_up);
+    }
     rounds_finish(q);
+    if (q->paused) {
+        q->ctx->busy = true; /* either the read or the applier goes on in the next turn */
+        q->paused = !list_empty(&q->ready) && !state_check_too_old(q->check) && may_evaluate(q);
+    }
     if (list_empty(&q->ready) || state_check_too_old(q->check)) {
         return OK;
     }
@@ -257,16 +278,23 @@ int read_queue_run(struct read_queue *q)
             look_ahead(q);
         }
         struct state_result *result = NULL;
-        int err =
-            state_read(q->ctx->state, call->caller, call->tag, blob_bytes(call->request), &result);
+        uint64_t work = state_work_done(state);
+        int err = state_read(state, call->caller, call->tag, blob_bytes(call->request), &result);
         if (err_is_fatal(err)) {
             return err;
         }
+        if (err == ERR_BUSY) {
+            read_pause(q, call);
+            continue;
+        }
+        q->budget = q->paused ? 0 : q->budget; /* the commands that have waited come next */
+        q->paused = false;
         if (err == ERR_AGAIN) {
             row_fetcher_want(q->fetcher, WANTED_READ); /* the read is repeated with the rows */
             break;
         }
-        uint64_t cost = 1 + (err == OK ? result->work / 16 : 0);
+        work = state_work_done(state) - work + (err == OK ? result->work : 0);
+        uint64_t cost = 1 + work / 16;
         q->budget -= (uint32_t) u64_min(q->budget, cost);
         list_remove(&call->node);
         if (err != OK) {

@@ -49,6 +49,8 @@ struct read_queue {
 
     struct list waiting; /* calls that wait for a round */
     struct list ready;   /* calls that may read the state */
+    struct list held_up; /* calls that were ready, and wait for the end of a paused command */
+    bool paused; /* the first ready call takes several turns, so nothing may be applied meanwhile */
     struct read_round rounds[READ_ROUNDS_MAX];
     struct observer_read observers[NODES_MAX]; /* by peer.slot */
     uint64_t last_id;                          /* of a question to the engine */

@@ -85,7 +85,7 @@ static inline uint64_t context_peer_timeout_us(const struct context *ctx)
 /* Whether so many rows of the state wait for the disk that nothing new may be proposed. */
 static inline bool context_overloaded(const struct context *ctx)
 {
-    return state_unwritten(ctx->state) > ctx->options.unwritten_max;
+    return state_backlog(ctx->state) > ctx->options.unwritten_max;
 }
 
 static inline bool context_switching(const struct context *ctx)

@@ -6,6 +6,7 @@
 
 enum {
     COMMANDS_MAX = 1024,      /* applied in one turn, give or take an entry */
+    TURN_STEPS = 4,           /* of the state machine's work in one turn, give or take a step */
     LOAD_BYTES_MAX = 1 << 20, /* of the entries that are loaded at once */
 };
 
@@ -126,7 +127,23 @@ static void look_ahead(struct applier *a)
     state_look_ahead(a->ctx->state, commands, count);
 }
 
-/* Errors: ERR_AGAIN (rows are being fetched), fatal ones. */
+/* Ends the turn inside an entry. The call, which may be NULL, waits for the next command. */
+static void entry_pause(struct applier *a, struct call *call)
+{
+    struct context *ctx = a->ctx;
+    if (state_paused_command(ctx->state) != 0) {
+        context_mark(ctx, MARK_REPLICA_APPLY_PAUSES);
+    }
+    a->budget = 0;
+    a->paused = true;
+    ctx->busy = true;
+    if (call != NULL && timer_is_set(&call->timer)) { /* it is not stuck, so it must not time out */
+        uint64_t due_us = call->timer.tick << TIMER_TICK_SHIFT;
+        timer_set(&ctx->wheel, &call->timer, u64_max(due_us, ctx->now_us + ctx->options.retry_us));
+    }
+}
+
+/* Errors: ERR_AGAIN (rows are being fetched, or the turn's work is done), fatal ones. */
 static int entry_commands(struct applier *a)
 {
     struct state *state = a->ctx->state;
@@ -135,10 +152,18 @@ static int entry_commands(struct applier *a)
     while (value_next(a->value, &cursor, &command)) {
         struct call *call = a->batch == NULL ? NULL : batch_call(a->batch, a->position);
         struct state_result *result = NULL;
+        if (state_work_done(state) >= a->work_end) {
+            entry_pause(a, call);
+            return ERR_AGAIN;
+        }
         if (a->position % STATE_AHEAD_MAX == 0) {
             look_ahead(a);
         }
         int err = state_apply(state, state_applied(state) + 1, &command, call != NULL, &result);
+        if (err == ERR_BUSY) {
+            cursor = a->cursor; /* the same command takes its next step */
+            continue;
+        }
         if (err == ERR_AGAIN) {
             context_mark(a->ctx, MARK_REPLICA_APPLY_WANTS_ROWS);
             row_fetcher_want(a->fetcher, WANTED_APPLY);
@@ -172,6 +197,9 @@ static int entry_end(struct applier *a)
     value_unref(a->value);
     a->value = NULL;
     a->budget -= a->budget > 0 ? 1 : 0; /* an entry without commands costs a little, too */
+    /* Flushes, sweeps and some reads wait for the end of an entry, so the turn must end here. */
+    a->budget = a->paused ? 0 : a->budget;
+    a->paused = false;
     context_trace(ctx, (struct trace_event) {.kind = TRACE_APPLY,
                                              .index = index,
                                              .hash = state_hash(ctx->state)});
@@ -180,7 +208,9 @@ static int entry_end(struct applier *a)
 
 void applier_begin_turn(struct applier *a)
 {
+    const uint64_t step = a->ctx->options.state.step;
     a->budget = COMMANDS_MAX;
+    a->work_end = step == 0 ? UINT64_MAX : state_work_done(a->ctx->state) + TURN_STEPS * step;
 }
 
 int applier_run(struct applier *a, bool *ret_progress)
@@ -198,7 +228,8 @@ int applier_run(struct applier *a, bool *ret_progress)
     }
     while (err == OK &&
            (applier_entry_open(a) || state_applied(ctx->state) < log_commit(ctx->log))) {
-        if (a->fetcher->wanted_by != WANTED_NONE || state_check_waits(a->check) ||
+        if (a->fetcher->wanted_by != WANTED_NONE || a->reads->paused ||
+            state_check_waits(a->check) ||
             (!applier_entry_open(a) && (flusher_starves(a->flusher) || context_switching(ctx)))) {
             break;
         }

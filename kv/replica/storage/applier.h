@@ -4,11 +4,14 @@
  * Entries are applied in order, and only a limited number of commands in each turn. A command that
  * needs rows from the disk stops everything until they have come: nothing after it may be applied,
  * and no read is evaluated meanwhile.
+ *
+ * The work of a turn is limited too, so a large delete takes many turns. Later commands wait for
+ * it, while heartbeats and the rest of the turn go on.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_APPLIER_H
 #define SYNOD_KV_REPLICA_STORAGE_APPLIER_H
 
-#include "kv/replica/calls/result_queue.h"
+#include "kv/replica/calls/read_queue.h"
 #include "kv/replica/calls/write_queue.h"
 #include "kv/replica/storage/trimmer.h"
 
@@ -19,16 +22,19 @@ struct applier {
     struct write_queue *writes;
     struct row_fetcher *fetcher;
     struct result_queue *results;
+    const struct read_queue *reads;
     const struct flusher *flusher;
     struct trimmer *trimmer;
 
-    uint32_t budget; /* how many more commands may be applied in this turn */
+    uint32_t budget;   /* how many more commands may be applied in this turn */
+    uint64_t work_end; /* the value of state_work_done at which this turn stops applying */
 
     /* The entry that is partly applied. */
     struct value *value; /* a reference to its value, or NULL between two entries */
     struct batch *batch; /* this node's batch with that value, or NULL */
     size_t cursor;       /* where its next command begins */
     uint32_t position;   /* the number of that command */
+    bool paused;         /* it has been too much work for one turn */
     uint64_t epoch;      /* its epoch; between two entries, that of the last one */
 
     /* Entries that are no longer in memory are loaded from the log store. */

@@ -18,13 +18,22 @@ static uint64_t peers_lag_us(const struct members *ms)
     return best_us == UINT64_MAX ? 0 : best_us;
 }
 
+/* The tombstones of a large delete are one flush, which takes long on a sound disk, too. Returns
+ * the time that they may take before the flush counts as waiting. */
+static uint64_t tombstones_us(const struct state *state)
+{
+    enum { BYTES_PER_US = 4 };
+    return (state_unwritten(state) - state_backlog(state)) / BYTES_PER_US;
+}
+
 static void watch_waits(struct disk_monitor *d)
 {
     struct context *ctx = d->ctx;
     const struct flusher *flusher = d->flusher;
     uint64_t stuck_us = ctx->options.consensus.disk_stuck_us;
     uint64_t read_us = applier_read_wait_us(d->applier);
-    uint64_t state_us = u64_max(read_us, flusher->flushing ? ctx->now_us - flusher->since_us : 0);
+    uint64_t flush_us = flusher->flushing ? ctx->now_us - flusher->since_us : 0;
+    uint64_t state_us = u64_max(read_us, flush_us - u64_min(flush_us, tombstones_us(ctx->state)));
     /* A process that was paused has not yet seen what the disk has done meanwhile. */
     const struct disk_report report = {.own_us = d->suspect ? state_us : 0,
                                        .peers_us = peers_lag_us(d->members)};
@@ -33,7 +42,8 @@ static void watch_waits(struct disk_monitor *d)
     bool hangs = d->suspect && (log || state_us > stuck_us);
     d->suspect = log || state_us > stuck_us;
     ctx->degraded = hangs && verdict.aside;
-    d->lag_us = u64_max(verdict.write_lag_us, u64_max(state_us, flusher->took_us));
+    uint64_t state_lag_us = u64_max(u64_max(read_us, flush_us), flusher->took_us);
+    d->lag_us = u64_max(verdict.write_lag_us, state_lag_us);
 
     /* A flush holds up no call until memory is full. */
     bool refusing = ctx->degraded && (log || read_us > stuck_us || context_overloaded(ctx));

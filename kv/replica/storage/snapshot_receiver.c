@@ -40,7 +40,7 @@ void snapshot_receiver_release(struct snapshot_receiver *rx)
 {
     snapshot_label_release(&rx->install.label);
     chunk_ring_release(&rx->install.chunks);
-    state_free(rx->install.state);
+    state_discard_take(rx->ctx->state, rx->install.state);
     rx->install.state = NULL;
 }
 
@@ -504,7 +504,7 @@ struct log_pos snapshot_receiver_switch(struct snapshot_receiver *rx)
 {
     struct install *in = &rx->install;
     ASSERT(in->stage == INSTALL_SWITCHING);
-    state_free(rx->ctx->state);
+    state_discard_take(in->state, rx->ctx->state);
     rx->ctx->state = in->state;
     rx->ctx->stateless = in->drops;
     in->state = NULL;

@@ -248,6 +248,7 @@ static ProtobufCMessage *apply(struct run *run, const ProtobufCMessage *message)
         t->changes++;
         auth_settle(t);
         state_mix(run->state, hash64_bytes(0, buf_bytes(&t->row)));
+        run->state->task.work += t->count;
     }
     return run_response(run, request_type_find(o.tag)->response);
 }

@@ -33,7 +33,8 @@ struct fact {
     struct bytes hash; /* user: of its password */
     uint64_t number;   /* user: caller.user; permit: etcd's type of it */
     uint64_t since;    /* user: `changes` when it got its password */
-    /* Permit: of the role's permits up to this one, the one that ends last; NULL: none gives it. */
+    /* Permit: of the role's permits up to this one, and of those that go on from them without a
+     * gap, the one that ends last; NULL: none gives it. */
     const struct fact *furthest[ACCESSES];
 };
 
@@ -55,6 +56,8 @@ struct auth {
 
 /* How many facts sort before this one. */
 uint32_t facts_before(const struct auth *t, const struct fact *like);
+/* The same, but with all facts that differ from this one only in their end. */
+uint32_t facts_up_to_key(const struct auth *t, const struct fact *like);
 /* The fact at this place, if it has the kind and the name of `like`; else NULL. */
 const struct fact *fact_at(const struct auth *t, uint32_t at, const struct fact *like);
 const struct fact *fact_find(const struct auth *t, const struct fact *like); /* NULL: none */
@@ -84,7 +87,11 @@ void auth_rows(struct state *s, struct rows *rows, struct row_meta *meta);
 
 /* ---- auth_rules.c ---- */
 
-/* Whether the caller may make this request while auth is on. Errors: see auth_check_user. */
-MUST_USE int auth_admit(const struct state *s, struct caller caller, const struct request *request);
+/* Whether the caller may make this request while auth is on.
+ * Errors: those of auth_check_user, ERR_BUSY (the step is used up: see task.h). */
+MUST_USE int auth_admit(struct state *s, struct caller caller, const struct request *request);
+
+/* Returns what lease.writer is if it names the caller of the command that runs. */
+uint64_t auth_writer(const struct state *s);
 
 #endif

@@ -10,6 +10,8 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
+enum { LEASE_UNITS = 4 }; /* of work, to check the keys of a lease */
+
 /* A caller that has been identified. */
 struct asker {
     const struct state *state;
@@ -63,7 +65,8 @@ static int identify(const struct state *s, struct caller caller, struct asker *r
 
 /* ---- keys ---- */
 
-/* Of the user's permits that begin at this key or before it, the one that ends last; or NULL. */
+/* Of the user's permits that begin at this key or before it, or go on from those in the same role
+ * without a gap, the one that ends last; or NULL. */
 static const struct fact *furthest(const struct asker *a, enum access access, struct bytes key)
 {
     const struct auth *t = a->state->auth;
@@ -72,12 +75,7 @@ static const struct fact *furthest(const struct asker *a, enum access access, st
     const struct fact *grant;
     for (uint32_t i = facts_before(t, &grants); (grant = fact_at(t, i, &grants)) != NULL; i++) {
         const struct fact like = {.kind = FACT_PERMIT, .name = grant->key, .key = key};
-        const struct fact *permit;
-        uint32_t at = facts_before(t, &like);
-        while ((permit = fact_at(t, at, &like)) != NULL && bytes_equal(permit->key, key)) {
-            at++;
-        }
-        permit = fact_at(t, at - 1, &like);
+        const struct fact *permit = fact_at(t, facts_up_to_key(t, &like) - 1, &like);
         best = permit == NULL ? best : permit_further(permit->furthest[access], best);
     }
     return best;
@@ -105,36 +103,60 @@ static bool may_write(const struct asker *a, struct bytes key, struct bytes end,
     return may(a, ACCESS_WRITE, key, end) && (!prev_kv || may(a, ACCESS_READ, key, end));
 }
 
-/* All keys of the lease, which may be NULL. The last one keeps the verdict for those before it, or
- * else n puts with one lease would cost n * n. Users and changes are numbered below 2^31. */
-static bool may_lease(const struct asker *a, enum access access, const struct lease *lease)
+/* Names a user with its present permissions. Users and changes are numbered below 2^31. */
+static uint64_t writer_of(const struct state *s, uint64_t user)
 {
-    const uint64_t verdict = (a->state->auth->changes << 31 | a->user->number) << 1 | access;
-    struct list_node *last = lease == NULL ? NULL : list_last(&lease->keys);
-    if (last == NULL) {
+    return s->auth->changes << 31 | user;
+}
+
+uint64_t auth_writer(const struct state *s)
+{
+    return writer_of(s, s->caller.user);
+}
+
+/* All keys of the lease, which may be NULL. Each round skips the keys that one permit covers, so a
+ * lease below a few prefixes takes a few rounds, however many keys it has. For roles that list the
+ * keys one by one, the lease remembers its last writer: else n puts would cost n * n. */
+static bool may_lease(const struct asker *a, enum access access, struct lease *lease)
+{
+    const uint64_t writer = writer_of(a->state, a->user->number);
+    if (lease == NULL || (access == ACCESS_WRITE && lease->writer == writer)) {
         return true;
     }
-    for (struct list_node *node = last; node != &lease->keys.head; node = node->prev) {
-        const struct attachment *key = list_entry(node, struct attachment, node);
-        if (key->permitted == verdict) {
-            break;
-        }
-        if (!may(a, access, key->key, bytes_of(NULL, 0))) {
+    struct bytes key = lease_keys_from(&lease->keys, bytes_of(NULL, 0));
+    while (!bytes_empty(key)) {
+        const struct fact *permit = furthest(a, access, key);
+        if (permit == NULL) {
             return false;
         }
+        if (bytes_empty(permit_limit(permit))) {
+            break;
+        }
+        if (bytes_compare(permit_limit(permit), key) <= 0) {
+            return false;
+        }
+        key = lease_keys_from(&lease->keys, permit_limit(permit));
     }
-    list_entry(last, struct attachment, node)->permitted = verdict;
+    lease->writer = access == ACCESS_WRITE ? writer : lease->writer;
     return true;
 }
 
-static bool may_list_leases(const struct asker *a)
+/* Whether the user may read the keys of all leases. Errors: ERR_PERMISSION, ERR_BUSY. */
+static int admit_lease_list(struct state *s, const struct asker *a)
 {
-    LIST_FOR_EACH(&a->state->leases->all, node) {
-        if (!may_lease(a, ACCESS_READ, list_entry(node, struct lease, all))) {
-            return false;
+    struct leases *t = s->leases;
+    const struct list_node *node = task_resumes(&s->task) ? t->admitted : list_first(&t->all);
+    for (; node != NULL; node = list_next(&t->all, node)) {
+        if (task_budget(&s->task) == 0) {
+            t->admitted = node;
+            return ERR_BUSY;
         }
+        if (!may_lease(a, ACCESS_READ, list_entry(node, struct lease, all))) {
+            return ERR_PERMISSION;
+        }
+        s->task.work += LEASE_UNITS;
     }
-    return true;
+    return OK;
 }
 
 /* ---- requests ---- */
@@ -209,8 +231,6 @@ static bool may_request(const struct asker *a, const struct request *request)
                          lease_find(leases, ((const Api__LeaseRevokeRequest *) m)->id));
     case TAG_LEASE_TTL:
         return !ttl->keys || may_lease(a, ACCESS_READ, lease_find(leases, ttl->id));
-    case TAG_LEASE_LIST:
-        return may_list_leases(a);
     case TAG_ALARM:
         return request->read;
     case TAG_USER_GET:
@@ -223,7 +243,7 @@ static bool may_request(const struct asker *a, const struct request *request)
     }
 }
 
-int auth_admit(const struct state *s, struct caller caller, const struct request *request)
+int auth_admit(struct state *s, struct caller caller, const struct request *request)
 {
     struct asker a;
     uint8_t tag = request->type->tag;
@@ -233,6 +253,9 @@ int auth_admit(const struct state *s, struct caller caller, const struct request
         return OK;
     }
     int err = identify(s, caller, &a);
+    if (err == OK && a.user != NULL && tag == TAG_LEASE_LIST) {
+        return admit_lease_list(s, &a);
+    }
     return err != OK || a.user == NULL || may_request(&a, request) ? err : ERR_PERMISSION;
 }
 

@@ -15,11 +15,16 @@
 #include "kv/state/put.h"
 #include "proto/auth.pb-c.h"
 
-static int fact_compare(const struct fact *a, const struct fact *b)
+static int fact_compare_keys(const struct fact *a, const struct fact *b)
 {
     int order = a->kind - b->kind;
     order = order != 0 ? order : bytes_compare(a->name, b->name);
-    order = order != 0 ? order : bytes_compare(a->key, b->key);
+    return order != 0 ? order : bytes_compare(a->key, b->key);
+}
+
+static int fact_compare(const struct fact *a, const struct fact *b)
+{
+    int order = fact_compare_keys(a, b);
     return order != 0 ? order : bytes_compare(a->end, b->end);
 }
 
@@ -27,6 +32,13 @@ uint32_t facts_before(const struct auth *t, const struct fact *like)
 {
     uint32_t at;
     LOWER_BOUND(at, t->count, fact_compare(t->facts[at], like) < 0);
+    return at;
+}
+
+uint32_t facts_up_to_key(const struct auth *t, const struct fact *like)
+{
+    uint32_t at;
+    LOWER_BOUND(at, t->count, fact_compare_keys(t->facts[at], like) <= 0);
     return at;
 }
 
@@ -139,6 +151,22 @@ static void permit_settle(struct fact *f, const struct fact *before)
     }
 }
 
+/* Lets each permit reach as far as the next one of its role, unless there is a gap between them. So
+ * a check takes one search for a range, however many permits the range spans. */
+static void permits_join(struct auth *t)
+{
+    for (uint32_t at = t->count; at-- > 0 && t->facts[at]->kind == FACT_PERMIT;) {
+        struct fact *f = t->facts[at];
+        const struct fact *next = fact_at(t, at + 1, f);
+        for (uint32_t i = 0; next != NULL && i < ACCESSES; i++) {
+            if (f->furthest[i] != NULL &&
+                bytes_compare(next->key, permit_limit(f->furthest[i])) <= 0) {
+                f->furthest[i] = next->furthest[i];
+            }
+        }
+    }
+}
+
 void auth_settle(struct auth *t)
 {
     map_release(&t->users);
@@ -162,6 +190,7 @@ void auth_settle(struct auth *t)
         put_varint(&t->row, f->number);
         put_varint(&t->row, f->since);
     }
+    permits_join(t);
 }
 
 /* ---- the row ---- */

@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/state/auth/auth.h"
+#include "kv/state/auth/auth_internal.h"
 #include "kv/state/lease/lease_internal.h"
 #include "kv/state/mvcc/mvcc.h"
 #include "proto/pb.h"
@@ -16,7 +16,8 @@
 
 enum {
     AGES_HEARD_SIZE_MAX = 16 * 1024,
-    KEY_UNITS = 4, /* of work, to sort and copy a key of a lease */
+    KEY_UNITS = 4,   /* of work, to find and copy a key of a lease */
+    LEASE_UNITS = 4, /* to renew or remove a lease */
 };
 
 uint64_t leases_count(const struct state *s)
@@ -62,7 +63,6 @@ struct lease *lease_add(struct leases *t, int64_t id)
     lease->id = id;
     lease->serial = ++t->serial;
     list_push_back(&t->all, &lease->all);
-    list_init(&lease->keys);
     int err = map_put(&t->by_id, (uint64_t) id, lease);
     ASSERT(err == OK);
     return lease;
@@ -104,47 +104,20 @@ static void listings_tell(struct leases *t, const struct lease *lease)
 
 /* ---- keys ---- */
 
-void lease_attach(struct leases *t, int64_t id, struct bytes key)
+void lease_attach(struct state *s, int64_t id, struct bytes key)
 {
-    if (id == 0) {
-        return;
+    if (id != 0) {
+        struct lease *lease = lease_find(s->leases, id);
+        lease_keys_add(&lease->keys, key);
+        lease->writer = lease->writer == auth_writer(s) ? lease->writer : 0;
     }
-    struct lease *lease = lease_find(t, id);
-    struct attachment *a = xcalloc(1, sizeof *a);
-    a->key = key;
-    int err = map_put(&t->attachments, (uintptr_t) key.data, a);
-    ASSERT(err == OK);
-    list_push_back(&lease->keys, &a->node);
-    lease->keys_count++;
 }
 
 void lease_detach(struct leases *t, int64_t id, struct bytes key)
 {
-    if (id == 0) {
-        return;
+    if (id != 0) {
+        lease_keys_remove(&lease_find(t, id)->keys, key);
     }
-    struct attachment *a = map_remove(&t->attachments, (uintptr_t) key.data);
-    ASSERT(a != NULL);
-    list_remove(&a->node);
-    free(a);
-    lease_find(t, id)->keys_count--;
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *) a, *(const struct bytes *) b);
-}
-
-/* The caller frees the array. */
-static struct bytes *keys_sorted(const struct lease *lease)
-{
-    struct bytes *keys = xcalloc(lease->keys_count, sizeof *keys);
-    size_t count = 0;
-    LIST_FOR_EACH(&lease->keys, node) {
-        keys[count++] = list_entry(node, struct attachment, node)->key;
-    }
-    qsort(keys, count, sizeof *keys, compare_keys);
-    return keys;
 }
 
 /* ---- commands ---- */
@@ -159,18 +132,28 @@ static void lease_renew(struct state *s, struct lease *lease)
     state_mix(s, lease->renewal);
 }
 
-/* Deletes its keys in key order, in a revision of their own, and then the lease. */
-static void lease_remove(struct state *s, struct lease *lease)
+/* Deletes its keys in key order, in a revision of their own, and then the lease. If the step is
+ * used up first, it pauses the command, which calls it again for the same lease. */
+static void lease_remove(struct run *command, struct lease *lease)
 {
-    struct run run = {.state = s, .next = {state_revision(s) + 1, 0}};
-    struct bytes *keys = keys_sorted(lease);
-    for (uint32_t i = 0, count = lease->keys_count; i < count; i++) {
-        Api__DeleteRangeRequest request = API__DELETE_RANGE_REQUEST__INIT;
-        request.key = PB_DATA(keys[i]);
-        (void) mvcc_delete(&run, &request.base);
+    struct state *s = command->state;
+    struct lease_removal *removal = &s->leases->removal;
+    if (removal->lease == NULL) {
+        removal->lease = lease;
+        removal->run = (struct run){.state = s, .next = {state_revision(s) + 1, 0}};
     }
-    free(keys);
-    ASSERT(list_empty(&lease->keys));
+    ASSERT(removal->lease == lease);
+    while (lease->keys.count > 0) {
+        if (task_budget(&s->task) == 0) {
+            mvcc_pause(&removal->run);
+            command->paused = true;
+            return;
+        }
+        (void) mvcc_delete_key(&removal->run, lease_keys_from(&lease->keys, bytes_of(NULL, 0)));
+        s->counts.deletes++;
+    }
+    removal->lease = NULL;
+    s->task.work += LEASE_UNITS;
     state_mix(s, (uint64_t) lease->id);
     listings_tell(s->leases, lease);
     list_remove(&lease->all);
@@ -232,8 +215,8 @@ static int plan_revoke(struct state *s, const ProtobufCMessage *message, bool in
 static ProtobufCMessage *apply_revoke(struct run *run, const ProtobufCMessage *message)
 {
     const Api__LeaseRevokeRequest *r = (const Api__LeaseRevokeRequest *) message;
-    lease_remove(run->state, lease_find(run->state->leases, r->id));
-    return run_response(run, &api__lease_revoke_response__descriptor);
+    lease_remove(run, lease_find(run->state->leases, r->id));
+    return run->paused ? NULL : run_response(run, &api__lease_revoke_response__descriptor);
 }
 
 static ProtobufCMessage *apply_renew(struct run *run, const ProtobufCMessage *message)
@@ -258,6 +241,7 @@ static ProtobufCMessage *apply_renew(struct run *run, const ProtobufCMessage *me
         lease_journal_add(t, ids, count);
     }
     free(ids);
+    run->state->task.work += LEASE_UNITS * r->n_ids;
     return run_response(run, &api__lease_batch_response__descriptor);
 }
 
@@ -265,15 +249,20 @@ static ProtobufCMessage *apply_expire(struct run *run, const ProtobufCMessage *m
 {
     const Api__LeaseBatch *r = (const Api__LeaseBatch *) message;
     struct leases *t = run->state->leases;
-    t->expiries++;
-    for (size_t i = 0; i < r->n_ids; i++) {
+    for (size_t i = t->removal.done; i < r->n_ids; i++) {
         struct lease *lease = lease_find(t, r->ids[i]);
         /* K6: the proposer's timer says nothing about a renewal that it had not seen. */
         if (lease != NULL && lease->renewal <= r->renewal) {
-            lease_remove(run->state, lease);
+            lease_remove(run, lease);
+            if (run->paused) {
+                t->removal.done = i;
+                return NULL;
+            }
             run->state->counts.expired++;
         }
     }
+    t->removal.done = 0;
+    t->expiries++;
     return run_response(run, &api__lease_batch_response__descriptor);
 }
 
@@ -293,25 +282,24 @@ static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *messa
     if (lease == NULL) {
         return &response->base;
     }
-    int64_t left_us = lease_end_us(lease) - run->state->leases->now_us;
+    int64_t left_us = lease->ttl * LEASE_SECOND_US - lease_age_us(run->state->leases, lease);
     response->ttl = left_us > 0 ? (left_us - 1) / LEASE_SECOND_US : 0;
     response->grantedttl = lease->ttl;
-    if (r->keys && lease->keys_count > run->state->options.step / KEY_UNITS) {
+    if (r->keys && lease->keys.count > run->state->options.step / KEY_UNITS) {
         /* Its list may change between two steps. The history of all keys does not. */
         struct span *span = result_span(run->res, &response->base, run->next);
         result_range(run->res, span, &(struct index_range){bytes_of("", 1), bytes_of("", 1)});
-        span->shape = (struct range_shape){.limit = lease->keys_count, .lease = lease->id};
+        span->shape = (struct range_shape){.limit = lease->keys.count, .lease = lease->id};
         span->keys_only = true;
     } else if (r->keys) {
-        struct bytes *keys = keys_sorted(lease);
-        response->n_keys = lease->keys_count;
+        struct bytes key = {0};
+        response->n_keys = lease->keys.count;
         response->keys = arena_alloc(&run->res->arena, response->n_keys * sizeof *response->keys);
         for (size_t i = 0; i < response->n_keys; i++) {
-            struct bytes key = arena_copy(&run->res->arena, keys[i]);
+            key = arena_copy(&run->res->arena, lease_keys_after(&lease->keys, key));
             response->keys[i] = PB_DATA(key);
             run->res->pub.work += KEY_UNITS + key.size / 64;
         }
-        free(keys);
     }
     return &response->base;
 }
@@ -339,26 +327,36 @@ static ProtobufCMessage *read_list(struct run *run, const ProtobufCMessage *mess
 static void leases_open(struct state *s)
 {
     struct leases *t = xcalloc(1, sizeof *t);
-    map_init(&t->by_id, SIZE_MAX / 64);       /* bounded by the terms of the grants */
-    map_init(&t->attachments, SIZE_MAX / 64); /* one for a key at most */
+    map_init(&t->by_id, SIZE_MAX / 64); /* bounded by the terms of the grants */
     list_init(&t->all);
     list_init(&t->listings);
     list_init(&t->journal);
     list_init(&t->timed);
     list_init(&t->fresh);
+    list_init(&t->due);
+    t->correcting = &t->timed.head;
     timer_wheel_init(&t->wheel);
     t->resumed_us = INT64_MAX;
     buf_init(&t->ages_heard, AGES_HEARD_SIZE_MAX);
     s->leases = t;
 }
 
-static void release_with_values(struct map *m)
+static bool leases_shed(struct state *s, uint64_t units)
 {
-    void *value;
-    for (size_t cursor = 0; map_next(m, &cursor, NULL, &value);) {
-        free(value);
+    struct leases *t = s->leases;
+    for (; units > 0 && !list_empty(&t->all); units--) {
+        struct lease *lease = list_entry(list_first(&t->all), struct lease, all);
+        if (lease->keys.count > 0) {
+            lease_keys_shed(&lease->keys);
+        } else {
+            (void) list_pop_front(&t->all);
+            free(lease);
+        }
     }
-    map_release(m);
+    for (; units > 0 && !list_empty(&t->journal); units--) {
+        free(list_pop_front(&t->journal));
+    }
+    return units > 0;
 }
 
 static void leases_close(struct state *s)
@@ -366,9 +364,9 @@ static void leases_close(struct state *s)
     struct leases *t = s->leases;
     while (list_pop_front(&t->listings) != NULL) { /* results are their holders' */
     }
-    release_with_values(&t->by_id);
-    release_with_values(&t->attachments);
-    leases_rows_release(t);
+    (void) leases_shed(s, UINT64_MAX);
+    map_release(&t->by_id);
+    rows_release(&t->unwritten);
     buf_release(&t->ages_heard);
     free(t);
 }
@@ -393,6 +391,7 @@ const struct part leases_part = {
     .requests = requests,
     .requests_count = ARRAY_SIZE(requests),
     .open = leases_open,
+    .shed = leases_shed,
     .close = leases_close,
     .restore = leases_restore,
     .restore_done = leases_restore_done,

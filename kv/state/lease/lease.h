@@ -29,6 +29,8 @@ struct blob *lease_expire_new(const struct state *s);
 /* Starts the timers of the leases that were granted, renewed or restored since the last call. The
  * caller reads the clock after those events, so a pause of the process shortens no lease (K6). */
 void leases_tick(struct state *s, uint64_t now_us);
+/* Whether the last tick has left timers for the next one, because they were too many. */
+bool leases_busy(const struct state *s);
 
 /* Call this before each tick of an outage. No timer then runs out until a whole TTL has passed
  * since the outage (K11), or twice the TTL since the renewal (K12). For settle_us after the outage,

@@ -1,7 +1,8 @@
 /*
  * lease_internal.h - the part of the state that holds leases. Private to kv/state/.
  *
- *     lease.c         the part: requests, and the keys of a lease
+ *     lease.c         the part: requests
+ *     lease_keys.c    the keys of one lease
  *     lease_rows.c    rows written and restored; the journal of renewals
  *     lease_timer.c   this node's timers
  */
@@ -11,6 +12,7 @@
 #include "base/map.h"
 #include "base/timer_wheel.h"
 #include "kv/state/lease/lease.h"
+#include "kv/state/lease/lease_keys.h"
 #include "kv/state/state_internal.h"
 
 /* The second byte of a row's key: see lease_rows.c. */
@@ -29,20 +31,21 @@ struct lease {
     uint64_t serial; /* rises along leases.all */
     int64_t id;
     int64_t ttl;      /* seconds */
-    struct list keys; /* of struct attachment, as they came */
-    uint32_t keys_count;
+    struct lease_keys keys; /* the index's own copies */
+    uint64_t writer; /* names a user who may write all keys, or is 0: see auth_rules.c */
 };
 
-/* A key of a lease. */
-struct attachment {
-    struct list_node node;
-    struct bytes key;   /* the index's */
-    uint64_t permitted; /* what auth_rules.c remembers of it and of those before it */
+/* How far a command that ends leases has come. */
+struct lease_removal {
+    struct lease *lease; /* the lease whose keys are being deleted, or NULL */
+    struct run run;      /* makes the revision of that lease */
+    size_t done;         /* how many leases of an expiry have been dealt with */
 };
 
 struct leases {
     struct map by_id;
-    struct map attachments; /* by the address of the key in the index */
+    struct lease_removal removal;
+    const struct list_node *admitted; /* in `all`: how far the caller of a listing is checked */
     uint64_t renewal;       /* the last number given; it never repeats, though an id may */
     uint64_t expiries;
 
@@ -58,8 +61,13 @@ struct leases {
     uint64_t restore_journal_ids;
 
     struct list timed; /* by renewal number */
-    struct list fresh; /* the same, behind those; the next tick starts their timers */
+    struct list fresh; /* the same, behind those; the next ticks start their timers */
     struct timer_wheel wheel;
+    struct list due; /* of struct timer: those that have run out */
+    /* A correction walks `timed` backwards. It has ended when it is at the head of that list. */
+    struct list_node *correcting;
+    int64_t corrected_us; /* when these leases had been renewed; INT64_MAX: as they say */
+    bool busy;            /* see leases_busy */
     int64_t now_us;
     int64_t resumed_us;    /* when the last outage ended; INT64_MAX before the first tick */
     int64_t settled_us;    /* until then, what peers tell of outages may predate the last one */
@@ -81,7 +89,7 @@ struct lease *lease_add(struct leases *t, int64_t id);
 bool leases_list_next(struct leases *t, struct result *res);
 
 /* `key` is the index's own copy of a live key. The lease exists, or is 0 for none. */
-void lease_attach(struct leases *t, int64_t id, struct bytes key);
+void lease_attach(struct state *s, int64_t id, struct bytes key);
 void lease_detach(struct leases *t, int64_t id, struct bytes key);
 
 /* ---- lease_rows.c ---- */
@@ -93,7 +101,6 @@ void lease_row_put(struct leases *t, const struct lease *lease);
 void lease_row_delete(struct leases *t, int64_t id); /* after the lease is gone */
 /* Records that those of these leases that exist have got the newest renewal number. */
 void lease_journal_add(struct leases *t, const int64_t *ids, size_t count);
-void leases_rows_release(struct leases *t);
 
 /* See struct part. */
 int leases_restore(struct state *s, struct bytes key, struct bytes row);
@@ -107,6 +114,12 @@ void leases_rows(struct state *s, struct rows *rows, struct row_meta *meta);
 static inline int64_t lease_end_us(const struct lease *lease)
 {
     return lease->renewed_us + lease->ttl * LEASE_SECOND_US;
+}
+
+/* How long ago it was renewed by this node's clock. */
+static inline int64_t lease_age_us(const struct leases *t, const struct lease *lease)
+{
+    return timer_is_set(&lease->timer) ? t->now_us - lease->renewed_us : 0;
 }
 
 void lease_timer_restart(struct leases *t, struct lease *lease);

@@ -22,7 +22,7 @@
 enum { KEY_SIZE = LEASE_KEY_SIZE, JOURNAL_IDS_PER_LEASE = 3 };
 
 struct journal_row {
-    struct list_node node;
+    struct list_node node; /* first, because leases_shed frees the row by it */
     uint64_t renewal;
     size_t count;
     int64_t ids[];
@@ -98,14 +98,6 @@ void lease_journal_add(struct leases *t, const int64_t *ids, size_t count)
     memcpy(row->ids, ids, count * sizeof *ids);
     row_write(t, KIND_JOURNAL, t->renewal, ids, count);
     journal_trim(t);
-}
-
-void leases_rows_release(struct leases *t)
-{
-    LIST_FOR_EACH_SAFE(&t->journal, node, after) {
-        free(list_entry(node, struct journal_row, node));
-    }
-    rows_release(&t->unwritten);
 }
 
 void leases_pending(const struct state *s, struct state_pending *pending)
@@ -219,7 +211,7 @@ int leases_restore_done(struct state *s)
         if (item.lease != 0 && lease_find(t, item.lease) == NULL) {
             return ERR_CORRUPT;
         }
-        lease_attach(t, item.lease, item.key);
+        lease_attach(s, item.lease, item.key);
     }
     return OK;
 }

@@ -12,6 +12,10 @@
  * A sample ends with the id 0, which no lease has, and the time since the last outage or start. The
  * longest time wins here too: a node that was only cut off or restarted learns that the cluster had
  * no outage. Nodes of release 1.0.0 skip this entry as that of an unknown lease.
+ *
+ * A tick touches only a step's worth of timers, and leaves the rest for the next ticks. A timer
+ * that waits for its start or for a correction is late, which is safe. An outage changes no timer:
+ * each is checked when it fires, and set again if its lease has got more time.
  */
 
 #include "base/enc.h"
@@ -30,6 +34,9 @@ enum {
 
 void lease_timer_stop(struct leases *t, struct lease *lease)
 {
+    if (t->correcting == &lease->node) {
+        t->correcting = lease->node.prev;
+    }
     timer_clear(&t->wheel, &lease->timer);
     if (list_node_linked(&lease->node)) {
         list_remove(&lease->node);
@@ -39,43 +46,57 @@ void lease_timer_stop(struct leases *t, struct lease *lease)
 void lease_timer_restart(struct leases *t, struct lease *lease)
 {
     lease_timer_stop(t, lease);
-    lease->renewed_us = t->now_us; /* for reads before the next tick */
+    lease->renewed_us = t->now_us; /* for listings before the timer starts */
     list_push_back(&t->fresh, &lease->node);
+}
+
+static uint64_t timer_end_us(const struct leases *t, const struct lease *lease)
+{
+    int64_t end_us = lease_end_us(lease);
+    if (t->resumed_us > lease->renewed_us) { /* K11, and at most one more TTL for K12 */
+        end_us = (t->resumed_us < end_us ? t->resumed_us : end_us) + lease->ttl * LEASE_SECOND_US;
+    }
+    return end_us > 0 ? (uint64_t) end_us : 0;
 }
 
 static void timer_start(struct leases *t, struct lease *lease, int64_t renewed_us)
 {
     lease->renewed_us = renewed_us;
-    int64_t end_us = lease_end_us(lease);
-    if (t->resumed_us > renewed_us) { /* K11, and at most one more TTL for K12 */
-        end_us = (t->resumed_us < end_us ? t->resumed_us : end_us) + lease->ttl * LEASE_SECOND_US;
-    }
-    timer_set(&t->wheel, &lease->timer, end_us > 0 ? (uint64_t) end_us : 0);
+    timer_set(&t->wheel, &lease->timer, timer_end_us(t, lease));
 }
 
-/* This lease, and so all before it, had been renewed by that time. */
+/* Begins a correction: this lease, and so all before it, had been renewed by that time. */
 static void backdate(struct leases *t, struct lease *known, int64_t renewed_us)
 {
-    for (struct list_node *node = &known->node; node != &t->timed.head; node = node->prev) {
-        struct lease *lease = list_entry(node, struct lease, node);
-        if (lease->renewed_us <= renewed_us + AGE_SLACK_US) {
-            break;
-        }
-        timer_start(t, lease, renewed_us);
+    if (timer_is_set(&known->timer)) {
+        t->correcting = &known->node;
+        t->corrected_us = renewed_us;
     }
 }
 
-/* Moves the end of the last outage, and with it the timers of leases that were renewed before. */
+/* Begins a correction of all timers, because the last outage ended earlier than this node knew. */
 static void resume_at(struct leases *t, int64_t resumed_us)
 {
-    int64_t later_us = resumed_us > t->resumed_us ? resumed_us : t->resumed_us;
     t->resumed_us = resumed_us;
-    LIST_FOR_EACH(&t->timed, node) {
-        struct lease *lease = list_entry(node, struct lease, node);
-        if (lease->renewed_us - AGE_SLACK_US > later_us) {
-            break;
-        }
+    t->correcting = t->timed.head.prev;
+    t->corrected_us = INT64_MAX;
+}
+
+static bool correcting(const struct leases *t)
+{
+    return t->correcting != &t->timed.head;
+}
+
+static void correct_next(struct leases *t)
+{
+    struct lease *lease = list_entry(t->correcting, struct lease, node);
+    t->correcting = lease->node.prev;
+    if (t->corrected_us == INT64_MAX) {
         timer_start(t, lease, lease->renewed_us);
+    } else if (lease->renewed_us > t->corrected_us + AGE_SLACK_US) {
+        timer_start(t, lease, t->corrected_us);
+    } else {
+        t->correcting = &t->timed.head; /* those before it are old enough, too */
     }
 }
 
@@ -97,7 +118,43 @@ void leases_outage(struct state *s, uint64_t settle_us)
     struct leases *t = s->leases;
     t->settled_us = t->now_us + (int64_t) settle_us;
     if (t->resumed_us < t->now_us) {
-        resume_at(t, t->now_us);
+        t->resumed_us = t->now_us;
+        list_splice_back(&t->wheel.expired, &t->due);
+    }
+}
+
+static void timers_start(struct leases *t, uint32_t count)
+{
+    for (; count > 0 && !list_empty(&t->fresh); count--) {
+        struct lease *lease = list_entry(list_pop_front(&t->fresh), struct lease, node);
+        list_push_back(&t->timed, &lease->node);
+        timer_start(t, lease, t->now_us);
+    }
+}
+
+static void timers_correct(struct leases *t, uint32_t count)
+{
+    while (count > 0 && (correcting(t) || t->ages_heard.size > 0)) {
+        if (correcting(t)) {
+            correct_next(t);
+            count--;
+        } else {
+            take_age(t, t->ages_heard.data);
+            buf_consume(&t->ages_heard, AGE_SIZE);
+        }
+    }
+}
+
+static void timers_check(struct leases *t, uint32_t count)
+{
+    for (; count > 0 && !list_empty(&t->wheel.expired); count--) {
+        struct timer *timer = timer_wheel_pop(&t->wheel);
+        uint64_t end_us = timer_end_us(t, container_of(timer, struct lease, timer));
+        if (timer->tick <= t->wheel.tick && end_us <= timer->tick << TIMER_TICK_SHIFT) {
+            list_push_back(&t->due, &timer->node);
+        } else {
+            timer_set(&t->wheel, timer, end_us);
+        }
     }
 }
 
@@ -106,21 +163,23 @@ void leases_tick(struct state *s, uint64_t now_us)
     struct leases *t = s->leases;
     t->now_us = (int64_t) now_us;
     t->resumed_us = t->resumed_us < t->now_us ? t->resumed_us : t->now_us;
-    LIST_FOR_EACH(&t->fresh, node) {
-        timer_start(t, list_entry(node, struct lease, node), t->now_us);
-    }
-    list_splice_back(&t->timed, &t->fresh);
-    for (size_t at = 0; at < t->ages_heard.size; at += AGE_SIZE) {
-        take_age(t, t->ages_heard.data + at);
-    }
-    buf_clear(&t->ages_heard);
-    timer_wheel_advance(&t->wheel, now_us);
+    timers_start(t, s->options.step);
+    timers_correct(t, s->options.step);
+    timer_wheel_advance_unsorted(&t->wheel, now_us);
+    timers_check(t, s->options.step);
+    t->busy = !list_empty(&t->fresh) || correcting(t) || t->ages_heard.size > 0 ||
+              !list_empty(&t->wheel.expired);
 }
 
-/* A timer that has run out stays in the wheel's list until its lease is renewed or removed. */
+bool leases_busy(const struct state *s)
+{
+    return s->leases->busy;
+}
+
+/* A timer that has run out stays in `due` until its lease is renewed or removed. */
 uint64_t leases_due_us(const struct state *s)
 {
-    const struct list_node *node = list_first(&s->leases->wheel.expired);
+    const struct list_node *node = list_first(&s->leases->due);
     return node == NULL ? UINT64_MAX
                         : list_entry(node, const struct timer, node)->tick << TIMER_TICK_SHIFT;
 }
@@ -132,10 +191,10 @@ struct blob *lease_expire_new(const struct state *s)
     batch.ids = ids;
     batch.renewal = s->leases->renewal;
     uint64_t keys = 0;
-    LIST_FOR_EACH(&s->leases->wheel.expired, node) {
+    LIST_FOR_EACH(&s->leases->due, node) {
         const struct lease *lease = list_entry(node, struct lease, timer.node);
         ids[batch.n_ids++] = lease->id;
-        keys += lease->keys_count;
+        keys += lease->keys.count;
         if (batch.n_ids == EXPIRE_LEASES_MAX || keys >= EXPIRE_KEYS_MAX) {
             break;
         }
@@ -157,7 +216,7 @@ struct value *leases_ages_new(struct state *s)
         const struct lease *lease = value;
         enc_put_u64(age, (uint64_t) lease->id);
         enc_put_u64(age + 8, lease->renewal);
-        enc_put_u64(age + 16, (uint64_t) (t->now_us - lease->renewed_us));
+        enc_put_u64(age + 16, (uint64_t) lease_age_us(t, lease));
     }
     if (t->resumed_us < t->now_us) {
         enc_put_u64(ages + size + 16, (uint64_t) (t->now_us - t->resumed_us));

@@ -13,6 +13,9 @@ int64_t history_floor(const struct state *s);
 /* How many keys a revision has changed; it lies between the floor and the present one. */
 uint32_t history_changes(const struct state *s, int64_t revision);
 
+/* How many changes of one revision a reader should take at a time; 1 at least. */
+uint32_t history_step(const struct state *s);
+
 /* The row of a change (rows.h): the caller's reference. NULL: it is not in memory. */
 struct blob *history_row(struct state *s, struct revision change);
 

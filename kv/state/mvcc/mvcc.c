@@ -30,6 +30,7 @@ static void mvcc_open(struct state *s)
     m->index = index_new();
     records_init(&m->records, s->options.cache_bytes_max);
     buf_init(&m->path, CURSOR_MAX);
+    buf_init(&m->guards.cursor, CURSOR_MAX);
     buf_init(&m->sweep_cursor, CURSOR_MAX);
     list_init(&m->results);
     m->revision = 1; /* of an empty store, as etcd counts */
@@ -42,6 +43,11 @@ static void mvcc_open(struct state *s)
     s->mvcc = m;
 }
 
+static bool mvcc_shed(struct state *s, uint64_t units)
+{
+    return records_shed(&s->mvcc->records, units) && index_shed(s->mvcc->index, units);
+}
+
 static void mvcc_close(struct state *s)
 {
     struct mvcc *m = s->mvcc;
@@ -52,6 +58,7 @@ static void mvcc_close(struct state *s)
     index_free(m->index);
     records_release(&m->records);
     buf_release(&m->path);
+    buf_release(&m->guards.cursor);
     buf_release(&m->sweep_cursor);
     free(m->garbage);
     free(m->wide);
@@ -72,13 +79,18 @@ int64_t state_compact_revision(const struct state *s)
 
 uint64_t state_keys(const struct state *s)
 {
-    return index_live(s->mvcc->index);
+    return s->mvcc->hiding ? s->mvcc->keys_before : index_live(s->mvcc->index);
 }
 
 size_t state_unwritten(const struct state *s)
 {
     const struct records *r = &s->mvcc->records;
     return r->pending_bytes + r->flushing_bytes + s->leases->unwritten_bytes;
+}
+
+size_t state_backlog(const struct state *s)
+{
+    return state_unwritten(s) - s->mvcc->tombstones_pending - s->mvcc->tombstones_flushing;
 }
 
 uint64_t state_size_in_use(const struct state *s)
@@ -271,8 +283,9 @@ static void take_garbage(struct mvcc *m, struct rows *rows)
 static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
 {
     struct mvcc *m = s->mvcc;
-    m->stored += m->records.end - m->records.flushed;
-    records_flush_begin(&m->records, rows);
+    m->stored += m->records.flushed - m->records.durable; /* state_flush_begin has taken them */
+    m->tombstones_flushing = m->tombstones_pending;
+    m->tombstones_pending = 0;
     take_garbage(m, rows); /* behind the puts: it may have been written by this very flush */
     m->swept_flushed = swept_after(m, 0);
     m->compact_flushed = m->compact;
@@ -286,6 +299,7 @@ static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
 static void mvcc_written(struct state *s)
 {
     records_flush_done(&s->mvcc->records);
+    s->mvcc->tombstones_flushing = 0;
     s->mvcc->swept_durable = s->mvcc->swept_flushed;
 }
 
@@ -443,6 +457,7 @@ const struct part mvcc_part = {
     .requests = requests,
     .requests_count = ARRAY_SIZE(requests),
     .open = mvcc_open,
+    .shed = mvcc_shed,
     .close = mvcc_close,
     .restore_meta = mvcc_restore_meta,
     .restore = mvcc_restore,

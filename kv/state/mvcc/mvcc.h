@@ -19,10 +19,39 @@
 #include "kv/state/mvcc/records.h"
 #include "kv/state/state_internal.h"
 
+struct Api__RequestOp;
+struct Api__TxnResponse;
+
 /* A row that was wanted and came; NULL: the store does not have it. */
 struct provided_row {
     struct revision revision;
     struct blob *row;
+};
+
+enum { TXN_DEPTH_MAX = 16 }; /* how deep transactions may nest */
+
+/* How far the plan of a transaction has come with its compares. */
+struct guards {
+    size_t settled;    /* this many bytes of the path are final */
+    size_t compare;    /* of the next transaction on the path, this many compares hold */
+    struct buf cursor; /* the next compare holds for the keys before this one; empty: for none */
+    bool any_key;      /* its range has a key */
+};
+
+/* A transaction that is being run. */
+struct txn_frame {
+    struct Api__RequestOp *const *ops;
+    size_t count;
+    size_t done;
+    struct Api__TxnResponse *response; /* NULL: none is wanted */
+};
+
+/* How far a delete has come. */
+struct deletion {
+    bool running;
+    struct index_range rest;
+    struct revision before;    /* of its first event */
+    struct index_old replaced; /* by its last event */
 };
 
 struct mvcc {
@@ -31,6 +60,15 @@ struct mvcc {
     struct buf path; /* of the transaction being run: one byte a Txn entered, 1: success */
     int64_t revision;
     int64_t raised; /* a revision that no change has made, above records: see state_begin_at */
+
+    /* The request that may take several steps (task.h). */
+    struct guards guards;
+    size_t path_at;
+    struct txn_frame frames[TXN_DEPTH_MAX];
+    uint32_t frames_count;
+    struct deletion deletion;
+    bool hiding;          /* it has paused, and the index has a part of `revision` + 1 */
+    uint64_t keys_before; /* how many keys were live before that revision */
 
     int64_t floor;         /* see history_floor */
     struct revision *wide; /* the last change of each revision from there on that has several */
@@ -70,6 +108,8 @@ struct mvcc {
     uint64_t rows_bytes;
     uint64_t puts_bytes; /* of those that are no tombstones */
     uint64_t keys_bytes; /* of the live keys, without values */
+    size_t tombstones_pending; /* the bytes of tombstones in records.pending_bytes */
+    size_t tombstones_flushing;
 
     /* While restoring. */
     struct revision restore_last;
@@ -107,6 +147,14 @@ struct ProtobufCMessage *mvcc_page(struct run *run, const struct ProtobufCMessag
 /* Runs it the way that mvcc_plan_txn found. */
 struct ProtobufCMessage *mvcc_txn(struct run *run, const struct ProtobufCMessage *message);
 
+/* Deletes a live key, given as the index's own copy. Returns what this replaces. */
+struct index_old mvcc_delete_key(struct run *run, struct bytes own_key);
+/* Notes what mvcc_pause has to show, unless the run has made a change already. */
+void mvcc_revision_begin(struct run *run);
+/* Pauses the run, and hides the changes that it has made until mvcc_resume. */
+void mvcc_pause(struct run *run);
+void mvcc_resume(struct mvcc *m);
+
 /* ---- mvcc_history.c ---- */
 
 void mvcc_history_add(struct mvcc *m, struct revision change); /* in order */
@@ -118,5 +166,6 @@ void mvcc_history_forget(struct mvcc *m); /* raises the floor to the compact rev
 int mvcc_plan_compact(struct state *s, const struct ProtobufCMessage *message, bool in_txn);
 struct ProtobufCMessage *mvcc_compact(struct run *run, const struct ProtobufCMessage *message);
 void mvcc_compact_begin(struct mvcc *m, int64_t revision);
+bool mvcc_sweep(struct mvcc *m, uint32_t keys); /* as state_work */
 
 #endif

@@ -10,6 +10,12 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
+enum {
+    DELETE_UNITS = 4, /* of work to delete a key, beside one for each UNIT_BYTES of it */
+    UNIT_BYTES = 64,
+    DELETE_BATCH = 32, /* keys that are looked up together */
+};
+
 /* One change of a key, which the index has already: writes its row in the history, at the next
  * revision, and adds it to the hash. The key of the record is the index's copy. */
 static void add_event(struct run *run, const struct row_record *record)
@@ -76,7 +82,7 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
     index_put(m->index, record.key, run->next, record.lease, &old, &new);
     if (old.lease != new.lease) {
         lease_detach(run->state->leases, old.lease, new.key);
-        lease_attach(run->state->leases, new.lease, new.key);
+        lease_attach(run->state, new.lease, new.key);
     }
     m->keys_bytes += old.live ? 0 : new.key.size;
     record.key = new.key;
@@ -90,43 +96,104 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
     }
     if (r->prev_kv && old.live) {
         result_record(run->res, result_span(run->res, &response->base, new.mod),
-                      &(struct index_item){.mod = old.mod});
+                      &(struct index_item){.mod = old.mod, .weight = old.weight});
     }
     return &response->base;
+}
+
+struct index_old mvcc_delete_key(struct run *run, struct bytes own_key)
+{
+    struct mvcc *m = run->state->mvcc;
+    const struct row_record record = {.tombstone = true, .key = own_key};
+    struct index_old old;
+    mvcc_revision_begin(run);
+    bool was_live = index_delete(m->index, own_key, run->next, &old);
+    ASSERT(was_live);
+    m->keys_bytes -= own_key.size;
+    m->tombstones_pending += ROW_RECORD_KEY_SIZE + row_record_size(&record);
+    lease_detach(run->state->leases, old.lease, own_key);
+    add_event(run, &record);
+    run->state->task.work += DELETE_UNITS + own_key.size / UNIT_BYTES;
+    return old;
+}
+
+/* Deletes keys of the range until the step is used up. Returns whether all are gone. */
+static bool delete_range(struct run *run, struct deletion *d)
+{
+    struct task *task = &run->state->task;
+    struct index_item found[DELETE_BATCH];
+    bool ended = false;
+    while (!ended && task_budget(task) > 0) {
+        const uint64_t budget = task_budget(task);
+        struct index_scan scan = {
+            .range = d->rest,
+            .before = {INT64_MAX, 0},
+            .take = (uint32_t) u64_min(DELETE_BATCH, 1 + budget / (1 + DELETE_UNITS)),
+            .items = found,
+            .budget = budget,
+        };
+        ended = index_scan(run->state->mvcc->index, &scan);
+        task->work += 1 + budget - scan.budget;
+        d->rest = scan.range; /* no sweep runs meanwhile, so its key stays in the index */
+        for (const struct index_item *item = found; item < scan.items; item++) {
+            d->replaced = mvcc_delete_key(run, item->key);
+        }
+    }
+    return ended;
 }
 
 struct ProtobufCMessage *mvcc_delete(struct run *run, const struct ProtobufCMessage *message)
 {
     const Api__DeleteRangeRequest *r = (const Api__DeleteRangeRequest *) message;
     struct mvcc *m = run->state->mvcc;
-    struct index_range range = {PB_BYTES(r->key), PB_BYTES(r->range_end)};
-    struct index_cursor c;
+    struct deletion *d = &m->deletion;
+    const struct index_range range = {PB_BYTES(r->key), PB_BYTES(r->range_end)};
     struct index_item item;
-    struct index_old old = {0};
-    int64_t deleted = 0;
-    Api__DeleteRangeResponse *response = run_response(run, &api__delete_range_response__descriptor);
-    const struct revision before = run->next;
-    run->state->counts.deletes++;
-    index_seek(m->index, &range, INDEX_LATEST, &c);
-    while (index_next(&c, &item)) {
-        struct row_record record = {.tombstone = true, .key = item.key};
-        bool was_live = index_delete(m->index, item.key, run->next, &old);
-        ASSERT(was_live);
-        m->keys_bytes -= item.key.size;
-        lease_detach(run->state->leases, old.lease, item.key);
-        add_event(run, &record);
-        deleted++;
+    if (!d->running) {
+        *d = (struct deletion){.running = true, .rest = range, .before = run->next};
+        run->state->counts.deletes++;
     }
+    if (bytes_empty(range.end)) {
+        if (index_get(m->index, range.key, INDEX_LATEST, &item)) {
+            d->replaced = mvcc_delete_key(run, item.key);
+        }
+    } else if (!delete_range(run, d)) {
+        mvcc_pause(run);
+        return NULL;
+    }
+    d->running = false;
+    Api__DeleteRangeResponse *response = run_response(run, &api__delete_range_response__descriptor);
     if (response == NULL) {
         return NULL;
     }
-    if (r->prev_kv && deleted == 1) {
-        result_record(run->res, result_span(run->res, &response->base, before),
-                      &(struct index_item){.mod = old.mod});
-    } else if (r->prev_kv && deleted > 1) {
-        result_range(run->res, result_span(run->res, &response->base, before), &range);
+    response->deleted = run->next.sub - d->before.sub;
+    if (r->prev_kv && response->deleted == 1) {
+        result_record(run->res, result_span(run->res, &response->base, d->before),
+                      &(struct index_item){.mod = d->replaced.mod, .weight = d->replaced.weight});
+    } else if (r->prev_kv && response->deleted > 1) {
+        result_range(run->res, result_span(run->res, &response->base, d->before), &range);
     }
-    response->deleted = deleted;
-    response->header->revision = m->revision;
     return &response->base;
+}
+
+void mvcc_revision_begin(struct run *run)
+{
+    if (run->next.sub == 0) {
+        run->state->mvcc->keys_before = index_live(run->state->mvcc->index);
+    }
+}
+
+void mvcc_pause(struct run *run)
+{
+    struct mvcc *m = run->state->mvcc;
+    ASSERT(!m->hiding);
+    run->paused = true;
+    m->hiding = run->next.sub > 0;
+    m->revision -= m->hiding;
+}
+
+void mvcc_resume(struct mvcc *m)
+{
+    m->revision += m->hiding;
+    m->hiding = false;
 }

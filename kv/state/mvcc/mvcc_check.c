@@ -18,8 +18,6 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { TXN_DEPTH_MAX = 16 };
-
 STATIC_ASSERT(2 * TXN_DEPTH_MAX + 2 <= PB_DEPTH_MAX, "what may be asked for can be decoded");
 
 static int check_range(const Api__RangeRequest *r)

@@ -87,25 +87,27 @@ static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes, bo
     m->rows_count--;
 }
 
-/* Whether a result that began before the compaction still reads what that has made garbage. */
-static bool garbage_read(const struct mvcc *m)
+/* Whether a result still reads what a compaction at this revision has made garbage. */
+static bool garbage_read(const struct mvcc *m, int64_t revision)
 {
     LIST_FOR_EACH(&m->results, node) {
-        if (list_entry(node, const struct result, open)->oldest <= m->compact) {
+        if (list_entry(node, const struct result, open)->oldest <= revision) {
             return true;
         }
     }
     return false;
 }
 
-bool state_work(struct state *s, uint32_t keys)
+bool mvcc_sweep(struct mvcc *m, uint32_t keys)
 {
-    struct mvcc *m = s->mvcc;
-    if (!m->sweeping || m->garbage_count >= GARBAGE_MAX || garbage_read(m)) {
+    if (!m->sweeping || m->garbage_count >= GARBAGE_MAX || garbage_read(m, m->sweep_revision)) {
         return false; /* the end of the next flush, or of that result, is an event */
     }
     mvcc_history_forget(m);
-    if (index_sweep(m->index, &m->sweep_cursor, m->compact, keys, on_swept, m)) {
+    /* If this sweep waited for the readers of each later compaction, it might never end. */
+    bool later = m->compact > m->sweep_revision && !garbage_read(m, m->compact);
+    int64_t at = later ? m->compact : m->sweep_revision;
+    if (index_sweep(m->index, &m->sweep_cursor, at, keys, on_swept, m)) {
         return true;
     }
     m->swept = m->sweep_revision;

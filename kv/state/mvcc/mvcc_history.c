@@ -28,6 +28,11 @@ uint32_t history_changes(const struct state *s, int64_t revision)
     return at < m->wide_count && m->wide[at].main == revision ? (uint32_t) m->wide[at].sub + 1 : 1;
 }
 
+uint32_t history_step(const struct state *s)
+{
+    return s->options.step / 2 + 1;
+}
+
 struct blob *history_row(struct state *s, struct revision change)
 {
     return records_get_new(&s->mvcc->records, change);

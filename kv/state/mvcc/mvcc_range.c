@@ -56,7 +56,7 @@ struct ProtobufCMessage *mvcc_range(struct run *run, const struct ProtobufCMessa
         span->keys_only = r->keys_only;
         span->count_only = r->count_only;
     } else if (index_get(run->state->mvcc->index, range.key,
-                         r->revision > 0 ? r->revision : INDEX_LATEST, &item)) {
+                         r->revision > 0 ? r->revision : run->state->mvcc->revision, &item)) {
         response->count = 1;
         if (!r->count_only) {
             struct span *span = result_span(run->res, &response->base, before);

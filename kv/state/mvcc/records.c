@@ -18,7 +18,9 @@
 enum {
     CHUNK_SIZE = 32 * 1024,
     SMALL_MAX = CHUNK_SIZE / 16, /* so much of a chunk may stay unused */
-    RING_MIN = 64,
+    BLOCK_ROWS = 512,
+    RING_MIN = 4,
+    TRIM_ROWS_MAX = 16384,
     RING_OVERHEAD = 40,     /* of a row in the ring, and */
     FETCHED_OVERHEAD = 112, /* of one from the store: headers, malloc and slots, about */
 };
@@ -40,9 +42,14 @@ struct fetched {
 
 /* ---- the ring ---- */
 
+static struct record **block_at(const struct records *r, uint64_t block)
+{
+    return &r->ring[block & (r->capacity - 1)];
+}
+
 static struct record *ring_at(const struct records *r, uint64_t number)
 {
-    return &r->ring[number & (r->capacity - 1)];
+    return &(*block_at(r, number / BLOCK_ROWS))[number % BLOCK_ROWS];
 }
 
 static struct revision record_revision(const struct record *e)
@@ -55,15 +62,29 @@ static struct bytes record_row(const struct record *e)
     return e->size == 0 ? blob_bytes(e->blob) : bytes_of(e->blob->data + e->offset, e->size);
 }
 
-static void ring_grow(struct records *r)
+/* Makes room for the next rows. The last block is full. */
+static void block_add(struct records *r)
 {
-    const struct records old = *r;
-    r->capacity = u64_max(2 * old.capacity, RING_MIN);
-    r->ring = xmalloc(r->capacity * sizeof *r->ring);
-    for (uint64_t i = r->first; i < r->end; i++) {
-        *ring_at(r, i) = *ring_at(&old, i);
+    const uint64_t first = r->first / BLOCK_ROWS;
+    const uint64_t end = r->end / BLOCK_ROWS;
+    if (end - first == r->capacity) {
+        const struct records old = *r;
+        r->capacity = u64_max(2 * old.capacity, RING_MIN);
+        r->ring = xmalloc(r->capacity * sizeof *r->ring);
+        for (uint64_t block = first; block < end; block++) {
+            *block_at(r, block) = *block_at(&old, block);
+        }
+        free(old.ring);
     }
-    free(old.ring);
+    *block_at(r, end) = xmalloc(BLOCK_ROWS * sizeof(struct record));
+}
+
+static void ring_drop_first(struct records *r)
+{
+    blob_unref(ring_at(r, r->first++)->blob);
+    if (r->first % BLOCK_ROWS == 0) {
+        free(*block_at(r, r->first / BLOCK_ROWS - 1));
+    }
 }
 
 /* Every revision has a row, and most have just one. So its distances from both ends of the ring
@@ -115,16 +136,15 @@ static struct blob *fetched_use(struct records *r, struct revision revision)
     return f->row;
 }
 
-static void evict(struct records *r, size_t bytes_max)
+static void evict(struct records *r, size_t bytes_max, uint64_t rows_max)
 {
-    while (r->clean_bytes > bytes_max) {
+    for (; rows_max > 0 && r->clean_bytes > bytes_max; rows_max--) {
         struct list_node *node = list_first(&r->by_use);
         struct fetched *f = node == NULL ? NULL : list_entry(node, struct fetched, node);
         if (f == NULL || r->first < u64_min(f->used, r->durable)) {
             ASSERT(r->first < r->durable);
-            const struct record *e = ring_at(r, r->first++);
-            r->clean_bytes -= record_row(e).size + RING_OVERHEAD;
-            blob_unref(e->blob);
+            r->clean_bytes -= record_row(ring_at(r, r->first)).size + RING_OVERHEAD;
+            ring_drop_first(r);
         } else {
             r->clean_bytes -= f->row->size + FETCHED_OVERHEAD;
             (void) map_remove(&r->fetched, fetched_key(f->revision));
@@ -144,11 +164,22 @@ void records_init(struct records *r, size_t clean_bytes_max)
     list_init(&r->by_use);
 }
 
+bool records_shed(struct records *r, uint64_t rows)
+{
+    if (r->clean_bytes > 0) {
+        evict(r, 0, rows);
+    }
+    for (; rows > 0 && r->clean_bytes == 0 && r->first < r->end; rows--) {
+        ring_drop_first(r);
+    }
+    return r->clean_bytes == 0 && r->first == r->end;
+}
+
 void records_release(struct records *r)
 {
-    evict(r, 0);
-    for (uint64_t i = r->first; i < r->end; i++) {
-        blob_unref(ring_at(r, i)->blob);
+    (void) records_shed(r, UINT64_MAX);
+    if (r->end % BLOCK_ROWS != 0) {
+        free(*block_at(r, r->end / BLOCK_ROWS));
     }
     blob_unref(r->chunk);
     free(r->ring);
@@ -160,8 +191,8 @@ uint8_t *records_add(struct records *r, struct revision revision, size_t size)
     ASSERT(size > 0);
     ASSERT(r->first == r->end || ring_at(r, r->end - 1)->main == revision.main - !revision.sub ||
            ring_at(r, r->end - 1)->main < revision.main - RAISE_REVISIONS);
-    if (r->end - r->first == r->capacity) {
-        ring_grow(r);
+    if (r->end % BLOCK_ROWS == 0) {
+        block_add(r);
     }
     struct record *e = ring_at(r, r->end++);
     *e = (struct record){.main = revision.main, .sub = (uint32_t) revision.sub};
@@ -194,8 +225,10 @@ void records_cache(struct records *r, struct revision revision, struct blob *row
     }
     *f = (struct fetched){.revision = revision, .used = r->end, .row = blob_ref(row)};
     list_push_back(&r->by_use, &f->node);
+    /* What a large flush has left beyond the limit is the job of records_trim. */
+    size_t bytes_max = u64_max(r->clean_bytes, r->clean_bytes_max);
     r->clean_bytes += row->size + FETCHED_OVERHEAD;
-    evict(r, r->clean_bytes_max);
+    evict(r, bytes_max, UINT64_MAX);
 }
 
 struct bytes records_get(struct records *r, struct revision revision)
@@ -213,15 +246,33 @@ struct blob *records_get_new(struct records *r, struct revision revision)
     return e->size == 0 ? blob_ref(e->blob) : blob_copy(record_row(e));
 }
 
-void records_flush_begin(struct records *r, struct rows *rows)
+struct records_flush records_flush_begin(struct records *r)
 {
     ASSERT(r->durable == r->flushed);
-    for (; r->flushed < r->end; r->flushed++) {
-        const struct record *e = ring_at(r, r->flushed);
-        row_record_key(record_revision(e), rows_lend(rows, ROW_RECORD_KEY_SIZE, record_row(e)));
+    struct records_flush f = {.offset = r->flushed % BLOCK_ROWS, .count = r->end - r->flushed};
+    const uint64_t blocks = (f.offset + f.count + BLOCK_ROWS - 1) / BLOCK_ROWS;
+    f.blocks = xmalloc(blocks * sizeof *f.blocks);
+    for (uint64_t i = 0; i < blocks; i++) {
+        f.blocks[i] = *block_at(r, r->flushed / BLOCK_ROWS + i);
     }
+    r->flushed = r->end;
     r->flushing_bytes = r->pending_bytes;
     r->pending_bytes = 0;
+    return f;
+}
+
+struct bytes records_flush_row(const struct records_flush *f, uint64_t i,
+                               struct revision *ret_revision)
+{
+    const uint64_t at = f->offset + i;
+    const struct record *e = &f->blocks[at / BLOCK_ROWS][at % BLOCK_ROWS];
+    *ret_revision = record_revision(e);
+    return record_row(e);
+}
+
+void records_flush_release(struct records_flush *f)
+{
+    free(f->blocks);
 }
 
 void records_flush_done(struct records *r)
@@ -230,5 +281,11 @@ void records_flush_done(struct records *r)
     r->clean_bytes += r->flushing_bytes + count * (RING_OVERHEAD - ROW_RECORD_KEY_SIZE);
     r->flushing_bytes = 0;
     r->durable = r->flushed;
-    evict(r, r->clean_bytes_max);
+    (void) records_trim(r);
+}
+
+bool records_trim(struct records *r)
+{
+    evict(r, r->clean_bytes_max, TRIM_ROWS_MAX);
+    return r->clean_bytes <= r->clean_bytes_max;
 }

@@ -19,12 +19,11 @@
 #include "kv/index/revision.h"
 
 struct record;
-struct rows;
 
 /* Embedded. Rows are numbered as they are made: first <= durable <= flushed <= end. */
 struct records {
-    struct record *ring;
-    uint64_t capacity; /* 0 or a power of two */
+    struct record **ring; /* of blocks of rows, so that no row moves when the ring grows */
+    uint64_t capacity;    /* in blocks; 0 or a power of two */
     uint64_t first;
     uint64_t durable;
     uint64_t flushed;
@@ -43,6 +42,9 @@ struct records {
 
 void records_init(struct records *r, size_t clean_bytes_max);
 void records_release(struct records *r);
+/* Frees up to `rows` rows, durable or not, and returns whether all are gone. Only records_shed and
+ * records_release may follow. */
+bool records_shed(struct records *r, uint64_t rows);
 
 /* Adds a row that is to be written, and returns its `size` bytes for the caller to fill. `revision`
  * is the change behind that of the last call. */
@@ -51,15 +53,29 @@ uint8_t *records_add(struct records *r, struct revision revision, size_t size);
 /* Keeps a row that was read from the store (a reference is taken), if there is room. */
 void records_cache(struct records *r, struct revision revision, struct blob *row);
 
-/* The row, borrowed until the next records_cache or records_flush_done. Empty: not in memory. */
+/* The row, borrowed until the next records_cache, records_flush_done or records_trim. Empty: not in
+ * memory. */
 struct bytes records_get(struct records *r, struct revision revision);
 
 /* The same to keep: the caller's reference, or NULL. It holds no memory but that of this row. */
 struct blob *records_get_new(struct records *r, struct revision revision);
 
-/* Lends all rows that were not handed out yet to `rows`. One flush at a time. */
-void records_flush_begin(struct records *r, struct rows *rows);
-/* They are durable, and may go from now on. */
+/* The rows of a flush. Any thread may read them until records_flush_done. */
+struct records_flush {
+    struct record **blocks;
+    uint64_t offset; /* of the first row in the first block */
+    uint64_t count;
+};
+
+/* Lends all rows that were not handed out yet, without touching any. One flush at a time. */
+struct records_flush records_flush_begin(struct records *r);
+struct bytes records_flush_row(const struct records_flush *f, uint64_t i,
+                               struct revision *ret_revision);
+void records_flush_release(struct records_flush *f);
+/* They are durable, and may go from now on. After a large flush, records_trim has work to do. */
 void records_flush_done(struct records *r);
+
+/* Drops a limited number of the rows that exceed the limit. Returns whether the rest fits. */
+bool records_trim(struct records *r);
 
 #endif
