@@ -7,12 +7,14 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 
 /* Set before the first thread starts, read by all. */
 static diag_sink_fn diag_sink;
 static void *diag_sink_ctx;
+static const struct diag_output *diag_redirected;
 
 static _Atomic enum diag_level diag_level_max = DIAG_LEVEL_INFO;
 static _Atomic bool diag_is_json;
@@ -21,6 +23,16 @@ void diag_set_sink(diag_sink_fn fn, void *ctx)
 {
     diag_sink = fn;
     diag_sink_ctx = ctx;
+}
+
+void diag_set_output(const struct diag_output *output)
+{
+    diag_redirected = output;
+}
+
+const struct diag_output *diag_output(void)
+{
+    return diag_redirected;
 }
 
 void diag_set_level(enum diag_level level)
@@ -94,7 +106,14 @@ void diag_fatal(const char *format, ...)
     va_end(args);
     if (diag_is_json && diag_sink != NULL) {
         diag_sink(DIAG_LEVEL_ERROR, text, diag_sink_ctx);
+    } else if (diag_redirected != NULL) {
+        const size_t size = strlen(text);
+        text[size] = '\n';
+        diag_redirected->write(text, size + 1);
     } else {
         (void) fprintf(stderr, "%s\n", text); /* unbuffered, so an abort may follow */
+    }
+    if (diag_redirected != NULL) {
+        diag_redirected->flush();
     }
 }

@@ -10,6 +10,7 @@
 #define SYNOD_BASE_DIAG_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 enum diag_level {
     DIAG_LEVEL_ERROR = 0,
@@ -27,6 +28,16 @@ typedef void (*diag_sink_fn)(enum diag_level level, const char *text, void *ctx)
 
 /* Sends lines to `fn` with `ctx` from now on; NULL drops them. `ctx` stays the caller's. */
 void diag_set_sink(diag_sink_fn fn, void *ctx);
+
+/* Stands in for stderr, for diag_stderr_sink and diag_fatal. Any thread may call the functions. */
+struct diag_output {
+    void (*write)(const char *line, size_t size); /* the line ends with its newline */
+    void (*flush)(void);                          /* the process is about to end */
+};
+
+/* Set it before the threads that log start; `output` stays the caller's. It is NULL at first. */
+void diag_set_output(const struct diag_output *output);
+const struct diag_output *diag_output(void);
 
 /* Drops lines that are more detailed than `level` from now on; DIAG_LEVEL_INFO at first. */
 void diag_set_level(enum diag_level level);

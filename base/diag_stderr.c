@@ -49,6 +49,10 @@ void diag_stderr_sink(enum diag_level level, const char *text, void *ctx)
                                       diag_level_name(level), (int) size, text);
     }
     room[line.size++] = '\n';
+    if (diag_output() != NULL) {
+        diag_output()->write(room, line.size);
+        return;
+    }
     /* One write, so that lines of two threads do not mix. A log that cannot be written has no place
      * to say so. */
     ssize_t written = write(STDERR_FILENO, room, line.size);

@@ -24,6 +24,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/server/server_internal.h"
+#include "kv/server/stderr_queue.h"
 
 enum {
     TURN_ROUNDS_MAX = 16,
@@ -471,6 +472,7 @@ int server_run(const struct server_options *options, struct error *error)
     struct server_process process = {.lock_fd = -1};
     struct server_loop handles = {0};
     struct server s = {.options = options, .loop = &loop, .process = &process, .handles = &handles};
+    stderr_queue_start();
     if (uv_loop_init(&loop) != 0) {
         return FAIL(error, ERR_IO,
                     "cannot make an event loop: raise the limit of open files (ulimit -n)");

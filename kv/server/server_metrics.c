@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "kv/server/server_internal.h"
+#include "kv/server/stderr_queue.h"
 
 enum { SECOND_US = 1000 * 1000, FILES_INTERVAL_MS = 1000, USAGE_INTERVAL_US = 250 * 1000 };
 
@@ -35,6 +36,8 @@ static void write_sockets(const struct server *s, struct buf *out)
         {"synod_connections_greedy_total", COUNTER,
          "Client connections closed because limits.clients_bytes_max was exceeded.",
          s->clients.greedy},
+        {"synod_stderr_dropped_lines_total", COUNTER,
+         "Log lines dropped because nothing read stderr.", stderr_queue_dropped()},
         {"synod_peer_frames_sent_total", COUNTER, "Frames sent to peers.", t.frames_sent},
         {"synod_peer_writes_total", COUNTER, "System calls that sent them.", t.writes},
         {"synod_peer_frames_received_total", COUNTER, "Frames of peers.", t.frames_received},
