@@ -38,13 +38,21 @@ static const struct api_method *const services[] = {
     api_live_methods,   api_archive_methods,
 };
 
+/* Whether applications make such calls in bulk. All others are probes, logins and commands. */
+static bool is_bulk(const struct api_method *service, const struct api_method *m)
+{
+    return m->tag != TAG_COMPACT && (service == api_kv_methods || service == api_watch_methods ||
+                                     service == api_lease_methods || service == api_lock_methods);
+}
+
 static void tallies_new(struct api *a)
 {
     uint32_t capacity = 0;
     for (size_t i = 0; i < ARRAY_SIZE(services); i++) {
         for (const struct api_method *m = services[i]; m->path != NULL; m++) {
             ARRAY_GROW(a->tallies, a->tallies_count, capacity);
-            a->tallies[a->tallies_count++] = (struct api_tally){.method = m};
+            a->tallies[a->tallies_count++] = (struct api_tally){
+                .method = m, .path = bytes_str(m->path), .control = !is_bulk(services[i], m)};
         }
     }
 }
@@ -62,6 +70,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->connections);
     list_init(&a->dirty);
     stream_set_init(&a->streams);
+    api_share_init(a);
     token_cache_init(&a->tokens, options->seed);
     password_queue_init(&a->services.passwords);
     list_init(&a->services.renewing);
@@ -79,6 +88,8 @@ void api_reload(struct api *a, const struct api_options *options)
     a->options.request_timeout_us = options->request_timeout_us;
     a->options.slow_us = options->slow_us;
     a->options.streams_max = options->streams_max;
+    a->options.waiting_bytes_max = options->waiting_bytes_max;
+    api_share_reload(a);
 }
 
 void api_free(struct api *a)
@@ -93,6 +104,7 @@ void api_free(struct api *a)
         blob_unref(key);
     }
     map_release(&a->services.abandoned);
+    fair_share_release(&a->share.accounts);
     token_cache_release(&a->tokens);
     password_queue_release(&a->services.passwords);
     arena_release(&a->arena);
@@ -173,6 +185,7 @@ void api_tick(struct api *a, uint64_t now_us)
     a->node.now_us = now_us;
     a->node.clock_us = now_us;
     api_slow_work(a);
+    fair_share_tick(&a->share.accounts, now_us);
 }
 
 void api_clock(struct api *a, uint64_t now_us)
@@ -298,6 +311,7 @@ void api_reply(struct api *a, const struct replica_reply *reply)
     if (call != NULL) {
         if (call->submitted) { /* else it has many calls of the replica, and counts them itself */
             api_slow_end(call, &reply->stages, reply->err);
+            api_share_learn(call, reply->result);
             api_returned(call);
         }
         if (call->answer != NULL) {
@@ -322,7 +336,7 @@ void api_reply(struct api *a, const struct replica_reply *reply)
 static struct api_tally *find_method(const struct api *a, struct bytes path)
 {
     for (uint32_t i = 0; i < a->tallies_count; i++) {
-        if (bytes_equal(path, bytes_str(a->tallies[i].method->path))) {
+        if (bytes_equal(path, a->tallies[i].path)) {
             return &a->tallies[i];
         }
     }
@@ -446,6 +460,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         return;
     }
     call->connection = c;
+    call->share.flow = c->flow;
     tally->started++;
     call->tally = tally;
     call->began_us = a->node.clock_us;
@@ -453,7 +468,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     call->tag = call->method->tag;
     call->timeout_us = begin->timeout_us;
     call->grpc_call = begin->call;
-    if (!read_session(call, begin)) {
+    if (begin->metadata_count > 0 && !read_session(call, begin)) {
         api_finish(
             call, GRPC_INVALID_ARGUMENT,
             "synod: synod-session (with bit 63 set) and synod-sequence (from 1) must be given "
@@ -526,6 +541,9 @@ void api_start(struct api_call *call)
         return;
     }
     if (err == OK) {
+        if (call->caller.user != call->share.flow->user) {
+            api_share_identify(call);
+        }
         err = api_takes_many(call) ? stream_start(call) : execute(call, blob_bytes(call->message));
     }
     if (err != OK) {

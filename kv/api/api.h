@@ -22,6 +22,7 @@
 #include "net/metrics.h"
 
 struct api;
+struct api_flow;
 struct api_password;
 
 /* The connection to a peer. */
@@ -89,6 +90,9 @@ struct api_options {
     struct grpc_limits grpc;
     uint64_t request_timeout_us; /* of a call whose client set none, and the longest any may wait */
     uint32_t streams_max;        /* of all connections: calls that last, without that time-out */
+    uint32_t waiting_max;        /* reads and writes that wait for their turn at the replica */
+    uint64_t waiting_bytes_max;  /* the bytes of their requests */
+    uint32_t watchers_max;       /* that of the replica */
     uint32_t renewals_max;       /* keep-alives at the replica; further ones wait */
     uint64_t election_us;        /* measures the patience of calls that require a leader */
     uint64_t slow_us; /* a read or write that takes so long gets a line in the log; 0: none does */
@@ -127,7 +131,11 @@ struct api_connection {
     struct list reads_waiting; /* of struct api_call */
     struct blob *common_name;  /* of its certificate; NULL: none */
     uint64_t hashed;           /* password_queue.turns at the last turn of this connection */
-    uint64_t address;          /* a hash of the client's, without the port; the server sets it */
+    uint64_t address;          /* see api_connection_locate */
+    struct list flows;         /* of struct api_flow */
+    struct api_flow *flow;     /* the one that the connection itself counts for */
+    uint64_t heard_us;         /* when its last bytes came */
+    bool abandoned;            /* the client has closed its side long after its last request */
     bool probes_only;          /* it came to the metrics port; the server sets it */
     bool maybe_browser;        /* its TLS offered HTTP/1.1, as no library for gRPC does */
     bool loopback;             /* the same, in a local cluster: both ends are on loopback */
@@ -136,7 +144,8 @@ struct api_connection {
 struct api *api_new(const struct api_options *options, struct replica *replica);
 void api_free(struct api *a); /* after all connections are gone */
 
-/* Takes these of the options anew, for later calls: request_timeout_us, slow_us, streams_max. */
+/* Takes these of the options anew, for later calls: request_timeout_us, slow_us, streams_max,
+ * waiting_bytes_max. */
 void api_reload(struct api *a, const struct api_options *options);
 
 /* Whether reads and writes can be served here: by this node, which hears a quorum, or by the one
@@ -162,6 +171,10 @@ uint64_t api_deadline(const struct api *a);
  * is empty; then it closes if api_connection_finished. */
 void api_connection_init(struct api *a, struct api_connection *c);
 void api_connection_release(struct api_connection *c); /* ends its calls */
+
+/* Tells where the client is: a hash of its address without the port, and that address as text,
+ * which is copied. Call it once, after `probes_only` is set and before the first feed. */
+void api_connection_locate(struct api_connection *c, uint64_t address, const char *name);
 
 /* The client has proved a certificate with this common name, which is copied. Its calls of gRPC
  * that bring no token are those of the user of that name. Once, before the first feed. */
@@ -198,13 +211,29 @@ bool api_calls_open(const struct api *a);
 /* Any connection, or NULL. */
 struct api_connection *api_first_connection(const struct api *a);
 
-/* The connection on which nothing has been done for its client longest, among those for which
- * nothing is being done, that have no stream, and that have this `probes_only`; or NULL. */
-struct api_connection *api_longest_idle(const struct api *a, bool probes_only);
+/* Returns the connection with `probes_only` that has gone without use longest, or NULL. */
+struct api_connection *api_oldest_probe(const struct api *a);
 
-/* The connection that costs most, if all of them cost more than bytes_max: close it and ask again.
- * Else NULL. */
-struct api_connection *api_greediest(const struct api *a);
+/* A node takes this many connections beyond its limit of `max`, to hear every new client. */
+#define API_CONNECTIONS_SPARE(max) u64_min(4 + (max) / 32, 256)
+
+/* A new client has come, and the limit is `max`. Returns the connection that has to be closed for
+ * it, or NULL if there is room. Those with `probes_only` do not count. */
+struct api_connection *api_connection_to_close(struct api *a, uint32_t max);
+
+/* What the client of a connection would lose with it, the least first. */
+enum api_connection_use {
+    API_CONNECTION_IDLE,
+    API_CONNECTION_CALLS,
+    API_CONNECTION_RENEWS, /* one stream of renewals or of an operator, or large answers */
+    API_CONNECTION_STREAMS,
+};
+
+enum api_connection_use api_connection_use(const struct api_connection *c);
+
+/* If all connections cost more than bytes_max, returns the dearest one of the client that costs
+ * most: close it and ask again. Otherwise returns NULL. */
+struct api_connection *api_greediest(struct api *a);
 
 /* Hands an answer of the replica to its call; takes the result over. A call that is gone is fine.
  */

@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "kv/api/api.h"
 #include "kv/api/password_queue.h"
+#include "kv/api/share/api_share.h"
 #include "net/metrics.h"
 
 struct Api__ConfigurationResponse;
@@ -74,6 +75,8 @@ struct api_method {
 /* Counters of the calls of one method, since the start of the node. */
 struct api_tally {
     const struct api_method *method;
+    struct bytes path;
+    bool control; /* the method is a probe, a login or a command of an operator */
     uint64_t started;
     uint64_t handled[GRPC_UNAUTHENTICATED + 1]; /* by status */
     struct metric_histogram durations;          /* with api_call_bounds */
@@ -118,6 +121,7 @@ struct api_call {
     struct api_stream *stream; /* NULL unless the call is a stream */
     void *state;               /* a stream's memory for its method, zeroed at first */
     struct api_request_note note;
+    struct api_call_share share;
     /* The change of the configuration that api_change has asked for. */
     uint8_t kind; /* enum change_kind */
     uint16_t format;
@@ -273,7 +277,7 @@ extern const struct api_method api_archive_methods[];
 /* These build the answers to Status and to a local Configuration.Get in the arena. The caller fills
  * in who answers. */
 struct Api__StatusResponse *api_status_response(struct api_call *call);
-struct Api__ConfigurationResponse *api_configuration_known(struct api *a, bool describe);
+struct Api__ConfigurationResponse *api_configuration_known(struct api_call *call, bool describe);
 
 /* Gives the replica as many waiting keep-alives as there is room for. */
 void api_renew(struct api *a);

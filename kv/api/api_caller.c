@@ -99,6 +99,7 @@ static struct caller caller_of(struct api_call *call, const struct state *s)
 static void caught_up(struct api_call *call, const struct replica_reply *reply)
 {
     call->answer = NULL;
+    call->share.syncing = false;
     call->caught_up = true;
     if (reply->err != OK) {
         api_fail(call, reply->err);
@@ -110,14 +111,10 @@ static void caught_up(struct api_call *call, const struct replica_reply *reply)
 /* A linearizable read brings this node's state up to date. Errors: those of replica_read. */
 static int catch_up(struct api_call *call)
 {
-    const struct replica_read_args args = {
-        .call = call->id,
-        .deadline_us = call->deadline_us,
-        .tag = TAG_AUTH_STATUS,
-    };
-    struct blob *message = blob_ref(call->message); /* the replica does not get this one */
-    int err = api_await(call, replica_read(call->api->replica, &args), caught_up);
-    api_retain(call, &call->message, message);
+    call->share.syncing = true;
+    const int err = api_submit(call);
+    call->share.syncing = err == OK;
+    call->answer = err == OK ? caught_up : NULL;
     return err;
 }
 

@@ -21,6 +21,7 @@
 
 /* An output that brings away so much shows a client that reads a large answer. */
 #define PROGRESS_BYTES ((size_t) 32 * 1024)
+#define HALF_CLOSE_US (UINT64_C(250) * 1000)
 #define CHUNK_MIN ((size_t) 8 * 1024)
 #define JSON_CHUNK ((size_t) 16 * 1024) /* libuv may ask for 16 outputs between two polls */
 
@@ -35,6 +36,7 @@ void api_connection_init(struct api *a, struct api_connection *c)
     list_init(&c->reads_waiting);
     list_init(&c->exchanges_woken);
     list_push_back(&a->connections, &c->node);
+    api_share_connect(c);
 }
 
 void api_connection_release(struct api_connection *c)
@@ -43,6 +45,7 @@ void api_connection_release(struct api_connection *c)
     api_exchange_free(c->exchange);
     http1_release(&c->http1);
     blob_unref(c->common_name);
+    api_share_disconnect(c);
     c->api->bytes -= c->bytes;
     list_remove(&c->node);
     if (list_node_linked(&c->dirty)) {
@@ -80,28 +83,15 @@ struct api_connection *api_first_connection(const struct api *a)
     return node == NULL ? NULL : container_of(node, struct api_connection, node);
 }
 
-struct api_connection *api_longest_idle(const struct api *a, bool probes_only)
+struct api_connection *api_oldest_probe(const struct api *a)
 {
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);
-        if (c->submitted == 0 && c->streams == 0 && c->probes_only == probes_only) {
+        if (c->probes_only) {
             return c;
         }
     }
     return NULL;
-}
-
-struct api_connection *api_greediest(const struct api *a)
-{
-    struct api_connection *most = NULL;
-    if (a->bytes <= a->options.bytes_max) {
-        return NULL;
-    }
-    LIST_FOR_EACH(&a->connections, node) {
-        struct api_connection *c = container_of(node, struct api_connection, node);
-        most = most == NULL || c->bytes > most->bytes ? c : most;
-    }
-    return most;
 }
 
 /* ---- Reads */
@@ -114,24 +104,6 @@ static bool has_room(const struct api_connection *c)
            grpc_queued(c->grpc) + c->answers <= (max - u64_min(max, c->api->bytes)) / 4;
 }
 
-static int read_begin(struct api_call *call)
-{
-    const struct replica_read_args args = {
-        .call = call->id,
-        .deadline_us = call->deadline_us,
-        .tag = call->tag,
-        .serializable = call->serializable,
-        .request = blob_bytes(call->message),
-        .caller = call->caller,
-    };
-    int err = replica_read(call->api->replica, &args);
-
-    if (err == OK) {
-        api_submitted(call);
-    }
-    return err;
-}
-
 int api_read(struct api_call *call)
 {
     struct api_connection *c = call->connection;
@@ -139,7 +111,7 @@ int api_read(struct api_call *call)
         list_push_back(&c->reads_waiting, &call->node);
         return OK;
     }
-    return read_begin(call);
+    return api_submit(call);
 }
 
 static void reads_resume(struct api_connection *c)
@@ -149,18 +121,16 @@ static void reads_resume(struct api_connection *c)
             container_of(list_pop_front(&c->reads_waiting), struct api_call, node);
 
         api_set_deadline(call, UINT64_MAX); /* it was its client that took time */
-        int err = read_begin(call);
+        int err = call->stream == NULL && api_given_up(call) ? ERR_TIMEOUT : api_submit(call);
         if (err != OK) {
             api_fail(call, err);
         }
     }
 }
 
-void api_submitted(struct api_call *call)
+void api_count_submitted(struct api_call *call)
 {
-    api_retain(call, &call->message, NULL);
     call->submitted = true;
-    call->note.submitted_us = call->api->node.clock_us;
     call->connection->submitted++;
     call->connection->reads += call->read ? 1 : 0;
 }
@@ -170,13 +140,16 @@ int api_await(struct api_call *call, int err,
 {
     if (err == OK) {
         call->answer = answer;
-        api_submitted(call);
+        call->note.submitted_us = call->api->node.clock_us;
+        api_retain(call, &call->message, NULL);
+        api_count_submitted(call);
     }
     return err;
 }
 
 void api_returned(struct api_call *call)
 {
+    fair_queue_leave(&call->api->share.queue, &call->share.ticket, call->api->node.clock_us);
     call->submitted = false;
     call->connection->submitted--;
     call->connection->reads -= call->read ? 1 : 0;
@@ -266,6 +239,7 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
 {
     int err = c->protocol == NOT_KNOWN ? begin(c, in) : feed(c, in);
     c->failed = c->failed || err != OK;
+    c->heard_us = c->api->node.clock_us;
     count(c);
     api_mark_dirty(c);
     return err;
@@ -276,8 +250,10 @@ bool api_connection_full(const struct api_connection *c)
     return http1_full(&c->http1);
 }
 
+/* A client that only closes its side does so right after its request, and waits for the answer. */
 bool api_connection_feed_end(struct api_connection *c)
 {
+    c->abandoned = c->api->node.clock_us - c->heard_us > HALF_CLOSE_US;
     http1_feed_end(&c->http1);
     api_mark_dirty(c);
     return c->protocol == HTTP_1 && !c->failed;

@@ -47,6 +47,7 @@ struct api {
     struct list dirty;       /* of struct api_connection */
     size_t bytes;            /* what the connections cost */
     struct stream_set streams;
+    struct api_share share;
     uint32_t large_count; /* the streams that send a large answer (api_large.c) */
     struct token_cache tokens;
     struct api_services services;
@@ -73,8 +74,8 @@ void api_mark_dirty(struct api_connection *c);
  * are set. Errors: those of replica_read. */
 MUST_USE int api_read(struct api_call *call);
 
-/* The replica has the call and its own copy of the request. */
-void api_submitted(struct api_call *call);
+/* The call will get a reply, from the replica or from the queue before it. */
+void api_count_submitted(struct api_call *call);
 
 /* An answer was put into the connection. */
 void api_answered(struct api_connection *c);

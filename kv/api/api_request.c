@@ -9,6 +9,7 @@
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 
 /* etcd's clients know the error by its whole text. Only ours have sessions, and may learn more. */
 static int refuse_request(struct api_call *call, size_t size)
@@ -27,25 +28,23 @@ static int refuse_request(struct api_call *call, size_t size)
     return OK;
 }
 
+static bool is_list(uint8_t tag, const struct ProtobufCMessage *request)
+{
+    return tag == TAG_RANGE || tag == TAG_RANGE_PAGE
+               ? ((const Api__RangeRequest *) request)->range_end.len > 0
+               : tag == TAG_LEASE_LIST;
+}
+
 int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
 {
     struct bytes in = blob_bytes(call->message);
     struct api *a = call->api;
-    const struct replica_write_args args = {
-        .call = call->id,
-        .deadline_us = call->deadline_us,
-        .tag = call->tag,
-        .request = in,
-        .session = call->session,
-        .sequence = call->sequence,
-        .caller = call->caller,
-    };
     struct request request;
-    int err = request_decode(args.tag, in, a->options.txn_ops_max, &a->arena, &request);
+    int err = request_decode(call->tag, in, a->options.txn_ops_max, &a->arena, &request);
 
     (void) none;
     if (err == ERR_LIMIT) { /* too many fields, or too deep: another try would not help */
-        err = args.tag == TAG_TXN ? ERR_TOO_MANY_OPS : ERR_REQUEST_TOO_LARGE;
+        err = call->tag == TAG_TXN ? ERR_TOO_MANY_OPS : ERR_REQUEST_TOO_LARGE;
     }
     if (err != OK) {
         a->refused.transactions += err == ERR_TOO_MANY_OPS;
@@ -58,16 +57,13 @@ int api_execute(struct api_call *call, const struct ProtobufCMessage *none)
     call->read = request.read;
     call->serializable = request.serializable;
     if (request.read) {
+        call->share.list = is_list(call->tag, request.message);
         return api_read(call);
     }
     if (in.size > a->options.request_bytes_max) {
         return refuse_request(call, in.size);
     }
-    err = replica_write(a->replica, &args);
-    if (err == OK) {
-        api_submitted(call);
-    }
-    return err;
+    return api_submit(call);
 }
 
 int api_request(struct api_call *call, uint8_t tag, const struct ProtobufCMessage *request,

@@ -42,13 +42,11 @@ int api_stream_begin(struct api_call *call)
     if (a->stopping && !call->method->stream->finite) {
         return ERR_STOPPED;
     }
-    uint32_t reserve = call->method->stream->reserve ? (a->options.streams_max + 3) / 4 : 0;
-    if (a->streams.count >= a->options.streams_max + reserve) {
-        a->refused.streams++;
-        return ERR_TOO_MANY_REQUESTS;
+    int err = api_share_stream_begin(call);
+    if (err == OK) {
+        api_stream_open(call, call->method->stream);
     }
-    api_stream_open(call, call->method->stream);
-    return OK;
+    return err;
 }
 
 void api_stream_open(struct api_call *call, const struct api_stream_ops *ops)
@@ -82,6 +80,7 @@ void api_stream_free(struct api_call *call)
         s->ops->release(call);
     }
     watch_stream_free(s->watchers);
+    api_share_stream_end(call);
     stream_set_remove(&a->streams, &s->entry);
     own_release(s);
     free(s);
@@ -146,6 +145,7 @@ int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes
         s->shared = shared;
         s->shared_count = shared_count;
         call->api->sent_bytes += size;
+        fair_count(&call->share.flow->account, FAIR_BYTES, call->read ? 0 : size);
     }
     return err;
 }
@@ -266,6 +266,7 @@ void api_work(struct api *a)
 {
     stream_set_tick(&a->streams, a->node.now_us);
     a->lost_us = api_serving(a) ? UINT64_MAX : u64_min(a->lost_us, a->node.now_us);
+    api_share_work(a);
     if (a->streams.count == 0) {
         return;
     }
@@ -294,6 +295,7 @@ void api_work(struct api *a)
 
 uint64_t api_deadline(const struct api *a)
 {
-    return u64_min(stream_set_deadline(&a->streams),
+    const uint64_t queue_us = fair_queue_deadline(&a->share.queue, a->node.now_us);
+    return u64_min(u64_min(queue_us, stream_set_deadline(&a->streams)),
                    a->leaderless || a->streams.count == 0 ? UINT64_MAX : leaderless_at_us(a));
 }

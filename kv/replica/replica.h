@@ -187,6 +187,11 @@ enum formation_phase replica_phase(const struct replica *r);
  * ERR_FORMAT_OLD (a write without a session whose tag is of a later format than the cluster's),
  * ERR_EXISTS (the call's name is in use), ERR_INVALID (not a client's session, or sequence 0).
  */
+struct replica_admission {
+    bool may_wait; /* in place of ERR_TOO_MANY_REQUESTS it gets ERR_AGAIN, which is no refusal */
+    bool reserve;  /* a small command of an operator: it has room that no flood can take */
+};
+
 struct replica_write_args {
     uint64_t call;
     uint64_t deadline_us;
@@ -195,6 +200,7 @@ struct replica_write_args {
     uint64_t session;     /* a client's own (bit 63 set), for retries through other nodes; or 0 */
     uint64_t sequence;    /* with session: the client's number for this command */
     struct caller caller;
+    struct replica_admission admission;
 };
 MUST_USE int replica_write(struct replica *r, const struct replica_write_args *args);
 
@@ -205,6 +211,7 @@ struct replica_read_args {
     bool serializable;    /* answer from this node's state, now */
     struct bytes request; /* the client's message, kept (copied) until answered */
     struct caller caller;
+    struct replica_admission admission;
 };
 MUST_USE int replica_read(struct replica *r, const struct replica_read_args *args);
 

@@ -6,17 +6,23 @@
 
 /* Calls. */
 
-static int admit(struct replica *r, uint64_t id, size_t bytes, bool keep_alive)
+static int admit(struct replica *r, uint64_t id, size_t bytes, enum call_room room, bool may_wait)
 {
     int disk = r->disk.status.refusing ? ERR_DISK_HANGS : OK;
     const struct call_admission admission = {
         .id = id,
         .bytes = bytes,
-        .keep_alive = keep_alive,
+        .room = room,
+        .may_wait = may_wait,
         .obstacle = state_check_refuses(&r->check) ? ERR_CONTESTED : disk,
         .fetches = map_size(&r->fetcher.fetches),
     };
     return call_table_admit(&r->calls, &admission);
+}
+
+static int admit_request(struct replica *r, uint64_t id, size_t bytes, struct replica_admission how)
+{
+    return admit(r, id, bytes, how.reserve ? ROOM_OPERATOR : ROOM_ORDINARY, how.may_wait);
 }
 
 int replica_write(struct replica *r, const struct replica_write_args *args)
@@ -25,13 +31,13 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     if (args->session != 0 && ((args->session & SESSION_CLIENT_BIT) == 0 || args->sequence == 0)) {
         return ERR_INVALID; /* sessions without the top bit are those of nodes */
     }
-    int err = admit(r, args->call, args->request.size, false);
+    int err = admit_request(r, args->call, args->request.size, args->admission);
     if (err != OK) {
         return err;
     }
     if (args->session == 0 && write_queue_full(&r->writes)) {
-        r->calls.refused++;
-        return ERR_TOO_MANY_REQUESTS;
+        r->calls.refused += !args->admission.may_wait;
+        return args->admission.may_wait ? ERR_AGAIN : ERR_TOO_MANY_REQUESTS;
     }
     struct replica_write_args logged = *args;
     struct blob *grant = NULL;
@@ -56,7 +62,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
 
 int replica_read(struct replica *r, const struct replica_read_args *args)
 {
-    int err = admit(r, args->call, args->request.size, false);
+    int err = admit_request(r, args->call, args->request.size, args->admission);
     if (err == OK) {
         struct call *call = call_table_open(&r->calls, args->call, CALL_READ, args->deadline_us);
         read_queue_add(&r->reads, call, args);
@@ -66,7 +72,7 @@ int replica_read(struct replica *r, const struct replica_read_args *args)
 
 int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args)
 {
-    int err = admit(r, args->call, 0, true);
+    int err = admit(r, args->call, 0, ROOM_KEEP_ALIVE, false);
     if (err == OK) {
         struct call *call =
             call_table_open(&r->calls, args->call, CALL_KEEP_ALIVE, args->deadline_us);
@@ -78,7 +84,7 @@ int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *
 int replica_change(struct replica *r, const struct replica_change_args *args)
 {
     int err = reconfig_validate(&args->change);
-    err = err != OK ? err : admit(r, args->call, 0, false);
+    err = err != OK ? err : admit(r, args->call, 0, ROOM_OPERATOR, false);
     if (err == OK) {
         struct call *call = call_table_open(&r->calls, args->call, CALL_CHANGE, args->deadline_us);
         reconfig_add(&r->reconfig, call, args);
@@ -88,7 +94,7 @@ int replica_change(struct replica *r, const struct replica_change_args *args)
 
 int replica_scan(struct replica *r, const struct replica_scan_args *args)
 {
-    int err = admit(r, args->call, 0, false);
+    int err = admit(r, args->call, 0, ROOM_OPERATOR, false);
     if (err == OK) {
         enum call_kind kind = args->snapshot ? CALL_SNAPSHOT : CALL_HASH;
         struct call *call = call_table_open(&r->calls, args->call, kind, args->deadline_us);
@@ -128,7 +134,7 @@ int replica_log_read(struct replica *r, struct log_span span, struct buf *run, u
 
 int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
 {
-    int err = admit(r, call, 0, false);
+    int err = admit(r, call, 0, ROOM_OPERATOR, false);
     if (err == OK) {
         log_reader_load(&r->log_reader, call_table_open(&r->calls, call, CALL_SNAPSHOT, UINT64_MAX),
                         span);
@@ -138,7 +144,7 @@ int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
 
 int replica_defragment(struct replica *r, uint64_t call)
 {
-    int err = admit(r, call, 0, false);
+    int err = admit(r, call, 0, ROOM_OPERATOR, false);
     if (err == OK) {
         defragmenter_ask(&r->defragmenter,
                          call_table_open(&r->calls, call, CALL_DEFRAGMENT, UINT64_MAX));

@@ -367,34 +367,29 @@ static void client_dismiss(struct client *c)
     client_close(c);
 }
 
-/* Makes room for one more connection if all places are taken; false when every connection has a
- * call under way, which those of probes never have. */
-static bool make_room(struct client_sockets *clients)
+/* Makes room for one more connection if all places are taken. */
+static void make_room(struct client_sockets *clients)
 {
     struct client_port *port = clients->port;
-    if (*count_of(clients) < (clients->probes_only ? CLIENT_PORT_PROBES_MAX : port->max)) {
-        return true;
+    struct api_connection *old = NULL;
+    if (!clients->probes_only) {
+        old = api_connection_to_close(port->api, port->max);
+    } else if (clients->probes_count >= CLIENT_PORT_PROBES_MAX) {
+        old = api_oldest_probe(port->api);
     }
-    struct api_connection *idle = api_longest_idle(port->api, clients->probes_only);
-    if (clients->probes_only) {
-        client_dismiss(container_of(idle, struct client, api));
-        return true;
+    if (old == NULL) {
+        return;
     }
-    if ((idle == NULL ? port->refused : port->idle) == 0) {
-        DIAG_WARN("%u clients are connected: %s; raise %s", port->count,
-                  idle == NULL ? "all have open requests, so this node refuses new ones"
-                               : "for each new one this node disconnects the longest idle one",
-                  port->count >= port->context->options->connections_max
+    const bool idle = api_connection_use(old) == API_CONNECTION_IDLE;
+    if (!clients->probes_only && (*(idle ? &port->idle : &port->refused))++ == 0) {
+        DIAG_WARN("%u clients are connected: for each new one this node disconnects %s; raise %s",
+                  port->count,
+                  idle ? "the longest idle one" : "a busy one of the client that has most",
+                  port->max >= port->context->options->connections_max
                       ? "limits.connections_max"
                       : "the limit of open files (ulimit -n)");
     }
-    if (idle == NULL) {
-        port->refused++;
-        return false;
-    }
-    port->idle++;
-    client_dismiss(container_of(idle, struct client, api));
-    return true;
+    client_dismiss(container_of(old, struct client, api));
 }
 
 /* Else the streams of a client whose machine is gone would stay for ever. A client that merely does
@@ -510,7 +505,7 @@ static void client_accept(struct client_listener *l)
     socket_init(&c->socket, port->context->loop, l->address->is_path, c);
     bool accepted = listener_accept(&l->socket.stream, &c->socket.stream) == 0;
     uint64_t address = client_locate(c);
-    if (!accepted || (l->address->tls && client_floods(c, address)) || !make_room(clients) ||
+    if (!accepted || (l->address->tls && client_floods(c, address)) ||
         uv_read_start(&c->socket.stream, on_alloc, on_read) != 0) {
         c->closing = true;
         uv_close(&c->socket.handle, on_closed);
@@ -520,10 +515,13 @@ static void client_accept(struct client_listener *l)
         ERR_IGNORE(uv_tcp_nodelay(&c->socket.tcp, 1)); /* slower without, not wrong */
         keep_alive(&c->socket.tcp);
     }
+    make_room(clients);
     api_connection_init(port->api, &c->api);
-    c->api.address = address;
     c->api.loopback = client_is_local(c);
     c->api.probes_only = clients->probes_only;
+    char host[INET6_ADDRSTRLEN] = "a unix socket";
+    ERR_IGNORE(uv_ip_name((const struct sockaddr *) &c->address, host, sizeof host)); /* or that */
+    api_connection_locate(&c->api, address, host);
     (*count_of(clients))++;
     c->tls = l->address->tls ? server_tls_accept(port->tls) : NULL;
     if (c->tls != NULL) {

@@ -278,6 +278,7 @@ static int share_files(struct server *s, struct error *error)
                      TRANSPORT_STRANGERS_MAX;
     uint64_t probes = o->listen_metrics[0] != '\0' ? CLIENT_PORT_PROBES_MAX : 0;
     files -= u64_min(files, FILES_OWN + files / 5 + peers + probes);
+    files -= u64_min(files, API_CONNECTIONS_SPARE(u64_min(o->connections_max, files)));
     s->clients.max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
     return OK;
 }

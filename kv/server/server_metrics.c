@@ -29,7 +29,7 @@ static void write_sockets(const struct server *s, struct buf *out)
     const struct metric metrics[] = {
         {"synod_connections", GAUGE, "Client connections.", s->clients.count},
         {"synod_connections_refused_total", COUNTER,
-         "Client connections refused because all others had requests under way.",
+         "Busy connections of the client with most, closed to make room for new ones.",
          s->clients.refused},
         {"synod_connections_idle_total", COUNTER,
          "Idle client connections closed to make room for new ones.", s->clients.idle},

@@ -88,7 +88,8 @@ static void await_empty(uint64_t timeout_ns)
 {
     const uint64_t end_ns = uv_hrtime() + timeout_ns;
     for (uint64_t now_ns = uv_hrtime(); queue.busy && now_ns < end_ns; now_ns = uv_hrtime()) {
-        (void) uv_cond_timedwait(&queue.emptied, &queue.mutex, end_ns - now_ns); /* it looks again */
+        (void) uv_cond_timedwait(&queue.emptied, &queue.mutex,
+                                 end_ns - now_ns); /* it looks again */
     }
     queue.stalled = queue.busy;
 }

@@ -12,7 +12,8 @@
 #include <stdint.h>
 
 /* Call it before other threads start. The thread lives as long as the process, whose exit waits a
- * second at most for the last lines. If there is no thread to be had, lines are written directly. */
+ * second at most for the last lines. If there is no thread to be had, lines are written directly.
+ */
 void stderr_queue_start(void);
 
 /* Returns how many lines have been dropped since the start. */

@@ -286,9 +286,9 @@ def test_each_limit_counts_what_it_refuses():
                 pass
         c.kill(2)  # from now on a put stays open
         with refused_by("call_bytes_max") as s:
-            s.socket.sendall(call(1, message(put(2500))) + call(3, message(put(2500))))
-            until_end(s, 3)
+            s.socket.sendall(b"".join(call(i, message(put(2500))) for i in (1, 3, 5)))  # one runs, one waits
+            until_end(s, 5)
             assert c[1].metric("synod_calls_bytes") > 2500
         with refused_by("calls_max") as s:
             wait_for(lambda: c[1].metric("synod_calls") == 0, "the end of the last put")
-            s.socket.sendall(b"".join(call(i, message(put(1))) for i in (1, 3, 5, 7)))
+            s.socket.sendall(b"".join(call(i, message(put(1))) for i in range(1, 15, 2)))  # three run, three wait

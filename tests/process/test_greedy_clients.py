@@ -108,8 +108,7 @@ def test_idle_connections_make_room_and_busy_ones_stay():
         for s in busy:
             s.socket.sendall(call(1, message(put_request(b"a", b"2"))))
             s.ping()
-        with socket.create_connection(address, timeout=PATIENCE) as late:
-            assert late.recv(1) == b"", "there was no room for this one"
+        assert c[1].http("/livez")[0] == 200, "a probe needs nobody's place"
         c.start(2)
         for s in busy:
             while s.frame()[0] != HEADERS:  # the answer; else ConnectionError

@@ -76,7 +76,7 @@ def test_the_metrics_port_serves_only_probes_and_has_places_of_its_own():
         for path in "/", "/version", "/v3/kv/range", "/%763/kv/range":
             assert http_status(metrics, path) == 404 and http_status(metrics, path, "POST") == 404
         assert b"serves only probes and metrics" in c.cli("get", "k", endpoints=[metrics]).stderr
-        assert c[1].http("/livez")[0] == 0  # the watch still has the only place
+        assert c[1].metric("synod_connections_idle_total") == 0  # the probes have taken no place of a client
 
 
 def test_addresses_that_contradict_the_certificate_are_refused():

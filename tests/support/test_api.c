@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "kv/replica/replica_defaults.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
 
@@ -71,6 +72,9 @@ void front_make(uint32_t nodes)
         .bytes_max = 1 << 24,
         .request_timeout_us = 5000000,
         .streams_max = 1000,
+        .waiting_max = 1000,
+        .waiting_bytes_max = 1 << 22,
+        .watchers_max = DEFAULT_WATCHERS,
         .renewals_max = 16384,
         .election_us = 500000,
         .figures = figures,

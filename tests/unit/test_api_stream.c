@@ -77,7 +77,7 @@ TEST(test_api_watch_outlives_half_close_and_request_timeout)
     front_send(w, API_NEW(WatchRequest, watch_request)); /* of no known kind */
     front_send(w, NULL);
     front_pass(60 * SECOND);
-    assert_null(api_longest_idle(front.api, false));
+    assert_int_equal(api_connection_use(&front.connection), API_CONNECTION_STREAMS);
     put("a", 1);
     const Api__WatchResponse *r = take(w);
     assert_int_equal(r->header->member_id, NODE_SELF);
@@ -86,7 +86,7 @@ TEST(test_api_watch_outlives_half_close_and_request_timeout)
 
     grpc_cancel(front.client, w->id);
     front_settle();
-    assert_non_null(api_longest_idle(front.api, false));
+    assert_int_equal(api_connection_use(&front.connection), API_CONNECTION_IDLE);
     assert_int_equal(watch_hub_figures(replica_watch_hub(node.replica)).watchers, 0);
 }
 

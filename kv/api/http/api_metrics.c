@@ -185,7 +185,14 @@ static void write_requests(const struct api *a, const struct replica_status *s, 
         {"synod_slow_requests_total", COUNTER,
          "Reads and writes that took timing.slow_request_ms or more.", a->slow.count},
         {"synod_refused_total", COUNTER, "Requests refused because too many were under way.",
-         s->refused},
+         s->refused + a->share.refused_calls + a->share.refused_bytes + a->share.expired},
+        {"synod_calls_waiting", GAUGE, "Reads and writes that wait for their turn.",
+         a->share.accounts.root.held[FAIR_WAITING]},
+        {"synod_calls_delayed_total", COUNTER, "Reads and writes that had to wait for their turn.",
+         a->share.queue.delayed},
+        {"synod_streams_displaced_total", COUNTER,
+         "Streams and watchers that were ended for a client with a smaller share.",
+         a->share.displaced},
         {"synod_retries_total", COUNTER, "Batches of writes proposed or forwarded again.",
          s->retries},
         {"synod_forwards_total", COUNTER, "Batches of writes forwarded to another node.",
@@ -207,8 +214,9 @@ static void write_limits(const struct api *a, const struct replica_status *s, st
     metric_series(out, name, "limit=\"request_bytes_max\"", a->refused.requests);
     metric_series(out, name, "limit=\"txn_ops_max\"", a->refused.transactions);
     metric_series(out, name, "limit=\"response_bytes_max\"", a->refused.answers);
-    metric_series(out, name, "limit=\"calls_max\"", s->refused_calls);
-    metric_series(out, name, "limit=\"call_bytes_max\"", s->refused_bytes);
+    metric_series(out, name, "limit=\"calls_max\"", s->refused_calls + a->share.refused_calls);
+    metric_series(out, name, "limit=\"call_bytes_max\"",
+                  s->refused_bytes + a->share.refused_bytes);
     metric_series(out, name, "limit=\"frames\"", a->refused.wire.floods);
 }
 

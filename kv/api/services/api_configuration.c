@@ -129,8 +129,9 @@ static Api__ConfigurationResponse *response_new(struct api *a, const struct repl
     return response;
 }
 
-Api__ConfigurationResponse *api_configuration_known(struct api *a, bool describe)
+Api__ConfigurationResponse *api_configuration_known(struct api_call *call, bool describe)
 {
+    struct api *a = call->api;
     const struct configuration *c = replica_members(api_replica(a));
     struct replica_status status;
     api_status(a, &status);
@@ -138,6 +139,7 @@ Api__ConfigurationResponse *api_configuration_known(struct api *a, bool describe
     response->number = c->number;
     response->engine = PB_TEXT(engine_name(engine_by_id(c->engine)));
     add_local(a, &status, describe, response);
+    api_share_report(call, response);
     return response;
 }
 
@@ -175,7 +177,7 @@ static int configuration_get(struct api_call *call, const struct ProtobufCMessag
     if (!request->local) {
         return api_change(call, (struct replica_change_args){0}, answer);
     }
-    api_answer(call, NULL, &api_configuration_known(call->api, request->describe)->base);
+    api_answer(call, NULL, &api_configuration_known(call, request->describe)->base);
     return OK;
 }
 
@@ -300,7 +302,7 @@ static int configuration_begin(struct api_call *call, const struct ProtobufCMess
 {
     (void) message;
     ERR_IGNORE(replica_order_begin(api_replica(call->api))); /* the phase tells what came of it */
-    api_answer(call, NULL, &api_configuration_known(call->api, false)->base);
+    api_answer(call, NULL, &api_configuration_known(call, false)->base);
     return OK;
 }
 

@@ -120,7 +120,7 @@ static int live_look(struct api_call *call, const struct ProtobufCMessage *reque
     figures.watchers = watch_hub_figures(replica_watch_hub(api_replica(a))).watchers;
     figures.disk_free = status.space.disk_free;
     view.status = api_status_response(call);
-    view.known = api_configuration_known(a, false);
+    view.known = api_configuration_known(call, false);
     view.figures = &figures;
     view.usage = api_options(a)->usage == NULL ? NULL : usage_of(a);
     view.cluster = PB_TEXT(own.cluster);

@@ -313,6 +313,7 @@ static void waiter_leave(struct api *a, const struct waiter *w, struct bytes key
         .tag = TAG_TXN,
         .request = blob_bytes(request),
         .caller = caller,
+        .admission.reserve = true, /* nobody would try again */
     };
     ERR_IGNORE(replica_write(api_replica(a), &args)); /* then the key ends with its lease */
     blob_unref(request);
@@ -321,7 +322,8 @@ static void waiter_leave(struct api *a, const struct waiter *w, struct bytes key
 static void waiter_release(struct api_call *call)
 {
     struct waiter *w = call->state;
-    struct blob *left = w->putting ? command_payload_new(blob_bytes(w->key), call->caller) : NULL;
+    const bool putting = w->putting && call->share.ticket.state != FAIR_WAITS;
+    struct blob *left = putting ? command_payload_new(blob_bytes(w->key), call->caller) : NULL;
     if (left != NULL && map_put(&api_services(call->api)->abandoned, call->id, left) == OK) {
         blob_ref(left);
         api_returned(call); /* so the put goes on, and api_lock_abandoned learns its fate */

@@ -53,8 +53,9 @@ const struct cli_command cli_why = {
     .description =
         "Asks --endpoints, then the other members. It needs one node that answers, and neither a\n"
         "quorum nor a login. The first line is the last of 'synod status'. Problems and warnings\n"
-        "follow: nodes that nobody hears, broken links, disks, alarms. The live page, which each\n"
-        "node serves at / on its client port, shows the same words.\n\n"
+        "follow: nodes that nobody hears, broken links, disks, alarms, and clients that cause\n"
+        "overload (with auth on, only root sees their names). The live page, which each node\n"
+        "serves at / on its client port, shows the same words.\n\n"
         "The exit code is 0 if the cluster serves and has no problem. Otherwise it is 1, and 3 or\n"
         "4 if no endpoint answers.\n",
     .examples = "  synod why\n"

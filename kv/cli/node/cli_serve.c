@@ -300,6 +300,8 @@ static void map_limits(const struct config *c, struct server_options *o)
     r->watch.bytes_max = REPLICA_CLIENTS_SHARE(c->limits.clients_bytes_max);
     r->watch.fragment_bytes = REPLICA_FRAGMENT_BYTES(c->limits.request_bytes_max);
     r->leases_max = (uint32_t) c->limits.leases_max;
+    o->api.waiting_max = r->calls_max;
+    o->api.watchers_max = (uint32_t) c->limits.watchers_max;
     o->api.renewals_max = (r->calls_max + 1) / 2;
     o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;
     o->api.request_bytes_max = (uint32_t) c->limits.request_bytes_max;
@@ -339,6 +341,7 @@ static void map_reloaded(const struct config *c, struct server_options *o)
     struct replica_options *r = &o->replica;
     o->api.request_timeout_us = c->timing.request_timeout_ms * 1000;
     o->api.slow_us = c->timing.slow_request_ms * 1000;
+    o->api.waiting_bytes_max = c->limits.call_bytes_max;
     o->api.streams_max = (uint32_t) c->limits.node_streams_max;
     o->connections_max = (uint32_t) c->limits.connections_max;
     o->grace_us = c->timing.grace_ms * 1000;

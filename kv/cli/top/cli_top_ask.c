@@ -308,7 +308,10 @@ static void on_look(void *ctx, const struct client_result *result)
     n->asked_ms = 0;
     n->outcome = result->outcome;
     t->changed = t->changed || !t->round_open;
-    if (result->outcome == CLIENT_TIMED_OUT) {
+    if (n->as_user && result->outcome == CLIENT_REFUSED) {
+        n->guest_only = true; /* a wrong password must not hide the cluster */
+        n->turn ^= 1;
+    } else if (result->outcome == CLIENT_TIMED_OUT) {
         node_hang_up(n, "no answer in time"); /* TCP may take minutes to find a mended network */
     } else if (!is_sound(v)) {
         bool stranger = result->outcome == CLIENT_OK || result->status == GRPC_UNIMPLEMENTED;
@@ -323,16 +326,28 @@ static void on_look(void *ctx, const struct client_result *result)
     uv_stop(t->loop);
 }
 
+/* Whether a login would show the names of clients. It needs a quorum, which a Look does not. */
+static bool wants_names(struct top_node *n)
+{
+    const struct why_views views = views_of(n->top, true);
+    const Api__NodeLoad *load = n->view == NULL ? NULL : n->view->known->load;
+    return load != NULL && load->n_clients > 0 && n->view->auth && n->trusted && !n->guest_only &&
+           n->top->cli->login.user[0] != '\0' && why_quorum(&views).serves;
+}
+
 static void look(struct top_node *n)
 {
+    const bool as_user = wants_names(n);
     const struct client_request request = {.path = CLIENT_LOOK,
-                                           .guest = true,
+                                           .guest = !as_user,
+                                           .public = as_user,
                                            .on_done = on_look,
                                            .ctx = n};
     if (n->client == NULL && node_dial(n) != OK) {
         node_lose(n, top_fit(n->top, buf_bytes(&n->top->cli->error), 0));
     } else if (n->asked_ms == 0) {
         n->asked_ms = cli_now_ms();
+        n->as_user = as_user;
         (void) call(n, request, NULL); /* only a hang-up cancels it */
     }
 }

@@ -31,6 +31,8 @@ struct top_node {
     struct arena arenas[2];               /* of these two, by turns */
     uint32_t turn;
     bool trusted;    /* it may get the password */
+    bool as_user;    /* the Look under way logs in, for the names of clients */
+    bool guest_only; /* such a Look has failed */
     uint8_t outcome; /* enum client_outcome, of the last Look that has ended */
     char error[512];
 };

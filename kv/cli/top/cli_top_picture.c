@@ -13,6 +13,7 @@
 #include "kv/cli/cli_range.h"
 #include "kv/cli/top/cli_top_internal.h"
 #include "kv/why/why.h"
+#include "kv/why/why_load.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
 
@@ -281,12 +282,37 @@ static void draw_machine(struct pen *p, const char *name, const Api__Configurati
          percent(p, GROWN(n, stolen_ticks) / ticks), where);
 }
 
+/* The width of the column of clients: what the others leave, up to that of an IPv6 address. */
+static uint32_t client_columns(const struct pen *p)
+{
+    enum { OTHERS = 54, LEAST = 15, MOST = 39 };
+    const uint32_t columns = p->picture->columns == 0 ? CELL_MAX : p->picture->columns;
+    const uint32_t taken = p->width + OTHERS;
+    return (uint32_t) u64_min(u64_max(columns, taken + LEAST) - taken, MOST);
+}
+
 static void draw_links(struct pen *p, const char *name, const Api__ConfigurationMember *member,
                        const struct top_node *n)
 {
     (void) member;
     LINE(p, TOP_PLAIN, "%s %s", name,
          n == NULL ? "-" : why_round_trips(n->view->known, &p->top->cli->arena));
+}
+
+static void draw_clients(struct pen *p, const char *name, const Api__ConfigurationMember *member,
+                         const struct top_node *n)
+{
+    const Api__NodeLoad *load = n == NULL ? NULL : n->view->known->load;
+    (void) member;
+    for (size_t i = 0; load != NULL && i < u64_min(load->n_clients, WHY_CLIENTS_MAX); i++) {
+        const Api__ClientLoad *c = load->clients[i];
+        LINE(p, c->waiting > 0 || c->refused > 0 ? TOP_WARNING : TOP_PLAIN,
+             "%s %s %3u%% %7" PRIu64 " %8s %7" PRIu64 " %5" PRIu64 " %7" PRIu64 " %8" PRIu64, name,
+             top_fit(p->top, bytes_str(why_client_name(c, &p->top->cli->arena)),
+                     client_columns(p)),
+             c->work_percent, c->calls, size_of(p, c->bytes), c->waiting, c->connections,
+             c->streams, c->watchers);
+    }
 }
 
 static void draw_table(struct pen *p, const char *title, const char *heads,
@@ -345,9 +371,13 @@ static void draw_cluster(struct pen *p)
     const uint32_t columns = p->picture->columns == 0 ? CELL_MAX : p->picture->columns;
     uint64_t longest = TITLE_COLUMNS;
     size_t answering = 0;
+    bool clients = false;
     for (size_t i = 0; i < known->n_members; i++) {
         longest = u64_max(longest, strlen(known->members[i]->name));
-        answering += top_node_of(p->top, known->members[i]->id) != NULL;
+        const struct top_node *n = top_node_of(p->top, known->members[i]->id);
+        const Api__NodeLoad *load = n == NULL ? NULL : n->view->known->load;
+        answering += n != NULL;
+        clients = clients || (load != NULL && load->n_clients > 0);
     }
     p->by_id = longest > TITLE_COLUMNS && LOG_COLUMNS + 3 * longest > columns;
     p->width = p->by_id ? TITLE_COLUMNS : (uint32_t) longest;
@@ -368,6 +398,12 @@ static void draw_cluster(struct pen *p)
          p->picture->columns > 0 ? "  A COLUMN A SECOND; !: IT DID NOT SERVE" : "");
     for (enum top_series i = TOP_WRITES; i <= TOP_SYNC_US; i++) {
         draw_series(p, titles[i], i);
+    }
+    if (clients) {
+        draw_table(p, "CLIENTS",
+                   print(p->top, "%-*s LOAD CALLS/S  BYTES/S WAITING CONNS STREAMS WATCHERS",
+                         (int) client_columns(p), "USER OR ADDRESS"),
+                   draw_clients);
     }
     if (known->n_members > 1) {
         draw_table(p, "LINKS", "ROUND TRIP TO", draw_links);

@@ -5,11 +5,13 @@
 
 #include "base/mem.h"
 
-enum { CALL_CHUNK = 64 };
+enum { CALL_CHUNK = 64, OPERATOR_CALLS = 256 };
 
-static uint32_t calls_max(const struct call_table *t, bool keep_alive)
+static uint32_t calls_max(const struct call_table *t, enum call_room room)
 {
-    return t->ctx->options.calls_max + (keep_alive ? t->ctx->options.calls_max / 4 : 0);
+    const uint32_t max = t->ctx->options.calls_max;
+    return max + (room >= ROOM_KEEP_ALIVE ? max / 4 : 0) +
+           (room == ROOM_OPERATOR ? OPERATOR_CALLS : 0);
 }
 
 static struct call *call_alloc(struct call_table *t, enum call_kind kind, uint64_t deadline_us)
@@ -60,7 +62,7 @@ static void call_free(struct call_table *t, struct call *call)
 void call_table_init(struct call_table *t)
 {
     list_init(&t->free);
-    map_init(&t->open, calls_max(t, true));
+    map_init(&t->open, calls_max(t, ROOM_OPERATOR));
 }
 
 void call_table_release(struct call_table *t)
@@ -82,6 +84,8 @@ int call_table_admit(struct call_table *t, const struct call_admission *a)
 {
     const struct context *ctx = t->ctx;
     const struct replica_options *o = &ctx->options;
+    const bool ordinary = a->room == ROOM_ORDINARY;
+    const int full = a->may_wait ? ERR_AGAIN : ERR_TOO_MANY_REQUESTS;
     int err = OK;
     if (ctx->fatal != OK) {
         err = ctx->fatal;
@@ -91,21 +95,22 @@ int call_table_admit(struct call_table *t, const struct call_admission *a)
         err = a->obstacle;
     } else if (map_get(&t->open, a->id) != NULL) {
         err = ERR_EXISTS;
-    } else if (map_size(&t->open) >= calls_max(t, a->keep_alive) ||
-               a->fetches >= 2 * (size_t) o->calls_max) {
+    } else if (map_size(&t->open) >= calls_max(t, a->room) ||
+               (ordinary && a->fetches >= 2 * (size_t) o->calls_max)) {
         context_mark(ctx, MARK_REPLICA_REFUSED_CALLS);
-        t->refused_calls++;
-        err = ERR_TOO_MANY_REQUESTS;
-    } else if (!a->keep_alive && t->bytes > 0 && t->bytes + a->bytes > o->call_bytes_max) {
+        t->refused_calls += !a->may_wait;
+        err = full;
+    } else if (ordinary && t->bytes > 0 && t->bytes + a->bytes > o->call_bytes_max) {
         context_mark(ctx, MARK_REPLICA_REFUSED_BYTES);
-        t->refused_bytes++;
-        err = ERR_TOO_MANY_REQUESTS;
-    } else if (ctx->caught_up && log_commit(ctx->log) - log_applied(ctx->log) > o->apply_lag_max) {
+        t->refused_bytes += !a->may_wait;
+        err = full;
+    } else if (ordinary && ctx->caught_up &&
+               log_commit(ctx->log) - log_applied(ctx->log) > o->apply_lag_max) {
         /* Until a node has caught up, its lag comes from its absence, not from its load. */
         context_mark(ctx, MARK_REPLICA_REFUSED_LAG);
-        err = ERR_TOO_MANY_REQUESTS;
+        err = full;
     }
-    if (err != OK) {
+    if (err != OK && err != ERR_AGAIN) {
         t->refused++;
     }
     return err;

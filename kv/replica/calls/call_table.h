@@ -78,12 +78,17 @@ void call_table_init(struct call_table *t);
 /* Ends all calls without an answer. Call it before the modules that hold calls are released. */
 void call_table_release(struct call_table *t);
 
+/* Each kind has room beyond that of the kind before it. So a flood of writes costs no lease, and
+ * nothing keeps an operator out. Only ordinary calls are subject to the limits on bytes and lag. */
+enum call_room { ROOM_ORDINARY, ROOM_KEEP_ALIVE, ROOM_OPERATOR };
+
 struct call_admission {
     uint64_t id;
     size_t bytes;
-    bool keep_alive; /* keep-alives have room of their own, so a flood of writes costs no lease */
-    int obstacle;    /* the error with which another module refuses all calls, or OK */
-    size_t fetches;  /* how many are in flight; they can outlast their calls */
+    enum call_room room;
+    bool may_wait;  /* see struct replica_admission */
+    int obstacle;   /* the error with which another module refuses all calls, or OK */
+    size_t fetches; /* how many are in flight; they can outlast their calls */
 };
 
 /* Decides whether a call may be opened. Errors: those that replica.h lists for all client calls. */

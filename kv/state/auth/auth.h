@@ -27,6 +27,9 @@ struct bytes auth_key(const struct state *s);
  * password, valid until the next command; empty: it has none. */
 struct caller auth_login(const struct state *s, struct bytes name, struct bytes *ret_hash);
 
+/* The name of the user with this number, valid until the next command; empty: there is none. */
+struct bytes auth_user_name(const struct state *s, uint64_t user);
+
 /*
  * Whether the caller is a user, has the role root, may read a range of keys (as a request gives
  * it), or may renew a lease. While auth is off, everybody may.

@@ -1,0 +1,170 @@
+/*
+ * share_limits.c - who gives way when connections, streams, watchers or memory run out.
+ *
+ * A connection with a stream never becomes idle, so only connections_max of them may have ordinary
+ * streams. The node takes a few connections beyond that number. So a new client is always heard,
+ * and what it asks for decides: a probe, a renewal or a single call needs nobody's place.
+ */
+#include "kv/api/api_internal.h"
+#include "kv/api/share/api_share.h"
+#include "kv/watch/watch.h"
+
+static struct api_flow *flow_of(struct fair_account *account)
+{
+    return container_of(account, struct api_flow, account);
+}
+
+/* ---- Connections */
+
+static uint64_t party_connections(const struct api_connection *c)
+{
+    return c->flow->account.parent->held[FAIR_CONNECTIONS];
+}
+
+/* Which connections may be closed. */
+struct closable {
+    enum api_connection_use use_max;
+    uint64_t party_min; /* their party has at least this many connections */
+    uint64_t count_min; /* if fewer qualify, none may */
+};
+
+/* Returns the one that has gone without use longest, or NULL. */
+static struct api_connection *least_used(const struct api *a, struct closable rule)
+{
+    struct api_connection *first = NULL;
+    uint64_t count = 0;
+    LIST_FOR_EACH(&a->connections, node) {
+        struct api_connection *c = container_of(node, struct api_connection, node);
+        if (!c->probes_only && api_connection_use(c) <= rule.use_max &&
+            party_connections(c) >= rule.party_min) {
+            first = first == NULL ? c : first;
+            if (++count >= rule.count_min) {
+                return first;
+            }
+        }
+    }
+    return NULL;
+}
+
+enum api_connection_use api_connection_use(const struct api_connection *c)
+{
+    if (c->streams == 0) {
+        return c->submitted == 0 ? API_CONNECTION_IDLE : API_CONNECTION_CALLS;
+    }
+    return list_empty(&c->flow->streams) ? API_CONNECTION_RENEWS : API_CONNECTION_STREAMS;
+}
+
+struct api_connection *api_connection_to_close(struct api *a, uint32_t max)
+{
+    struct fair_account *root = &a->share.accounts.root;
+    const uint64_t count = root->held[FAIR_CONNECTIONS];
+    const uint64_t spare = API_CONNECTIONS_SPARE(max);
+    a->share.connections_max = max;
+    if (count < max) {
+        return NULL;
+    }
+    const uint64_t many = (fair_largest(root, FAIR_CONNECTIONS)->held[FAIR_CONNECTIONS] + 1) / 2;
+    /* Among only a few idle ones, even the oldest may have just come, and not spoken yet. */
+    struct api_connection *c =
+        least_used(a, (struct closable) {API_CONNECTION_IDLE, many, u64_min(spare / 2, max)});
+    for (enum api_connection_use use = API_CONNECTION_CALLS;
+         c == NULL && count >= max + spare && use <= API_CONNECTION_STREAMS; use++) {
+        c = least_used(a, (struct closable) {use, many, 1});
+    }
+    return c;
+}
+
+/* ---- Memory. It changes too often for the accounts to follow, so they get it only here. */
+
+struct api_connection *api_greediest(struct api *a)
+{
+    if (a->bytes <= a->options.bytes_max) {
+        return NULL;
+    }
+    LIST_FOR_EACH(&a->connections, node) {
+        struct api_connection *c = container_of(node, struct api_connection, node);
+        fair_hold(&c->flow->account, FAIR_MEMORY, (int64_t) c->bytes);
+    }
+    struct fair_account *greediest = fair_greediest(&a->share.accounts, FAIR_MEMORY);
+    LIST_FOR_EACH(&a->connections, node) {
+        struct api_connection *c = container_of(node, struct api_connection, node);
+        fair_hold(&c->flow->account, FAIR_MEMORY, -(int64_t) c->bytes);
+    }
+    return greediest == NULL ? NULL : flow_of(greediest)->connection;
+}
+
+/* ---- Streams */
+
+/* Unavailable makes etcd's clients try again. If the limit is still full, they are refused then. */
+static void end_newest_stream(struct api_flow *flow, const char *limit)
+{
+    struct api_call *call = list_entry(list_last(&flow->streams), struct api_call, share.stream);
+    call->api->share.displaced++;
+    fair_count(&flow->account, FAIR_REFUSED, 1);
+    (void) api_refuse(call, GRPC_UNAVAILABLE,
+                      "limits.%s is reached, and this client has more than its share, so this "
+                      "stream has given way to another client's",
+                      limit); /* always OK */
+}
+
+/* Returns whether the flow's connection may have streams. */
+static bool claim_connection(struct api *a, struct api_flow *flow)
+{
+    if (!list_empty(&flow->streams) ||
+        a->share.accounts.root.held[FAIR_STREAMING] < a->share.connections_max) {
+        return true;
+    }
+    struct fair_account *victim = fair_victim(&flow->account, FAIR_STREAMING, 1);
+    while (victim != NULL && !list_empty(&flow_of(victim)->streams)) {
+        end_newest_stream(flow_of(victim), "connections_max");
+    }
+    return victim != NULL;
+}
+
+static bool claim_stream(struct api *a, struct api_flow *flow, bool vital)
+{
+    const uint32_t reserve = vital ? (a->options.streams_max + 3) / 4 : 0;
+    if (a->streams.count - a->large_count < a->options.streams_max + reserve) {
+        return true;
+    }
+    struct fair_account *victim = fair_victim(&flow->account, FAIR_STREAMS, 1);
+    if (victim != NULL) {
+        end_newest_stream(flow_of(victim), "node_streams_max");
+    }
+    return victim != NULL;
+}
+
+int api_share_stream_begin(struct api_call *call)
+{
+    struct api *a = call->api;
+    struct api_flow *flow = call->share.flow;
+    const bool vital = call->method->stream->reserve || call->tally->control;
+    if (vital && !flow->has_exempt) {
+        flow->has_exempt = call->share.exempt = true;
+        return OK;
+    }
+    const uint32_t before = a->streams.count;
+    const bool connection = vital || claim_connection(a, flow);
+    if (!connection || (a->streams.count == before && !claim_stream(a, flow, vital))) {
+        a->refused.streams++;
+        fair_count(&flow->account, FAIR_REFUSED, 1);
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    fair_hold(&flow->account, FAIR_STREAMING, list_empty(&flow->streams));
+    fair_hold(&flow->account, FAIR_STREAMS, 1);
+    list_push_back(&flow->streams, &call->share.stream);
+    return OK;
+}
+
+void api_share_stream_end(struct api_call *call)
+{
+    struct api_flow *flow = call->share.flow;
+    ASSERT(call->share.watchers == 0);
+    if (call->share.exempt) {
+        flow->has_exempt = false;
+    } else if (list_node_linked(&call->share.stream)) {
+        list_remove(&call->share.stream);
+        fair_hold(&flow->account, FAIR_STREAMS, -1);
+        fair_hold(&flow->account, FAIR_STREAMING, list_empty(&flow->streams) ? -1 : 0);
+    }
+}

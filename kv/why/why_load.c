@@ -1,0 +1,115 @@
+/*
+ * why_load.c - see why_load.h.
+ */
+#include "kv/why/why_load.h"
+
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/text/json.h"
+#include "base/text/text.h"
+#include "proto/configuration.pb-c.h"
+#include "proto/pb.h"
+
+enum { NAME_BYTES_MAX = 64, DELAYED_PERCENT_MIN = 20 };
+
+/* Whether the text begins with a C1 control, or with a character that turns or breaks the line. */
+static bool begins_with_control(struct bytes text)
+{
+    const uint8_t *c = text.data;
+    return (text.size >= 2 && c[0] == 0xc2 && c[1] < 0xa0) ||
+           (text.size >= 2 && c[0] == 0xe2 && (c[1] == 0x80 || c[1] == 0x81));
+}
+
+const char *why_client_name(const Api__ClientLoad *client, struct arena *arena)
+{
+    if (client->hidden || client->name.len == 0) {
+        return client->user ? "a user" : "an address";
+    }
+    const struct bytes name =
+        bytes_of(client->name.data, u64_min(client->name.len, NAME_BYTES_MAX));
+    bool ascii = !json_is_utf8(name);
+    for (size_t i = 0; i < name.size; i++) {
+        ascii = ascii || begins_with_control(bytes_after(name, i));
+    }
+    char text[4 * NAME_BYTES_MAX + 1] = "";
+    for (size_t i = 0, used = 0; i < name.size; i++) {
+        const uint8_t c = name.data[i];
+        const bool plain = c >= ' ' && c != 0x7f && c != '\\' && (c < 0x80 || !ascii);
+        used += (size_t) snprintf(text + used, sizeof text - used, plain ? "%c" : "\\x%02x", c);
+    }
+    return text_in(arena, "%s%s", client->user ? "user " : "", text);
+}
+
+static const char *login_advice(const Api__ClientLoad *client)
+{
+    return client->hidden ? "; log in as root to see the name" : "";
+}
+
+static uint64_t field_of(const Api__ClientLoad *client, size_t offset)
+{
+    return *(const uint64_t *) (const void *) ((const char *) client + offset);
+}
+
+/* Returns the client with the highest value in the uint64 field at this offset, or NULL. */
+static const Api__ClientLoad *most(const Api__NodeLoad *load, size_t offset)
+{
+    const Api__ClientLoad *found = NULL;
+    for (size_t i = 0; i < u64_min(load->n_clients, WHY_CLIENTS_MAX); i++) {
+        if (field_of(load->clients[i], offset) > (found == NULL ? 0 : field_of(found, offset))) {
+            found = load->clients[i];
+        }
+    }
+    return found;
+}
+
+static void explain_calls(struct findings *list, const char *who, const Api__NodeLoad *load)
+{
+    const Api__ClientLoad *c = most(load, offsetof(Api__ClientLoad, delayed));
+    if (c == NULL || c->delayed < c->calls / (100 / DELAYED_PERCENT_MIN)) {
+        return;
+    }
+    findings_add(list, FINDING_WARNING, who,
+                 "%s causes %u%% of the load, with %" PRIu64 " calls a second on %" PRIu64
+                 " connection%s, so its calls wait for their turn%s; slow that client down if it "
+                 "is not meant to do this%s",
+                 why_client_name(c, list->arena), c->work_percent, c->calls, c->connections,
+                 c->connections == 1 ? "" : "s",
+                 c->refused == 0
+                     ? ""
+                     : text_in(list->arena, ", and %" PRIu64 " a second are refused", c->refused),
+                 login_advice(c));
+}
+
+void why_load(struct findings *list, const char *who, const Api__NodeLoad *load)
+{
+    if (load == NULL) {
+        return;
+    }
+    const struct {
+        bool full;
+        size_t offset;
+        const char *what;
+        const char *limit;
+    } limits[] = {
+        {load->connections_full, offsetof(Api__ClientLoad, connections), "connections",
+         "limits.connections_max (or ulimit -n)"},
+        {load->streams_full, offsetof(Api__ClientLoad, streams), "streams",
+         "limits.node_streams_max"},
+        {load->watchers_full, offsetof(Api__ClientLoad, watchers), "watchers",
+         "limits.watchers_max"},
+    };
+    explain_calls(list, who, load);
+    for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
+        const Api__ClientLoad *c = limits[i].full ? most(load, limits[i].offset) : NULL;
+        if (c != NULL) {
+            findings_add(list, FINDING_WARNING, who,
+                         "%s is reached, and %s has most %s: %" PRIu64 "; look for a leak in that "
+                         "client, or raise the limit%s",
+                         limits[i].limit, why_client_name(c, list->arena), limits[i].what,
+                         field_of(c, limits[i].offset), login_advice(c));
+        }
+    }
+}
