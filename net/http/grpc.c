@@ -34,7 +34,9 @@
 
 #define BLOCK_ARENA_CHUNK ((size_t) 512)
 #define FRAME_HEADER 9
-#define RESETS_PER_SECOND 4096
+/* A connection floods if it has more rapid resets than this, and 15 of its 16 streams ended so. */
+#define RAPID_RESETS_MAX 65536
+#define RATE_UNLIMITED UINT32_MAX
 #define WINDOW_MIN 65535
 #define WINDOW_MAX INT32_MAX
 #define MESSAGE_MAX ((uint32_t) INT32_MAX)
@@ -152,11 +154,11 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     block_reset(&g->block, id);
-    if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST &&
-        grpc_call_add(g, id) == NULL) {
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
+        return 0;
     }
-    return 0;
+    g->streams_begun++;
+    return grpc_call_add(g, id) == NULL ? NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE : 0;
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
@@ -223,6 +225,16 @@ static void headers_received(struct grpc *g, struct grpc_call *call, const nghtt
     arena_release(&g->block.arena);
 }
 
+/* A reset is the normal end of a watch, and of a call that has timed out, so a client may send
+ * thousands at once. It floods (CVE-2023-44487) only if it hardly ever waits for an answer. */
+static void reset_received(struct grpc *g, int32_t stream)
+{
+    if (g->server && stream > g->stream_before_feed && ++g->rapid_resets > RAPID_RESETS_MAX &&
+        g->rapid_resets > g->streams_begun - g->streams_begun / 16) {
+        grpc_expect(g, nghttp2_session_terminate_session(g->session, NGHTTP2_ENHANCE_YOUR_CALM));
+    }
+}
+
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     (void) session;
@@ -237,6 +249,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         return 0;
     }
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) {
+        if (frame->hd.type == NGHTTP2_RST_STREAM) {
+            reset_received(g, frame->hd.stream_id);
+        }
         return 0;
     }
     struct grpc_call *call = find(g, (uint32_t) frame->hd.stream_id);
@@ -291,7 +306,7 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
     if (frame->hd.type == NGHTTP2_GOAWAY &&
         (frame->goaway.error_code == NGHTTP2_INTERNAL_ERROR ||
          frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM)) {
-        GRPC_REFUSED(g, floods); /* that is how nghttp2 answers too many resets or settings */
+        GRPC_REFUSED(g, floods); /* that is the answer to too many resets or settings */
     }
     if (frame->hd.type != NGHTTP2_HEADERS) {
         return 0;
@@ -446,8 +461,8 @@ static int session_new(struct grpc *g)
     /* Closed streams are of use to the priority tree of RFC 7540 only. */
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_no_auto_window_update(option, 1); /* for grpc_hold */
-    /* A reset is the normal end of a watch. nghttp2 would take 33 a second for an attack. */
-    nghttp2_option_set_stream_reset_rate_limit(option, RESETS_PER_SECOND, RESETS_PER_SECOND);
+    /* No rate tells an attack from a busy client, so reset_received judges the resets. */
+    nghttp2_option_set_stream_reset_rate_limit(option, RATE_UNLIMITED, RATE_UNLIMITED);
     /* Go's clients send the endpoint as :authority as the user wrote it, "http://127.0.0.1:2379"
      * with a scheme too, which nghttp2 takes for a malformed request: grpc_server.c checks what we
      * need. */
@@ -568,6 +583,7 @@ int grpc_feed(struct grpc *g, struct bytes in)
         return OK;
     }
     g->inside = true;
+    g->stream_before_feed = nghttp2_session_get_last_proc_stream_id(g->session);
     ssize_t n = nghttp2_session_mem_recv(g->session, in.data, in.size);
     session_leave(g);
     if (n == NGHTTP2_ERR_FLOODED) {

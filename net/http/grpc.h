@@ -7,6 +7,8 @@
  * for a call whose client vanished is simply not found. All streaming shapes are supported: a call
  * carries any number of messages each way. Loop thread only.
  *
+ * A server inflates requests that are compressed with gzip. Neither end compresses what it sends.
+ *
  * Callbacks run inside grpc_feed, and on_end also inside grpc_output and grpc_free, on_pull only
  * inside grpc_output; they may call any function here except grpc_free, grpc_feed, grpc_output and
  * grpc_sent.
@@ -108,7 +110,7 @@ struct grpc_refusals {
 };
 
 struct grpc_limits {
-    uint32_t message_max; /* bytes of a received message: beyond, the call ends with
+    uint32_t message_max; /* bytes of a received message, also inflated: beyond, the call ends with
                              ResourceExhausted "grpc: received message larger than max (N vs. M)",
                              at a client "grpc: the answer is larger than max (N vs. M)" */
     uint32_t streams_max; /* concurrent calls of a connection, until grpc_make_room */

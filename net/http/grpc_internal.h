@@ -3,6 +3,7 @@
  *
  * grpc.c         life of a connection, its calls, nghttp2's callbacks, input and output
  * grpc_message.c messages: cut out of DATA, and packed into DATA
+ * grpc_gzip.c    inflates a compressed message
  * grpc_server.c  request headers, answers, shutdown
  * grpc_client.c  requests, response headers
  * http2.c        a server's requests that are not gRPC
@@ -26,6 +27,7 @@
 #include "base/map.h"
 #include "net/http/grpc.h"
 
+struct grpc_gzip;
 struct http2_callbacks;
 struct http2_stream;
 struct nghttp2_session;
@@ -51,13 +53,15 @@ struct grpc_call {
     bool pulled;        /* server: its messages come from on_pull */
     bool more;          /* which may have some */
     bool held;          /* grpc_hold */
-    size_t unconsumed;  /* bytes received meanwhile */
+    bool may_gzip;      /* server: its grpc-encoding is gzip */
+    size_t unconsumed;  /* bytes received while it is held */
 
     /* The message being received. */
     uint8_t prefix[GRPC_PREFIX_SIZE];
     uint8_t prefix_size;
-    size_t message_size;  /* received so far */
-    struct blob *message; /* larger than that, and not larger than announced */
+    size_t message_size;    /* received so far */
+    struct blob *message;   /* larger than that, and not larger than announced */
+    struct grpc_gzip *gzip; /* in place of `message`, if that is compressed */
 
     /* Messages to be sent. */
     struct grpc_out *out_first;
@@ -116,6 +120,11 @@ struct grpc {
     struct grpc_call *last_call; /* the latest one looked up, or NULL */
     uint32_t pulled;             /* of the calls */
     struct grpc_block block;
+
+    /* Server: what tells a flood of resets from a client that cancels many calls. */
+    uint32_t streams_begun;
+    uint32_t rapid_resets;      /* came in the same input as the headers of their stream */
+    int32_t stream_before_feed; /* the newest stream when the running grpc_feed began */
 
     struct buf out;
     size_t chunk;       /* nghttp2 is asked for more only while `out` is smaller */

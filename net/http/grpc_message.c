@@ -14,6 +14,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "base/spare.h"
+#include "net/http/grpc_gzip.h"
 #include "net/http/grpc_internal.h"
 
 #define TEXT_MAX 128
@@ -37,13 +38,11 @@ static uint32_t message_announced(const struct grpc_call *call)
 static bool message_begin(struct grpc *g, struct grpc_call *call)
 {
     uint32_t size = message_announced(call);
-    if (call->prefix[0] == 1) {
-        message_fail(g, call, GRPC_UNIMPLEMENTED,
-                     "grpc: compressed messages are not supported (identity only)");
-        return false;
-    }
-    if (call->prefix[0] != 0) {
-        message_fail(g, call, GRPC_INTERNAL, "grpc: received unexpected payload format");
+    if (call->prefix[0] > (call->may_gzip ? 1 : 0)) {
+        message_fail(g, call, GRPC_INTERNAL,
+                     call->prefix[0] == 1
+                         ? "grpc: compressed flag set with identity or empty encoding"
+                         : "grpc: received unexpected payload format");
         return false;
     }
     if (size > g->limits.message_max) {
@@ -57,6 +56,10 @@ static bool message_begin(struct grpc *g, struct grpc_call *call)
         return false;
     }
     call->message_size = 0;
+    if (call->prefix[0] == 1) {
+        call->gzip = grpc_gzip_new(g->limits.message_max);
+        g->received += grpc_gzip_memory(call->gzip);
+    }
     return true;
 }
 
@@ -84,6 +87,52 @@ static size_t take(uint8_t *to, size_t want, struct bytes *in)
     return n;
 }
 
+/* Takes from *in what belongs to a plain message. Returns the message once it is complete. */
+static struct blob *plain_receive(struct grpc *g, struct grpc_call *call, struct bytes *in)
+{
+    size_t rest = message_announced(call) - call->message_size;
+    message_reserve(g, call, u64_min(rest, in->size));
+    struct blob *message = call->message;
+    call->message_size += take(message->data + call->message_size, rest, in);
+    if (call->message_size < message_announced(call)) {
+        return NULL;
+    }
+    g->received -= message->size;
+    call->message = NULL;
+    return message;
+}
+
+/* Takes from *in what belongs to a compressed message. Returns the inflated message once it is
+ * complete, and fails the call if the message is bad. */
+static struct blob *gzip_receive(struct grpc *g, struct grpc_call *call, struct bytes *in)
+{
+    struct blob *message = NULL;
+    const size_t size = u64_min(message_announced(call) - call->message_size, in->size);
+    g->received -= grpc_gzip_memory(call->gzip);
+    int err = grpc_gzip_feed(call->gzip, bytes_of(in->data, size));
+    *in = bytes_after(*in, size);
+    call->message_size += size;
+    if (err == OK && call->message_size < message_announced(call)) {
+        g->received += grpc_gzip_memory(call->gzip);
+        return NULL;
+    }
+    err = err != OK ? err : grpc_gzip_detach(call->gzip, &message);
+    grpc_gzip_free(call->gzip);
+    call->gzip = NULL;
+    if (err == ERR_TOO_LARGE) {
+        char text[TEXT_MAX];
+        (void) snprintf(text, sizeof text, /* it fits */
+                        "grpc: received message after decompression larger than max %u",
+                        g->limits.message_max);
+        GRPC_REFUSED(g, messages);
+        message_fail(g, call, GRPC_RESOURCE_EXHAUSTED, text);
+    } else if (err != OK) {
+        message_fail(g, call, GRPC_INTERNAL,
+                     "grpc: failed to decompress the message: its gzip is damaged or cut off");
+    }
+    return message;
+}
+
 void grpc_message_receive(struct grpc *g, struct grpc_call *call, struct bytes in)
 {
     while (in.size > 0 && !call->ended && !g->broken) {
@@ -98,15 +147,11 @@ void grpc_message_receive(struct grpc *g, struct grpc_call *call, struct bytes i
                 return;
             }
         }
-        size_t rest = message_announced(call) - call->message_size;
-        message_reserve(g, call, u64_min(rest, in.size));
-        struct blob *message = call->message;
-        call->message_size += take(message->data + call->message_size, rest, &in);
-        if (call->message_size < message_announced(call)) {
+        struct blob *message =
+            call->gzip == NULL ? plain_receive(g, call, &in) : gzip_receive(g, call, &in);
+        if (message == NULL) {
             return;
         }
-        g->received -= message->size;
-        call->message = NULL;
         call->prefix_size = 0;
         if (g->callbacks.on_message != NULL) {
             g->callbacks.on_message(g->callbacks.ctx, g, call->id, message);
@@ -220,6 +265,11 @@ void grpc_message_clear(struct grpc *g, struct grpc_call *call)
         g->received -= call->message->size;
         blob_unref(call->message);
         call->message = NULL;
+    }
+    if (call->gzip != NULL) {
+        g->received -= grpc_gzip_memory(call->gzip);
+        grpc_gzip_free(call->gzip);
+        call->gzip = NULL;
     }
     call->prefix_size = 0;
 }

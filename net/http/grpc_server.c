@@ -187,7 +187,7 @@ static void respond_status(struct grpc *g, struct grpc_call *call, const char *h
     count = status_headers(nva, count, status, wire, scratch);
     if (status == GRPC_UNIMPLEMENTED) {
         /* "the server must tell which encodings it accepts" (gRPC compression). */
-        const nghttp2_nv accept = NV("grpc-accept-encoding", "identity");
+        const nghttp2_nv accept = NV("grpc-accept-encoding", "identity,gzip");
         nva[count++] = accept;
     }
     ASSERT(count <= STATUS_NV_MAX);
@@ -371,7 +371,7 @@ static bool refuse_request(struct grpc *g, struct grpc_call *call)
         respond_status(g, call, "415", GRPC_INTERNAL, "invalid gRPC request content-type");
     } else if (b->timeout_bad) {
         respond_status(g, call, "200", GRPC_INTERNAL, "malformed grpc-timeout");
-    } else if (b->encoding.size > 0) {
+    } else if (b->encoding.size > 0 && !GRPC_IS(b->encoding, "gzip")) {
         int n = snprintf(text, sizeof text,
                          "grpc: Decompressor is not installed for grpc-encoding \"%.*s\"",
                          (int) u64_min(b->encoding.size, 64), (const char *) b->encoding.data);
@@ -401,6 +401,7 @@ void grpc_server_headers_done(struct grpc *g, struct grpc_call *call)
         return;
     }
     call->begun = true;
+    call->may_gzip = b->encoding.size > 0;
     struct grpc_begin begin = {.call = call->id,
                                .path = b->path,
                                .timeout_us = b->timeout_us,

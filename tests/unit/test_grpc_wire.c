@@ -10,8 +10,10 @@
 #include <string.h>
 
 #include <nghttp2/nghttp2.h>
+#include <zlib.h>
 
 #include "base/buf.h"
+#include "base/enc.h"
 #include "base/mem.h"
 #include "net/http/grpc_text.h"
 #include "tests/support/grpc_end.h"
@@ -209,10 +211,10 @@ TEST(test_grpc_bad_request_headers_are_refused_by_the_specification)
          "invalid gRPC request content-type"},
         {{":method", "PUT", NULL}, "405", "13", "the method of a gRPC request is POST"},
         {{"grpc-timeout", "12", NULL}, "200", "13", "malformed grpc-timeout"},
-        {{"grpc-encoding", "gzip", NULL},
+        {{"grpc-encoding", "zstd", NULL},
          "200",
          "12",
-         "grpc: Decompressor is not installed for grpc-encoding \"gzip\""},
+         "grpc: Decompressor is not installed for grpc-encoding \"zstd\""},
     };
     for (size_t i = 0; i < ARRAY_SIZE(refusals); i++) {
         struct raw r;
@@ -223,7 +225,7 @@ TEST(test_grpc_bad_request_headers_are_refused_by_the_specification)
         assert_string_equal(r.http_status, refusals[i].http_status);
         assert_string_equal(r.status, refusals[i].status);
         assert_string_equal(r.message, refusals[i].message);
-        assert_string_equal(r.encodings, strcmp(r.status, "12") == 0 ? "identity" : "");
+        assert_string_equal(r.encodings, strcmp(r.status, "12") == 0 ? "identity,gzip" : "");
         assert_int_equal(r.header_frames, 1);
         assert_int_equal(r.data_frames, 0);
         assert_true(r.ended);
@@ -239,6 +241,7 @@ TEST(test_grpc_good_request_headers_are_accepted)
         {"content-type", "application/grpc;charset=utf-8", NULL},
         {"te", "", NULL}, /* as grpc-go, we do not insist */
         {"grpc-encoding", "identity", NULL},
+        {"grpc-encoding", "gzip", NULL}, /* each message says whether it is compressed */
         {"grpc-accept-encoding", "gzip", NULL},
         {":authority", "http://127.0.0.1:2379", NULL}, /* etcdctl endpoint status --cluster */
         {":authority", "/run/a socket", NULL},
@@ -301,9 +304,9 @@ struct bad_body {
 TEST(test_grpc_bad_messages_end_the_call)
 {
     const struct bad_body bodies[] = {
-        {bytes_of("\1\0\0\0\1x", 6), "12",
-         "begin 1 /s/m\nend 1 Unimplemented \"grpc: compressed messages are not supported "
-         "(identity only)\" user=\n"},
+        {bytes_of("\1\0\0\0\1x", 6), "13",
+         "begin 1 /s/m\nend 1 Internal \"grpc: compressed flag set with identity or empty "
+         "encoding\" user=\n"},
         {bytes_of("\2\0\0\0\1x", 6), "13",
          "begin 1 /s/m\nend 1 Internal \"grpc: received unexpected payload format\" user=\n"},
         {bytes_of("\0\0\0\0\5x", 6), "13",
@@ -325,6 +328,129 @@ TEST(test_grpc_bad_messages_end_the_call)
         assert_int_equal(grpc_calls(r.server.g), 0);
         raw_release(&r);
     }
+}
+
+/* A message of 21 bytes: "x" in gzip, which ends with a checksum and the size. */
+#define GZIP_HEAD "\37\213\10\0\0\0\0\0\0\3\253\0\0"
+#define GZIP_X GZIP_HEAD "\203\26\334\214\1\0\0\0"
+#define LITERAL(text) bytes_of(text, sizeof(text) - 1)
+
+static const char *const with_gzip[] = {"grpc-encoding", "gzip", NULL};
+
+TEST(test_grpc_gzip_messages_are_inflated_among_plain_ones)
+{
+    struct raw r;
+    raw_init(&r, MODE_ECHO_STREAM);
+    raw_request(&r, with_gzip,
+                LITERAL("\1\0\0\0\25" GZIP_X "\0\0\0\0\1y\1\0\0\0\52" GZIP_X GZIP_X));
+    assert_int_equal(raw_run(&r), OK);
+    assert_events(&r.server,
+                  "begin 1 /s/m\nmessage 1 x\nmessage 1 y\nmessage 1 xx\nhalf_close 1\n");
+    assert_int_equal(grpc_memory(r.server.g), 0);
+    raw_release(&r);
+}
+
+TEST(test_grpc_damaged_gzip_ends_the_call)
+{
+    const struct bytes bodies[] = {
+        LITERAL("\1\0\0\0\0"),
+        LITERAL("\1\0\0\0\3abc"),
+        LITERAL("\1\0\0\0\15" GZIP_HEAD),
+        LITERAL("\1\0\0\0\25" GZIP_HEAD "\203\26\334\215\1\0\0\0"),
+        LITERAL("\1\0\0\0\26" GZIP_X "\37"),
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(bodies); i++) {
+        struct raw r;
+        raw_init(&r, MODE_ECHO);
+        raw_request(&r, with_gzip, bodies[i]);
+        assert_int_equal(raw_run(&r), OK);
+        assert_events(&r.server, "begin 1 /s/m\nend 1 Internal \"grpc: failed to decompress the "
+                                 "message: its gzip is damaged or cut off\" user=\n");
+        assert_int_equal(grpc_memory(r.server.g), 0);
+        raw_release(&r);
+    }
+}
+
+/* Writes a compressed message of `size` zeros, behind its prefix. */
+static struct bytes zeros_in_gzip(size_t size, uint8_t *to, size_t capacity)
+{
+    uint8_t *zeros = xcalloc(1, size);
+    z_stream z = {.next_in = zeros,
+                  .avail_in = (uInt) size,
+                  .next_out = to + GRPC_PREFIX_SIZE,
+                  .avail_out = (uInt) (capacity - GRPC_PREFIX_SIZE)};
+    assert_int_equal(deflateInit2(&z, 6, Z_DEFLATED, 16 + MAX_WBITS, 8, Z_DEFAULT_STRATEGY), Z_OK);
+    assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
+    to[0] = 1;
+    enc_put_be32(to + 1, (uint32_t) z.total_out);
+    assert_int_equal(deflateEnd(&z), Z_OK);
+    free(zeros);
+    return bytes_of(to, (size_t) (z.next_out - to));
+}
+
+TEST(test_grpc_gzip_inflates_up_to_the_limit_and_counts_as_memory)
+{
+    const size_t limit = (size_t) 2 * 1024 * 1024;
+    uint8_t room[4096];
+    struct raw r;
+    raw_init(&r, MODE_ECHO);
+    raw_request(&r, with_gzip, zeros_in_gzip(limit + 1, room, sizeof room));
+    assert_int_equal(raw_run(&r), OK);
+    assert_events(&r.server, "begin 1 /s/m\nend 1 ResourceExhausted \"grpc: received message "
+                             "after decompression larger than max 2097152\" user=\n");
+
+    const struct bytes body = zeros_in_gzip(limit, room, sizeof room);
+    raw_request(&r, with_gzip, body);
+    assert_int_equal(raw_run(&r), OK);
+    assert_string_equal(r.status, "0");
+
+    r.half_open = true;
+    raw_request(&r, with_gzip, bytes_of(body.data, body.size - 1));
+    assert_int_equal(raw_run(&r), OK);
+    assert_true(grpc_memory(r.server.g) > limit);
+    assert_int_equal(nghttp2_submit_rst_stream(r.session, 0, 5, NGHTTP2_CANCEL), 0);
+    assert_int_equal(raw_run(&r), OK);
+    assert_true(grpc_memory(r.server.g) < 4096);
+    raw_release(&r);
+}
+
+/* Opens a call and resets it, in one piece of input or in two. Returns whether the server has
+ * ended the connection. */
+static bool open_and_reset(struct raw *r, uint32_t stream, bool at_once)
+{
+    /* The headers are indexes of HPACK's static table, and a literal content-type. */
+    uint8_t frames[] = "\0\0\26\1\4....\203\206\204\17\20\20application/grpc"
+                       "\0\0\4\3\0....\0\0\0\10";
+    const size_t reset_at = 9 + 22;
+    const size_t first = at_once ? sizeof frames - 1 : reset_at;
+    enc_put_be32(frames + 5, stream);
+    enc_put_be32(frames + reset_at + 5, stream);
+    assert_int_equal(grpc_feed(r->server.g, bytes_of(frames, first)), OK);
+    assert_int_equal(grpc_feed(r->server.g, bytes_of(frames + first, sizeof frames - 1 - first)),
+                     OK);
+    buf_clear(&r->server.events);
+    return grpc_output(r->server.g).size > 0;
+}
+
+TEST(test_grpc_resets_are_a_flood_only_if_nearly_all_calls_end_at_once)
+{
+    enum { TOLERATED = 65536 };
+    struct raw r;
+    raw_init(&r, MODE_MANUAL);
+    assert_int_equal(raw_run(&r), OK);
+    for (uint32_t i = 0; i < 2 * TOLERATED; i++) {
+        assert_false(open_and_reset(&r, 2 * i + 1, i % 8 != 0));
+    }
+    raw_release(&r);
+
+    raw_init(&r, MODE_MANUAL);
+    assert_int_equal(raw_run(&r), OK);
+    for (uint32_t i = 0; i <= TOLERATED; i++) {
+        assert_int_equal(open_and_reset(&r, 2 * i + 1, true), i == TOLERATED);
+    }
+    assert_int_equal(raw_run(&r), OK);
+    assert_int_equal(r.goaway, NGHTTP2_ENHANCE_YOUR_CALM);
+    raw_release(&r);
 }
 
 TEST(test_grpc_many_messages_in_one_frame)
@@ -553,8 +679,7 @@ TEST(test_grpc_client_understands_every_answer)
          0,
          bytes_of("\1\0\0\0\1x", 6),
          {"grpc-status", "0", NULL},
-         "end 1 Unimplemented \"grpc: compressed messages are not supported (identity only)\" "
-         "user=\n"},
+         "end 1 Internal \"grpc: compressed flag set with identity or empty encoding\" user=\n"},
         {{OK_HEADERS, NULL},
          0,
          bytes_of("\0\0\0\0\145", 5),
