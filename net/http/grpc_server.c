@@ -69,23 +69,26 @@ enum pseudo {
 static void pseudo_header(struct grpc_block *b, struct bytes name, struct bytes value)
 {
     uint8_t which = 0;
+    bool usual = false; /* the value equals a valid one, so it needs no check */
     if (GRPC_IS(name, ":path")) {
         which = PSEUDO_PATH;
         b->path = arena_copy(&b->arena, value);
     } else if (GRPC_IS(name, ":method")) {
         which = PSEUDO_METHOD;
         b->post = GRPC_IS(value, "POST");
+        usual = b->post;
         if (!b->post) {
             b->method = arena_copy(&b->arena, value);
         }
     } else if (GRPC_IS(name, ":scheme")) {
         which = PSEUDO_SCHEME;
+        usual = GRPC_IS(value, "http") || GRPC_IS(value, "https");
     } else if (GRPC_IS(name, ":authority")) {
         which = PSEUDO_AUTHORITY; /* any text: clients put a URL or the path of a socket there */
         b->authority = arena_copy(&b->arena, value);
     }
     b->malformed = b->malformed || which == 0 || (b->pseudo & which) != 0 || b->regular ||
-                   nghttp2_check_header_value(value.data, value.size) == 0;
+                   (!usual && nghttp2_check_header_value(value.data, value.size) == 0);
     b->pseudo |= which;
 }
 
@@ -112,7 +115,13 @@ void grpc_server_header(struct grpc *g, struct bytes name, struct bytes value)
         return;
     }
     b->regular = true;
-    if (nghttp2_check_header_name(name.data, name.size) == 0 ||
+    /* Each call has these two, and comparing them costs less than checking each byte. */
+    if (GRPC_IS(name, "te") && GRPC_IS(value, "trailers")) {
+        return;
+    }
+    if (GRPC_IS(name, "content-type") && GRPC_IS(value, "application/grpc")) {
+        b->content_type_ok = true;
+    } else if (nghttp2_check_header_name(name.data, name.size) == 0 ||
         nghttp2_check_header_value(value.data, value.size) == 0) {
         b->malformed = true;
     } else if (GRPC_IS(name, "content-type")) {
