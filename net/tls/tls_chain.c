@@ -32,11 +32,31 @@ struct search {
     int length; /* of `path`, which begins with a trusted certificate */
 };
 
+/* Whether the search knows all critical extensions. OpenSSL's flag for unknown ones would not do:
+ * it passes those that only OpenSSL's own verification enforces, like that of a proxy. */
+static bool extensions_known(const X509 *x)
+{
+    for (int i = -1; (i = X509_get_ext_by_critical(x, 1, i)) >= 0;) {
+        switch (OBJ_obj2nid(X509_EXTENSION_get_object(X509_get_ext(x, i)))) {
+        case NID_basic_constraints:
+        case NID_key_usage:
+        case NID_ext_key_usage:
+        case NID_subject_alt_name:
+        case NID_name_constraints:
+        case NID_certificate_policies: /* any policy will do, as in Go */
+            break;
+        default:
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The rules for each certificate of a path. One without an extended key usage has all its bits. */
 static bool is_usable(const struct search *s, X509 *x)
 {
     const EVP_PKEY *key = X509_get0_pubkey(x);
-    return (X509_get_extension_flags(x) & (EXFLAG_INVALID | EXFLAG_CRITICAL)) == 0 &&
+    return (X509_get_extension_flags(x) & EXFLAG_INVALID) == 0 && extensions_known(x) &&
            (X509_get_extended_key_usage(x) & (s->purpose | XKU_ANYEKU)) != 0 &&
            X509_cmp_current_time(X509_get0_notBefore(x)) < 0 &&
            X509_cmp_current_time(X509_get0_notAfter(x)) > 0 && key != NULL &&

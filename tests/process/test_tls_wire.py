@@ -3,13 +3,14 @@
 import base64
 import http.client
 import json
+import socket
 import ssl
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from synod_cluster import OK, PATIENCE, Cluster, synod, wait_for
+from synod_cluster import OK, PATIENCE, SYNOD, Cluster, synod, wait_for
 
 pytestmark = pytest.mark.needs("curl", "openssl")
 
@@ -39,7 +40,38 @@ CERTIFICATES = [
     ("sha1", "a", "old", LEAF, False),
     ("forged", "ca", "forged", CA, None),
     ("foreign", "a", "forged", LEAF, False),
+    ("self-signed", "ca", "self-signed", LEAF, False),
+    ("early", "a", "new", LEAF, False),
+    ("rsa-768", "a", "old", LEAF, False),
+    ("netscape", "a", "old", "nsCertType=critical,server", False),
+    ("proxy", "a", "old", "proxyCertInfo=critical,language:id-ppl-anyLanguage", False),
+    ("pinned", "p", None, LEAF, True),
+    ("by-the-pinned", "a", "pinned", LEAF, False),
 ]
+# Each authority has a flaw, so that no client of it gets in. The first two are trusted.
+for flawed, parent, flaw in [
+    ("expired-root", None, CA),
+    ("root-for-servers", None, CA + "extendedKeyUsage=serverAuth"),
+    ("expired-ca", "new", CA),
+    ("sha1-ca", "new", CA),
+    ("rsa-768-ca", "new", CA),
+    ("ca-for-servers", "new", CA + "extendedKeyUsage=serverAuth"),
+    ("ca-may-not-sign", "new", CA + "keyUsage=digitalSignature"),
+    ("ca-without-constraints", "new", "keyUsage=keyCertSign"),
+    ("ca-critical", "new", CA + "1.2.3.4=critical,ASN1:NULL"),
+    ("ca-excludes", "new", CA + "nameConstraints=excluded;DNS:a.test"),
+    ("ca-other-network", "new", CA + "nameConstraints=permitted;IP:10.0.0.0/255.0.0.0"),
+]:
+    CERTIFICATES += [(flawed, flawed, parent, flaw, None), ("by-" + flawed, "a", flawed, LEAF, False)]
+# These are shown by a server. Only the search finds their issuer, because they are named like it.
+CERTIFICATES += [
+    ("for-clients", "ca", "new", LEAF + "extendedKeyUsage=clientAuth", True),
+    ("other-host", "ca", "new", "subjectAltName=IP:127.0.0.2,DNS:a.test", True),
+    ("localhost", "ca", "new", "subjectAltName=DNS:localhost", True),
+    ("common-name-only", "localhost", "new", "", True),
+]
+# Only "openssl ca" can make a certificate that is not valid yet.
+EARLY = "[early]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\npolicy=any\n[any]\nCN=supplied\n"
 
 
 def issue_all(folder):
@@ -48,13 +80,20 @@ def issue_all(folder):
 
     chains = {}
     for name, common, issuer, extensions, _ in CERTIFICATES:
-        key = "rsa:1024" if name == "rsa-1024" else "ec -pkeyopt ec_paramgen_curve:P-256"
+        kind, *details = name.split("-")
+        key = f"rsa:{details[0]}" if kind == "rsa" else "ec -pkeyopt ec_paramgen_curve:P-256"
         openssl(f"req -newkey {key} -nodes -keyout {name}.key -subj /CN={common} -out csr")
         (folder / "ext").write_text(extensions + "\nauthorityKeyIdentifier=none\n")
         own = issuer in (None, name)
         signer = f"-key {name}.key" if own else f"-CA {issuer}.crt -CAkey {issuer}.key"
-        more = {"expired": "-days 0", "sha1": "-sha1"}.get(name, "")
-        openssl(f"x509 -req -in csr {signer} {more} -extfile ext -out {name}.crt")
+        more = {"expired": "-days 0", "sha1": "-sha1"}.get(kind, "")
+        command = f"x509 -req {signer} {more}"
+        if kind == "early":
+            (folder / "early.cnf").write_text(EARLY)
+            (folder / "index").touch()
+            command = f"ca -config early.cnf -name early -cert {issuer}.crt -keyfile {issuer}.key "
+            command += "-batch -notext -md sha256 -startdate 20900101000000Z -enddate 20910101000000Z"
+        openssl(f"{command} -in csr -extfile ext -out {name}.crt")
         text = (folder / f"{name}.crt").read_text()
         if issuer is None:
             with (folder / "trusted.crt").open("a") as trusted:
@@ -110,6 +149,36 @@ def secure_port():
 
 def test_chains_are_judged_as_in_etcd(port):
     check_chains(*port)
+
+
+@pytest.mark.parametrize(("name", "host", "accepted"), [
+    ("named-like-issuer", "127.0.0.1", True),
+    ("named-like-issuer", "localhost", False),
+    ("localhost", "localhost", True),
+    ("localhost", "127.0.0.1", False),
+    ("other-host", "127.0.0.1", False),
+    ("common-name-only", "localhost", False),
+    ("for-clients", "127.0.0.1", False),
+    ("foreign", "127.0.0.1", False),
+])
+def test_a_client_judges_the_host_and_the_purpose(port, name, host, accepted):
+    folder, _ = port
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")
+    context.set_alpn_protocols(["h2"])
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(PATIENCE)
+        endpoint = f"https://{host}:{server.getsockname()[1]}"
+        command = [SYNOD, "get", "a", "--endpoints", endpoint, "--cacert", folder / "trusted.crt"]
+        with subprocess.Popen(command, stderr=subprocess.DEVNULL) as client:
+            try:
+                context.wrap_socket(server.accept()[0], server_side=True).close()
+                shaken = True
+            except (ssl.SSLError, ConnectionError):
+                shaken = False
+            finally:
+                client.kill()
+    assert shaken == accepted
 
 
 @pytest.mark.parametrize(("flag", "version"), [("--http1.1", "1.1"), ("--http2", "2")])
