@@ -11,6 +11,10 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
+struct watch_call {
+    bool login_ended; /* a watcher was canceled, which a new login might allow to go on */
+};
+
 static int watch_request(struct api_call *call, const struct ProtobufCMessage *message)
 {
     const Api__WatchRequest *request = (const Api__WatchRequest *) message;
@@ -79,12 +83,18 @@ static int send_events(struct api_call *call, const struct watch_response *r)
 
 static int watch_pull(struct api_call *call)
 {
+    struct watch_call *w = call->state;
     struct watch_response next;
-    if (!watch_stream_next(api_watchers(call), &next)) {
+    if (w->login_ended || !watch_stream_next(api_watchers(call), &next)) {
         return ERR_AGAIN;
     }
     if (next.pieces_count > 0) {
         return send_events(call, &next);
+    }
+    if (!next.created && (next.refusal == ERR_AUTH_TOKEN || next.refusal == ERR_USER_EMPTY)) {
+        w->login_ended = true;
+        api_wake(call);
+        return ERR_AGAIN;
     }
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
     Api__WatchResponse response = API__WATCH_RESPONSE__INIT;
@@ -98,7 +108,23 @@ static int watch_pull(struct api_call *call)
     return api_send(call, &header, &response.base);
 }
 
-static const struct api_stream_ops watch_ops = {.requests = true, .pull = watch_pull};
+/* Clients give up a canceled watcher, Go's without any error. After Unavailable they log in and
+ * resume, so a watcher survives when a tool sets the same password again. */
+static int watch_work(struct api_call *call)
+{
+    const struct watch_call *w = call->state;
+    return w->login_ended ? api_refuse(call, GRPC_UNAVAILABLE,
+                                       "this watch needs a new login, because a password or "
+                                       "the users have changed: log in and watch again")
+                          : OK;
+}
+
+static const struct api_stream_ops watch_ops = {
+    .state_size = sizeof(struct watch_call),
+    .requests = true,
+    .work = watch_work,
+    .pull = watch_pull,
+};
 
 const struct api_method api_watch_methods[] = {
     {"/etcdserverpb.Watch/Watch", watch_request, &api__watch_request__descriptor, 0, &watch_ops,
