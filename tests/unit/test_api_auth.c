@@ -70,7 +70,7 @@ TEST_FIXTURE(setup, front_teardown)
 
 TEST(test_api_auth_every_method_refuses_nobody_but_the_few_that_are_open)
 {
-    static const char open[] = "/Authenticate /AuthStatus /Status /Get /Check /Watch /Look /Why";
+    static const char open[] = "/Authenticate /AuthStatus /Status /Get /Check /List /Watch /Look /Why";
     static const char roots[] = "/Compact /Defragment /Hash /HashKV /Snapshot /MoveLeader /Change "
                                 "/Lead /MemberAdd /MemberUpdate /MemberRemove /MemberPromote "
                                 "/Process";
@@ -229,4 +229,23 @@ TEST(test_api_auth_a_watcher_gets_nothing_behind_a_revocation)
     assert_true(r->canceled && r->watch_id == 0);
     assert_string_equal(r->cancel_reason,
                         "rpc error: code = PermissionDenied desc = etcdserver: permission denied");
+}
+
+TEST(test_api_auth_a_watch_that_needs_a_new_login_ends_so_that_its_client_resumes)
+{
+    const ProtobufCMessageDescriptor *type = &api__watch_response__descriptor;
+    const struct front_call *watch = ask(alice, CLIENT_WATCH, API_WATCH("a"));
+    ask(root, AUTH "UserChangePassword", USER_PASSWORD("alice", .hashedpassword = HASH));
+    ask(root, CLIENT_PUT, API_PUT("a", "1"));
+    assert_int_equal(watch->status, GRPC_UNAVAILABLE);
+    assert_int_equal(watch->count, 1); /* created, and neither an event nor a cancellation */
+
+    /* A client that comes back with the old token is refused, and does not try forever. */
+    const Api__WatchResponse *r = front_take(ask(alice, CLIENT_WATCH, API_WATCH("a")), type);
+    assert_true(r->created && r->canceled);
+
+    ask(root, AUTH "AuthDisable", AUTH_DISABLE);
+    watch = ask(NULL, CLIENT_WATCH, API_WATCH("a"));
+    ask(NULL, AUTH "AuthEnable", AUTH_ENABLE);
+    assert_int_equal(watch->status, GRPC_UNAVAILABLE);
 }

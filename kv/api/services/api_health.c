@@ -76,6 +76,22 @@ static int health_check(struct api_call *call, const struct ProtobufCMessage *re
     return OK;
 }
 
+/* Like etcd, it lists only the server as a whole, whose name is empty. */
+static int health_list(struct api_call *call, const struct ProtobufCMessage *request)
+{
+    Api__HealthCheckResponse status = API__HEALTH_CHECK_RESPONSE__INIT;
+    Api__HealthListResponse__StatusesEntry entry = API__HEALTH_LIST_RESPONSE__STATUSES_ENTRY__INIT;
+    Api__HealthListResponse__StatusesEntry *entries[] = {&entry};
+    Api__HealthListResponse response = API__HEALTH_LIST_RESPONSE__INIT;
+    (void) request; /* it has no fields */
+    status.status = serving_status(api_unhealthy(call->api) == NULL);
+    entry.value = &status;
+    response.statuses = entries;
+    response.n_statuses = 1;
+    api_answer(call, NULL, &response.base);
+    return OK;
+}
+
 struct health_watch {
     bool known;
     Api__HealthCheckResponse__ServingStatus sent;
@@ -109,6 +125,7 @@ static const struct api_stream_ops health_stream = {
 const struct api_method api_health_methods[] = {
     {"/grpc.health.v1.Health/Check", health_check, &api__health_check_request__descriptor, 0, NULL,
      API_OPEN},
+    {"/grpc.health.v1.Health/List", health_list, NULL, 0, NULL, API_OPEN},
     {"/grpc.health.v1.Health/Watch", health_watch, &api__health_check_request__descriptor, 0,
      &health_stream, API_OPEN},
     {0},

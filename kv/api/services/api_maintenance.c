@@ -84,6 +84,8 @@ Api__StatusResponse *api_status_response(struct api_call *call)
     response->islearner = api_node(a)->learner;
     response->dbsizequota = status.space.quota == 0 ? -1 : (int64_t) status.space.quota;
     add_errors(a, &status, figures.damage, response);
+    response->downgradeinfo = arena_alloc(api_arena(a), sizeof *response->downgradeinfo);
+    api__downgrade_info__init(response->downgradeinfo); /* no downgrade is ever in progress */
     response->storageversion = SYNOD_API_VERSION;
     response->synod_version = SYNOD_VERSION;
     response->synod_format = status.format;

@@ -8,6 +8,7 @@
 //	auth_test.go       another sequence, with users and roles
 //	explained_test.go  the differences that it tolerates
 //	errors_test.go     the errors that it cannot reach
+//	methods_test.go    every method, and the fields of its answers
 package differ
 
 import (
@@ -142,6 +143,7 @@ func first(ctx context.Context, conn *grpc.ClientConn, method string, request pr
 	defer cancel()
 	stream, responses := open(ctx, conn, method)
 	stream.SendMsg(request) // RecvMsg tells what went wrong
+	stream.CloseSend()
 	response := responses.New().Interface()
 	if err := stream.RecvMsg(response); err != nil {
 		return answer{err: err}
