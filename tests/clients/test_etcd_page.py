@@ -14,7 +14,7 @@ for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
 os.environ["PATH"] = f"{BUILT}:{os.environ['PATH']}"
 KUBERNETES, = blocks("docs/guide/etcd.md")
-SAVE, RESTORE, VERIFY, BACK = blocks("docs/guide/moving-from-etcd.md")
+SAVE, RESTORE, VERIFY, DIGEST, RESTORE_IN_PLACE, COMPARE, BACK = blocks("docs/guide/moving-from-etcd.md")
 
 
 def test_the_table_has_every_call():
@@ -39,22 +39,34 @@ def test_kubernetes_outlives_a_node():
         run(KUBERNETES)
 
 
-def test_keys_leases_and_users_move_to_synod_and_back():
-    old = f"{NETWORK}9"
-    with console() as run:
-        run(f"""\
+OLD = f"{NETWORK}9"
+OLD_FLAGS = (f"--name e9 --listen-peer-urls http://{OLD}:2380 --listen-client-urls https://{OLD}:2379 "
+             f"--advertise-client-urls https://{OLD}:2379 --cert-file ../certs/node-etcd.crt "
+             "--key-file ../certs/node-etcd.key --trusted-ca-file ../certs/ca.crt --client-cert-auth")
+START_ETCD = f"""\
 db9$ synod cert --config ../synod.yaml --dir ../certs
-db9$ synod cert --node etcd --hosts {old},{NETWORK}7 --dir ../certs
-db9$ etcd --listen-peer-urls http://{old}:2380 --listen-client-urls https://{old}:2379 \
---advertise-client-urls https://{old}:2379 --cert-file ../certs/node-etcd.crt --key-file ../certs/node-etcd.key \
---trusted-ca-file ../certs/ca.crt --client-cert-auth &
+db9$ synod cert --node etcd --hosts {OLD},{NETWORK}7 --dir ../certs
+db9$ etcd {OLD_FLAGS} &
 db9$ export ETCDCTL_CACERT=../certs/ca.crt ETCDCTL_CERT=../certs/user-root.crt ETCDCTL_KEY=../certs/user-root.key
-db9$ e() {{ etcdctl --endpoints https://{old}:2379 "$@"; }}
+db9$ e() {{ etcdctl --endpoints https://{OLD}:2379 "$@"; }}
 db9$ until e put plain 1; do sleep 1; done
 db9$ e put leased 2 --lease $(e lease grant 600 | cut -d' ' -f2)
 db9$ e user add root:secret && e user grant-role root root && e auth enable
-""")
-        for block in SAVE, RESTORE, VERIFY:
+"""
+
+
+def test_synod_takes_the_place_of_etcd():
+    with console() as run:
+        for block in START_ETCD, SAVE, DIGEST, RESTORE_IN_PLACE:
+            run(block)
+        run(f"db9$ kill $!; wait; synod etcd {OLD_FLAGS} --data-dir synod &\n")
+        run(COMPARE)
+        run("you$ etcdctl --endpoints $OLD --user root:secret get '' --prefix\nleased 2 plain 1\n")
+
+
+def test_keys_leases_and_users_move_to_synod_and_back():
+    with console() as run:
+        for block in START_ETCD, SAVE, RESTORE, VERIFY:
             run(block)
         run("you$ synod put later 3 --endpoints $NEW\n")
         run(BACK)
