@@ -67,6 +67,7 @@ static void cohort_enter(struct watcher *w, int64_t next)
         uint32_t at = cohort_position(hub, next);
         c = xcalloc(1, sizeof *c);
         c->next = c->first = next;
+        draft_init(&c->draft);
         ARRAY_GROW(hub->cohorts, hub->cohorts_count, hub->cohorts_capacity);
         memmove(hub->cohorts + at + 1, hub->cohorts + at, (hub->cohorts_count++ - at) * sizeof c);
         hub->cohorts[at] = c;
@@ -75,12 +76,17 @@ static void cohort_enter(struct watcher *w, int64_t next)
     c->count++;
     c->prev_kv_count += w->prev_kv;
     interval_insert(&c->tree, &w->range);
+    if (c->draft.changes > 0) {
+        w->late = true;
+        list_push_back(&c->draft.late, &w->waits);
+    }
 }
 
 void cohort_leave(struct watcher *w)
 {
     struct watch_hub *hub = w->stream->hub;
     struct cohort *c = w->cohort;
+    draft_leave(w);
     w->cohort = NULL;
     w->next = w->next > c->next ? w->next : c->next;
     interval_remove(&c->tree, &w->range);
@@ -89,6 +95,7 @@ void cohort_leave(struct watcher *w)
     if (--c->count == 0) {
         uint32_t at = cohort_position(hub, c->next);
         memmove(hub->cohorts + at, hub->cohorts + at + 1, (--hub->cohorts_count - at) * sizeof c);
+        draft_release(&c->draft);
         free(c);
     }
 }
@@ -108,7 +115,7 @@ void cohort_advance(struct watch_hub *hub, int64_t revision)
         return; /* all were parked */
     }
     if (ahead != NULL) {
-        struct cohort *smaller = c->count < ahead->count ? c : ahead;
+        struct cohort *smaller = c->count < ahead->count || ahead->draft.changes > 0 ? c : ahead;
         c = smaller == c ? ahead : c;
         for (uint32_t left = smaller->count; left > 0; left--) {
             cohort_enter(cohort_pop(smaller), c->next);

@@ -4,12 +4,17 @@
  *     watch_stream.c  requests in, queues, responses out
  *     watch_hub.c     cohorts: which watchers wait for which revision; the turn
  *     watch_reader.c  rows of the history, matched with a cohort and encoded
+ *     watch_draft.c   the events of a revision that is read in parts
  *
  * A watcher is in one of these places:
  *
  *     joining -> in a cohort -> parked (its stream is full) -> joining ...
  *                            -> joining (a revision is too much for one turn)
  *                            -> canceled, until its client has been told
+ *
+ * A revision with many changes is read in parts, over many turns. Its cohort collects the events in
+ * a draft, and the watchers get them together when the last part has been read. A watcher that
+ * enters the cohort after the first part is late: it gets nothing, and joins again afterwards.
  */
 #ifndef SYNOD_KV_WATCH_WATCH_INTERNAL_H
 #define SYNOD_KV_WATCH_WATCH_INTERNAL_H
@@ -26,16 +31,33 @@
 struct series {
     uint32_t refs;
     int64_t revision;
-    size_t bytes; /* of this struct and the encoded events behind it */
+    size_t bytes; /* of this struct, the encoded events behind it, and `at` */
     /* Where each event begins and the last one ends, counted from the struct; without and with
      * prev_kv. Only those that somebody gets are there. */
-    size_t at[][2];
+    size_t (*at)[2];
+    size_t own_at[][2]; /* is `at`, unless the series has grown in a draft */
 };
 
 struct slice {
     struct series *series;
     uint32_t first;
     uint32_t end;
+};
+
+/* A series that grows with each part of a revision. It serves one value of prev_kv. */
+struct draft_series {
+    struct series *series; /* NULL until a watcher matches */
+    size_t capacity;       /* bytes that are allocated for `series` */
+    uint32_t count;        /* events that `at` has places for */
+    uint32_t at_capacity;
+};
+
+/* What a cohort has read of a revision that takes several parts. */
+struct draft {
+    uint32_t changes;              /* how many were read; 0: there is no draft */
+    struct draft_series series[2]; /* by prev_kv */
+    struct list drafted;           /* the watchers that have slices in it */
+    struct list late;
 };
 
 /* The watchers whose queues have everything before the revision `next`. Never empty. */
@@ -45,6 +67,7 @@ struct cohort {
     struct interval *tree;
     uint32_t count;
     uint32_t prev_kv_count; /* of them */
+    struct draft draft;     /* of the revision `next` */
 };
 
 struct watcher {
@@ -52,7 +75,7 @@ struct watcher {
     struct watch_stream *stream;
     struct cohort *cohort;  /* NULL: it is in none */
     struct list_node node;  /* in stream.watchers */
-    struct list_node waits; /* in hub.joining or stream.parked */
+    struct list_node waits; /* in hub.joining, stream.parked, or a list of its cohort's draft */
     struct list_node ready; /* in stream.ready */
     int64_t id;
     int64_t start;      /* as asked */
@@ -62,12 +85,15 @@ struct watcher {
     struct slice *queue;
     struct slice single; /* is the queue while one is enough, as for most watchers */
     uint32_t queue_head, queue_count, queue_capacity;
+    uint32_t drafts_count, drafts_capacity;
+    struct slice *drafts; /* of its cohort's draft; they name no series yet */
     int refusal;
     int denial; /* why its caller may not have it, or no longer */
     bool no_put, no_delete, prev_kv, fragment, progress_notify; /* as asked */
     bool announced;                                             /* `created` is out */
     bool canceled;
     bool denied_at_once; /* to its client it is a refusal */
+    bool late;           /* it has missed a part of its cohort's draft */
     bool active;         /* it had events in this interval of progress */
     uint8_t keys[];
 };
@@ -118,7 +144,8 @@ struct key_change {
     struct row_slot before;
 };
 
-/* A page of whole revisions. It serves whichever cohort waits for the first of them. */
+/* A page of whole revisions, or one part of a revision. It serves whichever cohort waits for its
+ * first change. */
 struct watch_reader {
     struct key_change *page;
     uint32_t head, count, capacity;
@@ -126,6 +153,7 @@ struct watch_reader {
     uint32_t wanted_count, wanted_capacity;
     uint32_t needed; /* of them, for the first revision */
     bool fetching;
+    uint32_t parted; /* if the page is a part: how many changes the whole revision has; else 0 */
     int64_t floor; /* of the history, when the page was opened */
 };
 
@@ -134,7 +162,7 @@ struct match {
     struct slice slice;
 };
 
-enum { WORK_MAX = 32768 }; /* of one reader in one turn, give or take a revision */
+enum { WORK_MAX = 32768 }; /* of one reader in one turn, give or take a part */
 
 /* See reader_task. */
 enum { READER_NEWEST, READER_SECOND, READER_OLDEST, READERS };
@@ -176,9 +204,23 @@ struct cohort *cohort_at(const struct watch_hub *hub, int64_t next); /* NULL: th
 void cohort_leave(struct watcher *w); /* frees the cohort with its last watcher */
 void cohort_advance(struct watch_hub *hub, int64_t revision); /* it was delivered */
 
+/* watch_draft.c */
+void draft_init(struct draft *d);
+void draft_release(struct draft *d); /* no watcher is in its lists */
+/* Appends an event to a series of the draft, and returns where its `size` bytes go. An event that
+ * nobody gets has the size 0. */
+uint8_t *draft_event_add(struct draft *d, bool prev_kv, size_t size);
+/* The watcher will get these events of the draft. */
+void draft_slice_add(struct draft *d, struct watcher *w, struct slice slice);
+/* Takes a watcher of the draft's cohort out of the draft, if it is in it. */
+void draft_leave(struct watcher *w);
+/* Gives the events to the watchers, and ends the draft. That may free its cohort. */
+void draft_deliver(struct watch_hub *hub, struct draft *d, int64_t revision);
+
 /* watch_reader.c */
 void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c);
-/* Delivers the first revision of the page, or wants rows, or drops a page that nobody waits for. */
+/* Delivers the first revision of the page or adds it to a draft, or wants rows, or drops a page
+ * that nobody waits for. */
 void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s);
 void reader_close(struct watch_reader *reader);
 

@@ -3,7 +3,8 @@
  *
  * A revision is delivered in one step, when all its rows are at hand. If one is on disk only, the
  * reader asks for all that its page lacks. That may take two rounds, because only the row of a
- * change names its key, and the key leads to the previous value.
+ * change names its key, and the key leads to the previous value. A revision that is too large for
+ * one step goes into its cohort's draft, a part at a time.
  */
 #include <stdlib.h>
 
@@ -21,18 +22,34 @@ struct changes {
     uint32_t count;
 };
 
+static void page_add(struct watch_reader *reader, struct revision first, uint32_t count)
+{
+    for (int64_t sub = first.sub; sub < first.sub + count; sub++) {
+        ARRAY_GROW(reader->page, reader->count, reader->capacity);
+        reader->page[reader->count++] =
+            (struct key_change){.now = {.revision = {first.main, sub}, .state = SLOT_MISSING}};
+    }
+}
+
 void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c)
 {
     /* The rest of a page is read in vain when the cohort's streams fill up. So pages begin small.
      */
     uint64_t size = u64_min(PAGE_MIN + (uint64_t) (c->next - c->first), PAGE_MAX);
     reader->floor = history_floor(s);
+    uint32_t changes = history_changes(s, c->next);
+    if (changes > history_step(s)) {
+        reader->parted = changes;
+        page_add(reader, (struct revision){c->next, c->draft.changes},
+                 (uint32_t) u64_min(changes - c->draft.changes, history_step(s)));
+        return;
+    }
     for (int64_t main = c->next; main <= state_revision(s) && reader->count < size; main++) {
-        for (uint32_t sub = 0, count = history_changes(s, main); sub < count; sub++) {
-            ARRAY_GROW(reader->page, reader->count, reader->capacity);
-            reader->page[reader->count++] =
-                (struct key_change){.now = {.revision = {main, sub}, .state = SLOT_MISSING}};
+        changes = history_changes(s, main);
+        if (changes > history_step(s)) {
+            break;
         }
+        page_add(reader, (struct revision){main, 0}, changes);
     }
 }
 
@@ -96,7 +113,7 @@ static void series_match(struct watch_hub *hub, const struct cohort *c, struct c
             LOWER_BOUND(end, series.count, interval_ends_after(range, series.at[end].now.key));
         }
         bool filtered = first->tombstone ? w->no_delete : w->no_put;
-        if (from < end && !filtered && w->next <= first->revision.main) {
+        if (from < end && !filtered && !w->late && w->next <= first->revision.main) {
             ARRAY_GROW(hub->matches, hub->matches_count, hub->matches_capacity);
             hub->matches[hub->matches_count++] = (struct match){w, {NULL, from, end}};
         }
@@ -296,12 +313,13 @@ static struct series *series_new(struct watch_hub *hub, struct changes changes)
     for (int prev_kv = false; prev_kv <= true; prev_kv++) {
         struct coverage coverage = {0};
         for (uint32_t i; covered_next(hub, prev_kv, &coverage, &i); hub->work += 8) {
-            series->at[i][prev_kv] = size;
+            series->own_at[i][prev_kv] = size;
             size += event_pack(&changes.at[i], prev_kv, NULL);
-            series->at[i + 1][prev_kv] = size;
+            series->own_at[i + 1][prev_kv] = size;
         }
     }
     series = xrealloc(series, size);
+    series->at = series->own_at;
     series->refs = 1;
     series->revision = changes.at->now.revision.main;
     series->bytes = size;
@@ -326,12 +344,48 @@ static void series_deliver(struct watch_hub *hub, struct changes changes)
     series_unref(hub, series);
 }
 
+/* Encodes what the matches with this prev_kv cover, at the end of the draft. */
+static void series_draft(struct watch_hub *hub, struct draft *d, struct changes changes,
+                         bool prev_kv)
+{
+    const uint32_t base = d->series[prev_kv].count;
+    struct coverage coverage = {0};
+    uint32_t added = 0;
+    for (uint32_t i; covered_next(hub, prev_kv, &coverage, &i); added++) {
+        for (; added < i; added++) {
+            (void) draft_event_add(d, prev_kv, 0);
+        }
+        size_t size = event_pack(&changes.at[i], prev_kv, NULL);
+        (void) event_pack(&changes.at[i], prev_kv, draft_event_add(d, prev_kv, size));
+        hub->work += 8 + size / 256;
+    }
+    for (const struct match *m = hub->matches; m < hub->matches + hub->matches_count; m++) {
+        if (m->watcher->prev_kv == prev_kv) {
+            draft_slice_add(d, m->watcher,
+                            (struct slice){NULL, base + m->slice.first, base + m->slice.end});
+        }
+    }
+}
+
+/* Adds a part of a revision to the cohort's draft. Returns whether it was the last one. */
+static bool part_draft(struct watch_hub *hub, struct cohort *c, struct changes part, uint32_t total)
+{
+    c->draft.changes += part.count;
+    while (part.count > 0) {
+        const struct changes series = series_cut(&part);
+        series_match(hub, c, series);
+        series_draft(hub, &c->draft, series, false);
+        series_draft(hub, &c->draft, series, true);
+    }
+    return c->draft.changes == total;
+}
+
 void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s)
 {
     const struct changes changes = revision_at(reader, reader->head);
     int64_t revision = changes.at->now.revision.main;
-    const struct cohort *c = cohort_at(hub, revision);
-    if (c == NULL) {
+    struct cohort *c = cohort_at(hub, revision);
+    if (c == NULL || c->draft.changes != changes.at->now.revision.sub) {
         reader_close(reader);
         return;
     }
@@ -344,6 +398,15 @@ void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct stat
             revision_need(hub, reader, s, c, ahead);
             at += ahead.count;
         }
+        return;
+    }
+    if (reader->parted > 0) {
+        if (part_draft(hub, c, changes, reader->parted)) {
+            hub->revisions++;
+            draft_deliver(hub, &c->draft, revision);
+            cohort_advance(hub, revision);
+        }
+        reader_close(reader);
         return;
     }
     hub->revisions++;

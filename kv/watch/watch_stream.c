@@ -38,6 +38,9 @@ void series_unref(struct watch_hub *hub, struct series *series)
 {
     if (--series->refs == 0) {
         hub->bytes -= series->bytes;
+        if (series->at != series->own_at) {
+            free(series->at);
+        }
         free(series);
     }
 }

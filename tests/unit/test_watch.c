@@ -410,3 +410,44 @@ TEST(test_interval_tree_finds_what_a_search_of_all_finds)
         assert_int_equal(differ, 0);
     }
 }
+
+/* Revision 2 puts a to f, and revision 3 deletes them. The hub reads two changes at a time. */
+static void put_and_delete_in_parts(void)
+{
+    test.options.step = 2;
+    restart();
+    (void) answer(API_TXN(API_THEN(API_OP(API_PUT("f", "6")), API_OP(API_PUT("a", "1")),
+                                   API_OP(API_PUT("b", "2")), API_OP(API_PUT("c", "3")),
+                                   API_OP(API_PUT("d", "4")), API_OP(API_PUT("e", "5")))));
+    (void) del("a", "z");
+    settle();
+}
+
+TEST(test_watch_revision_that_is_read_in_parts_comes_whole)
+{
+    put_and_delete_in_parts();
+    WATCH("a", API_TO("z"), .start_revision = 2);
+    WATCH("b", API_TO("f"), .start_revision = 3, .prev_kv = true);
+    WATCH("d", .start_revision = 2);
+    EXPECT("[0@3 created][1@3 created][2@3 created]"
+           "[0@3 f+2 a+2 b+2 c+2 d+2 e+2 a-3 b-3 c-3 d-3 e-3 f-3]"
+           "[1@3 b-3<2 c-3<3 d-3<4 e-3<5][2@3 d+2 d-3]");
+}
+
+TEST(test_watch_watchers_come_and_go_between_the_parts_of_a_revision)
+{
+    put_and_delete_in_parts();
+    WATCH("a", API_TO("z"), .start_revision = 3);
+    WATCH("a", API_TO("z"), .start_revision = 3);
+    for (uint32_t part = 0; part < 2; part++) {
+        struct watch_fetch f = run_until_fetch();
+        assert_int_equal(f.count, 2);
+        assert_ok(bring(f));
+    }
+    assert_string_equal(taken(stream), "[0@3 created][1@3 created]");
+    watch_cancel(stream, 1);
+    assert_ok(watch_create(other, REQUEST("a", API_TO("d"), .start_revision = 3)));
+    assert_ok(watch_create(other, REQUEST("a", .start_revision = 2)));
+    EXPECT("[1@3 canceled][0@3 a-3 b-3 c-3 d-3 e-3 f-3]");
+    assert_string_equal(taken(other), "[0@3 created][1@3 created][0@3 a-3 b-3 c-3][1@3 a+2 a-3]");
+}
