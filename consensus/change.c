@@ -54,9 +54,10 @@ static bool given(const char *text)
     return text != NULL && text[0] != '\0';
 }
 
+/* A text with commas is a list of URLs, which members may share, as they may in etcd. */
 static bool same(const char *a, const char *b)
 {
-    return given(a) && given(b) && strcmp(a, b) == 0;
+    return given(a) && given(b) && strcmp(a, b) == 0 && strchr(a, ',') == NULL;
 }
 
 static int describe(struct draft *d, uint32_t rank, const struct member_attributes *new)

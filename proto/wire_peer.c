@@ -393,6 +393,9 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     pb.verdict = h.verdict;
     pb.client_security = h.client_security;
     pb.urgent_lane = h.urgent_lane;
+    pb.certificate.data = (uint8_t *) (uintptr_t) h.certificate.data;
+    pb.certificate.len = h.certificate.size;
+    pb.certificate_refused = h.certificate_refused;
     pb.limits = h.limits;
     pb.n_limits = h.limits_count;
     return pb_pack(&pb.base, out);
@@ -485,6 +488,8 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         .verdict = (uint8_t) pb->verdict,
         .client_security = (uint8_t) u64_min(pb->client_security, CLIENT_SECURITY_CERTIFICATES),
         .urgent_lane = pb->urgent_lane != 0,
+        .certificate = bytes_of(pb->certificate.data, pb->certificate.len),
+        .certificate_refused = pb->certificate_refused != 0,
         .limits_count = (uint32_t) u64_min(pb->n_limits, PEER_LIMITS),
         .chain_size = (uint32_t) pb->chain.len,
     };

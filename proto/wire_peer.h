@@ -99,6 +99,8 @@ struct peer_hello {
     uint8_t verdict; /* on the other end's claim; enum claim_verdict */
     uint8_t client_security; /* enum client_security */
     bool urgent_lane;        /* it accepts a second connection, for urgent messages */
+    struct bytes certificate; /* a proof (net/tls/tls_proof.h); borrowed, or in the arena */
+    bool certificate_refused; /* in an answer: the dialler's is missing or refused */
     uint32_t limits_count;   /* 0: it does not tell its limits */
     uint64_t limits[PEER_LIMITS];
     uint32_t chain_size;

@@ -90,6 +90,16 @@ struct url_list url_list_of(const char *text)
     return list;
 }
 
+const char *url_scheme(const struct url *url)
+{
+    size_t i = 0;
+    while (i + 1 < ARRAY_SIZE(SCHEMES) &&
+           (SCHEMES[i].security != url->security || SCHEMES[i].is_path != url->is_path)) {
+        i++;
+    }
+    return SCHEMES[i].prefix;
+}
+
 bool url_speaks_tls(const struct url *url, bool otherwise)
 {
     return url->security == URL_UNSAID ? otherwise : url->security == URL_TLS;

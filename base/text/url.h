@@ -45,6 +45,9 @@ MUST_USE int url_list_parse(const char *text, struct url_list *ret_list, const c
 /* Returns the URLs of a text that url_list_parse has accepted before (asserted). */
 struct url_list url_list_of(const char *text);
 
+/* Returns what stands before the address, such as "https://". */
+const char *url_scheme(const struct url *url);
+
 /* Whether the URL asks for TLS. `otherwise` is the answer for one without a scheme. */
 bool url_speaks_tls(const struct url *url, bool otherwise);
 

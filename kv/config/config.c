@@ -237,6 +237,21 @@ static int member_priority_set(const struct config_source *s, const struct confi
     return OK;
 }
 
+/* Sets a member's peer URL or its client URLs, which kv/config/etcd has checked. */
+static void member_urls_set(struct config *c, const char *text, bool peer, struct config_member *m)
+{
+    const struct url_list urls = url_list_of(text);
+    const struct url *last = &urls.at[urls.count - 1];
+    if (!last->is_path) {
+        ERR_IGNORE(config_address_parse(last->address, &c->arena, peer ? &m->peer : &m->client));
+    }
+    if (peer) {
+        m->peer_https = last->security == URL_TLS;
+    } else {
+        m->client_urls = text;
+    }
+}
+
 /* Errors: ERR_INVALID. */
 static int member_field_set(const struct config_source *s, struct config *c,
                             const struct config_item *item, struct config_member *m)
@@ -267,7 +282,10 @@ static int member_field_set(const struct config_source *s, struct config *c,
     }
     bool peer = strcmp(item->field, "peer") == 0;
     if (peer || strcmp(item->field, "client") == 0) {
-        if (config_address_parse(item->value, &c->arena, peer ? &m->peer : &m->client) != OK) {
+        if (c->translated) {
+            member_urls_set(c, item->value, peer, m);
+        } else if (config_address_parse(item->value, &c->arena, peer ? &m->peer : &m->client) !=
+                   OK) {
             return config_fail(s, item->line, "%s must be host:port, not \"%.80s\"", item->field,
                                item->value);
         }
@@ -595,6 +613,9 @@ static int self_set(struct config *c, const struct config_member *m, struct buf 
         {"tls", "cert", &c->tls_cert, c->tls.cert},
         {"tls", "key", &c->tls_key, c->tls.key},
         {"tls", "ca", &c->tls_ca, c->tls.ca},
+        {"tls", "peer_cert", &c->tls_peer_cert, c->tls.peer_cert},
+        {"tls", "peer_key", &c->tls_peer_key, c->tls.peer_key},
+        {"tls", "peer_ca", &c->tls_peer_ca, c->tls.peer_ca},
     };
     int rc;
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {

@@ -56,6 +56,9 @@ struct config_member {
     struct config_address client;
     uint8_t priority; /* to lead */
     uint32_t line;    /* where it begins in the file */
+    /* Only in config_parse_translated, where `peer` is a URL and `client` a list of them. */
+    bool peer_https;
+    const char *client_urls; /* NULL if the member has none; `client` is the last of them */
 };
 
 /* Something that the file may say, but that is probably a mistake or out of date. */
@@ -107,6 +110,9 @@ struct config {
     const char *tls_cert;   /* the same; NULL: none */
     const char *tls_key;
     const char *tls_ca;
+    const char *tls_peer_cert;
+    const char *tls_peer_key;
+    const char *tls_peer_ca;
 
     bool joined;      /* of config_load_joined */
     bool translated;  /* of config_parse_translated */
@@ -137,7 +143,7 @@ MUST_USE int config_parse(struct bytes text, const char *file, struct config **r
                           struct buf *error);
 
 /* Like config_parse, for the UTF-8 text that kv/config/etcd makes. It need not list members, and a
- * member need not have a client address, whose host is then NULL. */
+ * member has URLs. If none for clients has a port, the host of its client address is NULL. */
 MUST_USE int config_parse_translated(struct bytes text, const char *file,
                                      struct config **ret_config, struct buf *error);
 

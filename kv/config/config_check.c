@@ -156,6 +156,44 @@ static int tls_check(const struct config_source *s, const struct config *c)
 }
 
 /* Errors: ERR_INVALID. */
+static int versions_check(const struct config_source *s, const struct config *c)
+{
+    static const char *const versions[] = {"1.2", "1.3", NULL};
+    const uint32_t max = config_key_find("tls", "max_version");
+    int rc =
+        choice_check(s, c, config_key_find("tls", "min_version"), c->tls.min_version, versions);
+    rc = rc != OK ? rc : choice_check(s, c, max, c->tls.max_version, versions);
+    if (rc == OK && strcmp(c->tls.min_version, c->tls.max_version) > 0) {
+        return config_fail(s, c->lines[max], "tls.min_version must be at most tls.max_version");
+    }
+    return rc;
+}
+
+/* A demand on peers must not go without effect. Errors: ERR_INVALID. */
+static int peer_tls_check(const struct config_source *s, const struct config *c)
+{
+    const struct {
+        const char *key;
+        const char *value;
+        const char *needed_key;
+        const char *needed;
+    } rules[] = {
+        {"peer_cert", c->tls.peer_cert, "peer_key", c->tls.peer_key},
+        {"peer_key", c->tls.peer_key, "peer_cert", c->tls.peer_cert},
+        {"peer_ca", c->tls.peer_ca, "peer_cert", c->tls.peer_cert},
+        {"peer_names", c->tls.peer_names, "peer_ca", c->tls.peer_ca},
+        {"peer_hosts", c->tls.peer_hosts, "peer_ca", c->tls.peer_ca},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(rules); i++) {
+        if (rules[i].value[0] != '\0' && rules[i].needed[0] == '\0') {
+            return config_fail(s, c->lines[config_key_find("tls", rules[i].key)],
+                               "tls.%s needs tls.%s", rules[i].key, rules[i].needed_key);
+        }
+    }
+    return OK;
+}
+
+/* Errors: ERR_INVALID. */
 static int urls_check(const struct config_source *s, const struct config *c, const char *key,
                       const char *text)
 {
@@ -270,6 +308,8 @@ int config_check(const struct config_source *s, const struct config *c)
     rc = rc != OK ? rc : store_check(s, c, "state", c->storage.state);
     rc = rc != OK ? rc : texts_check(s, c);
     rc = rc != OK ? rc : tls_check(s, c);
+    rc = rc != OK ? rc : versions_check(s, c);
+    rc = rc != OK ? rc : peer_tls_check(s, c);
     rc = rc != OK ? rc : listen_check(s, c);
     rc = rc != OK ? rc : members_check(s, c);
     rc = rc != OK ? rc : candidate_check(s, c);

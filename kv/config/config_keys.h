@@ -52,7 +52,15 @@
     T(tls, key, "", "its private key")                                                             \
     T(tls, ca, "", "authorities that sign certificates of clients; empty: clients show none")      \
     T(tls, client_certs, "auto", "required or optional; auto: required if there is a tls.ca")      \
-    B(tls, cert_users, true, "a client's certificate logs it in as the user of its common name")
+    B(tls, cert_users, true, "a client's certificate logs it in as the user of its common name")   \
+    T(tls, min_version, "1.2", "oldest TLS that clients may speak: 1.2 or 1.3")                    \
+    T(tls, max_version, "1.3", "newest TLS that clients may speak; peers always speak 1.3")        \
+    T(tls, cipher_suites, "", "list of the suites for TLS 1.2, by IANA's names; empty: all")       \
+    T(tls, peer_cert, "", "the node's certificate for peers; empty: it shows only its own key")    \
+    T(tls, peer_key, "", "its private key")                                                        \
+    T(tls, peer_ca, "", "authorities of which peers must show a certificate; empty: none")         \
+    T(tls, peer_names, "", "list of the common names that it may have; empty: any")                \
+    T(tls, peer_hosts, "", "list of hosts, of which it must name one; empty: any")
 
 #define CONFIG_TIMING_KEYS(N, B, T)                                                                \
     N(timing, election_ms, CONFIG_DURATION, 10, 50000, DEFAULT_ELECTION_MS,                        \
@@ -222,6 +230,9 @@
     X(tls.cert)                                                                                    \
     X(tls.key)                                                                                     \
     X(tls.ca)                                                                                      \
+    X(tls.peer_cert)                                                                               \
+    X(tls.peer_key)                                                                                \
+    X(tls.peer_ca)                                                                                 \
     X(timing.request_timeout_ms)                                                                   \
     X(timing.slow_request_ms)                                                                      \
     X(timing.compaction_ms)                                                                        \

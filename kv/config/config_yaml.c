@@ -312,7 +312,8 @@ static int joined_read(struct reading *r, struct config_item item, const yaml_no
 /* Whether the setting is a list with commas, which a file may also write as a list of YAML. */
 static bool takes_list(const struct config_item *item)
 {
-    static const char *const keys[] = {"listen_client", "listen_metrics"};
+    static const char *const keys[] = {"listen_client", "listen_metrics", "cipher_suites",
+                                       "peer_names", "peer_hosts"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         if (strcmp(item->key, keys[i]) == 0) {
             return true;

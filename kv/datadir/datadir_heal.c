@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/text/text.h"
+#include "consensus/member_urls.h"
 #include "kv/datadir/datadir.h"
 #include "kv/datadir/node_move.h"
 #include "kv/disk/remedy.h"
@@ -91,7 +92,7 @@ struct error_line datadir_replace_advice(const struct datadir *d, const char *na
         const struct member_attributes *m = &c->attributes[i];
         if (!m->invited && strcmp(m->name, name) != 0) {
             text_add(&endpoints, "%s%s%s", named++ == 0 ? " --endpoints " : ",",
-                     tls ? "https://" : "", m->client);
+                     tls ? "https://" : "", member_urls_of(m->client).address);
         }
     }
     (void) snprintf(advice.text, sizeof advice.text,

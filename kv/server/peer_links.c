@@ -16,12 +16,14 @@
 #include "base/text/text.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_link.h"
+#include "kv/server/server_tls.h"
 #include "net/tls/tls.h"
 #include "proto/wire_peer.h"
 
 enum { PEER_ARENA_CHUNK = 64 * 1024, PEER_ARENA_MAX = 64 * 1024 * 1024, PEER_PARTS = 64 };
 
 STATIC_ASSERT((int) NODE_KEY_SIZE == (int) TLS_KEY_SIZE, "a node is known by its TLS key");
+STATIC_ASSERT(TLS_PROOF_MAX + 8 <= (int) TRANSPORT_PROOF_MAX, "a hello has room for both fields");
 
 const struct metric_bounds peer_round_trip_bounds = {
     16,
@@ -153,6 +155,29 @@ static void on_refused(void *ctx, const char *address, const char *reason)
 
 /* ---- Hellos */
 
+int peer_check_certificate(const struct server_context *context, const uint8_t *key,
+                           const struct peer_hello *hello, const char *dialled, struct buf *why)
+{
+    const struct server_options *o = context->options;
+    if (hello->certificate_refused) {
+        return TEXT_FAIL(why, ERR_INVALID, "%s",
+                         o->peer_tls.cert != NULL
+                             ? "it refuses this node's certificate; its log says why"
+                             : "it demands a certificate of its peers; set tls.peer_cert and "
+                               "tls.peer_key on this node");
+    }
+    if (o->peer_tls.ca == NULL) {
+        return OK;
+    }
+    struct address_text host = {""};
+    uint16_t port;
+    if (dialled != NULL) {
+        ERR_IGNORE(address_split(dialled, &host, &port)); /* peer_dial has split it, too */
+    }
+    const struct tls_demands demands = {host.text, o->peer_names, o->peer_hosts};
+    return server_tls_check(context->peer_tls, key, hello->certificate, &demands, why);
+}
+
 static int make_hello(void *ctx, uint32_t to, struct buf *out)
 {
     const struct peer_links *l = ctx;
@@ -160,6 +185,13 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     replica_hello(l->context->replica, to, &hello);
     server_limits_tell(l->context->options, &hello);
     hello.urgent_lane = true;
+    hello.certificate =
+        server_tls_proof(l->context->peer_tls, tls_identity_key(l->context->dir->key));
+    if (to == 0 && l->uncertified) { /* the replica's answer is to an earlier hello */
+        hello.certificate_refused = true;
+        hello.verdict = CLAIM_PENDING;
+        hello.chain_size = 0;
+    }
     return wire_hello_encode(&hello, out);
 }
 
@@ -170,7 +202,13 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     struct peer_hello hello;
     struct node_key key;
     arena_reset(&l->arena);
+    struct peer_link *dialled = g->dialled == 0 ? NULL : peer_links_find(l, g->dialled);
     int err = wire_hello_decode(g->body, &l->arena, &hello);
+    if (err == OK) {
+        err = peer_check_certificate(l->context, g->key, &hello,
+                                     dialled == NULL ? NULL : dialled->address.text, why);
+    }
+    l->uncertified = err != OK && l->context->options->peer_tls.ca != NULL;
     if (err != OK) {
         return err;
     }
@@ -189,7 +227,6 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     if (err == OK) {
         transport_hurry(l->transport, hello.from); /* it counts only once this node reaches it */
     }
-    struct peer_link *dialled = g->dialled == 0 ? NULL : peer_links_find(l, g->dialled);
     if (dialled != NULL) {
         dialled->urgent_lane = hello.urgent_lane;
     }

@@ -58,12 +58,21 @@ struct peer_links {
     struct logged_reason refusals[PEER_REFUSALS_KEPT]; /* a ring */
     uint32_t refused_next;                             /* counts the refusals that were logged */
     uint64_t refused_ms;                               /* when the last refusal was logged */
+    bool uncertified;        /* the last hello was refused for its certificate */
     uint64_t frames_refused; /* dropped because the log's disk was too far behind */
     uint64_t stale_seen;     /* after ERR_STALE: the writes that a peer has seen of this node */
     uint32_t stale_configuration; /* after ERR_STALE: that peer's configuration */
 };
 
 extern const struct metric_bounds peer_round_trip_bounds;
+
+/* Checks the certificate in a hello, if this node demands one. `dialled` is the HOST:PORT at which
+ * the other end has answered, or NULL if it has dialled. A member counts only once it answers at
+ * its address, so checking the host there is enough. Errors, with a line in `why`: ERR_INVALID
+ * (also if the other end has refused this node's certificate). */
+MUST_USE int peer_check_certificate(const struct server_context *context, const uint8_t *key,
+                                    const struct peer_hello *hello, const char *dialled,
+                                    struct buf *why);
 
 /* Listens at `place`, and dials the replica's peers. `l` must be zero. Errors: those of
  * transport_new. */

@@ -286,6 +286,7 @@ static int share_files(struct server *s, struct error *error)
 void server_take_options(struct server *s)
 {
     server_tls_move(s->process->tls, &s->options->tls);
+    server_tls_move(s->process->peer_tls, &s->options->peer_tls);
     if (server_serving(s)) { /* else the start reads them */
         const struct replica_options replica = datadir_replica_options(&s->dir);
         replica_reload(s->context.replica, &replica);
@@ -434,6 +435,7 @@ static int live(struct server *s, int cause, struct error *error)
                           .context = {.options = s->options, .loop = s->loop, .dir = &s->dir},
                           .handles = h,
                           .timer = &h->timer};
+    s->context.peer_tls = s->process->peer_tls;
     datadir_init(&s->dir, &s->options->dir, &s->options->replica);
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
@@ -485,7 +487,14 @@ int server_run(const struct server_options *options, struct error *error)
         uv_unref((uv_handle_t *) &signals[i]);                           /* they outlast each run */
     }
     process.started_s = server_wall_us() / 1000000;
-    int err = server_tls_new(&options->tls, options->tls_role, &process.tls, error);
+    const struct server_tls_options for_clients = {.files = options->tls,
+                                                   .role = options->tls_role,
+                                                   .policy = options->tls_policy};
+    const struct server_tls_options for_peers = {.files = options->peer_tls,
+                                                 .role = TLS_SERVER,
+                                                 .for_peers = true};
+    int err = server_tls_new(&for_clients, &process.tls, error);
+    err = err != OK ? err : server_tls_new(&for_peers, &process.peer_tls, error);
     err = err != OK ? err : server_reload_start(&s, error);
     if (err == OK) {
         server_notify_start(&s);
@@ -493,6 +502,7 @@ int server_run(const struct server_options *options, struct error *error)
         server_notify_stop(&s);
         server_reload_stop(&s);
     }
+    server_tls_free(process.peer_tls);
     server_tls_free(process.tls);
     for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
         uv_close((uv_handle_t *) &signals[i], NULL);

@@ -17,7 +17,7 @@
 #include "kv/replica/replica.h"
 #include "kv/server/ticket.h"
 #include "net/peer/transport.h"
-#include "net/tls/tls_channel.h"
+#include "net/tls/tls_policy.h"
 
 /* The file in a data directory that a node has made while it waited for the order to begin. */
 #define SERVER_NEEDS_INIT "needs-init"
@@ -28,8 +28,8 @@ struct server_reload_options {
     /* Reads it, on a thread that may outlive server_run. A failure has a line in `error`. */
     int (*read)(const char *path, struct buf *text, struct buf *error);
     /* Changes the server_options by that text, on the loop: what replica_reload and api_reload
-     * take, the paths of `tls`, connections_max, handshakes_max, grace_us and the scrubbing. A
-     * failure changes nothing, and has a line in `error`. */
+     * take, the paths of `tls` and `peer_tls`, connections_max, handshakes_max, grace_us and the
+     * scrubbing. A failure changes nothing, and has a line in `error`. */
     int (*take)(void *ctx, struct bytes text, struct buf *error);
     void *ctx;
 };
@@ -51,8 +51,14 @@ struct server_options {
     uint32_t connections_max;
     struct tls_files tls; /* of the client port; without `cert` it speaks plain text */
     enum tls_role tls_role;
+    struct tls_policy tls_policy;
     bool cert_users;         /* a client's certificate names its user */
     uint32_t handshakes_max; /* each lasts transport.handshake_timeout_ms at most */
+
+    /* The node shows `cert` to its peers. With `ca`, it demands a certificate of them. */
+    struct tls_files peer_tls;
+    const char *peer_names; /* these two are the lists of struct tls_demands */
+    const char *peer_hosts;
 
     struct transport_options transport; /* only limits, times and seed */
     struct replica_options replica;     /* the server fills in who the node is, and the trace */

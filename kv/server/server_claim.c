@@ -185,6 +185,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     struct peer_hello hello;
     (void) to;
     join_hello(&c->applicant, &hello);
+    hello.certificate = server_tls_proof(c->server->context.peer_tls, tls_identity_key(c->key));
     return wire_hello_encode(&hello, out);
 }
 
@@ -198,6 +199,10 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     (void) ret_peer;
     arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
     int err = c->result == ERR_AGAIN ? wire_hello_decode(g->body, &arena, &c->answer) : ERR_CLOSED;
+    if (err == OK) {
+        err =
+            peer_check_certificate(&c->server->context, g->key, &c->answer, contact->address, why);
+    }
     arena_release(&arena);
     if (err != OK) {
         return err;

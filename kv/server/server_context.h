@@ -8,6 +8,7 @@
 #include "kv/server/server.h"
 #include "net/address.h"
 
+struct server_tls;
 struct uv_loop_s;
 
 enum { REASON_SIZE = 1024 };
@@ -23,6 +24,7 @@ struct server_context {
     struct uv_loop_s *loop;
     struct datadir *dir;
     struct replica *replica;
+    struct server_tls *peer_tls; /* the certificates for peers */
     char name[MEMBER_TEXT_SIZE]; /* of this member */
     uint64_t tick_us;            /* the time that the replica was told last */
     struct error error;          /* the first fatal error; then the next turn ends the run */

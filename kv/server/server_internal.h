@@ -23,6 +23,7 @@ struct server_process {
     int lock_fd;       /* of the data directory; -1: it is not locked yet */
     uint64_t started_s; /* since 1970 */
     struct server_tls *tls;
+    struct server_tls *peer_tls;
     struct server_notify *notify; /* NULL without a service manager */
     struct server_reload *reload;
     bool reloading;

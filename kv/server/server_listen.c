@@ -8,6 +8,7 @@
 
 #include "base/diag.h"
 #include "base/text/text.h"
+#include "consensus/member_urls.h"
 #include "kv/server/server_internal.h"
 
 enum {
@@ -161,7 +162,8 @@ static int find_all(struct server *s, const struct member_attributes *self)
 {
     const struct server_options *o = s->options;
     find(s, "listen_peer", o->listen_peer[0] != '\0' ? o->listen_peer : self->peer, &s->peer_place);
-    find_list(s, "listen_client", o->listen_client[0] != '\0' ? o->listen_client : self->client,
+    find_list(s, "listen_client",
+              o->listen_client[0] != '\0' ? o->listen_client : member_urls_of(self->client).address,
               o->tls.cert != NULL, &s->clients.addresses);
     find_list(s, "listen_metrics", o->listen_metrics, false, &s->clients.probe_addresses);
     return s->process->signalled ? ERR_CLOSED : OK;

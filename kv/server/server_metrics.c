@@ -201,6 +201,7 @@ void server_metrics(void *ctx, struct buf *out)
                 &s->disk.state_syncs);
     write_sockets(s, out);
     server_tls_metrics(s->process->tls, out);
+    server_tls_metrics(s->process->peer_tls, out);
     write_peers(s, out);
     write_process(s, out);
 }

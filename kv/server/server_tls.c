@@ -30,12 +30,15 @@ enum {
 struct server_tls {
     struct tls_files files; /* own copies: a thread that hangs outlives the caller */
     enum tls_role role;
+    struct tls_policy policy; /* with its own copy of the suites */
+    bool for_peers;
     pthread_t thread;
 
-    uv_mutex_t mutex; /* of the next six */
+    uv_mutex_t mutex; /* of the next seven */
     uv_cond_t wake;
     struct tls_files moved; /* the thread makes them its `files` */
     struct tls_context *context;
+    bool renewed; /* the context is newer than `proof` */
     bool refused; /* the files are of no use */
     bool reading;
     bool stopping;
@@ -47,6 +50,8 @@ struct server_tls {
     int64_t warn_s; /* not before */
 
     /* The loop's. */
+    struct buf proof; /* kept, because strangers could make the node sign all day */
+    uint8_t proof_key[TLS_KEY_SIZE];
     uint64_t failures;
     uint64_t left_out; /* since the last line */
     struct {
@@ -72,26 +77,44 @@ static uint64_t read_files(const struct server_tls *t, struct tls_texts *texts, 
     return hash64_bytes(hash, buf_bytes(&texts->ca));
 }
 
+/* Errors, with a line in `error`: ERR_INVALID. The caller frees *context even then. */
+static int context_make(const struct server_tls *t, const struct tls_texts *texts,
+                        struct tls_context **context, struct buf *error)
+{
+    int err = error->size > 0 ? ERR_INVALID : tls_context_new(texts, t->role, context, error);
+    err = err != OK ? err : tls_context_restrict(*context, &t->policy, error);
+    if (err == OK && t->for_peers) { /* a trial, so that a later proof cannot fail */
+        const uint8_t key[TLS_KEY_SIZE] = {0};
+        struct buf proof;
+        buf_init(&proof, TLS_PROOF_MAX);
+        err = tls_proof_make(*context, key, &proof, error);
+        buf_release(&proof);
+    }
+    return err;
+}
+
 /* A refused one is tried again with each look: it may only be early. */
 static void reload(struct server_tls *t, const struct tls_texts *texts, struct buf *error)
 {
     struct tls_context *next = NULL;
-    int err = error->size > 0 ? ERR_INVALID : tls_context_new(texts, t->role, &next, error);
+    const char *whose = t->for_peers ? " for peers" : "";
+    int err = context_make(t, texts, &next, error);
     err = err != OK ? err : tls_context_check_dates(next, now_s(), error);
     struct tls_context *unused = err == OK ? t->context : next;
     uv_mutex_lock(&t->mutex);
     t->context = err == OK ? next : t->context;
+    t->renewed = t->renewed || err == OK;
     t->refused = err != OK;
     uv_mutex_unlock(&t->mutex);
     tls_context_free(unused);
     if (err == OK) {
         t->used = t->seen;
         t->warn_s = 0;
-        DIAG_INFO("the TLS files have changed: new connections get the certificate that is valid "
+        DIAG_INFO("the TLS files%s have changed: new connections get the certificate that is valid "
                   "until %s",
-                  tls_context_expiry(t->context).text);
+                  whose, tls_context_expiry(t->context).text);
     } else if (t->blamed != t->seen) {
-        DIAG_WARN("the TLS files have changed, but this node keeps the old ones: %.*s",
+        DIAG_WARN("the TLS files%s have changed, but this node keeps the old ones: %.*s", whose,
                   (int) error->size, (const char *) error->data);
     }
     t->blamed = t->seen;
@@ -107,8 +130,8 @@ static void warn_of_dates(struct server_tls *t, struct buf *error)
     }
     buf_clear(error);
     if (tls_context_check_dates(t->context, now, error) != OK) {
-        DIAG_WARN("clients will refuse %s: %.*s", t->files.cert, (int) error->size,
-                  (const char *) error->data);
+        DIAG_WARN("%s will refuse %s: %.*s", t->for_peers ? "peers" : "clients", t->files.cert,
+                  (int) error->size, (const char *) error->data);
     } else if (end.s - now < SERVER_TLS_WARN_S) {
         DIAG_WARN("%s expires at %s; renew it ('synod cert --renew')", t->files.cert, end.text);
     }
@@ -136,6 +159,8 @@ static void destroy(struct server_tls *t)
     uv_mutex_destroy(&t->mutex);
     files_replace(&t->files, (struct tls_files){0});
     files_replace(&t->moved, (struct tls_files){0});
+    free((char *) (uintptr_t) t->policy.suites);
+    buf_release(&t->proof);
     free(t);
 }
 
@@ -188,28 +213,32 @@ static void *follow(void *arg)
     return NULL;
 }
 
-int server_tls_new(const struct tls_files *files, enum tls_role role, struct server_tls **ret_tls,
+int server_tls_new(const struct server_tls_options *options, struct server_tls **ret_tls,
                    struct error *error)
 {
     struct server_tls *t = xcalloc(1, sizeof *t);
     int err = OK;
     ASSERT(uv_mutex_init(&t->mutex) == 0);
     ASSERT(uv_cond_init(&t->wake) == 0);
-    if (files->cert != NULL) {
+    t->for_peers = options->for_peers;
+    buf_init(&t->proof, TLS_PROOF_MAX);
+    if (options->files.cert != NULL) {
         struct tls_texts texts;
         struct buf line;
-        t->files = files_copy(files);
-        t->role = role;
+        t->files = files_copy(&options->files);
+        t->role = options->role;
+        t->policy = options->policy;
+        t->policy.suites = t->policy.suites == NULL ? NULL : xstrdup(t->policy.suites);
         buf_init(&line, ERROR_TEXT_SIZE);
         t->used = read_files(t, &texts, &line);
-        err = line.size > 0 ? ERR_INVALID : tls_context_new(&texts, role, &t->context, &line);
+        err = context_make(t, &texts, &t->context, &line);
         if (err != OK) {
             error_add(error, err, "%.*s", (int) line.size, (const char *) line.data);
         }
         buf_release(&line);
         tls_texts_release(&texts);
     }
-    if (t->context != NULL && pthread_create(&t->thread, NULL, follow, t) != 0) {
+    if (err == OK && t->context != NULL && pthread_create(&t->thread, NULL, follow, t) != 0) {
         err = FAIL_ADVISE(error, ERR_IO, CAUSE("cannot start a thread"),
                           ADVICE("raise their limit (ulimit -u)"));
     }
@@ -292,6 +321,30 @@ void server_tls_failed(struct server_tls *t, const char *host, const char *reaso
     t->left_out = 0;
 }
 
+/* ---- Peers */
+
+struct bytes server_tls_proof(struct server_tls *t, const uint8_t key[TLS_KEY_SIZE])
+{
+    uv_mutex_lock(&t->mutex);
+    if (t->context != NULL && (t->renewed || memcmp(t->proof_key, key, TLS_KEY_SIZE) != 0)) {
+        t->renewed = tls_proof_make(t->context, key, &t->proof, NULL) != OK;
+        memcpy(t->proof_key, key, TLS_KEY_SIZE);
+    }
+    uv_mutex_unlock(&t->mutex);
+    return buf_bytes(&t->proof);
+}
+
+int server_tls_check(struct server_tls *t, const uint8_t key[TLS_KEY_SIZE], struct bytes proof,
+                     const struct tls_demands *demands, struct buf *why)
+{
+    uv_mutex_lock(&t->mutex);
+    int err = tls_proof_check(t->context, key, proof, demands, why);
+    uv_mutex_unlock(&t->mutex);
+    return err;
+}
+
+/* ---- Metrics */
+
 int64_t server_tls_expiry_s(struct server_tls *t)
 {
     uv_mutex_lock(&t->mutex);
@@ -314,6 +367,17 @@ void server_tls_metrics(struct server_tls *t, struct buf *out)
         {"synod_tls_files_refused", GAUGE,
          "1 while the TLS files are of no use, and the node serves with earlier ones.", t->refused},
     };
+    const struct metric peer_metrics[] = {
+        {"synod_tls_peer_certificate_expiry_seconds", GAUGE,
+         "When the certificate for peers expires, since 1970.", (uint64_t) expiry_s},
+        {"synod_tls_peer_files_refused", GAUGE,
+         "1 while the TLS files for peers are of no use, and the node uses earlier ones.",
+         t->refused},
+    };
     uv_mutex_unlock(&t->mutex);
-    metrics_write(out, metrics, on ? ARRAY_SIZE(metrics) : 1);
+    if (t->for_peers) {
+        metrics_write(out, peer_metrics, on ? ARRAY_SIZE(peer_metrics) : 0);
+    } else {
+        metrics_write(out, metrics, on ? ARRAY_SIZE(metrics) : 1);
+    }
 }

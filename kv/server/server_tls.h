@@ -1,6 +1,7 @@
 /*
- * server_tls.h - the certificates of a node's client port, kept up to date; and what its log and
- * its metrics say about them, and about clients whose TLS fails. Loop thread.
+ * server_tls.h - the certificates of a node, kept up to date: one object for its clients and one
+ * for its peers. Also what the log and the metrics say about them, and about clients whose TLS
+ * fails. Loop thread.
  *
  * A thread of its own reads the files, so a disk that hangs holds up nothing, not even the stop.
  */
@@ -11,16 +12,24 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "net/tls/tls_channel.h"
+#include "net/tls/tls_policy.h"
+#include "net/tls/tls_proof.h"
 
 enum { SERVER_TLS_WARN_S = 14 * 24 * 3600 }; /* before the certificate expires */
 
 struct server_tls;
 
-/* Reads the files, and follows them from then on; it copies the paths. Without files->cert there is
+struct server_tls_options {
+    struct tls_files files;
+    enum tls_role role;
+    struct tls_policy policy;
+    bool for_peers;
+};
+
+/* Reads the files, and follows them from then on; it copies the texts. Without files.cert there is
  * no TLS. Errors, with a line in `error`: ERR_INVALID (the files), ERR_IO (no thread). */
-MUST_USE int server_tls_new(const struct tls_files *files, enum tls_role role,
-                            struct server_tls **ret_tls, struct error *error);
+MUST_USE int server_tls_new(const struct server_tls_options *options, struct server_tls **ret_tls,
+                            struct error *error);
 void server_tls_free(struct server_tls *t); /* NULL legal */
 
 /* Follows the files at these paths from now on; it copies them. Those that were NULL still are.
@@ -32,6 +41,15 @@ struct tls_channel *server_tls_accept(struct server_tls *t);
 
 /* Counts a failed handshake. Logs it, unless the same was said in the last minute, or much else. */
 void server_tls_failed(struct server_tls *t, const char *host, const char *reason);
+
+/* Returns the proof of the newest certificate for this key of the node; empty without TLS. It is
+ * valid until the next call. */
+struct bytes server_tls_proof(struct server_tls *t, const uint8_t key[TLS_KEY_SIZE]);
+
+/* Works like tls_proof_check with the newest authorities, of which there must be some. */
+MUST_USE int server_tls_check(struct server_tls *t, const uint8_t key[TLS_KEY_SIZE],
+                              struct bytes proof, const struct tls_demands *demands,
+                              struct buf *why);
 
 /* When the certificate in use expires, since 1970; 0 without TLS. */
 int64_t server_tls_expiry_s(struct server_tls *t);

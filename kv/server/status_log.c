@@ -9,6 +9,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "consensus/member_urls.h"
 #include "kv/state/auth/auth.h"
 #include "proto/refusal.h"
 
@@ -348,7 +349,7 @@ static void log_member(const struct status_log *l, uint32_t id, const struct mem
         DIAG_INFO("node %u (%s) is promoted: it votes", id, is->name);
     } else if (strcmp(was->peer, is->peer) != 0 || strcmp(was->client, is->client) != 0) {
         DIAG_INFO("node %u (%s) has moved: peers reach it at %s, clients at %s", id, is->name,
-                  is->peer, is->client);
+                  is->peer, member_urls_of(is->client).address);
         const struct server_options *o = l->context->options;
         bool announced = o->replica.own_client != NULL;
         if (id == l->context->dir->data.id &&

@@ -38,7 +38,8 @@
 #include "base/error.h"
 
 enum {
-    TRANSPORT_HELLO_MAX = 16 * 1024, /* bytes of a hello */
+    TRANSPORT_HELLO_MAX = 16 * 1024,    /* bytes of a hello */
+    TRANSPORT_PROOF_MAX = 8 * 1024 + 8, /* more for a certificate in it; not so in release 1.0.0 */
     TRANSPORT_STRANGERS_MAX = 32,
     TRANSPORT_HANDSHAKES_MAX = 100,
 };
@@ -75,7 +76,7 @@ struct transport_options {
     uint64_t handshake_timeout_ms; /* from the first connection to both hellos */
     uint64_t seed;
     const struct tls_identity *identity; /* borrowed for the life of the transport */
-    /* Appends this node's hello, as it is now, at most TRANSPORT_HELLO_MAX bytes. `to`: the peer
+    /* Appends this node's hello, as it is now, within the two limits above. `to`: the peer
      * that was dialled; 0: an answer to a node that dialled this one, after on_hello, whatever
      * on_hello has returned. An error closes the connection. */
     int (*make_hello)(void *ctx, uint32_t to, struct buf *out);

@@ -446,7 +446,7 @@ int conn_say_hello(struct conn *c, uint32_t to, bool welcome)
     const struct transport_options *o = &c->shared->options;
     const uint8_t first = welcome ? HELLO_WELCOME : HELLO_UNWELCOME;
     struct buf hello;
-    buf_init(&hello, 1 + TRANSPORT_HELLO_MAX);
+    buf_init(&hello, 1 + TRANSPORT_HELLO_MAX + TRANSPORT_PROOF_MAX);
     int err = buf_append(&hello, &first, 1);
     if (err == OK) {
         err = o->make_hello(o->ctx, to, &hello);
@@ -512,7 +512,7 @@ struct conn *conn_new(struct transport_shared *shared, const struct conn_events 
     c->shared = shared;
     c->events = events;
     c->owner = owner;
-    frame_reader_init(&c->reader, 1 + TRANSPORT_HELLO_MAX);
+    frame_reader_init(&c->reader, 1 + TRANSPORT_HELLO_MAX + TRANSPORT_PROOF_MAX);
     transport_hold(shared);
     return c;
 }

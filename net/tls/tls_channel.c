@@ -313,9 +313,8 @@ void tls_channel_free(struct tls_channel *c)
 /* ---- Bytes */
 
 /* Libraries disagree about which of several names counts, and where a name with a NUL ends. */
-static void take_name(struct tls_channel *c)
+void tls_common_name(const X509 *x, struct buf *out)
 {
-    const X509 *x = SSL_get0_peer_certificate(c->stream.ssl);
     const X509_NAME *subject = x == NULL ? NULL : X509_get_subject_name(x);
     int at = x == NULL ? -1 : X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0) {
@@ -325,7 +324,7 @@ static void take_name(struct tls_channel *c)
     int size =
         ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
     if (size > 0 && memchr(text, '\0', (size_t) size) == NULL) {
-        ERR_IGNORE(buf_append(&c->name, text, (size_t) size)); /* it has no limit */
+        ERR_IGNORE(buf_append(out, text, (size_t) size)); /* it has no limit */
     }
     OPENSSL_free(text);
     ERR_clear_error();
@@ -357,7 +356,7 @@ int tls_channel_feed(struct tls_channel *c, struct bytes in, struct buf *plain)
     int good = s->secured ? 1 : SSL_do_handshake(s->ssl);
     if (good == 1 && !s->secured) {
         s->secured = true;
-        take_name(c);
+        tls_common_name(SSL_get0_peer_certificate(s->ssl), &c->name);
     }
     while (good == 1 && s->in.size > 0) {
         size_t size = 0;

@@ -174,9 +174,22 @@ int tls_context_check_dates(const struct tls_context *c, int64_t now_s, struct b
 
 bool tls_context_covers(const struct tls_context *c, const char *host)
 {
-    X509 *x = SSL_CTX_get0_certificate(c->context);
+    return tls_certificate_covers(SSL_CTX_get0_certificate(c->context), host);
+}
+
+bool tls_certificate_covers(X509 *x, const char *host)
+{
     return X509_check_ip_asc(x, host, 0) == 1 ||
            X509_check_host(x, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
+struct bytes tls_list_next(struct bytes *list)
+{
+    const uint8_t *comma = memchr(list->data, ',', list->size);
+    const size_t size = comma == NULL ? list->size : (size_t) (comma - list->data);
+    const struct bytes element = bytes_of(list->data, size);
+    *list = bytes_after(*list, size + (comma != NULL));
+    return unicode_trim(element);
 }
 
 /* ---- The context */

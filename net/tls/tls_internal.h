@@ -12,6 +12,8 @@ struct bio_st;
 struct evp_pkey_st;
 struct ssl_ctx_st;
 struct stack_st_X509;
+struct x509_st;
+struct x509_store_ctx_st;
 
 struct tls_identity {
     struct ssl_ctx_st *context; /* of both roles */
@@ -41,6 +43,10 @@ void tls_chain_setup(struct ssl_ctx_st *context, struct stack_st_X509 *trusted);
 
 /* ---- tls_channel.c */
 
+/* Appends the certificate's common name as UTF-8, unless it has none, several, or a NUL in it.
+ * `x` may be NULL. */
+void tls_common_name(const struct x509_st *x, struct buf *out);
+
 /* The ALPN callback of a node's channels. */
 int tls_choose_protocol(struct ssl_st *ssl, const uint8_t **ret_name, uint8_t *ret_size,
                         const uint8_t *offered, unsigned size, void *ctx);
@@ -68,6 +74,12 @@ struct stack_st_X509 *tls_parse_certificates(const char *path, const struct buf 
 struct evp_pkey_st *tls_parse_key(const char *path, const struct buf *text, struct buf *error);
 
 struct tls_date tls_date_of(const struct asn1_string_st *moment);
+
+/* Whether the certificate is for this name or numeric address. */
+bool tls_certificate_covers(struct x509_st *x, const char *host);
+
+/* Cuts the first element off a list with commas, and returns it without the spaces around it. */
+struct bytes tls_list_next(struct bytes *list);
 
 /* Appends a line, forgets OpenSSL's errors, and returns ERR_INVALID. */
 int tls_fail(struct buf *error, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -177,8 +177,24 @@ static int fill(X509 *x, X509 *issuer, const struct tls_order *o, struct buf *er
         extend(x, issuer, NID_key_usage, "critical,digitalSignature");
         extend(x, issuer, NID_ext_key_usage, o->hosts_count > 0 ? "serverAuth" : "clientAuth");
         extend(x, issuer, NID_subject_key_identifier, "hash");
+    }
+    if (err == OK && issuer != x) {
         extend(x, issuer, NID_authority_key_identifier, "keyid,issuer");
     }
+    return err;
+}
+
+int tls_issue_self_signed(const struct tls_order *order, struct buf *error)
+{
+    if (access(order->cert, F_OK) == 0) {
+        return OK;
+    }
+    struct tls_date end;
+    X509 *x = X509_new();
+    EVP_PKEY *key = fill(x, x, order, error) == OK ? key_load(order->key, error) : NULL;
+    int err = key == NULL ? ERR_INVALID : sign(x, x, key, order, &end, error);
+    EVP_PKEY_free(key);
+    X509_free(x);
     return err;
 }
 

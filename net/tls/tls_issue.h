@@ -29,6 +29,9 @@ struct tls_order {
 int tls_issue_authority(const struct tls_order *order, struct tls_date *ret_end,
                         struct buf *error) MUST_USE;
 
+/* Makes a node's certificate that no authority has signed. Does nothing if order->cert exists. */
+int tls_issue_self_signed(const struct tls_order *order, struct buf *error) MUST_USE;
+
 /* Makes or replaces a certificate; `authority` has cert and key. Without order->name it renews the
  * one that is there, if this authority has signed it: only the dates and the number change. */
 int tls_issue(const struct tls_files *authority, const struct tls_order *order,

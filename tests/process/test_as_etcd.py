@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import ssl
 import subprocess
 import urllib.error
@@ -147,6 +148,85 @@ def test_a_member_starts_with_the_variables_that_etcdctl_prints(learner):
         shutil.rmtree(c[2].data_dir)
         c[2].spawn([link(c)], env=env)
         assert c[2].wait() == LOCAL and "expects no new member" in c[2].log()
+
+
+def test_urls_are_listed_as_they_were_given_also_for_a_member_that_is_down():
+    def urls(n):
+        members = post(n, "cluster/member/list", {})["members"]
+        return [m["peerURLs"] + m.get("clientURLs", []) for m in members]
+
+    with Cluster(nodes=2) as c:
+        peers = [peer_url(n).replace("http", "https") for n in c.nodes.values()]
+        clients = [[f"http://{n.endpoint}", "https://shared:1", "unix://s:2"] for n in c.nodes.values()]
+        commands = [
+            [
+                link(c),
+                *words(flags_of(n) | {"initial-advertise-peer-urls": peer, "advertise-client-urls": ",".join(own)}),
+            ]
+            for n, peer, own in zip(c.nodes.values(), peers, clients, strict=True)
+        ]
+        expected = [[peer, *own] for peer, own in zip(peers, clients, strict=True)]
+        c[1].spawn(commands[0])
+        c.wait_ready(1)
+        post(c[1], "cluster/member/add", {"peerURLs": peers[1:], "isLearner": True})
+        assert urls(c[1]) == [expected[0], peers[1:]]
+        c[2].spawn([*commands[1], "--initial-cluster-state=existing", f"--initial-cluster=n1={peers[0]},n2={peers[1]}"])
+        c[2].says("serving clients")
+        assert urls(c[1]) == expected
+        listed = json.loads(synod("member", "list", "-w", "json", "--endpoints", c[1].endpoint).stdout)
+        assert [m["client"] for m in listed["members"]] == c.endpoints
+        c.kill()
+        c[1].spawn(commands[0])
+        c.wait_ready(1)
+        assert urls(c[1]) == expected
+        expected[1][0] = peer_url(c[2])
+        post(c[1], "cluster/member/update", {"ID": "2", "peerURLs": expected[1][:1]})
+        assert urls(c[1]) == expected
+
+
+def test_auto_tls_offers_only_the_versions_and_suites_of_the_flags():
+    def handshake(version):
+        context = ssl.create_default_context(cafile=f"{c[1].data_dir}/fixtures/client/cert.pem")
+        context.minimum_version = context.maximum_version = version
+        with socket.create_connection((c[1].host, c[1].client_port), PATIENCE) as plain:
+            try:
+                with context.wrap_socket(plain, server_hostname=c[1].host) as secured:
+                    return secured.cipher()[0]
+            except ssl.SSLError:
+                return None
+
+    old, new = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+    chacha = "TLS_RSA_WITH_3DES_EDE_CBC_SHA,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"
+    with Cluster(nodes=1) as c:
+        command = [link(c), *words(flags_of(c[1], "https")), "--auto-tls"]
+        for flag, with_old, with_new in [
+            ("--tls-min-version=TLS1.3", None, True),
+            ("--tls-max-version=TLS1.2", "ECDHE-ECDSA-AES256-GCM-SHA384", False),
+            (f"--cipher-suites={chacha}", "ECDHE-ECDSA-CHACHA20-POLY1305", True),
+            ("--cipher-suites=TLS_AES_128_GCM_SHA256", None, True),
+        ]:
+            c[1].spawn([*command, flag])
+            c[1].says("serving clients")
+            assert (handshake(old), handshake(new) is not None) == (with_old, with_new)
+            c.kill()
+            os.remove(c[1].log_path)
+        c[1].spawn([*command, "--cipher-suites=AES"])
+        assert c[1].wait() == LOCAL and "'AES' is not a cipher suite" in c[1].log()
+
+
+def test_wal_dir_holds_the_log_and_cannot_change_unnoticed():
+    with Cluster(nodes=1) as c:
+        command = [link(c), *words(flags_of(c[1]))]
+        c[1].spawn([*command, "--wal-dir=fast/wal"])
+        c.wait_ready()
+        c.put("k", "v")
+        c.kill()
+        assert Path(c.dir, "fast/wal/SEGMENTS").exists()
+        c[1].spawn([*command, "--wal-dir=other"])
+        assert c[1].wait() == LOCAL and "does not lead to --wal-dir other" in c[1].log()
+        c[1].spawn([*command, "--wal-dir=fast/wal"])
+        c.wait_ready()
+        assert c.get("k") == "v"
 
 
 def test_an_empty_directory_one_dash_and_peer_port_0_will_do():

@@ -101,7 +101,7 @@ TEST(test_etcd_node_without_flags_has_etcds_defaults)
     assert_string_equal(node.name, "default");
     assert_string_equal(node.data_dir, "default.etcd");
     assert_string_equal(node.listen_peer, "localhost:2380");
-    assert_string_equal(node.client, "localhost:2379");
+    assert_string_equal(node.client, "http://localhost:2379");
     assert_true(node.bootstraps && node.local && !node.no_sync && node.log_file == NULL);
     assert_int_equal(config->cluster.members_count, 1);
     assert_int_equal(config->timing.election_ms, 1000);
@@ -172,7 +172,7 @@ TEST(test_etcd_node_bad_file_is_refused_with_its_line)
 {
     static const char *const cases[][2] = {
         {"\nelection-timeout: soon", ":2: election-timeout must be a whole number"},
-        {"peer-transport-security: {allowed-cn: [a]}", "allowed-cn is refused"},
+        {"peer-transport-security: {allowed-cn: [a]}", "allowed-cn needs --peer-trusted-ca-file"},
         {"client-transport-security: {ca-file: a}", "ca-file is not a setting of etcd"},
         {"cert-file: a\nclient-transport-security: {cert-file: b}", "sets the same as"},
         {"discovery-config: {endpoints: [a]}", "endpoints is refused"},
@@ -203,6 +203,9 @@ TEST(test_etcd_node_bad_flags_are_refused_with_the_cause)
         {"--listen-client-urls http://a:1", "needs --advertise-client-urls"},
         {"--listen-peer-urls a:1", "needs URLs such as"},
         {"--listen-peer-urls http://a:1/path", "needs URLs such as"},
+        {"--listen-peer-urls unix://a:1", "peers need a host and a port"},
+        {"--listen-peer-urls http://a:1,http://b:1", "a member has one peer URL"},
+        {"--advertise-client-urls http://$HOST:1", "only letters, digits"},
         {"--initial-cluster other=http://a:1", "has no member 'default'"},
         {"--initial-cluster default=http://a:1,default=http://b:1", "names default twice"},
         {"--initial-cluster default=http://a:1,b=http://a:1", "share an address"},
@@ -222,7 +225,14 @@ TEST(test_etcd_node_protection_that_would_be_missing_is_refused)
         {"--cert-file c --key-file k", "would protect nothing"},
         {TLS "--key-file=", "needs --cert-file and --key-file"},
         {TLS "--client-cert-auth", "needs --trusted-ca-file"},
-        {TLS "--tls-max-version TLS1.2", "--tls-max-version TLS1.2 is refused"},
+        {"--auto-tls", "--auto-tls would protect nothing"},
+        {"--listen-metrics-urls https://a:1", "--listen-metrics-urls has an https URL"},
+        {TLS "--tls-min-version TLS1.1", "must be TLS1.2 or TLS1.3"},
+        {TLS "--tls-min-version TLS1.3 --tls-max-version TLS1.2", "must be at most"},
+        {"--peer-client-cert-auth", "needs --peer-trusted-ca-file"},
+        {"--peer-trusted-ca-file ca", "needs --peer-cert-file"},
+        {"--peer-cert-file c", "needs --peer-key-file"},
+        {"--peer-cert-allowed-hostname h", "needs --peer-trusted-ca-file"},
         {"--auth-token jwt,pub-key=a", "--auth-token is refused"},
         {"ETCD_FORCE_NEW_CLUSTER=1", "ETCD_FORCE_NEW_CLUSTER is refused"},
     };
@@ -231,6 +241,44 @@ TEST(test_etcd_node_protection_that_would_be_missing_is_refused)
     }
     assert_accepted(translate(TLS "--trusted-ca-file ca"));
     assert_false(config->tls.cert_users);
+}
+
+/* The flags of kubeadm, kubespray, Bitnami's chart, Talos, Patroni, Milvus, APISIX and Cilium. */
+TEST(test_etcd_node_command_lines_of_real_deployments_are_accepted)
+{
+    static const char *const lines[] = {
+        "--advertise-client-urls=https://10.0.0.1:2379 --cert-file=c --client-cert-auth=true "
+        "--data-dir=d --feature-gates=InitialCorruptCheck=true --name=m --key-file=k "
+        "--initial-advertise-peer-urls=https://10.0.0.1:2380 --snapshot-count=10000 "
+        "--initial-cluster=m=https://10.0.0.1:2380 --listen-metrics-urls=http://127.0.0.1:2381 "
+        "--listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379 --trusted-ca-file=a "
+        "--listen-peer-urls=https://10.0.0.1:2380 --peer-cert-file=pc --peer-key-file=pk "
+        "--peer-client-cert-auth=true --peer-trusted-ca-file=a --watch-progress-notify-interval=5s",
+        "ETCD_ADVERTISE_CLIENT_URLS=https://a:1 ETCD_LISTEN_CLIENT_URLS=https://a:1,https://b:1 "
+        "ETCD_METRICS=basic ETCD_ELECTION_TIMEOUT=5000 ETCD_HEARTBEAT_INTERVAL=250 ETCD_PROXY=off "
+        "ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd ETCD_AUTO_COMPACTION_RETENTION=8 ETCD_CERT_FILE=c "
+        "ETCD_KEY_FILE=k ETCD_TRUSTED_CA_FILE=a ETCD_CLIENT_CERT_AUTH=True ETCD_PEER_CERT_FILE=c "
+        "ETCD_PEER_KEY_FILE=k ETCD_PEER_TRUSTED_CA_FILE=a ETCD_PEER_CLIENT_CERT_AUTH=True",
+        "ETCD_ADVERTISE_CLIENT_URLS=https://e-0.headless:2379,https://service:2379 "
+        "ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379 ETCD_AUTO_TLS=true ETCD_PEER_AUTO_TLS=true",
+        TLS "--auto-tls=false --peer-auto-tls=false --listen-peer-urls=https://[::]:2380 "
+            "--tls-min-version=TLS1.3 --experimental-compact-hash-check-enabled=true",
+        "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380 ETCD_INITIAL_CLUSTER=a=http://a:1,b=http://b:1 "
+        "--name a --initial-advertise-peer-urls http://a:1 --advertise-client-urls http://c:2",
+        "-advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379 "
+        "ETCD_AUTO_COMPACTION_MODE=revision ETCD_AUTO_COMPACTION_RETENTION=1000",
+        "ETCD_ENABLE_V2=true ETCD_ADVERTISE_CLIENT_URLS=http://0.0.0.0:2379",
+        TLS "--listen-client-urls=https://127.0.0.1:2379,https://[10.0.0.1]:2379 "
+            "--listen-metrics-urls=http://[10.0.0.1]:9963 --enable-grpc-gateway=false",
+    };
+    for (size_t i = ARRAY_SIZE(lines); i-- > 0;) {
+        assert_accepted(translate(lines[i]));
+    }
+    assert_string_equal(config->node.listen_metrics, "http://127.0.0.1:2381");
+    assert_string_equal(config->tls.peer_cert, "pc");
+    assert_string_equal(config->tls.peer_key, "pk");
+    assert_string_equal(config->tls.peer_ca, "a");
+    assert_true(node.peer_https && config->cluster.members[0].peer_https);
 }
 
 TEST(test_etcd_node_each_flag_meets_the_fate_of_its_row)

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "consensus/member_urls.h"
 #include "kv/api/api_internal.h"
 #include "net/address.h"
 
@@ -75,8 +76,9 @@ static bool is_member(const struct api *a, const struct place *p)
     const struct configuration *c = replica_members(a->replica);
     for (uint32_t i = 0; i < c->members.count; i++) {
         struct place m;
-        if (address_split(c->attributes[i].client, &m.host, &m.port) == OK && m.port == p->port &&
-            strcasecmp(host_of(&m), host_of(p)) == 0) {
+        if (address_split(member_urls_of(c->attributes[i].client).address, &m.host, &m.port) ==
+                OK &&
+            m.port == p->port && strcasecmp(host_of(&m), host_of(p)) == 0) {
             return true;
         }
     }
@@ -139,7 +141,8 @@ static void write_policy(const struct api *a, struct buf *out)
                               "trusted-types 'none'; connect-src 'self'");
     for (uint32_t i = 0; i < c->members.count && err == OK; i++) {
         struct place m;
-        if (address_split(c->attributes[i].client, &m.host, &m.port) == OK) {
+        if (address_split(member_urls_of(c->attributes[i].client).address, &m.host, &m.port) ==
+            OK) {
             /* A policy has no way to write other hosts, such as an address of IPv6. */
             bool plain = m.host.text[strspn(m.host.text, HOST_LETTERS)] == '\0';
             err = buf_printf(out, " %s%s:%u", scheme_of(a), plain ? m.host.text : "*", m.port);

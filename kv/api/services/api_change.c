@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "consensus/member_urls.h"
 #include "kv/api/api_call.h"
 #include "net/address.h"
 
@@ -82,7 +83,7 @@ static int refuse_in_use(struct api_call *call, const char *what, uint32_t id)
     return api_refuse(call, GRPC_FAILED_PRECONDITION,
                       "the %s is in use by member %u (%s, peer %s, client %s); choose another, or, "
                       "if that member's %s is lost, run 'synod member replace %u'",
-                      what, id, owner->name, owner->peer, owner->client,
+                      what, id, owner->name, owner->peer, member_urls_of(owner->client).address,
                       owner->invited ? "join command" : "disk", id);
 }
 

@@ -4,10 +4,13 @@
  * These calls name no configuration and follow etcd's rules. A plain MemberAdd makes an observer
  * that gets its vote when it has caught up; to etcd's clients it is a voter from the start.
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/rng.h"
 #include "base/text/text.h"
+#include "base/text/url.h"
+#include "consensus/member_urls.h"
 #include "kv/api/api_call.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -20,6 +23,27 @@ static char **urls_of(struct api *a, bool tls, const char *address)
     return urls;
 }
 
+static int url_order(const void *a, const void *b)
+{
+    return strcmp(*(char *const *) a, *(char *const *) b);
+}
+
+/* Lists URLs as they were given, and sorts them as etcd does. */
+static void client_urls_set(struct api *a, Api__Member *m, const struct member_urls *urls)
+{
+    if (urls->head[0] == '\0') {
+        m->clienturls = urls_of(a, api_options(a)->tls, urls->address);
+        m->n_clienturls = urls->address[0] != '\0';
+        return;
+    }
+    char *rest = arena_strdup(api_arena(a), urls->clients);
+    m->clienturls = (char **) arena_alloc(api_arena(a), URLS_MAX * sizeof *m->clienturls);
+    for (char *url; m->n_clienturls < URLS_MAX && (url = strtok_r(rest, ",", &rest)) != NULL;) {
+        m->clienturls[m->n_clienturls++] = url;
+    }
+    qsort((void *) m->clienturls, m->n_clienturls, sizeof *m->clienturls, url_order);
+}
+
 static Api__Member *member_of(struct api *a, uint32_t id)
 {
     const struct member_attributes *from =
@@ -30,13 +54,14 @@ static Api__Member *member_of(struct api *a, uint32_t id)
     if (from == NULL) {
         return m; /* a later change has removed it */
     }
-    m->peerurls = urls_of(a, false, from->peer);
+    const struct member_urls urls = member_urls_of(from->client);
+    const bool unsaid = urls.head[0] == '\0' && !from->invited;
+    m->peerurls = urls_of(a, unsaid ? api_options(a)->peer_tls : urls.peer_https, from->peer);
     m->n_peerurls = from->peer[0] != '\0';
     m->islearner = from->suffrage == SUFFRAGE_LEARNER;
     if (!from->invited) { /* without a name, etcdctl shows "unstarted" */
         m->name = PB_TEXT(from->name);
-        m->clienturls = urls_of(a, api_options(a)->tls, from->client);
-        m->n_clienturls = from->client[0] != '\0';
+        client_urls_set(a, m, &urls);
     }
     return m;
 }
@@ -76,6 +101,18 @@ static int submit(struct api_call *call, struct change change)
     return api_change(call, (struct replica_change_args){.change = change}, answer);
 }
 
+/* Returns the `client` that records the scheme of a member's new peer URL, or NULL to leave it.
+ * A plain address stays, because release 1.0.0 must be able to listen there. */
+static const char *client_with_scheme(struct api *a, uint32_t id, bool https)
+{
+    const struct member_attributes *m = configuration_member(replica_members(api_replica(a)), id);
+    const struct member_urls urls = member_urls_of(m == NULL ? "" : m->client);
+    if (https == urls.peer_https || (urls.head[0] == '\0' && urls.address[0] != '\0')) {
+        return NULL;
+    }
+    return text_in(api_arena(a), "%s%s", member_urls_head(https), urls.clients);
+}
+
 static int submit_urls(struct api_call *call, struct change change, char **urls, size_t count)
 {
     if (count > 1) {
@@ -90,6 +127,8 @@ static int submit_urls(struct api_call *call, struct change change, char **urls,
         api_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: given member URLs are invalid");
         return OK;
     }
+    change.attributes.client =
+        client_with_scheme(call->api, change.member, strncmp(urls[0], "https", 5) == 0);
     return submit(call, change);
 }
 

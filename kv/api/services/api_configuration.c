@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "base/text/text.h"
+#include "consensus/member_urls.h"
 #include "kv/api/api_call.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
@@ -27,7 +28,7 @@ static Api__ConfigurationMember *member_at(struct api *a, const struct replica_s
     m->id = c->members.ids[rank];
     m->name = PB_TEXT(from->name);
     m->peer = PB_TEXT(from->peer);
-    m->client = PB_TEXT(from->client);
+    m->client = PB_TEXT(member_urls_of(from->client).address);
     m->suffrage = (Api__ConfigurationMember__Suffrage) from->suffrage;
     m->invited = from->invited;
     m->format_max = api_format_of(status, m->id);

@@ -80,7 +80,10 @@ static struct config_member member_at(const struct cluster *c, const struct conf
     if (listed != NULL && !m->moved && strcmp(listed->name, name) == 0) {
         return *listed;
     }
-    return (struct config_member){id, name, address_of(c, m->peer), address_of(c, m->client), 0, 0};
+    return (struct config_member) {.id = id,
+                                   .name = name,
+                                   .peer = address_of(c, m->peer),
+                                   .client = address_of(c, m->client)};
 }
 
 static void follow_cards(struct cluster *c)

@@ -5,17 +5,28 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/diag.h"
+#include "base/mem.h"
+#include "base/text/url.h"
 #include "base/version.h"
+#include "consensus/member_urls.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/node/cli_etcd_restore.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
+#include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
 #include "net/address.h"
+#include "net/tls/tls_issue.h"
+
+STATIC_ASSERT(sizeof MEMBER_URLS_HTTPS + ETCD_CLIENT_URLS_MAX <= MEMBER_TEXT_SIZE,
+              "a member's client text has room for the advertised URLs");
 
 /* Replaces the port 0 in HOST:0 with one that is free now on all addresses. Returns an exit code.
  */
@@ -67,6 +78,75 @@ static enum etcd_data data_in(const char *dir)
     return node_dir_has(dir, "alone") ? ETCD_DATA_ALONE : ETCD_DATA_NONE;
 }
 
+/* Makes DIR/log a link to --wal-dir, or checks that it is one. Returns an exit code. */
+static int link_log(struct cli *cli, const struct etcd_node *node)
+{
+    const struct node_path log = node_dir_path(node->data_dir, "log");
+    struct stat here;
+    struct stat there;
+    if (lstat(log.text, &here) == 0) {
+        bool same = stat(log.text, &here) == 0 && stat(node->wal_dir, &there) == 0 &&
+                    here.st_dev == there.st_dev && here.st_ino == there.st_ino;
+        return same ? CLI_OK
+                    : cli_fail(cli, CLI_LOCAL,
+                               "the log is in %s, which does not lead to --wal-dir %s; mount that "
+                               "disk, or move the log's files there and make %s a link to it",
+                               log.text, node->wal_dir, log.text);
+    }
+    if (node_data_make_dirs(node->wal_dir, &cli->failure) != OK ||
+        node_data_make_dirs(node->data_dir, &cli->failure) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    char *target = realpath(node->wal_dir, NULL);
+    int number = target != NULL && symlink(target, log.text) == 0 ? 0 : errno;
+    free(target);
+    if (number != 0) {
+        return cli_fail(cli, CLI_LOCAL, "cannot make %s a link to --wal-dir %s: %s", log.text,
+                        node->wal_dir, strerror(number));
+    }
+    return node_dir_sync(node->data_dir, &cli->failure) == OK ? CLI_OK
+                                                              : cli_fail_error(cli, CLI_LOCAL);
+}
+
+/* Makes the certificate of --auto-tls, for all hosts in the client URLs. Returns an exit code. */
+static int sign_own_certificate(struct cli *cli, const struct config *c,
+                                const struct etcd_node *node)
+{
+    const char *const lists[] = {c->node.listen_client, c->node.listen_metrics, node->client};
+    const char *hosts[1 + (ARRAY_SIZE(lists) * URLS_MAX)] = {"localhost"};
+    struct tls_order order = {.cert = c->tls.cert,
+                              .key = c->tls.key,
+                              .name = node->name,
+                              .hosts = hosts,
+                              .hosts_count = 1,
+                              .days = node->self_signed_days};
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
+        const struct url_list urls = url_list_of(lists[i]);
+        for (const struct url *url = urls.at; url < urls.at + urls.count; url++) {
+            struct address_text host;
+            uint16_t port;
+            if (!url->is_path && address_split(url->address, &host, &port) == OK) {
+                hosts[order.hosts_count++] =
+                    cli_format(cli, "%.*s", (int) strcspn(host.text, "%"), host.text);
+            }
+        }
+    }
+    const char *dir =
+        cli_format(cli, "%.*s", (int) (strrchr(order.cert, '/') - order.cert), order.cert);
+    bool made = node_data_make_dirs(dir, &cli->failure) == OK &&
+                tls_issue_self_signed(&order, &cli->error) == OK;
+    return made ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
+}
+
+/* Makes what the flags ask for in the data directory. Returns an exit code. */
+static int prepare_directory(struct cli *cli, const struct config *c, const struct etcd_node *node)
+{
+    int code = cli_refuse_etcd_directory(cli, node->data_dir);
+    code = code != CLI_OK || node->wal_dir == NULL ? code : link_log(cli, node);
+    return code != CLI_OK || node->self_signed_days == 0 ? code
+                                                         : sign_own_certificate(cli, c, node);
+}
+
 static int run_node(struct cli *cli, struct etcd_input *in)
 {
     struct etcd_node node;
@@ -87,6 +167,7 @@ static int run_node(struct cli *cli, struct etcd_input *in)
                             "its machine can lose acknowledged writes");
     }
     code = choose_port(cli, &node.listen_peer);
+    code = code != CLI_OK ? code : prepare_directory(cli, config, &node);
     code = code != CLI_OK ? code : redirect_log(cli, &node);
     code = code != CLI_OK ? code : cli_serve_etcd(cli, config, &node, in);
     config_free(config);

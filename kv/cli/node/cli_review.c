@@ -30,24 +30,40 @@ void review_expiry(struct review *r, const char *who, int64_t expiry_s)
     }
 }
 
-int review_tls(struct review *r, const struct config_member *m, const struct tls_files *files)
+/* Checks the files for clients, or those for peers. Errors: ERR_INVALID, with a line in cli->error.
+ */
+static int review_files(struct review *r, const struct config_member *m,
+                        const struct server_options *o, bool peers)
 {
-    struct cli *cli = r->cli;
+    const struct tls_files *files = peers ? &o->peer_tls : &o->tls;
+    const char *host = peers ? m->peer.host : m->client.host;
+    struct buf *error = &r->cli->error;
     struct tls_context *context = NULL;
-    buf_clear(&cli->error);
-    int err = tls_context_open(files, TLS_SERVER, &context, &cli->error);
-    err = err != OK
-              ? err
-              : tls_context_check_dates(context, (int64_t) server_wall_us() / 1000000, &cli->error);
+    if (files->cert == NULL) {
+        return OK;
+    }
+    int err = tls_context_open(files, TLS_SERVER, &context, error);
+    err = err != OK ? err : tls_context_restrict(context, &o->tls_policy, error);
+    err = err != OK ? err
+                    : tls_context_check_dates(context, (int64_t) server_wall_us() / 1000000, error);
     if (err == OK) {
         review_expiry(r, m->name, tls_context_expiry(context).s);
     }
-    if (err == OK && !tls_context_covers(context, m->client.host)) { /* clients may use another */
-        findings_add(&r->findings, FINDING_WARNING, m->name,
-                     "%s is not for %s, its client address; add it (--hosts in 'synod help cert')",
-                     files->cert, m->client.host);
+    if (err == OK && !tls_context_covers(context, host)) { /* clients may use another */
+        findings_add(&r->findings, peers ? FINDING_PROBLEM : FINDING_WARNING, m->name,
+                     "%s is not for %s, its %s address; add it (--hosts in 'synod help cert')",
+                     files->cert, host, peers ? "peer" : "client");
     }
     tls_context_free(context);
+    return err;
+}
+
+int review_tls(struct review *r, const struct config_member *m, const struct server_options *o)
+{
+    struct cli *cli = r->cli;
+    buf_clear(&cli->error);
+    int err = review_files(r, m, o, false);
+    err = err != OK ? err : review_files(r, m, o, true);
     return err == OK ? CLI_OK
                      : cli_fail(cli, CLI_LOCAL, "TLS of %s: %.*s%s", m->name, (int) cli->error.size,
                                 (const char *) cli->error.data,

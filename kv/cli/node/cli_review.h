@@ -13,17 +13,19 @@
 struct config_member;
 
 /* The caller sets the first five, which are borrowed, and the arena of the findings. */
+struct server_options;
+
 struct review {
     struct cli *cli;
     const struct config *config;
     const char *data_dir;      /* NULL unless the user has chosen a node */
     const char *listen_peer;   /* HOST:PORT, or "" */
-    const char *listen_client; /* the same */
+    const char *listen_client; /* a list of URLs, or "" */
     struct findings findings;
 };
 
 /* Whether the member could serve with these files. Gives an exit code, and says why if not. */
-int review_tls(struct review *r, const struct config_member *m, const struct tls_files *files);
+int review_tls(struct review *r, const struct config_member *m, const struct server_options *o);
 
 /* Warns if this moment, in seconds since 1970, is near. */
 void review_expiry(struct review *r, const char *who, int64_t expiry_s);

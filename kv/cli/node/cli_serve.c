@@ -12,6 +12,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text/url.h"
+#include "consensus/member_urls.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/node/cli_cluster.h"
 #include "kv/cli/node/cli_review.h"
@@ -209,6 +210,13 @@ struct serve {
     const struct etcd_node *etcd; /* NULL unless etcd's flags describe the node */
 };
 
+/* Returns the `client` of a member that has URLs. `client_urls` may be NULL. */
+static const char *urls_text(struct cli *cli, bool peer_https, const char *client_urls)
+{
+    return cli_format(cli, "%s%s", member_urls_head(peer_https),
+                      client_urls == NULL ? "" : client_urls);
+}
+
 /* Name, engine and members of the cluster, if the file describes one. */
 static int map_cluster(struct cli *cli, struct serve *s)
 {
@@ -226,10 +234,11 @@ static int map_cluster(struct cli *cli, struct serve *s)
     for (uint32_t i = 0; i < c->cluster.members_count; i++) {
         const struct config_member *m = &c->cluster.members[i];
         s->file.members.ids[s->file.members.count++] = m->id;
-        s->file.attributes[i] = (struct member_attributes){
+        s->file.attributes[i] = (struct member_attributes) {
             .name = m->name,
             .peer = cli_address(cli, "", &m->peer),
-            .client = m->client.host == NULL ? "" : cli_address(cli, "", &m->client),
+            .client = c->translated ? urls_text(cli, m->peer_https, m->client_urls)
+                                    : cli_address(cli, "", &m->client),
         };
     }
     s->file.number = 1; /* the first change takes the texts into the log */
@@ -402,6 +411,12 @@ static struct address_kinds kinds_of(const char *list, bool bare_tls)
     return kinds;
 }
 
+static struct tls_files peer_files(const struct config *c)
+{
+    return (
+        struct tls_files) {.cert = c->tls_peer_cert, .key = c->tls_peer_key, .ca = c->tls_peer_ca};
+}
+
 static void map_tls(struct cli *cli, const struct config *c, const struct cli_args *args,
                     struct server_options *o)
 {
@@ -410,7 +425,14 @@ static void map_tls(struct cli *cli, const struct config *c, const struct cli_ar
                  ? cli_cert_files(cli, dir, CLI_CERT_NODE, text_or(args, SERVE_NAME, c->self->name))
                  : (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
     o->tls_role = strcmp(c->tls.client_certs, "optional") == 0 ? TLS_SERVER : TLS_SERVER_STRICT;
+    o->tls_policy = (struct tls_policy) {.without_1_2 = strcmp(c->tls.min_version, "1.3") == 0,
+                                         .without_1_3 = strcmp(c->tls.max_version, "1.2") == 0,
+                                         .suites = c->tls.cipher_suites};
     o->cert_users = c->tls.cert_users;
+    o->peer_tls = peer_files(c);
+    o->peer_names = c->tls.peer_names;
+    o->peer_hosts = c->tls.peer_hosts;
+    o->api.peer_tls = o->peer_tls.cert != NULL;
     const struct address_kinds kinds = kinds_of(o->listen_client, o->tls.cert != NULL);
     o->api.tls = o->tls.cert != NULL && (kinds.tls > 0 || kinds.plain == 0);
     bool strict = o->tls.ca != NULL && o->tls_role == TLS_SERVER_STRICT;
@@ -517,7 +539,8 @@ static int map_options(struct cli *cli, const struct cli_args *args, struct serv
     o->transport.seed = cli->env->seed;
     o->notify_socket = cli->env->notify_socket;
     o->watchdog_us = cli->env->watchdog_us;
-    o->replica.own_client = s->etcd == NULL ? NULL : s->etcd->client;
+    o->replica.own_client =
+        s->etcd == NULL ? NULL : urls_text(cli, s->etcd->peer_https, s->etcd->client);
     o->api.etcd_snapshots = s->etcd != NULL;
     return map_gate(cli, args, s);
 }
@@ -590,6 +613,7 @@ static int reload(void *ctx, struct bytes text, struct buf *error)
     map_reloaded(c, &s->options);
     arena_reset(&s->cli->scratch);
     s->options.settings = config_settings(c, &s->cli->scratch);
+    s->options.peer_tls = peer_files(c);
     if (!s->args->values[SERVE_TLS_DIR].set) {
         s->options.tls =
             (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
@@ -612,10 +636,10 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
                        .listen_peer = o->listen_peer,
                        .listen_client = o->listen_client,
                        .findings.arena = &cli->arena};
-    for (uint32_t i = 0; i < (all ? c->cluster.members_count : 1) && o->api.tls; i++) {
+    for (uint32_t i = 0; i < (all ? c->cluster.members_count : 1); i++) {
         code = code != CLI_OK || !all ? code : choose_node(cli, c, c->cluster.members[i].name);
         map_tls(cli, c, args, o);
-        code = code != CLI_OK ? code : review_tls(&r, c->self, &o->tls);
+        code = code != CLI_OK ? code : review_tls(&r, c->self, o);
     }
     return code != CLI_OK ? code : review_run(&r, &o->tls);
 }
@@ -632,8 +656,7 @@ static void warn_of_etcd_variables(const struct cli_env *env)
     }
 }
 
-/* A node that has made its own data beside etcd's goes on with that. */
-static int refuse_etcd_directory(struct cli *cli, const char *dir)
+int cli_refuse_etcd_directory(struct cli *cli, const char *dir)
 {
     if (!node_dir_has(dir, "member/.") || node_dir_has(dir, "key") || cli_has_member_file(dir)) {
         return CLI_OK;
@@ -656,7 +679,7 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
     if (code == CLI_OK) {
         code = map_options(cli, args, s);
     }
-    code = code != CLI_OK ? code : refuse_etcd_directory(cli, s->options.dir.path);
+    code = code != CLI_OK ? code : cli_refuse_etcd_directory(cli, s->options.dir.path);
     if (code != CLI_OK) {
         return code;
     }
@@ -790,17 +813,14 @@ int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *no
                    const struct etcd_input *in)
 {
     struct serve s = {.config = c, .etcd = node, .options.unasked = node->local};
-    /* Several members may advertise a wildcard, and the cluster admits no address twice. Such a
-     * node joins without one, and then announces it if no other has. */
-    bool unique = strstr(node->client, "0.0.0.0:") != node->client &&
-                  strstr(node->client, "[::]:") != node->client;
     const struct cli_args args = {
         .values = {
             [SERVE_DATA_DIR] = {.set = true, .text = node->data_dir},
             [SERVE_NAME] = {.set = true, .text = node->name},
             [SERVE_LISTEN_PEER] = {.set = true, .text = node->listen_peer},
             [SERVE_PEER] = {.set = node->join != NULL, .text = node->peer},
-            [SERVE_CLIENT] = {.set = node->join != NULL && unique, .text = node->client},
+            [SERVE_CLIENT] = {.set = node->join != NULL,
+                              .text = urls_text(cli, node->peer_https, node->client)},
             [SERVE_INIT] = {.set = node->bootstraps},
         }};
     diag_set_sink(diag_stderr_sink, NULL);

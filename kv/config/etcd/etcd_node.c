@@ -6,18 +6,19 @@
 #include <string.h>
 
 #include "base/hash/hash.h"
-#include "base/text/parse.h"
+#include "base/text/url.h"
 #include "consensus/configuration.h"
 #include "kv/config/etcd/etcd_translation.h"
 
-struct url {
+struct peer_url {
+    const char *text;
     const char *address; /* HOST:PORT */
     bool tls;
 };
 
 struct initial_member {
     const char *name; /* "" for a member that was added and has not started */
-    struct url peer;
+    struct peer_url peer;
 };
 
 struct initial_cluster {
@@ -30,41 +31,83 @@ struct initial_cluster {
 
 /* ---- URLs */
 
+/* The characters of URLs that other members learn. They appear in commands that nodes print. */
+#define URL_CHARACTERS NAME_CHARACTERS ":%[]/"
+
 static int url_read(struct etcd_translation *t, const struct etcd_value *from, const char *text,
                     struct url *ret_url)
 {
-    if (strncmp(text, "unix", strlen("unix")) == 0) {
-        return ETCD_FAIL(t, "%s is refused: Synod has no unix sockets", from->origin);
+    const char *cause = "it has no scheme";
+    struct url url;
+    if (strstr(text, "://") == NULL || url_parse(bytes_str(text), &url, &cause) != OK) {
+        return ETCD_FAIL(t, "%s needs URLs such as http://HOST:PORT, not '%.80s': %s", from->origin,
+                         text, cause);
     }
-    bool tls = strncmp(text, "https://", strlen("https://")) == 0;
-    bool known = tls || strncmp(text, "http://", strlen("http://")) == 0;
-    const char *address = known ? strchr(text, '/') + 2 : "";
-    size_t size = strlen(address);
-    bool any_port = from == etcd_value(t, "listen-peer-urls") && size > 2 &&
-                    strcmp(address + size - 2, ":0") == 0;
-    const char *checked =
-        any_port ? text_in(t->in->arena, "%.*s1", (int) (size - 1), address) : address;
-    struct bytes host;
-    uint16_t port;
-    const char *cause;
-    if (parse_address(bytes_str(checked), &host, &port, &cause) != OK ||
-        address[strspn(address, NAME_CHARACTERS ":%[]")] != '\0') {
-        return ETCD_FAIL(t, "%s needs URLs such as http://HOST:PORT, not '%.80s'", from->origin,
-                         text);
+    *ret_url = url;
+    return OK;
+}
+
+static int peer_url_read(struct etcd_translation *t, const struct etcd_value *from,
+                         const char *text, struct peer_url *ret_url)
+{
+    size_t size = strlen(text);
+    bool any_port =
+        from == etcd_value(t, "listen-peer-urls") && size > 2 && strcmp(text + size - 2, ":0") == 0;
+    struct url url;
+    if (url_read(t, from, any_port ? text_in(t->in->arena, "%.*s1", (int) (size - 1), text) : text,
+                 &url) != OK) {
+        return ERR_INVALID;
     }
-    *ret_url = (struct url) {address, tls};
+    if (url.is_path || text[strspn(text, URL_CHARACTERS)] != '\0') {
+        return ETCD_FAIL(t, "%s is refused: peers need a host and a port, not '%.80s'",
+                         from->origin, text);
+    }
+    *ret_url = (struct peer_url) {.text = text,
+                                  .address = any_port ? strchr(text, '/') + 2
+                                                      : arena_strdup(t->in->arena, url.address),
+                                  .tls = url.security == URL_TLS};
     return OK;
 }
 
 /* Reads a flag that must have exactly one URL. */
-static int single_url_read(struct etcd_translation *t, const char *flag, struct url *ret_url)
+static int single_peer_url_read(struct etcd_translation *t, const char *flag,
+                                struct peer_url *ret_url)
 {
     const struct etcd_value *v = etcd_value(t, flag);
     const char *rest = v->text;
     const char *first = etcd_list_next(t, &rest);
     return rest[0] == '\0'
-               ? url_read(t, v, first, ret_url)
-               : ETCD_FAIL(t, "%s is refused: Synod takes only one URL there", v->origin);
+               ? peer_url_read(t, v, first, ret_url)
+               : ETCD_FAIL(t,
+                           "%s is refused: a member has one peer URL, but 0.0.0.0 listens on all "
+                           "addresses, and a host name may stand for several",
+                           v->origin);
+}
+
+/* Adds the URLs of a flag to the list. */
+static int urls_read(struct etcd_translation *t, const char *flag, struct url_list *list)
+{
+    const struct etcd_value *v = etcd_value(t, flag);
+    const char *rest = v->text;
+    for (const char *text; (text = etcd_list_next(t, &rest)) != NULL; list->count++) {
+        if (list->count == URLS_MAX) {
+            return ETCD_FAIL(t, "%s has more than %d URLs", v->origin, URLS_MAX);
+        }
+        if (url_read(t, v, text, &list->at[list->count]) != OK) {
+            return ERR_INVALID;
+        }
+    }
+    return OK;
+}
+
+static const char *urls_text(struct etcd_translation *t, const struct url_list *list)
+{
+    const char *text = "";
+    for (uint32_t i = 0; i < list->count; i++) {
+        text = text_in(t->in->arena, "%s%s%s%s", text, i == 0 ? "" : ",", url_scheme(&list->at[i]),
+                       list->at[i].address);
+    }
+    return text;
 }
 
 /* ---- The initial cluster */
@@ -106,7 +149,7 @@ static int member_read(struct etcd_translation *t, char *entry, struct initial_c
     }
     struct initial_member *m = &c->members[c->count++];
     m->name = entry;
-    return url_read(t, v, equals + 1, &m->peer);
+    return peer_url_read(t, v, equals + 1, &m->peer);
 }
 
 /* Sorts the members, so that all nodes give them the same ids however they list them. */
@@ -114,8 +157,8 @@ static int cluster_read(struct etcd_translation *t, struct initial_cluster *c)
 {
     const struct etcd_value *v = etcd_value(t, "initial-cluster");
     const struct etcd_value *advertised = etcd_value(t, "initial-advertise-peer-urls");
-    struct url own;
-    int err = single_url_read(t, "initial-advertise-peer-urls", &own);
+    struct peer_url own;
+    int err = single_peer_url_read(t, "initial-advertise-peer-urls", &own);
     const char *list =
         v->given ? v->text : text_in(t->in->arena, "%s=%s", t->node.name, advertised->text);
     for (char *entry; err == OK && (entry = etcd_list_next(t, &list)) != NULL;) {
@@ -164,7 +207,7 @@ static int translate_bootstrap(struct etcd_translation *t, const struct initial_
         if (name_check(t, etcd_value(t, "initial-cluster"), m->name) != OK) {
             return ERR_INVALID;
         }
-        text_add(&t->yaml, "- {id: %u, name: '%s', peer: '%s'", i + 1, m->name, m->peer.address);
+        text_add(&t->yaml, "- {id: %u, name: '%s', peer: '%s'", i + 1, m->name, m->peer.text);
         if (c->count == 1) {
             text_add(&t->yaml, ", client: '%s'", t->node.client);
         }
@@ -200,13 +243,16 @@ static int translate_members(struct etcd_translation *t, enum etcd_data data)
     if (!existing && strcmp(state->text, "new") != 0) {
         return ETCD_FAIL(t, "%s must be new or existing, not '%.40s'", state->origin, state->text);
     }
-    if (data == ETCD_DATA_MEMBER) {
+    if (data == ETCD_DATA_MEMBER) { /* its cluster may not know a scheme yet */
+        const char *own = etcd_value(t, "initial-advertise-peer-urls")->text;
+        t->node.peer_https = strncmp(own, "https://", strlen("https://")) == 0;
         return OK;
     }
     struct initial_cluster c = {0};
     if (cluster_read(t, &c) != OK) {
         return ERR_INVALID;
     }
+    t->node.peer_https = c.self->peer.tls;
     t->node.local = c.count == 1 && strcmp(c.self->peer.address, "localhost:2380") == 0;
     if (data == ETCD_DATA_ALONE) { /* as after etcdutl's restore, the other members do not count */
         c.members[0] = *c.self;
@@ -219,25 +265,65 @@ static int translate_members(struct etcd_translation *t, enum etcd_data data)
 
 /* ---- Where the node listens */
 
-static int translate_listeners(struct etcd_translation *t, bool *ret_https)
+static bool has_tls(const struct url_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->at[i].security == URL_TLS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Synod's own tools use the last URL of a member, so the first one with a port goes there. */
+static int translate_advertised(struct etcd_translation *t)
+{
+    const struct etcd_value *v = etcd_value(t, "advertise-client-urls");
+    struct url_list urls = {0};
+    if (urls_read(t, "advertise-client-urls", &urls) != OK) {
+        return ERR_INVALID;
+    }
+    for (uint32_t i = 0; i < urls.count; i++) {
+        const struct url url = urls.at[i];
+        if (!url.is_path) {
+            urls.at[i] = urls.at[urls.count - 1];
+            urls.at[urls.count - 1] = url;
+            break;
+        }
+    }
+    const char *text = urls_text(t, &urls);
+    if (strlen(text) > ETCD_CLIENT_URLS_MAX || text[strspn(text, URL_CHARACTERS ",")] != '\0') {
+        return ETCD_FAIL(t,
+                         "%s may have %d characters in all, and only letters, digits and "
+                         "\"._-:%%[]/\" in its URLs",
+                         v->origin, ETCD_CLIENT_URLS_MAX);
+    }
+    t->node.client = text;
+    return OK;
+}
+
+static int translate_listeners(struct etcd_translation *t)
 {
     const struct etcd_value *listened = etcd_value(t, "listen-client-urls");
-    struct url peer;
-    struct url client;
-    struct url advertised;
+    struct peer_url peer;
+    struct url_list clients = {0};
+    struct url_list metrics = {0};
     if (listened->given && !etcd_value(t, "advertise-client-urls")->given) {
         return ETCD_FAIL(t, "%s needs --advertise-client-urls", listened->origin);
     }
-    if (single_url_read(t, "listen-peer-urls", &peer) != OK ||
-        single_url_read(t, "listen-client-urls", &client) != OK ||
-        single_url_read(t, "advertise-client-urls", &advertised) != OK) {
+    if (single_peer_url_read(t, "listen-peer-urls", &peer) != OK ||
+        urls_read(t, "listen-client-urls", &clients) != OK ||
+        urls_read(t, "listen-client-http-urls", &clients) != OK ||
+        urls_read(t, "listen-metrics-urls", &metrics) != OK) {
         return ERR_INVALID;
     }
     t->node.listen_peer = peer.address;
-    t->node.client = advertised.address;
-    etcd_set_text(t, "node.listen_client", client.address);
-    *ret_https = client.tls;
-    return OK;
+    etcd_set_text(t, "node.listen_client", urls_text(t, &clients));
+    etcd_set_text(t, "node.listen_metrics", urls_text(t, &metrics));
+    t->https = has_tls(&metrics) && !has_tls(&clients) ? etcd_value(t, "listen-metrics-urls")
+               : has_tls(&clients)                     ? listened
+                                                       : NULL;
+    return translate_advertised(t);
 }
 
 const char *etcd_data_dir(const struct etcd_input *in)
@@ -250,15 +336,15 @@ const char *etcd_data_dir(const struct etcd_input *in)
 int etcd_node_make(struct etcd_input *in, enum etcd_data data, struct etcd_node *ret_node)
 {
     struct etcd_translation t = {.in = in};
-    bool https = false;
     buf_init(&t.yaml, SIZE_MAX / 2);
     t.node.name = etcd_value(&t, "name")->text;
     t.node.data_dir = etcd_data_dir(in);
+    t.node.wal_dir = etcd_value(&t, "wal-dir")->given ? etcd_value(&t, "wal-dir")->text : NULL;
     t.node.no_sync = etcd_value(&t, "unsafe-no-fsync")->number != 0;
     int err = name_check(&t, etcd_value(&t, "name"), t.node.name);
-    err = err != OK ? err : translate_listeners(&t, &https);
+    err = err != OK ? err : translate_listeners(&t);
     err = err != OK ? err : translate_members(&t, data);
-    err = err != OK ? err : etcd_settings_translate(&t, https);
+    err = err != OK ? err : etcd_settings_translate(&t);
     if (err == OK) {
         t.node.settings = text_in(in->arena, "%.*s", (int) t.yaml.size, (const char *) t.yaml.data);
         *ret_node = t.node;

@@ -7,6 +7,8 @@
 
 #include "kv/config/etcd/etcd_input.h"
 
+enum { ETCD_CLIENT_URLS_MAX = 256 }; /* characters of the advertised URLs */
+
 /* What the data directory holds. As in etcd, the flags --initial-* count only without a member. */
 enum etcd_data {
     ETCD_DATA_NONE,   /* nothing, or a cluster that has not been bootstrapped yet */
@@ -20,14 +22,17 @@ struct etcd_node {
     const char *name;
     const char *data_dir;
     const char *listen_peer; /* its port may be 0, for any free one */
-    const char *client;      /* the address that the node announces to the other members */
+    const char *client;      /* the URLs that the node announces to the other members */
     const char *join;        /* the peer addresses of the other members, or NULL */
     const char *peer;        /* with `join`: the address that the cluster has invited */
+    bool peer_https;         /* its peer URL begins with https */
     bool bootstraps;         /* without data, it begins a cluster */
     bool local;              /* it has etcd's default peer URL, so no cluster can know it */
     bool no_sync;            /* --unsafe-no-fsync */
     const char *log_file;    /* NULL: stderr, unless log_to_stdout is set */
     bool log_to_stdout;
+    const char *wal_dir;       /* where the replicated log belongs; NULL: in the data directory */
+    uint32_t self_signed_days; /* not 0: the node makes tls.cert and tls.key if they are missing */
 };
 
 /* Returns the path of the data directory. */

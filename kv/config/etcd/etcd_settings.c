@@ -16,7 +16,9 @@ enum {
     REQUEST_BASE_MS = 5000,
     GRPC_OVERHEAD = 512 * 1024,
     HOUR_MS = 3600 * 1000,
+    YEAR_DAYS = 365,
 };
+enum { YEARS_MAX = 1000 };
 #define QUOTA_DEFAULT (2 * CONFIG_GIB)
 
 char *etcd_list_next(struct etcd_translation *t, const char **list)
@@ -205,52 +207,66 @@ static int translate_gates(struct etcd_translation *t)
 
 /* ---- TLS */
 
-/* Synod's protocol versions and cipher suites are fixed, so the flags must allow all of them. */
-static int check_protocols(struct etcd_translation *t)
+static int translate_version(struct etcd_translation *t, const char *flag, const char *setting)
 {
-    static const char *const suites[] = {
-        "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
-        "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
-        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305",  "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
-    };
-    const struct etcd_value *min = etcd_value(t, "tls-min-version");
-    const struct etcd_value *max = etcd_value(t, "tls-max-version");
-    const struct etcd_value *allowed = etcd_value(t, "cipher-suites");
-    bool narrow = strcmp(min->text, "TLS1.2") != 0;
-    if (narrow || (max->given && strcmp(max->text, "TLS1.3") != 0)) {
-        return ETCD_FAIL(t, "%s %.20s is refused: Synod always offers TLS1.2 and TLS1.3",
-                         (narrow ? min : max)->origin, (narrow ? min : max)->text);
+    const struct etcd_value *v = etcd_value(t, flag);
+    if (v->given && !list_has(t, "TLS1.2,TLS1.3", v->text)) {
+        return ETCD_FAIL(t, "%s must be TLS1.2 or TLS1.3, not '%.40s'", v->origin, v->text);
     }
-    for (size_t i = 0; allowed->given && i < ARRAY_SIZE(suites); i++) {
-        /* Go has two names for each ChaCha20 suite, and one begins with the other. */
-        if (strstr(allowed->text, suites[i]) == NULL) {
-            return ETCD_FAIL(t, "%s is refused: it lacks %s, which Synod always offers",
-                             allowed->origin, suites[i]);
-        }
+    if (v->given) {
+        etcd_set_text(t, setting, v->text + strlen("TLS"));
     }
     return OK;
 }
 
-static int translate_tls(struct etcd_translation *t, bool https)
+static int translate_protocols(struct etcd_translation *t)
+{
+    etcd_set_text(t, "tls.cipher_suites", etcd_value(t, "cipher-suites")->text);
+    int err = translate_version(t, "tls-min-version", "tls.min_version");
+    return err != OK ? err : translate_version(t, "tls-max-version", "tls.max_version");
+}
+
+/* Returns the first of these flags that is given and is not a switch that is off, or NULL. */
+static const struct etcd_value *first_on(struct etcd_translation *t, const char *flags)
+{
+    for (const char *flag; (flag = etcd_list_next(t, &flags)) != NULL;) {
+        const struct etcd_value *v = etcd_value(t, flag);
+        const bool is_switch = etcd_flag_at(etcd_flag_find(bytes_str(flag)))->kind == ETCD_SWITCH;
+        if (is_switch ? v->number != 0 : v->given) {
+            return v;
+        }
+    }
+    return NULL;
+}
+
+/* The paths are etcd's, because clients may be given the certificate from there. */
+static int translate_self_signed(struct etcd_translation *t)
+{
+    const struct etcd_value *years = etcd_value(t, "self-signed-cert-validity");
+    if (years->number < 1 || years->number > YEARS_MAX) {
+        return ETCD_FAIL(t, "%s must be from 1 to %d years", years->origin, YEARS_MAX);
+    }
+    const char *dir = text_in(t->in->arena, "%s/fixtures/client", t->node.data_dir);
+    etcd_set_text(t, "tls.cert", text_in(t->in->arena, "%s/cert.pem", dir));
+    etcd_set_text(t, "tls.key", text_in(t->in->arena, "%s/key.pem", dir));
+    t->node.self_signed_days = (uint32_t) years->number * YEAR_DAYS;
+    return OK;
+}
+
+static int translate_client_tls(struct etcd_translation *t)
 {
     const struct etcd_value *cert = etcd_value(t, "cert-file");
     const struct etcd_value *key = etcd_value(t, "key-file");
     const struct etcd_value *ca = etcd_value(t, "trusted-ca-file");
     const struct etcd_value *auth = etcd_value(t, "client-cert-auth");
-    const char *urls = etcd_value(t, "listen-client-urls")->origin;
-    if (!https) {
-        const struct etcd_value *idle = auth->number != 0 ? auth
-                                        : ca->given       ? ca
-                                        : key->given      ? key
-                                                          : cert;
-        return idle->given ? ETCD_FAIL(t,
-                                       "%s would protect nothing, because %s has no https URL; "
-                                       "write https there, or remove the flags for TLS",
-                                       idle->origin, urls)
-                           : OK;
-    }
-    if (!cert->given || !key->given) {
-        return ETCD_FAIL(t, "%s has an https URL, which needs --cert-file and --key-file", urls);
+    if (t->https == NULL) {
+        const struct etcd_value *idle =
+            first_on(t, "client-cert-auth,trusted-ca-file,key-file,cert-file,auto-tls");
+        return idle != NULL ? ETCD_FAIL(t,
+                                        "%s would protect nothing, because %s has no https URL; "
+                                        "write https there, or remove the flags for TLS",
+                                        idle->origin, etcd_value(t, "listen-client-urls")->origin)
+                            : OK;
     }
     if (auth->number != 0 && !ca->given) {
         return ETCD_FAIL(t,
@@ -258,11 +274,52 @@ static int translate_tls(struct etcd_translation *t, bool https)
                          "vouch for clients",
                          auth->origin);
     }
-    etcd_set_text(t, "tls.cert", cert->text);
-    etcd_set_text(t, "tls.key", key->text);
     etcd_set_text(t, "tls.ca", ca->text);
     etcd_set_text(t, "tls.cert_users", auth->number != 0 ? "true" : "false");
-    return check_protocols(t);
+    if (!cert->given && !key->given && etcd_value(t, "auto-tls")->number != 0) {
+        return translate_self_signed(t);
+    }
+    if (!cert->given || !key->given) {
+        return ETCD_FAIL(t, "%s has an https URL, which needs --cert-file and --key-file",
+                         t->https->origin);
+    }
+    etcd_set_text(t, "tls.cert", cert->text);
+    etcd_set_text(t, "tls.key", key->text);
+    return OK;
+}
+
+/* Peers always speak TLS, so these flags count whatever the scheme of the peer URLs is. */
+static int translate_peer_tls(struct etcd_translation *t)
+{
+    static const struct {
+        const char *flag;
+        const char *setting; /* NULL: the flag only says what peer-trusted-ca-file implies */
+        const char *needs;
+    } rows[] = {
+        {"peer-cert-file", "tls.peer_cert", "peer-key-file"},
+        {"peer-key-file", "tls.peer_key", "peer-cert-file"},
+        {"peer-trusted-ca-file", "tls.peer_ca", "peer-cert-file"},
+        {"peer-client-cert-auth", NULL, "peer-trusted-ca-file"},
+        {"peer-cert-allowed-cn", "tls.peer_names", "peer-trusted-ca-file"},
+        {"peer-cert-allowed-hostname", "tls.peer_hosts", "peer-trusted-ca-file"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        const struct etcd_value *v = first_on(t, rows[i].flag);
+        if (v != NULL && !etcd_value(t, rows[i].needs)->given) {
+            return ETCD_FAIL(t, "%s needs --%s", v->origin, rows[i].needs);
+        }
+        if (v != NULL && rows[i].setting != NULL) {
+            etcd_set_text(t, rows[i].setting, v->text);
+        }
+    }
+    const struct etcd_value *cert = etcd_value(t, "peer-cert-file");
+    if (cert->given && !etcd_value(t, "peer-trusted-ca-file")->given) {
+        etcd_input_note(t->in,
+                        "%s: this node shows the certificate, but without --peer-trusted-ca-file "
+                        "it knows its peers only by their own keys",
+                        cert->origin);
+    }
+    return OK;
 }
 
 /* ---- The log */
@@ -295,7 +352,7 @@ static int translate_log(struct etcd_translation *t)
     return OK;
 }
 
-int etcd_settings_translate(struct etcd_translation *t, bool https)
+int etcd_settings_translate(struct etcd_translation *t)
 {
     int err = translate_numbers(t);
     err = err != OK ? err : translate_timeouts(t);
@@ -303,6 +360,8 @@ int etcd_settings_translate(struct etcd_translation *t, bool https)
     err = err != OK ? err : translate_capacity(t);
     err = err != OK ? err : translate_compaction(t);
     err = err != OK ? err : translate_gates(t);
-    err = err != OK ? err : translate_tls(t, https);
+    err = err != OK ? err : translate_client_tls(t);
+    err = err != OK ? err : translate_protocols(t);
+    err = err != OK ? err : translate_peer_tls(t);
     return err != OK ? err : translate_log(t);
 }

@@ -11,6 +11,7 @@
 struct etcd_translation {
     struct etcd_input *in;
     struct buf yaml; /* a line "section.key: value" for each setting */
+    const struct etcd_value *https; /* a flag with a URL that asks for TLS, or NULL */
     struct etcd_node node;
 };
 
@@ -31,8 +32,7 @@ char *etcd_list_next(struct etcd_translation *t, const char **list);
 /* Gives a text to the setting "section.key". */
 void etcd_set_text(struct etcd_translation *t, const char *setting, const char *text);
 
-/* Translates timing, limits, TLS and the log. `https`: whether a client URL asks for TLS.
- * Errors: ERR_INVALID. */
-MUST_USE int etcd_settings_translate(struct etcd_translation *t, bool https);
+/* Translates timing, limits, TLS and the log. Errors: ERR_INVALID. */
+MUST_USE int etcd_settings_translate(struct etcd_translation *t);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "consensus/member_urls.h"
 #include "kv/membership/join.h"
 
 enum change_stage { STAGE_READING, STAGE_COUNTING, STAGE_ASKING, STAGE_CONFIRMING };
@@ -118,9 +119,18 @@ void reconfig_promote(struct reconfig *rc)
 void reconfig_announce(struct reconfig *rc)
 {
     const struct context *ctx = rc->ctx;
-    const char *client = ctx->options.own_client;
     const struct member_attributes *self = configuration_member(&rc->members->newest, ctx->self);
-    if (client != NULL && self != NULL && ctx->caught_up && strcmp(self->client, client) != 0) {
+    if (ctx->options.own_client == NULL || self == NULL || !ctx->caught_up) {
+        return;
+    }
+    const struct member_urls own = member_urls_of(ctx->options.own_client);
+    const struct member_urls known = member_urls_of(self->client);
+    if (strcmp(own.clients, known.clients) != 0) {
+        /* Once the peer URL has a scheme, only an operator changes it. */
+        char client[MEMBER_TEXT_SIZE];
+        (void) snprintf(client, sizeof client, "%s%s",
+                        known.head[0] != '\0' ? known.head : own.head,
+                        own.clients); /* there is room for either head */
         const struct change change = {.kind = CHANGE_UPDATE,
                                       .rules = RULES_ETCD,
                                       .member = ctx->self,
@@ -150,7 +160,7 @@ static uint32_t claimed(const struct reconfig *rc, const struct node_key *key,
 /* Names and addresses appear in commands that nodes print for people to run. */
 static bool is_plain(const char *text)
 {
-    return text[strspn(text, NAME_CHARACTERS ":%[]")] == '\0';
+    return text[strspn(text, NAME_CHARACTERS ":%[]/=,")] == '\0';
 }
 
 enum claim_verdict reconfig_join(struct reconfig *rc, const struct node_key *key,
@@ -184,8 +194,8 @@ enum claim_verdict reconfig_join(struct reconfig *rc, const struct node_key *key
         return CLAIM_IN_USE; /* the request may come from a copy of its directory */
     }
     if (node_key_none(&claim->proof)) {
-        if (!is_plain(claim->name) || !is_plain(claim->client) ||
-            strcmp(claim->client, claim->peer) == 0) {
+        if (!is_plain(claim->name) || strpbrk(claim->name, "/=,") != NULL ||
+            !is_plain(claim->client) || strcmp(claim->client, claim->peer) == 0) {
             return CLAIM_IN_USE;
         }
         change.attributes =

@@ -1,0 +1,193 @@
+/* tls_proof.c - see tls_proof.h. */
+#include "net/tls/tls_proof.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/enc.h"
+#include "net/tls/tls_internal.h"
+
+/* TLS signs only texts that are longer, so neither kind of signature can pass for the other. */
+#define LABEL "synod peer key"
+
+enum { SIGNATURE_SIZE_MAX = 2048, HOST_SIZE = 256 };
+
+struct statement {
+    uint8_t bytes[sizeof LABEL + TLS_KEY_SIZE];
+};
+
+static struct statement statement_of(const uint8_t key[TLS_KEY_SIZE])
+{
+    struct statement s = {LABEL};
+    memcpy(s.bytes + sizeof LABEL, key, TLS_KEY_SIZE);
+    return s;
+}
+
+/* Ed25519 and Ed448 bring their own hash. */
+static const EVP_MD *digest_for(const EVP_PKEY *key)
+{
+    return EVP_PKEY_is_a(key, "ED25519") == 1 || EVP_PKEY_is_a(key, "ED448") == 1 ? NULL
+                                                                                  : EVP_sha256();
+}
+
+static bool certificate_append(const X509 *x, struct buf *out)
+{
+    uint8_t *der = NULL;
+    const int size = i2d_X509(x, &der);
+    const bool good = size > 0 && buf_append(out, der, (size_t) size) == OK;
+    OPENSSL_free(der);
+    return good;
+}
+
+int tls_proof_make(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE], struct buf *out,
+                   struct buf *error)
+{
+    const struct statement statement = statement_of(key);
+    EVP_PKEY *signer = SSL_CTX_get0_privatekey(c->context);
+    EVP_MD_CTX *md = EVP_MD_CTX_new();
+    uint8_t head[4 + SIGNATURE_SIZE_MAX];
+    size_t size = SIGNATURE_SIZE_MAX;
+    bool good = EVP_DigestSignInit(md, NULL, digest_for(signer), NULL, signer) == 1 &&
+                EVP_DigestSign(md, head + 4, &size, statement.bytes, sizeof statement.bytes) == 1;
+    EVP_MD_CTX_free(md);
+    buf_clear(out);
+    if (!good) {
+        return tls_fail(error, "the key of the peer certificate cannot sign: %s", tls_error_text());
+    }
+    STACK_OF(X509) *chain = NULL;
+    (void) SSL_CTX_get0_chain_certs(c->context, &chain); /* never fails */
+    enc_put_u32(head, (uint32_t) size);
+    good = buf_append(out, head, 4 + size) == OK &&
+           certificate_append(SSL_CTX_get0_certificate(c->context), out);
+    for (int i = 0; good && i < sk_X509_num(chain); i++) {
+        good = certificate_append(sk_X509_value(chain, i), out);
+    }
+    if (!good || out->size > TLS_PROOF_MAX) {
+        buf_clear(out);
+        return tls_fail(error,
+                        "the peer certificate and its chain have more than %d bytes; leave out "
+                        "the authority's own certificate",
+                        TLS_PROOF_MAX);
+    }
+    return OK;
+}
+
+/* Returns all certificates, for the caller to free, or NULL if the bytes are anything else. */
+static STACK_OF(X509) * certificates_read(struct bytes der)
+{
+    STACK_OF(X509) *all = sk_X509_new_null();
+    const uint8_t *at = der.data;
+    do {
+        X509 *x = d2i_X509(NULL, &at, der.data + der.size - at);
+        if (x == NULL) {
+            sk_X509_pop_free(all, X509_free);
+            return NULL;
+        }
+        const int count = sk_X509_push(all, x);
+        ASSERT(count > 0); /* only memory can lack */
+    } while (at < der.data + der.size);
+    return all;
+}
+
+/* Returns X509_V_OK, or the reason. Every node is a server to its peers, and a certificate that is
+ * only for a client must not make its owner a member. */
+static int chain_check(const struct tls_context *c, STACK_OF(X509) * shown)
+{
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    const bool ready = store != NULL &&
+                       X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(c->context),
+                                           sk_X509_value(shown, 0), shown) == 1 &&
+                       X509_STORE_CTX_set_default(store, "ssl_server") == 1 &&
+                       X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(store),
+                                              SSL_CTX_get0_param(c->context)) == 1;
+    ASSERT(ready); /* only memory can lack */
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
+                                     SSL_CTX_get_security_level(c->context));
+    const bool valid = X509_verify_cert(store) == 1;
+    const int reason = X509_STORE_CTX_get_error(store);
+    X509_STORE_CTX_free(store);
+    return valid ? X509_V_OK : reason != X509_V_OK ? reason : X509_V_ERR_UNSPECIFIED;
+}
+
+static bool has_signed(const X509 *x, const uint8_t key[TLS_KEY_SIZE], struct bytes signature)
+{
+    const struct statement statement = statement_of(key);
+    EVP_PKEY *signer = X509_get0_pubkey(x);
+    EVP_MD_CTX *md = EVP_MD_CTX_new();
+    const bool good = EVP_DigestVerifyInit(md, NULL, digest_for(signer), NULL, signer) == 1 &&
+                      EVP_DigestVerify(md, signature.data, signature.size, statement.bytes,
+                                       sizeof statement.bytes) == 1;
+    EVP_MD_CTX_free(md);
+    return good;
+}
+
+/* These two accept any certificate if the list is NULL or empty. */
+static bool covers_any(X509 *x, const char *hosts)
+{
+    struct bytes rest = bytes_str(hosts == NULL ? "" : hosts);
+    bool found = rest.size == 0;
+    while (!found && rest.size > 0) {
+        const struct bytes next = tls_list_next(&rest);
+        char host[HOST_SIZE];
+        (void) snprintf(host, sizeof host, "%.*s", (int) next.size, (const char *) next.data);
+        host[strcspn(host, "%")] = '\0'; /* a certificate names no zone of IPv6 */
+        found = tls_certificate_covers(x, host);
+    }
+    return found;
+}
+
+static bool has_any_name(const X509 *x, const char *names)
+{
+    struct bytes rest = bytes_str(names == NULL ? "" : names);
+    bool found = rest.size == 0;
+    struct buf name;
+    buf_init(&name, SIZE_MAX);
+    tls_common_name(x, &name);
+    while (!found && name.size > 0 && rest.size > 0) {
+        found = bytes_equal(tls_list_next(&rest), buf_bytes(&name));
+    }
+    buf_release(&name);
+    return found;
+}
+
+int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE],
+                    struct bytes proof, const struct tls_demands *demands, struct buf *why)
+{
+    if (proof.size == 0) {
+        return tls_fail(why, "it shows no certificate, and this node requires one of an authority "
+                             "in tls.peer_ca");
+    }
+    struct reader in;
+    reader_init(&in, proof);
+    const struct bytes signature = reader_bytes(&in, reader_u32(&in));
+    STACK_OF(X509) *shown = in.failed || proof.size > TLS_PROOF_MAX
+                                ? NULL
+                                : certificates_read(reader_bytes(&in, reader_left(&in)));
+    if (shown == NULL) {
+        return tls_fail(why, "its certificate does not decode");
+    }
+    X509 *x = sk_X509_value(shown, 0);
+    char who[80] = "";
+    (void) X509_NAME_oneline(X509_get_subject_name(x), who, sizeof who); /* cuts and escapes */
+    const int reason = chain_check(c, shown);
+    int err = OK;
+    if (reason != X509_V_OK) {
+        err = tls_fail(why, "its certificate (%s) is not valid for a server under tls.peer_ca: %s",
+                       who, X509_verify_cert_error_string(reason));
+    } else if (!has_signed(x, key, signature)) {
+        err = tls_fail(why, "it does not hold the key of its certificate (%s)", who);
+    } else if (!covers_any(x, demands->host)) {
+        err = tls_fail(why, "its certificate (%s) is not for %s", who, demands->host);
+    } else if (!has_any_name(x, demands->names)) {
+        err = tls_fail(why, "the name in its certificate (%s) is not in tls.peer_names", who);
+    } else if (!covers_any(x, demands->hosts)) {
+        err = tls_fail(why, "its certificate (%s) is for no host in tls.peer_hosts", who);
+    }
+    sk_X509_pop_free(shown, X509_free);
+    ERR_clear_error(); /* otherwise the next stream would take them for its own */
+    return err;
+}
