@@ -185,7 +185,7 @@ void api_tick(struct api *a, uint64_t now_us)
     a->node.now_us = now_us;
     a->node.clock_us = now_us;
     api_slow_work(a);
-    fair_share_tick(&a->share.accounts, now_us);
+    api_share_tick(a);
 }
 
 void api_clock(struct api *a, uint64_t now_us)

@@ -1,6 +1,7 @@
 /*
  * replica_input.c - passes the calls of clients and the messages of peers on to the modules.
  */
+#include "kv/replica/replica_demand.h"
 #include "kv/replica/replica_internal.h"
 #include "kv/replica/replica_link.h"
 
@@ -160,6 +161,12 @@ struct stages replica_cancel(struct replica *r, uint64_t call)
 void replica_discard(struct replica *r, struct state_result *result)
 {
     result_queue_discard(&r->results, result);
+}
+
+uint8_t replica_exchange_demand(struct replica *r, uint8_t own)
+{
+    r->gossip.demand = own;
+    return gossip_least_demand(&r->gossip);
 }
 
 /* Messages. */

@@ -17,7 +17,7 @@ SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), F
 WRITTEN = Figure("written_per_byte", "")
 
 # `against` is None: the marks are for the figure itself. FIRST: for its ratio to that of the first
-# system. The name of other work: for the ratio to its rate, or for what a p99.9 lies above its p50.
+# system. The name of other work: for the ratio to its figure, or for what a p99.9 lies above its p50.
 # A single hiccup in that work would raise its p99.9, and so hide a pause.
 Row = collections.namedtuple("Row", "title work figure against must aim", defaults=[None, None])
 FIRST = object()
@@ -41,6 +41,11 @@ ROWS = (
     Row("... CPU per get", "objects: get", CPU, FIRST),
     Row("... a backup, by each system's own command", "objects: backup", SECONDS, FIRST, 0.3, 0.3),
     Row("... a backup, by etcdctl", "objects: backup by etcdctl", SECONDS, FIRST),
+    Row("p99 of a polite client, alone", "polite", P_99, None),
+    Row("... beside 1,000 puts on one connection", "polite, calls", P_99, "polite", 5, 3),
+    Row("... beside 4,000 puts on 500 connections", "polite, connections", P_99, "polite", 5, 3),
+    Row("... beside 32 puts of 1 MB", "polite, values", P_99, "polite", 5, 3),
+    Row("... beside 16 lists of 5 MB", "polite, lists", P_99, "polite", 5, 3),
     Row("p99.9 of a probe, alone", "probe", P_999, None),
     Row("... while LevelDB flushes", "probe, flush", P_999, "probe", 50, 20),
     Row("... while the history and LevelDB are compacted", "probe, compaction", P_999, "probe", 50, 20),

@@ -59,6 +59,8 @@ struct api_share {
 void api_share_init(struct api *a);
 void api_share_reload(struct api *a); /* the options have changed */
 
+void api_share_tick(struct api *a); /* in each turn */
+
 /* Moves the call, and its connection, to the flow of call->caller. The call holds nothing yet. */
 void api_share_identify(struct api_call *call);
 

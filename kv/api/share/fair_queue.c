@@ -169,7 +169,11 @@ void fair_queue_leave(struct fair_queue *q, struct fair_ticket *t, uint64_t now_
     } else {
         struct fair_lane_state *l = &q->lanes[t->lane];
         if (q->share->contended && t->tier == FAIR_ORDINARY && t->lane != FAIR_CONTROL) {
-            const struct fair_sample sample = {t->began_us, now_us, t->cost, l->loads[t->tier]};
+            const struct fair_sample sample = {.began_us = t->began_us,
+                                               .ended_us = now_us,
+                                               .wall_us = now_us + q->wall_offset_us,
+                                               .cost = t->cost,
+                                               .load = l->loads[t->tier]};
             fair_window_measure(&l->window, &sample);
         }
         run_end(q, t);

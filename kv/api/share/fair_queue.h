@@ -56,6 +56,7 @@ struct fair_queue {
     struct fair_share *share;
     uint64_t waiting_max; /* the owner sets these two, and may change them */
     uint64_t waiting_bytes_max;
+    uint64_t wall_offset_us; /* the wall clock less the owner's, modulo 2^64: see fair_window.h */
     struct fair_lane_state lanes[FAIR_LANES];
     uint32_t lane_next;    /* the lanes take turns, too */
     uint32_t lane_refused; /* the first one that was blocked since fair_queue_resume */

@@ -79,11 +79,41 @@ static bool rates_advance(struct fair_party *party, uint64_t elapsed_us)
     return any;
 }
 
+static void spans_advance(struct fair_share *share, uint64_t now_us)
+{
+    const bool ends = now_us >= share->span_us + FAIR_SPAN_US;
+    uint64_t least = UINT64_MAX;
+    LIST_FOR_EACH(&share->root.children, node) {
+        struct fair_party *party = list_entry(node, struct fair_party, account.node);
+        uint64_t *peaks = party->span_peaks;
+        peaks[0] = u64_max(peaks[0], party->account.period_peak);
+        if (ends) {
+            least =
+                peaks[0] > 0 && peaks[1] > 0 ? u64_min(least, u64_max(peaks[0], peaks[1])) : least;
+            peaks[1] = peaks[0];
+            peaks[0] = 0;
+        }
+    }
+    if (ends) {
+        share->steady_demand = least == UINT64_MAX ? 0 : least;
+        share->span_us = now_us;
+    }
+}
+
+uint64_t fair_share_least_demand(const struct fair_share *share)
+{
+    /* A modest flow does not show in the peak of its party. */
+    return share->period_us < share->contended_until_us ? 1 : share->steady_demand;
+}
+
 void fair_share_tick(struct fair_share *share, uint64_t now_us)
 {
     if (now_us < share->period_us + FAIR_PERIOD_US) {
         return;
     }
+    const bool remote = share->remote_demand > 0 &&
+                        share->remote_demand * FAIR_MODEST_RATIO <= share->root.child_peak;
+    spans_advance(share, now_us);
     bool modest = peaks_advance(&share->root);
     LIST_FOR_EACH_SAFE(&share->root.children, node, after) {
         struct fair_party *party = list_entry(node, struct fair_party, account.node);
@@ -98,7 +128,7 @@ void fair_share_tick(struct fair_share *share, uint64_t now_us)
     if (modest) {
         share->contended_until_us = share->period_us + FAIR_CONTENDED_US;
     }
-    share->contended = now_us < share->contended_until_us;
+    share->contended = remote || now_us < share->contended_until_us;
     share->period_us = now_us;
 }
 

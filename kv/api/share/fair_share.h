@@ -8,7 +8,8 @@
  *
  * An account's demand is the cost of its calls that run or wait. It is modest if its peak demand is
  * at most a quarter of that of the largest account beside it. While a modest account is active, the
- * node is contended, and fair_queue.h holds the others back.
+ * node is contended, and fair_queue.h holds the others back. So it is while another node has a
+ * steady client that would be modest here, because all nodes write into one log.
  */
 #ifndef SYNOD_KV_API_SHARE_FAIR_SHARE_H
 #define SYNOD_KV_API_SHARE_FAIR_SHARE_H
@@ -48,6 +49,7 @@ enum fair_counter {
 enum {
     FAIR_PERIOD_US = 50 * 1000,
     FAIR_CONTENDED_US = 3 * 1000 * 1000, /* this long after the last call of a modest account */
+    FAIR_SPAN_US = 500 * 1000,           /* a party is steady if it was active in two such spans */
     FAIR_MODEST_RATIO = 4,
     FAIR_NAME_SIZE = 48,
     FAIR_RATE_SCALE = 1000,
@@ -76,6 +78,7 @@ struct fair_account {
 struct fair_party {
     struct fair_account account;
     uint64_t key;
+    uint64_t span_peaks[2];         /* its highest demand in this span, and in the one before */
     char name[FAIR_NAME_SIZE];      /* the owner's; empty at first */
     uint64_t counts[FAIR_COUNTERS]; /* in this period */
     uint64_t rates[FAIR_COUNTERS];  /* of the last seconds: per second, times FAIR_RATE_SCALE */
@@ -86,6 +89,9 @@ struct fair_share {
     struct map parties;
     uint64_t period_us; /* when this period began */
     uint64_t contended_until_us;
+    uint64_t span_us;       /* when this span began */
+    uint64_t steady_demand; /* the lowest peak of a steady party, or 0 */
+    uint64_t remote_demand; /* the owner sets it to the lowest fair_share_least_demand of a peer */
     bool contended;
 };
 
@@ -94,6 +100,9 @@ void fair_share_release(struct fair_share *share); /* after all flows have left 
 
 /* Ends the period if it is over. Its time grows with the number of active flows. */
 void fair_share_tick(struct fair_share *share, uint64_t now_us);
+
+/* Returns the demand for which other nodes should make room, or 0 if there is none. */
+uint64_t fair_share_least_demand(const struct fair_share *share);
 
 /* Makes `flow` an account of the party with this key. A flow that leaves must hold nothing. Its
  * party stays for some seconds, so that a client with short connections keeps its rates. */

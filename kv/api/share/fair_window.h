@@ -6,6 +6,9 @@
  * while they take more than one and a half times their base time, and otherwise it grows. A flood
  * never shows that base time by itself. So a probe now and then cuts the window to a quarter, and
  * goes on cutting for as long as calls get faster, as in BBR (Cardwell et al., 2016).
+ *
+ * While other nodes keep the log full, a probe finds too long a time. So all nodes probe when the
+ * wall clock reaches a whole second, and the lowest of the last few results counts.
  */
 #ifndef SYNOD_KV_API_SHARE_FAIR_WINDOW_H
 #define SYNOD_KV_API_SHARE_FAIR_WINDOW_H
@@ -14,11 +17,18 @@
 #include <stdint.h>
 
 /* Sizes are in the cost units of fair_queue.h. */
-enum { FAIR_WINDOW_MIN = 16, FAIR_WINDOW_START = 1024, FAIR_PROBE_ROUNDS = 3 };
+enum {
+    FAIR_WINDOW_MIN = 16,
+    FAIR_WINDOW_START = 1024,
+    FAIR_PROBE_ROUNDS = 3,
+    FAIR_PROBES_KEPT = 4
+};
 
 struct fair_window {
     uint64_t size;
     uint64_t base_us; /* 0 until the first probe has ended */
+    uint64_t results_us[FAIR_PROBES_KEPT];
+    uint64_t probes; /* how many have ended */
 
     /* A round measures calls that have begun since the size last changed. */
     struct fair_round {
@@ -43,6 +53,7 @@ struct fair_window {
 struct fair_sample {
     uint64_t began_us;
     uint64_t ended_us;
+    uint64_t wall_us; /* when it ended, by the clock that all nodes share */
     uint64_t cost;
     uint64_t load; /* what was in flight, with this call */
 };

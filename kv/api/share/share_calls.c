@@ -6,6 +6,7 @@
 
 #include "kv/api/api_internal.h"
 #include "kv/api/share/api_share.h"
+#include "kv/replica/replica_demand.h"
 
 enum {
     FLOWS_MAX = 64,           /* of a connection; further users share the flow of its address */
@@ -27,6 +28,21 @@ void api_share_reload(struct api *a)
     a->share.queue.waiting_max = a->options.waiting_max;
     a->share.queue.waiting_bytes_max =
         u64_min(a->options.waiting_bytes_max, a->options.bytes_max / 4);
+}
+
+void api_share_tick(struct api *a)
+{
+    struct fair_share *accounts = &a->share.accounts;
+    if (a->node.now_us < accounts->period_us + FAIR_PERIOD_US) {
+        return;
+    }
+    const uint64_t own = fair_share_least_demand(accounts);
+    accounts->remote_demand =
+        replica_exchange_demand(a->replica, own > UINT8_MAX ? 0 : (uint8_t) own);
+    fair_share_tick(accounts, a->node.now_us);
+    if (accounts->contended) {
+        a->share.queue.wall_offset_us = a->options.wall_us() - a->node.now_us;
+    }
 }
 
 /* ---- Flows */

@@ -10,7 +10,8 @@
  *     hint               its proposer and its epoch
  *     reject             whether it is stopping
  *     write_age_us       how long its slower disk takes
- *     seen               the flaws of its disks in the lowest byte, the size of its snapshot* above
+ *     seen               the flaws of its disks in the lowest byte, the size of its snapshot* in the
+ *                        next six, and the demand of its most modest client* in the highest
  *     ctx                the settled configuration in the lower half, a priority_report* above
  *     entries            the ages of some leases, if there are any
  */
@@ -20,7 +21,7 @@
 #include "kv/replica/cluster/leadership.h"
 #include "kv/replica/storage/space_monitor.h"
 
-/* The module has no state of its own. It stores what it hears in struct peer. */
+/* The module stores most of what it hears in struct peer. */
 struct gossip {
     struct context *ctx;
     struct members *members;
@@ -30,10 +31,15 @@ struct gossip {
     const struct disk_monitor *disk;
     const struct space_monitor *space;
     struct leadership *leadership;
+
+    uint8_t demand;             /* see replica_demand.h */
+    uint8_t demands[NODES_MAX]; /* those of the peers, by slot */
 };
 
 /* Sends one message to each peer. */
 void gossip_send(struct gossip *g);
+/* Returns the lowest demand above 0 that a present peer has told, or 0. */
+uint8_t gossip_least_demand(const struct gossip *g);
 /* Errors: ERR_DIVERGED (fatal). */
 MUST_USE int gossip_receive(struct gossip *g, struct peer *peer, const struct message *m);
 

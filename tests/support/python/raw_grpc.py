@@ -53,8 +53,8 @@ OPEN_WINDOWS = (frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 2**31 - 1)) +
 class Caller:
     """A connection with one call at a time."""
 
-    def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
+    def __init__(self, port, source=None):
+        self.socket = socket.create_connection(("127.0.0.1", port), PATIENCE, source and (source, 0))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.sendall(HELLO)
         self._stream = -1
