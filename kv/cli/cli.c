@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/text/suggest.h"
 #include "consensus/consensus.h"
+#include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
 #include "net/address.h"
@@ -66,6 +67,8 @@ static const struct cli_command *const commands[] = {
     &cli_snapshot_save,
     &cli_snapshot_status,
     &cli_snapshot_restore,
+    &cli_archive_run,
+    &cli_archive_list,
     &cli_migrate,
     &cli_inspect,
     &cli_check,

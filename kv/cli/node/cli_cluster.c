@@ -455,7 +455,9 @@ static int configure_restored(struct cluster *c, const struct cli_args *args)
         code = cli_serve_restore(c->cli, c->config, name, cluster_path(c, name, ""), &file, first);
     }
     snapshot_file_release(&file);
-    (void) fclose(file.stream); /* nothing was written */
+    if (file.stream != NULL) {
+        (void) fclose(file.stream); /* nothing was written */
+    }
     return code;
 }
 

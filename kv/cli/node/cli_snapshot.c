@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "base/version.h"
+#include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/node/cli_etcd_restore.h"
 #include "kv/config/config.h"
@@ -46,7 +47,9 @@ static int check_file(struct cli *cli, FILE *stream, const char *name,
 static void close_file(struct snapshot_file *f)
 {
     snapshot_file_release(f);
-    (void) fclose(f->stream); /* nothing was written */
+    if (f->stream != NULL) {
+        (void) fclose(f->stream); /* nothing was written */
+    }
 }
 
 /* Reports where Synod's copy of a file of etcd differs from it. */
@@ -379,9 +382,19 @@ static int open_file(struct cli *cli, const char *path, struct snapshot_file *re
     return CLI_OK;
 }
 
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
 static int run_status(struct cli *cli, const struct cli_args *args)
 {
     struct snapshot_file file = {0};
+    if (is_directory(args->words[0])) {
+        return cli_fail(cli, CLI_LOCAL, "%s is a directory; 'synod archive list' checks an archive",
+                        args->words[0]);
+    }
     int code = open_file(cli, args->words[0], &file);
     if (code == CLI_OK) {
         cli->json = args->values[0].number == 1;
@@ -408,9 +421,9 @@ const struct cli_command cli_snapshot_status = {
 
 /* ---- restore ---- */
 
-static int first_by_clock(struct cli *cli, const struct snapshot_file *file, uint64_t *ret_first)
+static int first_by_clock(struct cli *cli, const char *path, uint64_t revision, uint64_t *ret_first)
 {
-    const struct revision_leap leap = {.wall_us = server_wall_us(), .revision = file->revision};
+    const struct revision_leap leap = {.wall_us = server_wall_us(), .revision = revision};
     uint64_t first = revision_leap_target(leap);
     uint64_t clock = revision_clock(leap.wall_us);
     if (first == 0) {
@@ -418,14 +431,14 @@ static int first_by_clock(struct cli *cli, const struct snapshot_file *file, uin
                         "%s is at revision %" PRIu64 ", and this machine's clock %s; set the "
                         "clock, or give a --first-revision above all that the old cluster has "
                         "reached",
-                        file->name, file->revision,
+                        path, revision,
                         clock == 0 ? "shows a year before 2026" : "gives no higher one");
     }
     if (first != clock) {
         cli_note("synod %s: warning: the revision of %s is ahead of this machine's clock, so the "
                  "cluster leaps to %" PRIu64 "; a later restore of an older backup may need "
                  "--first-revision",
-                 cli->command->name, file->name, first);
+                 cli->command->name, path, first);
     }
     if (first >= REVISION_LEAP_LIMIT) {
         cli_note("synod %s: warning: revisions will have more than 14 digits, which Lua's JSON "
@@ -436,22 +449,47 @@ static int first_by_clock(struct cli *cli, const struct snapshot_file *file, uin
     return CLI_OK;
 }
 
-int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value *flag,
-                      struct snapshot_file *ret_file, uint64_t *ret_first_revision)
+/* ret_newest gets the highest revision that the old cluster is known to have reached. */
+static int open_backup(struct cli *cli, const char *path, struct archive_target target,
+                       struct snapshot_file *ret_file, uint64_t *ret_newest)
+{
+    if (is_directory(path)) {
+        struct past *past = NULL;
+        int code = cli_past_open(cli, path, target, &past);
+        if (code == CLI_OK) {
+            *ret_newest = (uint64_t) past_moment(past).newest;
+            *ret_file = past_as_snapshot_take(past);
+        }
+        return code;
+    }
+    if ((target.revision != 0 || target.time_us != 0) && access(path, F_OK) == 0) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--revision and --time need the directory of an archive, and %s is a file",
+                        path);
+    }
+    int code = open_file(cli, path, ret_file);
+    *ret_newest = code == CLI_OK ? ret_file->revision : 0;
+    return code;
+}
+
+static int open_to_restore(struct cli *cli, const char *path, struct archive_target target,
+                           const struct cli_value *flag, struct snapshot_file *ret_file,
+                           uint64_t *ret_first_revision)
 {
     uint64_t first = 0;
+    uint64_t newest = 0;
     int code = flag == NULL ? CLI_OK : cli_first_revision(cli, flag, &first);
-    code = code != CLI_OK ? code : open_file(cli, path, ret_file);
+    code = code != CLI_OK ? code : open_backup(cli, path, target, ret_file, &newest);
     if (code != CLI_OK) {
         return code;
     }
     if (flag != NULL && !flag->set) {
-        code = first_by_clock(cli, ret_file, &first);
-    } else if (flag != NULL && first <= ret_file->revision) {
+        code = first_by_clock(cli, path, newest, &first);
+    } else if (flag != NULL && first <= newest) {
         code = cli_fail(cli, CLI_USAGE,
                         "%s is at revision %" PRIu64 ", and --first-revision is only %" PRIu64
                         "; give a --first-revision above all that the old cluster has reached",
-                        path, ret_file->revision, first);
+                        path, newest, first);
     }
     if (code != CLI_OK) {
         close_file(ret_file);
@@ -461,7 +499,16 @@ int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value 
     return CLI_OK;
 }
 
+int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value *flag,
+                      struct snapshot_file *ret_file, uint64_t *ret_first_revision)
+{
+    return open_to_restore(cli, path, (struct archive_target){0}, flag, ret_file,
+                           ret_first_revision);
+}
+
 enum {
+    RESTORE_REVISION,
+    RESTORE_TIME,
     RESTORE_CONFIG,
     RESTORE_NODE,
     RESTORE_DATA_DIR,
@@ -474,6 +521,10 @@ enum {
 };
 
 static const struct cli_flag restore_flags[] = {
+    [RESTORE_REVISION] = {"revision", 0, FLAG_NUMBER, "N",
+                          "from an archive: the state at this revision (default: newest)", NULL},
+    [RESTORE_TIME] = {"time", 0, FLAG_TEXT, "TIME",
+                      "from an archive: the state at this time, as in 2026-03-14T09:26:53Z", NULL},
     [RESTORE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE",
                         "members of the new cluster (default: a one-node store)", NULL},
     [RESTORE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME", "member of the configuration, by id or name",
@@ -503,9 +554,15 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
     const bool as_etcd = v[RESTORE_CLUSTER].set || v[RESTORE_NAME].set || v[RESTORE_TOKEN].set ||
                          v[RESTORE_PEER_URL].set;
     uint64_t first = 0;
+    struct archive_target target;
+    int code = cli_archive_target(cli, &v[RESTORE_REVISION], &v[RESTORE_TIME], &target);
+    if (code != CLI_OK) {
+        return code;
+    }
     if (as_etcd && (v[RESTORE_CONFIG].set || v[RESTORE_NODE].set)) {
         return cli_fail(cli, CLI_USAGE,
-                        "give --config and --node, or etcd's --initial-cluster and --name, not both");
+                        "give --config and --node, or etcd's --initial-cluster and --name, "
+                        "not both");
     }
     if (v[RESTORE_HISTORY].set && v[RESTORE_FIRST_REVISION].set) {
         return cli_fail(cli, CLI_USAGE, "give --keep-history or --first-revision, not both");
@@ -522,10 +579,11 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
                                              .cluster = v[RESTORE_CLUSTER].text,
                                              .token = v[RESTORE_TOKEN].text,
                                              .peer_url = v[RESTORE_PEER_URL].text};
-    int code = as_etcd ? etcd_restore_plan(cli, &flags, &member, &c) : CLI_OK;
-    code = code != CLI_OK ? code : cli_snapshot_open(cli, args->words[0],
-                                 v[RESTORE_HISTORY].set ? NULL : &v[RESTORE_FIRST_REVISION], &file,
-                                 &first);
+    const struct cli_value *leap = v[RESTORE_HISTORY].set ? NULL : &v[RESTORE_FIRST_REVISION];
+    code = as_etcd ? etcd_restore_plan(cli, &flags, &member, &c) : CLI_OK;
+    if (code == CLI_OK) {
+        code = open_to_restore(cli, args->words[0], target, leap, &file, &first);
+    }
     if (code == CLI_OK) {
         code = cli_serve_restore(cli, c, member.name, member.data_dir, &file, first);
         code = code != CLI_OK || !as_etcd ? code : etcd_restore_finish(cli, &member);
@@ -544,8 +602,8 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_snapshot_restore = {
     .group = GROUP,
     .name = "snapshot restore",
-    .arguments = "FILE",
-    .summary = "make a member of a new cluster from a backup",
+    .arguments = "FILE|DIR",
+    .summary = "make a member of a new cluster from a backup or an archive",
     .description =
         "Restore the same file for every member of the configuration, then start each with 'synod "
         "serve'\nand the same --config, --node and --data-dir. Names, addresses, engine and the "
@@ -555,15 +613,19 @@ const struct cli_command cli_snapshot_restore = {
         "that the old\none has given out, and its history is compacted, so watchers read anew.\n"
         "Give --first-revision if Synod 1.0.0 restored or repaired the old cluster after the\n"
         "backup was made.\n\n"
+        "DIR is an archive of 'synod archive run'. Its log is replayed through a temporary file in "
+        "$TMPDIR\nor /var/tmp. --time takes all that the archiver had received by then.\n\n"
         "FILE may also be a snapshot of etcd, or the member/snap/db of a stopped etcd. If etcd's "
         "clients\nwere stopped before the snapshot, --keep-history lets them go on at the same "
         "revisions.\n"
-        "For nodes that run as 'synod etcd', name the members with the flags of etcdutl's restore.\n\n"
+        "For nodes that run as 'synod etcd', name the members with the flags of etcdutl's "
+        "restore.\n\n"
         "To mend one member of a cluster that still has a quorum, use 'synod member replace' "
         "instead.\n",
     .examples =
         "  synod snapshot restore backup.snap --config cluster.yaml --node 1 --data-dir new/n1\n"
         "  synod snapshot restore backup.snap && synod serve\n"
+        "  synod snapshot restore /var/lib/synod-archive --time '2026-03-14 09:26' --data-dir new\n"
         "  synod cluster up --restore backup.snap --dir /tmp/drill\n",
     CLI_FLAGS(restore_flags),
     .run = run_restore,

@@ -1,0 +1,21 @@
+/*
+ * cli_archive.h - the commands for archives, and how other commands read one.
+ */
+#ifndef SYNOD_KV_CLI_ARCHIVE_CLI_ARCHIVE_H
+#define SYNOD_KV_CLI_ARCHIVE_CLI_ARCHIVE_H
+
+#include "kv/cli/cli_internal.h"
+#include "kv/offline/archive/past.h"
+
+extern const struct cli_command cli_archive_run, cli_archive_list;
+
+/* Reads the flags --revision, a FLAG_NUMBER, and --time, a FLAG_TEXT. Returns an exit code. */
+int cli_archive_target(struct cli *cli, const struct cli_value *revision,
+                       const struct cli_value *when, struct archive_target *ret_target);
+
+/* Opens a moment of an archive or a backup, and says on stderr which one it is, if the user may
+ * have expected another. Returns an exit code. */
+int cli_past_open(struct cli *cli, const char *path, struct archive_target target,
+                  struct past **ret_past);
+
+#endif

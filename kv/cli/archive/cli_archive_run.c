@@ -1,0 +1,228 @@
+/*
+ * cli_archive_run.c - archive run: the loop that drives the follower and the keeper of bases, and
+ * the archiver's metrics (docs/guide/archive.md).
+ */
+#include <uv.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "base/text/text.h"
+#include "kv/cli/archive/base_keeper.h"
+#include "kv/cli/archive/cli_archive.h"
+#include "net/http/text_server.h"
+#include "net/metrics.h"
+
+#define BASE_EVERY_HOURS 24
+
+enum {
+    TICK_MS = 20,
+    SEGMENT_MS = 60000,
+    HEALTHY_LAG_MS = 30000,
+};
+
+struct archiver {
+    struct cli *cli;
+    uv_loop_t loop;
+    uv_timer_t timer;
+    uv_signal_t signals[2];
+    uint64_t started_ms;
+    struct archive_writer writer;
+    struct node_ring ring;
+    struct log_follower follower;
+    struct base_keeper keeper;
+    struct text_server *metrics;
+};
+
+static uint64_t lag_ms(const struct archiver *a)
+{
+    return cli_now_ms() - u64_max(a->follower.current_ms, a->started_ms);
+}
+
+static void write_metrics(const struct archiver *a, struct buf *out)
+{
+    const struct log_follower *f = &a->follower;
+    const struct metric metrics[] = {
+        {"synod_archive_restorable", GAUGE,
+         "1 if a base precedes the newest entries without a gap.", a->writer.base_follows},
+        {"synod_archive_revision", GAUGE, "The newest revision that is on the disk.",
+         (uint64_t) f->revision},
+        {"synod_archive_base_timestamp_seconds", GAUGE, "When the newest base was added, or 0.",
+         a->writer.base.time_us / 1000000},
+        {"synod_archive_log_bytes_total", COUNTER, "Bytes of archived entries.", f->bytes},
+        {"synod_archive_gaps_total", COUNTER, "Gaps that the archiver has recorded.", f->gaps},
+        {"synod_archive_failures_total", COUNTER, "Failures of nodes, the disk, bases and pruning.",
+         f->failures + a->keeper.failures},
+    };
+    metric_head(out, "synod_archive_lag_seconds", GAUGE,
+                "Every write that was acknowledged this long ago is on the archive's disk.");
+    metric_seconds(out, "synod_archive_lag_seconds", "", 1000 * lag_ms(a));
+    metrics_write(out, metrics, ARRAY_SIZE(metrics));
+}
+
+static int page(void *ctx, struct bytes path, struct buf *body)
+{
+    const struct archiver *a = ctx;
+    if (bytes_equal(path, bytes_str("/metrics"))) {
+        write_metrics(a, body);
+        return 200;
+    }
+    if (!bytes_equal(path, bytes_str("/health"))) {
+        text_add(body, "there are only /metrics and /health\n");
+        return 404;
+    }
+    const char *trouble = a->follower.current_ms == 0 || lag_ms(a) >= HEALTHY_LAG_MS
+                              ? "the archive lags"
+                          : !a->writer.base_follows ? "the archive needs a new base"
+                                                    : NULL;
+    text_add(body, "%s\n", trouble != NULL ? trouble : "ok");
+    return trouble != NULL ? 503 : 200;
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct archiver *a = timer->data;
+    base_keeper_tick(&a->keeper);
+    log_follower_tick(&a->follower);
+    if (a->follower.exit_code != CLI_OK) {
+        uv_stop(&a->loop);
+    }
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    (void) number;
+    uv_stop(handle->loop);
+}
+
+/* With valid arguments, none of these calls of libuv can fail. */
+static void run_loop(struct archiver *a)
+{
+    static const int numbers[] = {SIGTERM, SIGINT};
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        ERR_IGNORE(uv_signal_init(&a->loop, &a->signals[i]));
+        ERR_IGNORE(uv_signal_start(&a->signals[i], on_signal, numbers[i]));
+    }
+    ERR_IGNORE(uv_timer_init(&a->loop, &a->timer));
+    a->timer.data = a;
+    ERR_IGNORE(uv_timer_start(&a->timer, on_tick, 0, TICK_MS));
+    (void) uv_run(&a->loop, UV_RUN_DEFAULT);
+    uv_close((uv_handle_t *) &a->timer, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        uv_close((uv_handle_t *) &a->signals[i], NULL);
+    }
+}
+
+/* A disk that is full at the start is no reason to give up, because pruning may help. */
+static int start(struct archiver *a, const char *dir, const struct cli_value *metrics)
+{
+    struct cli *cli = a->cli;
+    if (node_ring_connect(&a->ring) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
+    int err = archive_writer_open(&a->writer, dir, &cli->failure);
+    if (err != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    archive_writer_sweep(&a->writer);
+    err = archive_writer_resume(&a->writer, &cli->failure);
+    if (err != OK && err != ERR_NO_SPACE) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    error_clear(&cli->failure);
+    err = metrics->set
+              ? text_server_new(&a->loop, metrics->text, page, a, &a->metrics, &cli->failure)
+              : OK;
+    return err == OK ? CLI_OK
+                     : cli_fail_error(cli, err == ERR_INVALID          ? CLI_USAGE
+                                           : err == ERR_ADDRESS_IN_USE ? CLI_PORT_IN_USE
+                                                                       : CLI_LOCAL);
+}
+
+/* Finishes the segment, so that a copy of the finished files has everything. */
+static int stop(struct archiver *a, int code)
+{
+    struct error error = {0};
+    log_follower_release(&a->follower);
+    base_keeper_stop(&a->keeper);
+    node_ring_close(&a->ring);
+    text_server_close(a->metrics);
+    (void) uv_run(&a->loop, UV_RUN_DEFAULT);
+    (void) uv_loop_close(&a->loop); /* all handles are closed */
+    if (a->writer.resumed) {
+        archive_writer_sweep(&a->writer);
+        if (archive_writer_finish(&a->writer, &error) != OK) {
+            DIAG_WARN("the last segment stays unfinished: %s", error_line(&error).text);
+        }
+    }
+    archive_writer_close(&a->writer);
+    return code;
+}
+
+enum { RUN_KEEP, RUN_BASE_EVERY, RUN_METRICS };
+
+static const struct cli_flag run_flags[] = {
+    [RUN_KEEP] = {"keep", 0, FLAG_DURATION, "DURATION",
+                  "prune what no moment of this period needs (default: keep all)", NULL},
+    [RUN_BASE_EVERY] = {"base-every", 0, FLAG_DURATION, "DURATION",
+                        "take a base this often (default " HELP_NUMBER(
+                            BASE_EVERY_HOURS) "h, or a quarter of --keep)",
+                        NULL},
+    [RUN_METRICS] = {"metrics", 0, FLAG_TEXT, "HOST:PORT",
+                     "serve /metrics and /health there, without TLS", NULL},
+};
+
+static int run_archiver(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_value *v = args->values;
+    const uint64_t keep_ms = v[RUN_KEEP].set ? (uint64_t) v[RUN_KEEP].number : 0;
+    const uint64_t usual_ms = UINT64_C(3600000) * BASE_EVERY_HOURS;
+    const uint64_t every_ms = v[RUN_BASE_EVERY].set ? (uint64_t) v[RUN_BASE_EVERY].number
+                              : keep_ms != 0        ? u64_min(usual_ms, keep_ms / 4)
+                                                    : usual_ms;
+    struct archiver a = {.cli = cli, .started_ms = cli_now_ms(), .writer = {.lock = -1, .fd = -1}};
+    if (args->words[0][0] == '\0') {
+        return cli_fail(cli, CLI_USAGE, "DIR is empty; give the directory of the archive");
+    }
+    if (uv_loop_init(&a.loop) != 0) {
+        return cli_fail(cli, CLI_LOCAL, "cannot make an event loop: raise the limit of open files");
+    }
+    diag_set_sink(diag_stderr_sink, NULL);
+    node_ring_init(&a.ring, cli, &a.loop);
+    a.follower = (struct log_follower) {.cli = cli,
+                                        .ring = &a.ring,
+                                        .writer = &a.writer,
+                                        .segment_ms = u64_min(SEGMENT_MS, every_ms)};
+    log_follower_init(&a.follower);
+    a.keeper = (struct base_keeper) {.cli = cli,
+                                     .follower = &a.follower,
+                                     .writer = &a.writer,
+                                     .every_ms = every_ms,
+                                     .keep_ms = keep_ms};
+    int code = start(&a, args->words[0], &v[RUN_METRICS]);
+    if (code == CLI_OK) {
+        run_loop(&a);
+        code = a.follower.exit_code;
+    }
+    return stop(&a, code);
+}
+
+const struct cli_command cli_archive_run = {
+    .group = "Backups",
+    .name = "archive run",
+    .arguments = "DIR",
+    .summary = "keep every change of a cluster, to restore any moment",
+    .description =
+        "Follows the cluster until SIGTERM, and keeps base snapshots and all committed changes in "
+        "DIR. It\nfinds the other members by itself, and outlasts their failures. With users, it "
+        "needs root.\n\n"
+        "A file never changes once its name ends in .log or .snap, so rsync or rclone can copy DIR "
+        "at any\ntime. Only their owner may read the files: they have all values and the hashes of "
+        "passwords.\n\n"
+        "It exits with 5 if DIR has the history of another cluster. A cluster that was restored or "
+        "repaired\nneeds a new DIR.\n",
+    .examples = "  synod archive run /var/lib/synod-archive --keep 7d --metrics 127.0.0.1:2382\n"
+                "  synod snapshot restore /var/lib/synod-archive --time '2026-03-14 09:26'\n",
+    CLI_FLAGS(run_flags),
+    .client = true,
+    .run = run_archiver,
+};

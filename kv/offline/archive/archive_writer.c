@@ -1,0 +1,429 @@
+/*
+ * archive_writer.c - see archive_writer.h.
+ */
+#include "kv/offline/archive/archive_writer.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "kv/datadir/node_data.h"
+
+#define OTHER_DIRECTORY "give it a new directory, and keep this one for restores"
+
+static int failed(const char *doing, const char *path, struct error *error)
+{
+    const bool full = errno == ENOSPC || errno == EDQUOT;
+    return FAIL_ADVISE(error, full ? ERR_NO_SPACE : ERR_IO,
+                       CAUSE("cannot %s %s: %s", doing, path, strerror(errno)),
+                       ADVICE("%s", full ? "free space on that file system, or lower --keep"
+                                         : "check the permissions and the disk"));
+}
+
+static void segment_let_go(struct archive_writer *w)
+{
+    if (w->fd >= 0) {
+        (void) close(w->fd); /* only what was synced counts */
+        w->fd = -1;
+    }
+}
+
+/* After a failed sync, the cache may show bytes that the disk lacks. So they are cut off. */
+static int segment_failed(struct archive_writer *w, const char *doing, struct error *error)
+{
+    int err = failed(doing, segment_path(w->dir, w->first, false).text, error);
+    if (w->fd >= 0) {
+        ERR_IGNORE(ftruncate(w->fd, (off_t) w->synced_size)); /* resuming checks what is left */
+    }
+    segment_let_go(w);
+    w->resumed = false;
+    return err;
+}
+
+int archive_writer_open(struct archive_writer *w, const char *dir, struct error *error)
+{
+    *w = (struct archive_writer) {.dir = dir, .lock = -1, .fd = -1};
+    if (node_dir_has(dir, "key") && node_dir_has(dir, "log")) {
+        return FAIL_ADVISE(error, ERR_LOCKED, CAUSE("%s is the data directory of a node", dir),
+                           ADVICE("give the archive a directory of its own, on another disk"));
+    }
+    int err = node_data_make_dirs(dir, error);
+    err = err != OK ? err : node_dir_lock(dir, &w->lock, error);
+    if (err == ERR_LOCKED) {
+        error_clear(error);
+        return FAIL_ADVISE(error, err, CAUSE("another archiver is writing to %s", dir),
+                           ADVICE("stop it, or give each archiver a directory of its own"));
+    }
+    return err;
+}
+
+void archive_writer_close(struct archive_writer *w)
+{
+    segment_let_go(w);
+    if (w->lock >= 0) {
+        (void) close(w->lock); /* nothing was written */
+        w->lock = -1;
+    }
+}
+
+/* ---- Resuming ---- */
+
+/* Reads the newest segment. An unfinished one goes on after its last sound block, because the
+ * cluster may still have the entries that follow. */
+static int resume_segment(struct archive_writer *w, uint64_t first, struct error *error)
+{
+    struct segment_reader r;
+    int err = segment_reader_open(w->dir, first, &r, error);
+    if (err != OK) {
+        return err;
+    }
+    w->tail = (struct archive_block) {.last = r.last};
+    for (struct blob *run = NULL; (err = segment_reader_next(&r, &w->tail, &run, error)) == OK;) {
+        blob_unref(run);
+    }
+    segment_reader_close(&r);
+    if (r.finished || err == ERR_IO) {
+        return err == ERR_EOF ? OK : err;
+    }
+    error_clear(error);
+    w->first = first;
+    w->seed = r.seed;
+    w->size = r.offset;
+    w->synced_size = r.offset;
+    w->fd = open(r.path.text, O_WRONLY | O_CLOEXEC);
+    if (w->fd < 0 || ftruncate(w->fd, (off_t) w->size) != 0 || fdatasync(w->fd) != 0) {
+        return segment_failed(w, "write", error);
+    }
+    return OK;
+}
+
+/* Reads the heads of the segments from the newest back to the newest base. */
+static int resume_history(struct archive_writer *w, const struct archive_files *files,
+                          struct error *error)
+{
+    bool broken = false;
+    for (uint32_t i = files->segments_count; i-- > 0;) {
+        struct segment_reader r;
+        const bool reached = files->segments[i] <= w->base.index + 1;
+        int err = segment_reader_open(w->dir, files->segments[i], &r, error);
+        if (err == OK) {
+            segment_reader_close(&r);
+            w->history = w->history_whole ? w->history : r.head.history;
+            w->history_whole = true;
+            w->size_since_base += r.size;
+        } else if (err != ERR_CORRUPT) {
+            return err;
+        }
+        error_clear(error);
+        broken = broken || err != OK || (r.head.after_gap && !reached);
+        if (w->history_whole && (reached || broken)) {
+            w->base_follows = w->base.time_us != 0 && !broken;
+            break;
+        }
+    }
+    return OK;
+}
+
+static void resume_base(struct archive_writer *w, const struct archive_files *files)
+{
+    struct snapshot_file file;
+    for (uint32_t i = files->bases_count; i-- > 0 && w->base.time_us == 0;) {
+        const struct node_path path = base_path(w->dir, files->bases[i]);
+        if (base_open(path.text, false, &file, NULL) == OK) {
+            w->base = files->bases[i];
+            w->base_size = file.size;
+            w->history.cluster = file.cluster;
+            base_close(&file);
+        }
+    }
+}
+
+int archive_writer_resume(struct archive_writer *w, struct error *error)
+{
+    struct archive_files files;
+    segment_let_go(w);
+    *w = (struct archive_writer) {.dir = w->dir, .lock = w->lock, .fd = -1};
+    int err = archive_files_list(w->dir, &files, error);
+    if (err != OK) {
+        return err;
+    }
+    resume_base(w, &files);
+    err = resume_history(w, &files, error);
+    if (err == OK && files.segments_count > 0) {
+        err = resume_segment(w, files.segments[files.segments_count - 1], error);
+        w->placed = err == OK;
+    }
+    archive_files_release(&files);
+    if (err == ERR_CORRUPT) {
+        error_clear(error);
+        err = OK;
+    }
+    w->resumed = err == OK;
+    return err;
+}
+
+int archive_writer_accepts(const struct archive_writer *w, const struct archive_history *history,
+                           struct error *error)
+{
+    if (w->history.cluster != 0 && w->history.cluster != history->cluster) {
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("%s is the archive of cluster %016" PRIx64 ", and this is cluster "
+                                 "%016" PRIx64,
+                                 w->dir, w->history.cluster, history->cluster),
+                           ADVICE("check the endpoints; a restored cluster is a new one, "
+                                  "so " OTHER_DIRECTORY));
+    }
+    if (w->history_whole && w->history.repair != history->repair) {
+        return FAIL_ADVISE(error, ERR_MISMATCH,
+                           CAUSE("a repair lies between this cluster and the archive in %s, so "
+                                 "their histories may differ",
+                                 w->dir),
+                           ADVICE(OTHER_DIRECTORY));
+    }
+    return OK;
+}
+
+/* ---- Segments ---- */
+
+static bool write_all(struct archive_writer *w, struct bytes data)
+{
+    while (data.size > 0) {
+        const ssize_t n = pwrite(w->fd, data.data, data.size, (off_t) w->size);
+        if (n < 0) {
+            return false;
+        }
+        w->size += (uint64_t) n;
+        w->size_since_base += (uint64_t) n;
+        data = bytes_after(data, (size_t) n);
+    }
+    return true;
+}
+
+/* The file gets its name only with a durable head, so no crash leaves a segment without one. */
+static int segment_create(struct archive_writer *w, bool after_gap, struct error *error)
+{
+    const struct segment_head head = {w->history, w->tail.last + 1, after_gap};
+    const struct node_path temporary = node_dir_path(w->dir, ARCHIVE_TEMPORARY "segment");
+    uint8_t bytes[SEGMENT_HEAD_SIZE];
+    w->first = head.first;
+    w->seed = segment_head_encode(&head, bytes);
+    w->size = 0;
+    w->synced_size = 0;
+    w->fd = open(temporary.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (w->fd < 0 || !write_all(w, bytes_of(bytes, sizeof bytes)) || fdatasync(w->fd) != 0 ||
+        rename(temporary.text, segment_path(w->dir, w->first, false).text) != 0) {
+        return segment_failed(w, "create", error);
+    }
+    w->synced_size = w->size;
+    int err = node_dir_sync(w->dir, error);
+    w->resumed = err == OK;
+    return err;
+}
+
+static int write_block(struct archive_writer *w, const struct archive_block *block,
+                       struct bytes run, struct error *error)
+{
+    uint8_t head[BLOCK_HEAD_SIZE];
+    block_head_encode(block, w->seed, run, head);
+    return write_all(w, bytes_of(head, sizeof head)) && write_all(w, run)
+               ? OK
+               : segment_failed(w, "write", error);
+}
+
+int archive_writer_begin(struct archive_writer *w, const struct archive_history *history,
+                         uint64_t last, struct error *error)
+{
+    ASSERT(w->resumed);
+    ASSERT(!w->placed || last > w->tail.last);
+    const bool after_gap = w->history.cluster != 0;
+    int err = archive_writer_finish(w, error);
+    if (err != OK) {
+        return err;
+    }
+    const uint64_t empty = w->fd >= 0 ? w->first : 0;
+    segment_let_go(w);
+    w->history = *history;
+    w->history_whole = true;
+    w->placed = true;
+    w->base_follows = false;
+    w->tail = (struct archive_block) {.last = last};
+    err = segment_create(w, after_gap, error);
+    if (err == OK && empty != 0) {
+        (void) unlink(segment_path(w->dir, empty, false).text); /* it does no harm if it stays */
+    }
+    return err;
+}
+
+int archive_writer_append(struct archive_writer *w, struct archive_block block, struct bytes run,
+                          struct error *error)
+{
+    ASSERT(w->resumed);
+    ASSERT(w->placed);
+    ASSERT(run.size <= BLOCK_SIZE_MAX);
+    block.size = (uint32_t) run.size;
+    block.last = w->tail.last + block.count;
+    block.last_crc = block.count > 0 ? block.last_crc : w->tail.last_crc;
+    int err = w->fd >= 0 ? OK : segment_create(w, false, error);
+    err = err != OK ? err : write_block(w, &block, run, error);
+    if (err == OK) {
+        w->tail = block;
+    }
+    return err;
+}
+
+int archive_writer_sync(struct archive_writer *w, struct error *error)
+{
+    ASSERT(w->resumed);
+    if (w->fd >= 0 && w->synced_size < w->size && fdatasync(w->fd) != 0) {
+        return segment_failed(w, "sync", error);
+    }
+    w->synced_size = w->size;
+    return OK;
+}
+
+int archive_writer_finish(struct archive_writer *w, struct error *error)
+{
+    if (!archive_writer_has_entries(w)) {
+        return OK;
+    }
+    const struct archive_block final = {.last = w->tail.last, .final = true};
+    int err = write_block(w, &final, bytes_str(""), error);
+    err = err != OK ? err : archive_writer_sync(w, error);
+    if (err != OK) {
+        return err;
+    }
+    if (rename(segment_path(w->dir, w->first, false).text,
+               segment_path(w->dir, w->first, true).text) != 0) {
+        return segment_failed(w, "rename", error);
+    }
+    segment_let_go(w);
+    err = node_dir_sync(w->dir, error);
+    w->resumed = err == OK;
+    return err;
+}
+
+/* ---- Bases ---- */
+
+/* Whether the entries after this index go on without a gap up to the tail. */
+static bool is_followed(const struct archive_writer *w, uint64_t index)
+{
+    struct archive_files files;
+    struct archive_writer probe = {.dir = w->dir, .base = {.index = index, .time_us = 1}};
+    if (archive_files_list(w->dir, &files, NULL) == OK) {
+        ERR_IGNORE(resume_history(&probe, &files, NULL)); /* then base_follows stays false */
+        archive_files_release(&files);
+    }
+    return probe.base_follows;
+}
+
+int archive_writer_add_base(struct archive_writer *w, const char *path, uint64_t now_us,
+                            struct error *error)
+{
+    ASSERT(w->resumed);
+    ASSERT(w->placed);
+    struct snapshot_file file;
+    int err = base_open(path, false, &file, error);
+    if (err != OK) {
+        return err;
+    }
+    base_close(&file);
+    const struct archive_history history = {.cluster = file.cluster, .repair = w->history.repair};
+    const struct base_name base = {file.index, now_us};
+    err = archive_writer_accepts(w, &history, error);
+    if (err != OK || base.index > w->tail.last) {
+        return err != OK ? err : ERR_AGAIN;
+    }
+    /* A copy that has a base should also have the entries that lead to it. */
+    err = archive_writer_finish(w, error);
+    if (err == OK && rename(path, base_path(w->dir, base).text) != 0) {
+        err = failed("rename", path, error);
+    }
+    err = err != OK ? err : node_dir_sync(w->dir, error);
+    if (err == OK) {
+        w->base = base;
+        w->base_follows = is_followed(w, base.index);
+        w->base_size = file.size;
+        w->size_since_base = 0;
+    }
+    return err;
+}
+
+void archive_writer_sweep(const struct archive_writer *w)
+{
+    DIR *d = opendir(w->dir);
+    if (d == NULL) {
+        return;
+    }
+    for (const struct dirent *entry; (entry = readdir(d)) != NULL;) {
+        if (bytes_has_prefix(bytes_str(entry->d_name), bytes_str(ARCHIVE_TEMPORARY))) {
+            (void) unlinkat(dirfd(d), entry->d_name, 0); /* the next sweep tries again */
+        }
+    }
+    (void) closedir(d); /* nothing was written through it */
+}
+
+/* ---- Pruning ---- */
+
+/* The segment with the base's own last entry stays, because it says when that was received. */
+static bool precedes(const struct archive_files *files, uint32_t segment, struct base_name base)
+{
+    return segment + 1 < files->segments_count && files->segments[segment + 1] <= base.index;
+}
+
+int archive_prune_plan(const char *dir, uint64_t since_us, struct base_name *ret_base,
+                       struct error *error)
+{
+    struct archive_files files;
+    int err = archive_files_list(dir, &files, error);
+    if (err != OK) {
+        return err;
+    }
+    /* It stops at the first young base, so a clock that has stepped back costs no history. */
+    uint32_t old = 0;
+    while (old < files.bases_count && files.bases[old].time_us <= since_us) {
+        old++;
+    }
+    const bool found = old > 1 || (old == 1 && precedes(&files, 0, files.bases[0]));
+    if (found) {
+        *ret_base = files.bases[old - 1];
+    }
+    archive_files_release(&files);
+    return found ? OK : ERR_NOT_FOUND;
+}
+
+static int delete_file(struct node_path path, struct error *error)
+{
+    return unlink(path.text) == 0 || errno == ENOENT ? OK : failed("delete", path.text, error);
+}
+
+/* Bases go first and old files before newer ones, so a crash leaves no range with a hole. */
+int archive_prune(const char *dir, struct base_name base, struct error *error)
+{
+    struct archive_files files;
+    int err = archive_files_list(dir, &files, error);
+    if (err != OK) {
+        return err;
+    }
+    uint32_t kept = 0;
+    while (kept < files.bases_count && memcmp(&files.bases[kept], &base, sizeof base) != 0) {
+        kept++;
+    }
+    if (kept == files.bases_count) {
+        err = FAIL(error, ERR_IO, "%s is gone", base_path(dir, base).text);
+    }
+    for (uint32_t i = 0; err == OK && i < kept; i++) {
+        err = delete_file(base_path(dir, files.bases[i]), error);
+    }
+    err = err != OK ? err : node_dir_sync(dir, error);
+    for (uint32_t i = 0; err == OK && precedes(&files, i, base); i++) {
+        err = delete_file(segment_path(dir, files.segments[i], false), error);
+        err = err != OK ? err : delete_file(segment_path(dir, files.segments[i], true), error);
+    }
+    archive_files_release(&files);
+    return err;
+}

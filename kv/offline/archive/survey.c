@@ -1,0 +1,349 @@
+/*
+ * survey.c - see survey.h. It walks once over the blocks, and takes each base when it gets there.
+ */
+#include "kv/offline/archive/survey.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+
+struct walk {
+    struct survey *s;
+    const char *dir;
+    bool verify;
+    uint32_t next_base; /* the first one that the walk has not reached */
+    int64_t base;       /* the newest one from which the walk can be restored, or -1 */
+    uint64_t next;      /* the entry that must follow, or 0 at the start and after damage */
+    bool was_by_target; /* the time of the last point was not after the target */
+    struct error problem;
+};
+
+/* Moves w->problem into the survey. */
+static void note_problem(struct walk *w)
+{
+    struct survey *s = w->s;
+    if (s->problems_count < SURVEY_PROBLEMS_MAX) {
+        s->problems[s->problems_count] = xstrdup(w->problem.cause);
+    }
+    s->problems_count++;
+    error_clear(&w->problem);
+}
+
+/* A file of a newer program stops the survey. Any other that cannot be read is a problem. */
+static int note_unreadable(struct walk *w, int err, struct error *error)
+{
+    if (err == ERR_VERSION) {
+        *error = w->problem;
+        return err;
+    }
+    note_problem(w);
+    return OK;
+}
+
+static int two_histories(const struct walk *w, const char *path, struct error *error)
+{
+    return FAIL_ADVISE(error, ERR_MISMATCH,
+                       CAUSE("%s mixes two histories: %s is not from the same cluster as the files "
+                             "before it, or a repair lies between them",
+                             w->dir, path),
+                       ADVICE("copy each archive to a directory of its own"));
+}
+
+static int check_bases(struct walk *w, struct error *error)
+{
+    struct survey *s = w->s;
+    int err = OK;
+    s->bases = xcalloc(s->files.bases_count + 1, sizeof *s->bases);
+    for (uint32_t i = 0; i < s->files.bases_count && err == OK; i++) {
+        const struct node_path path = base_path(w->dir, s->files.bases[i]);
+        struct snapshot_file file;
+        s->bases[i].name = s->files.bases[i];
+        err = base_open(path.text, w->verify, &file, &w->problem);
+        if (err != OK) {
+            err = note_unreadable(w, err, error);
+            continue;
+        }
+        if (file.etcd != NULL || file.index != s->bases[i].name.index) {
+            error_add(&w->problem, ERR_CORRUPT, "%s has the contents of another file", path.text);
+            note_problem(w);
+        } else if (s->history.cluster != 0 && s->history.cluster != file.cluster) {
+            err = two_histories(w, path.text, error);
+        } else {
+            s->history.cluster = file.cluster;
+            s->bases[i].revision = (int64_t) file.revision;
+            s->size += file.size;
+        }
+        base_close(&file);
+    }
+    return err;
+}
+
+/* Nothing that follows can be restored from the bases so far. The first cause is the true one. */
+static void end_range(struct walk *w, enum range_end end)
+{
+    struct survey *s = w->s;
+    if (s->ranges_count > 0 && s->ranges[s->ranges_count - 1].end == RANGE_END_NEWEST) {
+        s->ranges[s->ranges_count - 1].end = end;
+    }
+    w->base = -1;
+}
+
+/* Takes the next base. If no range is open, the base begins one at this time. */
+static void take_base(struct walk *w, uint64_t time_us)
+{
+    struct survey *s = w->s;
+    struct survey_base *base = &s->bases[w->next_base++];
+    if (base->revision == 0) {
+        return;
+    }
+    /* A cluster leaps to its first revision without an entry. */
+    base->revision = (int64_t) u64_max((uint64_t) base->revision, s->history.first_revision);
+    if (w->base < 0) {
+        const struct archive_point from = {base->name.index, base->revision, time_us};
+        ARRAY_GROW(s->ranges, s->ranges_count, s->ranges_capacity);
+        s->ranges[s->ranges_count++] = (struct archive_range) {.from = from, .to = from};
+    }
+    base->range = s->ranges_count - 1;
+    w->base = base - s->bases;
+}
+
+static void take_point(struct walk *w, struct archive_point point)
+{
+    struct survey *s = w->s;
+    if (w->base >= 0) {
+        struct archive_range *range = &s->ranges[s->ranges_count - 1];
+        const int64_t known =
+            (int64_t) u64_max((uint64_t) range->to.revision, (uint64_t) s->bases[w->base].revision);
+        range->open_ended =
+            point.revision == 0 && (range->open_ended || point.index > range->to.index);
+        point.revision = point.revision != 0 ? point.revision : known;
+        range->to = point;
+    }
+    s->newest = point.revision > s->newest ? point.revision : s->newest;
+    const bool by_target = point.time_us <= s->target.time_us;
+    s->crossings += by_target && !w->was_by_target ? 1 : 0;
+    w->was_by_target = by_target;
+    if (by_target && point.time_us >= s->timed.time_us) {
+        s->timed = point;
+        s->timed_base = w->base;
+    }
+}
+
+/* Takes the bases below `first`, which no segment reaches. Each is a range of one moment. */
+static void take_lone_bases(struct walk *w, uint64_t first, enum range_end cause)
+{
+    const struct survey *s = w->s;
+    while (w->next_base < s->files.bases_count && s->bases[w->next_base].name.index + 1 < first) {
+        const struct survey_base *base = &s->bases[w->next_base];
+        end_range(w, cause);
+        take_base(w, base->name.time_us);
+        if (w->base >= 0) {
+            take_point(w, (struct archive_point) {base->name.index, base->revision,
+                                                  base->name.time_us});
+        }
+    }
+}
+
+static void note_missing(struct walk *w, uint64_t last)
+{
+    error_add(&w->problem, ERR_NOT_FOUND,
+              "the file with entries %" PRIu64 " to %" PRIu64 " is missing or incomplete; its name "
+              "may be %s",
+              w->next, last, segment_path(w->dir, w->next, true).text);
+    note_problem(w);
+}
+
+static void begin_segment(struct walk *w, const struct segment_head *head)
+{
+    if (head->first == w->next) {
+        return;
+    }
+    const enum range_end cause = head->after_gap ? RANGE_END_GAP : RANGE_END_MISSING;
+    if (w->next != 0 && !head->after_gap) {
+        note_missing(w, head->first - 1);
+    }
+    take_lone_bases(w, head->first, cause);
+    end_range(w, cause);
+}
+
+/* Errors: those of segment_reader_next. */
+static int walk_blocks(struct walk *w, struct segment_reader *r)
+{
+    const struct survey *s = w->s;
+    struct archive_block block;
+    struct blob *run = NULL;
+    int err = OK;
+    while ((err = segment_reader_next(r, &block, w->verify ? &run : NULL, &w->problem)) == OK) {
+        blob_unref(run);
+        while (w->next_base < s->files.bases_count &&
+               s->bases[w->next_base].name.index <= block.last) {
+            take_base(w, block.time_us);
+        }
+        take_point(w, (struct archive_point) {block.last, block.revision, block.time_us});
+    }
+    return err;
+}
+
+static int walk_segments(struct walk *w, struct error *error)
+{
+    struct survey *s = w->s;
+    bool history_whole = false;
+    for (uint32_t i = 0; i < s->files.segments_count; i++) {
+        struct segment_reader r;
+        int err = segment_reader_open(w->dir, s->files.segments[i], &r, &w->problem);
+        if (err == OK) {
+            if ((s->history.cluster != 0 && s->history.cluster != r.head.history.cluster) ||
+                (history_whole && s->history.repair != r.head.history.repair)) {
+                segment_reader_close(&r);
+                return two_histories(w, r.path.text, error);
+            }
+            s->history = r.head.history;
+            history_whole = true;
+            s->size += r.size;
+            begin_segment(w, &r.head);
+            err = walk_blocks(w, &r);
+            w->next = r.last + 1;
+            segment_reader_close(&r);
+        }
+        if (err != ERR_EOF) {
+            end_range(w, RANGE_END_DAMAGE);
+            w->next = 0;
+            if (note_unreadable(w, err, error) != OK) {
+                return err;
+            }
+        }
+    }
+    const uint64_t newest =
+        s->files.bases_count == 0 ? 0 : s->bases[s->files.bases_count - 1].name.index;
+    if (w->next != 0 && newest >= w->next) {
+        note_missing(w, newest);
+    }
+    take_lone_bases(w, UINT64_MAX, RANGE_END_MISSING);
+    return OK;
+}
+
+int survey_run(struct survey *s, const char *dir, struct archive_target target, bool verify,
+               struct error *error)
+{
+    struct walk w = {.s = s, .dir = dir, .verify = verify, .base = -1};
+    *s = (struct survey) {.target = target, .timed_base = -1};
+    int err = archive_files_list(dir, &s->files, error);
+    if (err == OK && s->files.bases_count == 0 && s->files.segments_count == 0) {
+        return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("%s holds no archive", dir),
+                           ADVICE("'synod archive run' makes one"));
+    }
+    err = err != OK ? err : check_bases(&w, error);
+    return err != OK ? err : walk_segments(&w, error);
+}
+
+void survey_release(struct survey *s)
+{
+    for (uint32_t i = 0; i < u64_min(s->problems_count, SURVEY_PROBLEMS_MAX); i++) {
+        free(s->problems[i]);
+    }
+    free(s->ranges);
+    free(s->bases);
+    archive_files_release(&s->files);
+    *s = (struct survey) {0};
+}
+
+const char *range_end_text(enum range_end end)
+{
+    static const char *const texts[] = {
+        [RANGE_END_GAP] = "the archiver could not get the entries that followed",
+        [RANGE_END_MISSING] = "files are missing",
+        [RANGE_END_DAMAGE] = "a file is damaged",
+    };
+    return texts[end];
+}
+
+/* ---- Planning ---- */
+
+static bool is_after_target(const struct survey *s, const struct archive_point *p)
+{
+    return s->target.revision != 0 ? p->revision > s->target.revision
+                                   : s->target.time_us != 0 && p->time_us > s->target.time_us;
+}
+
+static void add_point(struct error *error, const char *side, const struct archive_point *p)
+{
+    error_advise(error, "the nearest %spoint that can be restored is --revision %" PRId64 " (%s)",
+                 side, p->revision, archive_time(p->time_us).text);
+}
+
+static int refuse(const struct survey *s, const char *dir, struct error *error)
+{
+    uint32_t after = 0;
+    while (after < s->ranges_count && !is_after_target(s, &s->ranges[after].from)) {
+        after++;
+    }
+    const struct archive_range *before = after == 0 ? NULL : &s->ranges[after - 1];
+    if (s->target.revision != 0) {
+        error_add(error, ERR_NOT_FOUND, "%s cannot give revision %" PRId64, dir,
+                  s->target.revision);
+    } else if (s->target.time_us != 0) {
+        error_add(error, ERR_NOT_FOUND, "%s cannot give the state of %s", dir,
+                  archive_time(s->target.time_us).text);
+    } else {
+        error_add(error, ERR_NOT_FOUND, "%s cannot give its newest state", dir);
+    }
+    error_add(error, ERR_NOT_FOUND, ": %s",
+              s->ranges_count == 0              ? "it has no sound base"
+              : before == NULL                  ? "what can be restored begins later"
+              : before->end == RANGE_END_NEWEST ? "the archive ends earlier"
+                                                : "there is a gap, because ");
+    if (before != NULL && before->end != RANGE_END_NEWEST) {
+        error_add(error, ERR_NOT_FOUND, "%s", range_end_text(before->end));
+    }
+    if (s->problems_count > 0) {
+        error_add(error, ERR_NOT_FOUND, " (%s%s)", s->problems[0],
+                  s->problems_count > 1 ? "; 'synod archive list' shows more" : "");
+    }
+    const bool both = before != NULL && after < s->ranges_count;
+    if (before != NULL) {
+        add_point(error, both ? "earlier " : "", &before->to);
+    }
+    if (after < s->ranges_count) {
+        add_point(error, both ? "later " : "", &s->ranges[after].from);
+    }
+    return ERR_NOT_FOUND;
+}
+
+/* A time after the last block of a range counts only if the archive has nothing later. */
+static bool time_is_covered(const struct survey *s)
+{
+    if (s->timed_base < 0) {
+        return false;
+    }
+    const struct archive_range *range = &s->ranges[s->bases[s->timed_base].range];
+    return range->end == RANGE_END_NEWEST || s->timed.time_us == s->target.time_us ||
+           s->timed.time_us != range->to.time_us;
+}
+
+int survey_plan(const struct survey *s, const char *dir, struct archive_plan *ret_plan,
+                struct error *error)
+{
+    const int64_t revision = s->target.revision;
+    if (s->target.time_us != 0) {
+        if (!time_is_covered(s)) {
+            return refuse(s, dir, error);
+        }
+        *ret_plan = (struct archive_plan) {s->bases[s->timed_base].name, s->timed.index};
+        return OK;
+    }
+    for (uint32_t i = s->files.bases_count; i-- > 0;) {
+        const struct survey_base *base = &s->bases[i];
+        if (base->revision == 0 || (revision != 0 && base->revision > revision)) {
+            continue;
+        }
+        const struct archive_range *range = &s->ranges[base->range];
+        if (revision == 0 ? range->end != RANGE_END_NEWEST
+                          : range->to.revision < revision && !range->open_ended) {
+            break;
+        }
+        *ret_plan = (struct archive_plan) {base->name, range->to.index};
+        return OK;
+    }
+    return refuse(s, dir, error);
+}

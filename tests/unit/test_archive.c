@@ -1,0 +1,467 @@
+/*
+ * test_archive.c - the writer, the survey and the replay of kv/offline/archive, against a model.
+ */
+#include "tests/support/test.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/rng.h"
+#include "kv/state/lease/lease.h"
+#include "kv/state/state.h"
+#include "lab/support/api_make.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/archive_maker.h"
+
+enum { KEYS = 4, LEASES = 4, REVISIONS_MAX = 512, BLOCKS_MAX = 64 };
+
+static const char *const names[KEYS] = {"a", "b", "c", "d"};
+static const struct archive_history history = {.cluster = 7};
+
+/* The model knows a value as a number, and 0 is a key that does not exist. */
+struct moment {
+    int values[KEYS];
+    int64_t leases[KEYS];
+    bool granted[LEASES + 1];
+};
+
+static struct archive_maker a;
+static struct error error;
+static struct rng rng;
+static struct moment now;
+static struct moment moments[REVISIONS_MAX]; /* the last one of each revision */
+static int64_t revision;
+static uint64_t sequence;
+static struct {
+    uint64_t time_us;
+    int64_t revision;
+    struct moment moment;
+} blocks[BLOCKS_MAX];
+static uint32_t blocks_count;
+
+static int begin(void **state)
+{
+    (void) state;
+    archive_maker_init(&a, &history);
+    error_clear(&error);
+    now = (struct moment) {0};
+    moments[1] = now;
+    revision = 1;
+    sequence = 0;
+    blocks_count = 0;
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void) state;
+    archive_maker_release(&a);
+    return 0;
+}
+
+TEST_FIXTURE(begin, end)
+
+/* Every third command comes twice, as after a retry. */
+static void add(uint8_t tag, const void *message)
+{
+    const struct command command = {.tag = tag, .session = 1, .sequence = ++sequence};
+    archive_maker_command(&a, command, message);
+    if (sequence % 3 == 0) {
+        archive_maker_command(&a, command, message);
+    }
+}
+
+static void set(uint64_t key, int value, int64_t lease)
+{
+    now.values[key] = value;
+    now.leases[key] = lease;
+}
+
+static void put(uint64_t key, int64_t lease)
+{
+    char value[24];
+    (void) snprintf(value, sizeof value, "%" PRId64, revision + 1);
+    add(TAG_PUT, API_PUT(names[key], value, .lease = lease));
+    if (lease == 0 || now.granted[lease]) {
+        set(key, (int) ++revision, lease);
+    }
+    moments[revision] = now;
+}
+
+/* Its comparison needs a value, which after a base only the temporary file has. */
+static void transact(uint64_t key)
+{
+    char old[16];
+    (void) snprintf(old, sizeof old, "%d", now.values[key]);
+    add(TAG_TXN, API_TXN(API_IF(API_COMPARE_VALUE(names[key], EQUAL, old)),
+                         API_THEN(API_OP(API_PUT("a", "-1")), API_OP(API_PUT("b", "-2")))));
+    if (now.values[key] != 0) {
+        set(0, -1, 0);
+        set(1, -2, 0);
+        moments[++revision] = now;
+    }
+}
+
+static void grant(int64_t lease)
+{
+    add(TAG_LEASE_GRANT, API_GRANT(lease, 60));
+    now.granted[lease] = true;
+    moments[revision] = now;
+}
+
+/* Each lease that has keys makes a revision of its own. */
+static void expire_all(void)
+{
+    int64_t ids[LEASES] = {1, 2, 3, 4};
+    add(TAG_LEASE_EXPIRE,
+        API_NEW(LeaseBatch, lease_batch, .n_ids = LEASES, .ids = ids, .renewal = UINT64_MAX));
+    for (int64_t lease = 1; lease <= LEASES; lease++) {
+        bool held = false;
+        for (uint64_t key = 0; key < KEYS; key++) {
+            if (now.leases[key] == lease) {
+                set(key, 0, 0);
+                held = true;
+            }
+        }
+        now.granted[lease] = false;
+        revision += held ? 1 : 0;
+        moments[revision] = now;
+    }
+}
+
+static void add_random_command(void)
+{
+    const uint64_t kind = rng_below(&rng, 20);
+    const uint64_t key = rng_below(&rng, KEYS);
+    const int64_t lease = 1 + (int64_t) rng_below(&rng, LEASES);
+    if (kind < 9) {
+        put(key, kind < 7 ? lease : 0);
+    } else if (kind < 11) {
+        transact(key);
+    } else if (kind < 17) {
+        grant(lease);
+    } else if (kind < 19) {
+        add(TAG_COMPACT, API_COMPACT(revision));
+    } else {
+        expire_all();
+    }
+}
+
+static struct past *open_past(struct archive_target target)
+{
+    struct past *past = NULL;
+    if (archive_maker_past(&a, target, &past, &error) != OK) {
+        fail_msg("%s", error_line(&error).text);
+    }
+    return past;
+}
+
+/* The first block names no revision, so that a replay can tell the state hash for the second. */
+static void end_block(void)
+{
+    archive_maker_entry(&a);
+    a.now_us += 1000;
+    archive_maker_block(&a, 0, 0);
+    struct snapshot_file file = past_as_snapshot_take(open_past((struct archive_target) {0}));
+    archive_maker_block(&a, revision, file.state_hash);
+    snapshot_file_release(&file);
+    blocks[blocks_count].time_us = a.now_us;
+    blocks[blocks_count].revision = revision;
+    blocks[blocks_count++].moment = now;
+}
+
+static void add_base(void)
+{
+    archive_maker_base(&a, open_past((struct archive_target) {0}), a.writer.tail.last);
+}
+
+static int note_key(void *ctx, const struct row_record *record, int64_t mod_revision)
+{
+    struct moment *found = ctx;
+    char value[16] = "";
+    (void) mod_revision;
+    memcpy(value, record->value.data, record->value.size);
+    found->values[record->key.data[0] - 'a'] = (int) strtol(value, NULL, 10);
+    found->leases[record->key.data[0] - 'a'] = record->lease;
+    return OK;
+}
+
+static int restore_row(void *ctx, struct bytes key, struct bytes value)
+{
+    return state_restore_row(ctx, key, value);
+}
+
+/* Checks the keys, and that the rows are a sound state with the right leases. */
+static void assert_moment(struct archive_target target, int64_t at, const struct moment *expected)
+{
+    struct past *past = open_past(target);
+    struct moment found = {0};
+    assert_int_equal(past_moment(past).revision, at);
+    assert_ok(past_keys(past, bytes_str("a"), bytes_str("z"), note_key, &found, &error));
+    assert_memory_equal(found.values, expected->values, sizeof found.values);
+    assert_memory_equal(found.leases, expected->leases, sizeof found.leases);
+    struct snapshot_file file = past_as_snapshot_take(past);
+    struct state *s = state_new(&(struct state_options) {.sessions_max = 64});
+    assert_ok(snapshot_file_rows(&file, restore_row, s, &error));
+    assert_ok(state_restore_done(s));
+    assert_int_equal(state_revision(s), at);
+    assert_int_equal(state_keys(s), file.keys);
+    uint64_t granted = 0;
+    for (int lease = 1; lease <= LEASES; lease++) {
+        granted += expected->granted[lease] ? 1 : 0;
+    }
+    assert_int_equal(leases_count(s), granted);
+    state_free(s);
+    snapshot_file_release(&file);
+}
+
+static void assert_revision(int64_t at)
+{
+    assert_moment((struct archive_target) {.revision = at}, at, &moments[at]);
+}
+
+static void assert_refused(struct archive_target target, const char *cause, int64_t nearest)
+{
+    struct past *past = NULL;
+    char advice[64];
+    (void) snprintf(advice, sizeof advice, "--revision %" PRId64 " ", nearest);
+    error_clear(&error);
+    assert_int_equal(archive_maker_past(&a, target, &past, &error), ERR_NOT_FOUND);
+    if (strstr(error.cause, cause) == NULL || strstr(error.advice, advice) == NULL) {
+        fail_msg("%s", error_line(&error).text);
+    }
+}
+
+/* Makes a finished segment with one put, and returns its path. */
+static struct node_path add_segment(void)
+{
+    put(0, 0);
+    end_block();
+    const struct node_path path = segment_path(a.dir, a.writer.first, true);
+    assert_ok(archive_writer_finish(&a.writer, &error));
+    return path;
+}
+
+TEST(test_archive_every_revision_and_time_has_the_state_of_the_model)
+{
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        rng_init(&rng, seed);
+        while (blocks_count < 24) {
+            add_random_command();
+            if (rng_below(&rng, 4) == 0) {
+                archive_maker_entry(&a);
+            }
+            if (rng_below(&rng, 8) > 0) {
+                continue;
+            }
+            end_block();
+            const uint64_t event = rng_below(&rng, 8);
+            if (event == 0) {
+                add_base();
+            } else if (event == 1) {
+                assert_ok(archive_writer_finish(&a.writer, &error));
+            } else if (event == 2) {
+                assert_ok(archive_writer_resume(&a.writer, &error));
+            }
+        }
+        for (int64_t at = 1; at <= revision; at++) {
+            assert_revision(at);
+        }
+        for (uint32_t i = 0; i < blocks_count; i++) {
+            const struct archive_target target = {.time_us = blocks[i].time_us + i % 2 * 999};
+            assert_moment(target, blocks[i].revision, &blocks[i].moment);
+        }
+        assert_refused((struct archive_target) {.revision = revision + 1}, "ends earlier",
+                       revision);
+        assert_refused((struct archive_target) {.time_us = 999}, "begins later", 1);
+        (void) end(NULL);
+        (void) begin(NULL);
+    }
+}
+
+TEST(test_archive_revision_inside_one_expiry_is_restored)
+{
+    for (int64_t lease = 1; lease <= LEASES; lease++) {
+        grant(lease);
+        put((uint64_t) lease - 1, lease);
+    }
+    expire_all();
+    end_block();
+    assert_int_equal(revision, 9);
+    for (int64_t at = 5; at <= 9; at++) {
+        assert_revision(at);
+    }
+}
+
+TEST(test_archive_any_damaged_byte_names_the_last_sound_revision)
+{
+    (void) add_segment();
+    const struct node_path path = add_segment();
+    (void) add_segment();
+    const size_t final = file_size(path.text) - BLOCK_HEAD_SIZE;
+    for (size_t at = 0; at < file_size(path.text); at++) {
+        file_flip(path.text, at, 0x10);
+        assert_refused((struct archive_target) {0}, path.text, at < final ? 2 : 3);
+        assert_revision(2);
+        file_flip(path.text, at, 0x10);
+    }
+    file_cut(path.text, final);
+    assert_refused((struct archive_target) {.revision = 4}, "is cut", 3);
+}
+
+TEST(test_archive_damaged_base_is_replaced_by_an_older_one)
+{
+    (void) add_segment();
+    add_base();
+    (void) add_segment();
+    file_flip(base_path(a.dir, a.writer.base).text, 520, 1);
+    assert_moment((struct archive_target) {0}, 3, &now);
+}
+
+TEST(test_archive_missing_file_leaves_the_ranges_on_both_sides)
+{
+    (void) add_segment();
+    const struct node_path path = add_segment();
+    (void) add_segment();
+    (void) add_segment();
+    add_base();
+    assert_int_equal(unlink(path.text), 0);
+    assert_refused((struct archive_target) {.revision = 3}, path.text, 2);
+    assert_refused((struct archive_target) {.revision = 4}, "files are missing", 5);
+    assert_refused((struct archive_target) {.time_us = blocks[0].time_us + 1}, "missing", 2);
+    assert_refused((struct archive_target) {.time_us = blocks[2].time_us}, "missing", 5);
+    assert_revision(2);
+    assert_revision(5);
+}
+
+TEST(test_archive_torn_tail_is_cut_off_and_written_again)
+{
+    (void) add_segment();
+    put(1, 0);
+    archive_maker_entry(&a);
+    const struct archive_block block = {.count = 1, .time_us = 5000};
+    const struct node_path path = segment_path(a.dir, 2, false);
+    for (size_t size = 0; size < BLOCK_HEAD_SIZE + a.run.size; size++) {
+        assert_ok(archive_writer_append(&a.writer, block, buf_bytes(&a.run), &error));
+        file_cut(path.text, SEGMENT_HEAD_SIZE + size);
+        assert_moment((struct archive_target) {0}, 2, &moments[2]);
+        assert_ok(archive_writer_resume(&a.writer, &error));
+        assert_int_equal(a.writer.tail.last, 1);
+    }
+    archive_maker_block(&a, 0, 0);
+    assert_revision(3);
+}
+
+TEST(test_archive_gap_is_recorded_and_needs_a_base)
+{
+    (void) add_segment();
+    struct past *later = open_past((struct archive_target) {0});
+    assert_true(a.writer.base_follows);
+    assert_ok(archive_writer_begin(&a.writer, &history, 50, &error));
+    assert_ok(archive_writer_resume(&a.writer, &error));
+    assert_false(a.writer.base_follows);
+    assert_refused((struct archive_target) {0}, "could not get the entries", 2);
+    archive_maker_base(&a, later, 50);
+    assert_true(a.writer.base_follows);
+    (void) add_segment();
+    assert_revision(3);
+}
+
+TEST(test_archive_other_history_is_refused)
+{
+    assert_ok(archive_writer_resume(&a.writer, &error));
+    assert_ok(archive_writer_accepts(&a.writer, &history, &error));
+    const struct archive_history others[] = {{.cluster = 8}, {.cluster = 7, .repair = 1}};
+    for (uint64_t i = 0; i < ARRAY_SIZE(others); i++) {
+        struct past *past = NULL;
+        assert_int_equal(archive_writer_accepts(&a.writer, &others[i], &error), ERR_MISMATCH);
+        struct archive_maker other;
+        archive_maker_init(&other, &others[i]);
+        assert_ok(archive_writer_begin(&other.writer, &others[i], 9, &error));
+        assert_int_equal(rename(segment_path(other.dir, 10, false).text,
+                                segment_path(a.dir, 10, false).text),
+                         0);
+        archive_maker_release(&other);
+        assert_int_equal(archive_maker_past(&a, (struct archive_target) {0}, &past, &error),
+                         ERR_MISMATCH);
+    }
+}
+
+TEST(test_archive_replay_that_differs_from_the_cluster_is_refused)
+{
+    struct past *past = NULL;
+    put(0, 0);
+    archive_maker_entry(&a);
+    archive_maker_block(&a, 2, 12345);
+    assert_int_equal(archive_maker_past(&a, (struct archive_target) {0}, &past, &error),
+                     ERR_MISMATCH);
+}
+
+TEST(test_archive_clock_that_steps_back_keeps_each_time_right)
+{
+    a.now_us = 100000;
+    (void) add_segment();
+    (void) add_segment();
+    a.now_us = 50000;
+    (void) add_segment();
+    a.now_us = 200000;
+    (void) add_segment();
+    assert_moment((struct archive_target) {.time_us = 101500}, 2, &moments[2]);
+    assert_moment((struct archive_target) {.time_us = 60000}, 4, &moments[4]);
+    struct past *past = open_past((struct archive_target) {.time_us = 101500});
+    assert_true(past_moment(past).ambiguous);
+    past_free(past);
+}
+
+TEST(test_archive_pruning_keeps_every_moment_since_the_limit)
+{
+    for (int i = 0; i < 12; i++) {
+        (void) add_segment();
+        if (i % 3 == 2) {
+            add_base();
+        }
+    }
+    for (uint32_t since = 0; since < blocks_count; since++) {
+        struct base_name base;
+        int err = archive_prune_plan(a.dir, blocks[since].time_us, &base, &error);
+        assert_int_equal(err, since % 3 == 2 ? OK : ERR_NOT_FOUND);
+        assert_ok(err == OK ? archive_prune(a.dir, base, &error) : OK);
+        for (uint32_t i = since; i < blocks_count; i++) {
+            const struct archive_target target = {.time_us = blocks[i].time_us};
+            assert_moment(target, blocks[i].revision, &blocks[i].moment);
+        }
+    }
+    assert_int_equal(node_dir_count(a.dir, "0"), 2);
+    assert_refused((struct archive_target) {.revision = 12}, "begins later", 13);
+}
+
+TEST(test_archive_first_revision_applies_to_an_empty_base)
+{
+    (void) end(NULL);
+    archive_maker_init(&a, &(struct archive_history) {.cluster = 7, .first_revision = 100});
+    revision = 100;
+    (void) add_segment();
+    assert_revision(101);
+    assert_moment((struct archive_target) {.revision = 100}, 100, &moments[1]);
+}
+
+TEST(test_archive_base_as_a_backup_gives_the_revisions_of_its_history)
+{
+    struct past *past = NULL;
+    struct moment found = {0};
+    put(0, 0);
+    put(0, 0);
+    add(TAG_COMPACT, API_COMPACT(3));
+    (void) add_segment();
+    add_base();
+    const struct node_path path = base_path(a.dir, a.writer.base);
+    struct past_options options = {path.text, a.dir, .target.revision = 3};
+    assert_ok(past_open(&options, &past, &error));
+    assert_ok(past_keys(past, bytes_str("a"), bytes_str(""), note_key, &found, &error));
+    assert_int_equal(found.values[0], 3);
+    past_free(past);
+    options.target.revision = 2;
+    assert_int_equal(past_open(&options, &past, &error), ERR_NOT_FOUND);
+    assert_non_null(strstr(error.cause, "only the revisions 3 to 4"));
+}
