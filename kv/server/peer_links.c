@@ -171,9 +171,9 @@ int peer_check_certificate(const struct server_context *context, const uint8_t *
     }
     struct address_text host = {""};
     uint16_t port;
-    if (dialled != NULL) {
-        ERR_IGNORE(address_split(dialled, &host, &port)); /* peer_dial has split it, too */
-    }
+    /* A join request may name the node's address. Without one, any host will do until the node is
+     * dialled. */
+    ERR_IGNORE(address_split(dialled != NULL ? dialled : hello->claim.peer, &host, &port));
     const struct tls_demands demands = {host.text, o->peer_names, o->peer_hosts};
     return server_tls_check(context->peer_tls, key, hello->certificate, &demands, why);
 }

@@ -140,17 +140,15 @@ static bool is_for_host(X509 *leaf, X509_VERIFY_PARAM *wanted)
     return fits;
 }
 
-static int verify(X509_STORE_CTX *store, void *ctx)
+bool tls_chain_verify(X509_STORE_CTX *store, uint32_t purpose)
 {
-    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct search s = {
         .leaf = X509_STORE_CTX_get0_cert(store),
         .shown = X509_STORE_CTX_get0_untrusted(store),
-        .purpose = SSL_is_server(ssl) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER,
+        .purpose = purpose,
     };
     STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(X509_STORE_CTX_get0_store(store));
     bool found = false;
-    (void) ctx;
     (void) ERR_set_mark(); /* the errors of the search must not hide OpenSSL's reason */
     for (int i = 0; i < sk_X509_num(trusted) && !found; i++) {
         found = reaches_leaf(&s, sk_X509_value(trusted, i));
@@ -159,6 +157,13 @@ static int verify(X509_STORE_CTX *store, void *ctx)
     (void) ERR_pop_to_mark();
     sk_X509_pop_free(trusted, X509_free);
     return found || X509_verify_cert(store) == 1;
+}
+
+static int verify(X509_STORE_CTX *store, void *ctx)
+{
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    (void) ctx;
+    return tls_chain_verify(store, SSL_is_server(ssl) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
 }
 
 /* Go and Java choose among their certificates by these names, and show none whose issuer is not

@@ -41,6 +41,10 @@ void tls_on_message(int writing, int version, int type, const void *data, size_t
  * its authorities. `trusted`, which is borrowed, holds the certificates of the context's store. */
 void tls_chain_setup(struct ssl_ctx_st *context, struct stack_st_X509 *trusted);
 
+/* Whether the chain in `store` is valid for this extended key usage. Otherwise the store's error
+ * says why not. */
+bool tls_chain_verify(struct x509_store_ctx_st *store, uint32_t purpose);
+
 /* ---- tls_channel.c */
 
 /* Appends the certificate's common name as UTF-8, unless it has none, several, or a NUL in it.

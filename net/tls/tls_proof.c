@@ -107,7 +107,7 @@ static int chain_check(const struct tls_context *c, STACK_OF(X509) * shown)
     ASSERT(ready); /* only memory can lack */
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
                                      SSL_CTX_get_security_level(c->context));
-    const bool valid = X509_verify_cert(store) == 1;
+    const bool valid = tls_chain_verify(store, XKU_SSL_SERVER);
     const int reason = X509_STORE_CTX_get_error(store);
     X509_STORE_CTX_free(store);
     return valid ? X509_V_OK : reason != X509_V_OK ? reason : X509_V_ERR_UNSPECIFIED;
