@@ -215,6 +215,20 @@ TEST(test_task_paused_read_begins_again_after_a_command_or_another_read)
     }
 }
 
+TEST(test_task_list_of_the_keys_of_a_lease_skips_the_rest_of_the_store)
+{
+    enum { OWN = STEP };
+    fill();
+    (void) answer(API_GRANT(LEASE + 1, 10));
+    for (uint32_t i = 0; i < OWN; i++) {
+        (void) answer(API_PUT(key_of(KEYS / 2 + i), "v", .lease = LEASE + 1));
+    }
+    struct state_result *result = complete(look(API_TTL(LEASE + 1, .keys = true)));
+    assert_int_equal(((const Api__LeaseTimeToLiveResponse *) result->response)->n_keys, OWN);
+    assert_in_range(result->work, OWN, 2 * KEYS);
+    state_result_free(result);
+}
+
 TEST(test_task_tombstones_are_no_backlog)
 {
     fill();

@@ -129,6 +129,15 @@ static inline void call_unhold(struct call *call)
     call->on_end = NULL;
 }
 
+/* A deadline is meant for a call that is stuck. This one makes progress, so it gets more time. */
+static inline void call_progresses(struct call *call, struct context *ctx)
+{
+    uint64_t soon_us = ctx->now_us + ctx->options.retry_us;
+    if (timer_is_set(&call->timer) && call->timer.tick < soon_us >> TIMER_TICK_SHIFT) {
+        timer_set(&ctx->wheel, &call->timer, soon_us);
+    }
+}
+
 static inline bool call_is_internal(const struct call *call)
 {
     return call->on_done != NULL;

@@ -243,6 +243,7 @@ static void read_pause(struct read_queue *q, struct call *call)
         list_remove(&call->node);
         list_push_back(&q->held_up, &call->node);
     } else {
+        call_progresses(call, q->ctx);
         q->paused = true;
         q->budget = 0;
     }

@@ -127,20 +127,15 @@ static void look_ahead(struct applier *a)
     state_look_ahead(a->ctx->state, commands, count);
 }
 
-/* Ends the turn inside an entry. The call, which may be NULL, waits for the next command. */
-static void entry_pause(struct applier *a, struct call *call)
+/* Ends the turn inside an entry. */
+static void entry_pause(struct applier *a)
 {
-    struct context *ctx = a->ctx;
-    if (state_paused_command(ctx->state) != 0) {
-        context_mark(ctx, MARK_REPLICA_APPLY_PAUSES);
+    if (state_paused_command(a->ctx->state) != 0) {
+        context_mark(a->ctx, MARK_REPLICA_APPLY_PAUSES);
     }
     a->budget = 0;
     a->paused = true;
-    ctx->busy = true;
-    if (call != NULL && timer_is_set(&call->timer)) { /* it is not stuck, so it must not time out */
-        uint64_t due_us = call->timer.tick << TIMER_TICK_SHIFT;
-        timer_set(&ctx->wheel, &call->timer, u64_max(due_us, ctx->now_us + ctx->options.retry_us));
-    }
+    a->ctx->busy = true;
 }
 
 /* Errors: ERR_AGAIN (rows are being fetched, or the turn's work is done), fatal ones. */
@@ -153,13 +148,16 @@ static int entry_commands(struct applier *a)
         struct call *call = a->batch == NULL ? NULL : batch_call(a->batch, a->position);
         struct state_result *result = NULL;
         if (state_work_done(state) >= a->work_end) {
-            entry_pause(a, call);
+            entry_pause(a);
             return ERR_AGAIN;
         }
         if (a->position % STATE_AHEAD_MAX == 0) {
             look_ahead(a);
         }
         int err = state_apply(state, state_applied(state) + 1, &command, call != NULL, &result);
+        if (err != OK && call != NULL && state_paused_command(state) != 0) {
+            call_progresses(call, a->ctx);
+        }
         if (err == ERR_BUSY) {
             cursor = a->cursor; /* the same command takes its next step */
             continue;

@@ -5,6 +5,7 @@
 #include "kv/state/lease/lease.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -268,6 +269,17 @@ static ProtobufCMessage *apply_expire(struct run *run, const ProtobufCMessage *m
 
 /* ---- reads ---- */
 
+/* The smallest range that holds all keys of a lease that has some. */
+static struct index_range keys_range(const struct lease *lease, struct arena *a)
+{
+    const struct bytes last = lease_keys_last(&lease->keys);
+    uint8_t *end = arena_alloc(a, last.size + 1);
+    memcpy(end, last.data, last.size);
+    end[last.size] = 0;
+    return (struct index_range){lease_keys_from(&lease->keys, bytes_of(NULL, 0)),
+                                bytes_of(end, last.size + 1)};
+}
+
 static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *message)
 {
     const Api__LeaseTimeToLiveRequest *r = (const Api__LeaseTimeToLiveRequest *) message;
@@ -288,7 +300,8 @@ static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *messa
     if (r->keys && lease->keys.count > run->state->options.step / KEY_UNITS) {
         /* Its list may change between two steps. The history of all keys does not. */
         struct span *span = result_span(run->res, &response->base, run->next);
-        result_range(run->res, span, &(struct index_range){bytes_of("", 1), bytes_of("", 1)});
+        const struct index_range range = keys_range(lease, &run->state->arena);
+        result_range(run->res, span, &range);
         span->shape = (struct range_shape){.limit = lease->keys.count, .lease = lease->id};
         span->keys_only = true;
     } else if (r->keys) {

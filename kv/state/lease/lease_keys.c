@@ -111,6 +111,15 @@ struct bytes lease_keys_after(const struct lease_keys *keys, struct bytes key)
     return first_key(keys, key, false);
 }
 
+struct bytes lease_keys_last(const struct lease_keys *keys)
+{
+    const struct lease_key *node = keys->root;
+    while (node->right != NULL) {
+        node = node->right;
+    }
+    return key_of(node);
+}
+
 void lease_keys_shed(struct lease_keys *keys)
 {
     struct lease_key **link = &keys->root;

@@ -29,6 +29,8 @@ void lease_keys_remove(struct lease_keys *keys, struct bytes key);
 struct bytes lease_keys_from(const struct lease_keys *keys, struct bytes from);
 /* Returns the first key that is above `key`, or empty bytes if there is none. */
 struct bytes lease_keys_after(const struct lease_keys *keys, struct bytes key);
+/* Returns the last key of a set that is not empty. */
+struct bytes lease_keys_last(const struct lease_keys *keys);
 
 /* Frees one key of a set that is not empty, and does not read the bytes of any key. */
 void lease_keys_shed(struct lease_keys *keys);

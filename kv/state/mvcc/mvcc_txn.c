@@ -22,9 +22,8 @@
 enum outcome { OUTCOME_FALSE, OUTCOME_TRUE, OUTCOME_UNKNOWN };
 
 enum {
-    COMPARE_BATCH = 32,     /* keys that are looked up together */
-    COMPARE_ROWS_MAX = 256, /* a compare of a range waits for about this many values at once */
-    VALUE_UNIT_BYTES = 1024, /* to compare this much of a value is one unit of work */
+    COMPARE_BATCH = 32,      /* keys that are looked up together */
+    VALUE_UNIT_BYTES = 1024, /* to compare or to want this much of a value is one unit of work */
 };
 
 static bool order_matches(const Api__Compare *c, int order)
@@ -86,6 +85,7 @@ static int key_outcome(struct state *s, const Api__Compare *c, const struct inde
     }
     int err = mvcc_record(s->mvcc, item->mod, &record);
     if (err == ERR_AGAIN) {
+        s->task.work += item->weight / VALUE_UNIT_BYTES;
         *ret_outcome = OUTCOME_UNKNOWN;
         return OK;
     }
@@ -165,8 +165,7 @@ static int range_outcome(struct state *s, const Api__Compare *c, enum outcome *r
         if (err != OK) {
             return err;
         }
-    } while (!ended && all != OUTCOME_FALSE && task_budget(&s->task) > 0 &&
-             m->wanted_count < COMPARE_ROWS_MAX);
+    } while (!ended && all != OUTCOME_FALSE && task_budget(&s->task) > 0);
     if (!ended && all == OUTCOME_TRUE) {
         guards_move(g, scan.range.key);
         return ERR_BUSY;
