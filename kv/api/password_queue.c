@@ -17,9 +17,8 @@
 enum {
     SALT_DIGITS = 22,
     COST = 10, /* as etcd; each step doubles the time */
-    WAITING_MAX = 512,
-    ADDRESS_WAITING_MAX = 384,
-    CONNECTION_WAITING_MAX = 128,
+    BACKLOG_US = 250 * 1000, /* if the oldest call has waited this long, the newest go first */
+    OLDEST_TURNS = 4,        /* even then the oldest has one of this many turns */
 };
 
 void password_queue_init(struct password_queue *queue)
@@ -34,67 +33,105 @@ void password_queue_release(struct password_queue *queue)
     free(queue->job);
 }
 
-int password_queue_add(struct password_queue *queue, struct api_call *call)
+static struct api_call *call_of(struct list_node *node)
 {
-    uint32_t all = 0;
-    uint32_t near = 0;
-    uint32_t own = 0;
-    LIST_FOR_EACH(&queue->waiting, node) {
-        const struct api_connection *c = list_entry(node, struct api_call, node)->connection;
-        all++;
-        near += c->address == call->connection->address;
-        own += c == call->connection;
-    }
-    if (all >= WAITING_MAX || near >= ADDRESS_WAITING_MAX || own >= CONNECTION_WAITING_MAX) {
-        return ERR_TOO_MANY_REQUESTS;
-    }
-    list_push_back(&queue->waiting, &call->node);
-    return OK;
+    return node == NULL ? NULL : list_entry(node, struct api_call, node);
 }
 
-struct api_call *password_queue_pop_expired(struct password_queue *queue, uint64_t now_us)
+static size_t address_slot(const struct api_call *call)
 {
+    return call->connection->address % PASSWORD_ADDRESSES;
+}
+
+/* Compares by whose address, and then whose connection, has gone without a turn longer. */
+static int compare_turns(const struct password_queue *queue, const struct api_call *a,
+                         const struct api_call *b)
+{
+    uint64_t x = queue->address_turns[address_slot(a)];
+    uint64_t y = queue->address_turns[address_slot(b)];
+    if (x == y) {
+        x = a->connection->hashed;
+        y = b->connection->hashed;
+    }
+    return (x > y) - (x < y);
+}
+
+struct api_call *password_queue_add(struct password_queue *queue, struct api_call *call)
+{
+    list_push_back(&queue->waiting, &call->node);
+    if (++queue->count_max <= PASSWORD_WAITING_MAX) {
+        return NULL;
+    }
+    struct api_call *last = call_of(list_first(&queue->waiting));
+    queue->count_max = 0;
     LIST_FOR_EACH(&queue->waiting, node) {
-        struct api_call *call = list_entry(node, struct api_call, node);
-        if (now_us > call->deadline_us) {
+        queue->count_max++;
+        last = compare_turns(queue, call_of(node), last) > 0 ? call_of(node) : last;
+    }
+    if (queue->count_max <= PASSWORD_WAITING_MAX) {
+        return NULL;
+    }
+    queue->count_max--;
+    list_remove(&last->node);
+    return last;
+}
+
+void password_queue_take_expired(struct password_queue *queue, uint64_t now_us, struct list *to)
+{
+    LIST_FOR_EACH_SAFE(&queue->waiting, node, after) {
+        if (now_us > call_of(node)->deadline_us || api_given_up(call_of(node))) {
             list_remove(node);
-            return call;
+            list_push_back(to, node);
         }
     }
-    return NULL;
 }
 
-/* The lowest rank goes first. The address that had the last turn comes last, and otherwise the
- * connection that has gone without a turn longest comes first. */
-static uint64_t rank(const struct password_queue *queue, const struct api_connection *c)
+void password_queue_take_equal(struct password_queue *queue, const struct api_call *call,
+                               struct list *to)
 {
-    ASSERT(c->hashed <= queue->turns);
-    return c->hashed + (c->address == queue->last_address ? queue->turns + 1 : 0);
+    LIST_FOR_EACH_SAFE(&queue->waiting, node, after) {
+        const struct api_call *other = call_of(node);
+        if (other->connection == call->connection && other->method == call->method &&
+            bytes_equal(blob_bytes(other->message), blob_bytes(call->message))) {
+            list_remove(node);
+            list_push_back(to, node);
+        }
+    }
 }
 
-struct api_call *password_queue_begin_job(struct password_queue *queue)
+/* Whether the call's client will probably be gone before its hash is done. */
+static bool is_hopeless(const struct password_queue *queue, const struct api_call *call,
+                        uint64_t now_us)
+{
+    return now_us - call->began_us + 2 * queue->job_us > call->timeout_us;
+}
+
+struct api_call *password_queue_begin_job(struct password_queue *queue, uint64_t now_us)
 {
     ASSERT(queue->job == NULL);
-    struct api_call *next = NULL;
+    struct api_call *next = call_of(list_first(&queue->waiting));
+    if (next == NULL) {
+        return NULL;
+    }
+    const bool newest = now_us - next->began_us > BACKLOG_US && queue->turns % OLDEST_TURNS != 0;
     LIST_FOR_EACH(&queue->waiting, node) {
-        struct api_call *call = list_entry(node, struct api_call, node);
-        if (next == NULL || rank(queue, call->connection) < rank(queue, next->connection)) {
-            next = call;
-        }
+        struct api_call *call = call_of(node);
+        int order = is_hopeless(queue, call, now_us) - is_hopeless(queue, next, now_us);
+        order = order != 0 ? order : compare_turns(queue, call, next);
+        next = order < 0 || (order == 0 && newest) ? call : next;
     }
-    if (next != NULL) {
-        list_remove(&next->node);
-        next->connection->hashed = ++queue->turns;
-        queue->last_address = next->connection->address;
-        queue->job = xcalloc(1, sizeof *queue->job);
-        queue->job->call = next->id;
-    }
+    list_remove(&next->node);
+    next->connection->hashed = queue->address_turns[address_slot(next)] = ++queue->turns;
+    queue->began_us = now_us;
+    queue->job = xcalloc(1, sizeof *queue->job);
+    queue->job->call = next->id;
     return next;
 }
 
-void password_queue_end_job(struct password_queue *queue)
+void password_queue_end_job(struct password_queue *queue, uint64_t now_us)
 {
     ASSERT(queue->job != NULL);
+    queue->job_us = now_us - queue->began_us;
     free(queue->job);
     queue->job = NULL;
 }

@@ -3,6 +3,8 @@
  *
  * bcrypt takes 50 ms or more, so another thread hashes one password at a time. Addresses and
  * connections take turns, so that a flood of logins from one client does not lock out the others.
+ * In a backlog the newest calls go first. In order of arrival, each would get its hash just as its
+ * client gives up and asks again, and nobody would get in.
  */
 #ifndef SYNOD_KV_API_PASSWORD_QUEUE_H
 #define SYNOD_KV_API_PASSWORD_QUEUE_H
@@ -16,6 +18,8 @@ struct api_call;
 enum {
     PASSWORD_SIZE_MAX = 72, /* bcrypt ignores what follows */
     PASSWORD_HASH_SIZE = 60,
+    PASSWORD_WAITING_MAX = 4096,
+    PASSWORD_ADDRESSES = 1024, /* addresses with the same hash modulo this share their turns */
 };
 
 #define BCRYPT_DIGITS "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -33,21 +37,30 @@ struct password_queue {
     struct list waiting;      /* of struct api_call; a call that ends unlinks itself */
     struct api_password *job; /* the job in flight, or NULL */
     uint64_t turns;           /* the number of jobs so far */
-    uint64_t last_address;    /* the client address of the latest job */
+    uint64_t began_us;        /* when the latest job began */
+    uint64_t job_us;          /* how long the last job that has ended took */
+    uint32_t count_max;       /* no more than this many calls wait */
+    uint64_t address_turns[PASSWORD_ADDRESSES]; /* `turns` at the last job of each address */
 };
 
 void password_queue_init(struct password_queue *queue);
 void password_queue_release(struct password_queue *queue); /* after the thread has ended */
 
-/* Errors: ERR_TOO_MANY_REQUESTS (too many wait in all, from its address, or on its connection). */
-MUST_USE int password_queue_add(struct password_queue *queue, struct api_call *call);
+/* Adds the call. If too many wait then, removes and returns the one whose turn is furthest away,
+ * which may be the new one. Otherwise returns NULL. */
+MUST_USE struct api_call *password_queue_add(struct password_queue *queue, struct api_call *call);
 
-/* Removes and returns the oldest call that has missed its deadline, or returns NULL. */
-struct api_call *password_queue_pop_expired(struct password_queue *queue, uint64_t now_us);
+/* Moves the calls that have missed their deadline, or whose clients have given up, to a list. */
+void password_queue_take_expired(struct password_queue *queue, uint64_t now_us, struct list *to);
+
+/* Moves the calls of the same connection with the same request to a list. Those of other
+ * connections stay, or else one login would test the guesses of everybody who waits. */
+void password_queue_take_equal(struct password_queue *queue, const struct api_call *call,
+                               struct list *to);
 
 /* Removes and returns the call whose turn it is, and makes an empty queue->job for it. Returns NULL
  * if no call waits. No job may be in flight. */
-struct api_call *password_queue_begin_job(struct password_queue *queue);
-void password_queue_end_job(struct password_queue *queue);
+struct api_call *password_queue_begin_job(struct password_queue *queue, uint64_t now_us);
+void password_queue_end_job(struct password_queue *queue, uint64_t now_us);
 
 #endif

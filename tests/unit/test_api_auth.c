@@ -1,6 +1,8 @@
 /*
  * test_api_auth.c - tokens, passwords, certificates, and whom each method is for.
  */
+#include <stdio.h>
+
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
 #include "kv/watch/watch.h"
@@ -145,20 +147,79 @@ TEST(test_api_auth_only_the_right_password_logs_in)
                      GRPC_INVALID_ARGUMENT);
 }
 
+/* Lets the hash that is in flight end, and no other. */
+static void hash_one(void)
+{
+    front.hashes_stalled = false;
+    (void) front_turn();
+    front.hashes_stalled = true;
+    front_settle();
+}
+
 TEST(test_api_auth_logins_that_wait_are_bounded)
 {
     front.hashes_stalled = true;
-    struct front_call *first = authenticate("alice", "pw");
+    struct front_call *first = authenticate("root", "pw");
     struct front_call *second = authenticate("alice", "pw");
-    for (uint32_t i = 1; i < 128; i++) {
-        assert_int_equal(authenticate("alice", "pw")->status, FRONT_OPEN);
+    struct front_call *third = authenticate("alice", "pw");
+    /* These stand for other connections, which this fixture lacks. */
+    static struct api_call others[PASSWORD_WAITING_MAX - 2];
+    struct api_connection polite = {.address = 1};
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        others[i].connection = &polite;
+        assert_null(password_queue_add(&api_services(front.api)->passwords, &others[i]));
     }
-    assert_int_equal(authenticate("alice", "pw")->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(authenticate("alice", "pw")->status, FRONT_OPEN);
+    assert_int_equal(second->status, GRPC_RESOURCE_EXHAUSTED); /* its address has had a turn */
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        list_remove(&others[i].node);
+    }
     front_pass(6 * SECOND);
     front.hashes_stalled = false;
     front_settle();
     assert_int_equal(first->status, GRPC_OK);
-    assert_int_equal(second->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(third->status, GRPC_RESOURCE_EXHAUSTED);
+}
+
+TEST(test_api_auth_equal_logins_of_a_connection_share_one_hash)
+{
+    struct front_call *logins[1000];
+    front.hashes_stalled = true;
+    for (size_t i = 0; i < ARRAY_SIZE(logins); i++) {
+        logins[i] = authenticate("alice", i == 500 ? "wrong" : "pw");
+    }
+    hash_one();
+    for (size_t i = 0; i < ARRAY_SIZE(logins); i++) {
+        assert_int_equal(logins[i]->status, i == 500 ? FRONT_OPEN : GRPC_OK);
+    }
+    hash_one();
+    assert_int_equal(logins[500]->status, GRPC_INVALID_ARGUMENT);
+    assert_int_equal(get(token_of(logins[999])), GRPC_OK);
+}
+
+/* Ten logins come in the time of one hash, and each client waits for twenty hashes. */
+TEST(test_api_auth_a_storm_of_logins_spends_its_hashes_on_clients_that_still_wait)
+{
+    enum { HASHES = 60, EACH = 10, PATIENCE = 20 };
+    struct front_call *logins[HASHES][EACH];
+    uint32_t answered = 0;
+    front.hashes_stalled = true;
+    for (uint32_t t = 0; t < HASHES; t++) {
+        for (uint32_t i = 0; i < EACH; i++) {
+            char password[16];
+            (void) snprintf(password, sizeof password, "%u", t * EACH + i); /* it fits */
+            logins[t][i] = authenticate("alice", password);
+            if (t >= PATIENCE && logins[t - PATIENCE][i]->status == FRONT_OPEN) {
+                grpc_cancel(front.client, logins[t - PATIENCE][i]->id);
+            }
+        }
+        front_pass(SECOND / 20);
+        hash_one();
+    }
+    for (uint32_t i = 0; i < HASHES * EACH; i++) {
+        answered += logins[i / EACH][i % EACH]->status == GRPC_INVALID_ARGUMENT;
+    }
+    assert_in_range(answered, HASHES * 3 / 4, HASHES);
 }
 
 TEST(test_api_auth_a_certificate_names_a_user_unless_a_token_does)

@@ -79,14 +79,16 @@ static bool is_login(const struct api_call *call)
 static void hash_next(struct api *a)
 {
     struct password_queue *queue = &api_services(a)->passwords;
-    struct api_call *call;
+    struct list expired;
     if (queue->job != NULL) {
         return;
     }
-    while ((call = password_queue_pop_expired(queue, api_node(a)->clock_us)) != NULL) {
-        api_fail(call, ERR_TOO_MANY_REQUESTS);
+    list_init(&expired);
+    password_queue_take_expired(queue, api_node(a)->clock_us, &expired);
+    for (struct list_node *node; (node = list_pop_front(&expired)) != NULL;) {
+        api_fail(list_entry(node, struct api_call, node), ERR_TOO_MANY_REQUESTS);
     }
-    call = password_queue_begin_job(queue);
+    struct api_call *call = password_queue_begin_job(queue, api_node(a)->clock_us);
     if (call == NULL) {
         return;
     }
@@ -107,11 +109,13 @@ static void hash_next(struct api *a)
 
 static int hash_later(struct api_call *call)
 {
-    int err = password_queue_add(&api_services(call->api)->passwords, call);
-    if (err == OK) {
-        hash_next(call->api);
+    struct api *a = call->api;
+    struct api_call *excess = password_queue_add(&api_services(a)->passwords, call);
+    if (excess != NULL) {
+        api_fail(excess, ERR_TOO_MANY_REQUESTS);
     }
-    return err;
+    hash_next(a);
+    return OK;
 }
 
 /* The token is as old as the hash that it was checked against. So a change of the password ends it,
@@ -120,6 +124,7 @@ static int login_answer(struct api_call *call, const struct api_password *p)
 {
     const struct state *s = replica_state(api_replica(call->api));
     char token[API_TOKEN_TEXT_SIZE + 1];
+    struct list equal;
     if (!auth_enabled(s)) {
         return ERR_AUTH_OFF;
     }
@@ -132,7 +137,13 @@ static int login_answer(struct api_call *call, const struct api_password *p)
     header.revision = state_revision(s);
     response.header = &header;
     response.token = token;
-    api_answer(call, &header, &response.base);
+    /* etcd's Go client logs in before each stream, so a thousand equal logins may wait. */
+    list_init(&equal);
+    password_queue_take_equal(&api_services(call->api)->passwords, call, &equal);
+    list_push_front(&equal, &call->node);
+    for (struct list_node *node; (node = list_pop_front(&equal)) != NULL;) {
+        api_answer(list_entry(node, struct api_call, node), &header, &response.base);
+    }
     return OK;
 }
 
@@ -152,7 +163,7 @@ void api_password_done(struct api *a)
     if (err != OK) {
         api_fail(call, err);
     }
-    password_queue_end_job(queue);
+    password_queue_end_job(queue, api_node(a)->clock_us);
     hash_next(a);
 }
 
