@@ -91,6 +91,7 @@ struct watch_stream *api_watchers(struct api_call *call)
     if (call->stream->watchers == NULL) {
         call->stream->watchers = watch_stream_new(replica_watch_hub(call->api->replica), call);
         watch_stream_set_caller(call->stream->watchers, call->caller);
+        api_share_watchers(call, call->stream->watchers);
     }
     return call->stream->watchers;
 }

@@ -59,6 +59,21 @@ struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner);
 void watch_stream_set_caller(struct watch_stream *stream, struct caller caller);
 /* Refuses its new watchers with this error, before they count towards watchers_max. OK: no more. */
 void watch_stream_deny(struct watch_stream *stream, int err);
+
+/* How the owner of a stream shares watchers_max with others. Both get the stream's `owner`. */
+struct watch_sharing {
+    void (*weigh)(void *owner, int64_t weight); /* its watchers count this much more, or less */
+    /* watchers_max has no room for a watcher of this weight. It calls watch_stream_evict for
+     * another stream and returns true, or it returns false and the watcher is refused. */
+    bool (*make_room)(void *owner, uint64_t weight);
+};
+
+/* Call it before the first watcher. `sharing` is borrowed for the life of the stream. */
+void watch_stream_share(struct watch_stream *stream, const struct watch_sharing *sharing);
+/* Cancels the newest watcher with ERR_TOO_MANY_REQUESTS; it stops counting at once. Returns false
+ * if there is none, or if the unread evictions of all streams weigh as much as watchers_max. */
+bool watch_stream_evict(struct watch_stream *stream);
+
 void watch_stream_free(struct watch_stream *stream); /* with its watchers; NULL is legal */
 
 /*

@@ -94,6 +94,7 @@ struct watcher {
     bool canceled;
     bool denied_at_once; /* to its client it is a refusal */
     bool late;           /* it has missed a part of its cohort's draft */
+    bool evicted;        /* see watch_stream_evict */
     bool active;         /* it had events in this interval of progress */
     uint8_t keys[];
 };
@@ -113,6 +114,7 @@ struct watch_stream {
     int64_t id_next;
     uint32_t refusals;
     int denial; /* see watch_stream_deny */
+    const struct watch_sharing *sharing; /* NULL: it takes no other stream's room */
 
     size_t bytes;           /* queued since it was empty last */
     bool full;              /* decided once for a revision, which is atomic */
@@ -187,6 +189,7 @@ struct watch_hub {
     uint64_t revisions; /* delivered so far, as the next one */
     uint64_t work;      /* done so far, in units of about 50 ns */
     uint64_t weight;    /* of all watchers: see watchers_max */
+    uint64_t evicted;   /* the weight of evicted watchers whose clients have not been told yet */
     uint32_t refusals;  /* of all streams */
     size_t bytes;       /* of all streams; a series counts once */
     struct watch_figures figures;

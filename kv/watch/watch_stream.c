@@ -107,6 +107,14 @@ static uint64_t weight_of(const struct interval *range)
     return 1 + (range->begin.size + range->end.size) / WATCHER_BYTES;
 }
 
+static void weigh(struct watch_stream *stream, int64_t weight)
+{
+    stream->hub->weight += (uint64_t) weight;
+    if (stream->sharing != NULL) {
+        stream->sharing->weigh(stream->owner, weight);
+    }
+}
+
 void watcher_cancel(struct watcher *w)
 {
     (void) map_remove(&w->stream->ids, (uint64_t) w->id);
@@ -128,7 +136,9 @@ static void watcher_free(struct watcher *w)
         w->stream->refusals--;
         w->stream->hub->refusals--;
     } else {
-        w->stream->hub->weight -= weight_of(&w->range);
+        const uint64_t weight = weight_of(&w->range);
+        w->stream->hub->evicted -= w->evicted ? weight : 0;
+        weigh(w->stream, w->evicted ? 0 : -(int64_t) weight);
         w->stream->hub->figures.watchers--;
     }
     list_remove(&w->node);
@@ -174,8 +184,14 @@ static int watcher_admit(struct watch_stream *stream, struct watcher *w)
     if (stream->denial != OK) {
         return stream->denial;
     }
-    if (stream->hub->weight + weight_of(&w->range) > stream->hub->options.watchers_max) {
-        return ERR_TOO_MANY_REQUESTS;
+    if (w->id != 0 && map_get(&stream->ids, (uint64_t) w->id) != NULL) {
+        return ERR_EXISTS;
+    }
+    const uint64_t weight = weight_of(&w->range);
+    while (stream->hub->weight + weight > stream->hub->options.watchers_max) {
+        if (stream->sharing == NULL || !stream->sharing->make_room(stream->owner, weight)) {
+            return ERR_TOO_MANY_REQUESTS;
+        }
     }
     if (w->id == 0) {
         do {
@@ -195,7 +211,7 @@ int watch_create(struct watch_stream *stream, const Api__WatchCreateRequest *req
     int err = watcher_admit(stream, w);
     if (err == OK) {
         w->range.priority = rng_u64(&hub->rng);
-        hub->weight += weight_of(&w->range);
+        weigh(stream, (int64_t) weight_of(&w->range));
         hub->figures.watchers++;
     } else {
         w = xrealloc(w, sizeof *w); /* without its keys */
@@ -336,7 +352,9 @@ static struct watch_response watcher_respond(struct watcher *w)
     if (w->refusal != OK || w->denied_at_once ||
         (w->announced && w->canceled && w->queue == NULL)) {
         response.id = w->denied_at_once ? WATCH_ID_NONE : w->id;
-        response.refusal = w->refusal != OK ? w->refusal : w->denial;
+        response.refusal = w->refusal != OK ? w->refusal
+                           : w->evicted     ? ERR_TOO_MANY_REQUESTS
+                                            : w->denial;
         response.canceled = true;
         response.compact_revision = w->compact_revision;
         response.revision = w->compact_revision == 0 ? stream->hub->revision : 0; /* as etcd */
@@ -444,6 +462,36 @@ void watch_stream_set_caller(struct watch_stream *stream, struct caller caller)
 void watch_stream_deny(struct watch_stream *stream, int err)
 {
     stream->denial = err;
+}
+
+void watch_stream_share(struct watch_stream *stream, const struct watch_sharing *sharing)
+{
+    stream->sharing = sharing;
+}
+
+/* Watchers that it has looked at go to the front, so that the next call need not pass them. */
+bool watch_stream_evict(struct watch_stream *stream)
+{
+    struct watch_hub *hub = stream->hub;
+    const struct list_node *first = list_first(&stream->watchers);
+    struct list_node *node = NULL;
+    while (node != first && hub->evicted < hub->options.watchers_max) {
+        node = list_last(&stream->watchers);
+        list_remove(node);
+        list_push_front(&stream->watchers, node);
+        struct watcher *w = list_entry(node, struct watcher, node);
+        if (w->refusal == OK && !w->evicted) {
+            w->evicted = true;
+            hub->evicted += weight_of(&w->range);
+            weigh(stream, -(int64_t) weight_of(&w->range));
+            if (!w->canceled) {
+                watcher_cancel(w);
+            }
+            hub->busy = true;
+            return true;
+        }
+    }
+    return false;
 }
 
 void watch_stream_free(struct watch_stream *stream)

@@ -88,6 +88,9 @@ bool api_given_up(const struct api_call *call);
 MUST_USE int api_share_stream_begin(struct api_call *call);
 void api_share_stream_end(struct api_call *call); /* also for one that was never admitted */
 
+/* Makes the call's new watchers count for its flow. */
+void api_share_watchers(struct api_call *call, struct watch_stream *watchers);
+
 /* ---- share_report.c */
 
 /* Adds the clients that cause most load, from the arena. Only root gets the names of others. */

@@ -168,3 +168,43 @@ void api_share_stream_end(struct api_call *call)
         fair_hold(&flow->account, FAIR_STREAMING, list_empty(&flow->streams) ? -1 : 0);
     }
 }
+
+/* ---- Watchers */
+
+static void watchers_weigh(void *owner, int64_t weight)
+{
+    struct api_call *call = owner;
+    call->share.watchers = (uint32_t) (call->share.watchers + weight);
+    fair_hold(&call->share.flow->account, FAIR_WATCHERS, weight);
+}
+
+/* Cancels one watcher of a greedier flow. Returns false if there is none. */
+static bool watchers_make_room(void *owner, uint64_t weight)
+{
+    const struct api_call *call = owner;
+    struct fair_account *own = &call->share.flow->account;
+    struct fair_account *victim = fair_victim(own, FAIR_WATCHERS, weight);
+    if (victim != NULL) {
+        struct list *streams = &flow_of(victim)->streams;
+        struct api_call *other;
+        while ((other = list_entry(list_last(streams), struct api_call, share.stream))
+                   ->share.watchers == 0) {
+            list_remove(&other->share.stream); /* so that the next search does not pass it again */
+            list_push_front(streams, &other->share.stream);
+        }
+        if (watch_stream_evict(api_watchers(other))) {
+            call->api->share.displaced++;
+            fair_count(victim, FAIR_REFUSED, 1);
+            return true;
+        }
+    }
+    fair_count(own, FAIR_REFUSED, 1);
+    return false;
+}
+
+void api_share_watchers(struct api_call *call, struct watch_stream *watchers)
+{
+    static const struct watch_sharing sharing = {watchers_weigh, watchers_make_room};
+    ASSERT(list_node_linked(&call->share.stream));
+    watch_stream_share(watchers, &sharing);
+}
