@@ -111,35 +111,43 @@ static inline uint32_t crc_cpu_u8(uint32_t crc, uint8_t data)
 
 #ifdef CRC_CPU_SUPPORTED
 
-enum { LANE = 4096 };
+enum { LANE = 168 }; /* three fit into a sector of the log */
 
-/* What LANE zero bytes make of a CRC: it is multiplied by x^(8 * LANE). */
-static uint64_t behind_lane(uint64_t crc)
+/* Entry [k][i] is what LANE zero bytes make of a CRC whose byte k is i. */
+static const uint32_t lane_table[4][256] = {
+    CRC_TABLE(0xdaece73e, 0xb035b88d, 0x658707eb, 0xcb0e0fd6, 0x93f0695d, 0x220ca44b, 0x44194896,
+              0x8832912c),
+    CRC_TABLE(0x158954a9, 0x2b12a952, 0x562552a4, 0xac4aa548, 0x5d793c61, 0xbaf278c2, 0x70088775,
+              0xe0110eea),
+    CRC_TABLE(0xc5ce6b25, 0x8e70a0bb, 0x190d3787, 0x321a6f0e, 0x6434de1c, 0xc869bc38, 0x953f0e81,
+              0x2f926bf3),
+    CRC_TABLE(0x5f24d7e6, 0xbe49afcc, 0x797f2969, 0xf2fe52d2, 0xe010d355, 0xc5cdd05b, 0x8e77d647,
+              0x1903da7f),
+};
+
+static inline uint64_t behind_lane(uint64_t crc)
 {
-    uint32_t power = 0x35d73a62;
-    uint32_t product = 0;
-    for (uint32_t bit = 32; bit-- > 0;) {
-        product ^= power & -(uint32_t) (crc >> bit & 1);
-        power = power >> 1 ^ (0x82f63b78 & -(power & 1));
-    }
-    return product;
+    return lane_table[0][crc & 0xff] ^ lane_table[1][(crc >> 8) & 0xff] ^
+           lane_table[2][(crc >> 16) & 0xff] ^ lane_table[3][(crc >> 24) & 0xff];
 }
 
-/* The instruction takes three cycles, and one can begin in each. So long input goes in three lanes.
- */
+/* The instruction takes three cycles, and one can begin in each. So long input goes in three lanes,
+ * none of which waits for the lanes before it. */
 CRC_CPU_TARGET static uint32_t crc32c_by_cpu(uint32_t crc, const void *data, size_t size)
 {
     const uint8_t *p = data;
     uint64_t c = ~crc;
     for (; size >= 3 * LANE; size -= 3 * LANE, p += 3 * LANE) {
+        uint64_t first = 0;
         uint64_t second = 0;
         uint64_t third = 0;
+#pragma GCC unroll 21
         for (size_t i = 0; i < LANE; i += 8) {
-            c = crc_cpu_u64(c, enc_get_u64(p + i));
+            first = crc_cpu_u64(first, enc_get_u64(p + i));
             second = crc_cpu_u64(second, enc_get_u64(p + LANE + i));
             third = crc_cpu_u64(third, enc_get_u64(p + 2 * LANE + i));
         }
-        c = behind_lane(behind_lane(c) ^ second) ^ third;
+        c = behind_lane(behind_lane(behind_lane(c) ^ first) ^ second) ^ third;
     }
     while (size >= 8) {
         c = crc_cpu_u64(c, enc_get_u64(p));
