@@ -50,7 +50,9 @@ LEVELDB_LIBS ?= $(eval LEVELDB_LIBS := $$(or \
 # The symbols of ncurses have other versions on rpm systems; with its archives one program runs on both.
 NCURSES_LIBS ?= $(eval NCURSES_LIBS := $$(or \
   $$(call if_links,initscr,-l:libncursesw.a -l:libtinfo.a),$$(shell $(PKG_CONFIG) --libs ncursesw)))$(NCURSES_LIBS)
-LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
+# See kv/disk/leveldb/leveldb_hooks.h.
+LEVELDB_HOOKS := -Wl,-u,__wrap_write,--wrap=write,--wrap=_ZN7leveldb7Version11UpdateStatsERKNS0_8GetStatsE
+LIBS = $(LEVELDB_HOOKS) -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
 
 # The flags of one source file. base/ and consensus/ see nothing but the C library; the rooms that
 # know no messages of the client API see no generated headers. Small tests take longer to optimise

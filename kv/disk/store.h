@@ -42,6 +42,9 @@ struct store_options {
     /* Not 0: keys that begin with this byte are put in ascending order, as a rule. A store may use
      * that to write less. Then give it at every open, and do not use the key "~". */
     uint8_t series;
+    /* For the inner database of a series. A batch is no atom: a crash may leave its first rows. In
+     * return, a batch that fills the write buffer is written once, as a table, and not twice. */
+    bool bulk;
 
     /* true: the path must not hold a store yet; false: it must (a missing one is an error, never
      * an empty store over an existing identity). */
@@ -152,6 +155,7 @@ void store_batch_put_parts(struct store_batch *b, struct bytes key, struct bytes
 
 size_t store_batch_size(const struct store_batch *b);    /* bytes of keys and values */
 uint32_t store_batch_count(const struct store_batch *b); /* operations */
+uint32_t store_batch_deletes(const struct store_batch *b);
 
 /* Walks the operations (for implementations): cursor starts at 0. value is empty and *ret_delete
  * true for a delete. */

@@ -17,6 +17,7 @@
 #include <leveldb/c.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/disk/leveldb/leveldb_check.h"
+#include "kv/disk/leveldb/leveldb_hooks.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_defaults.h"
 #include "kv/disk/store_dir.h"
@@ -42,6 +44,15 @@ enum {
     ROOM_MIN = 1 << 20,
 };
 
+/* For store_options.bulk. */
+enum {
+    TABLE_BUFFERS = 4,           /* a table from one batch has up to so many write buffers */
+    ROW_OVERHEAD = 32,           /* what a row takes in the write buffer beside key and value */
+    LARGE_ROW = 2048,            /* see has_large_rows */
+    PIECE_SIZE = 128 << 10,      /* it stays in the CPU's cache while LevelDB copies it */
+    SYNCED_PIECE_SIZE = 3 << 20, /* LevelDB would copy a larger one into fresh memory */
+};
+
 struct store_leveldb {
     struct store base;
     struct store_dir *dir;
@@ -50,6 +61,11 @@ struct store_leveldb {
     pthread_mutex_t compacting; /* held during a compaction that we have asked for */
     leveldb_options_t *options;
     size_t write_buffer;
+    bool bulk;
+    size_t buffered; /* with `bulk`: about what the write buffer holds; the writer's */
+    atomic_size_t row_size; /* with `bulk`: the mean of the puts in the last table; 0: none yet */
+    size_t puts_size;       /* of those in the write buffer; the writer's, as the next */
+    size_t puts;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter; /* NULL: none */
     leveldb_readoptions_t *get_options;
@@ -157,7 +173,10 @@ static void options_init(struct store_leveldb *s, const struct store_options *op
     leveldb_options_set_paranoid_checks(s->options, 1);
     leveldb_options_set_compression(s->options, leveldb_no_compression);
     s->write_buffer = buffer == 0 ? DEFAULT_WRITE_BUFFER_BYTES : buffer;
-    leveldb_options_set_write_buffer_size(s->options, s->write_buffer);
+    s->bulk = options->bulk && leveldb_can_flush();
+    /* With `bulk`, write_as_table empties the buffer before LevelDB would. */
+    leveldb_options_set_write_buffer_size(s->options,
+                                          s->write_buffer * (s->bulk ? TABLE_BUFFERS : 1));
     leveldb_options_set_cache(s->options, s->cache);
     if (options->filter_bits > 0) {
         s->filter = leveldb_filterpolicy_create_bloom((int) options->filter_bits);
@@ -212,14 +231,19 @@ static int db_open(struct store_leveldb *s, struct error *error)
     return rc;
 }
 
-static void batch_fill(struct store_leveldb *s, const struct store_batch *batch)
+/* Fills s->batch with the operations from `cursor` on, until it has `size` bytes. Returns whether
+ * it has any. */
+static bool batch_fill(struct store_leveldb *s, const struct store_batch *batch, size_t *cursor,
+                       size_t size)
 {
-    size_t cursor = 0;
+    const size_t first = *cursor;
     struct bytes key;
     struct bytes value;
     bool is_delete = false;
     leveldb_writebatch_clear(s->batch);
-    while (store_batch_next(batch, &cursor, &key, &value, &is_delete)) {
+    for (size_t filled = 0;
+         filled < size && store_batch_next(batch, cursor, &key, &value, &is_delete);
+         filled += key.size + value.size) {
         if (is_delete) {
             leveldb_writebatch_delete(s->batch, (const char *) key.data, key.size);
         } else {
@@ -227,6 +251,7 @@ static void batch_fill(struct store_leveldb *s, const struct store_batch *batch)
                                    (const char *) value.data, value.size);
         }
     }
+    return *cursor != first;
 }
 
 /* A write may turn the buffer into a table. If that fails during a compaction that we have asked
@@ -242,13 +267,95 @@ static void await_compaction(struct store_leveldb *s, size_t size)
     pthread_mutex_unlock(&s->compacting);
 }
 
+/* LevelDB appends some lines for each table to its file LOG, and begins anew only when opened. */
+static void cut_diary(struct store_leveldb *s)
+{
+    char path[PATH_MAX];
+    struct stat st;
+    int size = snprintf(path, sizeof path, "%s/LOG", store_dir_path(s->dir));
+    if (size < PATH_MAX && stat(path, &st) == 0 && st.st_size > DIARY_SIZE_MAX) {
+        ERR_IGNORE(truncate(path, 0)); /* nothing depends on that file */
+    }
+}
+
+/* Turns the write buffer into a table, and waits until that is durable. */
+static void flush_buffer(struct store_leveldb *s, char **ret_error)
+{
+    cut_diary(s);
+    leveldb_flush(s->db, ret_error);
+    if (s->puts > 0) {
+        s->row_size = s->puts_size / s->puts;
+    }
+    s->buffered = s->puts_size = s->puts = 0;
+}
+
+/* Adds the batch to the write buffer, and turns that into a table. If it can, it leaves the
+ * write-ahead file out. Then the edit of the MANIFEST that names the table makes it durable. */
+static void write_as_table(struct store_leveldb *s, const struct store_batch *batch,
+                           char **ret_error)
+{
+    size_t cursor = 0;
+    leveldb_bypass_begin();
+    leveldb_writebatch_clear(s->batch);
+    leveldb_write(s->db, s->sync_options, s->batch, ret_error); /* a trial, without rows */
+    const bool bypassed = leveldb_bypass_works();
+    while (*ret_error == NULL &&
+           batch_fill(s, batch, &cursor, bypassed ? PIECE_SIZE : SYNCED_PIECE_SIZE)) {
+        leveldb_write(s->db, bypassed ? s->async_options : s->sync_options, s->batch, ret_error);
+    }
+    leveldb_bypass_end();
+    if (*ret_error == NULL) {
+        flush_buffer(s, ret_error);
+    }
+}
+
+/*
+ * Deletes are spread over all tables, so to merge them down means to copy the whole database. With
+ * large rows that is far too much work for a few deletes. They then get tables of their own, which
+ * stay in the upper levels until megabytes of deletes have gathered, or until a defragment.
+ */
+static bool has_large_rows(const struct store_leveldb *s)
+{
+    return s->row_size >= LARGE_ROW;
+}
+
+/* Whether the batch only deletes, and at least a write buffer of large rows. */
+static bool deletes_much(const struct store_leveldb *s, const struct store_batch *batch)
+{
+    return has_large_rows(s) && store_batch_deletes(batch) == store_batch_count(batch) &&
+           store_batch_count(batch) * s->row_size >= s->write_buffer;
+}
+
+/* Counts a batch that goes into the write buffer, and returns whether that is full then. */
+static bool fills_buffer(struct store_leveldb *s, const struct store_batch *batch)
+{
+    if (store_batch_deletes(batch) == 0) {
+        s->puts += store_batch_count(batch);
+        s->puts_size += store_batch_size(batch);
+    }
+    s->buffered += store_batch_size(batch) + ((size_t) store_batch_count(batch) * ROW_OVERHEAD);
+    return s->buffered >= s->write_buffer;
+}
+
 static int store_leveldb_write(struct store *base, const struct store_batch *batch, bool sync)
 {
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
     char *text = NULL;
-    batch_fill(s, batch);
+    size_t cursor = 0;
     await_compaction(s, store_batch_size(batch));
-    leveldb_write(s->db, sync ? s->sync_options : s->async_options, s->batch, &text);
+    const bool apart = deletes_much(s, batch);
+    if (apart && s->buffered > 0) {
+        flush_buffer(s, &text);
+    }
+    if (text != NULL) {
+        return leveldb_fail(s, text);
+    }
+    if (apart || (s->bulk && fills_buffer(s, batch))) {
+        write_as_table(s, batch, &text);
+    } else {
+        (void) batch_fill(s, batch, &cursor, SIZE_MAX); /* an empty one is written, too */
+        leveldb_write(s->db, sync ? s->sync_options : s->async_options, s->batch, &text);
+    }
     if (store_batch_size(batch) > BATCH_KEEP_MAX) {
         leveldb_writebatch_destroy(s->batch);
         s->batch = leveldb_writebatch_create();
@@ -322,6 +429,7 @@ static int store_leveldb_get(struct store *base, struct bytes key, struct buf *r
     struct store_leveldb *s = container_of(base, struct store_leveldb, base);
     char *text = NULL;
     size_t size = 0;
+    leveldb_count_seeks(!has_large_rows(s));
     char *value =
         leveldb_get(s->db, s->get_options, (const char *) key.data, key.size, &size, &text);
     if (text != NULL) {
@@ -329,6 +437,9 @@ static int store_leveldb_get(struct store *base, struct bytes key, struct buf *r
     }
     if (value == NULL) {
         return ERR_NOT_FOUND;
+    }
+    if (s->bulk && size >= LARGE_ROW && s->row_size == 0) {
+        s->row_size = LARGE_ROW; /* a guess, until the next table */
     }
     int rc = store_value_give(bytes_of(value, size), ret_value);
     leveldb_free(value);
@@ -344,17 +455,6 @@ static bool store_leveldb_settled(struct store *base)
     bool moved = text == NULL || strtoul(text, NULL, 10) <= LEVEL_1_FILES;
     leveldb_free(text);
     return moved;
-}
-
-/* LevelDB appends some lines for each table to its file LOG, and begins anew only when opened. */
-static void cut_diary(struct store_leveldb *s)
-{
-    char path[PATH_MAX];
-    struct stat st;
-    int size = snprintf(path, sizeof path, "%s/LOG", store_dir_path(s->dir));
-    if (size < PATH_MAX && stat(path, &st) == 0 && st.st_size > DIARY_SIZE_MAX) {
-        ERR_IGNORE(truncate(path, 0)); /* nothing depends on that file */
-    }
 }
 
 /* What the tables hold between two keys, deleted rows included. */

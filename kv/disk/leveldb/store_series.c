@@ -7,7 +7,7 @@
  *
  * A batch stays one atom. It takes up to three synced writes, and the second decides:
  *
- *     1. series: the rows that prolong it. They do not count yet, so many go in pieces
+ *     1. series: the rows that prolong it. They do not count yet, so they need not be an atom
  *     2. main:   all rows outside the series, and the ledger: where the series ends now, and
  *     3. series: what the ledger lists: deletes, and whatever follows them in the batch
  *
@@ -28,16 +28,14 @@
 #define LEDGER_KEY "~"
 
 enum { MAIN, SERIES, PARTS };
-enum { PIECE_SIZE = 3 << 20 }; /* of write 1: LevelDB would copy a larger one into fresh memory */
 enum { LEDGER_FORMAT = 1, LEDGER_FRAME = 1 + 4 };
 
 struct store_series {
     struct store base;
     struct store *parts[PARTS];
     uint8_t letter;
-    uint8_t scrubbed;  /* the part whose turn it is */
-    size_t piece_size; /* no more than a write buffer */
-    struct buf begin;  /* rows up to here were in the main database before there was a ledger */
+    uint8_t scrubbed; /* the part whose turn it is */
+    struct buf begin; /* rows up to here were in the main database before there was a ledger */
 
     /* The writer's. */
     struct buf end;
@@ -149,9 +147,7 @@ static int store_series_write(struct store *base, const struct store_batch *batc
     struct bytes value;
     bool is_delete;
     (void) sync; /* only syncs keep the three writes in order */
-    int rc = OK;
-    for (size_t cursor = 0;
-         rc == OK && store_batch_next(batch, &cursor, &key, &value, &is_delete);) {
+    for (size_t cursor = 0; store_batch_next(batch, &cursor, &key, &value, &is_delete);) {
         struct store_batch *to = s->batches[MAIN];
         ASSERT(!bytes_equal(key, bytes_str(LEDGER_KEY)));
         if (in_series(s, key)) {
@@ -162,11 +158,8 @@ static int store_series_write(struct store *base, const struct store_batch *batc
             }
         }
         batch_add(to, key, value, is_delete);
-        if (store_batch_size(s->batches[SERIES]) >= s->piece_size) {
-            rc = part_write(s, s->parts[SERIES], s->batches[SERIES]);
-        }
     }
-    rc = rc == OK ? part_write(s, s->parts[SERIES], s->batches[SERIES]) : rc;
+    int rc = part_write(s, s->parts[SERIES], s->batches[SERIES]);
     return rc == OK ? commit(s) : rc;
 }
 
@@ -241,6 +234,7 @@ static int series_open(struct store_series *s, const char *path, struct store_op
     struct store_series_path inner = store_series_path(path);
     options.create = bytes_equal(buf_bytes(&s->begin), buf_bytes(&s->end));
     options.initial = NULL;
+    options.bulk = true;
     if (options.create && options.read_only) {
         options.read_only = false;
         return store_open(&store_memory_ops, inner.text, &options, &s->parts[SERIES], error);
@@ -298,8 +292,6 @@ int store_series_open(const char *path, const struct store_options *options,
     plain.series = 0;
     store_base_init(&s->base, &store_series_ops);
     s->letter = options->series;
-    s->piece_size =
-        plain.write_buffer_size == 0 ? PIECE_SIZE : u64_min(plain.write_buffer_size, PIECE_SIZE);
     buf_init(&s->begin, SIZE_MAX / 2);
     buf_init(&s->end, SIZE_MAX / 2);
     buf_init(&s->ledger, SIZE_MAX / 2);
