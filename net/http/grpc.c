@@ -446,6 +446,11 @@ static int session_settings(struct grpc *g)
     return rv == 0 ? OK : ERR_LIMIT;
 }
 
+/* Only nghttp2 1.67 and later have this, and the program may run with a newer one than it was built
+ * with. So the symbol is weak, and NULL if it is missing. */
+__attribute__((weak)) void nghttp2_option_set_glitch_rate_limit(nghttp2_option *option,
+                                                                uint64_t burst, uint64_t rate);
+
 static int session_new(struct grpc *g)
 {
     int err = ERR_LIMIT;
@@ -463,6 +468,10 @@ static int session_new(struct grpc *g)
     nghttp2_option_set_no_auto_window_update(option, 1); /* for grpc_hold */
     /* No rate tells an attack from a busy client, so reset_received judges the resets. */
     nghttp2_option_set_stream_reset_rate_limit(option, RATE_UNLIMITED, RATE_UNLIMITED);
+    /* Each call that ends early leaves DATA in flight, which nghttp2 would count as suspicious. */
+    if (nghttp2_option_set_glitch_rate_limit != NULL) {
+        nghttp2_option_set_glitch_rate_limit(option, RATE_UNLIMITED, RATE_UNLIMITED);
+    }
     /* Go's clients send the endpoint as :authority as the user wrote it, "http://127.0.0.1:2379"
      * with a scheme too, which nghttp2 takes for a malformed request: grpc_server.c checks what we
      * need. */

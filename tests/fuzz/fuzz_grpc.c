@@ -2,7 +2,8 @@
  * fuzz_grpc.c - a gRPC connection on any bytes, in any pieces.
  *
  * Byte 0: how the rest is cut up. Byte 1: bit 0 a client instead of a server, bit 1 no connection
- * preface is put in front, bits 2-3 how the owner answers. The rest is the input. Checked:
+ * preface is put in front, bits 2-3 how the owner answers, bit 4 a server also echoes requests that
+ * are not gRPC, bit 5 the input is the DATA of a call with gzip. The rest is the input. Checked:
  * callbacks name only calls that have begun and not ended, each call ends once, and a finished
  * connection says nothing more.
  */
@@ -14,7 +15,9 @@
 #include "base/assert.h"
 #include "base/err.h"
 #include "base/map.h"
+#include "base/mem.h"
 #include "net/http/grpc.h"
+#include "net/http/http2.h"
 
 #define CALLS_MAX 4096
 
@@ -102,6 +105,37 @@ static void on_goaway(void *ctx, struct grpc *g)
     ASSERT(!o->server);
 }
 
+static void on_request(void *ctx, struct http2_stream *s, const struct http1_request *request)
+{
+    (void) ctx;
+    (void) http2_set_user(s, s);
+    if (bytes_equal(request->method, bytes_str("POST"))) {
+        http2_answer_begin(s, "text/plain");
+    } else {
+        http2_answer(s, 200, "text/plain", request->headers);
+    }
+}
+
+static void on_body(void *user)
+{
+    struct bytes piece;
+    int err = OK;
+    while ((err = http2_body(user, &piece)) == OK) {
+        http2_answer_add(user, piece);
+        http2_body_taken(user, piece.size);
+    }
+    if (err != ERR_AGAIN) {
+        http2_answer_end(user);
+    }
+}
+
+static void on_nothing(void *user)
+{
+    (void) user;
+}
+
+static const struct http2_callbacks echo = {on_request, on_body, on_nothing, on_nothing};
+
 static void drain(struct grpc *g)
 {
     struct bytes out = grpc_output(g);
@@ -124,6 +158,21 @@ static void feed(struct grpc *g, const uint8_t *data, size_t size, size_t piece)
     if (err != OK) {
         ASSERT(grpc_finished(g));
         ASSERT(grpc_feed(g, bytes_of("x", 1)) == ERR_CLOSED);
+    }
+}
+
+/* Opens a call with gzip, and sends each piece of the input as a DATA frame of it. */
+static void feed_as_gzip(struct grpc *g, struct bytes in, size_t piece)
+{
+    static const uint8_t headers[] = "\0\0\52\1\4\0\0\0\1\203\206\204\17\20\20application/grpc"
+                                     "\0\15grpc-encoding\4gzip";
+    feed(g, headers, sizeof headers - 1, SIZE_MAX);
+    while (in.size > 0 && !grpc_finished(g)) {
+        const size_t size = u64_min(in.size, piece);
+        const uint8_t head[] = {0, (uint8_t) (size >> 8), (uint8_t) size, 0, 0, 0, 0, 0, 1};
+        feed(g, head, sizeof head, SIZE_MAX);
+        feed(g, in.data, size, SIZE_MAX);
+        in = bytes_after(in, size);
     }
 }
 
@@ -153,6 +202,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     grpc_limits_init(&limits);
     if (o.server) {
         ASSERT(grpc_new_server(&callbacks, &limits, &g) == OK);
+        http2_serve(g, (data[1] & 16) != 0 ? &echo : NULL);
     } else {
         ASSERT(grpc_new_client(&callbacks, &limits, "host:1", &g) == OK);
         client_calls(&o, g);
@@ -163,7 +213,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size_t skip = o.server ? 0 : 24;
         feed(g, (const uint8_t *) preface + skip, sizeof preface - 1 - skip, SIZE_MAX);
     }
-    if (!grpc_finished(g)) {
+    if (o.server && (data[1] & 34) == 32) {
+        feed_as_gzip(g, bytes_of(data + 2, size - 2), (size_t) data[0] + 1);
+    } else if (!grpc_finished(g)) {
         feed(g, data + 2, size - 2, (size_t) data[0] + 1);
     }
     grpc_free(g);

@@ -9,10 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	v3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
 // steadyClient returns a client of the first node, and fails the test if that ever had to connect
@@ -24,6 +28,7 @@ func (f *fixture) steadyClient() *v3.Client {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	})
 	c := must(v3.New(v3.Config{Endpoints: f.endpoints[:1], Context: f.ctx, Logger: zap.NewNop(),
+		DialTimeout: time.Minute, // it also bounds the wait for a lease's first renewal
 		DialOptions: []grpc.DialOption{dial}}))
 	f.t.Cleanup(func() {
 		c.Close()
@@ -138,4 +143,17 @@ func TestWatchersGoOnWhenTheSamePasswordIsSetAgain(t *testing.T) {
 	}
 	must(c.AuthDisable(f.ctx))
 	must(f.c.UserDelete(f.ctx, "root"))
+}
+
+// The node refuses these at their headers, so their bodies arrive for streams that it has closed.
+func TestRateOfCallsThatAreRefusedEarly(t *testing.T) {
+	f := start(t)
+	c := f.steadyClient()
+	put := &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 20000)}
+	atOnce(100, func(int) {
+		for range 50 {
+			err := c.ActiveConnection().Invoke(f.ctx, "/etcdserverpb.KV/OfALaterVersion", put, new(pb.PutResponse))
+			assert.Equal(t, codes.Unimplemented, status.Code(err))
+		}
+	})
 }
