@@ -16,6 +16,11 @@
 
 #include <stdbool.h>
 
+#include "consensus/configuration.h"
+
+/* Those of a URL that other members learn. It appears in commands that nodes print. */
+#define MEMBER_URL_CHARACTERS NAME_CHARACTERS ":%[]/"
+
 #define MEMBER_URLS_HTTP "peer=http,"
 #define MEMBER_URLS_HTTPS "peer=https,"
 

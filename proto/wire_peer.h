@@ -101,6 +101,8 @@ struct peer_hello {
     bool urgent_lane;        /* it accepts a second connection, for urgent messages */
     struct bytes certificate; /* a proof (net/tls/tls_proof.h); borrowed, or in the arena */
     bool certificate_refused; /* in an answer: the dialler's is missing or refused */
+    const char
+        *client_urls; /* that it announces, unchecked; borrowed or in the arena; may be NULL */
     uint32_t limits_count;   /* 0: it does not tell its limits */
     uint64_t limits[PEER_LIMITS];
     uint32_t chain_size;

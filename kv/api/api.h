@@ -101,6 +101,8 @@ struct api_options {
     const struct api_usage *(*usage)(void *ctx); /* of late; NULL: the owner measures none */
     /* Has another thread run api_password_hash(job). Not again before api_password_done. */
     void (*hash)(void *ctx, struct api_password *job);
+    /* Returns the client URLs that a member is about to announce, or "". May be NULL. */
+    const char *(*client_urls)(void *ctx, uint32_t member);
     uint64_t (*wall_us)(void); /* since 1970: the nodes compare the age of a token by it */
     void *ctx;
     /* Begins to start or stop a node, and does not wait. NULL unless the cluster is a local one.

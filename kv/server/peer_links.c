@@ -14,6 +14,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "consensus/member_urls.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_link.h"
 #include "kv/server/server_tls.h"
@@ -47,6 +48,16 @@ const char *peer_links_name(struct peer_links *l, uint32_t id)
 {
     const struct peer_link *p = peer_links_find(l, id);
     return id == l->context->dir->data.id ? l->context->name : p != NULL ? p->name : "removed";
+}
+
+const char *peer_links_client_urls(struct peer_links *l, uint32_t id)
+{
+    const char *own = l->context->options->replica.own_client;
+    const struct peer_link *p = peer_links_find(l, id);
+    if (id == l->context->dir->data.id) {
+        return own == NULL ? "" : member_urls_of(own).clients;
+    }
+    return p == NULL ? "" : p->client_urls;
 }
 
 void peer_dial(struct transport *t, uint32_t id, const char *address)
@@ -180,11 +191,12 @@ int peer_check_certificate(const struct server_context *context, const uint8_t *
 
 static int make_hello(void *ctx, uint32_t to, struct buf *out)
 {
-    const struct peer_links *l = ctx;
+    struct peer_links *l = ctx;
     struct peer_hello hello;
     replica_hello(l->context->replica, to, &hello);
     server_limits_tell(l->context->options, &hello);
     hello.urgent_lane = true;
+    hello.client_urls = peer_links_client_urls(l, l->context->dir->data.id);
     hello.certificate =
         server_tls_proof(l->context->peer_tls, tls_identity_key(l->context->dir->key));
     if (to == 0 && l->uncertified) { /* the replica's answer is to an earlier hello */
@@ -229,6 +241,11 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     }
     if (dialled != NULL) {
         dialled->urgent_lane = hello.urgent_lane;
+    }
+    const char *urls = hello.client_urls;
+    struct peer_link *member = err == OK ? peer_links_find(l, hello.from) : NULL;
+    if (member != NULL && urls != NULL && urls[strspn(urls, MEMBER_URL_CHARACTERS ",")] == '\0') {
+        (void) snprintf(member->client_urls, MEMBER_TEXT_SIZE, "%s", urls); /* a node's own fit */
     }
     *ret_peer = hello.from;
     return err;

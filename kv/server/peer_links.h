@@ -25,6 +25,7 @@ struct peer_link {
     uint32_t id; /* 0: this slot is free */
     char name[MEMBER_TEXT_SIZE];
     struct address_text address;
+    char client_urls[MEMBER_TEXT_SIZE]; /* from its latest hello */
     bool leaving;
     bool linked;
     bool urgent_lane; /* its latest answer to a hello offered one */
@@ -65,6 +66,9 @@ struct peer_links {
 };
 
 extern const struct metric_bounds peer_round_trip_bounds;
+
+/* Returns the client URLs that a peer or this node announces, or "" if they are not known. */
+const char *peer_links_client_urls(struct peer_links *l, uint32_t id);
 
 /* Checks the certificate in a hello, if this node demands one. `dialled` is the HOST:PORT at which
  * the other end has answered, or NULL if it has dialled. A member counts only once it answers at

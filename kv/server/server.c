@@ -341,6 +341,11 @@ static void hash_password(void *ctx, struct api_password *password)
     }
 }
 
+static const char *client_urls(void *ctx, uint32_t member)
+{
+    return peer_links_client_urls(&((struct server *) ctx)->links, member);
+}
+
 static int start(struct server *s, struct error *error)
 {
     struct api_options api = s->options->api;
@@ -356,6 +361,7 @@ static int start(struct server *s, struct error *error)
     api.metrics = server_metrics;
     api.usage = server_usage;
     api.hash = hash_password;
+    api.client_urls = client_urls;
     api.wall_us = server_wall_us;
     api.ctx = s;
     s->api = api_new(&api, s->context.replica);

@@ -95,9 +95,11 @@ def test_flags_variables_and_a_file_make_one_cluster_whose_members_announce_thei
         c[2].spawn([link(c)], env=variables(flags[2]))
         c[3].spawn([link(c), "--config-file", file])
         c.wait_ready()
-        c.put("k", "v")
         expected = {n.name: [f"http://{n.endpoint}"] for n in c.nodes.values()}
-        wait_for(lambda: all(client_urls(n) == expected for n in c.nodes.values()), "all client URLs")
+        assert all(client_urls(n) == expected for n in c.nodes.values())
+        c.put("k", "v")
+        for n in c.nodes.values():
+            c[1].says(f"clients at {n.endpoint}")
         lines = [json.loads(line)["msg"] for line in c[1].log().splitlines()]
         assert sum("--snapshot-count has no effect" in line for line in lines) == 1
 

@@ -228,6 +228,34 @@ def test_priorities_beside_the_old_program_under_multipaxos():
     priorities_beside_the_old_program("multipaxos")
 
 
+def test_urls_and_peer_certificates_beside_the_old_program():
+    def listed(number):
+        url = f"http://{c[number].endpoint}/v3/cluster/member/list"
+        return subprocess.check_output(["curl", "--noproxy", "*", "-sd{}", url], text=True)
+
+    before = old(WITHOUT_PRIORITIES)
+    with cluster(before) as c:
+        c.start()
+        c.put("k", "v")
+        assert synod("cert", "--config", c.config_path, "--dir", c.dir).returncode == OK
+        n, url = c[1], "https://localhost:1"
+        c.stop(1)
+        n.spawn([SYNOD, "etcd", "--name=n1", "--data-dir", n.data_dir, f"--advertise-client-urls={url}",
+                 "--peer-cert-file=node-n1.crt", "--peer-key-file=node-n1.key",
+                 f"--listen-peer-urls=http://{n.host}:{n.peer_port}", f"--listen-client-urls=http://{n.endpoint}"])
+        c.wait_ready(1)
+        install(c, SYNOD, 2)
+        assert c.get("k", node=1) == "v" and url not in listed(3)
+        install(c, SYNOD, 3)
+        wait_for(lambda: f'"{url}"' in listed(3), "the announcement")
+        install(c, before, 3)
+        c.put("k", "w", node=3)
+        c.stop(1)
+        n.spawn([before, "serve", "--data-dir", n.data_dir, "--listen-client", n.endpoint])
+        c.wait_ready(1)
+        assert c.get("k", node=1) == "w"
+
+
 def test_present_and_next():
     up_and_back(SYNOD, next_(), "raft")
 

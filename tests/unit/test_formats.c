@@ -76,7 +76,8 @@ static const struct {
     const char *kind;
     uint32_t number;
 } ignorable[] = {
-    {"PeerHello", 20}, {"PeerHello", 21}, {"PeerHello", 22}, {"PeerHello", 23}, {"PeerHello", 24},
+    {"PeerHello", 20}, {"PeerHello", 21}, {"PeerHello", 22},
+    {"PeerHello", 23}, {"PeerHello", 24}, {"PeerHello", 25},
 };
 
 static struct {

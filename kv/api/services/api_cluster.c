@@ -36,7 +36,11 @@ static void client_urls_set(struct api *a, Api__Member *m, const struct member_u
         m->n_clienturls = urls->address[0] != '\0';
         return;
     }
-    char *rest = arena_strdup(api_arena(a), urls->clients);
+    /* A new cluster answers a moment before its members have announced their URLs. */
+    const struct api_options *o = api_options(a);
+    const bool early = urls->clients[0] == '\0' && o->client_urls != NULL;
+    char *rest = arena_strdup(api_arena(a),
+                              early ? o->client_urls(o->ctx, (uint32_t) m->id) : urls->clients);
     m->clienturls = (char **) arena_alloc(api_arena(a), URLS_MAX * sizeof *m->clienturls);
     for (char *url; m->n_clienturls < URLS_MAX && (url = strtok_r(rest, ",", &rest)) != NULL;) {
         m->clienturls[m->n_clienturls++] = url;

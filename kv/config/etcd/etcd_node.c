@@ -7,7 +7,7 @@
 
 #include "base/hash/hash.h"
 #include "base/text/url.h"
-#include "consensus/configuration.h"
+#include "consensus/member_urls.h"
 #include "kv/config/etcd/etcd_translation.h"
 
 struct peer_url {
@@ -30,9 +30,6 @@ struct initial_cluster {
 /* Each function of this file fails only with ERR_INVALID. */
 
 /* ---- URLs */
-
-/* The characters of URLs that other members learn. They appear in commands that nodes print. */
-#define URL_CHARACTERS NAME_CHARACTERS ":%[]/"
 
 static int url_read(struct etcd_translation *t, const struct etcd_value *from, const char *text,
                     struct url *ret_url)
@@ -58,7 +55,7 @@ static int peer_url_read(struct etcd_translation *t, const struct etcd_value *fr
                  &url) != OK) {
         return ERR_INVALID;
     }
-    if (url.is_path || text[strspn(text, URL_CHARACTERS)] != '\0') {
+    if (url.is_path || text[strspn(text, MEMBER_URL_CHARACTERS)] != '\0') {
         return ETCD_FAIL(t, "%s is refused: peers need a host and a port, not '%.80s'",
                          from->origin, text);
     }
@@ -292,7 +289,8 @@ static int translate_advertised(struct etcd_translation *t)
         }
     }
     const char *text = urls_text(t, &urls);
-    if (strlen(text) > ETCD_CLIENT_URLS_MAX || text[strspn(text, URL_CHARACTERS ",")] != '\0') {
+    if (strlen(text) > ETCD_CLIENT_URLS_MAX ||
+        text[strspn(text, MEMBER_URL_CHARACTERS ",")] != '\0') {
         return ETCD_FAIL(t,
                          "%s may have %d characters in all, and only letters, digits and "
                          "\"._-:%%[]/\" in its URLs",

@@ -125,7 +125,9 @@ void reconfig_announce(struct reconfig *rc)
     }
     const struct member_urls own = member_urls_of(ctx->options.own_client);
     const struct member_urls known = member_urls_of(self->client);
-    if (strcmp(own.clients, known.clients) != 0) {
+    /* A member that lacks priorities runs release 1.0.0, which would list the URLs garbled. */
+    if (strcmp(own.clients, known.clients) != 0 &&
+        leadership_priority_lacking(rc->leadership) == 0) {
         /* Once the peer URL has a scheme, only an operator changes it. */
         char client[MEMBER_TEXT_SIZE];
         (void) snprintf(client, sizeof client, "%s%s",
@@ -160,7 +162,7 @@ static uint32_t claimed(const struct reconfig *rc, const struct node_key *key,
 /* Names and addresses appear in commands that nodes print for people to run. */
 static bool is_plain(const char *text)
 {
-    return text[strspn(text, NAME_CHARACTERS ":%[]/=,")] == '\0';
+    return text[strspn(text, MEMBER_URL_CHARACTERS "=,")] == '\0';
 }
 
 enum claim_verdict reconfig_join(struct reconfig *rc, const struct node_key *key,
