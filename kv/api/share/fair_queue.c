@@ -7,6 +7,7 @@
 
 enum {
     QUANTUM = 4,
+    REST_FACTOR = 3, /* times the duration of the call */
     STALL_MAX_US = 1000 * 1000,
     RESUME_US = 10 * 1000,
 };
@@ -62,6 +63,7 @@ static void wait_begin(struct fair_queue *q, struct fair_ticket *t, bool first)
         node = &turn->node;
     }
     t->state = FAIR_WAITS;
+    q->lanes[t->lane].waiting++;
     timer_set(&q->deadlines, &t->timer, t->deadline_us);
     fair_hold(t->flow, FAIR_WAITING, 1);
     fair_hold(t->flow, FAIR_WAITING_BYTES, t->bytes);
@@ -76,6 +78,7 @@ static void wait_end(struct fair_queue *q, struct fair_ticket *t)
          a->parent != NULL && list_empty(&a->turns[t->lane].waiting); a = a->parent) {
         list_remove(&a->turns[t->lane].node);
     }
+    q->lanes[t->lane].waiting--;
     timer_clear(&q->deadlines, &t->timer);
     fair_hold(t->flow, FAIR_WAITING, -1);
     fair_hold(t->flow, FAIR_WAITING_BYTES, -(int64_t) t->bytes);
@@ -175,6 +178,10 @@ void fair_queue_leave(struct fair_queue *q, struct fair_ticket *t, uint64_t now_
                                                .cost = t->cost,
                                                .load = l->loads[t->tier]};
             fair_window_measure(&l->window, &sample);
+            if (t->cost > l->window.size && l->waiting > 1) {
+                l->rests_until_us =
+                    now_us + u64_min(REST_FACTOR * (now_us - t->began_us), FAIR_STALL_US);
+            }
         }
         run_end(q, t);
     }
@@ -212,7 +219,7 @@ struct fair_ticket *fair_queue_next(struct fair_queue *q, uint64_t now_us)
     for (uint32_t i = 0; i < FAIR_LANES; i++) {
         const uint8_t lane = (uint8_t) ((q->lane_next + i) % FAIR_LANES);
         if (anybody_waits(root, lane) && !q->lanes[lane].blocked &&
-            has_room(q, lane, FAIR_ORDINARY)) {
+            now_us >= q->lanes[lane].rests_until_us && has_room(q, lane, FAIR_ORDINARY)) {
             const struct fair_turn *flow = turn_next(turn_next(&root->turns[lane]));
             struct fair_ticket *t =
                 list_entry(list_first(&flow->waiting), struct fair_ticket, node);
@@ -251,5 +258,12 @@ struct fair_ticket *fair_queue_excess(struct fair_queue *q)
 
 uint64_t fair_queue_deadline(const struct fair_queue *q, uint64_t now_us)
 {
-    return fair_queue_empty(q) ? UINT64_MAX : now_us + RESUME_US;
+    if (fair_queue_empty(q)) {
+        return UINT64_MAX;
+    }
+    uint64_t at_us = now_us + RESUME_US;
+    for (const struct fair_lane_state *l = q->lanes; l < q->lanes + FAIR_LANES; l++) {
+        at_us = l->rests_until_us > now_us ? u64_min(at_us, l->rests_until_us) : at_us;
+    }
+    return at_us;
 }

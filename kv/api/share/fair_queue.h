@@ -6,6 +6,9 @@
  * the log, where nobody could overtake. Modest parties have a second window of that size, and the
  * modest flows of other parties a third, so they rarely wait at all.
  *
+ * A call that is larger than the window cannot be cut, and delays all others while it runs. So if
+ * more calls wait, the lane rests after it, which leaves most of the time to the modest.
+ *
  * Waiting calls leave by deficit round robin (Shreedhar and Varghese, 1995), first among parties
  * and then among a party's flows. A cost of 1 is a small call, or FAIR_COST_BYTES of a large one.
  */
@@ -49,6 +52,8 @@ struct fair_lane_state {
     uint64_t loads[FAIR_TIERS]; /* the cost of the running calls of this generation */
     uint32_t generation;        /* it rises when a stall makes the lane forget its running calls */
     uint64_t moved_us;          /* when an ordinary call last began */
+    uint64_t rests_until_us;    /* no waiting call begins before this time */
+    uint64_t waiting;           /* how many calls wait */
     bool blocked;               /* the replica has had no room for this lane's last call */
 };
 
