@@ -6,8 +6,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from libraries import BUILT, HERE, etcd_program
+from libraries import BUILT, HERE, etcd_program, outside_ci
 from console import NETWORK, blocks, console
+from control_plane import programs
 from synod_cluster import ROOT, Skip
 
 for name in "etcd", "etcdctl", "etcdutl":
@@ -30,8 +31,10 @@ def test_the_table_has_every_call():
     assert "Election.Observe" in calls and not missing, f"no row with a test: {missing}"
 
 
-def test_kubernetes_outlives_a_node():
-    for tool in "kube-apiserver", "openssl", "curl", "jq":
+@outside_ci
+def test_kubernetes_outlives_a_node(monkeypatch):
+    monkeypatch.setenv("PATH", f"{os.environ['PATH']}:{programs()}")
+    for tool in "openssl", "curl", "jq":
         if not shutil.which(tool):
             raise Skip(f"{tool} is not in PATH")
     with console() as run:

@@ -15,10 +15,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from machines import machines
+from machines import PATIENCE_LARGE, machines
 from synod_cluster import ROOT, SYNOD, Skip
 
 CONTROLLERS = "kube-controller-manager", "kube-scheduler"
+# With these flags, a slow machine neither ends a controller nor makes a node count as unreachable.
+LONG_LEASE = ["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=9m"]
+PATIENT = {"kube-controller-manager": [*LONG_LEASE, "--node-monitor-grace-period=1h"], "kube-scheduler": LONG_LEASE}
 
 
 @functools.cache
@@ -44,8 +47,14 @@ class ControlPlane:
         self.etc = machine.root / "etc/kubernetes"
         self.data_dir = machine.root / "var/lib/etcd"
         self.kubeconfig = self.etc / "super-admin.conf"
-        self.link = machine.root / "etcd"  # Synod under the name etcd
-        self.link.symlink_to(SYNOD)
+        self.link = machine.root / "etcd"
+        self.use_store(SYNOD)
+
+    def use_store(self, program, without=()):
+        """Chooses what runs under the name etcd. It does not get the flags that begin with a text of `without`."""
+        self.link.unlink(missing_ok=True)
+        self.link.symlink_to(program)
+        self.without = without
 
     # ---- kubeadm
 
@@ -55,16 +64,67 @@ class ControlPlane:
     def phase(self, words):
         self.machine.run(*self.kubeadm_command(f"{words} --config /kubeadm.yaml"))
 
+    def version(self):
+        """Unless it is told this, kubeadm asks the internet for the newest version."""
+        return self.machine.run(*self.kubeadm_command("version -o short")).strip()
+
     def init(self):
         """Writes the certificates, kubeconfigs and manifests of a cluster's first machine."""
         m = self.machine
-        version = m.run(*self.kubeadm_command("version -o short")).strip()
         (m.root / "kubeadm.yaml").write_text(
             document("InitConfiguration", localAPIEndpoint={"advertiseAddress": m.address},
                      nodeRegistration={"name": m.name})
-            + document("ClusterConfiguration", kubernetesVersion=version, encryptionAlgorithm="ECDSA-P256"))
+            + document("ClusterConfiguration", kubernetesVersion=self.version(),
+                       controlPlaneEndpoint=f"{m.address}:6443"))
         for words in "certs all", "kubeconfig all", "etcd local", "control-plane all":
             self.phase(f"init phase {words}")
+
+    def prepare_for_joins(self):
+        """Stores what `kubeadm join` reads from the API server of the first machine."""
+        self.add_node(self.machine.name)
+        self.phase("init phase upload-config all")
+        self.phase("init phase bootstrap-token")
+        self.create_mirror_pods(self)
+
+    def create_mirror_pods(self, first):
+        """kubeadm finds the members by the annotations of these pods, which a kubelet would create."""
+        for name in "etcd", "kube-apiserver":
+            pod = self.manifest(name)
+            pod["metadata"]["name"] += f"-{self.machine.name}"
+            pod["metadata"]["annotations"]["kubernetes.io/config.mirror"] = "1"
+            pod["spec"]["nodeName"] = self.machine.name
+            first.create(pod)
+
+    def join(self, first):
+        """Runs the phases of `kubeadm join --control-plane` that concern etcd. kubeadm adds a learner, writes its
+        manifest, promotes it when it has caught up, and waits until all members are healthy."""
+        m = self.machine
+        (self.etc / "pki/etcd").mkdir(parents=True)
+        for pattern in "ca.*", "sa.*", "front-proxy-ca.*", "etcd/ca.*":
+            for file in first.etc.glob(f"pki/{pattern}"):
+                shutil.copy(file, self.etc / file.relative_to(first.etc))
+        shutil.copy(first.kubeconfig, self.kubeconfig)
+        (m.root / "kubeadm.yaml").write_text(document(
+            "JoinConfiguration", nodeRegistration={"name": m.name},
+            controlPlane={"localAPIEndpoint": {"advertiseAddress": m.address}},
+            discovery={"file": {"kubeConfigPath": "/etc/kubernetes/super-admin.conf"}}))
+        self.phase("join phase control-plane-prepare all")
+        m.start("kubeadm", *self.kubeadm_command("join phase etcd-join --config /kubeadm.yaml"))
+        m.wait_for((self.etc / "manifests/etcd.yaml").exists, "the manifest of etcd")
+        m.start("etcd", self.link, *self.flags("etcd"))
+        assert m.processes["kubeadm"].wait(PATIENCE_LARGE) == 0
+        del m.processes["kubeadm"]
+        self.create_mirror_pods(first)
+
+    def leave(self, first):
+        """Lets `kubeadm reset` remove this machine's member. It only warns if it fails, so the caller must check."""
+        m = self.machine
+        # kubeadm takes the machine's name from the kubelet's certificate, and wants a Node of that name.
+        m.run(*self.kubeadm_command(f"init phase kubeconfig kubelet --kubernetes-version={self.version()} "
+                                    f"--node-name={m.name} --apiserver-advertise-address={first.machine.address}"))
+        first.add_node(m.name)
+        first.kubectl("annotate", "node", m.name, "kubeadm.alpha.kubernetes.io/cri-socket=unix:///none")
+        m.run(*self.kubeadm_command("reset phase remove-etcd-member --kubeconfig /etc/kubernetes/super-admin.conf"))
 
     # ---- The static pods
 
@@ -75,12 +135,14 @@ class ControlPlane:
     def flags(self, name):
         """The flags in a manifest, with their paths moved into the machine's folder."""
         command = self.manifest(name)["spec"]["containers"][0]["command"]
-        return [flag.replace("=/", f"={self.machine.root}/", 1) for flag in command[1:]]
+        return [flag.replace("=/", f"={self.machine.root}/", 1) for flag in command[1:]
+                if name != "etcd" or not flag.startswith(self.without)]
 
     def start(self, *names):
-        """Starts these static pods, and waits for their probes. Synod takes the place of etcd."""
+        """Starts these static pods, and waits for their probes."""
         for name in names:
-            self.machine.start(name, self.link if name == "etcd" else self.programs / name, *self.flags(name))
+            self.machine.start(name, self.link if name == "etcd" else self.programs / name, *self.flags(name),
+                               *PATIENT.get(name, ()))
         for name in names:
             self.wait_for_probes(name)
 
@@ -113,8 +175,7 @@ class ControlPlane:
         self.kubectl("create", "--validate=false", "--filename=-", stdin="\n".join(map(json.dumps, objects)))
 
     def add_node(self, name, labels=None):
-        """Registers a node that is ready and has room for pods. Nothing renews its lease, so the controller manager
-        marks it as unreachable after about a minute."""
+        """Registers a node that is ready and has room for pods."""
         room = {"cpu": "64", "memory": "256Gi", "pods": "110"}
         self.create({"apiVersion": "v1", "kind": "Node",
                      "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, **(labels or {})}},
@@ -127,9 +188,7 @@ def kubernetes(*, controllers=True):
     with machines(1) as (machine,):
         k = ControlPlane(machine)
         k.init()
-        flags = [flag for flag in k.flags("etcd") if not flag.startswith(("--peer-", "--listen-metrics", "--listen-cl"))]
-        machine.start("etcd", k.link, *(flag.replace("https", "http") if ":2380" in flag else flag for flag in flags),
-                      "--listen-client-urls=https://127.0.0.1:2379")
+        k.start("etcd")
         k.start("kube-apiserver")
         if controllers:
             k.start(*CONTROLLERS)
