@@ -22,8 +22,7 @@
 #include "proto/rpc.pb-c.h"
 
 enum {
-    API_CALLS_MAX = 1 << 20,      /* the replica's calls_max is the real limit */
-    API_LARGE_BYTES = 512 * 1024, /* of a result: beyond, it is encoded in pieces */
+    API_CALLS_MAX = 1 << 20, /* the replica's calls_max is the real limit */
     API_ARENA_CHUNK = 64 * 1024,
     /* What a request may gain by decoding, and more for each operation that the limits allow. The
      * time to decode follows it. */
@@ -321,7 +320,7 @@ void api_reply(struct api *a, const struct replica_reply *reply)
             api_refuse_size(call, reply->size);
         } else if (reply->err != OK) {
             api_fail(call, reply->err);
-        } else if (reply->result->bytes > API_LARGE_BYTES && call->stream == NULL) {
+        } else if (call->stream == NULL && api_is_large(a, reply->result)) {
             api_answer_large_take(call, reply->result);
             return;
         } else {

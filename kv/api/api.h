@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "base/list.h"
+#include "kv/replica/answer_feed.h"
 #include "kv/replica/replica.h"
 #include "net/http/grpc.h"
 #include "net/http/http1.h"
@@ -124,12 +125,14 @@ struct api_connection {
     struct api_exchange *exchange; /* NULL until it makes a request of HTTP/1.1 */
     struct list exchanges_woken;   /* the struct api_exchange of HTTP/2 that have work */
     size_t requests;             /* bytes that its calls keep outside `grpc` */
-    size_t answers;              /* and those of large answers that are not encoded yet */
+    size_t answers;              /* and those of JSON answers over HTTP/2 that are not sent yet */
     size_t bytes;                /* what it costs, as counted last */
     uint32_t submitted;          /* calls that the replica works on */
     uint32_t reads;              /* of them */
     uint32_t reads_max;
     uint32_t streams;
+    size_t large_bytes;          /* what the replica keeps for its large answers; not in `bytes` */
+    struct answer_client feeds;  /* of those answers */
     struct list reads_waiting; /* of struct api_call */
     struct blob *common_name;  /* of its certificate; NULL: none */
     uint64_t hashed;           /* password_queue.turns at the last turn of this connection */

@@ -10,7 +10,8 @@
  * many such clients leave room for others, and one alone is hardly held up. Its further reads wait
  * here, as requests. How large an answer will be is not known before, so a connection begins with
  * one read at a time and gets one more for each answer that leaves it below that share, as TCP
- * begins. Writes do not wait: their answers are small as a rule, and bytes_max holds for all.
+ * begins. Writes do not wait: their answers are small as a rule, and bytes_max holds for all. A
+ * large answer is made only as its client reads (api_large.c), so it closes no connection.
  */
 #include <stdlib.h>
 
@@ -34,6 +35,7 @@ void api_connection_init(struct api *a, struct api_connection *c)
     *c = (struct api_connection){.api = a, .reads_max = 1};
     http1_init(&c->http1, a->options.grpc.headers_max);
     list_init(&c->reads_waiting);
+    list_init(&c->feeds.waiting);
     list_init(&c->exchanges_woken);
     list_push_back(&a->connections, &c->node);
     api_share_connect(c);
@@ -100,8 +102,9 @@ struct api_connection *api_oldest_probe(const struct api *a)
 static bool has_room(const struct api_connection *c)
 {
     uint64_t max = c->api->options.bytes_max;
+    uint64_t used = c->api->bytes + c->api->large_bytes;
     return c->protocol != HTTP_2 || /* one answer at a time */
-           grpc_queued(c->grpc) + c->answers <= (max - u64_min(max, c->api->bytes)) / 4;
+           grpc_queued(c->grpc) + c->answers + c->large_bytes <= (max - u64_min(max, used)) / 4;
 }
 
 int api_read(struct api_call *call)

@@ -49,6 +49,7 @@ struct api {
     struct stream_set streams;
     struct api_share share;
     uint32_t large_count; /* the streams that send a large answer (api_large.c) */
+    size_t large_bytes;   /* the sum of the connections' large_bytes */
     struct token_cache tokens;
     struct api_services services;
     struct api_tally *tallies; /* one for each method */
@@ -173,6 +174,12 @@ void api_slow_end(struct api_call *call, const struct stages *stages, int err);
 void api_slow_work(struct api *a);
 
 /* ---- api_large.c ---- */
+
+/* Whether the result must be answered by api_answer_large_take. */
+bool api_is_large(const struct api *a, const struct state_result *result);
+
+/* In each turn: wakes the calls whose records have come. */
+void api_large_work(struct api *a);
 
 /* As api_answer, over as many turns as it takes. The call is no stream. */
 void api_answer_large_take(struct api_call *call, struct state_result *result);

@@ -1,25 +1,29 @@
 /*
- * api_large.c - the answer of a unary call that is too large for one turn.
+ * api_large.c - the answer of a unary call that is too large to be encoded at once.
  *
- * The call becomes a stream of one message and keeps its result. That is measured, and then encoded
- * piece by piece as the client reads, so there is never a second copy of it. All such calls share
- * what one turn may spend on them.
+ * The call becomes a stream of one message. The response is measured, and then encoded piece by
+ * piece as the client reads. If the result is streamed, its records come from the replica in the
+ * meantime (kv/replica/answer_feed.h). All such calls share what one turn may spend on them.
  */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
+#include "kv/state/state_stream.h"
 #include "proto/pb_packer.h"
 
 enum {
     PIECE_BYTES = 16 * 1024,
     PIECE_RECORDS = 256, /* measured in about the same time */
     TURN_PIECES = 16,
+    /* Larger answers are sent from here. The second size holds while memory is short. */
+    LARGE_BYTES = 128 * 1024,
+    LARGE_SHORT_BYTES = 2 * 1024,
 };
 
 struct large {
-    struct state_result *result;
+    struct answer_feed *feed;
     struct pb_packer packer;
     size_t cost;     /* to its connection */
     uint32_t pieces; /* left of its share in this turn */
@@ -30,21 +34,56 @@ struct large {
 void api_refuse_size(struct api_call *call, uint64_t size)
 {
     char text[320];
+    const size_t max = call->api->options.response_bytes_max;
     call->api->refused.answers++;
     (void) snprintf(text, sizeof text,
                     "grpc: trying to send message larger than max (%" PRIu64
                     " vs. %zu): the answer would have about so many bytes; "
-                    "read it in pages or by RangeStream, or raise limits.response_bytes_max",
-                    size, call->api->options.response_bytes_max);
+                    "read it in pages or by RangeStream%s",
+                    size, max, max < INT32_MAX ? ", or raise limits.response_bytes_max" : "");
     api_finish(call, GRPC_RESOURCE_EXHAUSTED, text);
+}
+
+/* Ends the call, even inside its message. Unavailable says that a write may have been applied. */
+static int give_up(struct api_call *call, int err)
+{
+    const char *cause = "the history that it is read from has been compacted";
+    if (err == ERR_COMPACTED) {
+        cause = "it was read too slowly, and a compaction had to go on";
+    } else if (err == ERR_LIMIT) {
+        cause = "it was read too slowly, and other clients need its memory";
+    } else if (err == ERR_STOPPED) {
+        cause = "this node is replacing its state with that of a peer";
+    }
+    return api_refuse(call, GRPC_UNAVAILABLE, "the answer breaks off: %s", cause);
 }
 
 static int large_work(struct api_call *call)
 {
     struct large *l = call->state;
+    if (answer_feed_error(l->feed) != OK) {
+        return give_up(call, answer_feed_error(l->feed));
+    }
     l->pieces = (uint32_t) u64_max(1, TURN_PIECES / call->api->large_count);
     if (l->measured && l->packer.size > call->api->options.response_bytes_max) {
         api_refuse_size(call, l->packer.size);
+    }
+    return OK;
+}
+
+/* Encodes about one piece. Errors: ERR_AGAIN (the next records have not been fetched yet). */
+static int piece_write(struct large *l, struct buf *out)
+{
+    while (out->size < PIECE_BYTES && !l->written) {
+        const size_t before = out->size;
+        if (l->packer.gap_left == 0) {
+            l->written = pb_packer_write(&l->packer, out, PIECE_BYTES);
+        } else if (answer_feed_read(l->feed, out,
+                                    u64_min(l->packer.gap_left, PIECE_BYTES - before)) == OK) {
+            l->packer.gap_left -= out->size - before;
+        } else {
+            return out->size > 0 ? OK : ERR_AGAIN;
+        }
     }
     return OK;
 }
@@ -56,27 +95,32 @@ static int large_pull(struct api_call *call)
     if (l->written) {
         return ERR_CLOSED;
     }
+    if (answer_feed_error(l->feed) != OK) {
+        l->pieces = 0; /* large_work ends the call */
+    }
     if (!l->measured && l->pieces > 0) {
         l->measured = pb_packer_measure(&l->packer, (size_t) l->pieces * PIECE_RECORDS);
         l->pieces = 0;
     }
+    answer_feed_touch(l->feed);
     if (l->pieces == 0) {
         api_wake(call);
         return ERR_AGAIN;
     }
     buf_clear(out);
-    l->written = pb_packer_write(&l->packer, out, PIECE_BYTES);
+    int err = piece_write(l, out);
     l->pieces -= (uint32_t) u64_min(l->pieces, out->size / PIECE_BYTES);
-    return out->size == 0 ? OK : api_send_part(call, buf_bytes(out), l->packer.size);
+    return out->size == 0 ? err : api_send_part(call, buf_bytes(out), l->packer.size);
 }
 
 static void large_release(struct api_call *call)
 {
     struct large *l = call->state;
-    call->connection->answers -= l->cost;
+    call->connection->large_bytes -= l->cost;
+    call->api->large_bytes -= l->cost;
     call->api->large_count--;
     pb_packer_release(&l->packer);
-    replica_discard(call->api->replica, l->result);
+    answer_feed_free(l->feed);
 }
 
 static const struct api_stream_ops large_ops = {
@@ -87,18 +131,44 @@ static const struct api_stream_ops large_ops = {
     .release = large_release,
 };
 
+/* The size from which an answer is large. An encoded answer waits in memory for its client, and a
+ * streamed one does not. */
+static size_t large_size(const struct api *a)
+{
+    return a->bytes > a->options.bytes_max / 4 ? LARGE_SHORT_BYTES
+                                               : u64_min(LARGE_BYTES, a->options.bytes_max / 16);
+}
+
+bool api_is_large(const struct api *a, const struct state_result *result)
+{
+    return result->streamed || result->size > large_size(a) || result->bytes > 4 * LARGE_BYTES;
+}
+
 void api_answer_large_take(struct api_call *call, struct state_result *result)
 {
     struct api *a = call->api;
+    const struct pb_gap *gaps = NULL;
+    const uint32_t gaps_count = state_stream_gaps(result, &gaps);
     call->needs_leader = false; /* it has its answer */
     api_stream_open(call, &large_ops);
     struct large *l = call->state;
-    l->result = result;
-    /* An answer within the limit must not cost its client the connection. */
-    l->cost = u64_min(result->bytes, a->options.response_bytes_max);
+    l->cost = result->bytes;
     api_header(a, result->header);
     pb_packer_init(&l->packer, result->response);
-    call->connection->answers += l->cost;
+    pb_packer_leave_gaps(&l->packer, gaps, gaps_count);
+    l->feed = answer_feed_new_take(replica_answer_feeder(a->replica), result,
+                                   &call->connection->feeds, call);
+    call->connection->large_bytes += l->cost;
+    a->large_bytes += l->cost;
     a->large_count++;
     api_answered(call->connection);
+}
+
+void api_large_work(struct api *a)
+{
+    struct answer_feeder *feeder = replica_answer_feeder(a->replica);
+    answer_feeder_stream_above(feeder, large_size(a));
+    for (void *call; (call = answer_feeder_next_ready(feeder)) != NULL;) {
+        api_wake(call);
+    }
 }

@@ -196,7 +196,7 @@ void client_options_init(struct client_options *o)
         .backoff_max_ms = 1000,
         .retry = true,
         .now_us = monotonic_us,
-        .answer_max = 256 * 1024 * 1024,
+        .answer_max = INT32_MAX,
     };
 }
 

@@ -96,15 +96,6 @@ static void defaults_set(struct config *c)
     }
 }
 
-/* Whoever lowers only the memory for clients gets answers that fit into it. */
-static void defaults_fit(struct config *c)
-{
-    uint64_t room = c->limits.clients_bytes_max - CONFIG_MIB;
-    if (c->lines[config_key_find("limits", "response_bytes_max")] == 0 && room >= CONFIG_MIB) {
-        c->limits.response_bytes_max = u64_min(c->limits.response_bytes_max, room);
-    }
-}
-
 /* ---- items of the file ---- */
 
 /* Errors: ERR_INVALID. */
@@ -405,7 +396,6 @@ static int parse_utf8(struct bytes text, const char *file, enum origin origin,
     uint32_t count;
     int rc = config_yaml_read(&s, text, &c->arena, &items, &count);
     rc = rc != OK ? rc : items_set(&s, c, items, count);
-    defaults_fit(c);
     rc = rc != OK ? rc : config_check(&s, c);
     if (rc == OK && c->node.id != 0) {
         rc = config_set_node(c, (uint32_t) c->node.id, error);

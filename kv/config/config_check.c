@@ -31,8 +31,6 @@ static const struct relation RELATIONS[] = {
     {"timing", "election_ms", 1, 0, "timing", "request_timeout_ms", "at most"},
     {"limits", "request_bytes_max", 1, 0, "limits", "receive_bytes_max", "at most"},
     {"limits", "request_bytes_max", 1, 0, "limits", "call_bytes_max", "at most"},
-    {"limits", "response_bytes_max", 1, CONFIG_MIB, "limits", "clients_bytes_max",
-     "1MiB smaller than"},
     {"limits", "request_bytes_max", 1, CONFIG_FRAME_HEADS, "limits", "frame_bytes_max",
      "3MiB smaller than"},
     {"limits", "batch_bytes_max", 1, CONFIG_FRAME_HEADS, "limits", "frame_bytes_max",

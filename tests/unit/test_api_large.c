@@ -10,6 +10,8 @@
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 
+#define BY_VALUE .sort_target = API__RANGE_REQUEST__SORT_TARGET__VALUE
+
 enum { KEYS = 300, VALUE = 4000, SECOND = 1000000 };
 
 #define EVERY(...) API_RANGE("k", API_TO("l"), __VA_ARGS__)
@@ -123,7 +125,7 @@ TEST(test_api_large_every_kind_of_read_is_made_in_steps)
     }
 }
 
-TEST(test_api_large_answer_that_is_not_read_counts_and_is_waited_for)
+TEST(test_api_large_answer_that_is_not_read_costs_little_and_is_waited_for)
 {
     start();
     struct front_call *deaf = front_unary(CLIENT_RANGE, EVERY());
@@ -131,11 +133,10 @@ TEST(test_api_large_answer_that_is_not_read_counts_and_is_waited_for)
     grpc_hold(front.client, deaf->id, true);
     grpc_hold(front.client, gone->id, true);
     front_settle();
-    assert_in_range(front.connection.bytes, 2 * KEYS * VALUE, 3 * KEYS * VALUE);
+    assert_in_range(front.connection.bytes + front.connection.large_bytes, 1, KEYS * VALUE / 4);
     grpc_cancel(front.client, gone->id);
     api_shutdown(front.api);
     front_settle();
-    assert_in_range(front.connection.bytes, KEYS * VALUE, 2 * KEYS * VALUE);
     assert_true(api_calls_open(front.api));
     grpc_hold(front.client, deaf->id, false);
     front_settle();
@@ -150,24 +151,24 @@ TEST(test_api_large_answers_beyond_their_memory_go_one_by_one)
     node.options.results_bytes_max = KEYS * VALUE / 4;
     start();
     for (int i = 0; i < 3; i++) {
-        calls[i] = front_unary(CLIENT_RANGE, EVERY());
+        calls[i] = front_unary(CLIENT_RANGE, EVERY(BY_VALUE));
         grpc_hold(front.client, calls[i]->id, true);
     }
     for (size_t done = 0; done < 3; done++) {
         int turns = 0;
-        for (; front.connection.answers / (KEYS * VALUE) == done; turns++) {
+        for (; front.connection.streams == done && turns <= 200; turns++) {
             front_turn();
         }
         assert_in_range(turns, 20, 200);
     }
 }
 
-TEST(test_api_large_reads_far_beyond_their_memory_are_refused)
+TEST(test_api_large_sorts_far_beyond_their_memory_are_refused)
 {
     node.options.results_bytes_max = 1;
     start();
-    struct front_call *first = front_unary(CLIENT_RANGE, EVERY());
-    struct front_call *second = front_unary(CLIENT_RANGE, EVERY());
+    struct front_call *first = front_unary(CLIENT_RANGE, EVERY(BY_VALUE));
+    struct front_call *second = front_unary(CLIENT_RANGE, EVERY(BY_VALUE));
     struct front_call *small = front_unary(CLIENT_RANGE, API_RANGE("k001"));
     front_settle();
     assert_all(first);
@@ -184,7 +185,8 @@ TEST(test_api_answer_beyond_the_limit_names_size_and_limit)
     struct front_call *early = front_unary(CLIENT_RANGE, EVERY());
     struct front_call *late = front_unary(CLIENT_RANGE, EVERY(.limit = 260));
     front_settle();
-    assert_non_null(strstr(early->text, "larger than max (1204200 vs. 1000000)"));
+    assert_non_null(strstr(early->text, "larger than max (120"));
+    assert_non_null(strstr(early->text, " vs. 1000000)"));
     assert_non_null(strstr(late->text, "larger than max (104"));
     assert_int_equal(late->status, GRPC_RESOURCE_EXHAUSTED);
 }

@@ -183,7 +183,7 @@ static int waiter_look(struct api_call *call)
     range.max_create_revision = w->created;
     range.limit = 2;
     range.keys_only = true;
-    return api_request(call, TAG_RANGE, &range.base, waiter_looked);
+    return api_request(call, TAG_RANGE_PAGE, &range.base, waiter_looked);
 }
 
 static void waiter_looked(struct api_call *call, const struct replica_reply *reply)
@@ -446,7 +446,7 @@ static int leader_get(struct api_call *call, const struct ProtobufCMessage *mess
 {
     const struct bytes name = PB_BYTES(((const Api__LeaderRequest *) message)->name);
     const Api__RangeRequest range = first_in_queue(call->api, key_of(call->api, name, 0));
-    return api_request(call, TAG_RANGE, &range.base, leader_found);
+    return api_request(call, TAG_RANGE_PAGE, &range.base, leader_found);
 }
 
 /* ---- Observe: goes through the history from one change to the next, as fast as the client reads
@@ -485,7 +485,7 @@ static int observer_look(struct api_call *call, int64_t at)
     Api__RangeRequest range = first_in_queue(call->api, blob_bytes(o->key));
     range.revision = o->at = at;
     range.serializable = at != 0;
-    return api_request(call, TAG_RANGE, &range.base, observer_looked);
+    return api_request(call, TAG_RANGE_PAGE, &range.base, observer_looked);
 }
 
 static void observer_looked(struct api_call *call, const struct replica_reply *reply)

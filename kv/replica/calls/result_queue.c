@@ -47,10 +47,13 @@ static bool waits_for_senders(const struct result_queue *q, const struct state_r
 /* Whether the result may take no more memory for now. A single row is allowed, as for any get. */
 static bool lacks_memory(const struct result_queue *q, const struct fetch *f)
 {
-    if (f == q->first || (f->result->streamed && f->result->missing == 0)) {
+    if (f->result->streamed && f->result->missing == 0) {
         return false; /* measuring takes no memory but that of the rows which it asks for */
     }
-    return waits_for_senders(q, f->result) ||
+    if (waits_for_senders(q, f->result)) {
+        return true;
+    }
+    return f != q->first &&
            (is_large(q, f->result) ? over(q, 1)
                                    : f->result->missing != 1 && over(q, REFUSE_FACTOR));
 }
@@ -276,6 +279,10 @@ int result_queue_run(struct result_queue *q)
             q->first = f;
         }
         if (lacks_memory(q, f)) {
+            if (q->first == f) { /* it waits for senders, so another may go on in its place */
+                q->first = NULL;
+                list_splice_back(&q->runnable, &q->parked);
+            }
             list_push_back(&q->parked, node);
             timer_clear(&ctx->wheel, &f->call->timer); /* it is not stuck: its turn will come */
             continue;
