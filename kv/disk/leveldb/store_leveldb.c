@@ -42,6 +42,10 @@ enum {
     SLICE_MARKS = 16,      /* two for each table of 2 MB */
     SLICE_ROOM = 48 << 20, /* a slice, level 1, and the 20 MB that one table may overlap */
     ROOM_MIN = 1 << 20,
+    FILLS_ONE_IN = 32, /* gets of large rows */
+    /* The most that LevelDB accepts. An open table keeps its index in memory. It also keeps its
+     * descriptor, while those take less than a fifth of the limit of open files. */
+    OPEN_TABLES_MAX = 50000,
 };
 
 /* For store_options.bulk. */
@@ -68,7 +72,7 @@ struct store_leveldb {
     size_t puts;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter; /* NULL: none */
-    leveldb_readoptions_t *get_options;
+    leveldb_readoptions_t *get_options[2]; /* by whether the get fills the block cache */
     leveldb_writeoptions_t *sync_options;
     leveldb_writeoptions_t *async_options;
     leveldb_writebatch_t *batch; /* writer's thread; kept because its memory is reused */
@@ -183,8 +187,12 @@ static void options_init(struct store_leveldb *s, const struct store_options *op
         leveldb_options_set_filter_policy(s->options, s->filter);
     }
     leveldb_options_set_create_if_missing(s->options, 0);
-    s->get_options = leveldb_readoptions_create();
-    leveldb_readoptions_set_verify_checksums(s->get_options, 1);
+    leveldb_options_set_max_open_files(s->options, OPEN_TABLES_MAX);
+    for (uint8_t fills = 0; fills < 2; fills++) {
+        s->get_options[fills] = leveldb_readoptions_create();
+        leveldb_readoptions_set_verify_checksums(s->get_options[fills], 1);
+        leveldb_readoptions_set_fill_cache(s->get_options[fills], fills);
+    }
     s->sync_options = leveldb_writeoptions_create();
     leveldb_writeoptions_set_sync(s->sync_options, 1);
     s->async_options = leveldb_writeoptions_create();
@@ -201,7 +209,8 @@ static void store_leveldb_close(struct store *base)
     leveldb_writebatch_destroy(s->batch);
     leveldb_writeoptions_destroy(s->async_options);
     leveldb_writeoptions_destroy(s->sync_options);
-    leveldb_readoptions_destroy(s->get_options);
+    leveldb_readoptions_destroy(s->get_options[0]);
+    leveldb_readoptions_destroy(s->get_options[1]);
     leveldb_options_destroy(s->options);
     leveldb_cache_destroy(s->cache);
     if (s->filter != NULL) {
@@ -430,8 +439,11 @@ static int store_leveldb_get(struct store *base, struct bytes key, struct buf *r
     char *text = NULL;
     size_t size = 0;
     leveldb_count_seeks(!has_large_rows(s));
+    /* The block of a large row holds little else, and would only push others out of the cache. A
+     * few gets are enough to bring in the blocks of deletes, which many gets pass through. */
+    const bool fills = !has_large_rows(s) || crc32c_bytes(0, key) % FILLS_ONE_IN == 0;
     char *value =
-        leveldb_get(s->db, s->get_options, (const char *) key.data, key.size, &size, &text);
+        leveldb_get(s->db, s->get_options[fills], (const char *) key.data, key.size, &size, &text);
     if (text != NULL) {
         return leveldb_fail(s, text);
     }

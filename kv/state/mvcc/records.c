@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "kv/state/request.h"
 #include "kv/state/rows.h"
@@ -23,6 +24,8 @@ enum {
     TRIM_ROWS_MAX = 16384,
     RING_OVERHEAD = 40,     /* of a row in the ring, and */
     FETCHED_OVERHEAD = 112, /* of one from the store: headers, malloc and slots, about */
+    MISSED_SHARE = 8192,    /* bytes of the cache for each slot of `missed` */
+    MISSED_MAX = 1 << 20,
 };
 
 struct record {
@@ -184,6 +187,7 @@ void records_release(struct records *r)
     blob_unref(r->chunk);
     free(r->ring);
     map_release(&r->fetched);
+    free(r->missed);
 }
 
 uint8_t *records_add(struct records *r, struct revision revision, size_t size)
@@ -213,9 +217,28 @@ uint8_t *records_add(struct records *r, struct revision revision, size_t size)
     return e->blob->data + e->offset;
 }
 
+/* Whether the row was offered to the cache not long ago; it remembers this offer. Most rows of a
+ * list, or of random reads in a large store, are read once. They would push out the rows that are
+ * in use, and each would take memory that the CPU has not seen for a long time. */
+static bool offered_before(struct records *r, struct revision revision)
+{
+    const size_t count = 1 + u64_min(r->clean_bytes_max / MISSED_SHARE, MISSED_MAX);
+    const uint64_t hash = hash64_mix(0, fetched_key(revision));
+    if (r->missed == NULL) {
+        r->missed = xcalloc(count, sizeof *r->missed);
+    }
+    uint32_t *slot = &r->missed[(uint32_t) hash % count];
+    const bool found = *slot == hash >> 32;
+    *slot = (uint32_t) (hash >> 32);
+    return found;
+}
+
 void records_cache(struct records *r, struct revision revision, struct blob *row)
 {
-    if (row->size + FETCHED_OVERHEAD > r->clean_bytes_max) {
+    const size_t size = row->size + FETCHED_OVERHEAD;
+    const bool full = r->clean_bytes + size > r->clean_bytes_max;
+    if (size > r->clean_bytes_max ||
+        (full && row->size > SMALL_MAX && !offered_before(r, revision))) {
         return;
     }
     struct fetched *f = xmalloc(sizeof *f);
@@ -227,7 +250,7 @@ void records_cache(struct records *r, struct revision revision, struct blob *row
     list_push_back(&r->by_use, &f->node);
     /* What a large flush has left beyond the limit is the job of records_trim. */
     size_t bytes_max = u64_max(r->clean_bytes, r->clean_bytes_max);
-    r->clean_bytes += row->size + FETCHED_OVERHEAD;
+    r->clean_bytes += size;
     evict(r, bytes_max, UINT64_MAX);
 }
 

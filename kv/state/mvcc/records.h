@@ -35,6 +35,7 @@ struct records {
 
     struct map fetched;
     struct list by_use; /* of those, least recent first */
+    uint32_t *missed;   /* hashes of large rows that were not kept lately; NULL until one is */
 
     size_t clean_bytes;
     size_t clean_bytes_max;
@@ -50,7 +51,8 @@ bool records_shed(struct records *r, uint64_t rows);
  * is the change behind that of the last call. */
 uint8_t *records_add(struct records *r, struct revision revision, size_t size);
 
-/* Keeps a row that was read from the store (a reference is taken), if there is room. */
+/* Keeps a row that was read from the store (a reference is taken), if there is room. If the cache
+ * is full, it keeps a large row only when that is read for the second time. */
 void records_cache(struct records *r, struct revision revision, struct blob *row);
 
 /* The row, borrowed until the next records_cache, records_flush_done or records_trim. Empty: not in
