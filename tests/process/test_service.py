@@ -288,6 +288,17 @@ def test_make_install_brings_a_unit_and_manual_pages():
         said(synod("cluster", "init", "--endpoints", c[1].endpoint), OK, "")
         c.wait_ready()
 
+        unit = (prefix / "lib/systemd/system/synod-archive.service").read_text()
+        start = re.search("^ExecStart=/opt/s/bin/synod (.*)", unit, re.M)[1]
+        start = start.replace("$SYNOD_ARCHIVE_FLAGS", re.search("SYNOD_ARCHIVE_FLAGS=(.*)", unit)[1])
+        words = start.replace("/var/lib", c.dir).split()
+        with subprocess.Popen([prefix / "bin/synod", *words, "--endpoints", c[1].endpoint]) as archiver:
+            try:
+                wait_for(lambda: synod("archive", "list", words[2]).returncode == OK, "an archive")
+            finally:
+                archiver.terminate()
+        assert archiver.returncode == OK
+
 
 def test_the_commands_of_compose_make_a_cluster():
     """Ports of this machine stand in for the hosts."""

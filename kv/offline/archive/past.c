@@ -12,7 +12,7 @@
 #include "kv/index/index.h"
 #include "kv/offline/archive/replay.h"
 #include "kv/replica/replica_log.h"
-#include "kv/state/mvcc/mvcc.h"
+#include "kv/state/mvcc/history.h"
 
 struct past {
     struct past_options options;
@@ -245,7 +245,7 @@ int past_keys(struct past *p, struct bytes key, struct bytes end, past_key_fn *f
     struct index_cursor cursor;
     struct index_item item;
     int err = OK;
-    index_seek(p->replay.state->mvcc->index, &range, p->moment.revision, &cursor);
+    index_seek(history_index(p->replay.state), &range, p->moment.revision, &cursor);
     while (err == OK && index_next(&cursor, &item)) {
         struct blob *row = NULL;
         struct row_record record;

@@ -181,7 +181,8 @@ static int apply_command(struct replay *r, const struct command *command, struct
             r->passed = r->target != 0 && state_revision(r->state) > r->target;
             return OK;
         }
-        err = err == ERR_AGAIN     ? provide_wanted(r, error)
+        err = err == ERR_BUSY      ? OK
+              : err == ERR_AGAIN   ? provide_wanted(r, error)
               : err == ERR_VERSION ? too_new(error)
                                    : FAIL(error, ERR_CORRUPT, "a command does not fit the state");
     }

@@ -6,9 +6,14 @@
 
 #include "kv/state/state.h"
 
+struct index;
+
 /* The state has all changes from this revision on, and what those after it have replaced. It
  * follows the compact revision when state_work begins to sweep. */
 int64_t history_floor(const struct state *s);
+
+/* The keys and their revisions, for a reader that brings the rows itself. */
+const struct index *history_index(const struct state *s);
 
 /* How many keys a revision has changed; it lies between the floor and the present one. */
 uint32_t history_changes(const struct state *s, int64_t revision);

@@ -21,6 +21,11 @@ int64_t history_floor(const struct state *s)
     return s->mvcc->floor;
 }
 
+const struct index *history_index(const struct state *s)
+{
+    return s->mvcc->index;
+}
+
 uint32_t history_changes(const struct state *s, int64_t revision)
 {
     const struct mvcc *m = s->mvcc;
