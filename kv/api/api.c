@@ -358,7 +358,8 @@ static void refuse_path(struct api_connection *c, const struct grpc_begin *begin
 }
 
 /* The first value of that name, or else `absent`. */
-static struct bytes metadata(const struct grpc_begin *begin, const char *name, const char *absent)
+static inline struct bytes metadata(const struct grpc_begin *begin, const char *name,
+                                    const char *absent)
 {
     for (uint32_t i = 0; i < begin->metadata_count; i++) {
         if (bytes_equal(begin->metadata[i].name, bytes_str(name))) {
@@ -428,6 +429,9 @@ static int admit(struct api_call *call, const struct grpc_begin *begin)
     const struct api *a = call->api;
     if (a->node.learner && !learner_takes(call->method)) {
         return ERR_LEARNER;
+    }
+    if (begin->metadata_count == 0) {
+        return OK;
     }
     if (!json_is_utf8(metadata(begin, "client-api-version", ""))) {
         return ERR_CLIENT_VERSION;

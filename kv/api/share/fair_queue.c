@@ -41,7 +41,7 @@ static void run(struct fair_queue *q, struct fair_ticket *t, enum fair_tier tier
     l->moved_us = tier == FAIR_ORDINARY ? now_us : l->moved_us;
 }
 
-static void run_end(struct fair_queue *q, const struct fair_ticket *t)
+static inline void run_end(struct fair_queue *q, const struct fair_ticket *t)
 {
     struct fair_lane_state *l = &q->lanes[t->lane];
     if (t->generation == l->generation) {
@@ -162,6 +162,22 @@ void fair_queue_put_back(struct fair_queue *q, struct fair_ticket *t)
     wait_begin(q, t, true);
 }
 
+/* It is not inlined, because its frame would make every call of an uncontended node dearer. */
+__attribute__((noinline)) static void measure(struct fair_queue *q, const struct fair_ticket *t,
+                                              uint64_t now_us)
+{
+    struct fair_lane_state *l = &q->lanes[t->lane];
+    const struct fair_sample sample = {.began_us = t->began_us,
+                                       .ended_us = now_us,
+                                       .wall_us = now_us + q->wall_offset_us,
+                                       .cost = t->cost,
+                                       .load = l->loads[t->tier]};
+    fair_window_measure(&l->window, &sample);
+    if (t->cost > l->window.size && l->waiting > 1) {
+        l->rests_until_us = now_us + u64_min(REST_FACTOR * (now_us - t->began_us), FAIR_STALL_US);
+    }
+}
+
 void fair_queue_leave(struct fair_queue *q, struct fair_ticket *t, uint64_t now_us)
 {
     if (t->state == FAIR_OUTSIDE) {
@@ -170,18 +186,8 @@ void fair_queue_leave(struct fair_queue *q, struct fair_ticket *t, uint64_t now_
     if (t->state == FAIR_WAITS) {
         wait_end(q, t);
     } else {
-        struct fair_lane_state *l = &q->lanes[t->lane];
         if (q->share->contended && t->tier == FAIR_ORDINARY && t->lane != FAIR_CONTROL) {
-            const struct fair_sample sample = {.began_us = t->began_us,
-                                               .ended_us = now_us,
-                                               .wall_us = now_us + q->wall_offset_us,
-                                               .cost = t->cost,
-                                               .load = l->loads[t->tier]};
-            fair_window_measure(&l->window, &sample);
-            if (t->cost > l->window.size && l->waiting > 1) {
-                l->rests_until_us =
-                    now_us + u64_min(REST_FACTOR * (now_us - t->began_us), FAIR_STALL_US);
-            }
+            measure(q, t, now_us);
         }
         run_end(q, t);
     }
