@@ -125,15 +125,26 @@ func TestRateOfPingsAndWindowUpdatesDuringLargeAnswers(t *testing.T) {
 	})
 }
 
-// The client logs in for each new stream, and so also when it resumes a watch.
-func TestWatchersGoOnWhenTheSamePasswordIsSetAgain(t *testing.T) {
-	f := start(t)
+// rootClient turns auth on until the test ends, and returns a client with root's password.
+func (f *fixture) rootClient() *v3.Client {
 	must(f.c.UserAdd(f.ctx, "root", "pw"))
 	must(f.c.UserGrantRole(f.ctx, "root", "root"))
 	must(f.c.AuthEnable(f.ctx))
 	c := must(v3.New(v3.Config{Endpoints: f.endpoints[:1], Context: f.ctx, Logger: zap.NewNop(),
 		Username: "root", Password: "pw"}))
-	defer c.Close()
+	f.t.Cleanup(func() {
+		ctx := context.WithoutCancel(f.ctx)
+		must(c.AuthDisable(ctx))
+		must(f.c.UserDelete(ctx, "root"))
+		c.Close()
+	})
+	return c
+}
+
+// The client logs in again when it resumes a watch.
+func TestWatchersGoOnWhenTheSamePasswordIsSetAgain(t *testing.T) {
+	f := start(t)
+	c := f.rootClient()
 	watches := make([]v3.WatchChan, 4)
 	atOnce(len(watches), func(i int) { watches[i] = c.Watch(ownStream(f.ctx, i/2), "a") })
 	must(c.UserChangePassword(f.ctx, "root", "pw"))
@@ -141,8 +152,6 @@ func TestWatchersGoOnWhenTheSamePasswordIsSetAgain(t *testing.T) {
 	for _, watch := range watches {
 		f.Equal("a=1", describe((<-watch).Events))
 	}
-	must(c.AuthDisable(f.ctx))
-	must(f.c.UserDelete(f.ctx, "root"))
 }
 
 // The node refuses these at their headers, so their bodies arrive for streams that it has closed.
@@ -155,5 +164,15 @@ func TestRateOfCallsThatAreRefusedEarly(t *testing.T) {
 			err := c.ActiveConnection().Invoke(f.ctx, "/etcdserverpb.KV/OfALaterVersion", put, new(pb.PutResponse))
 			assert.Equal(t, codes.Unimplemented, status.Code(err))
 		}
+	})
+}
+
+// The client logs in for each new stream.
+func TestRateOfLogins(t *testing.T) {
+	f := start(t)
+	c := f.rootClient()
+	atOnce(1000, func(i int) {
+		created := <-c.Watch(ownStream(f.ctx, i), "a", v3.WithCreatedNotify())
+		assert.True(t, created.Created, created.Err())
 	})
 }

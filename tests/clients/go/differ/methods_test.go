@@ -79,7 +79,12 @@ func methodShape(m protoreflect.MethodDescriptor) []string {
 
 func TestEveryMethodAndFieldOfEtcdIsDeclared(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "descriptors")
-	protoc := exec.Command("protoc-c", "-I.", "-I/usr/include", "--include_imports", "--descriptor_set_out="+file)
+	program, err := exec.LookPath("protoc")
+	if err != nil {
+		program = "protoc-c"
+	}
+	headers := must(exec.Command("pkg-config", "--variable=includedir", "libprotobuf-c").Output())
+	protoc := exec.Command(program, "-I.", "-I"+strings.TrimSpace(string(headers)), "--include_imports", "--descriptor_set_out="+file)
 	protoc.Args = append(protoc.Args, must(filepath.Glob("proto/*.proto"))...)
 	protoc.Stderr = os.Stderr
 	must(0, protoc.Run())
