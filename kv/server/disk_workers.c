@@ -59,6 +59,8 @@ struct disk_job {
     struct entry_list entries;  /* LOAD */
     struct replica_fetch fetch; /* FETCH */
     struct blob **rows;
+    struct pool_ticket ticket;     /* FETCH */
+    uint64_t read_us;              /* FETCH */
     struct snapshot_job *snapshot; /* SNAPSHOT */
     struct error *error;           /* SNAPSHOT, CARD */
     struct disk_measure disk; /* SIZE */
@@ -187,6 +189,7 @@ static void state_done(void *ctx, struct job *base)
 static void read_run(void *state, struct list *jobs)
 {
     const struct node_data *data = state;
+    uint64_t began_us = server_now_us();
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         const struct load *load = &job->load;
@@ -196,11 +199,14 @@ static void read_run(void *state, struct list *jobs)
         } else {
             job->err = of_state(node_fetch_rows(data->state, &job->fetch, job->rows));
         }
+        job->read_us = server_now_us() - began_us;
+        began_us += job->read_us;
     }
 }
 
 static void fetch_done(struct disk_workers *w, struct disk_job *job)
 {
+    worker_pool_done(&w->reads, job->ticket, job->fetch.count, job->read_us);
     if (job->err == OK && w->context->error.code == OK) {
         int err =
             replica_rows_fetched(w->context->replica, job->fetch.id, job->rows, job->fetch.count);
@@ -356,11 +362,12 @@ int disk_workers_start(struct disk_workers *w, struct server_context *context,
     } workers[] = {
         {&w->log, {"synod-log", LOG_QUEUE_MAX, log_run, log_done, w, &w->reclaimer.pace}},
         {&w->state, {"synod-state", STATE_QUEUE_MAX, state_run, state_done, w, &data->state}},
-        {&w->read, {"synod-read", READ_QUEUE_MAX, read_run, read_done, w, data}},
+        {&w->load, {"synod-load", READ_QUEUE_MAX, read_run, read_done, w, data}},
         {&w->snapshot,
          {"synod-snapshot", SNAPSHOT_QUEUE_MAX, snapshot_run, snapshot_done, w, data}},
         {&w->defragment, {"synod-defrag", 1, defragment_run, snapshot_done, w, data}},
     };
+    const struct worker_options read = {"synod-read", READ_QUEUE_MAX, read_run, read_done, w, data};
 
     w->context = context;
     w->scrubber = scrubber;
@@ -369,13 +376,14 @@ int disk_workers_start(struct disk_workers *w, struct server_context *context,
     for (size_t i = 0; i < ARRAY_SIZE(workers) && err == OK; i++) {
         err = worker_new(context->loop, &workers[i].options, workers[i].worker, error);
     }
-    return err;
+    return err != OK ? err : worker_pool_start(&w->reads, context->loop, &read, error);
 }
 
 void disk_workers_stop(struct disk_workers *w)
 {
     struct worker **all[] = {&w->log,  &w->reclaimer.worker, &w->state,
-                             &w->read, &w->snapshot,         &w->defragment};
+                             &w->load, &w->snapshot,         &w->defragment};
+    worker_pool_stop(&w->reads);
     for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
         worker_close(*all[i]);
         *all[i] = NULL;
@@ -479,13 +487,13 @@ void disk_workers_carry_out(struct disk_workers *w, struct replica_output *outpu
     for (uint32_t i = 0; i < output->loads_count; i++) {
         job = job_new(JOB_LOAD);
         job->load = output->loads[i];
-        submit(w, w->read, job);
+        submit(w, w->load, job);
     }
     for (uint32_t i = 0; i < output->fetches_count; i++) {
         const struct replica_fetch *fetch = &output->fetches[i];
         job = job_new(JOB_FETCH);
         job->fetch = *fetch;
         job->rows = xcalloc(fetch->count, sizeof *job->rows);
-        submit(w, w->read, job);
+        submit(w, worker_pool_choose(&w->reads, fetch->count, &job->ticket), job);
     }
 }

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "kv/server/log_reclaimer.h"
 #include "kv/server/scrubber.h"
+#include "kv/server/threads/worker_pool.h"
 #include "net/metrics.h"
 
 /* Only the loop uses these fields. A thread gets its jobs, and the stores that they need. */
@@ -19,7 +20,8 @@ struct disk_workers {
     struct scrubber *scrubber;
     struct worker *log;
     struct worker *state;
-    struct worker *read;
+    struct worker *load;
+    struct worker_pool reads;
     struct worker *snapshot;
     struct worker *defragment;
     struct log_reclaimer reclaimer;

@@ -12,7 +12,7 @@
 
 #include "base/error.h"
 #include "kv/server/server_context.h"
-#include "kv/server/worker.h"
+#include "kv/server/threads/worker.h"
 
 /* All that the threads synod-log and synod-space get. The first three fields never change. */
 struct log_pace {

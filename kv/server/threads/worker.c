@@ -1,7 +1,7 @@
 /*
  * worker.c - see worker.h.
  */
-#include "kv/server/worker.h"
+#include "kv/server/threads/worker.h"
 
 #include <pthread.h>
 #include <stdlib.h>

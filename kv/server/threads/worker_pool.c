@@ -1,0 +1,79 @@
+/*
+ * worker_pool.c - see worker_pool.h.
+ */
+#include "kv/server/threads/worker_pool.h"
+
+#include "base/assert.h"
+#include "base/diag.h"
+#include "base/mem.h"
+
+enum {
+    SOON_NS = 500 * 1000,
+    SMOOTHING = 64, /* jobs */
+};
+
+int worker_pool_start(struct worker_pool *p, struct uv_loop_s *loop,
+                      const struct worker_options *options, struct error *error)
+{
+    p->loop = loop;
+    p->options = *options;
+    p->count_max = POOL_WORKERS_MAX;
+    int err = worker_new(loop, options, &p->workers[0], error);
+    p->count = err == OK ? 1 : 0;
+    return err;
+}
+
+void worker_pool_stop(struct worker_pool *p)
+{
+    for (; p->count > 0; p->count--) {
+        worker_close(p->workers[p->count - 1]);
+    }
+}
+
+/* Returns whether the pool has one more thread. */
+static bool grow(struct worker_pool *p)
+{
+    struct error error = {0};
+    if (p->count == p->count_max) {
+        return false;
+    }
+    if (worker_new(p->loop, &p->options, &p->workers[p->count], &error) != OK) {
+        DIAG_WARN("%s; the node goes on with %u of them", error_line(&error).text, p->count);
+        p->count_max = p->count;
+        return false;
+    }
+    p->count++;
+    return true;
+}
+
+static uint32_t choose(struct worker_pool *p)
+{
+    uint32_t least = 0;
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (p->backlog[i] * p->unit_ns < SOON_NS) {
+            return i;
+        }
+        least = p->backlog[i] < p->backlog[least] ? i : least;
+    }
+    return grow(p) ? p->count - 1 : least;
+}
+
+struct worker *worker_pool_choose(struct worker_pool *p, uint32_t units,
+                                  struct pool_ticket *ret_ticket)
+{
+    ASSERT(p->count > 0);
+    const uint32_t i = choose(p);
+    p->backlog[i] += units;
+    *ret_ticket = (struct pool_ticket) {.worker = i, .units = units};
+    return p->workers[i];
+}
+
+void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t units_done,
+                      uint64_t took_us)
+{
+    ASSERT(p->backlog[ticket.worker] >= ticket.units);
+    p->backlog[ticket.worker] -= ticket.units;
+    /* A thread that has merely lost its core for a while must not look like a slow disk. */
+    const uint64_t unit_ns = u64_min(1000 * took_us / units_done, SOON_NS * UINT64_C(2));
+    p->unit_ns = ((SMOOTHING - 1) * p->unit_ns + unit_ns) / SMOOTHING;
+}

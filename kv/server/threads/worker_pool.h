@@ -1,0 +1,45 @@
+/*
+ * worker_pool.h - several workers for jobs that may finish in any order.
+ *
+ * One thread is cheapest while the jobs are short, as reads from the page cache are. A disk that is
+ * slow to answer needs many reads in flight. So the pool learns how long a unit of work takes, and
+ * gives a job to the first thread that would get to it soon. It starts a thread when it needs one.
+ */
+#ifndef SYNOD_KV_SERVER_WORKER_POOL_H
+#define SYNOD_KV_SERVER_WORKER_POOL_H
+
+#include "kv/server/threads/worker.h"
+
+enum { POOL_WORKERS_MAX = 8 };
+
+/* What the pool notes about a job. The job's owner keeps it until worker_pool_done. */
+struct pool_ticket {
+    uint32_t worker;
+    uint32_t units;
+};
+
+/* Loop thread only. */
+struct worker_pool {
+    struct uv_loop_s *loop;
+    struct worker_options options;
+    struct worker *workers[POOL_WORKERS_MAX];
+    uint64_t backlog[POOL_WORKERS_MAX]; /* the units of each one's unfinished jobs */
+    uint32_t count;
+    uint32_t count_max;
+    uint64_t unit_ns; /* how long a unit takes, smoothed */
+};
+
+/* Starts the first thread of a pool that is zero. Errors: those of worker_new. */
+MUST_USE int worker_pool_start(struct worker_pool *p, struct uv_loop_s *loop,
+                               const struct worker_options *options, struct error *error);
+/* Closes all workers, as worker_close does. The pool need not have been started. */
+void worker_pool_stop(struct worker_pool *p);
+
+/* Returns the worker to which the caller must submit a job of this many units. */
+struct worker *worker_pool_choose(struct worker_pool *p, uint32_t units,
+                                  struct pool_ticket *ret_ticket);
+/* The job has finished. It has taken `took_us` for `units_done` units, which is 1 at least. */
+void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t units_done,
+                      uint64_t took_us);
+
+#endif

@@ -1,0 +1,45 @@
+/*
+ * test_worker_pool.c - how many threads a pool uses.
+ */
+#include <uv.h>
+
+#include "kv/server/threads/worker_pool.h"
+#include "tests/support/test.h"
+
+enum { JOBS = 32 };
+
+/* Teaches a new pool how long a job takes, and returns how many threads it uses for JOBS of them. */
+static uint32_t threads_for(uint64_t job_us)
+{
+    const struct worker_options options = {.name = "test", .queue_max = JOBS};
+    struct worker_pool pool = {0};
+    struct error error = {0};
+    struct pool_ticket ticket;
+    uv_loop_t loop;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_int_equal(worker_pool_start(&pool, &loop, &options, &error), OK);
+    for (int i = 0; i < 500; i++) {
+        assert_non_null(worker_pool_choose(&pool, 1, &ticket));
+        worker_pool_done(&pool, ticket, 1, job_us);
+    }
+    assert_int_equal(pool.count, 1); /* one job at a time needs no second thread */
+    for (int i = 0; i < JOBS; i++) {
+        assert_non_null(worker_pool_choose(&pool, 1, &ticket));
+    }
+    const uint32_t count = pool.count;
+    assert_true(pool.backlog[0] <= JOBS / count + 1);
+    worker_pool_stop(&pool);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    return count;
+}
+
+TEST(test_worker_pool_short_jobs_share_one_thread)
+{
+    assert_int_equal(threads_for(10), 1);
+}
+
+TEST(test_worker_pool_slow_jobs_are_spread_over_all_threads)
+{
+    assert_int_equal(threads_for(5000), POOL_WORKERS_MAX);
+}
