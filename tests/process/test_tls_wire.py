@@ -151,16 +151,19 @@ def test_chains_are_judged_as_in_etcd(port):
     check_chains(*port)
 
 
-@pytest.mark.parametrize(("name", "host", "accepted"), [
-    ("named-like-issuer", "127.0.0.1", True),
-    ("named-like-issuer", "localhost", False),
-    ("localhost", "localhost", True),
-    ("localhost", "127.0.0.1", False),
-    ("other-host", "127.0.0.1", False),
-    ("common-name-only", "localhost", False),
-    ("for-clients", "127.0.0.1", False),
-    ("foreign", "127.0.0.1", False),
-])
+@pytest.mark.parametrize(
+    ("name", "host", "accepted"),
+    [
+        ("named-like-issuer", "127.0.0.1", True),
+        ("named-like-issuer", "localhost", False),
+        ("localhost", "localhost", True),
+        ("localhost", "127.0.0.1", False),
+        ("other-host", "127.0.0.1", False),
+        ("common-name-only", "localhost", False),
+        ("for-clients", "127.0.0.1", False),
+        ("foreign", "127.0.0.1", False),
+    ],
+)
 def test_a_client_judges_the_host_and_the_purpose(port, name, host, accepted):
     folder, _ = port
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -72,7 +72,8 @@ TEST_FIXTURE(setup, front_teardown)
 
 TEST(test_api_auth_every_method_refuses_nobody_but_the_few_that_are_open)
 {
-    static const char open[] = "/Authenticate /AuthStatus /Status /Get /Check /List /Watch /Look /Why";
+    static const char open[] = "/Authenticate /AuthStatus /Status /Get /Check /List /Watch /Look "
+                               "/Why";
     static const char roots[] = "/Compact /Defragment /Hash /HashKV /Snapshot /MoveLeader /Change "
                                 "/Lead /MemberAdd /MemberUpdate /MemberRemove /MemberPromote "
                                 "/Process";
