@@ -456,6 +456,13 @@ static void send_one(struct peer_links *l, struct peer_link *p, const struct mes
         free(parts);
         free(owners);
     }
+    if (err == ERR_TOO_LARGE && !p->too_large) {
+        p->too_large = true;
+        DIAG_WARN("node %" PRIu32 " (%s) cannot catch up: it needs a message of %" PRIu64
+                  " bytes, for a value that was stored under higher limits; raise "
+                  "limits.frame_bytes_max, or etcd's --max-request-bytes, on all nodes",
+                  p->id, p->name, (uint64_t) (l->head.size + m->bytes));
+    }
     p->sent_bytes += err == OK ? l->head.size + m->bytes : 0;
     p->send_failures += err != OK; /* on_loss reports a drop */
 }

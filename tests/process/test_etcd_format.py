@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from commands import said
+from commands import Newcomer, said
 from synod_cluster import LOCAL, OK, USAGE, Cluster, synod
 
 
@@ -38,6 +38,27 @@ def test_a_key_whose_lease_is_missing_is_detached_and_reported():
         new.start()
         assert "lease" not in json.loads(new.cli("get", "orphan", "-w", "json").stdout)["kvs"][0]
         assert "lease" in json.loads(new.cli("get", "freed", "--rev=3", "-w", "json").stdout)["kvs"][0]
+
+
+@pytest.mark.long
+def test_a_value_that_is_too_large_for_a_peer_is_logged():
+    large = {"request_bytes_max": "10MiB", "receive_bytes_max": "11MiB", "frame_bytes_max": "16MiB"}
+    with Cluster(nodes=1, sections={"limits": large}) as old, Cluster(nodes=1) as c:
+        old.start()
+        old.put("a", "v" * 9000000)
+        result = synod("snapshot", "restore", save(old)[0], "--config", c.config_path, "--data-dir", c[1].data_dir)
+        assert result.returncode == OK, result
+        c.start()
+        new = Newcomer(c).invite()
+        new.start()
+        c[1].says("raise limits.frame_bytes_max")
+        c.kill()
+        c.sections["limits"] = {"frame_bytes_max": "16MiB"}
+        del c.nodes[new.id]  # its file does not list it
+        c.write_config()
+        c.nodes[new.id] = new
+        c.start()
+        assert len(c.get("a", node=new.id)) == 9000000
 
 
 def test_a_damaged_file_gets_one_line_and_leaves_nothing():
