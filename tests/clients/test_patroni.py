@@ -41,8 +41,13 @@ def start_node(m, cluster):
             "ETCD_INITIAL_CLUSTER_STATE=new", "ETCD_INITIAL_CLUSTER_TOKEN=patroni", link)
 
 
+def curl(m, port_and_path, *flags):
+    """Gives the answer, or "" if the request has failed."""
+    return m.attempt("curl", "--noproxy", "*", "--fail", *flags, f"http://127.0.0.1:{port_and_path}").stdout
+
+
 def leads(m):
-    status = json.loads(m.run("curl", "--noproxy", "*", "-fsS", "-d{}", "http://127.0.0.1:2379/v3/maintenance/status"))
+    status = json.loads(curl(m, "2379/v3/maintenance/status", "-d{}"))
     return status.get("leader") == status["header"]["member_id"]
 
 
@@ -66,8 +71,7 @@ def patronictl(m, *words):
 
 
 def wait_until(m, role):
-    m.wait_for(lambda: m.attempt("curl", "--noproxy", "*", "-f", f"http://127.0.0.1:8008/{role}").returncode == 0,
-               f"Patroni's role {role}")
+    m.wait_for(lambda: curl(m, f"8008/{role}"), f"Patroni's role {role}")
 
 
 def sql(m, statement):
@@ -83,14 +87,20 @@ def replicate(primary, replica, number):
     replica.wait_for(lambda: sql(replica, "select count(*) from t") == str(number), f"row {number}")
 
 
+def lease_of_the_lock(m):
+    """Gives the TTL with which it was granted."""
+    answer = json.loads(m.run(SYNOD, "get", "/service/shop/leader", "-w", "json", "--endpoints", "127.0.0.1:2379"))
+    request = json.dumps({"ID": str(answer["kvs"][0]["lease"])})
+    return json.loads(curl(m, "2379/v3/lease/timetolive", "-d", request)).get("grantedTTL")
+
+
 def test_patroni_outlives_a_node_and_replaces_a_dead_primary():
     with machines(3) as cluster:
         a, b, _ = cluster
         for m in cluster:
             start_node(m, cluster)
         for m in cluster:
-            m.wait_for(lambda m=m: m.attempt("curl", "--noproxy", "*", "-f", "http://127.0.0.1:2379/health")
-                       .returncode == 0, "a healthy node")
+            m.wait_for(lambda m=m: curl(m, "2379/health"), "a healthy node")
         leader = a.wait_for(lambda: next(filter(leads, cluster), None), "a leader")
         start_patroni(a, leader)
         wait_until(a, "primary")
@@ -100,8 +110,8 @@ def test_patroni_outlives_a_node_and_replaces_a_dead_primary():
         # The primary keeps its lock, and both watches go on: each server sees the new setting.
         leader.kill("etcd")
         survivor = next(m for m in cluster if m is not leader)
-        a.run("curl", "--noproxy", "*", "-fsS", "-XPATCH", "-d", '{"postgresql": {"parameters": {"work_mem": "7MB"}}}',
-              "http://127.0.0.1:8008/config")
+        change = '{"postgresql": {"parameters": {"work_mem": "7MB"}}}'
+        a.wait_for(lambda: curl(a, "8008/config", "-XPATCH", "-d", change), "a write after the election")
         for m in a, b:
             m.wait_for(lambda m=m: sql(m, "show work_mem") == "7MB", "the new setting")
         replicate(a, b, 2)
@@ -117,11 +127,3 @@ def test_patroni_outlives_a_node_and_replaces_a_dead_primary():
         b.kill("patroni")
         wait_until(a, "primary")
         assert sql(a, "insert into t values (4); select sum(n) from t") == "10"
-
-
-def lease_of_the_lock(m):
-    """Gives the TTL with which it was granted."""
-    answer = json.loads(m.run(SYNOD, "get", "/service/shop/leader", "-w", "json", "--endpoints", "127.0.0.1:2379"))
-    request = json.dumps({"ID": str(answer["kvs"][0]["lease"])})
-    return json.loads(m.run("curl", "--noproxy", "*", "-fsS", "-d", request,
-                            "http://127.0.0.1:2379/v3/lease/timetolive")).get("grantedTTL")
