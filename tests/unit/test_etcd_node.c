@@ -72,7 +72,7 @@ static const char *translate(const char *line)
 static const char *translate_file(const char *text, const char *line)
 {
     FILE *file = fopen(path, "w");
-    assert_true(fputs(text, file) >= 0 && fclose(file) == 0);
+    assert_true(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
     return translate(text_in(&arena, "%s%s", line, path));
 }
 
