@@ -243,6 +243,7 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
     int err = c->protocol == NOT_KNOWN ? begin(c, in) : feed(c, in);
     c->failed = c->failed || err != OK;
     c->heard_us = c->api->node.clock_us;
+    api_share_fed(c);
     count(c);
     api_mark_dirty(c);
     return err;
@@ -250,7 +251,7 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
 
 bool api_connection_full(const struct api_connection *c)
 {
-    return http1_full(&c->http1);
+    return http1_full(&c->http1) || api_share_paused(c);
 }
 
 /* A client that only closes its side does so right after its request, and waits for the answer. */

@@ -297,7 +297,6 @@ void api_work(struct api *a)
 
 uint64_t api_deadline(const struct api *a)
 {
-    const uint64_t queue_us = fair_queue_deadline(&a->share.queue, a->node.now_us);
-    return u64_min(u64_min(queue_us, stream_set_deadline(&a->streams)),
+    return u64_min(u64_min(api_share_deadline(a), stream_set_deadline(&a->streams)),
                    a->leaderless || a->streams.count == 0 ? UINT64_MAX : leaderless_at_us(a));
 }

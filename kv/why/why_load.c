@@ -68,7 +68,8 @@ static const Api__ClientLoad *most(const Api__NodeLoad *load, size_t offset)
 static void explain_calls(struct findings *list, const char *who, const Api__NodeLoad *load)
 {
     const Api__ClientLoad *c = most(load, offsetof(Api__ClientLoad, delayed));
-    if (c == NULL || c->delayed < c->calls / (100 / DELAYED_PERCENT_MIN)) {
+    if (c == NULL || (c->waiting == 0 && c->refused == 0) ||
+        c->delayed < c->calls / (100 / DELAYED_PERCENT_MIN)) {
         return;
     }
     findings_add(list, FINDING_WARNING, who,

@@ -24,7 +24,8 @@ struct watch_stream;
 /* What one user, or nobody, does on one connection. It lives as long as the connection. */
 struct api_flow {
     struct fair_account account;
-    struct list_node node; /* in api_connection.flows */
+    struct list_node node;   /* in api_connection.flows */
+    struct list_node paused; /* in api_share.paused, while its connection is not read */
     struct api_connection *connection;
     uint64_t user;                    /* 0: the flow belongs to the client's address */
     struct list streams;              /* of struct api_call, the oldest first */
@@ -46,6 +47,8 @@ struct api_call_share {
 struct api_share {
     struct fair_share accounts;
     struct fair_queue queue;
+    struct list paused; /* of struct api_flow */
+    uint64_t resume_us; /* when the first of them is read again, even if the queue is full */
     uint32_t connections_max;
     /* Counters since the start. */
     uint64_t refused_calls; /* by the limits on waiting calls */
@@ -78,6 +81,18 @@ void api_share_learn(struct api_call *call, const struct state_result *result);
 
 /* Begins the waiting calls that may begin, and fails those that cannot wait any longer. */
 void api_share_work(struct api *a);
+
+/* Returns when api_share_work is due, or UINT64_MAX. */
+uint64_t api_share_deadline(const struct api *a);
+
+/*
+ * Bytes have come. While the queue is full, greedy connections take turns at being read, slowly.
+ * So their calls wait at the client, and reading and refusing them does not take the loop from the
+ * others. They are never shut out, because their cancellations must come, too. A connection that
+ * renews leases is always read.
+ */
+void api_share_fed(struct api_connection *c);
+bool api_share_paused(const struct api_connection *c);
 
 /* Whether nobody waits for the answer to a call that has stood in a queue. */
 bool api_given_up(const struct api_call *call);

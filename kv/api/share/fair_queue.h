@@ -95,6 +95,14 @@ struct fair_ticket *fair_queue_excess(struct fair_queue *q);
 /* Returns when fair_queue_resume is due even if no call ends, or UINT64_MAX. */
 uint64_t fair_queue_deadline(const struct fair_queue *q, uint64_t now_us);
 
+/* Whether the waiting calls are within an eighth of a limit. */
+static inline bool fair_queue_full(const struct fair_queue *q)
+{
+    const uint64_t *held = q->share->root.held;
+    return held[FAIR_WAITING] >= q->waiting_max - q->waiting_max / 8 ||
+           held[FAIR_WAITING_BYTES] >= q->waiting_bytes_max - q->waiting_bytes_max / 8;
+}
+
 static inline bool fair_queue_empty(const struct fair_queue *q)
 {
     return q->share->root.held[FAIR_WAITING] == 0;

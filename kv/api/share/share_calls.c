@@ -11,6 +11,7 @@
 enum {
     FLOWS_MAX = 64,           /* of a connection; further users share the flow of its address */
     CONTROL_BYTES_MAX = 4096, /* a larger request must not pass the limit on bytes */
+    RESUME_US = 4000,         /* several times as long as the calls of one read take */
     WORK_BYTES = 64,          /* see state_result.work */
 };
 
@@ -18,6 +19,7 @@ void api_share_init(struct api *a)
 {
     fair_share_init(&a->share.accounts);
     fair_queue_init(&a->share.queue, &a->share.accounts);
+    list_init(&a->share.paused);
     a->share.connections_max = UINT32_MAX;
     api_share_reload(a);
 }
@@ -99,6 +101,9 @@ void api_share_disconnect(struct api_connection *c)
               -(int64_t) c->flow->account.held[FAIR_CONNECTIONS]);
     LIST_FOR_EACH_SAFE(&c->flows, node, after) {
         struct api_flow *flow = list_entry(node, struct api_flow, node);
+        if (list_node_linked(&flow->paused)) {
+            list_remove(&flow->paused);
+        }
         fair_share_leave(&c->api->share.accounts, &flow->account);
         free(flow);
     }
@@ -251,13 +256,10 @@ static void begin(struct api_call *call)
     }
 }
 
-void api_share_work(struct api *a)
+static void queue_work(struct api *a)
 {
     struct api_share *s = &a->share;
     struct fair_ticket *t;
-    if (fair_queue_empty(&s->queue)) {
-        return;
-    }
     fair_queue_resume(&s->queue, a->node.clock_us);
     while ((t = fair_queue_expired(&s->queue)) != NULL) {
         expire(call_of(t));
@@ -272,4 +274,50 @@ void api_share_work(struct api *a)
         fair_count(t->flow, FAIR_REFUSED, 1);
         refuse(call_of(t), ERR_TOO_MANY_REQUESTS);
     }
+}
+
+/* ---- Reading */
+
+void api_share_fed(struct api_connection *c)
+{
+    struct api_share *s = &c->api->share;
+    struct api_flow *flow = c->flow;
+    if (fair_queue_empty(&s->queue) || !fair_queue_full(&s->queue) || flow->has_exempt ||
+        fair_is_modest(&flow->account) || fair_is_modest(flow->account.parent)) {
+        return;
+    }
+    if (!list_node_linked(&flow->paused)) {
+        list_push_back(&s->paused, &flow->paused);
+    }
+}
+
+bool api_share_paused(const struct api_connection *c)
+{
+    return list_node_linked(&c->flow->paused);
+}
+
+/* Returns when the next paused connection is read again. */
+static uint64_t resume_at_us(const struct api_share *s)
+{
+    if (list_empty(&s->paused)) {
+        return UINT64_MAX;
+    }
+    return fair_queue_full(&s->queue) ? s->resume_us : 0;
+}
+
+void api_share_work(struct api *a)
+{
+    struct api_share *s = &a->share;
+    if (!fair_queue_empty(&s->queue)) {
+        queue_work(a);
+    }
+    if (a->node.clock_us >= resume_at_us(s)) {
+        api_mark_dirty(list_entry(list_pop_front(&s->paused), struct api_flow, paused)->connection);
+        s->resume_us = a->node.clock_us + RESUME_US;
+    }
+}
+
+uint64_t api_share_deadline(const struct api *a)
+{
+    return u64_min(fair_queue_deadline(&a->share.queue, a->node.now_us), resume_at_us(&a->share));
 }

@@ -1,0 +1,104 @@
+/*
+ * test_api_share.c - calls that wait in the API because the replica is full.
+ */
+#include "kv/api/api_internal.h"
+#include "kv/client/client.h"
+#include "lab/support/api_make.h"
+#include "proto/lock.pb-c.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/test.h"
+#include "tests/support/test_api.h"
+
+enum { CALLS_MAX = 4, WAITING_MAX = 8, MS = 1000 };
+
+static struct front_call *put(const char *key)
+{
+    struct front_call *call = front_unary(CLIENT_PUT, API_PUT(key, "1"));
+    front_settle();
+    return call;
+}
+
+/* The replica is full of puts that it does not finish. */
+static int setup(void **state)
+{
+    (void) state;
+    front_make(1);
+    node.options.calls_max = CALLS_MAX;
+    front.options.waiting_max = WAITING_MAX;
+    front_start();
+    front.stalled = true;
+    for (uint32_t i = 0; i < CALLS_MAX; i++) {
+        (void) put("flood");
+    }
+    return 0;
+}
+
+TEST_FIXTURE(setup, front_teardown)
+
+static int64_t puts_applied(void)
+{
+    front.stalled = false;
+    front_settle();
+    return state_revision(replica_state(node.replica)) - 1;
+}
+
+TEST(test_api_share_calls_wait_up_to_a_limit_and_then_all_begin)
+{
+    struct front_call *calls[WAITING_MAX];
+    for (uint32_t i = 0; i < WAITING_MAX; i++) {
+        calls[i] = put("a");
+    }
+    assert_int_equal(put("a")->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(puts_applied(), CALLS_MAX + WAITING_MAX);
+    for (uint32_t i = 0; i < WAITING_MAX; i++) {
+        assert_int_equal(calls[i]->status, GRPC_OK);
+    }
+}
+
+TEST(test_api_share_nothing_begins_for_a_client_that_has_given_up)
+{
+    grpc_cancel(front.client, put("canceled")->id);
+    Api__LockRequest lock = API__LOCK_REQUEST__INIT;
+    lock.name = API_DATA("lock");
+    lock.lease = 1;
+    struct front_call *waiter = front_unary("/v3lockpb.Lock/Lock", &lock);
+    front_settle();
+    assert_int_equal(front.api->share.accounts.root.held[FAIR_WAITING], 1);
+    grpc_cancel(front.client, waiter->id);
+    front.timeout_us = UINT64_C(100) * MS;
+    const struct front_call *late = put("late");
+    front_pass(UINT64_C(110) * MS);
+    assert_int_equal(late->status, GRPC_RESOURCE_EXHAUSTED); /* so it may safely be sent again */
+    assert_int_equal(puts_applied(), CALLS_MAX);
+    assert_int_equal(map_size(&api_services(front.api)->abandoned), 0);
+}
+
+TEST(test_api_share_an_operator_passes_a_full_replica_and_a_full_queue)
+{
+    for (uint32_t i = 0; i < WAITING_MAX; i++) {
+        (void) put("a");
+    }
+    const Api__AlarmRequest alarms = API__ALARM_REQUEST__INIT;
+    const Api__AuthStatusRequest status = API__AUTH_STATUS_REQUEST__INIT;
+    const struct front_call *read = front_unary("/etcdserverpb.Auth/AuthStatus", &status);
+    const struct front_call *alarm = front_unary("/etcdserverpb.Maintenance/Alarm", &alarms);
+    front_settle();
+    assert_int_equal(read->status, GRPC_OK);
+    assert_int_equal(front.api->share.accounts.root.held[FAIR_WAITING], WAITING_MAX);
+    (void) puts_applied();
+    assert_int_equal(alarm->status, GRPC_OK);
+}
+
+TEST(test_api_share_a_connection_that_fills_the_queue_is_read_slowly_unless_it_renews_leases)
+{
+    for (uint32_t i = 0; i < WAITING_MAX; i++) {
+        (void) put("a");
+    }
+    assert_true(api_connection_full(&front.connection));
+    assert_in_range(api_deadline(front.api) - node.now_us, 1, 5 * MS);
+    front_pass(UINT64_C(5) * MS);
+    assert_false(api_connection_full(&front.connection));
+    front_send(front_open(CLIENT_LEASE_KEEP_ALIVE), API_KEEP_ALIVE(1));
+    (void) put("a");
+    assert_false(api_connection_full(&front.connection));
+}
