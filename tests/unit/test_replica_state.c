@@ -395,6 +395,8 @@ TEST(test_replica_apply_lag_refuses_calls_once_caught_up)
     assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX)); /* it is not ahead */
     node_turn();
     assert_int_equal(node_put(11, "c", "1"), ERR_TOO_MANY_REQUESTS);
+    const struct replica_keep_alive_args renewal = {.call = 13, .deadline_us = UINT64_MAX};
+    assert_ok(replica_keep_alive(node.replica, &renewal)); /* the lag must cost no lease */
     node_fetch_done();
     assert_ok(node_put(11, "c", "1"));
 }
