@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "base/text/text.h"
+#include "kv/bench/bench_update.h"
 #include "kv/bench/bench_watch.h"
 #include "kv/client/client.h"
 #include "net/http/grpc.h"
@@ -43,6 +44,7 @@ struct caller {
     uint64_t key;     /* its number */
     int32_t endpoint; /* the connection's own */
     uint64_t due_us;
+    struct bench_update update;
     struct list_node node; /* free (open loop), or in its stream */
 };
 
@@ -65,6 +67,7 @@ struct load {
     struct rng rng;
     struct blob *request; /* template; the key is at key_offset */
     size_t key_offset;
+    struct bytes value; /* in the template of a put */
     const char *path;
     uint32_t under_way;
     uint64_t begun;
@@ -191,6 +194,9 @@ static void on_done(void *ctx, const struct client_result *r)
     uint64_t now = now_us();
     l->under_way--;
     l->answered += r->outcome == CLIENT_OK;
+    if (l->options->kind == BENCH_UPDATE) {
+        bench_update_answered(&c->update, r, &l->arena);
+    }
     if (r->outcome == CLIENT_UNREACHABLE && l->err == OK) {
         fail_unreachable(l, client_endpoint(c->connection, (uint32_t) c->endpoint), r->text);
     } else if (r->status == GRPC_INVALID_ARGUMENT && l->err == OK && l->answered == 0 &&
@@ -305,14 +311,17 @@ static void begin_call(struct caller *c, uint64_t due_us)
     c->key = o->sequential ? l->begun % o->key_space : rng_below(&l->rng, o->key_space);
     struct client_request request = {
         .path = l->path,
-        .message = make_request(l, c->key),
+        .message = o->kind == BENCH_UPDATE ? NULL : make_request(l, c->key),
         .timeout_ms = l->options->timeout_ms,
         /* The first call of each connection finds a wrong address. */
         .endpoint = l->begun < l->options->connections ? c->endpoint : CLIENT_ANY,
         .on_done = on_done,
         .ctx = c,
     };
-
+    if (o->kind == BENCH_UPDATE) {
+        const struct bench_turn turn = {o, .call = l->begun, .key = c->key, .value = l->value};
+        bench_update_next(&c->update, &turn, &request);
+    }
     c->due_us = due_us;
     l->begun++;
     l->under_way++;
@@ -403,6 +412,9 @@ static void make_template(struct load *l)
               : o->kind == BENCH_GRANT ? CLIENT_LEASE_GRANT
                                        : CLIENT_PUT;
     free(value);
+    if (o->kind == BENCH_UPDATE) {
+        l->value = bytes_of(l->request->data + l->request->size - o->value_size, o->value_size);
+    }
     /* Field 1 is the key in both: a tag byte, its length, its bytes. */
     l->key_offset = o->key_size < 128 ? 2 : 3;
 }
@@ -506,7 +518,7 @@ static int run_load(const struct bench_options *options, struct bench_result *re
     list_init(&l.free);
     l.connections = xcalloc(options->connections, sizeof(struct client *));
     l.streams = xcalloc(options->connections, sizeof *l.streams);
-    arena_init(&l.arena, 1024, 65536);
+    arena_init(&l.arena, 1024, options->kind == BENCH_UPDATE ? 1 << 30 : 65536);
     l.callers = xcalloc(options->clients, sizeof *l.callers);
     make_template(&l);
     l.err = connect_all(&l);

@@ -13,6 +13,8 @@
  *
  * BENCH_LEASE first grants a lease for each key (BENCH_GRANT) and puts the key. Its calls are then
  * keep-alives for the leases in turn, on one stream for each connection.
+ *
+ * BENCH_UPDATE makes the calls of bench_update.h.
  */
 #ifndef SYNOD_KV_BENCH_BENCH_LOAD_H
 #define SYNOD_KV_BENCH_BENCH_LOAD_H
@@ -25,7 +27,7 @@
 #include "kv/bench/bench_histogram.h"
 #include "net/tls/tls_channel.h"
 
-enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH, BENCH_LEASE, BENCH_GRANT };
+enum bench_kind { BENCH_PUT, BENCH_GET, BENCH_WATCH, BENCH_LEASE, BENCH_UPDATE, BENCH_GRANT };
 enum { BENCH_KEY_SIZE_MAX = 1024 };
 
 struct bench_progress {

@@ -22,7 +22,7 @@
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
 
 static const char usage[] =
-    "usage: synod-bench put|get|watch|lease [FLAG...]\n"
+    "usage: synod-bench put|get|watch|lease|update [FLAG...]\n"
     "\n"
     "Puts load on a Synod or etcd cluster; reports throughput, latency and the servers' CPU time.\n"
     "Without --rate, each client waits for its answer, so a stall delays few calls (closed loop).\n"
@@ -33,6 +33,8 @@ static const char usage[] =
     "calls go to the next one.\n"
     "watch puts keys that have watchers, and fails unless as many events come as are due.\n"
     "lease gives each key a lease of its own, then measures keep-alives for them in turn.\n"
+    "update acts like Kubernetes: it gets a key, then puts it unless it has changed. One call in\n"
+    "1000 lists a page of 500 keys.\n"
     "Ctrl-C ends the load early and prints the report.\n"
     "\n"
     "Flags:\n";
@@ -74,7 +76,9 @@ enum {
 };
 
 static const char *const kinds[] = {
-    [BENCH_PUT] = "put", [BENCH_GET] = "get", [BENCH_WATCH] = "watch", [BENCH_LEASE] = "lease"};
+    [BENCH_PUT] = "put",     [BENCH_GET] = "get",       [BENCH_WATCH] = "watch",
+    [BENCH_LEASE] = "lease", [BENCH_UPDATE] = "update",
+};
 static const char *const consistencies[] = {"l", "s", NULL};
 static const char *const formats[] = {"simple", "json", NULL};
 
@@ -242,7 +246,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
         kind++;
     }
     if (kind == ARRAY_SIZE(kinds)) {
-        return wrong("say put, get, watch or lease");
+        return wrong("say put, get, watch, lease or update");
     }
     if (check_ranges(v) != 0) {
         return EXIT_USAGE;

@@ -51,7 +51,7 @@ def wait_until_idle(cluster: System) -> None:
 
 @contextlib.contextmanager
 def costs(cluster: System, run: Figures) -> Iterator[None]:
-    """Adds to the figures of a load of puts what it has cost, with the work that it has left behind."""
+    """Adds to the figures of a load what it has cost, with the work that it has left behind."""
     cpu, written = cluster.cpu_seconds(), written_bytes(cluster)
     yield
     wait_until_idle(cluster)
@@ -63,21 +63,33 @@ def costs(cluster: System, run: Figures) -> Iterator[None]:
 def fill(cluster: System, keys: int) -> Figures:
     run: Figures = {}
     with costs(cluster, run):
-        run.update(cluster.run("put", total=keys, key_space=keys, sequential=True, value_size=VALUE_BYTES,
-                               clients=CLIENTS, timeout="60s"))
+        run.update(
+            cluster.run(
+                "put",
+                total=keys,
+                key_space=keys,
+                sequential=True,
+                value_size=VALUE_BYTES,
+                clients=CLIENTS,
+                timeout="60s",
+            )
+        )
     return run
 
 
-def overwrite(cluster: System, keys: int) -> Figures:
-    """Puts random keys. As in Kubernetes, each compaction goes up to the revision that the one before it saw."""
+def under_compaction(cluster: System, op: str, calls: int, keys: int, revisions: float) -> Figures:
+    """Runs a load on random keys, and compacts after every so many revisions. As in Kubernetes, each
+    compaction goes up to the revision that the one before it saw."""
     run: Figures = {}
     leader = cluster.by_rank()[0]
     seen = revision(leader)
-    with costs(cluster, run), cluster.load("put", total=keys, key_space=keys, value_size=VALUE_BYTES,
-                                           clients=CLIENTS, timeout="60s") as load:
+    with (
+        costs(cluster, run),
+        cluster.load(op, total=calls, key_space=keys, value_size=VALUE_BYTES, clients=CLIENTS, timeout="60s") as load,
+    ):
         while load.poll() is None:
             time.sleep(0.1)
-            if (now := revision(leader)) >= seen + keys / COMPACTIONS:
+            if (now := revision(leader)) >= seen + revisions:
                 assert call(leader, "kv/compaction", {"revision": seen}, LONG), "a compaction has failed"
                 seen = now
         run.update(report(load))
@@ -86,6 +98,7 @@ def overwrite(cluster: System, keys: int) -> Figures:
 
 def backup(cluster: System, program: str, path: str) -> Figures:
     """Saves a snapshot of a follower. Both synod and etcdctl take this command, and sync the file."""
+
     def cpu_seconds() -> float:
         children = resource.getrusage(resource.RUSAGE_CHILDREN)
         return float(cluster.cpu_seconds() + children.ru_utime + children.ru_stime)
@@ -107,4 +120,4 @@ def measure(cluster: System, keys: int, timed: dict[str, str], etcdctl: str | No
             with tempfile.TemporaryDirectory() as folder:
                 yield work, backup(cluster, program, os.path.join(folder, "backup"))
             os.sync()
-    yield "objects: overwrite", overwrite(cluster, keys)
+    yield "objects: overwrite", under_compaction(cluster, "put", keys, keys, keys / COMPACTIONS)
