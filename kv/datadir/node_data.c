@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/diag.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
@@ -225,12 +226,26 @@ static int open_key(const struct node_data_options *o, struct node_data *data, s
     return err;
 }
 
+/* Logs after each tenth of a large state. `total` includes garbage, which `now` does not. */
+static void log_progress(const struct node_data *data, uint64_t before, uint64_t now,
+                         uint64_t total)
+{
+    enum { MB = 1000 * 1000, STEP_MIN = 256 * MB };
+    const uint64_t step = u64_max(total / 10, STEP_MIN);
+    if (now / step != before / step) {
+        DIAG_INFO("read %" PRIu64 " MB of at most %" PRIu64 " MB in %s", now / MB, total / MB,
+                  data->state_path);
+    }
+}
+
 /* Feeds every row of the state store to the state machine. */
 static int restore_state(const struct node_data_options *o, struct node_data *data,
                          struct error *error)
 {
     struct store_iter *it = NULL;
     char newer[96] = "this program lacks its kind";
+    const uint64_t total = store_disk_size(data->state);
+    uint64_t read = 0;
     data->machine = state_new(o->machine);
     int err = store_iter_new(data->state, &it);
     if (err != OK) {
@@ -246,6 +261,8 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
             goto out;
         }
         data->rows++;
+        log_progress(data, read, read + store_iter_value(it).size, total);
+        read += store_iter_value(it).size;
     }
     err = store_iter_error(it);
     if (err == OK) {

@@ -82,6 +82,8 @@ struct node_view {
 /* A snapshot that comes to this node. */
 struct node_spare {
     struct store *store;
+    struct store_batch *rows;        /* that are not written yet */
+    uint64_t written;                /* bytes */
     struct state *machine;           /* until the last chunk is durable */
     uint8_t key[STATE_ROW_KEY_SIZE]; /* of the last row; no key is longer */
     size_t key_size;

@@ -9,13 +9,16 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
+#include "base/mem.h"
 #include "kv/datadir/node_data.h"
 #include "kv/disk/remedy.h"
 #include "kv/state/put.h"
+#include "kv/state/rows.h"
 
-/* Rows that come in order make tables that do not overlap, so a small buffer costs nothing. Each
- * table is synced at once, and the syncs of a log on the same disk wait behind it. */
-enum { SPARE_WRITE_BUFFER = 1 << 20 };
+/* Rows that come in order make tables that do not overlap. LevelDB's work for each new table grows
+ * with the number of tables, so a large state gathers its chunks for large ones. They stay a small
+ * share of what is written, because the syncs of a log on the same disk wait behind a table. */
+enum { GATHER_SHARE = 16, GATHER_BUFFERS = 3 };
 
 /* The sender. */
 
@@ -66,6 +69,16 @@ static size_t field_size(struct bytes field)
     return enc_varint_size(field.size) + field.size;
 }
 
+/* A scan that skims goes on behind the records. */
+static void skip_records(struct store_iter *it, const struct snapshot_job *job)
+{
+    static const uint8_t behind[] = {ROW_RECORD + 1};
+    if (job->kind == SNAPSHOT_SCAN && job->skims && store_iter_valid(it) &&
+        bytes_has_prefix(store_iter_key(it), bytes_of((const uint8_t[]) {ROW_RECORD}, 1))) {
+        store_iter_seek(it, bytes_of(behind, sizeof behind));
+    }
+}
+
 /* The next rows go into the chunk, or (NULL) into the job's scan. */
 static int view_walk(struct node_view *view, struct snapshot_job *job, struct buf *chunk)
 {
@@ -73,7 +86,7 @@ static int view_walk(struct node_view *view, struct snapshot_job *job, struct bu
     uint64_t bytes = 0;
     int err = OK;
     for (store_iter_seek(it, blob_bytes(view->next_key)); err == OK && store_iter_valid(it);
-         store_iter_next(it)) {
+         store_iter_next(it), skip_records(it, job)) {
         struct bytes key = store_iter_key(it);
         struct bytes value = store_iter_value(it);
         size_t size = field_size(key) + field_size(value);
@@ -82,7 +95,9 @@ static int view_walk(struct node_view *view, struct snapshot_job *job, struct bu
         }
         bytes += size;
         if (chunk != NULL) {
+            struct bytes rest;
             node_snapshot_put_row(chunk, key, value);
+            err = job->skims ? row_open(key, value, &rest) : OK;
         } else {
             err = scan_row(&job->scan, key, value);
             job->bytes = bytes;
@@ -101,6 +116,7 @@ static int view_read(struct node_data *data, struct snapshot_job *job, struct er
     struct buf chunk;
     buf_init(&chunk, SIZE_MAX / 2);
     bool read = job->kind == SNAPSHOT_READ;
+    ERR_IGNORE(buf_reserve(&chunk, read ? job->bytes_max : 0)); /* it has no limit */
     int err = view_walk(view_of(data, job->peer, job->view), job, read ? &chunk : NULL);
     if (err == OK && read && chunk.size == 0) {
         err = ERR_CORRUPT; /* every flush leaves a row */
@@ -115,6 +131,7 @@ static int view_read(struct node_data *data, struct snapshot_job *job, struct er
 static void spare_close(struct node_spare *spare)
 {
     store_close(spare->store);
+    store_batch_free(spare->rows);
     state_free(spare->machine);
     *spare = (struct node_spare){0};
 }
@@ -129,7 +146,7 @@ static int spare_create(struct node_data *data, struct error *error)
 {
     struct store_options options = data->state_options;
     options.create = true;
-    options.write_buffer_size = SPARE_WRITE_BUFFER;
+    data->spare.rows = store_batch_new();
     data->spare.machine = state_new(&data->machine_options);
     return store_open(data->state_store, data->spare_path, &options, &data->spare.store, error);
 }
@@ -156,14 +173,18 @@ static bool restore_chunk(struct node_spare *spare, const struct snapshot_job *j
     return !job->last || state_restore_done(spare->machine) == OK;
 }
 
-/* Every chunk is synced: a later sync does not cover an earlier write (store_write). */
+/* Every write is synced: a later sync does not cover an earlier write (store_write). */
 static int spare_add(struct node_data *data, const struct snapshot_job *job, struct error *error)
 {
     struct node_spare *spare = &data->spare;
-    struct store_batch *batch = store_batch_new();
-    int err =
-        restore_chunk(spare, job, batch) ? store_write(spare->store, batch, true) : ERR_MALFORMED;
-    store_batch_free(batch);
+    const uint64_t enough = u64_min(spare->written / GATHER_SHARE,
+                                    GATHER_BUFFERS * data->state_options.write_buffer_size);
+    int err = restore_chunk(spare, job, spare->rows) ? OK : ERR_MALFORMED;
+    if (err == OK && (job->last || store_batch_size(spare->rows) >= enough)) {
+        err = store_write(spare->store, spare->rows, true);
+        spare->written += store_batch_size(spare->rows);
+        store_batch_clear(spare->rows);
+    }
     if (err_is_fatal(err)) {
         error_add(error, err, "snapshot in %s: write failed: %s: %s", data->spare_path,
                   err_text(err), store_last_error(spare->store));
@@ -181,18 +202,14 @@ static int spare_write(struct node_data *data, struct snapshot_job *job, struct 
     if (err == OK) {
         err = spare_add(data, job, error);
     }
-    if (err == OK && job->last && store_persists(data->state_store)) {
-        store_close(spare->store); /* from now on it needs the write buffer of the settings */
-        spare->store = NULL;
-        err = store_open(data->state_store, data->spare_path, &data->state_options, &spare->store,
-                         error);
-    }
     if (err == OK && job->last) {
         err = node_data_own(data, data->spare_path, error);
     }
     if (err == OK && job->last) {
         job->state = spare->machine;
         spare->machine = NULL;
+        store_batch_free(spare->rows);
+        spare->rows = NULL;
     }
     return err;
 }

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/api/api.h"
@@ -40,16 +41,53 @@ static int damaged(const struct snapshot_file *f, const char *how, struct error 
 
 /* ---- Rows ---- */
 
+static uint64_t padding(const struct snapshot_file *f)
+{
+    return (BLOCK - f->rows_size % BLOCK) % BLOCK;
+}
+
+uint8_t *snapshot_file_piece_new(void)
+{
+    enum { ALIGNMENT = 4096 };
+    uint8_t *piece = aligned_alloc(ALIGNMENT, SNAPSHOT_FILE_PIECE);
+    ASSERT(piece != NULL);
+    return piece;
+}
+
+static ssize_t read_stream(void *stream, uint8_t *ret_piece, uint64_t offset)
+{
+    if (fseeko(stream, (off_t) offset, SEEK_SET) != 0) {
+        return ferror(stream) ? -1 : 0;
+    }
+    const size_t size = fread(ret_piece, 1, SNAPSHOT_FILE_PIECE, stream);
+    return ferror(stream) ? -1 : (ssize_t) size;
+}
+
 /* One pass over the file. */
 struct pass {
-    FILE *stream;
+    struct snapshot_reader reader;
+    uint8_t *piece;
+    struct bytes rest; /* of the piece */
+    uint64_t offset;   /* of the next piece */
+    int number;        /* errno of a failed read */
+    struct buf joined; /* bytes that lie in more than one piece */
     EVP_MD_CTX *digest;
-    uint64_t left; /* bytes of the part that it is in */
+    bool takes_crc; /* the file may end in `crc` instead */
+    uint32_t crc;
+    uint64_t summed; /* so many bytes of the file count for the checksum */
+    uint64_t left;   /* bytes of the part that it is in */
+    struct progress progress;
 };
 
-static struct pass pass_begin(const struct snapshot_file *f, uint64_t size)
+static struct pass pass_begin(const struct snapshot_file *f, struct snapshot_reader reader,
+                              const char *activity)
 {
-    struct pass p = {f->stream, EVP_MD_CTX_new(), size};
+    struct pass p = {.reader = reader,
+                     .piece = snapshot_file_piece_new(),
+                     .digest = EVP_MD_CTX_new(),
+                     .summed = BLOCK + f->rows_size + padding(f),
+                     .progress = {.sink = f->progress, .activity = activity, .total = f->size}};
+    buf_init(&p.joined, ROW_SIZE_MAX);
     int done = p.digest == NULL ? 0 : EVP_DigestInit_ex(p.digest, EVP_sha256(), NULL);
     ASSERT(done == 1); /* only memory can lack */
     return p;
@@ -60,87 +98,143 @@ static void pass_end(struct pass *p, uint8_t ret_sum[SNAPSHOT_FILE_SUM_SIZE])
     int done = EVP_DigestFinal_ex(p->digest, ret_sum, NULL);
     ASSERT(done == 1);
     EVP_MD_CTX_free(p->digest);
+    buf_release(&p->joined);
+    free(p->piece);
 }
 
-static bool take(struct pass *p, uint8_t *to, uint64_t size)
+/* Only the last piece of a file is short. */
+static bool next_piece(struct pass *p)
 {
-    if (size > p->left || fread(to, 1, size, p->stream) != size) {
+    const ssize_t size = p->offset % SNAPSHOT_FILE_PIECE != 0
+                             ? 0
+                             : p->reader.read(p->reader.self, p->piece, p->offset);
+    if (size <= 0) {
+        p->number = size < 0 ? errno : 0;
         return false;
     }
-    int done = EVP_DigestUpdate(p->digest, to, size);
+    p->rest = bytes_of(p->piece, (size_t) size);
+    const size_t summed = u64_min(p->rest.size, p->summed - u64_min(p->summed, p->offset));
+    int done = EVP_DigestUpdate(p->digest, p->piece, summed);
     ASSERT(done == 1);
-    p->left -= size;
+    p->crc = p->takes_crc ? crc32c(p->crc, p->piece, summed) : 0;
+    p->offset += p->rest.size;
+    progress_add(&p->progress, p->rest.size);
     return true;
 }
 
-/* A size, and so many bytes. NULL: they are not there. */
-static struct blob *take_field(struct pass *p, uint64_t size_max)
+static struct bytes take_from_piece(struct pass *p, size_t size)
+{
+    const struct bytes taken = bytes_of(p->rest.data, size);
+    p->rest = bytes_of(p->rest.data + size, p->rest.size - size);
+    return taken;
+}
+
+/* The next bytes, borrowed until the next call. */
+static bool take(struct pass *p, uint64_t size, struct bytes *ret_bytes)
+{
+    if (size > p->left) {
+        return false;
+    }
+    p->left -= size;
+    if (size <= p->rest.size) {
+        *ret_bytes = take_from_piece(p, size);
+        return true;
+    }
+    for (buf_clear(&p->joined); p->joined.size < size;) {
+        if (p->rest.size == 0 && !next_piece(p)) {
+            return false;
+        }
+        const struct bytes part = take_from_piece(p, u64_min(p->rest.size, size - p->joined.size));
+        ERR_IGNORE(buf_append_bytes(&p->joined, part)); /* no field is too large for it */
+    }
+    *ret_bytes = buf_bytes(&p->joined);
+    return true;
+}
+
+/* A size, and so many bytes. */
+static bool take_field(struct pass *p, uint64_t size_max, struct bytes *ret_field)
 {
     uint8_t varint[ENC_VARINT_MAX];
+    struct bytes next;
     struct reader in;
     size_t count = 0;
     do {
-        if (!take(p, &varint[count], 1)) {
-            return NULL;
+        if (!take(p, 1, &next)) {
+            return false;
         }
-    } while (varint[count++] >= 0x80 && count < sizeof varint);
+        varint[count++] = next.data[0];
+    } while (next.data[0] >= 0x80 && count < sizeof varint);
     reader_init(&in, bytes_of(varint, count));
-    uint64_t size = reader_varint(&in);
-    struct blob *field = in.failed || size > u64_min(size_max, p->left) ? NULL : blob_new(size);
-    if (field != NULL && !take(p, field->data, size)) {
-        blob_unref(field);
-        return NULL;
-    }
-    return field;
+    const uint64_t size = reader_varint(&in);
+    return !in.failed && size <= size_max && take(p, size, ret_field);
 }
 
 /* Stops early at a row that does not parse, or whose key does not ascend. Errors: those of fn. */
 static int take_rows(struct pass *p, snapshot_row_fn *fn, void *ctx, bool *ret_sound)
 {
-    struct blob *last = NULL;
+    uint8_t copy[ROW_KEY_MAX];
+    struct bytes last = bytes_of(copy, 0);
     bool sound = true;
     int err = OK;
     while (p->left > 0 && sound && err == OK) {
-        struct blob *key = take_field(p, ROW_KEY_MAX);
-        struct blob *value = key == NULL ? NULL : take_field(p, ROW_SIZE_MAX);
-        sound = value != NULL && bytes_compare(blob_bytes(key), blob_bytes(last)) > 0;
-        err = sound ? fn(ctx, blob_bytes(key), blob_bytes(value)) : OK;
-        blob_unref(value);
-        blob_unref(last);
-        last = key;
+        struct bytes key;
+        struct bytes value;
+        sound = take_field(p, ROW_KEY_MAX, &key) && bytes_compare(key, last) > 0;
+        if (sound) {
+            last = bytes_of(memcpy(copy, key.data, key.size), key.size);
+            sound = take_field(p, ROW_SIZE_MAX, &value);
+        }
+        err = sound ? fn(ctx, last, value) : OK;
     }
-    blob_unref(last);
     *ret_sound = sound;
     return err;
 }
 
-static uint64_t padding(const struct snapshot_file *f)
+#define WRONG_SUM "its contents do not fit its SHA-256"
+
+/* Gives each row to fn, and ends the pass. ret_sum gets the SHA-256. */
+static int pass_over_rows(struct pass *p, const struct snapshot_file *f, snapshot_row_fn *fn,
+                          void *ctx, uint8_t ret_sum[SNAPSHOT_FILE_SUM_SIZE], struct error *error)
 {
-    return (BLOCK - f->rows_size % BLOCK) % BLOCK;
+    uint8_t found[SNAPSHOT_FILE_SUM_SIZE];
+    uint8_t crc[SNAPSHOT_FILE_SUM_SIZE] = {0};
+    struct bytes taken;
+    p->left = BLOCK + f->rows_size;
+    bool sound = take(p, BLOCK, &taken);
+    int err = sound ? take_rows(p, fn, ctx, &sound) : OK;
+    p->left = padding(f) + SNAPSHOT_FILE_SUM_SIZE;
+    sound = sound && err == OK && take(p, p->left, &taken);
+    if (sound) {
+        memcpy(found, taken.data + padding(f), SNAPSHOT_FILE_SUM_SIZE);
+    }
+    pass_end(p, ret_sum);
+    enc_put_u32(crc, p->crc);
+    sound = sound && (memcmp(found, ret_sum, sizeof found) == 0 ||
+                      (p->takes_crc && memcmp(found, crc, sizeof found) == 0));
+    if (err != OK || sound) {
+        return err;
+    }
+    errno = p->number;
+    return p->number != 0 ? unreadable(f, error) : damaged(f, WRONG_SUM, error);
+}
+
+static int rows_of_stream(const struct snapshot_file *f, const char *activity, snapshot_row_fn *fn,
+                          void *ctx, struct error *error)
+{
+    if (f->etcd != NULL) {
+        return etcd_file_rows(f->etcd, activity, fn, ctx, error);
+    }
+    uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
+    struct pass p = pass_begin(f, (struct snapshot_reader){read_stream, f->stream}, activity);
+    int err = pass_over_rows(&p, f, fn, ctx, sum, error);
+    return err == OK && memcmp(sum, f->sum, sizeof sum) != 0 ? damaged(f, WRONG_SUM, error) : err;
 }
 
 int snapshot_file_rows(const struct snapshot_file *f, snapshot_row_fn *fn, void *ctx,
                        struct error *error)
 {
-    if (f->source.rows != NULL) {
-        return f->source.rows(f->source.self, fn, ctx, error);
-    }
-    if (f->etcd != NULL) {
-        return etcd_file_rows(f->etcd, "restoring", fn, ctx, error);
-    }
-    uint8_t block[BLOCK];
-    uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
-    struct pass p = pass_begin(f, BLOCK + f->rows_size);
-    bool sound = fseeko(f->stream, 0, SEEK_SET) == 0 && take(&p, block, BLOCK);
-    int err = sound ? take_rows(&p, fn, ctx, &sound) : OK;
-    p.left = padding(f);
-    sound = sound && err == OK && take(&p, block, p.left);
-    pass_end(&p, sum);
-    if (err != OK || (sound && memcmp(sum, f->sum, sizeof sum) == 0)) {
-        return err;
-    }
-    return ferror(f->stream) ? unreadable(f, error)
-                             : damaged(f, "its contents do not fit its SHA-256", error);
+    return f->source.rows != NULL ? f->source.rows(f->source.self, fn, ctx, error)
+                                  : rows_of_stream(f, "restoring", fn, ctx, error);
 }
 
 /* ---- The head ---- */
@@ -277,14 +371,41 @@ int snapshot_file_check(FILE *stream, const char *name, struct progress_sink pro
     }
     const struct state_options options = {.sessions_max = (uint32_t) f.sessions_max};
     struct trial t = {.state = state_new(&options)};
-    err = f.etcd != NULL ? etcd_file_rows(f.etcd, "checking", try_row, &t, error)
-                         : snapshot_file_rows(&f, try_row, &t, error);
+    err = rows_of_stream(&f, "checking", try_row, &t, error);
     err = err != OK ? err : judge(&f, &t, error);
     if (err == OK) {
         f.keys = state_keys(t.state);
         *ret_file = f;
     } else {
         snapshot_file_release(&f);
+    }
+    state_free(t.state);
+    return err;
+}
+
+int snapshot_file_follow(struct snapshot_reader reader, uint64_t size,
+                         struct snapshot_file *ret_file)
+{
+    struct snapshot_file f = {.name = "", .size = size};
+    char head[BLOCK + 1] = "";
+    uint8_t *piece = snapshot_file_piece_new();
+    if (reader.read(reader.self, piece, 0) >= BLOCK) {
+        memcpy(head, piece, BLOCK);
+    }
+    free(piece);
+    int err = parse_head(&f, head, NULL);
+    if (err != OK) {
+        return err;
+    }
+    const struct state_options options = {.sessions_max = (uint32_t) f.sessions_max};
+    struct trial t = {.state = state_new(&options)};
+    struct pass p = pass_begin(&f, reader, "checking");
+    p.takes_crc = true;
+    err = pass_over_rows(&p, &f, try_row, &t, f.sum, NULL);
+    err = err != OK ? err : judge(&f, &t, NULL);
+    if (err == OK) {
+        f.keys = state_keys(t.state);
+        *ret_file = f;
     }
     state_free(t.state);
     return err;
@@ -315,7 +436,6 @@ bool snapshot_file_seal(const struct snapshot_file *f, uint32_t member, int64_t 
 {
     static const uint8_t zeros[BLOCK];
     char head[BLOCK] = "";
-    uint8_t block[BLOCK];
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
     int size = snprintf(head, sizeof head, SNAPSHOT_FILE_HEAD, SNAPSHOT_FILE_FORMAT, f->cluster,
                         member, f->index, (int64_t) f->revision, compact_revision, f->state_hash,
@@ -326,11 +446,11 @@ bool snapshot_file_seal(const struct snapshot_file *f, uint32_t member, int64_t 
                 fseeko(f->stream, (off_t) f->rows_size, SEEK_CUR) == 0 &&
                 fwrite(zeros, 1, padding(f), f->stream) == padding(f) &&
                 fseeko(f->stream, 0, SEEK_SET) == 0;
-    struct pass p = pass_begin(f, BLOCK + f->rows_size + padding(f));
-    while (good && p.left > 0) {
-        good = take(&p, block, BLOCK);
+    struct pass p = pass_begin(f, (struct snapshot_reader){read_stream, f->stream}, "sealing");
+    while (good && p.offset < p.summed) {
+        good = next_piece(&p);
     }
     pass_end(&p, sum);
-    return good && fseeko(f->stream, 0, SEEK_CUR) == 0 &&
+    return good && fseeko(f->stream, (off_t) p.summed, SEEK_SET) == 0 &&
            fwrite(sum, sizeof sum, 1, f->stream) == 1 && fflush(f->stream) == 0;
 }

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/types.h>
 
 #include "base/buf.h"
 #include "base/error.h"
@@ -19,7 +20,7 @@
 
 struct etcd_file;
 
-enum { SNAPSHOT_FILE_SUM_SIZE = 32 };
+enum { SNAPSHOT_FILE_SUM_SIZE = 32, SNAPSHOT_FILE_PIECE = 1 << 20 };
 
 /* Key and value are borrowed for the call. */
 typedef int snapshot_row_fn(void *ctx, struct bytes key, struct bytes value);
@@ -37,7 +38,7 @@ struct snapshot_file {
     uint64_t size;
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE]; /* SHA-256 of all before it */
     uint64_t keys;
-    struct progress_sink progress; /* only a file of etcd reports to it */
+    struct progress_sink progress; /* of each pass over the rows */
     struct etcd_file *etcd;        /* owned; NULL unless the file has etcd's format */
     struct snapshot_source source; /* owned; all zero unless it stands in for `stream` */
     /* The head. */
@@ -63,6 +64,22 @@ MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct progress
 /* Works like snapshot_file_check, but checks only the head and the size, and counts no keys. */
 MUST_USE int snapshot_file_open(FILE *stream, const char *name, struct snapshot_file *ret_file,
                                 struct error *error);
+
+/* Reads a file in pieces. `offset` is a multiple of their size, and `ret_piece` is from
+ * snapshot_file_piece_new. The result is as from pread. */
+struct snapshot_reader {
+    ssize_t (*read)(void *self, uint8_t *ret_piece, uint64_t offset);
+    void *self;
+};
+
+/* Memory for one piece, aligned for direct I/O. The caller frees it. */
+uint8_t *snapshot_file_piece_new(void);
+
+/* Like snapshot_file_check, for a file of Synod that is still being written and will have this
+ * size. It reads from front to back. The file may end in a CRC (SnapshotRequest.synod_crc);
+ * ret_file->sum is its SHA-256 in any case. ret_file has no stream, and needs no release. */
+MUST_USE int snapshot_file_follow(struct snapshot_reader reader, uint64_t size,
+                                  struct snapshot_file *ret_file);
 
 /* Frees what a successful check has made. The stream stays open. */
 void snapshot_file_release(struct snapshot_file *file);

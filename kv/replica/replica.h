@@ -260,6 +260,7 @@ struct replica_scan_args {
     /* The view has every write that was acknowledged before this call, and stays open for
      * replica_snapshot_read. Its scan.hash means nothing. */
     bool snapshot;
+    bool skims; /* of a snapshot: scan.etcd is not needed, so the records need not be read twice */
 };
 MUST_USE int replica_scan(struct replica *r, const struct replica_scan_args *args);
 
@@ -369,7 +370,7 @@ struct replica_view {
     struct scan scan;
     uint64_t bytes;        /* of all rows, as the chunks of a state transfer hold them */
     uint32_t sessions_max; /* of the state_options */
-    struct bytes rows;     /* of replica_snapshot_read */
+    struct blob *rows;     /* of replica_snapshot_read; take a reference to keep them */
 };
 
 /* An answer. err OK: result is complete and owned by the receiver (replica_discard); else result

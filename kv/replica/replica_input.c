@@ -99,7 +99,7 @@ int replica_scan(struct replica *r, const struct replica_scan_args *args)
     if (err == OK) {
         enum call_kind kind = args->snapshot ? CALL_SNAPSHOT : CALL_HASH;
         struct call *call = call_table_open(&r->calls, args->call, kind, args->deadline_us);
-        view_table_add(&r->views, call, args->revision);
+        view_table_add(&r->views, call, args->skims ? VIEW_SKIMS : args->revision);
     }
     return err;
 }

@@ -45,6 +45,7 @@ struct snapshot_job {
     uint32_t bytes_max; /* READ, SCAN */
     uint64_t bytes;     /* SCAN, as the next one */
     struct scan scan;
+    bool skims;          /* SCAN leaves the records out; READ checks them instead */
     struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
     bool last;
     struct state *state;      /* owned: restored from all chunks */

@@ -57,6 +57,19 @@ static void log_snapshots_out(struct status_log *l, const struct replica_status 
     }
 }
 
+/* Nobody knows the size of a snapshot before its end. */
+static void log_snapshot_progress(struct status_log *l, const struct replica_status *status)
+{
+    enum { STEP_MIN = 256 * MB };
+    const uint64_t bytes = status->snapshot_from == 0 ? 0 : status->snapshot_bytes;
+    if (bytes >= l->snapshot_bytes + u64_max(STEP_MIN, l->snapshot_bytes / 8)) {
+        DIAG_INFO("received %" PRIu64 " MB of the snapshot from node %u (%s)", bytes / MB,
+                  status->snapshot_from, peer_links_name(l->links, status->snapshot_from));
+        l->snapshot_bytes = bytes;
+    }
+    l->snapshot_bytes = u64_min(l->snapshot_bytes, bytes);
+}
+
 static void log_snapshot_in(struct status_log *l, const struct replica_status *status)
 {
     uint32_t from = status->snapshot_from;
@@ -462,6 +475,7 @@ void status_log_update(struct status_log *l, const struct replica_status *status
 {
     log_snapshots_out(l, status);
     log_snapshot_in(l, status);
+    log_snapshot_progress(l, status);
     log_awaited(l, status);
     log_states(l, status);
     log_space(l, status);

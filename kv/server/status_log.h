@@ -20,6 +20,7 @@ struct status_log {
     uint64_t priority_hand_overs;
     uint32_t snapshot_from;
     uint64_t snapshots;
+    uint64_t snapshot_bytes;
     uint8_t snapshot_wait; /* enum snapshot_wait */
     uint64_t states_dropped;
     uint32_t alarms_count;

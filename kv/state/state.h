@@ -78,6 +78,10 @@ size_t state_backlog(const struct state *s);
  * once they have swept the last compaction. */
 uint64_t state_size_in_use(const struct state *s);
 
+/* What the records in the database take in a snapshot, once the last flush that has begun is done.
+ * It is 0 while the database holds garbage whose size is forgotten. */
+uint64_t state_size_of_stored_records(const struct state *s);
+
 /* The same without tombstones, for a quota. A compaction keeps those of its own revision, so with
  * them a store that takes no puts could stay full although it has no keys. */
 uint64_t state_size_of_puts(const struct state *s);

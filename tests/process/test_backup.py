@@ -254,6 +254,26 @@ def test_bad_files_get_one_line_and_make_no_directory():
         6, 2, len(good), good[-32:].hex())
 
 
+def test_a_file_of_many_pieces_has_the_size_that_the_node_has_kept_count_of():
+    """Rows of each width of a size come and go. The node counts them without reading them."""
+    with Cluster(nodes=1) as c:
+        c.start()
+        file = Path(c.dir, "file")
+        for step in "written", "compacted", "restarted":
+            if step == "restarted":
+                c.restart()
+            for size in 0, 200, 20000, 700000:
+                do(c, f"put key{size}", stdin="x" * size + "y")
+            if step == "compacted":
+                do(c, "del key200")
+                do(c, "compact now --physical")
+            saved = json.loads(do(c, f"snapshot save {file} -w json"))
+            data = file.read_bytes()
+            assert saved["hash"] == hashlib.sha256(data[:-32]).hexdigest() == data[-32:].hex()
+            assert saved == json.loads(synod("snapshot", "status", file, "-w", "json").stdout)
+        assert len(data) > 2**20
+
+
 def test_a_restore_overwrites_nothing():
     with Cluster(nodes=1) as c:
         Path(c[1].data_dir, "lost+found").mkdir(parents=True)

@@ -231,7 +231,8 @@ TEST(test_replica_install_switches_when_maintenance_has_left_the_old_state)
 {
     start_writing();
     assert_ok(replica_defragment(node.replica, 1));
-    assert_ok(replica_scan(node.replica, &(struct replica_scan_args){2, UINT64_MAX, 0, false}));
+    const struct replica_scan_args hash = {.call = 2, .deadline_us = UINT64_MAX};
+    assert_ok(replica_scan(node.replica, &hash));
     while (replica_has_output(node.replica)) {
         node_turn();
     }

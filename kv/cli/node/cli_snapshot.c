@@ -21,6 +21,7 @@
 #include "kv/offline/etcd/etcd_file.h"
 #include "kv/offline/revision_leap.h"
 #include "kv/offline/snapshot_file.h"
+#include "kv/offline/snapshot_sink.h"
 #include "kv/server/server.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
@@ -139,7 +140,10 @@ struct save {
     const char *part; /* the name before the last */
     bool named;       /* the file has it */
     FILE *stream;
+    struct snapshot_file file;
+    bool checked; /* `file` is known, because the check has followed the download */
 
+    struct snapshot_sink *sink;
     struct cli_value format; /* the flag; without it, a real etcd may send its own */
     struct progress progress;
     uint64_t call;
@@ -196,12 +200,12 @@ static void on_message(void *ctx, const struct client_result *result)
     const Api__SnapshotResponse *part =
         cli_decode(s->cli, result, &api__snapshot_response__descriptor);
     if (part != NULL && part->blob.len > 0 &&
-        fwrite(part->blob.data, part->blob.len, 1, s->stream) != 1) {
+        !snapshot_sink_add(s->sink, PB_BYTES(part->blob), part->remaining_bytes)) {
         s->number = errno;
         client_cancel(client_blocking_client(s->cli->client), s->call);
         on_done(s, result);
     }
-    if (part != NULL && s->format.number == SAVE_ETCD) {
+    if (part != NULL) {
         s->progress.total = s->progress.done + part->blob.len + part->remaining_bytes;
         progress_add(&s->progress, part->blob.len);
     }
@@ -226,6 +230,7 @@ static bool download(struct save *s)
     }
     Api__SnapshotRequest request = API__SNAPSHOT_REQUEST__INIT;
     request.synod_format = PB_TEXT(save_formats[s->format.number]);
+    request.synod_crc = snapshot_sink_takes_crc(s->sink);
     call = (struct client_request){.path = CLIENT_SNAPSHOT,
                                    .message = pb_blob(&request.base),
                                    .timeout_ms = cli->patience_ms,
@@ -268,15 +273,31 @@ static int check_format(const struct save *s)
                          : "this node is too old to send etcd's format; upgrade it first");
 }
 
-static int fetch(struct cli *cli, FILE *stream, void *ctx)
+/* A name of the file, also while it has none in its directory. */
+static const char *part_path(const struct save *s)
 {
-    const struct cli_args *args = ctx;
-    struct save *s = &(struct save){
-        .cli = cli, .path = args->words[0], .stream = stream, .format = args->values[0]};
+    return s->named ? s->part : cli_format(s->cli, "/proc/self/fd/%d", fileno(s->stream));
+}
+
+/* Downloads into the empty file. It returns like `download`, and may set s->number. */
+static bool download_to_file(struct save *s)
+{
+    s->sink = snapshot_sink_new(fileno(s->stream), part_path(s));
+    bool found = download(s);
+    if (s->number == 0 && s->result.outcome == CLIENT_OK) {
+        s->number = snapshot_sink_finish(s->sink) ? 0 : errno;
+        s->checked = s->number == 0 && snapshot_sink_checked(s->sink, &s->file);
+    }
+    snapshot_sink_free(s->sink);
+    return found;
+}
+
+static int fetch(struct save *s)
+{
     for (uint32_t tries = 1;; tries++) {
-        bool found = download(s);
-        if (s->number != 0 || fflush(s->stream) != 0) {
-            return cannot_write(s, s->number != 0 ? s->number : errno);
+        bool found = download_to_file(s);
+        if (s->number != 0) {
+            return cannot_write(s, s->number);
         }
         if (s->result.outcome == CLIENT_OK) {
             return check_format(s);
@@ -285,27 +306,25 @@ static int fetch(struct cli *cli, FILE *stream, void *ctx)
             ERR_IGNORE(buf_printf(&s->cli->error, "nothing was saved: "));
             return cli_fail_result(s->cli, &s->result);
         }
-        rewind(s->stream);
         if (ftruncate(fileno(s->stream), 0) != 0) {
             return cannot_write(s, errno);
         }
     }
 }
 
-static int publish(struct save *s, struct snapshot_file *file)
+static int publish(struct save *s)
 {
     struct cli *cli = s->cli;
-    char self[32];
     int fd = fileno(s->stream);
     if (fsync(fd) != 0) {
         return cannot_write(s, errno);
     }
     (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so the check reads from the disk */
-    if (check_file(cli, s->stream, "the new snapshot", file) != OK) {
+    if (!s->checked && check_file(cli, s->stream, "the new snapshot", &s->file) != OK) {
         return cli_fail(cli, CLI_LOCAL, "nothing was saved: %s", error_line(&cli->failure).text);
     }
-    (void) snprintf(self, sizeof self, "/proc/self/fd/%d", fd); /* it fits */
-    s->named = s->named || linkat(AT_FDCWD, self, AT_FDCWD, s->part, AT_SYMLINK_FOLLOW) == 0;
+    s->named =
+        s->named || linkat(AT_FDCWD, part_path(s), AT_FDCWD, s->part, AT_SYMLINK_FOLLOW) == 0;
     if (!s->named || fsync(fd) != 0 || rename(s->part, s->path) != 0) {
         return cannot_write(s, errno);
     }
@@ -313,33 +332,38 @@ static int publish(struct save *s, struct snapshot_file *file)
     if (node_dir_sync(s->dir, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    print_file(cli, file);
+    print_file(cli, &s->file);
     return CLI_OK;
+}
+
+/* Publishes the file if `code` is CLI_OK, and leaves nothing of it otherwise. */
+static int end_save(struct save *s, int code)
+{
+    code = code != CLI_OK ? code : publish(s);
+    snapshot_file_release(&s->file);
+    if (s->named) {
+        (void) unlink(s->part); /* the first failure is reported */
+    }
+    if (s->stream != NULL) {
+        (void) fclose(s->stream); /* it is synced, or of no use */
+    }
+    return code;
 }
 
 int cli_snapshot_write(struct cli *cli, const char *path,
                        int (*fill)(struct cli *cli, FILE *stream, void *ctx), void *ctx)
 {
     struct save s = {.cli = cli, .path = path};
-    struct snapshot_file file = {0};
     int code = open_part(&s);
-    code = code != CLI_OK ? code : fill(cli, s.stream, ctx);
-    code = code != CLI_OK ? code : publish(&s, &file);
-    snapshot_file_release(&file);
-    if (s.named) {
-        (void) unlink(s.part); /* the first failure is reported */
-    }
-    if (s.stream != NULL) {
-        (void) fclose(s.stream); /* it is synced, or of no use */
-    }
-    return code;
+    return end_save(&s, code != CLI_OK ? code : fill(cli, s.stream, ctx));
 }
 
 static int run_save(struct cli *cli, const struct cli_args *args)
 {
+    struct save s = {.cli = cli, .path = args->words[0], .format = args->values[0]};
     int code = cli_connect(cli);
-    void *ctx = (void *) (uintptr_t) args; /* fetch only reads it */
-    return code != CLI_OK ? code : cli_snapshot_write(cli, args->words[0], fetch, ctx);
+    code = code != CLI_OK ? code : open_part(&s);
+    return end_save(&s, code != CLI_OK ? code : fetch(&s));
 }
 
 static const struct cli_flag save_flags[] = {

@@ -23,8 +23,8 @@ struct status {
 
 enum { STATUS_CODE = 4, STATUS_TEXT = 5, STATUS_CORRUPTION = 2 };
 
-__attribute__((weak)) struct status
-compact_mem_table(void *db) __asm__("_ZN7leveldb6DBImpl20TEST_CompactMemTableEv");
+__attribute__((weak)) struct status compact_mem_table(void *db) __asm__(
+    "_ZN7leveldb6DBImpl20TEST_CompactMemTableEv");
 __attribute__((weak)) void delete_array(void *array) __asm__("_ZdaPv");
 
 bool leveldb_can_flush(void)

@@ -25,7 +25,8 @@ static void view_take(const struct view_table *t, struct view *v, const struct c
     v->stage = VIEW_WAITING;
     v->call = call->id;
     v->index = state_applied(t->ctx->state) + (applier_entry_open(t->applier) ? 1 : 0);
-    v->scan = scan_begin(t->ctx->state, call->revision);
+    v->skims = call->kind == CALL_SNAPSHOT && call->revision == VIEW_SKIMS;
+    v->scan = scan_begin(t->ctx->state, v->skims ? 0 : call->revision);
     v->bytes = 0;
 }
 
@@ -68,6 +69,7 @@ static void job_add(struct view_table *t, struct view *v, enum snapshot_job_kind
     struct snapshot_job *job = output_add_job(t->output, kind);
     job->view = (uint8_t) (v - t->views + 1);
     job->scan = v->scan;
+    job->skims = v->skims;
     job->bytes_max = kind == SNAPSHOT_SCAN ? SCAN_BYTES : READ_BYTES;
     v->busy = kind != SNAPSHOT_CLOSE; /* jobs keep their order, so the next OPEN may follow */
 }
@@ -133,6 +135,8 @@ static void view_run(struct view_table *t, struct view *v)
     } else if (v->stage == VIEW_SCANNING) {
         job_add(t, v, SNAPSHOT_SCAN);
     } else if (v->stage == VIEW_WAITING && may_open(t, v)) {
+        v->bytes = v->skims ? state_size_of_stored_records(t->ctx->state) : 0;
+        v->skims = v->bytes > 0;
         job_add(t, v, SNAPSHOT_OPEN);
         v->stage = VIEW_SCANNING;
     }
@@ -159,7 +163,7 @@ static void answer(struct view_table *t, struct view *v, struct call *call, bool
         .scan = v->scan,
         .bytes = v->bytes,
         .sessions_max = ctx->options.state.sessions_max,
-        .rows = v->chunk == NULL ? bytes_of(NULL, 0) : v->chunk->bytes,
+        .rows = v->chunk == NULL ? NULL : v->chunk->owner,
     };
     if (more) {
         v->stage = VIEW_READING;

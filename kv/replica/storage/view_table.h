@@ -5,6 +5,8 @@
  *     FREE -> WAITING -> SCANNING -> FREE             a hash
  *     FREE -> WAITING -> SCANNING -> READING -> FREE  a snapshot; the scan finds its size
  *
+ * The state usually knows the size of its records. Then the scan of a snapshot may skip them.
+ *
  * A call begins like a read. Then it waits until the disk has all that is applied, and the driver
  * reads the rows in short jobs. Hashes take turns at the first view, and snapshots get the others.
  */
@@ -24,6 +26,7 @@ struct view {
     uint64_t until_us; /* in VIEW_READING, when the view is given up */
     struct scan scan;
     uint64_t bytes;
+    bool skims;                 /* the scan skips the records, and `bytes` begins with theirs */
     struct value *chunk;        /* the rows of the last job */
     struct replica_view answer; /* what the last reply points to */
 };
@@ -43,7 +46,10 @@ struct view_table {
 void view_table_init(struct view_table *t);
 void view_table_release(struct view_table *t);
 
-/* Begins a call of the kind CALL_HASH or CALL_SNAPSHOT. A hash covers the rows up to `revision`. */
+enum { VIEW_SKIMS = -1 };
+
+/* Begins a call of the kind CALL_HASH or CALL_SNAPSHOT. A hash covers the rows up to `revision`. A
+ * snapshot gives 0, or VIEW_SKIMS for replica_scan_args.skims. */
 void view_table_add(struct view_table *t, struct call *call, int64_t revision);
 /* These implement replica_snapshot_read and replica_snapshot_close. */
 MUST_USE int view_table_read(struct view_table *t, uint64_t id);

@@ -98,6 +98,11 @@ uint64_t state_size_in_use(const struct state *s)
     return s->mvcc->rows_bytes;
 }
 
+uint64_t state_size_of_stored_records(const struct state *s)
+{
+    return s->mvcc->stored_bytes;
+}
+
 uint64_t state_size_of_puts(const struct state *s)
 {
     return s->mvcc->puts_bytes;
@@ -293,6 +298,7 @@ static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
     meta->compact_revision = m->compact;
     meta->swept_revision = m->swept_flushed;
     meta->records = m->stored;
+    m->stored_bytes = m->stored == m->rows_count ? m->rows_bytes + m->frames_bytes : 0;
     meta->raised = m->raised == m->revision;
 }
 
@@ -400,6 +406,7 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     mvcc_history_add(m, revision);
     m->rows_count++;
     m->rows_bytes += state.weight;
+    m->frames_bytes += row_record_frame_size(state.weight);
     m->puts_bytes += record.tombstone ? 0 : state.weight;
     m->keys_bytes += record.tombstone ? 0 : record.key.size;
     m->keys_bytes -= old.live ? record.key.size : 0;
@@ -414,6 +421,7 @@ static int mvcc_restore_done(struct state *s)
     if (!newest || m->restore_next != m->revision + 1 || m->rows_count != m->stored) {
         return ERR_CORRUPT; /* the newest revisions are missing */
     }
+    m->stored_bytes = m->rows_bytes + m->frames_bytes;
     if (m->swept < m->compact) {
         int64_t compact = m->compact;
         m->compact = m->swept;

@@ -54,6 +54,12 @@ struct deletion {
     struct index_old replaced; /* by its last event */
 };
 
+/* What a snapshot adds to a record of this size, with its row key: the sizes before both. */
+static inline uint32_t row_record_frame_size(uint32_t size)
+{
+    return 1 + (uint32_t) enc_varint_size(size - ROW_RECORD_KEY_SIZE);
+}
+
 struct mvcc {
     struct index *index;
     struct records records;
@@ -106,6 +112,8 @@ struct mvcc {
     uint64_t stored;     /* record rows in the store, the flush that is out included */
     uint64_t rows_count; /* that are not garbage */
     uint64_t rows_bytes;
+    uint64_t frames_bytes; /* what a snapshot adds to those */
+    uint64_t stored_bytes; /* see state_size_of_stored_records */
     uint64_t puts_bytes; /* of those that are no tombstones */
     uint64_t keys_bytes; /* of the live keys, without values */
     size_t tombstones_pending; /* the bytes of tombstones in records.pending_bytes */

@@ -27,6 +27,7 @@ static void add_event(struct run *run, const struct row_record *record)
     m->rows_count++;
     uint32_t size = (uint32_t) (ROW_RECORD_KEY_SIZE + row_size);
     m->rows_bytes += size;
+    m->frames_bytes += row_record_frame_size(size);
     m->puts_bytes += record->tombstone ? 0 : size;
     index_weigh(m->index, record->key, size);
     /* The checksum covers revision, key, value and all numbers of the row. */

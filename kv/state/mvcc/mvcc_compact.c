@@ -83,6 +83,7 @@ static void on_swept(void *ctx, struct revision revision, uint32_t row_bytes, bo
     m->garbage[m->garbage_head + m->garbage_count++] = revision;
     ASSERT(m->rows_count > 0);
     m->rows_bytes -= row_bytes;
+    m->frames_bytes -= row_record_frame_size(row_bytes);
     m->puts_bytes -= tombstone ? 0 : row_bytes;
     m->rows_count--;
 }
