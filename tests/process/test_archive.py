@@ -286,7 +286,7 @@ def test_bad_input_gets_one_line_and_restores_nothing():
         said(restore(new[1], new.dir), LOCAL, "holds no archive")
         said(synod("archive", "list", new.dir + "/none"), LOCAL, "No such file")
         said(synod("archive", "run", c[1].data_dir, "--endpoints", c[1].endpoint), LOCAL, "data directory")
-        segment.write_bytes(segment.read_bytes()[:-60])
+        segment.write_bytes(segment.read_bytes()[:60])
         said(restore(new[1], archive), LOCAL, segment.name, "--revision 1 ")
         assert segment.name in a.listed(LOCAL)["problems"][0]
         assert not os.path.exists(new[1].data_dir)

@@ -101,17 +101,26 @@ void record_file_delete(struct record_file *f, struct revision revision)
     f->deleted[f->deleted_count++] = revision;
 }
 
+static bool read_bytes(struct record_file *f, void *to, size_t size)
+{
+    if (fread(to, 1, size, f->stream) == size) {
+        return true;
+    }
+    errno = EIO; /* the file may also have ended early */
+    return false;
+}
+
 /* Reads the record at the stream's position, which is *offset, and moves that on. NULL: see errno.
  */
 static struct blob *read_next(struct record_file *f, uint64_t *offset,
                               struct revision *ret_revision)
 {
     struct record_head head;
-    if (fread(&head, sizeof head, 1, f->stream) != 1 || head.size > f->size) {
+    if (!read_bytes(f, &head, sizeof head)) {
         return NULL;
     }
-    struct blob *row = blob_new(head.size);
-    if (fread(row->data, 1, row->size, f->stream) != row->size) {
+    struct blob *row = blob_new(u64_min(head.size, f->size));
+    if (!read_bytes(f, row->data, row->size)) {
         blob_unref(row);
         return NULL;
     }
