@@ -314,8 +314,12 @@ void api_reply(struct api *a, const struct replica_reply *reply)
             api_returned(call);
         }
         if (call->answer != NULL) {
+            const bool taken = call->takes_results;
             arena_reset(&a->arena);
             call->answer(call, reply);
+            if (taken) {
+                return;
+            }
         } else if (reply->err == ERR_ANSWER_TOO_LARGE) {
             api_refuse_size(call, reply->size);
         } else if (reply->err != OK) {

@@ -103,6 +103,7 @@ struct api_call {
     uint32_t grpc_call;
     uint8_t tag;           /* the enum request_tag of `message` */
     bool needs_leader;     /* the client has sent the metadata "hasleader" */
+    bool takes_results;    /* `answer` takes over the result of each reply */
     bool half_closed;      /* the last request has come */
     bool submitted;        /* the replica owes an answer */
     bool read;             /* the request only reads */
@@ -258,6 +259,19 @@ MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
  * borrowed until the next `pull` or the `release`. Errors: ERR_LIMIT (also at 2 GiB in all). */
 MUST_USE int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes *shared,
                               uint32_t shared_count);
+
+/* Whether the result is too large to be encoded at once, or lacks its records because it is streamed
+ * (kv/state/state_stream.h). */
+bool api_is_large(const struct api *a, const struct state_result *result);
+
+/* Begins to send `message` on a stream, over as many turns as it takes. The message is the response
+ * of the result or contains it, and is borrowed until api_large_free. Meanwhile the stream's `work`
+ * and `pull` must return what the next two functions do; ERR_CLOSED says that all has been sent. */
+struct api_large *api_large_new_take(struct api_call *call, struct state_result *result,
+                                     const struct ProtobufCMessage *message);
+MUST_USE int api_large_work(struct api_large *l);
+MUST_USE int api_large_pull(struct api_large *l);
+void api_large_free(struct api_large *l); /* `l` may be NULL */
 
 /* ---- What the services offer each other, and the rest of the API */
 

@@ -175,11 +175,8 @@ void api_slow_work(struct api *a);
 
 /* ---- api_large.c ---- */
 
-/* Whether the result must be answered by api_answer_large_take. */
-bool api_is_large(const struct api *a, const struct state_result *result);
-
 /* In each turn: wakes the calls whose records have come. */
-void api_large_work(struct api *a);
+void api_large_wake(struct api *a);
 
 /* As api_answer, over as many turns as it takes. The call is no stream. */
 void api_answer_large_take(struct api_call *call, struct state_result *result);

@@ -1,12 +1,13 @@
 /*
- * api_large.c - the answer of a unary call that is too large to be encoded at once.
+ * api_large.c - answers that are too large to be encoded at once.
  *
- * The call becomes a stream of one message. The response is measured, and then encoded piece by
+ * A unary call becomes a stream of one message. The message is measured, and then encoded piece by
  * piece as the client reads. If the result is streamed, its records come from the replica in the
  * meantime (kv/replica/answer_feed.h). All such calls share what one turn may spend on them.
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
@@ -22,11 +23,13 @@ enum {
     LARGE_SHORT_BYTES = 2 * 1024,
 };
 
-struct large {
+struct api_large {
+    struct api_call *call;
     struct answer_feed *feed;
     struct pb_packer packer;
     size_t cost;     /* to its connection */
     uint32_t pieces; /* left of its share in this turn */
+    bool needs_leader; /* what the call had before */
     bool measured;
     bool written;
 };
@@ -58,9 +61,9 @@ static int give_up(struct api_call *call, int err)
     return api_refuse(call, GRPC_UNAVAILABLE, "the answer breaks off: %s", cause);
 }
 
-static int large_work(struct api_call *call)
+int api_large_work(struct api_large *l)
 {
-    struct large *l = call->state;
+    struct api_call *call = l->call;
     if (answer_feed_error(l->feed) != OK) {
         return give_up(call, answer_feed_error(l->feed));
     }
@@ -72,7 +75,7 @@ static int large_work(struct api_call *call)
 }
 
 /* Encodes about one piece. Errors: ERR_AGAIN (the next records have not been fetched yet). */
-static int piece_write(struct large *l, struct buf *out)
+static int piece_write(struct api_large *l, struct buf *out)
 {
     while (out->size < PIECE_BYTES && !l->written) {
         const size_t before = out->size;
@@ -88,15 +91,15 @@ static int piece_write(struct large *l, struct buf *out)
     return OK;
 }
 
-static int large_pull(struct api_call *call)
+int api_large_pull(struct api_large *l)
 {
-    struct large *l = call->state;
+    struct api_call *call = l->call;
     struct buf *out = &call->api->out;
     if (l->written) {
         return ERR_CLOSED;
     }
     if (answer_feed_error(l->feed) != OK) {
-        l->pieces = 0; /* large_work ends the call */
+        l->pieces = 0; /* api_large_work ends the call */
     }
     if (!l->measured && l->pieces > 0) {
         l->measured = pb_packer_measure(&l->packer, (size_t) l->pieces * PIECE_RECORDS);
@@ -113,22 +116,71 @@ static int large_pull(struct api_call *call)
     return out->size == 0 ? err : api_send_part(call, buf_bytes(out), l->packer.size);
 }
 
-static void large_release(struct api_call *call)
+struct api_large *api_large_new_take(struct api_call *call, struct state_result *result,
+                                     const struct ProtobufCMessage *message)
 {
-    struct large *l = call->state;
+    struct api *a = call->api;
+    struct api_large *l = xcalloc(1, sizeof *l);
+    const struct pb_gap *gaps = NULL;
+    const uint32_t gaps_count = state_stream_gaps(result, &gaps);
+    l->call = call;
+    l->cost = result->bytes;
+    l->needs_leader = call->needs_leader;
+    call->needs_leader = false; /* it has its answer */
+    api_header(a, result->header);
+    pb_packer_init(&l->packer, message);
+    pb_packer_leave_gaps(&l->packer, gaps, gaps_count);
+    l->feed = answer_feed_new_take(replica_answer_feeder(a->replica), result,
+                                   &call->connection->feeds, call);
+    call->connection->large_bytes += l->cost;
+    a->large_bytes += l->cost;
+    a->large_count++;
+    api_answered(call->connection);
+    return l;
+}
+
+void api_large_free(struct api_large *l)
+{
+    if (l == NULL) {
+        return;
+    }
+    struct api_call *call = l->call;
+    call->needs_leader = l->needs_leader;
     call->connection->large_bytes -= l->cost;
     call->api->large_bytes -= l->cost;
     call->api->large_count--;
     pb_packer_release(&l->packer);
     answer_feed_free(l->feed);
+    free(l);
 }
 
-static const struct api_stream_ops large_ops = {
-    .state_size = sizeof(struct large),
+/* A unary call, as a stream. */
+
+struct unary {
+    struct api_large *large;
+};
+
+static int unary_work(struct api_call *call)
+{
+    return api_large_work(((struct unary *) call->state)->large);
+}
+
+static int unary_pull(struct api_call *call)
+{
+    return api_large_pull(((struct unary *) call->state)->large);
+}
+
+static void unary_release(struct api_call *call)
+{
+    api_large_free(((struct unary *) call->state)->large);
+}
+
+static const struct api_stream_ops unary_ops = {
+    .state_size = sizeof(struct unary),
     .finite = true,
-    .work = large_work,
-    .pull = large_pull,
-    .release = large_release,
+    .work = unary_work,
+    .pull = unary_pull,
+    .release = unary_release,
 };
 
 /* The size from which an answer is large. An encoded answer waits in memory for its client, and a
@@ -146,25 +198,11 @@ bool api_is_large(const struct api *a, const struct state_result *result)
 
 void api_answer_large_take(struct api_call *call, struct state_result *result)
 {
-    struct api *a = call->api;
-    const struct pb_gap *gaps = NULL;
-    const uint32_t gaps_count = state_stream_gaps(result, &gaps);
-    call->needs_leader = false; /* it has its answer */
-    api_stream_open(call, &large_ops);
-    struct large *l = call->state;
-    l->cost = result->bytes;
-    api_header(a, result->header);
-    pb_packer_init(&l->packer, result->response);
-    pb_packer_leave_gaps(&l->packer, gaps, gaps_count);
-    l->feed = answer_feed_new_take(replica_answer_feeder(a->replica), result,
-                                   &call->connection->feeds, call);
-    call->connection->large_bytes += l->cost;
-    a->large_bytes += l->cost;
-    a->large_count++;
-    api_answered(call->connection);
+    api_stream_open(call, &unary_ops);
+    ((struct unary *) call->state)->large = api_large_new_take(call, result, result->response);
 }
 
-void api_large_work(struct api *a)
+void api_large_wake(struct api *a)
 {
     struct answer_feeder *feeder = replica_answer_feeder(a->replica);
     answer_feeder_stream_above(feeder, large_size(a));

@@ -529,7 +529,7 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
         return fail_on(r, result_queue_fetched(&r->results, f, rows, count));
     }
     if (f->for_page) {
-        answer_feeder_fetched(&r->answers, f, rows);
+        answer_feeder_fetched(&r->answers, f, rows, count);
         return OK;
     }
     if (f->reader != NULL) {

@@ -48,7 +48,7 @@ enum request_tag {
     TAG_TICK = 15,         /* Api__Tick */
     TAG_RAISE = 16,        /* a repair leaps to its `revision`, or by RAISE_REVISIONS */
 
-    TAG_RANGE_PAGE = 20, /* as TAG_RANGE, in key order; a large answer ends early, with `more` */
+    TAG_RANGE_PAGE = 20, /* as TAG_RANGE; in key order, a large answer ends early, with `more` */
 
     /* The requests of etcd's Auth service. A password is in the log only as its hash. */
     TAG_AUTH_ENABLE = 30,

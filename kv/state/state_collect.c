@@ -74,6 +74,12 @@ static size_t item_size(const struct item *item)
     return ITEM_WIRE + item->kv.key.len + item->kv.value.len;
 }
 
+/* About how many bytes the record adds to the answer, or how many are read for it. */
+static size_t item_cost(const struct span *span, const struct item *item)
+{
+    return RECORD_BYTES + (span->keys_only && item->known ? item->kv.key.len : item->weight);
+}
+
 static struct item *item_new(struct result *res, struct span *span, const struct index_item *from)
 {
     struct item *item = res->spare;
@@ -179,7 +185,9 @@ static int item_read(struct mvcc *m, struct result *res, struct item *item)
     } else {
         res->held += row.size;
     }
-    if (res->phase == PHASE_FILL || item->span->shape.target == TARGET_VALUE) { /* the row stays */
+    /* The key moves into the row if that stays, or if the index has not given the key. */
+    bool measured = res->stream != NULL && !res->stream->encoding && item->kv.key.len > 0;
+    if (res->phase == PHASE_FILL ? !measured : item->span->shape.target == TARGET_VALUE) {
         res->pub.size += record.key.size - item->kv.key.len;
         item->kv.key = PB_DATA(record.key);
     }
@@ -306,6 +314,13 @@ void result_record(struct result *res, struct span *span, const struct index_ite
     span->capacity = 1;
 }
 
+struct bytes span_last_key(const struct span *span)
+{
+    ASSERT(span->count > 0);
+    ASSERT(!span->lazy);
+    return PB_BYTES(span->kvs[span->count - 1]->key);
+}
+
 struct revision span_record(const struct span *span)
 {
     return item_mod(item_of(span->kvs[0]));
@@ -337,7 +352,8 @@ static void select_begin(const struct state *state, struct result *res, struct s
     span->capacity = span->count_only ? 0 : (uint32_t) u64_min(wanted, INT32_MAX);
     res->phase = span->capacity == 0 ? PHASE_SORT : PHASE_SELECT;
     res->sorted = 0;
-    if (span->capacity > LAZY_MIN && !needs_heap(s) && !s->descend && stream_allowed(state, res)) {
+    if (span->capacity > LAZY_MIN && !needs_heap(s) && !s->descend && !span->page &&
+        stream_allowed(state, res)) {
         span->lazy = true;
         span->count = span->capacity;
         span->more = span->found > wanted;
@@ -352,8 +368,21 @@ static void select_begin(const struct state *state, struct result *res, struct s
     }
 }
 
-static void select_keys(struct mvcc *m, struct result *res, struct span *span, uint64_t until)
+/* Ends a result of TAG_RANGE_PAGE after the item that it has just got, if it is large enough. */
+static void page_cut(const struct state *s, struct result *res, struct span *span,
+                     const struct item *item)
 {
+    res->page_size += item_cost(span, item);
+    if (res->page_size >= u64_min(PAGE_BYTES, s->options.answer_bytes_max / 4)) {
+        span->more = span->found > span->count;
+        span->capacity = span->count;
+    }
+}
+
+static void select_keys(const struct state *state, struct result *res, struct span *span,
+                        uint64_t until)
+{
+    struct mvcc *m = state->mvcc;
     const struct range_shape *s = &span->shape;
     struct index_item found[SCAN_ITEMS];
     bool heap = needs_heap(s);
@@ -361,12 +390,16 @@ static void select_keys(struct mvcc *m, struct result *res, struct span *span, u
     res->scan.take =
         heap ? SCAN_ITEMS : (uint32_t) u64_min(SCAN_ITEMS, span->capacity - span->count);
     bool ended = scan(m, res, until);
-    for (const struct index_item *from = found; from < res->scan.items; from++) {
+    for (const struct index_item *from = found;
+         from < res->scan.items && (heap || span->count < span->capacity); from++) {
         struct item *item = item_new(res, span, from);
         if (!heap) {
             span->kvs -= s->descend;
             span->kvs[s->descend ? 0 : span->count] = &item->kv;
             span->count++;
+            if (span->page && !s->descend) {
+                page_cut(state, res, span, item);
+            }
         } else if (passes(s, &item->kv, item->known) &&
                    (s->target == TARGET_VALUE || (!item->known && needs_numbers(s)))) {
             queue_push(m, res, item, true);
@@ -412,12 +445,15 @@ static void span_answer(struct result *res, struct span *span, Api__KeyValue *kv
 {
     const ProtobufCMessageDescriptor *type = span->response->descriptor;
     uint32_t at = span->filled;
+    if (res->stream != NULL && res->stream->encoding) {
+        return; /* the response is being sent, and its sender may have changed it */
+    }
     span->filled += kv != NULL;
     if (type == &api__range_response__descriptor) {
         Api__RangeResponse *r = (Api__RangeResponse *) span->response;
         r->kvs = span->kvs;
         r->n_kvs = span->filled;
-        r->more = span->more || (span->page && span->filled < span->count);
+        r->more = span->more;
         r->count = span->source == SOURCE_RECORD ? r->count : (int64_t) span->found;
     } else if (kv == NULL) {
         return;
@@ -438,13 +474,6 @@ static void span_answer(struct result *res, struct span *span, Api__KeyValue *kv
         api__lease_status__init(r->leases[r->n_leases]);
         r->leases[r->n_leases++]->id = item_of(kv)->order;
     }
-}
-
-/* The size at which a result of TAG_RANGE_PAGE ends. It shrinks while memory is short. */
-static size_t page_size(const struct state *s)
-{
-    size_t size = s->stream_bytes > 0 ? u64_min(PAGE_BYTES, 4 * s->stream_bytes) : PAGE_BYTES;
-    return u64_min(size, s->options.answer_bytes_max / 4);
 }
 
 /* Measures or encodes a record of a streamed result, and lets go of its row. */
@@ -475,7 +504,7 @@ static void fill_stream(struct result *res, struct item *item)
     }
 }
 
-static void fill(const struct state *s, struct result *res, struct item *item)
+static void fill(struct result *res, struct item *item)
 {
     struct span *span = item->span;
     if (res->stream != NULL) {
@@ -491,26 +520,23 @@ static void fill(const struct state *s, struct result *res, struct item *item)
     span_answer(res, span, &item->kv);
     res->filled++;
     res->filled_size += item_size(item);
-    res->pub.done = span->page && !needs_heap(&span->shape) && res->filled_size >= page_size(s);
-}
-
-/* About how many bytes the record adds to the answer, or how many are read for it. */
-static size_t item_cost(const struct span *span, const struct item *item)
-{
-    return RECORD_BYTES + (span->keys_only && item->known ? item->kv.key.len : item->weight);
 }
 
 static bool page_full(const struct result *res)
 {
-    return res->stream != NULL && res->stream->planned >= STREAM_PAGE_BYTES;
+    const struct result_stream *stream = res->stream;
+    return stream != NULL && (stream->records_max > 0 ? stream->records == stream->records_max
+                                                      : stream->planned >= STREAM_PAGE_BYTES);
 }
 
 static void fill_push(struct mvcc *m, struct result *res, struct item *item)
 {
     bool values = !item->span->keys_only;
-    if (res->stream != NULL) {
-        values = values && res->stream->encoding;
-        res->stream->planned += res->stream->encoding ? item_cost(item->span, item) : 0;
+    if (res->stream != NULL && res->stream->encoding) {
+        res->stream->planned += item_cost(item->span, item);
+        res->stream->records++;
+    } else if (res->stream != NULL) {
+        values = false;
     }
     res->sorted++;
     queue_push(m, res, item, !item->valued && (values || !item->known));
@@ -562,7 +588,8 @@ static bool is_large(const struct state *s, const struct result *res)
             size += item_cost(span, item_of(span->kvs[i]));
         }
     }
-    return size > s->stream_bytes && stream_allowed(s, res);
+    return size > s->stream_bytes && stream_allowed(s, res) &&
+           !(res->spans[0].page && needs_heap(&res->spans[0].shape));
 }
 
 /* ---- steps ---- */
@@ -580,7 +607,7 @@ static int queue_pop(struct state *s, struct result *res)
     res->queue = item->next;
     res->queued--;
     if (res->phase == PHASE_FILL) {
-        fill(s, res, item);
+        fill(res, item);
     } else {
         offer(res, item);
     }
@@ -615,7 +642,7 @@ static bool advance(struct state *s, struct result *res, uint64_t until)
     } else if (res->phase == PHASE_SELECT && span->source == SOURCE_LEASES) {
         res->phase = leases_list_next(s->leases, res) ? PHASE_SELECT : PHASE_SORT;
     } else if (res->phase == PHASE_SELECT) {
-        select_keys(s->mvcc, res, span, until);
+        select_keys(s, res, span, until);
     } else if (res->phase == PHASE_SORT) {
         sort_one(res, span);
     } else {
@@ -662,6 +689,9 @@ void result_step(struct state *s, struct result *res, uint32_t units)
         blob_unref(res->cursor);
         res->cursor = cursor;
         res->scan.range.key = blob_bytes(cursor);
+    }
+    if (res->stream != NULL && pub->done && pub->err == OK) {
+        pub->size = res->filled_size;
     }
     pub->bytes = res->arena.used + res->held;
 }

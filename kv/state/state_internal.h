@@ -112,6 +112,8 @@ struct result_stream {
     bool encoding;       /* the records have been measured */
     struct buf page;
     size_t planned; /* about the size that the page will have with the records that are queued */
+    uint32_t records;     /* how many those are, with the ones that it has */
+    uint32_t records_max; /* how many it had before it was dropped; 0: it is a new page */
 
     /* Where the page begins. */
     uint32_t begin_span;
@@ -145,6 +147,7 @@ struct result {
     int64_t items; /* made so far */
     uint64_t filled;
     size_t filled_size;
+    size_t page_size; /* of the records that a span with `page` has selected, about */
     size_t held; /* bytes of rows, less those of the arena that list_new gave; may wrap */
 };
 
@@ -164,6 +167,7 @@ void result_finish(struct state *s, struct result *res, uint32_t units);
 /* The span has this one record. Its mod revision is enough. */
 void result_record(struct result *res, struct span *span, const struct index_item *record);
 struct revision span_record(const struct span *span);
+struct bytes span_last_key(const struct span *span);
 /* The next of a listing, whose span is the only one. */
 void result_offer_lease(struct result *res, const struct lease *lease);
 void result_step(struct state *s, struct result *res, uint32_t units);

@@ -25,6 +25,14 @@ uint32_t state_stream_gaps(const struct state_result *res, const struct pb_gap *
     return res->streamed ? r->spans_count : 0;
 }
 
+uint32_t state_page_records(const struct state_result *res, struct bytes *ret_last_key)
+{
+    const struct result *r = container_of(res, struct result, pub);
+    const uint32_t count = r->spans_count == 0 ? 0 : r->spans[0].count;
+    *ret_last_key = count == 0 ? bytes_of(NULL, 0) : span_last_key(&r->spans[0]);
+    return count;
+}
+
 void state_stream_begin_page(struct state_result *res)
 {
     struct result *r = container_of(res, struct result, pub);
@@ -41,6 +49,7 @@ void state_stream_begin_page(struct state_result *res)
     stream->begin_span = r->span_at;
     stream->begin_record = r->sorted;
     stream->planned = 0;
+    stream->records = 0;
     r->scan.range.key = blob_bytes(key);
     res->done = false;
 }
@@ -56,6 +65,8 @@ void state_stream_drop_page(struct state_result *res, bool again)
     struct result_stream *stream = r->stream;
     ASSERT(res->done);
     buf_release(&stream->page);
+    /* Its size would not do to find its end again: what a record costs changes with its key. */
+    stream->records_max = again ? stream->records : 0;
     if (again) {
         stream_enter_span(r, stream->begin_span);
         r->sorted = stream->begin_record;
@@ -83,7 +94,7 @@ static uint32_t records_field(const struct span *span)
 bool stream_allowed(const struct state *s, const struct result *res)
 {
     /* Only a transaction has several spans, and those are all of one kind in this respect. */
-    return s->stream_bytes > 0 && !res->spans[0].page && records_field(&res->spans[0]) != 0;
+    return s->stream_bytes > 0 && records_field(&res->spans[0]) != 0;
 }
 
 void stream_open(struct result *res)
@@ -152,7 +163,8 @@ void stream_encode(struct result *res, const struct span *span, const Api__KeyVa
     struct buf *page = &stream->page;
     const size_t size = protobuf_c_message_get_packed_size(&kv->base);
     const uint32_t field = stream->gaps[span - res->spans].field;
-    int err = buf_reserve(page, u64_max(field_size(size), page->size == 0 ? stream->planned : 0));
+    const size_t reserve = span->keys_only ? 0 : stream->planned;
+    int err = buf_reserve(page, u64_max(field_size(size), page->size == 0 ? reserve : 0));
     ASSERT(err == OK); /* it has no limit */
     uint8_t *to = page->data + page->size;
     *to++ = (uint8_t) (field << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);

@@ -15,12 +15,16 @@
 struct pb_gap;
 
 /* From now on, results with records of more than about `size` bytes are streamed, except those of
- * TAG_RANGE_PAGE. A new state has the size 0, and streams nothing. */
+ * a TAG_RANGE_PAGE that sorts or filters. A new state has the size 0, and streams nothing. */
 void state_stream_above(struct state *s, size_t size);
 
 /* Returns the number of gaps in the response, which is 0 unless the result is streamed. The result
  * keeps the array. The prev_kv of a put stays in the response, too, but without key and value. */
 uint32_t state_stream_gaps(const struct state_result *res, const struct pb_gap **ret_gaps);
+
+/* Returns how many records a finished result of TAG_RANGE_PAGE has, whether it is streamed or not,
+ * and lends the key of the last one. Call it before the first page. */
+uint32_t state_page_records(const struct state_result *res, struct bytes *ret_last_key);
 
 /* Begins the next page of a streamed result that is done and has no page. The result then takes
  * steps (state_result_step) until it is done again. */

@@ -186,13 +186,15 @@ def test_a_waiter_that_vanishes_leaves_the_queue():
             wait_for(lambda: queue() == "1", "the key to go")
 
 
-def test_clients_that_do_not_read_are_bounded():
+def test_clients_that_do_not_read_cost_little_and_keep_their_connections():
     with one_node(clients_bytes_max="12MiB", response_bytes_max="10MiB") as n, contextlib.ExitStack() as stack:
         for i in range(8):
             call(n, "kv/put", key=b64(f"k{i}"), value=b64(bytes(1000000)))
-        for _ in range(3):
-            stack.enter_context(send(n, request("kv/range", {"key": b64("k"), "range_end": b64("l")})))
-        wait_for(lambda: "limits.clients_bytes_max" in n.log(), "a client to be disconnected")
+        everything = request("kv/range", {"key": b64("k"), "range_end": b64("l")})
+        answers = [answer(stack.enter_context(send(n, everything))) for _ in range(3)]
+        assert n.metric("synod_clients_bytes") < 1000000
+        for r in answers:
+            assert [kv["value"] for kv in json.load(r)["kvs"]] == [b64(bytes(1000000))] * 8
 
 
 def test_a_node_that_stops_answers_calls_and_ends_streams():

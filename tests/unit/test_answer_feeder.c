@@ -18,6 +18,7 @@ enum { KEYS = 600, SECOND = 1000000, LEASE = -7 };
 
 #define EVERY(...) API_RANGE("k", API_TO("l"), __VA_ARGS__)
 #define SORTED(target, ...) EVERY(.sort_target = API__RANGE_REQUEST__SORT_TARGET__##target, __VA_ARGS__)
+#define RANGE_STREAM "/etcdserverpb.KV/RangeStream"
 #define DESCENDING .sort_order = API__RANGE_REQUEST__SORT_ORDER__DESCEND
 
 static int setup(void **state)
@@ -196,6 +197,58 @@ TEST(test_answer_feeder_page_that_is_not_read_is_dropped_and_fetched_again)
     }
     assert_in_range(drops, 8, 40);
     assert_answer(call, expected);
+}
+
+/* A key that has changed needs its old row, so fewer keys would fit into a new page. */
+TEST(test_answer_feeder_page_of_keys_stays_the_same_when_they_change)
+{
+    static char key[400];
+    front_start();
+    memset(key, 'k', sizeof key - 1);
+    for (int round = 0; round < 2; round++) {
+        struct state_result *expected = read_whole(TAG_RANGE, EVERY(.keys_only = true));
+        struct front_call *call = round == 0 ? NULL : stalled(CLIENT_RANGE, EVERY(.keys_only = true));
+        for (int i = 0; i < KEYS; i++) {
+            static char value[4000];
+            memset(value, 'v', sizeof value - 1);
+            (void) snprintf(key + 390, 9, "%d", i);
+            front_unary(CLIENT_PUT, API_PUT(key, value));
+            if (i % 20 == 19) {
+                front_pass(SECOND);
+            }
+        }
+        if (call == NULL) {
+            state_result_free(expected);
+        } else {
+            resume(call);
+            assert_answer(call, expected);
+        }
+    }
+}
+
+TEST(test_answer_feeder_pages_of_a_range_stream_have_all_records)
+{
+    start();
+    struct state_result *whole = read_whole(TAG_RANGE, EVERY(.revision = KEYS + 1, .limit = 590));
+    const Api__RangeResponse *all = (const Api__RangeResponse *) whole->response;
+    struct front_call *call = stalled(RANGE_STREAM, EVERY(.revision = KEYS + 1, .limit = 590));
+    assert_in_range(front.connection.bytes, 1, 128 * 1024);
+    resume(call);
+    assert_int_equal(call->count, 2);
+    size_t at = 0;
+    for (uint32_t i = 0; i < call->count; i++) {
+        const Api__RangeStreamResponse *got =
+            front_take(call, &api__range_stream_response__descriptor);
+        const Api__RangeResponse *page = got->range_response;
+        for (size_t k = 0; k < page->n_kvs; k++) {
+            assert_same_message(page->kvs[k], all->kvs[at++]);
+        }
+        assert_int_equal(page->more, i == 1);
+        assert_int_equal(page->count, i == 1 ? KEYS : 0);
+        assert_int_equal(page->header != NULL, i == 1);
+    }
+    assert_int_equal(at, all->n_kvs);
+    state_result_free(whole);
 }
 
 TEST(test_answer_feeder_clients_that_do_not_read_keep_no_other_waiting)

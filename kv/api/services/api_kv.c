@@ -2,6 +2,7 @@
  * api_kv.c - etcdserverpb.KV: Range, RangeStream, Put, DeleteRange, Txn, Compact.
  */
 #include "kv/api/api_call.h"
+#include "kv/state/state_stream.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -17,8 +18,38 @@ struct pager {
     int64_t left;     /* of the client's limit */
     int64_t revision; /* this and the next: as the first page had them */
     int64_t count;
+    Api__RangeStreamResponse response; /* of the page that is being sent */
+    struct api_large *large;           /* NULL unless that page is a large one */
 };
 
+/* Notes where the next page begins. Only the last page keeps its header, `count` and `more`. */
+static void pager_turn(struct api_call *call, const struct state_result *result,
+                       Api__RangeResponse *page)
+{
+    struct pager *p = call->state;
+    struct bytes last;
+    if (p->revision == 0) {
+        p->revision = page->header->revision;
+        p->count = page->count;
+        p->range.revision = p->range.revision > 0 ? p->range.revision : p->revision;
+        p->range.serializable = true;
+    }
+    p->left -= state_page_records(result, &last);
+    struct blob *next = NULL;
+    if (p->left > 0 && page->more) {
+        next = blob_resize(blob_copy(last), last.size + 1);
+        next->data[last.size] = 0;
+        page->header = NULL;
+        page->count = 0;
+        page->more = false;
+    } else {
+        page->header->revision = p->revision;
+        page->count = p->count;
+    }
+    api_retain(call, &p->key, next);
+}
+
+/* Takes over the result. */
 static void pager_send(struct api_call *call, const struct replica_reply *reply)
 {
     struct pager *p = call->state;
@@ -26,43 +57,40 @@ static void pager_send(struct api_call *call, const struct replica_reply *reply)
         api_fail(call, reply->err);
         return;
     }
-    const Api__RangeResponse *found = (const Api__RangeResponse *) reply->result->response;
-    if (p->revision == 0) {
-        p->revision = found->header->revision;
-        p->count = found->count;
-        p->range.revision = p->range.revision > 0 ? p->range.revision : p->revision;
-        p->range.serializable = true;
-    }
-    Api__RangeResponse page = API__RANGE_RESPONSE__INIT;
-    page.kvs = found->kvs;
-    page.n_kvs = found->n_kvs;
-    p->left -= (int64_t) page.n_kvs;
-    struct blob *next = NULL;
-    if (p->left > 0 && found->more) {
-        const struct bytes last = PB_BYTES(page.kvs[page.n_kvs - 1]->key);
-        next = blob_resize(blob_copy(last), last.size + 1);
-        next->data[last.size] = 0;
-    } else {
-        page.header = found->header;
-        page.header->revision = p->revision;
-        page.count = p->count;
-        page.more = found->more;
-    }
-    api_retain(call, &p->key, next);
+    Api__RangeResponse *page = (Api__RangeResponse *) (uintptr_t) reply->result->response;
+    pager_turn(call, reply->result, page);
+    api__range_stream_response__init(&p->response);
+    p->response.range_response = page;
     p->reading = false;
     api_wake(call);
-
-    Api__RangeStreamResponse response = API__RANGE_STREAM_RESPONSE__INIT;
-    response.range_response = &page;
-    int err = api_send(call, page.header, &response.base);
+    if (api_is_large(call->api, reply->result)) {
+        p->large = api_large_new_take(call, reply->result, &p->response.base);
+        return;
+    }
+    int err = api_send(call, page->header, &p->response.base);
+    replica_discard(api_replica(call->api), reply->result);
     if (err != OK) {
         api_fail(call, err);
     }
 }
 
+static int pager_work(struct api_call *call)
+{
+    struct pager *p = call->state;
+    return p->large == NULL ? OK : api_large_work(p->large);
+}
+
 static int pager_pull(struct api_call *call)
 {
     struct pager *p = call->state;
+    if (p->large != NULL) {
+        int err = api_large_pull(p->large);
+        if (err != ERR_CLOSED) {
+            return err;
+        }
+        api_large_free(p->large);
+        p->large = NULL;
+    }
     if (p->reading || p->key == NULL) {
         return p->reading ? ERR_AGAIN : ERR_CLOSED;
     }
@@ -77,6 +105,7 @@ static int pager_pull(struct api_call *call)
 static void pager_release(struct api_call *call)
 {
     struct pager *p = call->state;
+    api_large_free(p->large);
     api_retain(call, &p->key, NULL);
     api_retain(call, &p->end, NULL);
 }
@@ -102,6 +131,7 @@ static int range_stream(struct api_call *call, const struct ProtobufCMessage *no
         api_finish(call, GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters");
         return OK;
     }
+    call->takes_results = true;
     p->range = *r;
     p->range.base.n_unknown_fields = 0; /* they lie in the arena */
     p->left = r->limit > 0 ? r->limit : INT64_MAX;
@@ -113,6 +143,7 @@ static int range_stream(struct api_call *call, const struct ProtobufCMessage *no
 static const struct api_stream_ops pager_ops = {
     .state_size = sizeof(struct pager),
     .finite = true,
+    .work = pager_work,
     .pull = pager_pull,
     .release = pager_release,
 };

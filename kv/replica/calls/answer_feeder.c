@@ -194,17 +194,19 @@ static void feed_fetch(struct answer_feed *feed)
     f->for_page = true;
     f->feed = feed;
     row_fetcher_list_missing(f, feed->result);
+    f->optional = f->count - 1;
     feed->fetch = f;
     row_fetcher_start(feed->feeder->fetcher, f);
 }
 
-void answer_feeder_fetched(struct answer_feeder *a, struct fetch *f, struct blob *const *rows)
+void answer_feeder_fetched(struct answer_feeder *a, struct fetch *f, struct blob *const *rows,
+                           uint32_t count)
 {
     struct answer_feed *feed = f->feed;
     if (feed == NULL) {
         a->loading--;
     } else {
-        for (uint32_t i = 0; i < f->count; i++) {
+        for (uint32_t i = 0; i < count; i++) {
             state_result_provide(feed->result, i, rows[i]);
         }
         feed->fetch = NULL;

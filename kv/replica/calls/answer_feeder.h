@@ -41,7 +41,8 @@ MUST_USE int answer_feeder_run(struct answer_feeder *a);
 /* Gives up the answers that read the state, because it is being replaced. */
 void answer_feeder_leave_state(struct answer_feeder *a);
 /* The rows of a fetch that serves a page have come. */
-void answer_feeder_fetched(struct answer_feeder *a, struct fetch *f, struct blob *const *rows);
+void answer_feeder_fetched(struct answer_feeder *a, struct fetch *f, struct blob *const *rows,
+                           uint32_t count);
 
 /* Returns when answer_feeder_run has work next: 0 for at once, UINT64_MAX for never. */
 uint64_t answer_feeder_deadline(const struct answer_feeder *a);
