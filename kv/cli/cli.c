@@ -34,6 +34,7 @@ static const struct cli_command *const commands[] = {
     &cli_put,
     &cli_get,
     &cli_del,
+    &cli_revert,
     &cli_txn,
     &cli_watch,
     &cli_compact,
@@ -413,7 +414,7 @@ static int check_words(struct cli *cli, const struct cli_args *args)
                                       "type two hyphens, or put -- before it if it is no flag",
                                       args->autocorrected->name);
         /* As the end of a range, it would delete or open up nearly all later keys. */
-        if (c == &cli_del || c == &cli_role_grant_permission) {
+        if (c == &cli_del || c == &cli_revert || c == &cli_role_grant_permission) {
             return cli_fail(cli, CLI_USAGE, "%s", text);
         }
         cli_note("synod %s: warning: %s", c->name, text);

@@ -34,7 +34,7 @@ int cli_archive_target(struct cli *cli, const struct cli_value *revision,
 }
 
 /* /tmp comes last, because it is often in memory. */
-static const char *temporary_dir(const struct cli *cli)
+const char *cli_temporary_dir(const struct cli *cli)
 {
     static const char name[] = "TMPDIR=";
     for (char *const *v = cli->env->variables; v != NULL && *v != NULL; v++) {
@@ -55,7 +55,7 @@ static void show_replay(void *ctx, const struct progress *p)
 int cli_past_open(struct cli *cli, const char *path, struct archive_target target,
                   struct past **ret_past)
 {
-    const struct past_options options = {path, temporary_dir(cli), target, {show_replay, cli}};
+    const struct past_options options = {path, cli_temporary_dir(cli), target, {show_replay, cli}};
     const char *command = cli->command->name;
     if (past_open(&options, ret_past, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);

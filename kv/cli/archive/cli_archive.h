@@ -7,7 +7,10 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/offline/archive/past.h"
 
-extern const struct cli_command cli_archive_run, cli_archive_list;
+extern const struct cli_command cli_archive_run, cli_archive_list, cli_revert;
+
+/* Returns the directory for temporary files that may be as large as the store. */
+const char *cli_temporary_dir(const struct cli *cli);
 
 /* Reads the flags --revision, a FLAG_NUMBER, and --time, a FLAG_TEXT. Returns an exit code. */
 int cli_archive_target(struct cli *cli, const struct cli_value *revision,

@@ -42,8 +42,7 @@ static int failed(const char *dir, struct error *error)
 {
     return FAIL_ADVISE(error, errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO,
                        CAUSE("cannot use a temporary file in %s: %s", dir, strerror(errno)),
-                       ADVICE(
-                           "set TMPDIR to a directory with room for a base and the log after it"));
+                       ADVICE("set TMPDIR to a directory with more free space"));
 }
 
 int record_file_new(const char *dir, struct record_file **ret_file, struct error *error)

@@ -1,0 +1,96 @@
+/*
+ * cli_revert.c - synod revert: puts keys back as they were at an earlier revision.
+ */
+#include "base/mem.h"
+#include "kv/cli/archive/cli_archive.h"
+#include "kv/cli/revert/revert_apply.h"
+
+enum { PREFIX, REVISION, TIME, FROM, DETACH, YES };
+
+static const struct cli_flag flags[] = {
+    [PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that begin with KEY", NULL},
+    [REVISION] = {"revision", 0, FLAG_NUMBER, "N", "go back to this revision", NULL},
+    [TIME] = {"time", 0, FLAG_TEXT, "WHEN", "go back to this time; needs --from ARCHIVE", NULL},
+    [FROM] = {"from", 0, FLAG_TEXT, "PATH", "read the old keys from this backup or archive", NULL},
+    [DETACH] = {"detach", 0, FLAG_SWITCH, NULL,
+                "put back keys whose lease has ended, without a lease", NULL},
+    [YES] = {"yes", 0, FLAG_SWITCH, NULL, "write the changes instead of only showing them", NULL},
+};
+
+/* This read also shows early whether the user may read the range. */
+static int read_revision(struct cli *cli, Api__RangeRequest range, int64_t *ret_revision)
+{
+    struct ProtobufCMessage *answer = NULL;
+    range.count_only = true;
+    const struct cli_question question = {.path = CLIENT_RANGE,
+                                          .before_write = true,
+                                          .request = &range.base,
+                                          .answer = &api__range_response__descriptor};
+    const int code = cli_ask(cli, &question, &answer);
+    if (code == CLI_OK && ((Api__RangeResponse *) answer)->header != NULL) {
+        *ret_revision = ((Api__RangeResponse *) answer)->header->revision;
+    }
+    return code;
+}
+
+static int run_revert(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_value *v = args->values;
+    struct revert_request request = {.range = API__RANGE_REQUEST__INIT};
+    struct archive_target target = {0};
+    struct record_file *plan = NULL;
+    if (!v[FROM].set && (v[TIME].set || !v[REVISION].set)) {
+        return cli_fail(cli, CLI_USAGE,
+                        v[TIME].set ? "--time needs --from ARCHIVE; a cluster knows only revisions"
+                                    : "give --revision N, or --from a backup or an archive");
+    }
+    int code = cli_archive_target(cli, &v[REVISION], &v[TIME], &target);
+    if (code == CLI_OK) {
+        code = cli_make_range(cli, args, v[PREFIX].set, false, &request.range.key,
+                              &request.range.range_end);
+    }
+    /* Opening an archive takes long, and a key that changes meanwhile must be left alone too. */
+    code = code != CLI_OK ? code : read_revision(cli, request.range, &request.now);
+    if (code == CLI_OK && v[FROM].set) {
+        code = cli_past_open(cli, v[FROM].text, target, &request.past);
+    }
+    if (code == CLI_OK && record_file_new(cli_temporary_dir(cli), &plan, &cli->failure) != OK) {
+        code = cli_fail_error(cli, CLI_LOCAL);
+    }
+    request.range.revision =
+        request.past != NULL ? past_moment(request.past).revision : target.revision;
+    code = code != CLI_OK ? code : revert_plan_make(cli, &request, plan);
+    past_free(request.past);
+    if (code == CLI_OK) {
+        code = revert_apply(cli, plan,
+                            (struct revert_options) {.revision = request.range.revision,
+                                                     .write = v[YES].set,
+                                                     .detach = v[DETACH].set});
+    }
+    record_file_free(plan);
+    return code;
+}
+
+const struct cli_command cli_revert = {
+    .group = "Keys and values",
+    .name = "revert",
+    .arguments = "KEY [RANGE_END]",
+    .summary = "put keys back as they were at an earlier revision",
+    .description =
+        "Creates, updates and deletes keys until the range is as it was. Without --yes, it only\n"
+        "shows what it would do. The old keys come from the cluster's history, or --from a backup\n"
+        "or an archive, whose newest revision is the default.\n"
+        "\n"
+        "It writes new revisions of up to 100 keys each, so watchers see the changes. A key that\n"
+        "changes while it runs is skipped, and the exit code is then 1. A key gets its old lease\n"
+        "back. If that lease has ended, the key is skipped, unless you give --detach.\n"
+        "If the command is interrupted, run it again. It keeps the old values in $TMPDIR.\n",
+    .examples =
+        "  synod revert --prefix app/ --revision 1200\n"
+        "  synod revert --prefix app/ --revision 1200 --yes\n"
+        "  synod revert app/config --from backup.snap --yes\n"
+        "  synod revert --prefix app/ --from /mnt/archive --time '2026-03-14 10:26' --yes\n",
+    CLI_FLAGS(flags),
+    .client = true,
+    .run = run_revert,
+};

@@ -1,0 +1,234 @@
+/*
+ * revert_apply.c - see revert_apply.h.
+ */
+#include "kv/cli/revert/revert_apply.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/text/json.h"
+#include "base/text/text.h"
+#include "proto/pb.h"
+
+enum {
+    BATCH_STEPS_MAX = 100, /* by default, a transaction and one nested in it have 128 operations */
+    BATCH_BYTES = 512 * 1024,
+    ARENA_CHUNK = 64 * 1024,
+};
+
+enum outcome { DONE, DETACHED, LEASE_ENDED, CHANGED, TOO_LARGE, OUTCOMES };
+
+static const struct {
+    const char *name; /* in JSON */
+    const char *text;
+} outcomes[OUTCOMES] = {
+    [DONE] = {"reverted", ""},
+    [DETACHED] = {"detached", " without its lease, which has ended"},
+    [LEASE_ENDED] = {"lease_ended", ": its lease has ended"},
+    [CHANGED] = {"changed", ": it changed while this command ran"},
+    [TOO_LARGE] = {"too_large", ": the value is too large for a transaction"},
+};
+
+static const char *const actions[] = {
+    [REVERT_CREATE] = "create",
+    [REVERT_UPDATE] = "update",
+    [REVERT_DELETE] = "delete",
+};
+
+struct applier {
+    struct cli *cli;
+    struct revert_options options;
+    struct revert_step batch[BATCH_STEPS_MAX];
+    size_t count;
+    size_t bytes;
+    struct arena arena; /* the keys and values of the batch */
+    uint64_t counts[OUTCOMES];
+    struct json json;
+    int code; /* the exit code of the failure that has ended the work */
+};
+
+/* The messages of one step's transaction. */
+struct guarded {
+    Api__Compare compare;
+    Api__Compare *compares[1];
+    Api__PutRequest put;
+    Api__DeleteRangeRequest del;
+    Api__RequestOp write;
+    Api__RequestOp *writes[1];
+    Api__TxnRequest txn;
+    Api__RequestOp op;
+};
+
+static void report(struct applier *a, const struct revert_step *s, enum outcome outcome)
+{
+    struct json *j = &a->json;
+    a->counts[outcome]++;
+    if (a->cli->json) {
+        json_begin_object(j, NULL);
+        json_base64(j, "key", s->key);
+        json_text(j, "action", bytes_str(actions[s->action]));
+        json_text(j, "outcome", bytes_str(outcomes[outcome].name));
+        json_end_object(j);
+        return;
+    }
+    cli_print(a->cli, "%-7s", outcome <= DETACHED ? actions[s->action] : "skip");
+    json_text(&(struct json) {.out = j->out}, NULL, s->key); /* a key must not steer the terminal */
+    cli_print(a->cli, "%s\n", outcomes[outcome].text);
+}
+
+static Api__RequestOp *guard(struct guarded *g, const struct revert_step *s)
+{
+    *g = (struct guarded) {API__COMPARE__INIT,     {&g->compare},
+                           API__PUT_REQUEST__INIT, API__DELETE_RANGE_REQUEST__INIT,
+                           API__REQUEST_OP__INIT,  {&g->write},
+                           API__TXN_REQUEST__INIT, API__REQUEST_OP__INIT};
+    g->compare.key = g->put.key = g->del.key = PB_DATA(s->key);
+    g->compare.target = API__COMPARE__COMPARE_TARGET__MOD;
+    g->compare.target_union_case = API__COMPARE__TARGET_UNION_MOD_REVISION;
+    g->compare.mod_revision = s->seen;
+    if (s->action == REVERT_DELETE) {
+        g->write.request_case = API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        g->write.request_delete_range = &g->del;
+    } else {
+        g->put.value = PB_DATA(s->value);
+        g->put.lease = s->lease_ended ? 0 : s->lease;
+        g->write.request_case = API__REQUEST_OP__REQUEST_REQUEST_PUT;
+        g->write.request_put = &g->put;
+    }
+    g->txn.compare = g->compares;
+    g->txn.success = g->writes;
+    g->txn.n_compare = g->txn.n_success = 1;
+    g->op.request_case = API__REQUEST_OP__REQUEST_REQUEST_TXN;
+    g->op.request_txn = &g->txn;
+    return &g->op;
+}
+
+/* Sends the steps as one transaction. Returns false if that has failed. */
+static bool send_steps(struct applier *a, const struct revert_step *steps, size_t count,
+                       struct client_result *ret_result)
+{
+    const struct client_request call = {.path = CLIENT_TXN,
+                                        .write = true,
+                                        .timeout_ms = a->cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    struct guarded guarded[BATCH_STEPS_MAX];
+    Api__RequestOp *ops[BATCH_STEPS_MAX];
+    Api__TxnRequest txn = API__TXN_REQUEST__INIT;
+    for (size_t i = 0; i < count; i++) {
+        ops[i] = guard(&guarded[i], &steps[i]);
+    }
+    txn.success = ops;
+    txn.n_success = count;
+    *ret_result = cli_try(a->cli, call, &txn.base);
+    const Api__TxnResponse *answer = cli_decode(a->cli, ret_result, &api__txn_response__descriptor);
+    if (answer == NULL || answer->n_responses != count) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const Api__ResponseOp *r = answer->responses[i];
+        const bool written = r->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_TXN &&
+                             r->response_txn->succeeded;
+        report(a, &steps[i], !written ? CHANGED : steps[i].lease_ended ? DETACHED : DONE);
+    }
+    return true;
+}
+
+/* A batch that the cluster refuses for its size, or for a lease that has just ended, goes out again
+ * in halves, until the step that is to blame stands alone. */
+static void write_batch(struct applier *a)
+{
+    size_t width = a->count;
+    for (size_t at = 0; at < a->count && a->code == CLI_OK;) {
+        struct revert_step *s = &a->batch[at];
+        struct client_result result;
+        width = u64_min(width, a->count - at);
+        if (send_steps(a, s, width, &result)) {
+            at += width;
+            continue;
+        }
+        const bool ended = strstr(result.text, "lease not found") != NULL;
+        const bool large = strstr(result.text, "request is too large") != NULL ||
+                           strstr(result.text, "larger than max") != NULL;
+        if (width > 1 && (ended || large || strstr(result.text, "too many operations") != NULL)) {
+            width /= 2;
+        } else if (ended && a->options.detach && !s->lease_ended) {
+            s->lease_ended = true;
+        } else if (ended || large) {
+            report(a, s, ended ? LEASE_ENDED : TOO_LARGE);
+            at++;
+        } else {
+            cli_flush(a->cli);
+            text_add(&a->cli->error, "stopped after %" PRIu64 " keys; run it again for the rest: ",
+                     a->counts[DONE] + a->counts[DETACHED]);
+            a->code = cli_fail_result(a->cli, &result);
+        }
+    }
+    a->count = a->bytes = 0;
+    arena_reset(&a->arena);
+    cli_flush(a->cli);
+}
+
+/* A snapshot_row_fn that takes the next step of the plan. */
+static int take_step(void *ctx, struct bytes place, struct bytes row)
+{
+    struct applier *a = ctx;
+    (void) place;
+    if (a->count == BATCH_STEPS_MAX || a->bytes + row.size > BATCH_BYTES) {
+        write_batch(a);
+    }
+    if (a->code != CLI_OK) {
+        return ERR_CLOSED;
+    }
+    const struct revert_step step = revert_step_of(arena_copy(&a->arena, row));
+    a->bytes += row.size;
+    if (step.lease_ended && !a->options.detach) {
+        report(a, &step, LEASE_ENDED);
+    } else if (!a->options.write) {
+        report(a, &step, step.lease_ended ? DETACHED : DONE);
+    } else {
+        a->batch[a->count++] = step;
+    }
+    return OK;
+}
+
+static void print_summary(const struct applier *a)
+{
+    const uint64_t done = a->counts[DONE] + a->counts[DETACHED];
+    const uint64_t skipped = a->counts[LEASE_ENDED] + a->counts[CHANGED] + a->counts[TOO_LARGE];
+    cli_print(a->cli, "%s %" PRIu64 " key%s to revision %" PRId64,
+              a->options.write ? "reverted" : "would revert", done, done == 1 ? "" : "s",
+              a->options.revision);
+    if (skipped > 0) {
+        cli_print(a->cli, ", and skip%s %" PRIu64, a->options.write ? "ped" : "", skipped);
+    }
+    cli_print(a->cli, "%s\n", a->options.write || done == 0 ? "" : "; add --yes to do it");
+    if (a->counts[LEASE_ENDED] > 0) {
+        cli_print(a->cli, "With --detach, keys whose lease has ended come back without a lease.\n");
+    }
+}
+
+int revert_apply(struct cli *cli, struct record_file *plan, struct revert_options options)
+{
+    struct applier a = {.cli = cli, .options = options, .json.out = &cli->out};
+    arena_init(&a.arena, ARENA_CHUNK, BATCH_BYTES);
+    if (cli->json) {
+        json_begin_object(&a.json, NULL);
+        json_i64(&a.json, "revision", options.revision);
+        json_bool(&a.json, "written", options.write);
+        json_begin_array(&a.json, "keys");
+    }
+    if (record_file_rows(plan, take_step, &a, &cli->failure) != OK && a.code == CLI_OK) {
+        a.code = cli_fail_error(cli, CLI_LOCAL);
+    }
+    write_batch(&a);
+    if (cli->json) {
+        json_end_array(&a.json);
+        json_end_object(&a.json);
+        cli_print(cli, "\n");
+    } else if (a.code == CLI_OK) {
+        print_summary(&a);
+    }
+    arena_release(&a.arena);
+    return a.code == CLI_OK && a.counts[CHANGED] + a.counts[TOO_LARGE] > 0 ? CLI_REFUSED : a.code;
+}

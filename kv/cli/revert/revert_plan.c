@@ -1,0 +1,190 @@
+/*
+ * revert_plan.c - see revert_plan.h. It walks the old and the current keys side by side.
+ */
+#include "kv/cli/revert/revert_plan.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "kv/cli/keys/pager.h"
+#include "proto/pb.h"
+
+/* The keys of a range at one revision of the cluster, one at a time. */
+struct cursor {
+    struct pager pager;
+    const Api__RangeResponse *page;
+    size_t at;
+};
+
+struct planner {
+    struct cli *cli;
+    const struct revert_request *request;
+    struct record_file *plan;
+    struct cursor now;
+    int64_t steps;
+    int64_t lease; /* the lease that was looked up last */
+    bool lease_ended;
+    struct buf row;
+    int code; /* the exit code of the first failure, which has been printed */
+};
+
+/* A row is this head, the key and the value. No other process reads it. */
+struct head {
+    int64_t action;
+    int64_t lease;
+    int64_t lease_ended;
+    int64_t seen;
+    size_t key_size;
+};
+
+struct revert_step revert_step_of(struct bytes row)
+{
+    struct head h;
+    memcpy(&h, row.data, sizeof h);
+    return (struct revert_step) {
+        .action = (enum revert_action) h.action,
+        .key = bytes_of(row.data + sizeof h, h.key_size),
+        .value = bytes_of(row.data + sizeof h + h.key_size, row.size - sizeof h - h.key_size),
+        .lease = h.lease,
+        .lease_ended = h.lease_ended != 0,
+        .seen = h.seen,
+    };
+}
+
+static void add(struct planner *p, struct revert_step s)
+{
+    const struct head h = {s.action, s.lease, s.lease_ended, s.seen, s.key.size};
+    buf_clear(&p->row);
+    ERR_IGNORE(buf_append(&p->row, &h, sizeof h)); /* the buffer has no limit */
+    ERR_IGNORE(buf_append(&p->row, s.key.data, s.key.size));
+    ERR_IGNORE(buf_append(&p->row, s.value.data, s.value.size));
+    const struct revision place = {.main = ++p->steps};
+    if (p->code == CLI_OK &&
+        record_file_add(p->plan, place, buf_bytes(&p->row), &p->cli->failure) != OK) {
+        p->code = cli_fail_error(p->cli, CLI_LOCAL);
+    }
+}
+
+static int fail_read(struct planner *p, const struct cursor *c, const struct client_result *result)
+{
+    const int64_t revision = c->pager.range.revision;
+    if (strstr(result->text, "has been compacted") != NULL) {
+        return cli_fail(p->cli, CLI_REFUSED,
+                        "revision %" PRId64 " has been compacted, and nothing was changed; %s",
+                        revision,
+                        c == &p->now ? "run the command again"
+                                     : "read it --from a backup or an archive");
+    }
+    if (strstr(result->text, "future revision") != NULL) {
+        return cli_fail(p->cli, CLI_REFUSED,
+                        "the cluster has not reached revision %" PRId64
+                        "; 'synod status' shows its revision",
+                        revision);
+    }
+    return cli_fail_result(p->cli, result);
+}
+
+/* Returns the key at the cursor, or NULL at the end and after a failure. */
+static const Api__KeyValue *peek(struct planner *p, struct cursor *c)
+{
+    while (p->code == CLI_OK && (c->page == NULL || c->at == c->page->n_kvs)) {
+        struct client_result failure;
+        if (c->pager.done) {
+            return NULL;
+        }
+        c->at = 0;
+        c->page = pager_next(&c->pager, p->cli, &failure);
+        p->code = c->page == NULL ? fail_read(p, c, &failure) : CLI_OK;
+    }
+    return p->code == CLI_OK ? c->page->kvs[c->at] : NULL;
+}
+
+static bool has_ended(struct planner *p, int64_t lease)
+{
+    if (lease != 0 && lease != p->lease && p->code == CLI_OK) {
+        Api__LeaseTimeToLiveRequest request = API__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+        const struct client_request call = {.path = CLIENT_LEASE_TTL,
+                                            .timeout_ms = p->cli->timeout_ms,
+                                            .endpoint = CLIENT_ANY};
+        request.id = lease;
+        const struct client_result result = cli_try(p->cli, call, &request.base);
+        const Api__LeaseTimeToLiveResponse *answer =
+            cli_decode(p->cli, &result, &api__lease_time_to_live_response__descriptor);
+        p->code = answer == NULL ? cli_fail_result(p->cli, &result) : CLI_OK;
+        p->lease = lease;
+        p->lease_ended = answer != NULL && answer->ttl < 0;
+    }
+    return lease != 0 && p->lease_ended;
+}
+
+/* Plans to delete the current keys below `limit`, or all that are left if it is NULL. */
+static void delete_before(struct planner *p, const struct bytes *limit)
+{
+    for (const Api__KeyValue *kv; (kv = peek(p, &p->now)) != NULL; p->now.at++) {
+        if (limit != NULL && bytes_compare(PB_BYTES(kv->key), *limit) >= 0) {
+            break;
+        }
+        add(p, (struct revert_step) {.action = REVERT_DELETE,
+                                     .key = PB_BYTES(kv->key),
+                                     .seen = kv->mod_revision});
+    }
+}
+
+/* A past_key_fn that takes the next of the old keys. */
+static int take_old_key(void *ctx, const struct row_record *old, int64_t mod_revision)
+{
+    struct planner *p = ctx;
+    struct revert_step step = {REVERT_CREATE, old->key, old->value, old->lease, false, 0};
+    (void) mod_revision;
+    delete_before(p, &old->key);
+    const Api__KeyValue *kv = peek(p, &p->now);
+    const bool exists = kv != NULL && bytes_equal(PB_BYTES(kv->key), old->key);
+    const bool same_value = exists && bytes_equal(PB_BYTES(kv->value), old->value);
+    if (exists) {
+        step.action = REVERT_UPDATE;
+        step.seen = kv->mod_revision;
+        p->now.at++;
+    }
+    if (!same_value || kv->lease != old->lease) {
+        step.lease_ended = has_ended(p, old->lease);
+        /* An earlier run with --detach has put this key back already. */
+        if (!(same_value && step.lease_ended && kv->lease == 0)) {
+            add(p, step);
+        }
+    }
+    return p->code == CLI_OK ? OK : ERR_CLOSED;
+}
+
+static void walk_history(struct planner *p)
+{
+    struct cursor then = {0};
+    pager_init(&then.pager, &p->request->range);
+    for (const Api__KeyValue *kv; (kv = peek(p, &then)) != NULL; then.at++) {
+        const struct row_record old = {.key = PB_BYTES(kv->key),
+                                       .lease = kv->lease,
+                                       .value = PB_BYTES(kv->value)};
+        ERR_IGNORE(take_old_key(p, &old, kv->mod_revision)); /* peek sees a failure */
+    }
+    pager_release(&then.pager);
+}
+
+int revert_plan_make(struct cli *cli, const struct revert_request *request,
+                     struct record_file *plan)
+{
+    struct planner p = {.cli = cli, .request = request, .plan = plan};
+    Api__RangeRequest now = request->range;
+    now.revision = request->now;
+    buf_init(&p.row, SIZE_MAX); /* holds one key and value, which are in memory already */
+    pager_init(&p.now.pager, &now);
+    if (request->past == NULL) {
+        walk_history(&p);
+    } else if (past_keys(request->past, PB_BYTES(now.key), PB_BYTES(now.range_end), take_old_key,
+                         &p, &cli->failure) != OK &&
+               p.code == CLI_OK) {
+        p.code = cli_fail_error(cli, CLI_LOCAL);
+    }
+    delete_before(&p, NULL);
+    pager_release(&p.now.pager);
+    buf_release(&p.row);
+    return p.code;
+}

@@ -1,0 +1,44 @@
+/*
+ * revert_plan.h - the differences between a range of keys as it is now and as it once was.
+ *
+ * The whole plan is made before anything is written, and is kept in a temporary file. So a revert
+ * needs little memory, and a compaction cannot take the old values away when half of them are back.
+ */
+#ifndef SYNOD_KV_CLI_REVERT_REVERT_PLAN_H
+#define SYNOD_KV_CLI_REVERT_REVERT_PLAN_H
+
+#include "kv/cli/cli_internal.h"
+#include "kv/offline/archive/past.h"
+#include "kv/offline/archive/record_file.h"
+#include "proto/rpc.pb-c.h"
+
+enum revert_action {
+    REVERT_CREATE, /* the key was there, and is missing now */
+    REVERT_UPDATE, /* it has another value or lease now */
+    REVERT_DELETE, /* it was not there */
+};
+
+struct revert_step {
+    enum revert_action action;
+    struct bytes key;
+    struct bytes value;
+    int64_t lease;    /* the lease that the key had, or 0 */
+    bool lease_ended; /* that lease no longer exists */
+    int64_t seen;     /* the key's mod revision when the plan was made; 0 if it was missing */
+};
+
+struct revert_request {
+    Api__RangeRequest range; /* the keys; its revision is the one to go back to */
+    struct past *past;       /* holds that revision; NULL means the cluster's own history */
+    int64_t now;             /* the revision of the cluster when the command began */
+};
+
+/* Reads the cluster, and adds the steps to `plan` in the order of their keys. Returns an exit
+ * code. */
+int revert_plan_make(struct cli *cli, const struct revert_request *request,
+                     struct record_file *plan);
+
+/* Returns the step in a row of the plan. It borrows from the row. */
+struct revert_step revert_step_of(struct bytes row);
+
+#endif

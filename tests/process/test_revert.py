@@ -1,0 +1,190 @@
+"""synod revert, from the cluster's history, a backup and an archive (docs/guide/backup.md)."""
+
+import base64
+import json
+import random
+import subprocess
+import time
+
+import pytest
+
+from commands import intercept, relay
+from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
+
+FIRST_PAGE = b"\x18\x10"  # the limit of 16 keys in a RangeRequest
+FIRST_WRITE = b"vanishing"  # a key that no request names earlier
+
+
+@pytest.fixture
+def c():
+    with Cluster(nodes=1, sections={"limits": {"txn_ops_max": 40, "request_bytes_max": "64KiB"}}) as cluster:
+        cluster.start()
+        yield cluster
+
+
+def do(c, *words, code=OK, stdin=None):
+    done = synod(*words, "--endpoints", c[1].endpoint, stdin=stdin)
+    assert done.returncode == code, done
+    return (done.stdout + done.stderr).decode()
+
+
+def state(c):
+    """The revision, and the value and lease of each key."""
+    answer = json.loads(do(c, "get", "", "--prefix", "-w", "json"))
+    return answer["header"]["revision"], {
+        base64.b64decode(kv["key"]).decode(): (base64.b64decode(kv.get("value", "")).decode(), kv.get("lease"))
+        for kv in answer.get("kvs", [])
+    }
+
+
+def grant(c):
+    return do(c, "lease", "grant", "600").split()[1]
+
+
+def test_random_histories_revert_to_any_revision(c):
+    chance, states = random.Random(1), []
+    for _ in range(24):
+        keys = chance.sample([f"{folder}/{n:03}" for folder in "abc" for n in range(120)], 40)
+        lines = [f"del {key}" if chance.random() < 0.3 else f"put {key} {chance.randrange(3)}" for key in keys]
+        do(c, "txn", stdin="\n" + "\n".join(lines) + "\n\n\n")
+        states.append(state(c))
+    for revision, then in chance.sample(states, 6):
+        prefix = chance.choice(["", "b/"])
+        before = state(c)
+        wanted = {key: kv for key, kv in before[1].items() if not key.startswith(prefix)} | {
+            key: kv for key, kv in then.items() if key.startswith(prefix)
+        }
+        differing = sorted({key for key, _ in wanted.items() ^ before[1].items()})
+        shown = json.loads(do(c, "revert", prefix, "--prefix", "--revision", revision, "-w", "json"))
+        assert [base64.b64decode(step["key"]).decode() for step in shown["keys"]] == differing != []
+        assert state(c) == before
+        written = json.loads(do(c, "revert", prefix, "--prefix", "--revision", revision, "-w", "json", "--yes"))
+        assert written == shown | {"written": True}
+        assert state(c)[1] == wanted
+
+
+def test_watchers_see_a_small_revert_as_one_new_revision(c):
+    for key in "a", "b\x1b", "same":
+        c.put(key, "old")
+    then = state(c)[0]
+    do(c, "del", "a")
+    c.put("b\x1b", "new")
+    c.put("c", "new")
+    now = state(c)[0]
+    lines = 'create "a"\nupdate "b\\u001b"\ndelete "c"\n'
+    assert (
+        do(c, "revert", "", "--prefix", "--revision", then)
+        == f"{lines}would revert 3 keys to revision {then}; add --yes to do it\n"
+    )
+    assert do(c, "revert", "a", "z", "--revision", then, "--yes") == f"{lines}reverted 3 keys to revision {then}\n"
+    with subprocess.Popen(
+        [SYNOD, "watch", "", "--prefix", "--rev", str(now + 1), "-w", "json", "--endpoints", c[1].endpoint],
+        stdout=subprocess.PIPE,
+    ) as watch:
+        events = json.loads(watch.stdout.readline())["Events"]
+        watch.terminate()
+    assert [event["kv"]["mod_revision"] for event in events] == [now + 1] * 3
+
+
+def test_keys_whose_lease_has_ended_come_back_only_with_detach(c):
+    alive, ended = grant(c), grant(c)
+    do(c, "put", "alive", "1", "--lease", alive)
+    do(c, "put", "ended", "1", "--lease", ended)
+    then, keys = state(c)
+    do(c, "del", "alive")
+    do(c, "lease", "revoke", ended)
+    assert 'skip   "ended": its lease has ended' in do(c, "revert", "", "--prefix", "--revision", then, "--yes")
+    assert state(c)[1] == {"alive": keys["alive"]}
+    assert '"ended" without its lease' in do(c, "revert", "", "--prefix", "--revision", then, "--yes", "--detach")
+    assert state(c)[1] == {"alive": keys["alive"], "ended": ("1", None)}
+    assert "reverted 0 keys" in do(c, "revert", "", "--prefix", "--revision", then, "--yes", "--detach")
+
+
+@pytest.mark.parametrize("before_call", [FIRST_PAGE, FIRST_WRITE])
+def test_keys_that_change_while_it_runs_are_left_alone(c, before_call):
+    lease = grant(c)
+    do(c, "put", "held", "old", "--lease", lease)
+    for key in "missing", "quiet", "updated", "vanishing":
+        c.put(key, "old")
+    then = state(c)[0]
+    do(c, "del", "held", "n")
+    for key in "quiet", "unwanted", "updated", "vanishing":
+        c.put(key, "bad")
+
+    def meanwhile():
+        for key in "missing", "unwanted", "updated", "young":
+            c.put(key, "theirs")
+        do(c, "del", "vanishing")
+        do(c, "lease", "revoke", lease)
+        if before_call == FIRST_WRITE:
+            do(c, "compact", "now")
+
+    with intercept(lambda at: synod("revert", "", "--prefix", "--revision", then, "--yes", "--endpoints", at)) as (
+        client,
+        future,
+    ):
+        relay(client, c[1], before_call, before=meanwhile)
+        done = future.result(PATIENCE)
+    assert done.returncode == REFUSED and done.stdout.count(b"changed while this command ran") == 4, done
+    assert b'"held": its lease has ended' in done.stdout
+    assert {key: value for key, (value, _) in state(c)[1].items()} == {
+        "missing": "theirs",
+        "quiet": "old",
+        "unwanted": "theirs",
+        "updated": "theirs",
+        "young": "theirs",
+    }
+
+
+def test_a_value_that_fits_no_transaction_is_reported_and_the_rest_goes_on(c):
+    large = "k" * 2000
+    for key, size in ("a", 40000), ("b", 40000), (large, 63000), ("z", 1):
+        c.put(key, "v" * size)
+    then, keys = state(c)
+    do(c, "del", "", "--prefix")
+    assert "too large for a transaction" in do(c, "revert", "", "--prefix", "--revision", then, "--yes", code=REFUSED)
+    assert state(c)[1] == {key: kv for key, kv in keys.items() if key != large}
+
+
+def test_a_compacted_revision_comes_from_a_backup_or_an_archive(c, tmp_path):
+    archive, backup = tmp_path / "archive", tmp_path / "backup"
+
+    def archived():
+        listed = synod("archive", "list", archive, "-w", "json")
+        return listed.returncode == OK and any(
+            part["last_revision"] == state(c)[0] for part in json.loads(listed.stdout)["ranges"]
+        )
+
+    with subprocess.Popen([SYNOD, "archive", "run", archive, "--endpoints", c[1].endpoint]) as archiver:
+        try:
+            c.put("k", "first")
+            wait_for(archived, "the archive")
+            first, when = state(c)[0], time.time()
+            c.put("k", "second")
+            do(c, "snapshot", "save", backup)
+            c.put("k", "third")
+            wait_for(archived, "the archive")
+        finally:
+            archiver.terminate()
+    do(c, "del", "k")
+    do(c, "compact", "now")
+    assert "--from a backup or an archive" in do(c, "revert", "k", "--revision", first, code=REFUSED)
+    for flags, value in [
+        ((backup,), "second"),
+        ((backup, "--revision", first), "first"),
+        ((archive,), "third"),
+        ((archive, "--time", f"@{when:.6f}"), "first"),
+        ((archive, "--revision", first + 1), "second"),
+    ]:
+        do(c, "revert", "k", "--yes", "--from", *flags)
+        assert c.get("k") == value
+
+
+def test_wrong_arguments_name_their_cause(c):
+    for flags, code, cause in [
+        ((), USAGE, "give --revision"),
+        (("--time", "@1"), USAGE, "needs --from"),
+        (("--revision", 0), USAGE, "first revision is 1"),
+        (("--revision", 99), REFUSED, "has not reached revision 99"),
+    ]:
+        assert cause in do(c, "revert", "k", *flags, code=code)
