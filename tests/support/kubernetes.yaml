@@ -4,4 +4,5 @@ channels:
   - nodefaults
 dependencies:
   - kubernetes-client=1.34.3
+  - kubernetes-helm=4.2.0
   - kubernetes-server=1.34.3

@@ -41,6 +41,7 @@ class Namespace:
 class Machine(Namespace):
     def __init__(self, stack, bridge, number, folder):
         super().__init__(stack, [*bridge.enter, "unshare", "--net"])
+        self.bridge = bridge
         self.name, self.address = f"m{number}", f"10.0.0.{number}"
         self.root = folder / self.name
         self.root.mkdir()

@@ -1,0 +1,101 @@
+#!/bin/sh
+# Makes the cluster what the chart's values say. The arguments are steps, each followed by its own
+# arguments. Every step may be repeated, and tries until it succeeds.
+set -u
+trap 'exit 1' TERM INT
+
+retry() {
+  until "$@"; do
+    sleep 2 &
+    wait $!
+  done
+}
+
+# Runs 'synod' with these arguments, and also succeeds if what they create exists already.
+create() {
+  answer=$(synod "$@" 2>&1) && return
+  case $answer in *"already exists"*) return 0 ;; esac
+  echo "$answer" >&2
+  return 1
+}
+
+bootstrap() {
+  [ -n "${BOOTSTRAPPED:-}" ] ||
+    synod cluster init --endpoints "${SYNOD_ENDPOINTS%%:*}://$NAME-0.$DOMAIN:2379"
+}
+
+# Notes in Kubernetes that the cluster exists, so that nothing bootstraps it again on empty volumes.
+record() {
+  [ -z "${BOOTSTRAPPED:-}" ] || return 0
+  account=/var/run/secrets/kubernetes.io/serviceaccount
+  host=$KUBERNETES_SERVICE_HOST
+  case $host in *:*) host="[$host]" ;; esac
+  synod status && printf 'Authorization: Bearer %s' "$(cat $account/token)" |
+    curl -fsS -o /dev/null --max-time 30 --cacert $account/ca.crt -H @- -X PATCH \
+      -H 'Content-Type: application/merge-patch+json' \
+      -d "{\"data\": {\"bootstrapped\": \"$(date -u +%FT%TZ)\"}}" \
+      "https://$host:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(cat $account/namespace)/configmaps/$NAME-state"
+}
+
+root() {
+  printenv SYNOD_PASSWORD | create user add root && synod auth enable
+}
+
+# user NAME VARIABLE. A new password ends the user's tokens and watches, so an equal one is not set.
+user() {
+  printenv "$2" | create user add "$1" && create role add "$1" &&
+    synod user grant-role "$1" "$1" || return
+  answer=$(printenv "$2" | synod user get "$1" --user "$1" --password - 2>&1) && return
+  case $answer in
+    *"authentication failed"*) printenv "$2" | synod user passwd "$1" ;;
+    *) echo "$answer" >&2 && false ;;
+  esac
+}
+
+# grant NAME ACCESS PREFIX
+grant() {
+  synod role grant-permission --prefix -- "$1" "$2" "$3"
+}
+
+# row INDEX prints the line of that pod's member in $list, and fails if there is none.
+row() {
+  echo "$list" | grep "^[0-9][0-9]*  *$NAME-$1 "
+}
+
+# shrink COUNT removes the members from that index on, but only while all that stay are healthy.
+shrink() {
+  for leaving in $(seq 4 -1 "$1"); do
+    list=$(synod member list) || return
+    row "$leaving" >/dev/null || continue
+    for staying in $(seq 0 $(($1 - 1))); do
+      if ! row "$staying" | grep -q ' ready  *voter'; then
+        echo "$NAME-$leaving is not removed, because $NAME-$staying is not a voter that is ready" >&2
+        return 1
+      fi
+    done
+    synod member remove "$NAME-$leaving" --force || return
+  done
+}
+
+# grow COUNT invites the missing members. Each pod then replaces its invitation to get a join token.
+grow() {
+  list=$(synod member list) || return
+  for index in $(seq 0 $(($1 - 1))); do
+    pod=$NAME-$index
+    row "$index" >/dev/null ||
+      synod member add --name "$pod" --peer "$pod.$DOMAIN:2380" --client "$pod.$DOMAIN:2379" >/dev/null ||
+      return
+  done
+}
+
+while [ $# -gt 0 ]; do
+  case $1 in
+    bootstrap | record | root) retry "$1" && shift ;;
+    user) retry user "$2" "$3" && shift 3 ;;
+    grant) retry grant "$2" "$3" "$4" && shift 4 ;;
+    members) retry grow "$2" && retry shrink "$2" && shift 2 ;;
+    # The hook must not wait: after Helm has given up, it would remove members of the old release.
+    shrink) shrink "$2" || { sleep 5 && shrink "$2"; } || exit 1; shift 2 ;;
+    *) echo "setup.sh: unknown step $1" >&2 && exit 2 ;;
+  esac
+done

@@ -1,0 +1,14 @@
+#!/bin/sh
+# Runs before Kubernetes stops a member, which serves on meanwhile.
+
+# In a rolling upgrade, the pod before this one came back at another address, and a peer may still
+# have the old address in its DNS cache. This member must not leave until all links work again.
+deadline=$(($(date +%s) + 40))
+while [ "$(date +%s)" -lt $deadline ]; do
+  synod why
+  [ $? -eq 1 ] || break # 1 means that the cluster has a problem
+  sleep 1
+done
+
+# The Service needs a moment to stop sending new connections here.
+sleep 5

@@ -1,0 +1,120 @@
+{{- define "synod.name" -}}
+{{- $name := contains "synod" .Release.Name | ternary .Release.Name (print .Release.Name "-synod") -}}
+{{- if gt (len $name) 44 }}{{ fail (print "the name " $name " is longer than 44 characters; choose a shorter release name") }}{{ end -}}
+{{- $name -}}
+{{- end }}
+
+{{/* The DNS domain in which each member's pod has its name. */}}
+{{- define "synod.domain" -}}
+{{ include "synod.name" . }}-peers.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The URL of the Service, which leads to the members that are ready. */}}
+{{- define "synod.endpoint" -}}
+{{ .Values.tls.secret | empty | ternary "http" "https" }}://{{ include "synod.name" . }}.{{ .Release.Namespace }}.svc:2379
+{{- end }}
+
+{{- define "synod.labels" -}}
+app.kubernetes.io/name: synod
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "synod.memberLabels" -}}
+{{ include "synod.labels" . }}
+app.kubernetes.io/component: member
+{{- end }}
+
+{{/* synod.yaml without the members. A change of it restarts the pods; a change of replicas does not. */}}
+{{- define "synod.settings" -}}
+{{- if and .Values.tls.clientSecret (not .Values.tls.secret) }}{{ fail "tls.clientSecret needs tls.secret" }}{{ end -}}
+{{- if and .Values.auth.users (not .Values.auth.rootSecret) }}{{ fail "auth.users needs auth.rootSecret" }}{{ end -}}
+{{- $own := dict "cluster" (dict "name" (include "synod.name" .)) "node" (dict
+      "data_dir" "/var/lib/synod/data"
+      "listen_peer" "0.0.0.0:2380" "listen_client" "0.0.0.0:2379" "listen_metrics" "0.0.0.0:2381") -}}
+{{- if .Values.tls.secret -}}
+{{- $_ := set $own "tls" (dict "cert" "/etc/synod-tls/tls.crt" "key" "/etc/synod-tls/tls.key") -}}
+{{- if .Values.tls.clientSecret }}{{ $_ := set $own.tls "ca" "/etc/synod-tls/ca.crt" }}{{ end -}}
+{{- end -}}
+{{ mergeOverwrite (deepCopy .Values.config) $own | toYaml }}
+{{- end }}
+
+{{/* The fields that the spec of every pod has, up to its list of volumes. */}}
+{{- define "synod.pod" -}}
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 2379
+  runAsGroup: 2379
+  fsGroup: 2379
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with get $.Values $field }}
+{{ $field }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that every container has. */}}
+{{- define "synod.container" -}}
+image: {{ print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The variables with which 'synod' reaches the cluster as root, and those that the scripts share. */}}
+{{- define "synod.env" -}}
+- {name: SYNOD_ENDPOINTS, value: {{ include "synod.endpoint" . | quote }}}
+{{- if .Values.tls.secret }}
+- {name: SYNOD_CACERT, value: /etc/synod-client/ca.crt}
+{{- end }}
+{{- if .Values.tls.clientSecret }}
+- {name: SYNOD_CERT, value: /etc/synod-client/tls.crt}
+- {name: SYNOD_KEY, value: /etc/synod-client/tls.key}
+{{- end }}
+{{- with .Values.auth.rootSecret }}
+- {name: SYNOD_USER, value: root}
+- name: SYNOD_PASSWORD
+  valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}
+{{- end }}
+- {name: NAME, value: {{ include "synod.name" . | quote }}}
+- {name: DOMAIN, value: {{ include "synod.domain" . | quote }}}
+- name: BOOTSTRAPPED
+  valueFrom: {configMapKeyRef: {name: {{ include "synod.name" . }}-state, key: bootstrapped, optional: true}}
+{{- end }}
+
+{{/* The configuration, the scripts and a client's certificates. The first pre-upgrade hook of a
+GitOps tool runs before the ConfigMap exists, so that volume is optional. */}}
+{{- define "synod.volumes" -}}
+- name: config
+  configMap: {name: {{ include "synod.name" . }}, optional: true}
+{{- if .Values.tls.clientSecret }}
+- name: client
+  secret: {secretName: {{ quote .Values.tls.clientSecret }}, defaultMode: 0440}
+{{- else if .Values.tls.secret }}
+- name: client
+  secret: {secretName: {{ quote .Values.tls.secret }}, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+{{- end }}
+
+{{- define "synod.mounts" -}}
+- {name: config, mountPath: /etc/synod, readOnly: true}
+{{- if .Values.tls.secret }}
+- {name: client, mountPath: /etc/synod-client, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{/* A claim template named data. It takes a dict with size and className. */}}
+{{- define "synod.claim" -}}
+- metadata: {name: data}
+  spec:
+    accessModes: [ReadWriteOnce]
+    resources: {requests: {storage: {{ quote .size }}}}
+    {{- with .className }}
+    storageClassName: {{ quote . }}
+    {{- end }}
+{{- end }}

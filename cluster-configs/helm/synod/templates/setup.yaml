@@ -1,0 +1,108 @@
+{{- $name := include "synod.name" . -}}
+# This job is no hook, because 'helm install --wait' runs hooks only when the pods are ready, and
+# they are not ready before the bootstrap. A job cannot be changed, so each release has its own.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-setup-{{ list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 8 }}
+  labels: {{- include "synod.labels" . | nindent 4 }}
+spec:
+  template:
+    metadata:
+      labels: {{- include "synod.labels" . | nindent 8 }}
+    spec:
+      {{- include "synod.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}-setup
+      restartPolicy: OnFailure
+      volumes: {{- include "synod.volumes" . | nindent 8 }}
+      containers:
+        - name: setup
+          {{- include "synod.container" . | nindent 10 }}
+          command:
+            - sh
+            - /etc/synod/setup.sh
+            {{- if .Release.IsInstall }}
+            - bootstrap
+            {{- end }}
+            - record
+            {{- if .Values.auth.rootSecret }}
+            - root
+            {{- end }}
+            {{- range $i, $user := .Values.auth.users }}
+            {{- if eq $user.name "root" }}{{ fail "auth.users cannot name root; its password is in auth.rootSecret" }}{{ end }}
+            - user
+            - {{ quote $user.name }}
+            - PASSWORD_{{ $i }}
+            {{- range $user.grants }}
+            - grant
+            - {{ quote $user.name }}
+            - {{ .access }}
+            - {{ replace "$" "$$" .prefix | quote }}
+            {{- end }}
+            {{- end }}
+            - members
+            - {{ quote .Values.replicas }}
+          env:
+            {{- include "synod.env" . | nindent 12 }}
+            {{- range $i, $user := .Values.auth.users }}
+            - name: PASSWORD_{{ $i }}
+              valueFrom: {secretKeyRef: {name: {{ quote $user.secret }}, key: password}}
+            {{- end }}
+          volumeMounts: {{- include "synod.mounts" . | nindent 12 }}
+---
+# Members must leave the cluster before their pods stop. An upgrade that keeps or raises replicas
+# needs nothing from the cluster here, so it can repair one that is down.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-shrink
+  labels: {{- include "synod.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels: {{- include "synod.labels" . | nindent 8 }}
+    spec:
+      {{- include "synod.pod" . | nindent 6 }}
+      automountServiceAccountToken: false
+      restartPolicy: Never
+      volumes: {{- include "synod.volumes" . | nindent 8 }}
+      containers:
+        - name: shrink
+          {{- include "synod.container" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - '[ "${REPLICAS_BEFORE:-0}" -le "$0" ] || exec sh /etc/synod/setup.sh shrink "$0"'
+            - {{ quote .Values.replicas }}
+          env:
+            {{- include "synod.env" . | nindent 12 }}
+            - name: REPLICAS_BEFORE
+              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: replicas, optional: true}}
+          volumeMounts: {{- include "synod.mounts" . | nindent 12 }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}-setup
+  labels: {{- include "synod.labels" . | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-setup
+  labels: {{- include "synod.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-state], verbs: [patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-setup
+  labels: {{- include "synod.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-setup}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}-setup, namespace: {{ quote .Release.Namespace }}}

@@ -1,0 +1,59 @@
+# The number of members: 3 or 5. Change it with 'helm upgrade', never with 'kubectl scale'.
+replicas: 3
+
+# An image that was built from cluster-configs/Dockerfile. The tag defaults to the chart's appVersion.
+image:
+  repository: synod
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The volume of each member. Kubernetes does not let an upgrade change it.
+storage:
+  size: 20Gi
+  className: ""
+
+# Any settings of synod.yaml except members, addresses, paths and TLS files, which the chart sets.
+config:
+  limits:
+    history_keep_ms: 1h
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients. The certificate must name
+  # NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc.
+  secret: ""
+  # With a Secret of the same form here, every client must show a certificate. The chart's own
+  # commands show this one.
+  clientSecret: ""
+
+auth:
+  # A Secret with the key 'password' creates the user root with that password, and turns on auth.
+  rootSecret: ""
+  # Further users. Each gets a role of its own name, and the 'password' of its Secret.
+  # - name: app
+  #   secret: app-password
+  #   grants: [{prefix: app/, access: readwrite}]
+  users: []
+
+# Keeps snapshots and every change on a volume of its own, to restore any moment.
+archiver:
+  enabled: false
+  keep: 7d
+  size: 50Gi
+  className: ""
+  resources: {}
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# 'required' never puts two members on one machine; 'preferred' does if it has to.
+antiAffinity: required
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""

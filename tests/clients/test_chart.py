@@ -1,0 +1,315 @@
+"""The Helm chart, installed by helm into a real control plane. kubelet.py runs its pods' commands and probes."""
+
+import contextlib
+import json
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from libraries import outside_ci
+
+from control_plane import kubernetes, programs
+from kubelet import CORE, Kubelet, Pod
+from synod_cluster import PATIENCE, ROOT, SYNOD
+
+CHART = Path(ROOT, "cluster-configs/helm/synod")
+PASSWORD = 'it\'s $(a) "pass": word'
+SECURE = {
+    "tls": {"secret": "node", "clientSecret": "client"},
+    "auth": {
+        "rootSecret": "root",
+        "users": [{"name": "app", "secret": "app", "grants": [{"prefix": "$(NAME)/", "access": "readwrite"}]}],
+    },
+    "archiver": {"enabled": True},
+    "serviceMonitor": {"enabled": True},
+}
+# Only the name of the Prometheus Operator's type. The test follows the selector and the port as Prometheus would.
+SERVICE_MONITORS = {
+    "apiVersion": "apiextensions.k8s.io/v1",
+    "kind": "CustomResourceDefinition",
+    "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
+    "spec": {
+        "group": "monitoring.coreos.com",
+        "scope": "Namespaced",
+        "names": {"kind": "ServiceMonitor", "plural": "servicemonitors"},
+        "versions": [
+            {
+                "name": "v1",
+                "served": True,
+                "storage": True,
+                "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}},
+            }
+        ],
+    },
+}
+
+
+def render(values, *words):
+    return subprocess.run(
+        [programs() / "helm", *words, CHART, "--values=-"],
+        input=json.dumps(values),
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+
+def test_chart_passes_helm_lint_and_has_the_version_of_the_program():
+    result = render(SECURE, "lint", "--strict")
+    assert result.returncode == 0, result.stdout
+    version = subprocess.check_output([SYNOD, "version"], text=True).split()[1]
+    assert f"\nversion: {version}\nappVersion: {version}\n" in (CHART / "Chart.yaml").read_text()
+
+
+@pytest.mark.parametrize(
+    ("values", "cause"),
+    [
+        ({"replicas": 4}, "replicas"),
+        ({"replica": 5}, "replica"),
+        ({"tls": {"clientSecret": "a"}}, "needs tls.secret"),
+        ({"auth": {"users": [{"name": "a", "secret": "a"}]}}, "needs auth.rootSecret"),
+        ({"auth": {"rootSecret": "a", "users": [{"name": "root", "secret": "b"}]}}, "cannot name root"),
+    ],
+)
+def test_wrong_values_are_refused(values, cause):
+    result = render(values, "template", "synod")
+    assert result.returncode != 0 and cause in result.stderr
+
+
+class Release:
+    """The release 'synod' of the chart."""
+
+    def __init__(self, kubelet):
+        self.kubelet, self.k, self.api, self.pods = kubelet, kubelet.k, kubelet.api, kubelet.pods
+
+    def attempt(self, *words, values=None):
+        home = self.k.machine.root / "helm"
+        return self.k.machine.attempt(
+            "env",
+            f"HOME={home}",
+            self.k.programs / "helm",
+            "--kubeconfig",
+            self.k.kubeconfig,
+            *words,
+            stdin=json.dumps(values),
+        )
+
+    def helm(self, *words, values=None):
+        result = self.attempt(*words, values=values)
+        assert result.returncode == 0, result.stderr
+
+    def apply(self, values, *flags):
+        self.helm("upgrade", "--install", "synod", CHART, "--values=-", *flags, values=values)
+
+    def synod(self, *words, pod="synod-0"):
+        result = self.pods[pod].exec("synod", *words, "--timeout=30s")
+        assert result.returncode == 0, result.stderr
+        return result.stdout
+
+    def voters(self):
+        """The id of each member, if all are voters and ready."""
+        rows = [line.split() for line in self.pods["synod-0"].exec("synod", "member", "list").stdout.splitlines()]
+        rows = [row for row in rows if row[0].isdigit()]
+        return (
+            {row[1]: int(row[0]) for row in rows}
+            if all(row[4] == "ready" and "voter" in row[5] for row in rows)
+            else {}
+        )
+
+    def settle(self, count):
+        """Waits until Kubernetes and Synod both have that many healthy members, and gives their ids."""
+
+        def settled():
+            found = self.api("/apis/apps/v1/namespaces/default/statefulsets/synod")
+            status = found["status"]
+            jobs = self.api("/apis/batch/v1/namespaces/default/jobs")["items"]
+            return (
+                status.get("observedGeneration") == found["metadata"]["generation"]
+                and all(status.get(key) == count for key in ("replicas", "readyReplicas", "updatedReplicas"))
+                and all(job["status"].get("succeeded") for job in jobs if "setup" in job["metadata"]["name"])
+                and len(ids := self.voters()) == count
+                and ids
+            )
+
+        return self.kubelet.wait_for(settled, f"{count} members")
+
+    def lose_volumes(self, *names):
+        """The disks die under their pods. An operator then deletes the claims and the pods."""
+        old = {name: self.pods[name] for name in names}
+        for name in names:
+            self.api(f"{CORE}/persistentvolumeclaims/data-{name}", "DELETE")
+        for name in names:
+            self.api(f"{CORE}/pods/{name}?gracePeriodSeconds=0", "DELETE")
+        self.kubelet.wait_for(lambda: all(self.pods[name] is not old[name] for name in names), "new pods")
+
+    def wait_for_log(self, pod, text):
+        self.kubelet.wait_for(lambda: text in self.pods[pod].log(), f"'{text}' in the log of {pod}")
+
+    def secret(self, name, data):
+        self.api(f"{CORE}/secrets/{name}", "DELETE")
+        self.k.create({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data})
+
+    def make_secrets(self):
+        certs = self.k.machine.root / "certs"
+        for flags in ("--node=a", "--hosts=synod.default.svc,*.synod-peers.default.svc"), ("--user=root",):
+            subprocess.run([SYNOD, "cert", "--dir", certs, *flags], check=True)
+        for name, stem in ("node", "node-a"), ("client", "user-root"):
+            self.secret(
+                name,
+                {
+                    "ca.crt": (certs / "ca.crt").read_text(),
+                    "tls.crt": (certs / f"{stem}.crt").read_text(),
+                    "tls.key": (certs / f"{stem}.key").read_text(),
+                },
+            )
+        self.secret("root", {"password": PASSWORD})
+        self.secret("app", {"password": "first"})
+
+    def scrape(self):
+        """The metrics of each target of the ServiceMonitor."""
+        spec = self.k.get("servicemonitor", "synod")["spec"]
+        selector = ",".join(map("=".join, spec["selector"]["matchLabels"].items()))
+        return [
+            self.k.machine.run("curl", "--noproxy", "*", "-fsS", f"{end['addresses'][0]}:{port['port']}/metrics")
+            for part in self.k.get("endpointslices", "--selector", selector)["items"]
+            for end in part["endpoints"]
+            for port in part["ports"]
+            if port["name"] == spec["endpoints"][0]["port"]
+        ]
+
+    @contextlib.contextmanager
+    def writing(self):
+        """Writes through the Service from a pod of its own. No write may fail, and none is repeated."""
+        client = Pod(
+            self.kubelet,
+            {"metadata": {"name": "client"}, "spec": self.pods["synod-0"].spec},
+            next(self.kubelet.numbers),
+        )
+        with client.stack:
+            client.machine.start(
+                "client",
+                *client.sandbox(),
+                "synod-bench",
+                "put",
+                "--rate=50",
+                "--duration=1h",
+                "--connections=3",
+                "--key-space=10",
+                "--warmup=0",
+                "--timeout=60s",
+                "-w",
+                "json",
+            )
+            self.kubelet.wait_for(lambda: "0 failed" in client.log(), "the first writes")
+            yield
+            process = client.machine.processes["client"]
+            client.signal(process, signal.SIGINT)
+            process.wait(PATIENCE)
+            report = json.loads(client.log()[client.log().index("{") :])
+        assert report["failed"] == 0 and report["done"] > 0, report
+
+
+def with_release(case):
+    """Unlike a fixture, this lets a failure pass through machines(), which then prints the logs."""
+
+    def run():
+        with kubernetes() as k, Kubelet(k) as kubelet:
+            k.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
+            case(Release(kubelet))
+
+    return run
+
+
+@with_release
+def test_secure_cluster_lives_through_a_lost_volume_scaling_and_an_upgrade(release):
+    release.k.create(SERVICE_MONITORS)
+    release.make_secrets()
+    release.apply(SECURE, "--wait", "--wait-for-jobs")
+    assert release.settle(3) == {"synod-0": 1, "synod-1": 2, "synod-2": 3}
+    assert len({release.pods[f"synod-{i}"].spec["nodeName"] for i in range(3)}) == 3
+    release.synod("put", "$(NAME)/a", "kept", "--user=app:first")
+    assert "permission denied" in release.pods["synod-0"].exec("synod", "get", "b", "--user=app:first").stderr
+    release.kubelet.wait_for(lambda: release.k.get("pdb", "synod")["status"]["disruptionsAllowed"] == 1, "the budget")
+
+    release.lose_volumes("synod-1")
+    assert release.settle(3) == {"synod-0": 1, "synod-1": 4, "synod-2": 3}
+
+    with release.writing():
+        first = release.pods["synod-0"]
+        release.apply(SECURE | {"replicas": 5})
+        release.settle(5)
+        assert release.pods["synod-0"] is first, "scaling has restarted a member"
+        release.secret("app", {"password": "second"})
+        release.apply(SECURE | {"config": {"limits": {"quota_bytes": 4 << 30}}})  # shrinks and rolls at once
+        assert release.settle(3) == {"synod-0": 1, "synod-1": 4, "synod-2": 3}
+        assert release.pods["synod-0"] is not first
+    assert release.synod("get", "$(NAME)/a", "--user=app:second", "--print-value-only") == "kept\n"
+    assert "equal: 3 of 3" in release.synod("hash")
+
+    assert sorted("synod_archive_lag_seconds" in text for text in release.scrape()) == [False, False, False, True]
+    archiver = release.pods["synod-archive-0"]
+    assert archiver.passes("readinessProbe")
+    assert archiver.exec("synod", "archive", "list", "/var/lib/synod/archive").returncode == 0
+
+
+@outside_ci
+@with_release
+def test_cluster_without_volumes_waits_for_a_restore(release):
+    release.apply({})
+    release.settle(3)
+    release.synod("put", "a", "kept")
+    release.synod("snapshot", "save", "/var/lib/synod/backup")
+    backup = shutil.copy(release.kubelet.volume("data-synod-0") / "backup", release.k.machine.root)
+    release.apply({"serviceMonitor": {"interval": "1m"}})
+
+    names = [f"synod-{i}" for i in range(3)]
+    release.lose_volumes(*names)
+    before = set(release.kubelet.by_uid)
+    release.helm("rollback", "synod", "1")  # brings back the job that has bootstrapped
+    for name in names:
+        release.wait_for_log(name, "If the volumes of a majority are lost, restore a backup")
+    release.kubelet.wait_for(
+        lambda: any(
+            "bootstrap" in pod.container["command"] and "cannot" in pod.log()
+            for uid, pod in list(release.kubelet.by_uid.items())
+            if uid not in before
+        ),
+        "the first setup job to find no cluster",
+    )
+    assert not any(release.pods[name].passes("readinessProbe") for name in names)
+
+    for name in names:
+        shutil.copy(backup, release.kubelet.volume(f"data-{name}"))
+        result = release.pods[name].exec(
+            "synod", "snapshot", "restore", "/var/lib/synod/backup", "--config", "/etc/synod/synod.yaml", "--node", name
+        )
+        assert result.returncode == 0, result.stderr
+    release.settle(3)
+    assert release.synod("get", "a", "--print-value-only") == "kept\n"
+
+
+@outside_ci
+@with_release
+def test_five_members_shrink_only_while_the_rest_is_healthy_and_grow_again(release):
+    release.apply({"replicas": 5})
+    release.settle(5)
+    release.synod("put", "a", "kept")
+
+    sick = release.pods["synod-1"]
+    sick.signal(sick.machine.processes["synod-1"], signal.SIGSTOP)
+    release.kubelet.wait_for(lambda: not release.voters(), "a silent member")
+    assert release.attempt("upgrade", "synod", CHART, "--set", "replicas=3").returncode != 0
+    assert any("synod-1 is not a voter that is ready" in pod.log() for pod in release.pods.values())
+    sick.signal(sick.machine.processes["synod-1"], signal.SIGCONT)
+    assert sorted(release.settle(5).values()) == [1, 2, 3, 4, 5]
+
+    release.apply({"replicas": 3})
+    release.settle(3)
+    release.apply({"replicas": 5})  # on the volumes of the removed members
+    assert min(release.settle(5)[name] for name in ("synod-3", "synod-4")) > 5
+    release.lose_volumes("synod-0", "synod-4")
+    release.settle(5)
+    assert release.synod("get", "a", "--print-value-only") == "kept\n"
+    assert "equal: 5 of 5" in release.synod("hash")
