@@ -9,3 +9,5 @@ node:
   data_dir: /var/lib/synod
   listen_peer: "0.0.0.0:2380"
   listen_client: "0.0.0.0:2379"
+limits:
+  history_keep_ms: 24h # compact older revisions automatically

@@ -19,6 +19,9 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod.service,lib/systemd/system/synod.service)
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod-archive.service,lib/systemd/system/synod-archive.service)
+	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod-backup.service,lib/systemd/system/synod-backup.service)
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/systemd/system' cluster-configs/synod-backup.timer
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod' cluster-configs/synod-alerts.yaml
 	$(call install_output,echo 'u synod - Synod /var/lib/synod',lib/sysusers.d/synod.conf)
 	$(call install_output,$(BIN)/synod help --man synod.1,share/man/man1/synod.1)
 	$(call install_output,scripts/help-to-man $(BIN)/synod-bench $(VERSION) 'load for a cluster of Synod or etcd',share/man/man1/synod-bench.1)

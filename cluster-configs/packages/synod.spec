@@ -78,9 +78,9 @@ fi
 # The argument is 0 at a removal, and 1 at an upgrade.
 %preun
 if [ "$1" -eq 0 ] && command -v systemctl >/dev/null; then
-  systemctl --no-reload disable synod.service synod-archive.service || :
+  systemctl --no-reload disable synod.service synod-archive.service synod-backup.timer || :
   if [ -d /run/systemd/system ]; then
-    systemctl stop synod.service synod-archive.service || :
+    systemctl stop synod.service synod-archive.service synod-backup.timer || :
   fi
 fi
 
@@ -98,6 +98,7 @@ fi
 %{_prefix}/lib/synod
 %{_prefix}/lib/systemd/system/synod.service
 %{_prefix}/lib/systemd/system/synod-archive.service
+%{_prefix}/lib/systemd/system/synod-backup.*
 %{_prefix}/lib/sysusers.d/synod.conf
 %{_datadir}/synod
 %{_mandir}/man?/synod*

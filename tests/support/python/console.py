@@ -5,6 +5,7 @@ for any word, and TOKEN for one that later commands use.
 """
 
 import contextlib
+import functools
 import os
 import re
 import signal
@@ -12,9 +13,27 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from synod_cluster import ROOT, SYNOD, wait_for
+from synod_cluster import PATIENCE, ROOT, SYNOD, wait_for
 
 NETWORK = f"127.{1 + os.getpid() // 256 % 250}.{os.getpid() % 256}."  # in place of 10.0.0.
+START = "".join(
+    f"db{n}$ synod serve --config ../synod.yaml --node {n} --data-dir ./synod --wait-for-init &\n" for n in (1, 2, 3)
+) + f"""\
+you$ export SYNOD_ENDPOINTS={NETWORK}1:2379,{NETWORK}2:2379,{NETWORK}3:2379
+you$ synod cluster init --timeout 1m
+cluster ... has begun
+you$ until synod put greeting hello; do sleep 1; done
+OK
+"""
+# The cluster of docs/guide/production.md, with TLS and users, but without systemd. "you" acts as root.
+CLUSTER = f"""\
+you$ cp ../production.yaml ../synod.yaml && synod cert --config ../synod.yaml && ln -s you/certs ../synod
+you$ export SYNOD_CACERT=$PWD/certs/ca.crt SYNOD_CERT=$PWD/certs/user-root.crt SYNOD_KEY=$PWD/certs/user-root.key
+you$ export ETCDCTL_CACERT=$SYNOD_CACERT ETCDCTL_CERT=$SYNOD_CERT ETCDCTL_KEY=$SYNOD_KEY
+{START}you$ synod user add root --no-password && synod auth enable
+"""
+# The same members without TLS, users and other settings.
+PLAIN_CLUSTER = START
 
 
 def blocks(path, kind="console"):
@@ -30,11 +49,12 @@ def steps(text):
 
 
 @contextlib.contextmanager
-def machine(home):
-    home.mkdir()
+def machine(home, command=("bash",)):
+    """A shell. The command must start it in the folder home."""
+    home.mkdir(exist_ok=True)
     path = os.path.dirname(os.path.abspath(SYNOD)) + ":" + os.environ["PATH"]
     with open(home / "log", "w", encoding="utf-8") as log:
-        shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stderr=log, cwd=home, bufsize=0,
+        shell = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=log, cwd=home, bufsize=0,
                                  env={"PATH": path, "SYNOD_INIT_DELAY": "0"}, start_new_session=True)
     try:
         shell.stdin.write(b"sleep() { command sleep 0.1; }\n")
@@ -47,30 +67,37 @@ def machine(home):
         shell.wait()
 
 
-def run(shell, home, command):
+def run(shell, home, command, patience):
     code = home / "code"
     code.write_text("")
     shell.stdin.write(f"{{ {command}\n}} >out </dev/null; echo $? >code\n".encode())
-    assert wait_for(code.read_text, command, step=0.01) == "0\n", command
+    assert wait_for(code.read_text, command, patience, step=0.01) == "0\n", command
     return " ".join((home / "out").read_text().split())
 
 
-@contextlib.contextmanager
-def console():
-    """Gives a function that runs a block. /etc/synod.yaml is that of docs/guide/operations.md."""
-    with contextlib.ExitStack() as stack:
-        root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="synod-test-")))
-        (root / "synod.yaml").write_text(blocks("docs/guide/operations.md", "yaml")[0])
-        shells, token = {}, ""
+def runner(root, shell_of, patience=PATIENCE):
+    """Gives a function that runs a block. The prompt "each" stands for db1, db2 and db3 in turn."""
+    token = ""
 
-        def run_block(text):
-            nonlocal token
-            for name, command, shown in steps(text):
-                if name not in shells:
-                    shells[name] = stack.enter_context(machine(root / name))
-                printed = run(shells[name], root / name, command.replace("TOKEN", token))
+    def run_block(text):
+        nonlocal token
+        for prompt, command, shown in steps(text):
+            for name in ("db1", "db2", "db3") if prompt == "each" else (prompt,):
+                printed = run(shell_of(name), root / name, command.replace("TOKEN", token), patience)
                 pattern = re.escape(" ".join(shown.split())).replace(r"\.\.\.", r"\S+")
                 match = re.fullmatch(pattern.replace("TOKEN", r"(\S+)") or ".*", printed)
                 assert match, f"{command} printed: {printed}"
                 token = match[1] if match.groups() else token
-        yield run_block
+    return run_block
+
+
+@contextlib.contextmanager
+def console():
+    """Gives a function that runs a block. /etc/synod.yaml has the members of docs/guide/production.md."""
+    with contextlib.ExitStack() as stack:
+        root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="synod-test-")))
+        config = blocks("docs/guide/production.md", "yaml")[0]
+        (root / "synod.yaml").write_text(config.split("\nnode:")[0])
+        # The nodes share one machine here, so they cannot all listen on 0.0.0.0.
+        (root / "production.yaml").write_text(re.sub(r"node:\n  listen_metrics: .*\n", "", config))
+        yield runner(root, functools.cache(lambda name: stack.enter_context(machine(root / name))))
