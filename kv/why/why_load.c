@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "base/text/json.h"
@@ -50,7 +51,9 @@ static const char *login_advice(const Api__ClientLoad *client)
 
 static uint64_t field_of(const Api__ClientLoad *client, size_t offset)
 {
-    return *(const uint64_t *) (const void *) ((const char *) client + offset);
+    uint64_t value;
+    memcpy(&value, (const char *) client + offset, sizeof value);
+    return value;
 }
 
 /* Returns the client with the highest value in the uint64 field at this offset, or NULL. */

@@ -8,6 +8,7 @@ import re
 import select
 import shutil
 import signal
+import select
 import socket
 import subprocess
 import termios
@@ -275,8 +276,12 @@ def test_a_flood_of_logins_leaves_turns_to_other_addresses():
             (c[1].host, c[1].client_port), PATIENCE, ("127.0.0.2", 0))) for _ in range(600)]
         for s in flood:
             s.sendall(request("auth/authenticate", {"name": "eve"}))
-        assert answer(flood[-1]).status == 429
+        answered = select.poll()
+        for s in flood:
+            answered.register(s, select.POLLIN)
+        before = len(wait_for(lambda: answered.poll(0), "the first hash"))
         login(c[1], "ada")
+        assert len(answered.poll(0)) - before < len(flood) / 2
 
 
 def test_a_zero_byte_cuts_no_name_or_password_short():

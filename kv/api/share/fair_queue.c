@@ -24,7 +24,7 @@ void fair_queue_init(struct fair_queue *q, struct fair_share *share)
 
 /* ---- Running calls */
 
-static bool has_room(const struct fair_queue *q, uint8_t lane, enum fair_tier tier)
+static bool has_room(const struct fair_queue *q, uint32_t lane, enum fair_tier tier)
 {
     const struct fair_lane_state *l = &q->lanes[lane];
     return l->loads[tier] < l->window.size || (!q->share->contended && lane != FAIR_CONTROL);
@@ -209,7 +209,7 @@ void fair_queue_resume(struct fair_queue *q, uint64_t now_us)
     timer_wheel_advance(&q->deadlines, now_us);
     q->lane_next = q->lane_refused == FAIR_LANES ? q->lane_next : q->lane_refused;
     q->lane_refused = FAIR_LANES;
-    for (uint8_t lane = 0; lane < FAIR_LANES; lane++) {
+    for (uint32_t lane = 0; lane < FAIR_LANES; lane++) {
         struct fair_lane_state *l = &q->lanes[lane];
         l->blocked = false;
         if (!has_room(q, lane, FAIR_ORDINARY) && is_stalled(l, now_us)) {

@@ -178,6 +178,21 @@ static void watchers_weigh(void *owner, int64_t weight)
     fair_hold(&call->share.flow->account, FAIR_WATCHERS, weight);
 }
 
+/* Streams without watchers go to the front, so that the next search need not pass them. */
+static struct api_call *newest_with_watchers(struct api_flow *flow)
+{
+    for (;;) {
+        struct list_node *node = list_last(&flow->streams);
+        ASSERT(node != NULL);
+        struct api_call *call = list_entry(node, struct api_call, share.stream);
+        if (call->share.watchers > 0) {
+            return call;
+        }
+        list_remove(node);
+        list_push_front(&flow->streams, node);
+    }
+}
+
 /* Cancels one watcher of a greedier flow. Returns false if there is none. */
 static bool watchers_make_room(void *owner, uint64_t weight)
 {
@@ -185,13 +200,7 @@ static bool watchers_make_room(void *owner, uint64_t weight)
     struct fair_account *own = &call->share.flow->account;
     struct fair_account *victim = fair_victim(own, FAIR_WATCHERS, weight);
     if (victim != NULL) {
-        struct list *streams = &flow_of(victim)->streams;
-        struct api_call *other;
-        while ((other = list_entry(list_last(streams), struct api_call, share.stream))
-                   ->share.watchers == 0) {
-            list_remove(&other->share.stream); /* so that the next search does not pass it again */
-            list_push_front(streams, &other->share.stream);
-        }
+        struct api_call *other = newest_with_watchers(flow_of(victim));
         if (watch_stream_evict(api_watchers(other))) {
             call->api->share.displaced++;
             fair_count(victim, FAIR_REFUSED, 1);

@@ -10,8 +10,8 @@
  *     hint               its proposer and its epoch
  *     reject             whether it is stopping
  *     write_age_us       how long its slower disk takes
- *     seen               the flaws of its disks in the lowest byte, the size of its snapshot* in the
- *                        next six, and the demand of its most modest client* in the highest
+ *     seen               the flaws of its disks in the lowest byte, the size of its snapshot* in
+ *                        the next six, and the demand of its most modest client* in the highest
  *     ctx                the settled configuration in the lower half, a priority_report* above
  *     entries            the ages of some leases, if there are any
  */
