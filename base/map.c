@@ -71,7 +71,7 @@ void map_release(struct map *m)
 }
 
 /* The slot that holds `key`, or the empty one where it belongs. There are slots. */
-static struct map_slot *map_probe(struct map_slot *slots, size_t slot_count, uint64_t key)
+static inline struct map_slot *map_probe(struct map_slot *slots, size_t slot_count, uint64_t key)
 {
     size_t i = map_home(key, slot_count);
     while (slots[i].value != NULL && slots[i].key != key) {
@@ -131,7 +131,7 @@ static void map_resize(struct map *m, size_t slot_count)
 }
 
 /* The slot of the old table that holds `key`, or NULL. There are slots. */
-static struct map_slot *map_find_old(const struct map *m, uint64_t key)
+static inline struct map_slot *map_find_old(const struct map *m, uint64_t key)
 {
     struct map_table *old = map_table(m)->old;
     struct map_slot *slot = old == NULL ? NULL : map_probe(old->slots, old->slot_count, key);

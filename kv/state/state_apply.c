@@ -35,7 +35,7 @@ static int request_plan(struct state *s, uint8_t tag, struct bytes in, struct re
 }
 
 /* Runs what was planned, until it is done or pauses; cannot fail. */
-static void request_run(const struct request *request, struct run *run)
+static inline void request_run(const struct request *request, struct run *run)
 {
     struct ProtobufCMessage *response = request->type->apply(run, request->message);
     ASSERT(!request->read || (run->next.sub == 0 && !run->paused));
@@ -59,19 +59,22 @@ static void plan_step_end(struct state *s, int err, enum task_stage stage)
 }
 
 /* Enters the command into its session; what it answered is kept for a client's. */
-static void session_enter(struct state *s, const struct command *command, const struct result *res)
+static inline void session_enter(struct state *s, const struct command *command,
+                                 const struct result *res)
 {
     struct session_answer answer = {.sequence = command->sequence};
+    if ((command->session & SESSION_CLIENT_BIT) == 0) {
+        session_applied(s->session_table, command->session, command->sequence, &answer);
+        return;
+    }
     struct buf detail;
     buf_init(&detail, SIZE_MAX / 2);
-    if ((command->session & SESSION_CLIENT_BIT) != 0) {
-        answer.err = res->pub.err;
-        answer.tag = command->tag;
-        answer.user = s->caller.user;
-        if (answer.err == OK) {
-            answer_encode(res, &detail);
-            answer.detail = buf_bytes(&detail);
-        }
+    answer.err = res->pub.err;
+    answer.tag = command->tag;
+    answer.user = s->caller.user;
+    if (answer.err == OK) {
+        answer_encode(res, &detail);
+        answer.detail = buf_bytes(&detail);
     }
     session_applied(s->session_table, command->session, command->sequence, &answer);
     buf_release(&detail);
@@ -115,8 +118,8 @@ static bool session_is_foreign(const struct state *s, uint64_t session,
 }
 
 /* The command has run or failed. Returns its result if that is wanted. */
-static struct state_result *command_end(struct state *s, const struct command *command,
-                                        struct result *res, bool want_result)
+static inline struct state_result *command_end(struct state *s, const struct command *command,
+                                               struct result *res, bool want_result)
 {
     mvcc_provided_clear(s->mvcc);
     if (command->session != 0) {
