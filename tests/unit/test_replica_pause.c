@@ -126,6 +126,32 @@ TEST(test_replica_pause_costs_no_lease_and_not_the_deadline_of_its_call)
     assert_int_equal(node.engine.proposed_count, node.engine.chosen + 1); /* the expiry */
 }
 
+TEST(test_replica_pause_flush_of_many_tombstones_gets_time_before_the_disk_hangs)
+{
+    static char key[100000]; /* 80 of these may take 2 s */
+    memset(key, 'k', sizeof key - 1);
+    node.options.consensus.disk_stuck_us = 1000000;
+    node.options.gossip_us = 200000;
+    node_start_leading();
+    for (uint32_t i = 0; i < 80; i++) {
+        key[1] = (char) ('!' + i);
+        node_put_now(1 + i, key, "");
+        node_settle();
+    }
+    propose(FIRST, UINT64_MAX, API_DELETE("k", API_TO("l")));
+    node_choose_next();
+    while (node.flush == NULL) {
+        (void) node_store_write();
+        node_pass(1000);
+    }
+    for (uint32_t ms = 100; ms <= 4000; ms += 100) {
+        turn_after(100000);
+        assert_true(ms > 2900 || node_status().disk.hangs == NULL);
+    }
+    assert_string_equal(node_status().disk.hangs, "state");
+    node_flush_done();
+}
+
 TEST(test_replica_pause_commands_wait_for_a_read_only_while_its_client_does)
 {
     const void *guard = API_TXN(API_IF(API_COMPARE("k/", VERSION, EQUAL, 1, ALL_KEYS)));
