@@ -140,6 +140,10 @@ def fields_of_clients(build):
         c.stop()
         for line in OFFLINE_COMMANDS:
             found |= ask(line)
+        if "synod archive list" in known:  # a base alone is an archive
+            index = int(re.search(rb"\nindex: (\d+)", Path(names["SNAPSHOT"]).read_bytes())[1])
+            os.rename(names["SNAPSHOT"], f"{c.dir}/{index:020}-{1:020}.snap")
+            found |= ask("archive list -w json", c.dir)
         if "--log-format" in build.run("synod", "serve", "--help").stdout:
             c[1].start("--log-format", "json")
             lines = wait_for(lambda: re.findall(r"^(\{.*)\n", c[1].log(), re.M), "a line in the log")

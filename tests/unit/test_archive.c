@@ -310,6 +310,18 @@ TEST(test_archive_any_damaged_byte_names_the_last_sound_revision)
     assert_refused((struct archive_target) {.revision = 4}, "is cut", 3);
 }
 
+TEST(test_archive_damage_right_after_the_base_hides_no_newer_state)
+{
+    const struct node_path path = add_segment();
+    for (size_t at = 0; at < SEGMENT_HEAD_SIZE + BLOCK_HEAD_SIZE; at++) {
+        file_flip(path.text, at, 0x10);
+        assert_refused((struct archive_target) {0}, "a file is damaged", 1);
+        assert_refused((struct archive_target) {.time_us = 9000}, "a file is damaged", 1);
+        assert_revision(1);
+        file_flip(path.text, at, 0x10);
+    }
+}
+
 TEST(test_archive_damaged_base_is_replaced_by_an_older_one)
 {
     (void) add_segment();

@@ -15,6 +15,7 @@ struct walk {
     uint32_t next_base; /* the first one that the walk has not reached */
     int64_t base;       /* the newest one from which the walk can be restored, or -1 */
     uint64_t next;      /* the entry that must follow, or 0 at the start and after damage */
+    bool damaged;       /* the previous segment could not be read to its end */
     bool was_by_target; /* the time of the last point was not after the target */
     struct error problem;
 };
@@ -159,7 +160,9 @@ static void begin_segment(struct walk *w, const struct segment_head *head)
     if (head->first == w->next) {
         return;
     }
-    const enum range_end cause = head->after_gap ? RANGE_END_GAP : RANGE_END_MISSING;
+    const enum range_end cause = w->damaged        ? RANGE_END_DAMAGE
+                                 : head->after_gap ? RANGE_END_GAP
+                                                   : RANGE_END_MISSING;
     if (w->next != 0 && !head->after_gap) {
         note_missing(w, head->first - 1);
     }
@@ -206,7 +209,8 @@ static int walk_segments(struct walk *w, struct error *error)
             w->next = r.last + 1;
             segment_reader_close(&r);
         }
-        if (err != ERR_EOF) {
+        w->damaged = err != ERR_EOF;
+        if (w->damaged) {
             end_range(w, RANGE_END_DAMAGE);
             w->next = 0;
             if (note_unreadable(w, err, error) != OK) {
@@ -220,6 +224,9 @@ static int walk_segments(struct walk *w, struct error *error)
         note_missing(w, newest);
     }
     take_lone_bases(w, UINT64_MAX, RANGE_END_MISSING);
+    if (w->damaged) { /* the segment may have reached beyond those bases */
+        end_range(w, RANGE_END_DAMAGE);
+    }
     return OK;
 }
 
