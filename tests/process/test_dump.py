@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from commands import fails_with, said
-from console import NETWORK, blocks, console
+from console import NETWORK, PLAIN_CLUSTER, blocks, console
 from load import Load
 from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip,
                            synod, wait_for)
@@ -344,7 +344,7 @@ def test_inspect_beside_a_busy_node():
 
 def test_the_commands_of_the_page():
     with console() as run:
-        for block in blocks("docs/guide/operations.md")[:1] + blocks("docs/guide/inspecting.md"):
+        for block in [PLAIN_CLUSTER] + blocks("docs/guide/inspecting.md"):
             run(block)
 
 

@@ -100,7 +100,8 @@ def test_example_file_of_an_engine_keeps_its_name_engine_and_addresses():
         return [line.split(" #")[0] for line in text.splitlines() if not line.startswith("#")]
 
     for nodes in 1, 3, 5:
-        members = lines(f"nodes-{nodes}")[3:]
+        *members, limits, compaction = lines(f"nodes-{nodes}")[3:]
+        assert (limits, compaction) == ("limits:", "  history_keep_ms: 24h")
         for engine in "raft", "multipaxos", "paxos":
             name = f"{engine}-{nodes}"
             assert lines(name) == ["cluster:", f"  name: {name}", f"  engine: {engine}", *members]

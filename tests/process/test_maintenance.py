@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from commands import Newcomer, etcdctl, wait_members
-from console import blocks, console
+from console import PLAIN_CLUSTER, blocks, console
 from synod_cluster import OK, REFUSED, TIMED_OUT, Cluster, wait_for
 
 pytestmark = pytest.mark.needs("etcdctl")
@@ -128,5 +128,5 @@ def test_hash_snapshot_auth_and_downgrade_over_json():
 
 def test_the_commands_of_the_page():
     with console() as run:
-        for block in blocks("docs/guide/operations.md")[:1] + blocks("docs/guide/maintenance.md"):
+        for block in [PLAIN_CLUSTER] + blocks("docs/guide/maintenance.md"):
             run(block)
