@@ -7,6 +7,7 @@
 #include "base/text/json.h"
 #include "kv/cli/keys/pager.h"
 #include "proto/pb_json.h"
+#include "proto/rpc.pb-c.h"
 
 struct pages {
     struct pager pager;
@@ -29,7 +30,7 @@ static int fail(struct cli *cli, const struct pages *p, const struct client_resu
         ERR_IGNORE(buf_printf(&cli->error,
                               "a compaction has removed revision %" PRId64 " meanwhile; run the "
                               "command again, at a newer revision",
-                              p->pager.range.revision));
+                              p->pager.range->revision));
         return cli_fail_error(cli, CLI_REFUSED);
     }
     return cli_fail_result(cli, result);
@@ -66,7 +67,8 @@ int cli_pages(struct cli *cli, const struct cli_args *args, const Api__RangeRequ
               void (*print)(struct cli *, const struct cli_args *, const Api__RangeResponse *))
 {
     struct pages p = {.json.out = &cli->out};
-    pager_init(&p.pager, range);
+    Api__RangeRequest next = *range;
+    pager_init(&p.pager, &next);
     int code = cli_connect(cli);
     while (code == CLI_OK && !p.pager.done && !cli->out_failed) {
         struct client_result failure;

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 
 enum {
     PAGE_KEYS_FIRST = 16,
@@ -17,10 +18,10 @@ enum {
 
 #define ARENA_MAX ((size_t) 2 * 1024 * 1024 * 1024) /* the largest answer of any server */
 
-void pager_init(struct pager *p, const Api__RangeRequest *range)
+void pager_init(struct pager *p, Api__RangeRequest *range)
 {
     *p = (struct pager) {
-        .range = *range,
+        .range = range,
         .whole = range->sort_target != API__RANGE_REQUEST__SORT_TARGET__KEY,
         .keys = PAGE_KEYS_FIRST,
         .limit = range->limit > 0 ? range->limit : INT64_MAX,
@@ -37,12 +38,12 @@ void pager_release(struct pager *p)
 /* Changes the request after a failure. Returns whether it may succeed now. */
 static bool ask_otherwise(struct pager *p, const struct client_result *result)
 {
-    if (strstr(result->text, "larger than max") != NULL && !p->whole && p->range.limit > 1) {
-        p->keys = u64_max(1, (uint64_t) p->range.limit / 16);
+    if (strstr(result->text, "larger than max") != NULL && !p->whole && p->range->limit > 1) {
+        p->keys = u64_max(1, (uint64_t) p->range->limit / 16);
         return true;
     }
-    if (strstr(result->text, "future revision") != NULL && p->read > 0 && p->range.serializable) {
-        p->range.serializable = false; /* this node lags behind the one that sent the first page */
+    if (strstr(result->text, "future revision") != NULL && p->read > 0 && p->range->serializable) {
+        p->range->serializable = false; /* this node lags behind the one that sent the first page */
         return true;
     }
     return false;
@@ -54,12 +55,12 @@ static void turn_page(struct pager *p, const Api__RangeResponse *page, size_t by
     blob_unref(p->bound);
     p->bound = blob_resize(blob_copy(key), key.size + 1);
     p->bound->data[key.size] = 0;
-    if (p->range.sort_order == API__RANGE_REQUEST__SORT_ORDER__DESCEND) {
-        p->range.range_end = PB_DATA(bytes_of(p->bound->data, key.size));
+    if (p->range->sort_order == API__RANGE_REQUEST__SORT_ORDER__DESCEND) {
+        p->range->range_end = PB_DATA(bytes_of(p->bound->data, key.size));
     } else {
-        p->range.key = PB_DATA(blob_bytes(p->bound));
+        p->range->key = PB_DATA(blob_bytes(p->bound));
     }
-    p->range.revision = p->range.revision > 0 ? p->range.revision : page->header->revision;
+    p->range->revision = p->range->revision > 0 ? p->range->revision : page->header->revision;
     p->keys = u64_min(u64_min(8 * p->keys, PAGE_KEYS_MAX), page->n_kvs * PAGE_BYTES / bytes + 1);
 }
 
@@ -70,10 +71,10 @@ const Api__RangeResponse *pager_next(struct pager *p, struct cli *cli,
                                         .timeout_ms = cli->timeout_ms,
                                         .endpoint = CLIENT_ANY};
     for (;;) {
-        if (!p->whole && !p->range.count_only) {
-            p->range.limit = (int64_t) u64_min(p->keys, (uint64_t) (p->limit - p->read));
+        if (!p->whole && !p->range->count_only) {
+            p->range->limit = (int64_t) u64_min(p->keys, (uint64_t) (p->limit - p->read));
         }
-        const struct client_result result = cli_try(cli, call, &p->range.base);
+        const struct client_result result = cli_try(cli, call, &p->range->base);
         arena_reset(&p->arena);
         const Api__RangeResponse *page =
             cli_unpack_to(&result, &api__range_response__descriptor, &p->arena);

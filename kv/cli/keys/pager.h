@@ -7,26 +7,25 @@
 #define SYNOD_KV_CLI_KEYS_PAGER_H
 
 #include "kv/cli/cli_internal.h"
-#include "proto/rpc.pb-c.h"
 
 struct pager {
-    Api__RangeRequest range; /* the request for the next page */
-    struct blob *bound;      /* its key, or its end if the order descends */
-    bool whole;              /* the order is not by key, so there is only one page */
-    bool done;               /* the last page has been read */
-    uint64_t keys;           /* how many to ask for */
-    int64_t limit;           /* the limit of the whole range */
-    int64_t read;            /* keys in all pages so far */
-    struct arena arena;      /* holds the last page */
+    struct Api__RangeRequest *range; /* the request for the next page */
+    struct blob *bound;              /* its key, or its end if the order descends */
+    bool whole;                      /* the order is not by key, so there is only one page */
+    bool done;                       /* the last page has been read */
+    uint64_t keys;                   /* how many to ask for */
+    int64_t limit;                   /* the limit of the whole range */
+    int64_t read;                    /* keys in all pages so far */
+    struct arena arena;              /* holds the last page */
 };
 
-/* The keys of `range` are borrowed until pager_release. */
-void pager_init(struct pager *p, const Api__RangeRequest *range);
+/* The pager changes `range` from page to page, so it serves nothing else afterwards. */
+void pager_init(struct pager *p, struct Api__RangeRequest *range);
 void pager_release(struct pager *p);
 
 /* Returns the next page, which lives until the next call. It returns NULL if the call has failed,
  * and `ret_failure` then says why. Call cli_connect first, and stop when p->done is set. */
-const Api__RangeResponse *pager_next(struct pager *p, struct cli *cli,
-                                     struct client_result *ret_failure);
+const struct Api__RangeResponse *pager_next(struct pager *p, struct cli *cli,
+                                            struct client_result *ret_failure);
 
 #endif

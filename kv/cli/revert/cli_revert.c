@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/revert/revert_apply.h"
+#include "proto/rpc.pb-c.h"
 
 enum { PREFIX, REVISION, TIME, FROM, DETACH, YES };
 
@@ -36,7 +37,8 @@ static int read_revision(struct cli *cli, Api__RangeRequest range, int64_t *ret_
 static int run_revert(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
-    struct revert_request request = {.range = API__RANGE_REQUEST__INIT};
+    Api__RangeRequest range = API__RANGE_REQUEST__INIT;
+    struct revert_request request = {.range = &range};
     struct archive_target target = {0};
     struct record_file *plan = NULL;
     if (!v[FROM].set && (v[TIME].set || !v[REVISION].set)) {
@@ -46,24 +48,22 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
     }
     int code = cli_archive_target(cli, &v[REVISION], &v[TIME], &target);
     if (code == CLI_OK) {
-        code = cli_make_range(cli, args, v[PREFIX].set, false, &request.range.key,
-                              &request.range.range_end);
+        code = cli_make_range(cli, args, v[PREFIX].set, false, &range.key, &range.range_end);
     }
     /* Opening an archive takes long, and a key that changes meanwhile must be left alone too. */
-    code = code != CLI_OK ? code : read_revision(cli, request.range, &request.now);
+    code = code != CLI_OK ? code : read_revision(cli, range, &request.now);
     if (code == CLI_OK && v[FROM].set) {
         code = cli_past_open(cli, v[FROM].text, target, &request.past);
     }
     if (code == CLI_OK && record_file_new(cli_temporary_dir(cli), &plan, &cli->failure) != OK) {
         code = cli_fail_error(cli, CLI_LOCAL);
     }
-    request.range.revision =
-        request.past != NULL ? past_moment(request.past).revision : target.revision;
+    range.revision = request.past != NULL ? past_moment(request.past).revision : target.revision;
     code = code != CLI_OK ? code : revert_plan_make(cli, &request, plan);
     past_free(request.past);
     if (code == CLI_OK) {
         code = revert_apply(cli, plan,
-                            (struct revert_options) {.revision = request.range.revision,
+                            (struct revert_options) {.revision = range.revision,
                                                      .write = v[YES].set,
                                                      .detach = v[DETACH].set});
     }

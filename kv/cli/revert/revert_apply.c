@@ -10,6 +10,7 @@
 #include "base/text/json.h"
 #include "base/text/text.h"
 #include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 
 enum {
     BATCH_STEPS_MAX = 100, /* by default, a transaction and one nested in it have 128 operations */

@@ -8,6 +8,7 @@
 
 #include "kv/cli/keys/pager.h"
 #include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 
 /* The keys of a range at one revision of the cluster, one at a time. */
 struct cursor {
@@ -67,7 +68,7 @@ static void add(struct planner *p, struct revert_step s)
 
 static int fail_read(struct planner *p, const struct cursor *c, const struct client_result *result)
 {
-    const int64_t revision = c->pager.range.revision;
+    const int64_t revision = c->pager.range->revision;
     if (strstr(result->text, "has been compacted") != NULL) {
         return cli_fail(p->cli, CLI_REFUSED,
                         "revision %" PRId64 " has been compacted, and nothing was changed; %s",
@@ -158,7 +159,8 @@ static int take_old_key(void *ctx, const struct row_record *old, int64_t mod_rev
 static void walk_history(struct planner *p)
 {
     struct cursor then = {0};
-    pager_init(&then.pager, &p->request->range);
+    Api__RangeRequest range = *p->request->range;
+    pager_init(&then.pager, &range);
     for (const Api__KeyValue *kv; (kv = peek(p, &then)) != NULL; then.at++) {
         const struct row_record old = {.key = PB_BYTES(kv->key),
                                        .lease = kv->lease,
@@ -172,14 +174,15 @@ int revert_plan_make(struct cli *cli, const struct revert_request *request,
                      struct record_file *plan)
 {
     struct planner p = {.cli = cli, .request = request, .plan = plan};
-    Api__RangeRequest now = request->range;
+    Api__RangeRequest now = *request->range;
     now.revision = request->now;
     buf_init(&p.row, SIZE_MAX); /* holds one key and value, which are in memory already */
     pager_init(&p.now.pager, &now);
     if (request->past == NULL) {
         walk_history(&p);
-    } else if (past_keys(request->past, PB_BYTES(now.key), PB_BYTES(now.range_end), take_old_key,
-                         &p, &cli->failure) != OK &&
+    } else if (past_keys(request->past, PB_BYTES(request->range->key),
+                         PB_BYTES(request->range->range_end), take_old_key, &p,
+                         &cli->failure) != OK &&
                p.code == CLI_OK) {
         p.code = cli_fail_error(cli, CLI_LOCAL);
     }

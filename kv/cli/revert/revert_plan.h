@@ -10,7 +10,6 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/offline/archive/past.h"
 #include "kv/offline/archive/record_file.h"
-#include "proto/rpc.pb-c.h"
 
 enum revert_action {
     REVERT_CREATE, /* the key was there, and is missing now */
@@ -28,9 +27,9 @@ struct revert_step {
 };
 
 struct revert_request {
-    Api__RangeRequest range; /* the keys; its revision is the one to go back to */
-    struct past *past;       /* holds that revision; NULL means the cluster's own history */
-    int64_t now;             /* the revision of the cluster when the command began */
+    const struct Api__RangeRequest *range; /* the keys, at the revision to go back to */
+    struct past *past; /* holds that revision; NULL means the cluster's own history */
+    int64_t now;       /* the revision of the cluster when the command began */
 };
 
 /* Reads the cluster, and adds the steps to `plan` in the order of their keys. Returns an exit
