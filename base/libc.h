@@ -29,6 +29,16 @@
 #define LIBC_TUNE_MALLOC(parameter, value) ((void) (value))
 #endif
 
+/* Buffers of a megabyte come and go many times a second (values, batches of the store): keep them,
+ * instead of giving the pages back to the kernel and clearing them anew each time. */
+static inline void libc_keep_memory(void)
+{
+    enum { LARGEST_KEPT = 32 * 1024 * 1024, KEPT = 256 * 1024 * 1024, STEP = 1024 * 1024 };
+    LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD, LARGEST_KEPT);
+    LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, KEPT);
+    LIBC_TUNE_MALLOC(M_TOP_PAD, STEP);
+}
+
 /* Closes all descriptors from `first` to `last`, which may be INT_MAX. */
 static inline void libc_close_range(int first, int last)
 {

@@ -31,16 +31,6 @@ static uint64_t make_seed(void)
     return seed;
 }
 
-/* Buffers of a megabyte come and go many times a second (values, batches of the store): keep them,
- * instead of giving the pages back to the kernel and clearing them anew each time. */
-static void keep_memory(void)
-{
-    enum { LARGEST_KEPT = 32 * 1024 * 1024, KEPT = 256 * 1024 * 1024, STEP = 1024 * 1024 };
-    LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD, LARGEST_KEPT);
-    LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, KEPT);
-    LIBC_TUNE_MALLOC(M_TOP_PAD, STEP);
-}
-
 /* Else a socket or a file would take the number of a closed one, and get our output. */
 static void fill_standard_descriptors(void)
 {
@@ -157,7 +147,7 @@ int main(int argc, char **argv)
     *(void **) &next_fsync = dlsym(RTLD_NEXT, "fsync");
     *(void **) &next_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
     fill_standard_descriptors();
-    keep_memory();
+    libc_keep_memory();
     spare_start();
     process_secret = make_seed(); /* not env.seed, of which clients see something */
     return cli_main(&env, argc, argv);

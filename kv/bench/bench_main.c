@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/libc.h"
 #include "base/mem.h"
 #include "base/spare.h"
 #include "kv/bench/bench_cpu.h"
@@ -384,6 +385,7 @@ int main(int argc, char **argv)
     static struct buf error;
     (void) signal(SIGPIPE, SIG_IGN); /* fails only for a bad signal */
     spare_start();
+    libc_keep_memory();
     buf_init(&error, ERROR_MAX);
     if (cli_parse("synod-bench", flags, ARRAY_SIZE(flags), argc, argv, &args, &error) != OK) {
         (void) fprintf(stderr, "%.*s\n", (int) error.size, (const char *) error.data);
