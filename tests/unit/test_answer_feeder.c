@@ -306,6 +306,17 @@ TEST(test_answer_feeder_compaction_waits_for_a_client_that_stands_still_but_not_
     assert_non_null(strstr(deaf->text, "a compaction had to go on"));
 }
 
+TEST(test_answer_feeder_answers_end_when_their_state_is_replaced)
+{
+    start();
+    struct front_call *call = stalled(CLIENT_RANGE, EVERY());
+    answer_feeder_leave_state(&node.replica->answers);
+    assert_int_equal(node.replica->results.sending_bytes + node.replica->answers.page_bytes, 0);
+    resume(call);
+    assert_int_equal(call->status, GRPC_UNAVAILABLE);
+    assert_non_null(strstr(call->text, "replacing its state"));
+}
+
 TEST(test_answer_feeder_client_may_stand_still_while_nobody_waits)
 {
     start();

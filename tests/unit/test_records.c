@@ -166,3 +166,16 @@ TEST(test_records_large_flush_lends_all_rows_and_is_trimmed_in_steps)
     assert_true(records_trim(&records));
     assert_false(has((struct revision){3, ROWS / 2}));
 }
+
+TEST(test_records_full_cache_keeps_a_large_row_only_when_it_comes_again)
+{
+    struct blob *row = blob_new(LIMIT / 10);
+    for (int64_t main = 2; main < 40; main++) {
+        records_cache(&records, (struct revision) {main, 0}, row);
+    }
+    assert_int_equal(records_get(&records, (struct revision) {2, 0}).size, row->size);
+    assert_int_equal(records_get(&records, (struct revision) {39, 0}).size, 0);
+    records_cache(&records, (struct revision) {39, 0}, row);
+    assert_int_equal(records_get(&records, (struct revision) {39, 0}).size, row->size);
+    blob_unref(row);
+}

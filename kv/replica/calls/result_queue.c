@@ -287,11 +287,7 @@ int result_queue_run(struct result_queue *q)
             timer_clear(&ctx->wheel, &f->call->timer); /* it is not stuck: its turn will come */
             continue;
         }
-        /* A deadline is meant for a call that is stuck, and this one makes progress. */
-        uint64_t soon_us = ctx->now_us + ctx->options.retry_us;
-        if (timer_is_set(&f->call->timer) && f->call->timer.tick < soon_us >> TIMER_TICK_SHIFT) {
-            timer_set(&ctx->wheel, &f->call->timer, soon_us);
-        }
+        call_progresses(f->call, ctx);
         err = step(q, f);
     }
     return err;
