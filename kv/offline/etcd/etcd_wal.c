@@ -107,7 +107,8 @@ static bool rest_is_zeros(FILE *stream)
 {
     static const uint8_t zeros[16 * 1024];
     uint8_t block[sizeof zeros];
-    for (size_t size; (size = fread(block, 1, sizeof block, stream)) > 0;) {
+    for (size_t size = sizeof block; size == sizeof block;) {
+        size = fread(block, 1, sizeof block, stream);
         if (memcmp(block, zeros, size) != 0) {
             return false;
         }
