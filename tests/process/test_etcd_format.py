@@ -61,6 +61,15 @@ def test_a_value_that_is_too_large_for_a_peer_is_logged():
         assert len(c.get("a", node=new.id)) == 9000000
 
 
+def test_a_value_above_the_default_limit_is_reported():
+    with Cluster(nodes=1, sections={"limits": {"request_bytes_max": 1700000}}) as c:
+        c.start()
+        for size, reported in (1500000, False), (1600000, True):
+            c.put("a", "v" * size)
+            result = synod("snapshot", "status", save(c)[0])
+            assert result.returncode == OK and (b"limits.request_bytes_max" in result.stderr) == reported
+
+
 def test_a_damaged_file_gets_one_line_and_leaves_nothing():
     with Cluster(nodes=1) as c:
         c.start()

@@ -22,6 +22,7 @@
 #include "kv/offline/revision_leap.h"
 #include "kv/offline/snapshot_file.h"
 #include "kv/offline/snapshot_sink.h"
+#include "kv/replica/replica_defaults.h"
 #include "kv/server/server.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
@@ -53,8 +54,8 @@ static void close_file(struct snapshot_file *f)
     }
 }
 
-/* Reports where Synod's copy of a file of etcd differs from it. */
-static void warn_of_changes(const struct cli *cli, const struct etcd_summary *s)
+/* Reports where Synod's copy of a file of etcd differs from it, or needs a setting. */
+static void warn_of_changes(struct cli *cli, const struct etcd_summary *s)
 {
     const char *command = cli->command->name;
     for (uint64_t i = 0; i < u64_min(s->detached, ETCD_FILE_EXAMPLES); i++) {
@@ -69,6 +70,13 @@ static void warn_of_changes(const struct cli *cli, const struct etcd_summary *s)
     if (s->dropped > 0) {
         cli_note("synod %s: warning: permissions that allow nothing, and are left out: %" PRIu64,
                  command, s->dropped);
+    }
+    if (s->largest > DEFAULT_REQUEST_BYTES) {
+        cli_note("synod %s: warning: a key and its value take %s, which is more than a node "
+                 "accepts by default; raise limits.request_bytes_max, or keep etcd's "
+                 "--max-request-bytes, so that clients can write them and new members can receive "
+                 "them",
+                 command, cli_size(cli, (int64_t) s->largest));
     }
 }
 

@@ -226,6 +226,8 @@ static int survey_key(void *ctx, struct bytes key, struct bytes value)
     }
     s->last_record = revision.main;
     s->file->meta.records++;
+    s->file->summary.largest =
+        u64_max(s->file->summary.largest, record.key.size + record.value.size);
     if (record.lease != 0 && map_get(&s->leases, (uint64_t) record.lease) == NULL) {
         index_put(s->orphans, record.key, revision, record.lease, &old, &item);
     } else if (index_live(s->orphans) > 0) {

@@ -19,6 +19,7 @@ struct etcd_summary {
     uint64_t leases;
     uint64_t users;
     uint64_t roles;
+    uint64_t largest;  /* the bytes of the largest key with its value, also in the history */
     uint64_t dropped;  /* permissions that allow nothing */
     uint64_t detached; /* keys whose lease is not in the file */
     struct etcd_example {
