@@ -21,6 +21,7 @@ RUN apt-get update \
  && useradd --uid 2379 --user-group --home-dir /var/lib/synod --shell /usr/sbin/nologin synod \
  && install -d -o synod -g synod -m 700 /var/lib/synod
 COPY --from=build /src/build/synod /usr/local/bin/
+RUN ln -s synod /usr/local/bin/etcd
 USER 2379:2379
 WORKDIR /var/lib/synod
 VOLUME /var/lib/synod

@@ -44,6 +44,7 @@ test-unit:
 
 # Clients that others wrote for etcd. Each test builds its client, or says which tool it misses.
 test-clients:
+	@scripts/install-deps bubblewrap
 	@$(SUBMAKE) $(BIN)/synod
 	@scripts/run-tests --build $(BUILD) --only clients
 
@@ -62,6 +63,7 @@ browser:
 
 # One run, so that what computes fills the time in which the rest waits.
 test-long: browser
+	@scripts/install-deps bubblewrap
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD) --only clients,long,pages
 
