@@ -1,10 +1,13 @@
 """make deb and make rpm: what the packages hold, and a node's life with each under systemd, from the
-installation to the removal (docs/guide/install.md)."""
+installation to the removal (docs/guide/install.md). It also follows docs/guide/production.md and the pages
+that continue with its cluster, word for word."""
 # run-tests: long
 
+import base64
 import functools
 import glob
 import gzip
+import json
 import os
 import re
 import shutil
@@ -14,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from container import container
+from container import container, containers
 from synod_cluster import ROOT, Skip
 
 WORK = tempfile.TemporaryDirectory()
@@ -31,7 +34,7 @@ def tools_and_playground():
     global PLAYGROUND
     if os.environ.get("BUILD", "release") != "release" or not os.path.exists("/etc/debian_version"):
         raise Skip("this test needs Debian and the release build")
-    out("scripts/install-deps", "dpkg-dev", "rpm", "libsnappy-dev", "g++", "systemd-container")
+    out("scripts/install-deps", "dpkg-dev", "rpm", "libsnappy-dev", "g++", "systemd-container", "iproute2")
     # First of all: else test_break.py could build it between the packing and the comparison.
     PLAYGROUND = subprocess.run(["flock", "Makefile", "make", "-s", "wasm"], cwd=ROOT, capture_output=True).returncode == 0
 
@@ -118,7 +121,6 @@ def life_of_a_node(install, upgrade, remove, purge):
     with container(WORK.name) as sh:
         def show(name):
             return sh(f"systemctl show synod --value -p {name}")
-        sh("rm -rf /usr/local/* /etc/synod.yaml /etc/default/synod /var/lib/synod; userdel synod || true")
         sh("echo /usr/lib64 >/etc/ld.so.conf.d/rpm.conf")  # as on an rpm system
         sh(install)
         assert (show("ActiveState"), show("UnitFileState")) == ("inactive", "disabled")
@@ -162,3 +164,54 @@ def test_a_node_from_the_rpm():
     packages("rpm")
     life_of_a_node("rpm --install --nodeps /mnt/*.rpm", "rpm --reinstall --nodeps /mnt/*.rpm",
                    "rpm --erase --nodeps synod synod-devel synod-static", "true")
+
+
+def follow(run, page):
+    """Runs the console blocks of a page. A block that starts with "# /PATH" is a file for the admin machine."""
+    for kind, text in re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, "docs/guide", page).read_text(), re.M | re.S):
+        if kind == "console":
+            run(text)
+        elif text.startswith("# /"):
+            run(f"you$ base64 -d <<<{base64.b64encode(text.encode()).decode()} >{text.split()[1]}\n")
+
+
+def check_the_alerts(you):
+    """Prometheus has loaded each rule, and has a series for each metric in them."""
+    rules = Path(ROOT, "cluster-configs/synod-alerts.yaml").read_text()
+    (group,) = json.loads(you("curl -fs localhost:9090/api/v1/rules"))["data"]["groups"]
+    assert len(group["rules"]) == rules.count("- alert:") > 0
+    scraped = json.loads(you("curl -fs localhost:9090/api/v1/label/__name__/values"))["data"]
+    assert set(re.findall(r"\b(?:synod|etcd)_\w+", rules)) - set(scraped) == set()
+
+
+def check_the_nightly_backup(you):
+    """It keeps 14 files, and deletes none if the save fails."""
+    count = "cd /var/lib/synod-backup; ls | wc -l; ls | head -1"
+    assert "synod-backup.service" in you("systemctl list-timers")
+    you("cd /var/lib/synod-backup; rm *; for day in $(seq -w 20); do touch 2001-01-$day.snap; done\n"
+        "echo SYNOD_KEY=/missing >/etc/default/synod-backup; ! systemctl start synod-backup")
+    assert you(count).split() == ["20", "2001-01-01.snap"]
+    you("rm /etc/default/synod-backup; systemctl reset-failed; systemctl start synod-backup")
+    assert you(count).split() == ["14", "2001-01-08.snap"]
+
+
+def test_the_production_guide_and_the_recipes_that_continue_it():
+    (package,) = (os.path.basename(path) for path in packages("deb") if "/synod_" in path)
+    # The containers have no way out, so apt finds Prometheus in its cache.
+    os.makedirs(f"{WORK.name}/apt/partial")
+    out("apt-get", "install", "-y", "--download-only", "--no-install-recommends",
+        "-o", f"Dir::Cache::archives={WORK.name}/apt", "prometheus", "curl")
+    addresses = {"you": ["10.0.0.100"], "db1": ["10.0.0.1"], "db2": ["10.0.0.2"], "db3": ["10.0.0.3"],
+                 "db4": ["10.0.0.4", "10.0.0.5"]}
+    with containers(WORK.name, addresses) as (run, machines):
+        you = machines["you"]
+        you(f"cp /mnt/{package} /root; rm -f /etc/apt/apt.conf.d/docker-clean\n"
+            "find /mnt/apt -name '*.deb' -exec cp -t /var/cache/apt/archives {} +")
+        for name in "db1", "db2", "db3", "db4":
+            machines[name]("rm -rf /var/lib/apt/lists/*")  # apt would take seconds to read them
+        follow(run, "production.md")
+        check_the_alerts(you)
+        you("systemctl stop prometheus")
+        check_the_nightly_backup(you)
+        for page in "tls.md", "upgrades.md", "operations.md":
+            follow(run, page)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from console import blocks, console
+from console import console, localized
 from slow_machine import scaled, within
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, Cluster, synod, wait_for
 
@@ -352,7 +352,37 @@ def test_local_cluster_prints_commands_that_work():
             synod("cluster", "down", *where)
 
 
-def test_commands_of_the_page():
-    with console() as run_block:
-        for block in blocks("docs/guide/tls.md"):
-            run_block(block)
+WITH_TLS_DIR = """\
+you$ synod cert --config /etc/synod.yaml --dir /etc/certs
+db1$ synod serve --config /etc/synod.yaml --node 1 --data-dir /var/lib/synod --tls-dir /etc/certs --wait-for-init &
+db2$ synod serve --config /etc/synod.yaml --node 2 --data-dir /var/lib/synod --tls-dir /etc/certs --wait-for-init &
+db3$ synod serve --config /etc/synod.yaml --node 3 --data-dir /var/lib/synod --tls-dir /etc/certs --wait-for-init &
+you$ export SYNOD_ENDPOINTS=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379
+you$ export SYNOD_CACERT=/etc/certs/ca.crt SYNOD_CERT=/etc/certs/user-root.crt SYNOD_KEY=/etc/certs/user-root.key
+you$ synod cluster init --timeout 1m
+cluster ... has begun
+you$ until synod put greeting hello; do sleep 1; done
+OK
+you$ synod cert --user alice --dir /etc/certs
+you$ alice='--cacert /etc/certs/ca.crt --cert /etc/certs/user-alice.crt --key /etc/certs/user-alice.key'
+you$ etcdctl --endpoints $SYNOD_ENDPOINTS $alice get greeting
+greeting
+hello
+you$ until curl -fs $alice https://10.0.0.1:2379/readyz; do sleep 1; done
+you$ synod cert --node n4 --hosts 10.0.0.4 --dir /etc/certs
+you$ synod member add --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379 | tail -1
+synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379 --tls-dir certs
+db4$ synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379 --data-dir /var/lib/synod 2>&1 | grep -o 'give.*'
+give --tls-dir DIR
+db4$ synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379 --tls-dir /etc/certs --data-dir /var/lib/synod &
+you$ until synod get greeting --endpoints 10.0.0.4:2379; do sleep 1; done
+greeting
+hello
+you$ synod cert --renew --dir /etc/certs
+"""
+
+
+def test_a_cluster_with_tls_dir_serves_three_clients_grows_and_renews():
+    """test_packages.py runs the commands of the page."""
+    with console() as run:
+        run(localized(WITH_TLS_DIR))

@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from commands import Newcomer, etcdctl, fails_with, intercept, relay, said
-from console import blocks, console
+from console import CLUSTER, blocks, console
 from load import BENCH
 from slow_machine import scaled, within
 from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, USAGE, Cluster, Skip, synod, wait_for
@@ -95,13 +95,32 @@ def started(c, *words):
             p.kill()
 
 
+AFTER_THE_PAGE = """\
+you$ echo s3cret | synod user add admin && synod user grant-role admin root
+User admin created
+Role root is granted to user admin
+you$ synod role add app && synod role grant-permission app readwrite app/ --prefix
+Role app created
+Role app updated
+you$ synod user grant-role ada app
+you$ export SYNOD_USER=ada SYNOD_PASSWORD=lovelace
+you$ synod lock app/backup -- echo working
+working
+you$ synod user get ada --detail
+User: ada
+Role app
+KV Read: [app/, app0) (prefix app/)
+KV Write: [app/, app0) (prefix app/)
+you$ synod user revoke-role ada app --user admin:s3cret
+Role app is revoked from user ada
+"""
+
+
 def test_the_walk_through_of_the_page():
     if not shutil.which("curl") or not shutil.which("jq"):
         raise Skip("curl or jq is not in PATH")
     with console() as run_block:
-        run_block(blocks("docs/guide/operations.md")[0])
-        for block in blocks("docs/guide/auth.md"):
-            run_block(block)
+        run_block(CLUSTER + "".join(blocks("docs/guide/auth.md")) + AFTER_THE_PAGE)
 
 
 def forbidden_calls():

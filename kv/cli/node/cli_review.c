@@ -64,10 +64,10 @@ int review_tls(struct review *r, const struct config_member *m, const struct ser
     buf_clear(&cli->error);
     int err = review_files(r, m, o, false);
     err = err != OK ? err : review_files(r, m, o, true);
+    const char *hint = "; --node NAME checks only one node, and --tls-dir DIR reads other files";
     return err == OK ? CLI_OK
                      : cli_fail(cli, CLI_LOCAL, "TLS of %s: %.*s%s", m->name, (int) cli->error.size,
-                                (const char *) cli->error.data,
-                                r->data_dir == NULL ? "; --node NAME checks only one node" : "");
+                                (const char *) cli->error.data, r->data_dir == NULL ? hint : "");
 }
 
 /* ---- Addresses ---- */

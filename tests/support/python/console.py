@@ -36,9 +36,13 @@ you$ export ETCDCTL_CACERT=$SYNOD_CACERT ETCDCTL_CERT=$SYNOD_CERT ETCDCTL_KEY=$S
 PLAIN_CLUSTER = START
 
 
+def localized(text):
+    """The text with the addresses and paths that stand in for those of real machines."""
+    return text.replace("10.0.0.", NETWORK).replace("/etc/", "../").replace("/mnt/", "../").replace("/var/lib/", "./")
+
+
 def blocks(path, kind="console"):
-    page = Path(ROOT, path).read_text().replace("10.0.0.", NETWORK)
-    page = page.replace("/etc/", "../").replace("/mnt/", "../").replace("/var/lib/", "./")
+    page = localized(Path(ROOT, path).read_text())
     found = re.findall(rf"```{kind}\n(.*?)```", page, re.S)
     assert kind != "console" or len(re.findall(r"\w\$ ", page)) == len(steps("".join(found))) > 0
     return found
