@@ -6,6 +6,18 @@
  *                 untouched     copied       merged
  *
  * If the merged part has holes, the raise stands in the first of them.
+ *
+ * The heir first gets the chosen entries that it lacks. Above them, Raft takes the newest log that
+ * agrees with the chosen entries, and Paxos takes the highest ballot of each slot. A new leader
+ * does the same, but the survivors are not a quorum, so the value that loses a slot may be the
+ * chosen one (Raft's figure 8). It therefore follows as a rival, and sessions keep it from taking
+ * effect twice. An entry that lost its slot to one that is known to be chosen is dropped. Merged
+ * entries precede the raise because a transaction among them may compare their revisions.
+ *
+ * The forced stop-sign has the heir as its only member, and random bits that all later
+ * configurations inherit, so no stop-sign of the old history fits into the new one. An old node
+ * believes it only from a member of its own newest configuration. Otherwise any disk that was ever
+ * removed could stop a cluster.
  */
 #ifndef SYNOD_KV_MEMBERSHIP_REPAIR_H
 #define SYNOD_KV_MEMBERSHIP_REPAIR_H

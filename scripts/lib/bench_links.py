@@ -1,4 +1,4 @@
-"""What scripts/bench measures over slow and long links. docs/guide/networks.md has the method and the targets."""
+"""What scripts/bench measures over slow and long links. docs/guide/performance.md has the method."""
 
 import contextlib
 import http.client

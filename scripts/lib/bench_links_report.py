@@ -19,8 +19,9 @@ def troubles(run: Figures) -> str:
 
 
 class LinksReport:
-    def __init__(self, runs: Runs) -> None:
-        self.runs = runs
+    def __init__(self, runs: Runs, judged: bool) -> None:
+        """If `judged` is false, the tables have only the results, without targets and verdicts."""
+        self.runs, self.judged = runs, judged
 
     def median(self, work: str, system: str, figure: str) -> float | None:
         values = [run[figure] for run in self.runs.get(work, {}).get(system, [])]
@@ -38,7 +39,8 @@ class LinksReport:
 
     def burst(self, work: str, system: str, run: Figures) -> Verdict:
         limit = BURST_FACTOR * run["wire_seconds"] + BURST_EXTRA_SECONDS
-        text = f"{'' if run['recovered'] else 'over '}{run['seconds']:.1f} s of {limit:.1f} s{troubles(run)}"
+        scale = f"of {limit:.1f} s" if self.judged else f"({run['wire_seconds']:.1f} s on the wire)"
+        text = f"{'' if run['recovered'] else 'over '}{run['seconds']:.1f} s {scale}{troubles(run)}"
         return text, bool(run["recovered"]) and run["seconds"] <= limit
 
     def catch_up(self, work: str, system: str, run: Figures) -> Verdict:
@@ -58,8 +60,9 @@ class LinksReport:
         met = rate >= old_rate * (1 - LOOPBACK_NOISE) and cpu <= old_cpu * (1 + LOOPBACK_NOISE)
         return f"{rate:,.0f}/s ({rate / old_rate:.2f} x), {cpu:.1f} µs ({cpu / old_cpu:.2f} x)", met
 
-    def table(self, title: str, name: str, judge: Callable[[str, str, Figures], Verdict]) -> Table:
+    def table(self, title: str, target: str, name: str, judge: Callable[[str, str, Figures], Verdict]) -> Table:
         """One row for each work "NAME: LABEL". Only this build's engines are held to the targets."""
+        title = f"{title}: {target}" if self.judged else title
         works = [work for work in self.runs if work.startswith(name + ": ")]
         systems = list(dict.fromkeys(system for work in works for system in self.runs[work]))
 
@@ -67,7 +70,9 @@ class LinksReport:
             if system not in self.runs[work]:
                 return ""
             text, met = judge(work, system, self.runs[work][system][-1])
-            return text if met is None or system == "etcd" or "@" in system else f"{text}: {'met' if met else 'missed'}"
+            if not self.judged or met is None or system == "etcd" or "@" in system:
+                return text
+            return f"{text}: {'met' if met else 'missed'}"
 
         return (
             title,
@@ -76,8 +81,9 @@ class LinksReport:
         )
 
     def tables(self) -> Iterator[Table]:
-        yield self.table(f"bytes on the busiest link: at most {WIRE_PER_PAYLOAD_MAX} x payload", "sustained", self.wire)
-        yield self.table(f"sustained puts: {SHARE_MIN:.0%} of the link, no election", "sustained", self.sustained)
-        yield self.table(f"prompt after a burst: {BURST_FACTOR} x its time on the wire + 1 s", "burst", self.burst)
-        yield self.table(f"catching up: {SHARE_MIN:.0%} of the link", "catch-up", self.catch_up)
-        yield self.table("puts and their CPU on loopback: no worse than the baseline", "loopback", self.loopback)
+        share = f"at least {SHARE_MIN:.0%}"
+        yield self.table("bytes sent per payload byte", f"at most {WIRE_PER_PAYLOAD_MAX}", "sustained", self.wire)
+        yield self.table("sustained puts, share of the link", f"{share}, no election", "sustained", self.sustained)
+        yield self.table("recovery from a burst", f"{BURST_FACTOR} x its time on the wire + 1 s", "burst", self.burst)
+        yield self.table("catching up, share of the link", share, "catch-up", self.catch_up)
+        yield self.table("puts and their CPU on loopback", "no worse than the baseline", "loopback", self.loopback)

@@ -23,21 +23,21 @@ Row = collections.namedtuple("Row", "title work figure against must aim", defaul
 FIRST = object()
 ROWS = (
     Row("CPU per put, 16 connections / 256 clients", "put", CPU, FIRST, 0.11, 0.10),
-    Row("puts a second, 16 / 256", "put", RATE, FIRST, 7, 8),
+    Row("puts per second, 16 / 256", "put", RATE, FIRST, 7, 8),
     Row("p99 of a put, 64 / 1,000", "tail", P_99, FIRST, 0.25, 0.2),
     Row("CPU per put, 256 / 256", "connections", CPU, FIRST, 0.16, 0.15),
     Row("p50 of a put, one client at the leader", "one", P_50, FIRST, 0.4, 0.3),
     Row("p50 of a put, one client at a follower", "one at a follower", P_50, FIRST, 0.4, 0.3),
-    Row("linearizable gets a second, 16 / 256", "get", RATE, FIRST, 7, 10),
+    Row("linearizable gets per second, 16 / 256", "get", RATE, FIRST, 7, 10),
     Row("CPU per get, 16 / 256", "get", CPU, FIRST, 0.12, 0.08),
-    Row("puts of 1 MB a second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
-    Row("objects of 12 kB: puts a second, 16 / 128", "objects: put", RATE, FIRST, 3, 3),
+    Row("puts of 1 MB per second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
+    Row("objects of 12 kB: puts per second, 16 / 128", "objects: put", RATE, FIRST, 3, 3),
     Row("... CPU per put", "objects: put", CPU, FIRST, 0.33, 0.33),
     Row("... bytes that a node writes for each byte", "objects: put", WRITTEN, FIRST),
-    Row("... overwriting under compaction: puts a second", "objects: overwrite", RATE, FIRST, 5.6, 5.6),
+    Row("... overwriting under compaction: puts per second", "objects: overwrite", RATE, FIRST, 5.6, 5.6),
     Row("... overwriting: CPU per put", "objects: overwrite", CPU, FIRST, 0.21, 0.21),
     Row("... overwriting: bytes that a node writes for each byte", "objects: overwrite", WRITTEN, FIRST),
-    Row("... random gets a second", "objects: get", RATE, FIRST, 3, 3),
+    Row("... random gets per second", "objects: get", RATE, FIRST, 3, 3),
     Row("... CPU per get", "objects: get", CPU, FIRST),
     Row("... a backup, by each system's own command", "objects: backup", SECONDS, FIRST, 0.3, 0.3),
     Row("... a backup, by etcdctl", "objects: backup by etcdctl", SECONDS, FIRST),
@@ -46,7 +46,7 @@ ROWS = (
     Row("... beside 4,000 puts on 500 connections", "polite, connections", P_99, "polite", 5, 3),
     Row("... beside 32 puts of 1 MB", "polite, values", P_99, "polite", 5, 3),
     Row("... beside 16 lists of 5 MB", "polite, lists", P_99, "polite", 5, 3),
-    Row("puts a second with an archiver, against none", "put with an archiver", RATE, "put without an archiver",
+    Row("puts per second with an archiver, against none", "put with an archiver", RATE, "put without an archiver",
         0.9, 0.95),
     Row("... its longest lag", "put with an archiver", Figure("lag_seconds", " s"), None, 1, 0.5),
     Row("p99.9 of a probe, alone", "probe", P_999, None),
@@ -96,7 +96,9 @@ def markdown(part):
 
 
 class Report:
-    def __init__(self, results):
+    def __init__(self, results, judged=False):
+        """If `judged` is true, the tables also hold each result against the project's marks."""
+        self.judged = judged
         self.about, self.systems, self.all = results["about"], results["systems"], results["runs"]
 
     def runs(self, work, system):
@@ -123,7 +125,7 @@ class Report:
         if len(values) > 1 and value:
             text += f" ±{(max(values) - min(values)) / 2 / value:.0%}"
         failed = self.failed(row.work, system)
-        judged = row.must is not None and system != "etcd"
+        judged = self.judged and row.must is not None and system != "etcd"
         if row.against is not None:
             first = row.against is FIRST
             base = self.median(*((row.work, self.systems[0]) if first else (row.against, system)),
@@ -138,12 +140,13 @@ class Report:
             text += ": missed" if failed or not must else ": aim met" if aim else ": must met"
         return text + failed
 
-    def marks(self):
+    def results(self):
         def mark(row, x):
             form = "{}" + row.figure.unit if row.against is None else "+{} ms" if row.figure is P_999 else "{} x"
             return "" if x is None else form.format(x)
-        return table("Marks", ["work", "must", "aim", *self.systems],
-                     [[row.title, mark(row, row.must), mark(row, row.aim),
+        names = ["must", "aim"] if self.judged else []
+        return table("Results", ["work", *names, *self.systems],
+                     [[row.title, *(mark(row, getattr(row, name)) for name in names),
                        *((self.cell(row, s), self.median(row.work, s, row.figure)) for s in self.systems)]
                       for row in ROWS if row.work in self.all])
 
@@ -194,8 +197,9 @@ class Report:
                                 for run in runs.values())] for layer, _ in shares.most_common()])
 
     def tables(self):
-        parts = self.marks(), self.notes(), self.budget(), self.limits(), *(self.curve(*curve) for curve in CURVES)
-        return list(filter(None, (*parts, *(table(*rows) for rows in LinksReport(self.all).tables()))))
+        parts = self.results(), self.notes(), self.budget(), self.limits(), *(self.curve(*curve) for curve in CURVES)
+        links = LinksReport(self.all, self.judged).tables()
+        return list(filter(None, (*parts, *(table(*rows) for rows in links))))
 
     def markdown(self):
         return "\n".join([self.about + "\n", *map(markdown, self.tables())])
@@ -209,10 +213,10 @@ class Report:
                       for s in self.systems for f in figures]
             return self.points(curve) and {"kind": "line", "title": title, "x": x, "y": y, "series": series}
         charts = [chart("latency", "Latency of a put against throughput, open loop",
-                        {"title": "puts a second", "min": 0}, {"title": "latency", "time": True, "log": True},
+                        {"title": "puts per second", "min": 0}, {"title": "latency", "time": True, "log": True},
                         (P_50, P_99), lambda _, work, s, f: [self.median(work, s, RATE), self.median(work, s, f) * 1000])]
         charts += [chart(name, f"Rate by {title}", {"title": title, "log": name != "nodes"},
-                         {"title": "calls a second", "min": 0}, (RATE,), lambda x, work, s, f: [x, self.median(work, s, f)])
+                         {"title": "calls per second", "min": 0}, (RATE,), lambda x, work, s, f: [x, self.median(work, s, f)])
                    for name, title, _ in CURVES if name != "latency"]
         return list(filter(None, charts))
 

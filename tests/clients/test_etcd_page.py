@@ -1,4 +1,4 @@
-"""docs/guide/etcd.md: its table has every call of etcd, and its commands work, as do those of docs/guide/moving-from-etcd.md."""
+"""docs/guide/etcd.md: its table has every call of etcd. The commands of docs/guide/moving-from-etcd.md work."""
 
 import os
 import re
@@ -7,15 +7,28 @@ import subprocess
 from pathlib import Path
 
 from libraries import BUILT, HERE, etcd_program, outside_ci
-from console import NETWORK, blocks, console
+from console import NETWORK, PLAIN_CLUSTER, blocks, console
 from control_plane import programs
 from synod_cluster import ROOT, Skip
 
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
 os.environ["PATH"] = f"{BUILT}:{os.environ['PATH']}"
-KUBERNETES, = blocks("docs/guide/etcd.md")
 SAVE, RESTORE, VERIFY, DIGEST, RESTORE_IN_PLACE, COMPARE, BACK = blocks("docs/guide/moving-from-etcd.md")
+# Where each call of etcd's API is tested.
+CALLS_BY_TEST = {
+    "clients/go/differ": "KV.Range KV.RangeStream KV.Put KV.DeleteRange KV.Txn KV.Compact Lease.LeaseGrant "
+                         "Lease.LeaseRevoke Lease.LeaseTimeToLive Lease.LeaseLeases Auth",
+    "clients/go/api/watch_test.go": "Watch.Watch",
+    "clients/go/api/lock_test.go": "Lock.Lock Lock.Unlock Election.Campaign Election.Proclaim Election.Leader "
+                                   "Election.Observe Election.Resign",
+    "clients/test_etcdctl_commands.py": "Lease.LeaseKeepAlive Maintenance.Status Maintenance.MoveLeader",
+    "process/test_members.py": "Cluster.MemberList Cluster.MemberAdd Cluster.MemberRemove Cluster.MemberUpdate "
+                               "Cluster.MemberPromote",
+    "process/test_maintenance.py": "Maintenance.Hash Maintenance.HashKV Maintenance.Defragment "
+                                   "Maintenance.Snapshot Maintenance.Downgrade",
+    "process/test_space.py": "Maintenance.Alarm",
+}
 
 
 def test_the_table_has_every_call():
@@ -26,9 +39,32 @@ def test_the_table_has_every_call():
     calls = {"Auth" if service == "Auth" else f"{service}.{method}"
              for service, body in re.findall(r"^service (\w+) {(.*?)^}", protos, re.M | re.S)
              for method in re.findall(r"^\s*rpc (\w+)", body, re.M)}
-    rows = re.findall(r"^\|(.*?)\|.*\|.*`.*\|$", Path(ROOT, "docs/guide/etcd.md").read_text(), re.M)
-    missing = calls - set(re.findall(r"`(.*?)`", "".join(rows)))
-    assert "Election.Observe" in calls and not missing, f"no row with a test: {missing}"
+    rows = re.findall(r"^\| `(\w+)` \|(.*)\|$", Path(ROOT, "docs/guide/etcd.md").read_text(), re.M)
+    listed = {"Auth" if service == "Auth" else f"{service}.{word}"
+              for service, text in rows for word in re.findall(r"\w+", text)}
+    assert "Election.Observe" in calls and not calls - listed, f"not in the table: {calls - listed}"
+    untested = calls - set(" ".join(CALLS_BY_TEST.values()).split())
+    assert not untested, f"no test is named for {untested}"
+    assert all(Path(ROOT, "tests", path).exists() for path in CALLS_BY_TEST)
+
+
+# An API server uses the cluster, and a node is killed under a watch.
+KUBERNETES = r"""
+you$ openssl genrsa -out accounts.key && echo secret,admin,1,system:masters >tokens
+you$ kube-apiserver --etcd-servers http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 --bind-address 10.0.0.8 --endpoint-reconciler-type none --cert-dir certs --token-auth-file tokens --service-account-issuer https://example.org --service-account-key-file accounts.key --service-account-signing-key-file accounts.key &
+you$ api() { curl -fsSN --cacert certs/apiserver.crt --oauth2-bearer secret "https://10.0.0.8:6443/api/v1/namespaces/default$@"; }
+you$ until api; do sleep 1; done
+you$ api '/configmaps?watch=1' >events &
+you$ api /configmaps --json '{"metadata": {"name": "before"}}'
+db1$ kill -9 $!
+you$ until api /configmaps/after; do api /configmaps --json '{"metadata": {"name": "after"}}'; done
+you$ api /configmaps | jq -r '.items[].metadata.name'
+after
+before
+you$ until grep -q after events; do sleep 1; done; jq -r '.type + " " + .object.metadata.name' events
+ADDED before
+ADDED after
+""".replace("10.0.0.", NETWORK)
 
 
 @outside_ci
@@ -38,7 +74,7 @@ def test_kubernetes_outlives_a_node(monkeypatch):
         if not shutil.which(tool):
             raise Skip(f"{tool} is not in PATH")
     with console() as run:
-        run(blocks("docs/guide/operations.md")[0])
+        run(PLAIN_CLUSTER)
         run(KUBERNETES)
 
 

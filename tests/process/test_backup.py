@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from commands import Newcomer, curl, etcdctl, intercept, relay, said, wait_members
-from console import PLAIN_CLUSTER, blocks, console
+from console import CLUSTER, blocks, console
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, Skip, free_ports,
                            synod, wait_for)
 
@@ -387,4 +387,4 @@ def test_a_token_of_the_old_cluster_is_refused():
 
 def test_the_commands_of_the_page():
     with console() as run:
-        run("".join([PLAIN_CLUSTER] + blocks("docs/guide/backup.md")))
+        run("".join([CLUSTER] + blocks("docs/guide/backup.md")))

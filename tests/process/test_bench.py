@@ -102,8 +102,10 @@ def test_script_prints_its_rows(words="put get one idle limits", last=""):
         bench = script(folder, f"{words} --seconds 0.1 --systems raft@{SYNOD},multipaxos")
         tables = bench.communicate()[0]
         assert bench.returncode == 0, tables
-        assert re.search(r"\| puts a second.*\| [\d,.]+/s.*\| [\d,.]+/s, [\d.]+ x", tables), tables
-        assert last in tables, tables
+        assert re.search(r"\| puts per second.*\| [\d,.]+/s.*\| [\d,.]+/s, [\d.]+ x", tables), tables
+        assert last in tables and not re.search(r"\b(must|aim|missed)\b", tables), tables
+        judged = script(folder, f"--show {folder}/bench.json --marks").communicate()[0]
+        assert "| work | must | aim |" in judged and re.search(r"%: (\*\*missed|must met|aim met)", judged), judged
         assert json.loads(Path(folder, "bench.json").read_text())["runs"]["get"]["multipaxos"][0]["done"]
 
 

@@ -1,6 +1,7 @@
 """The part of scripts/bench that runs over slow links: it runs, its links are slow, and it judges by the targets."""
 
 import json
+import re
 import subprocess
 import tempfile
 from pathlib import Path
@@ -23,11 +24,11 @@ def bench(words):
 
 
 def cells(runs):
-    return [row[1:] for _, _, rows in LinksReport(runs).tables() for row in rows]
+    return [row[1:] for _, _, rows in LinksReport(runs, judged=True).tables() for row in rows]
 
 
 def test_burst_takes_at_least_its_time_on_the_wire():
-    tables, runs = bench("burst --links 20:2 --systems raft --seconds 0.1")
+    tables, runs = bench("burst --links 20:2 --systems raft --seconds 0.1 --marks")
     run = runs["burst: 20 Mbit/s, 2 ms"]["raft"][0]
     assert run["seconds"] >= run["wire_seconds"] == 0.4, run
     assert "| 20 Mbit/s, 2 ms | " in tables and " s of 1.6 s" in tables, tables
@@ -39,7 +40,7 @@ def test_every_measure_has_a_row():
     assert runs["sustained: 100 Mbit/s, 2 ms"]["multipaxos"][0]["wire_per_payload"] > 0, runs
     for way in "log", "snapshot":
         assert 0 < runs[f"catch-up: 100 Mbit/s, 100 ms, by {way}"]["multipaxos"][0]["share"] <= 2, runs
-    assert tables.count("|---|---|\n") == 5, tables
+    assert tables.count("|---|---|\n") == 5 and not re.search(r"\b(met|missed)\b", tables), tables
 
 
 def test_link_that_is_none_is_refused():

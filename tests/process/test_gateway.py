@@ -10,7 +10,8 @@ import socket
 import subprocess
 import threading
 
-from console import blocks, console
+import pytest
+from console import CLUSTER, blocks, console
 from synod_cluster import PATIENCE, Cluster, Skip, wait_for
 
 
@@ -213,9 +214,34 @@ def test_a_node_that_stops_answers_calls_and_ends_streams():
         assert n.wait() == 0
 
 
-def test_the_page_works_with_curl():
+CURL_SESSION = r"""
+you$ curl -s 127.0.0.1:2379/v3/kv/put -d '{"key": "Zm9v", "value": "YmFy"}' | grep -o '"revision":"[0-9]*"'
+"revision":"2"
+you$ curl -s 127.0.0.1:2379/v3/kv/range -d '{"key": "Zm9v"}' | grep -o '"kvs".*]'
+"kvs":[{"key":"Zm9v","create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}]
+you$ curl -s 127.0.0.1:2379/v3/kv/put -d '{}'
+{"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}
+you$ echo '{"create_request": {"key": "Zm9v", "start_revision": 1}}' >request
+you$ curl -sN 127.0.0.1:2379/v3/watch -H 'Grpc-Timeout: 1S' -X POST -T - <request | grep -o '"events".*]\|"message":"[^"]*"'
+"events":[{"kv":{"key":"Zm9v","create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}}]
+"message":"context deadline exceeded"
+you$ curl -s '127.0.0.1:2379/readyz?verbose&exclude=non_learner'
+[+]data_corruption ok
+[+]serializable_read ok
+[+]linearizable_read ok
+ok
+"""
+
+
+def test_calls_streams_and_probes_work_with_curl():
     if not shutil.which("curl"):
         raise Skip("curl is not there")
     with one_node() as n, console() as run:
-        for block in blocks("docs/guide/gateway.md"):
-            run(block.replace("127.0.0.1:2379", n.endpoint))
+        run(CURL_SESSION.replace("127.0.0.1:2379", n.endpoint))
+
+
+@pytest.mark.needs("curl", "jq")
+def test_the_page_works_with_tls_and_users():
+    add_user, = (block for block in blocks("docs/guide/production.md") if "synod user add app" in block)
+    with console() as run:
+        run("".join([CLUSTER, add_user, *blocks("docs/guide/etcd.md")]))

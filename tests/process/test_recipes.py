@@ -6,7 +6,6 @@ The TTL is short, so a slow machine may lose further leases. Every check allows 
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 from base64 import b64decode
@@ -14,7 +13,9 @@ from pathlib import Path
 
 import pytest
 from console import CLUSTER, START, blocks, console
-from synod_cluster import PATIENCE, Skip, wait_for
+from synod_cluster import PATIENCE, wait_for
+
+pytestmark = pytest.mark.needs("jq", "setpriv")
 
 PAGE = "docs/guide/recipes.md"
 LOG_IN, FIRST_TASK = blocks(PAGE)
@@ -68,8 +69,6 @@ def paused(script):
 
 @pytest.fixture
 def app(tmp_path):
-    if not shutil.which("jq") or not shutil.which("setpriv"):
-        raise Skip("the recipes need jq and setpriv")
     add_user, = (block for block in blocks("docs/guide/production.md") if "synod user add app" in block)
     with console() as run:
         run(f"{CLUSTER}{add_user}{LOG_IN}you$ jq -n env >{tmp_path}/env\n")
@@ -96,23 +95,25 @@ def test_discovery_follows_deaths_pauses_restarts_and_compactions(app):
         wait_for(lambda: app.read("web.list").split() == list(addresses), f"the list {addresses}")
 
     first, second = (app.start(name, "register.sh", f"{name}:80") for name in "ab")
+    app.synod("put", "app/web/old:80", "up")
     consumer = app.start("consumer", "discover.sh")
-    expect("a:80", "b:80")
+    expect("a:80", "b:80", "old:80")
     first.kill()  # only the shell, so its keep-alive has to notice
-    expect("b:80")
+    expect("b:80", "old:80")
     with paused(second):
-        expect()
-    expect("b:80")
+        expect("old:80")
+    expect("b:80", "old:80")
 
     with paused(consumer):
         app.restart_nodes()
         app.synod("put", "app/web/c:80", "up")
-    expect("b:80", "c:80")
+    expect("b:80", "c:80", "old:80")
     assert "compacted" not in app.read("consumer")
 
     with paused(consumer):
         app.restart_nodes()
         app.synod("del", "app/web/c:80")
+        app.synod("del", "app/web/old:80")
         app.synod("put", "app/web/d:80", "up")
         app.run("you$ synod compact now --cert certs/user-root.crt --key certs/user-root.key --timeout 1m\n")
         for endpoint in app.env["SYNOD_ENDPOINTS"].split(","):  # each node has applied the compaction
