@@ -415,7 +415,7 @@ def test_first_pictures_begin_with_an_election():
         seen = [text.count(words) for words in ("* leader of", "<- call ", "-> OK", "refused")]
         assert seen == [leaders, 1, 1, 0], text
         if engine == "raft":
-            quoted = blocks("docs/internals/testing.md", "")
+            quoted = blocks("docs/learn/simulator.md", "")
             assert set(next(b for b in quoted if "seconds  1" in b).splitlines()) < set(text.splitlines())
 
 

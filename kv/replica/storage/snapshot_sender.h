@@ -8,6 +8,13 @@
  *
  * The first chunks hold the stop-signs that the receiver lacks. The others hold rows of the state
  * database as it was when the receiver first asked.
+ *
+ *     type       fields
+ *     CHUNK_ASK  ctx = the transfer; last = how many chunks are written; commit = 1 if the receiver
+ *                takes a window; hint = the number of a probe; reject: the chunk in pos is lost
+ *     CHUNK      ctx; last = its number; pos, epoch = the label; entries = stop-signs or rows;
+ *                commit = 1 in the last one; reject: the transfer is unknown
+ *     CHUNK      without entries, it answers the probe in hint; last = how many were sent before it
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
 #define SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
