@@ -238,20 +238,36 @@ static void log_progress(const struct node_data *data, uint64_t before, uint64_t
     }
 }
 
+/* The cache stands in for the first records, once `it` has come to them. */
+static int take_heads(struct node_data *data, struct store_iter *it, bool *taken)
+{
+    uint64_t count = 0;
+    if (*taken || data->heads.store == NULL || !store_iter_valid(it) ||
+        !bytes_has_prefix(store_iter_key(it), bytes_of((const uint8_t[]){ROW_RECORD}, 1))) {
+        return OK;
+    }
+    *taken = true;
+    int err = record_heads_restore(&data->heads, it, data->machine, &count);
+    data->rows += count;
+    return err;
+}
+
 /* Feeds every row of the state store to the state machine. */
-static int restore_state(const struct node_data_options *o, struct node_data *data,
-                         struct error *error)
+static int restore_rows(const struct node_data_options *o, struct node_data *data,
+                        struct error *error)
 {
     struct store_iter *it = NULL;
     char newer[96] = "this program lacks its kind";
     const uint64_t total = store_disk_size(data->state);
     uint64_t read = 0;
+    bool heads_taken = false;
     data->machine = state_new(o->machine);
     int err = store_iter_new(data->state, &it);
     if (err != OK) {
         goto out;
     }
-    for (store_iter_seek(it, (struct bytes){NULL, 0}); store_iter_valid(it); store_iter_next(it)) {
+    store_iter_seek(it, (struct bytes){NULL, 0});
+    while (err == OK && store_iter_valid(it)) {
         err = state_restore_row(data->machine, store_iter_key(it), store_iter_value(it));
         if (err == ERR_VERSION && store_iter_value(it).data[0] != ROW_FORMAT) {
             (void) snprintf(newer, sizeof newer, "it has " VERSION_LACKED,
@@ -263,8 +279,13 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
         data->rows++;
         log_progress(data, read, read + store_iter_value(it).size, total);
         read += store_iter_value(it).size;
+        store_iter_next(it);
+        err = take_heads(data, it, &heads_taken);
     }
-    err = store_iter_error(it);
+    err = err != OK ? err : store_iter_error(it);
+    if (data->heads.store != NULL && !heads_taken) {
+        record_heads_drop(&data->heads); /* the state has no records */
+    }
     if (err == OK) {
         err = state_restore_done(data->machine);
     }
@@ -279,6 +300,26 @@ out:
     }
     store_iter_free(it);
     return err;
+}
+
+/* Only the state itself can show that it is damaged, so a try with the cache is not the last. */
+static int restore_state(const struct node_data_options *o, struct node_data *data,
+                         struct error *error)
+{
+    if (o->device == NULL && !o->read_only && store_persists(o->state_store)) {
+        record_heads_open(&data->heads, o->dir,
+                          (struct heads_source){data->state, data->state_path});
+    }
+    if (data->heads.store != NULL) {
+        if (!o->state_damaged && restore_rows(o, data, NULL) == OK) {
+            return OK;
+        }
+        DIAG_INFO("%s does not fit the state, so this start reads all values", data->heads.path);
+        record_heads_drop(&data->heads);
+        state_free(data->machine);
+        data->rows = 0;
+    }
+    return restore_rows(o, data, error);
 }
 
 static int log_lost(const struct node_data_options *o, struct error *error)
@@ -443,6 +484,7 @@ static bool is_alone(const struct node_data *data)
 static int renew_state(const struct node_data_options *o, struct node_data *data,
                        struct error *error)
 {
+    record_heads_drop(&data->heads);
     store_close(data->state);
     data->state = NULL;
     state_free(data->machine);
@@ -647,6 +689,7 @@ void node_data_close(struct node_data *data)
     logstore_recovery_release(&data->recovery);
     state_free(data->machine);
     node_snapshot_close(data);
+    record_heads_release(&data->heads);
     store_close(data->state);
     free(data->state_path);
     free(data->spare_path);

@@ -220,6 +220,7 @@ static int spare_switch(struct node_data *data, struct error *error)
     char *old_path = data->state_path;
     ASSERT(data->spare.store != NULL);
     ASSERT(data->spare.machine == NULL);
+    record_heads_drop(&data->heads);
     data->state = data->spare.store;
     data->state_path = data->spare_path;
     data->spare.store = old;

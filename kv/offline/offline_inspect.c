@@ -25,6 +25,7 @@ static const struct {
     {"log", "the entries, and what the node has voted and promised; synced before it answers"},
     {"state", "the keys with their history, leases and users; it follows from the log"},
     {"state2", "the same; it takes turns with 'state' when a snapshot comes from a peer"},
+    {"heads", "the keys of a large state without their values, for a fast start; only a cache"},
     {"key", "the secret by which the other nodes know this disk"},
     {"members", "who this node is and where its cluster is, in case the log cannot be read"},
     {"written", "counts the log's writes, and so shows if the log has lost its end"},

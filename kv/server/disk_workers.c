@@ -158,15 +158,19 @@ static int of_state(int err)
 
 static void state_run(void *state, struct list *jobs)
 {
-    struct store *const *store = state; /* a snapshot replaces it */
+    struct node_data *data = state; /* a snapshot replaces its state, but not during a flush */
     struct store_batch *batch = store_batch_new();
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         store_batch_clear(batch);
         state_flush_fill(job->flush, batch);
         uint64_t began_us = server_now_us();
-        job->err = of_state(store_write(*store, batch, true));
+        job->err = of_state(store_write(data->state, batch, true));
         job->sync_us = server_now_us() - began_us;
+        if (job->err == OK) {
+            const struct heads_source source = {data->state, data->state_path};
+            record_heads_flushed(&data->heads, source, batch);
+        }
     }
     store_batch_free(batch);
 }
@@ -361,7 +365,7 @@ int disk_workers_start(struct disk_workers *w, struct server_context *context,
         struct worker_options options;
     } workers[] = {
         {&w->log, {"synod-log", LOG_QUEUE_MAX, log_run, log_done, w, &w->reclaimer.pace}},
-        {&w->state, {"synod-state", STATE_QUEUE_MAX, state_run, state_done, w, &data->state}},
+        {&w->state, {"synod-state", STATE_QUEUE_MAX, state_run, state_done, w, data}},
         {&w->load, {"synod-load", READ_QUEUE_MAX, read_run, read_done, w, data}},
         {&w->snapshot,
          {"synod-snapshot", SNAPSHOT_QUEUE_MAX, snapshot_run, snapshot_done, w, data}},

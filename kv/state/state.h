@@ -57,6 +57,10 @@ void state_discard_take(struct state *s, struct state *old);
  * Errors: ERR_CORRUPT (a row does not parse, contradicts another, or lacks), ERR_VERSION.
  */
 MUST_USE int state_restore_row(struct state *s, struct bytes key, struct bytes value);
+/* In place of a record's row: its first bytes, up to the value, and its size. The caller vouches
+ * for them, because the checksum covers the value, too. */
+MUST_USE int state_restore_head(struct state *s, struct bytes key, struct bytes head,
+                                uint32_t size);
 MUST_USE int state_restore_done(struct state *s);
 
 /* A store that is new, restored or repaired leaps to this revision and is compacted up to it. */

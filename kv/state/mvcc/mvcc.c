@@ -381,18 +381,18 @@ static bool record_follows(const struct mvcc *m, struct revision revision,
     return !old->live;
 }
 
-static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
+int state_restore_head(struct state *s, struct bytes key, struct bytes head, uint32_t size)
 {
     struct mvcc *m = s->mvcc;
     struct revision revision;
     struct row_record record;
     struct index_old old;
-    int err = row_record_key_parse(key, &revision);
+    int err = s->restored && size >= head.size ? row_record_key_parse(key, &revision) : ERR_CORRUPT;
     if (err == OK) {
         err = restore_order(m, revision);
     }
     if (err == OK) {
-        err = row_record_check(revision, row, &record);
+        err = row_record_parse(head, &record);
     }
     if (err == OK && (bytes_empty(record.key) || (uint64_t) record.version >= ROW_COUNTER_END)) {
         err = ERR_CORRUPT;
@@ -401,7 +401,7 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
         return err;
     }
     struct index_state state = {revision, record.create, record.version, record.lease,
-                                (uint32_t) (key.size + row.size)};
+                                (uint32_t) key.size + size};
     index_restore(m->index, record.key, &state, &old);
     mvcc_history_add(m, revision);
     m->rows_count++;
@@ -411,6 +411,13 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
     m->keys_bytes += record.tombstone ? 0 : record.key.size;
     m->keys_bytes -= old.live ? record.key.size : 0;
     return record_follows(m, revision, &record, &old) ? OK : ERR_CORRUPT;
+}
+
+static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
+{
+    struct bytes rest;
+    int err = key.size == ROW_RECORD_KEY_SIZE ? row_open(key, row, &rest) : ERR_CORRUPT;
+    return err != OK ? err : state_restore_head(s, key, row, (uint32_t) row.size);
 }
 
 static int mvcc_restore_done(struct state *s)
