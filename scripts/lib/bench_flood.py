@@ -37,9 +37,11 @@ EVERYTHING = range_request(b"\0", b"\0")
 
 def polite(cluster: System, source: str, seconds: float) -> Figures:
     """Puts and gets a key in turn at the leader, one call at a time."""
-    times, failed = [], 0
+    times: list[float] = []
+    failed = 0
     requests = [(put_request(b"polite", b"x" * 100), PUT), (b"\x0a\x06polite", RANGE)]
     with Caller(cluster.by_rank()[0].client_port, source) as caller:
+        caller.socket.sendall(OPEN_WINDOWS)
         end = time.monotonic() + seconds
         while time.monotonic() < end or not times:
             began = time.monotonic()

@@ -113,8 +113,8 @@ static struct client *client_add(struct client_options o)
 static void pass(uint64_t us)
 {
     for (const uint64_t end_us = m.now_us + us; m.now_us < end_us; m.now_us += STEP_US) {
-        struct list ended;
-        list_init(&ended);
+        static struct call *ended[CALLS_MAX];
+        size_t count = 0;
         fair_share_tick(&m.share, m.now_us);
         while (!list_empty(&m.running) &&
                list_entry(list_first(&m.running), struct call, node)->ends_us <= m.now_us) {
@@ -125,14 +125,14 @@ static void pass(uint64_t us)
             c->sum_us += m.now_us - call->came_us;
             m.running_count--;
             fair_queue_leave(&m.queue, &call->ticket, m.now_us);
-            list_push_back(&ended, &call->node);
+            ended[count++] = call;
         }
         fair_queue_resume(&m.queue, m.now_us);
         for (struct fair_ticket *t; (t = fair_queue_next(&m.queue, m.now_us)) != NULL;) {
             begin(container_of(t, struct call, ticket));
         }
-        for (struct list_node *node; (node = list_pop_front(&ended)) != NULL;) {
-            enter(list_entry(node, struct call, node));
+        for (size_t i = 0; i < count; i++) {
+            enter(ended[i]);
         }
     }
 }

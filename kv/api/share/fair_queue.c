@@ -7,7 +7,7 @@
 
 enum {
     QUANTUM = 4,
-    REST_FACTOR = 3, /* times the duration of the call */
+    REST_FACTOR = 7, /* times the duration of the call */
     STALL_MAX_US = 1000 * 1000,
     RESUME_US = 10 * 1000,
 };
