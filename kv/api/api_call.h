@@ -260,8 +260,8 @@ MUST_USE int api_send(struct api_call *call, struct Api__ResponseHeader *header,
 MUST_USE int api_send_encoded(struct api_call *call, struct bytes own, const struct bytes *shared,
                               uint32_t shared_count);
 
-/* Whether the result is too large to be encoded at once, or lacks its records because it is streamed
- * (kv/state/state_stream.h). */
+/* Whether the result is too large to be encoded at once, or lacks its records because it is
+ * streamed (kv/state/state_stream.h). */
 bool api_is_large(const struct api *a, const struct state_result *result);
 
 /* Begins to send `message` on a stream, over as many turns as it takes. The message is the response

@@ -1,5 +1,5 @@
 /*
- * dump.h - what is in a data directory, as JSON lines (docs/guide/inspecting.md) or as drawings
+ * dump.h - what is in a data directory, as JSON lines (docs/guide/repair.md) or as drawings
  * (docs/internals/leveldb.md).
  *
  * A dump changes no file. It holds one line at a time, and what a read-only store needs. Damage is

@@ -1,6 +1,6 @@
 /*
  * offline_inspect.c - an open data directory in words: a few lines for `synod check`, and all for
- * `synod inspect` (docs/guide/inspecting.md). offline_check.c opens it.
+ * `synod inspect` (docs/guide/repair.md). offline_check.c opens it.
  */
 #include <inttypes.h>
 #include <string.h>

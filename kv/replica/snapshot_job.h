@@ -1,6 +1,6 @@
 /*
  * snapshot_job.h - what a state transfer (docs/internals/state-transfer.md) and maintenance
- * (docs/guide/maintenance.md) ask of the state database.
+ * (docs/guide/space.md) ask of the state database.
  *
  * The replica makes jobs, and the pump does them in order on one thread. To the replica a chunk is
  * bytes. At most one job for each receiver is under way, and two for a snapshot that comes here

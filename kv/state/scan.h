@@ -3,7 +3,7 @@
  *
  * It needs no state machine, so any thread may do it. The hash is CRC-32C over "key" and then, for
  * each record, its revision and its mvccpb.KeyValue as etcd stores them
- * (docs/guide/maintenance.md).
+ * (docs/guide/space.md).
  */
 #ifndef SYNOD_KV_STATE_SCAN_H
 #define SYNOD_KV_STATE_SCAN_H

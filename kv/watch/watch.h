@@ -1,5 +1,6 @@
 /*
- * watch.h - the watchers of one node (K5, docs/guide/watches.md). Ring 2: no I/O, clock or threads.
+ * watch.h - the watchers of one node (K5, docs/internals/watches-and-leases.md). Ring 2: no I/O,
+ * clock or threads.
  *
  * A stream is a client's Watch call, and a watcher one range of keys on it. The owner of a stream
  * takes responses out as fast as its client reads them. A stream that is not emptied stops growing;

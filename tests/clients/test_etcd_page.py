@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from libraries import BUILT, HERE, etcd_program, outside_ci
-from console import NETWORK, PLAIN_CLUSTER, blocks, console
+from console import NETWORK, PLAIN_CLUSTER, blocks, console, localized
 from control_plane import programs
 from synod_cluster import ROOT, Skip
 
@@ -49,7 +49,7 @@ def test_the_table_has_every_call():
 
 
 # An API server uses the cluster, and a node is killed under a watch.
-KUBERNETES = r"""
+KUBERNETES = localized(r"""
 you$ openssl genrsa -out accounts.key && echo secret,admin,1,system:masters >tokens
 you$ kube-apiserver --etcd-servers http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 --bind-address 10.0.0.8 --endpoint-reconciler-type none --cert-dir certs --token-auth-file tokens --service-account-issuer https://example.org --service-account-key-file accounts.key --service-account-signing-key-file accounts.key &
 you$ api() { curl -fsSN --cacert certs/apiserver.crt --oauth2-bearer secret "https://10.0.0.8:6443/api/v1/namespaces/default$@"; }
@@ -64,7 +64,7 @@ before
 you$ until grep -q after events; do sleep 1; done; jq -r '.type + " " + .object.metadata.name' events
 ADDED before
 ADDED after
-""".replace("10.0.0.", NETWORK)
+""")
 
 
 @outside_ci

@@ -1,4 +1,4 @@
-"""archive run and list, and restores from an archive, on real nodes (docs/guide/archive.md)."""
+"""archive run and list, and restores from an archive, on real nodes (docs/guide/backup.md)."""
 
 import base64
 import contextlib

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from commands import intercept, relay
+from console import CLUSTER, blocks, console
 from load import BENCH
 from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, wait_for
 
@@ -130,3 +131,8 @@ def test_script_leaves_nothing_behind_when_it_is_ended():
         bench.communicate(timeout=PATIENCE)
         assert len(nodes) == 3 and not any(node.exists() for node in nodes)
         assert not list(Path(folder).glob("data-*"))
+
+
+def test_the_commands_of_the_performance_page():
+    with console() as run:
+        run("".join([CLUSTER, *blocks("docs/guide/performance.md")]))

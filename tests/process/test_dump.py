@@ -1,5 +1,5 @@
 # run-tests: long, but also in asan-test
-"""`synod inspect`, `dump` and `check` on the files of real nodes (docs/guide/inspecting.md, docs/internals/leveldb.md).
+"""`synod inspect`, `dump` and `check` on the files of real nodes (docs/guide/repair.md, docs/internals/leveldb.md).
 
 test_damage.py, here and in tests/crash, compares the verdict of a check with what a start does.
 """
@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from commands import fails_with, said
-from console import CLUSTER, NETWORK, blocks, console
+from console import CLUSTER, NETWORK, blocks, console, localized
 from load import Load
 from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip,
                            synod, wait_for)
@@ -343,14 +343,14 @@ def test_inspect_beside_a_busy_node():
 
 
 # Continues the page: a damaged copy, the identity of a log, and the tables of a running node.
-AFTER_THE_PAGE = r"""
+AFTER_THE_PAGE = localized(r"""
 db3$ cp -a ./synod copy
 db3$ printf damage | dd of=copy/log/0000000001.seg bs=1 seek=600 conv=notrunc
 db3$ synod check --data-dir copy; echo "exit code $?"
 copy is damaged.
 cannot open copy/log: 0000000001.seg is damaged: the sector at offset 512 does not match its checksum
 Start the node: it heals, as soon as the others have a quorum.
-If node.heal is ask, it ends instead; run 'synod member replace n3 --endpoints 10.0.0.1:2379,10.0.0.2:2379' and then, with this --data-dir,
+If node.heal is ask, it ends instead; run 'synod member replace n3 --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379' and then, with this --data-dir,
 the command that it prints, or restore a copy of its data directory made after it last ran.
 exit code 1
 db3$ synod dump log --data-dir ./synod | head -1
@@ -360,7 +360,7 @@ db1$ synod dump leveldb --data-dir ./synod/state/series | jq -c 'select(.type ==
 {"kind":"metaindex","rows":0}
 {"kind":"index","rows":1}
 {"kind":"data","rows":...}
-""".replace("10.0.0.", NETWORK)
+""")
 
 
 def test_the_commands_of_the_page():

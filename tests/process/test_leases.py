@@ -1,6 +1,6 @@
 """Many leases, each with a key, are renewed, and then expire at once while puts go on.
 
-It prints what both cost. The figures of docs/guide/leases.md:
+It prints what both cost. For 100,000 leases, as in docs/guide/performance.md:
 
     ENGINES="raft multipaxos paxos" LEASES=100000 TTL=60 pytest tests/process/test_leases.py
 """

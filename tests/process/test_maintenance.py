@@ -1,4 +1,4 @@
-"""Defragment, hashes and snapshots for clients, on real nodes and disks (docs/guide/maintenance.md)."""
+"""Defragment, hashes and snapshots for clients, on real nodes and disks (docs/guide/space.md)."""
 
 import hashlib
 import http.client
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from commands import Newcomer, etcdctl, wait_members
-from console import CLUSTER, NETWORK, blocks, console
+from console import CLUSTER, blocks, console, localized
 from synod_cluster import OK, REFUSED, TIMED_OUT, Cluster, wait_for
 
 pytestmark = pytest.mark.needs("etcdctl")
@@ -127,7 +127,7 @@ def test_hash_snapshot_auth_and_downgrade_over_json():
 
 
 # Continues the page with garbage to give back, and with the whole output of `synod hash`.
-AFTER_THE_PAGE = r"""
+AFTER_THE_PAGE = localized(r"""
 you$ head -c 1000000 /dev/urandom | synod put large -
 OK
 you$ synod put large small
@@ -135,15 +135,15 @@ OK
 you$ synod compact 4
 compacted revision 4
 you$ synod defrag --cluster
-10.0.0.1:2379: ... ... before, ... ... now, ... B in use
-10.0.0.2:2379: ... ... before, ... ... now, ... B in use
-10.0.0.3:2379: ... ... before, ... ... now, ... B in use
+https://10.0.0.1:2379: ... ... before, ... ... now, ... B in use
+https://10.0.0.2:2379: ... ... before, ... ... now, ... B in use
+https://10.0.0.3:2379: ... ... before, ... ... now, ... B in use
 you$ synod hash
-10.0.0.1:2379: member 1 has ... compacted at 4
-10.0.0.2:2379: member 2 has ... compacted at 4
-10.0.0.3:2379: member 3 has ... compacted at 4
+https://10.0.0.1:2379: member 1 has ... compacted at 4
+https://10.0.0.2:2379: member 2 has ... compacted at 4
+https://10.0.0.3:2379: member 3 has ... compacted at 4
 equal: 3 of 3 members agree at revision 4
-""".replace("10.0.0.", NETWORK)
+""")
 
 
 def test_the_commands_of_the_page():

@@ -8,7 +8,8 @@
 
 enum { JOBS = 32 };
 
-/* Teaches a new pool how long a job takes, and returns how many threads it uses for JOBS of them. */
+/* Teaches a new pool how long a job takes, and returns how many threads it uses for JOBS of
+ * them. */
 static uint32_t threads_for(uint64_t job_us)
 {
     const struct worker_options options = {.name = "test", .queue_max = JOBS};

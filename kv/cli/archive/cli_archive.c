@@ -1,5 +1,5 @@
 /*
- * cli_archive.c - archive list, and the choice of a moment (docs/guide/archive.md).
+ * cli_archive.c - archive list, and the choice of a moment (docs/guide/backup.md).
  */
 #include "kv/cli/archive/cli_archive.h"
 

@@ -1,6 +1,6 @@
 /*
  * cli_archive_run.c - archive run: the loop that drives the follower and the keeper of bases, and
- * the archiver's metrics (docs/guide/archive.md).
+ * the archiver's metrics (docs/guide/backup.md).
  */
 #include <uv.h>
 

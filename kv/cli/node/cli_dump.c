@@ -141,7 +141,7 @@ const struct cli_command cli_inspect = {
 
 #define DUMP_TEXT                                                                                  \
     "\nEach line is a JSON object with a \"type\". No file changes. The dump goes on behind "      \
-    "damage, and then\nexits with 1. docs/guide/inspecting.md explains the lines.\n"
+    "damage, and then\nexits with 1. docs/guide/repair.md explains the lines.\n"
 
 const struct cli_command cli_check = {
     .group = "Data directories",

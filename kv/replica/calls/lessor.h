@@ -3,7 +3,8 @@
  *
  * Any node may propose an expiry as soon as its timer has run out, because the state machine
  * ignores it if the lease was renewed meanwhile (K6). So the rules here only save work, and spare
- * the leases whose holders could not get through. docs/guide/leases.md explains them.
+ * the leases whose holders could not get through. docs/internals/watches-and-leases.md explains
+ * them.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_LESSOR_H
 #define SYNOD_KV_REPLICA_CALLS_LESSOR_H

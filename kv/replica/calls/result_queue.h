@@ -1,6 +1,6 @@
 /*
  * result_queue.h - completes the results that take several steps, and answers their calls
- * (docs/guide/large-answers.md).
+ * (docs/guide/limits.md).
  *
  * A small result goes on as soon as its rows have come. Large ones take turns and share a budget in
  * each turn, so none waits for the end of another. If together they hold more than

@@ -1,5 +1,5 @@
 /*
- * defragmenter.h - gives the space of deleted rows back to the disk (docs/guide/maintenance.md).
+ * defragmenter.h - gives the space of deleted rows back to the disk (docs/guide/space.md).
  *
  * A run is a series of short jobs, so a switch of the state or a stop waits for one job at most. A
  * call waits for a run that begins after it, because an earlier run may have missed a compaction.

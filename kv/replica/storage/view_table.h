@@ -1,6 +1,6 @@
 /*
  * view_table.h - views of the state database for the hashes and snapshots that clients ask for
- * (docs/guide/maintenance.md).
+ * (docs/guide/space.md).
  *
  *     FREE -> WAITING -> SCANNING -> FREE             a hash
  *     FREE -> WAITING -> SCANNING -> READING -> FREE  a snapshot; the scan finds its size

@@ -1,5 +1,6 @@
 /*
- * lease.h - what the replica needs of the leases, beside their requests (docs/guide/leases.md).
+ * lease.h - what the replica needs of the leases, beside their requests
+ * (docs/internals/watches-and-leases.md).
  *
  * Leases, their keys and their renewal numbers are replicated. Their timers are this node's own:
  * they decide what it proposes and what it answers to reads, never what a command does.
