@@ -1,6 +1,6 @@
 /*
  * change.h - from a configuration and what somebody asks for to the next configuration, or to the
- * reason against it (docs/guide/members.md: C6). It only computes; any thread.
+ * reason against it (docs/internals/membership.md: C6). It only computes; any thread.
  */
 #ifndef SYNOD_CONSENSUS_CHANGE_H
 #define SYNOD_CONSENSUS_CHANGE_H

@@ -1,5 +1,5 @@
 /*
- * engine_observer.c - the engine of a node that is no voter (docs/guide/members.md).
+ * engine_observer.c - the engine of a node that is no voter (docs/internals/membership.md).
  *
  * It sends nothing, and only writes down what the facade pulls. So its log holds chosen entries
  * alone. It keeps the giver's epoch, because a voter may pull from it in turn (C11).

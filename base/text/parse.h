@@ -1,6 +1,6 @@
 /*
  * parse.h - values as people write them in the configuration, in flags and in fault scripts. There
- * is one parser for each kind of value, and docs/guide/values.md describes what they accept.
+ * is one parser for each kind of value, and docs/guide/service.md describes what they accept.
  *
  * The only error is ERR_INVALID, which leaves the result untouched. A parser with a parameter
  * `cause` always sets it: to a static clause that says what is ambiguous or wrong and what to write

@@ -442,7 +442,7 @@ static int admit(struct api_call *call, const struct grpc_begin *begin)
     }
     call->needs_leader = bytes_equal(metadata(begin, "hasleader", ""), bytes_str("true"));
     /* Not at once, as etcd does: a hand-over or a restart must fail no call
-     * (docs/guide/restarts.md). */
+     * (docs/guide/upgrades.md). */
     bool lost =
         a->lost_us <= a->node.now_us && a->node.now_us - a->lost_us >= a->options.election_us;
     return call->needs_leader && lost ? ERR_NO_LEADER : OK;

@@ -4,7 +4,7 @@
  * Every message about such data ends with this advice, and no message gives another: a node that
  * comes back under its id, empty or with an older copy, has forgotten votes, promises and
  * acknowledged writes. A server knows more than a store, so it puts the very command in the place
- * of REMEDY, or heals itself (docs/guide/members.md).
+ * of REMEDY, or heals itself (docs/guide/operations.md).
  */
 #ifndef SYNOD_KV_DISK_REMEDY_H
 #define SYNOD_KV_DISK_REMEDY_H

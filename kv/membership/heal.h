@@ -2,8 +2,8 @@
  * heal.h - decides what a node does when it cannot serve from its data directory.
  *
  * The caller, a real node or the simulator, collects the facts and carries out the decision.
- * docs/guide/members.md describes healing, and docs/internals/state-transfer.md the rebuilding of a
- * state.
+ * docs/guide/operations.md describes healing, and docs/internals/state-transfer.md the rebuilding
+ * of a state.
  */
 #ifndef SYNOD_KV_MEMBERSHIP_HEAL_H
 #define SYNOD_KV_MEMBERSHIP_HEAL_H

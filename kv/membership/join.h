@@ -1,5 +1,5 @@
 /*
- * join.h - how a node without an id gets one (docs/guide/members.md). It has no replica yet.
+ * join.h - how a node without an id gets one (docs/internals/membership.md). It has no replica yet.
  *
  * The node makes a new key. It dials members with that key and the hello of join_hello, again and
  * again, until join_hear finds a welcome in an answer. Members close each of these connections.

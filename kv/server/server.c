@@ -5,9 +5,9 @@
  * everything that the iteration's callbacks have caused comes out and is carried out: writes to the
  * log worker, messages to peers, answers to clients, each flushed once.
  *
- * Stopping (docs/guide/restarts.md): SIGINT or SIGTERM closes the listener and asks the clients to
- * leave. The node serves on until they have left and its peers do not need it, for grace_us at
- * most. A second signal, or a fatal error, closes at once.
+ * Stopping (docs/internals/networking.md): SIGINT or SIGTERM closes the listener and asks the
+ * clients to leave. The node serves on until they have left and its peers do not need it, for
+ * grace_us at most. A second signal, or a fatal error, closes at once.
  *
  * If its data is of no use, a node gets new data (server_heal.c) and lives again in the same
  * process.

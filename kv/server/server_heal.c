@@ -1,6 +1,7 @@
 /*
  * server_heal.c - what a node does that cannot serve from its data directory: it joins by the token
- * in its command, or heals by its old key, or says what somebody must do (docs/guide/members.md).
+ * in its command, or heals by its old key, or says what somebody must do
+ * (docs/guide/operations.md).
  */
 #include <stdio.h>
 #include <string.h>

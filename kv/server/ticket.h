@@ -1,5 +1,5 @@
 /*
- * ticket.h - what `synod member add` hands to `synod serve --join` (docs/guide/members.md).
+ * ticket.h - what `synod member add` hands to `synod serve --join` (docs/internals/membership.md).
  *
  *     token:  [tls:]CODE@HOST:PORT,HOST:PORT,...
  *     CODE:   base 32 of  secret (16) | configuration u16 | pins (12 each) | CRC-32C u32

@@ -17,7 +17,8 @@
  * A new fault, condition, option or operation of clients is a line of the maps below, and a new
  * number a line of scenario_field.c: reading, printing, checks and shrinking follow from it.
  *
- * A node of a scenario is a machine. The id of the member on it may change (docs/guide/members.md).
+ * A node of a scenario is a machine. The id of the member on it may change
+ * (docs/internals/membership.md).
  *
  * All times are microseconds: virtual in the simulator, real since the cluster was up in the other.
  */

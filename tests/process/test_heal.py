@@ -1,4 +1,4 @@
-"""Nodes that get a new id: by `serve --join`, or by healing (docs/guide/members.md)."""
+"""Nodes that get a new id: by `serve --join`, or by healing (docs/internals/membership.md)."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""What the live page asks of a node, who may ask it, and `synod why` (docs/guide/live-page.md)."""
+"""What the live page asks of a node, who may ask it, and `synod why` (docs/guide/checking.md)."""
 
 import base64
 import contextlib

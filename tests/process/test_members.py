@@ -1,4 +1,4 @@
-"""`synod member` and `etcdctl member` (docs/guide/members.md)."""
+"""`synod member` and `etcdctl member` (docs/internals/membership.md)."""
 
 import json
 import shutil

@@ -1,4 +1,4 @@
-"""Host names (docs/guide/host-names.md). Each case runs in namespaces of its own, where it has a private
+"""Host names (docs/guide/service.md). Each case runs in namespaces of its own, where it has a private
 /etc/hosts, a private network and a name server that never answers.
 """
 

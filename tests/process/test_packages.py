@@ -168,7 +168,7 @@ def test_a_node_from_the_rpm():
 
 def follow(run, page):
     """Runs the console blocks of a page. A block that starts with "# /PATH" is a file for the admin machine."""
-    for kind, text in re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, "docs/guide", page).read_text(), re.M | re.S):
+    for kind, text in re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, page).read_text(), re.M | re.S):
         if kind == "console":
             run(text)
         elif text.startswith("# /"):
@@ -209,9 +209,9 @@ def test_the_production_guide_and_the_recipes_that_continue_it():
             "find /mnt/apt -name '*.deb' -exec cp -t /var/cache/apt/archives {} +")
         for name in "db1", "db2", "db3", "db4":
             machines[name]("rm -rf /var/lib/apt/lists/*")  # apt would take seconds to read them
-        follow(run, "production.md")
+        follow(run, "docs/guide/production.md")
         check_the_alerts(you)
         you("systemctl stop prometheus")
         check_the_nightly_backup(you)
-        for page in "tls.md", "upgrades.md", "operations.md":
+        for page in "docs/guide/tls.md", "docs/guide/upgrades.md", "docs/guide/operations.md":
             follow(run, page)

@@ -1,4 +1,4 @@
-"""docs/reference/settings.md says what kv/config/config_keys.h defines. SYNOD_RECORD=1 rewrites the page."""
+"""docs/reference/settings.md says what kv/config/config_keys.h defines. SYNOD_RECORD=1 rewrites its tables."""
 
 import os
 import re
@@ -7,16 +7,6 @@ from pathlib import Path
 
 from synod_cluster import ROOT, SYNOD
 
-HEAD = """\
-# Settings
-
-This page is generated from the program; `synod serve --help-config` prints the same settings as a file. A configuration file needs only
-`cluster.members`, with an `id`, a `name`, a `peer` address and a `client` address for each member, and optionally a
-[`priority`](../guide/networks.md#where-the-leader-runs). The [production guide](../guide/production.md#write-the-configuration) has a complete example.
-
-[Durations and sizes](../guide/service.md#the-configuration-file) take units. A running node applies a setting with "yes" in the last column
-when you [reload](../guide/service.md#reloading) it; the others need a restart.
-"""
 COMMON = (
     "cluster.name",
     "cluster.engine",
@@ -54,10 +44,10 @@ def test_the_page_has_every_setting_as_it_is_defined():
     rows = table_rows()
     defined = re.findall(r"^    [NBT]\((\w+), (\w+),", Path(ROOT, "kv/config/config_keys.h").read_text(), re.M)
     assert list(rows) == [f"{section}.{key}" for section, key in defined]
-    made = HEAD + table("The settings that most people need", (rows[name] for name in COMMON))
+    made = table("The settings that most people need", (rows[name] for name in COMMON))
     for section in dict(defined):
         made += table(section, (row for name, row in rows.items() if name.startswith(f"{section}.")))
     page = Path(ROOT, "docs/reference/settings.md")
     if os.environ.get("SYNOD_RECORD"):
-        page.write_text(made)
-    assert page.read_text() == made, "run this test with SYNOD_RECORD=1 to rewrite the page"
+        page.write_text(page.read_text().split("\n## ")[0] + made)
+    assert "\n## " + page.read_text().split("\n## ", 1)[1] == made, "SYNOD_RECORD=1 rewrites the tables"

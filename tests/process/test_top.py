@@ -1,4 +1,4 @@
-"""`synod top` in a terminal of tmux, and without one (docs/guide/live-page.md)."""
+"""`synod top` in a terminal of tmux, and without one (docs/guide/checking.md)."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""Settings, paths, passwords and endpoints as people type and save them (docs/guide/values.md)."""
+"""Settings, paths, passwords and endpoints as people type and save them (docs/guide/service.md)."""
 
 import codecs
 import json

@@ -1,6 +1,6 @@
 /*
  * test_join.c - which join requests a member refuses, and which responses a joining node refuses
- * (docs/guide/members.md, "Joining").
+ * (docs/internals/membership.md, "Joining").
  */
 #include "kv/membership/join.h"
 

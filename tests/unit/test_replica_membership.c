@@ -1,7 +1,7 @@
 /*
  * test_replica_membership.c - what a replica believes of its members when a peer lags or lies, and
- * whom it counts as ready (docs/guide/members.md: C6, C7, C10; docs/learn/configurations.md: C3,
- * C8, C9).
+ * whom it counts as ready (docs/internals/membership.md: C6, C7, C10; docs/learn/configurations.md:
+ * C3, C8, C9).
  */
 #include "lab/sim/disk.h"
 #include "tests/support/stop_signs.h"

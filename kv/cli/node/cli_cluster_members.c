@@ -71,7 +71,7 @@ static uint32_t owner(const struct cluster *c, const struct configuration *now, 
     return 0;
 }
 
-/* With the addresses that the node itself would choose (docs/guide/members.md, "Addresses"). */
+/* With the addresses that the node itself would choose (docs/guide/operations.md). */
 static struct config_member member_at(const struct cluster *c, const struct configuration *now,
                                       uint32_t id, const char *name)
 {

@@ -331,7 +331,7 @@ static void compare_version(struct review *r, const struct node *n)
                status->synod_format_max != FORMAT_NEWEST) {
         findings_add(&r->findings, FINDING_WARNING, n->name,
                      "it runs synod %.20s (formats up to %u), and this program is %s (up to %u); "
-                     "finish the rolling upgrade, as docs/guide/operations.md shows",
+                     "finish the rolling upgrade, as docs/guide/upgrades.md shows",
                      status->synod_version, status->synod_format_max, SYNOD_VERSION, FORMAT_NEWEST);
     }
 }

@@ -38,7 +38,7 @@ struct identity {
 };
 
 /* What a node that is no founder gets from its cluster before it has any data
- * (docs/guide/members.md). */
+ * (docs/internals/membership.md). */
 struct welcome {
     uint32_t id;           /* of this node; 0: there is no welcome */
     struct stop_sign sign; /* of a configuration with that id in it; the holder owns its value */

@@ -1,6 +1,6 @@
 /*
  * reconfig.h - changes the configuration: for a client's call (docs/learn/configurations.md: C8),
- * and when a node joins or an observer has caught up (docs/guide/members.md).
+ * and when a node joins or an observer has caught up (docs/internals/membership.md).
  *
  *     READING ----> COUNTING ----> ASKING ----> CONFIRMING
  *

@@ -1,6 +1,6 @@
 /*
  * members.h - the nodes that this node talks to, what it knows about each, and the format that they
- * run (docs/guide/members.md: C6, C7; docs/guide/upgrades.md: U1, U2).
+ * run (docs/internals/membership.md: C6, C7, U1, U2).
  *
  * The membership is the newest configuration that the node knows of: from its log, from its join
  * response, or from a chain of stop-signs in a hello. It may be ahead of the engine's. The peers

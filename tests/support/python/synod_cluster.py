@@ -321,7 +321,7 @@ class Cluster:
         self.start(*(numbers or self.ids), ready=ready)
 
     def roll(self, between):
-        """A rolling restart as in docs/guide/restarts.md, the leader first; calls between() before each
+        """A rolling restart as in docs/guide/upgrades.md, the leader first; calls between() before each
         step and after the last."""
         leader = self.leader()
         for i in sorted(self.ids, key=lambda i: i != leader):
