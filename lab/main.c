@@ -22,9 +22,9 @@ static const struct cmd *const commands[] = {&cmd_run,     &cmd_sweep,   &cmd_sh
                                              &cmd_figures, &cmd_page};
 
 static const char overview_head[] =
-    "synod-sim - runs whole clusters of Synod in one process: real nodes on a simulated\n"
-    "network, disks and clocks. It breaks all of them, checks every property at every\n"
-    "event, and repeats a run exactly when it is given the same seed.\n"
+    "synod-sim - runs a whole Synod cluster in one process: real nodes on a simulated\n"
+    "network, with simulated disks and clocks. It injects faults, checks every\n"
+    "property after every event, and reproduces a run exactly from its seed.\n"
     "\n"
     "Usage: synod-sim COMMAND [ARGUMENT...] [FLAG...]\n"
     "\n";
@@ -34,14 +34,14 @@ static const char overview_tail[] =
     "  --help, --version    also: synod-sim COMMAND --help\n"
     "\n"
     "First steps:\n"
-    "  synod-sim run raft:42                      one run, and what happened in it\n"
-    "  synod-sim sweep --engine all --seeds 300   many: is any of them red?\n"
-    "  synod-sim show raft:42 --html run.html     a picture of a run\n"
-    "  synod-sim play crash-leader                a film of a fault, on every engine\n"
-    "  synod-sim compare isolate-leader           the same fault on every engine\n"
+    "  synod-sim run raft:42                      run one seed and show the result\n"
+    "  synod-sim sweep --engine all --seeds 300   run many and list the failures\n"
+    "  synod-sim show raft:42 --html run.html     draw a run as a diagram\n"
+    "  synod-sim play crash-leader                replay a fault on every engine\n"
+    "  synod-sim compare isolate-leader           compare engines under one fault\n"
     "\n"
-    "Exit codes: 0 green; 1 red; 2 wrong usage, bad input or output that cannot be\n"
-    "written; 3 check gave up; 130 interrupted.\n";
+    "Exit codes: 0 green (passed); 1 red (failed); 2 usage error, bad input or\n"
+    "unwritable output; 3 check gave up; 130 interrupted.\n";
 
 /* ---- What only a main may do ---- */
 
@@ -108,7 +108,7 @@ static int end_output(int result)
     if ((fflush(stdout) == 0 && ferror(stdout) == 0) || reader_is_gone()) {
         return result;
     }
-    (void) fprintf(stderr, "synod-sim: cannot write to the standard output%s%s\n",
+    (void) fprintf(stderr, "synod-sim: cannot write to standard output%s%s\n",
                    errno == 0 ? "" : ": ", errno == 0 ? "" : strerror(errno));
     return CMD_USAGE;
 }

@@ -22,10 +22,10 @@ enum {
 #define LENGTH_S 60
 
 static const struct cmd_flag flags[] = {
-    {"engine", 'e', FLAG_TEXT, "ENGINE", .help = "only this one"},
+    {"engine", 'e', FLAG_TEXT, "ENGINE", .help = "measure only this engine"},
     CMD_NUMBER("nodes", 'n', 1, SCENARIO_NODES_MAX, "1 to 7 (" HELP_NUMBER(NODES) ")"),
     {"length", 0, FLAG_DURATION, "T",
-     .help = "of virtual time for each row (" HELP_NUMBER(LENGTH_S) "s)", .least = 1000000,
+     .help = "virtual time for each row (" HELP_NUMBER(LENGTH_S) "s)", .least = 1000000,
      .most = SCENARIO_HOUR_US},
     {"output", 'o', FLAG_TEXT, "PATH", .help = "also write PATH.html and PATH.json"},
     {0},
@@ -115,7 +115,7 @@ static void plot_speed(const struct table *t, struct json *j)
                                              .count = 2};
     }
     plot_json(&(struct plot){.title = "How much faster than real time",
-                             .y_title = "virtual seconds in a second of one core",
+                             .y_title = "virtual seconds per CPU second",
                              .kind = PLOT_BARS,
                              .groups = runs,
                              .groups_count = ARRAY_SIZE(runs),
@@ -131,7 +131,7 @@ static int write_files(const struct cmd_args *args, const struct table *t,
                        const struct cmd_files *files, struct buf *error)
 {
     struct cmd_result r;
-    cmd_result_begin(&r, args, "Synod: the speed of the simulator", "1", "--output bench");
+    cmd_result_begin(&r, args, "Synod: simulator speed", "1", "--output bench");
     json_begin_array(&r.json, "parts");
     plot_speed(t, &r.json);
     table_json(t, &r.json, NULL);
@@ -153,7 +153,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     (void) snprintf(title, sizeof title, "%u nodes, %d clients",
                     (uint32_t) cmd_number(args, "nodes", NODES), CLIENTS);
     table_init(&t, title);
-    table_note(&t, "/s: in a second of one core. /vs: in a virtual second.");
+    table_note(&t, "/s: per CPU second. /vs: per virtual second.");
     for (uint32_t i = 0; i < ARRAY_SIZE(columns); i++) {
         table_column(&t, columns[i], i >= COLUMN_NUMBERS);
     }
@@ -169,13 +169,13 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_bench = {
     .name = "bench",
-    .about = "how fast the simulator is",
+    .about = "measure the speed of the simulator",
     .usage = "bench [--engine ENGINE] [--nodes N] [--length T] [FLAG...]\n"
              "\n"
-             "Measures the simulator: virtual seconds per second of one core, for a cluster\n"
-             "with the defaults of production under 25 calls a second, in the steady state\n"
-             "and with a fault every 5 s.\n",
-    .notes = "Exit codes: 0 measured; 1 a run was red; 2 wrong usage.\n",
+             "Measures how many virtual seconds the simulator runs per CPU second. The cluster\n"
+             "has the production defaults and serves 25 calls per second, first in a steady\n"
+             "state and then with a fault every 5 s.\n",
+    .notes = "Exit codes: 0 measured; 1 a run was red; 2 usage error.\n",
     .flags = {flags},
     .run = run,
 };

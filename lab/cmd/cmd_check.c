@@ -15,7 +15,7 @@ enum { GAVE_UP = 3 };
 
 static const struct cmd_flag flags[] = {
     {"time-limit", 0, FLAG_DURATION, "SECONDS",
-     .help = "gives up after that (" HELP_NUMBER(LIMIT_S) "; 0: never)",
+     .help = "give up after this many seconds (" HELP_NUMBER(LIMIT_S) "; 0: never)",
      .most = UINT64_C(1000000000000000)},
     {0},
 };
@@ -54,7 +54,8 @@ static int run(const struct cmd_args *args, struct buf *error)
 {
     const char *path = args->cli.words_count == 0 ? NULL : args->cli.words[0];
     if (path == NULL) {
-        return cmd_wrong(error, "no history given; synod-sim check FILE, or - for standard input");
+        return cmd_wrong(error, "no history given; run synod-sim check FILE, or use - for standard "
+                                "input");
     }
     bool is_stdin = strcmp(path, "-") == 0;
     FILE *file = is_stdin ? stdin : fopen(path, "r");
@@ -76,31 +77,31 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_check = {
     .name = "check",
-    .about = "is a history of calls linearizable?",
+    .about = "check a client history for linearizability",
     .usage = "check [--time-limit SECONDS] FILE\n"
              "\n"
-             "Judges what clients of a key-value store saw: is there an order of their\n"
-             "operations in which each takes effect between its call and its return? FILE has\n"
-             "one JSON object a line; \"-\" is standard input.\n"
+             "Checks whether a history of key-value operations is linearizable: whether they\n"
+             "can be ordered so that each takes effect between its call and its return. FILE\n"
+             "has one JSON object per line; \"-\" is standard input.\n"
              "\n"
-             "  client     string or integer; comes back under a new name after an unknown\n"
+             "  client     string or integer; a client needs a new name after an unknown\n"
              "             outcome\n"
              "  op         put, get, cas, del, append, or txn\n"
              "  key        string\n"
              "  value      what was written (string) or read by get (null: absent)\n"
-             "  expected   of cas: the value it asked for, null: must be absent\n"
+             "  expected   for cas: the expected value (null: the key must be absent)\n"
              "  ok         cas swapped, get found, del existed, txn wrote: true or false\n"
              "  call_ns, return_ns\n"
-             "             integers, one monotonic clock; equal times count as overlapping\n"
+             "             integers from one monotonic clock; equal times overlap\n"
              "  result     ok, fail (certainly never applied) or unknown (may take effect at\n"
              "             any time after the call, or never; return_ns may be left out)\n"
              "  reads, writes\n"
-             "             of txn, instead of key and value: objects of key and value\n"
+             "             for txn, instead of key and value: objects mapping keys to values\n"
              "\n"
-             "get of a list that append made reads its elements joined by commas. Fields with\n"
-             "other names are ignored.\n",
-    .notes = "Exit codes: 0 linearizable; 1 not, with the key and the first return that no\n"
-             "order explains; 2 wrong usage, or a line that does not parse; 3 gave up.\n",
+             "A get of a list built by append returns its elements joined by commas. Other\n"
+             "fields are ignored.\n",
+    .notes = "Exit codes: 0 linearizable; 1 not linearizable (prints the key and the first\n"
+             "return that no order explains); 2 usage error or malformed line; 3 gave up.\n",
     .flags = {flags},
     .words_max = 1,
     .run = run,

@@ -31,33 +31,33 @@ enum {
 static const struct cmd_flag both_flags[] = {
     CMD_NUMBER(
         "trials", 0, 1, COMPARE_TRIALS_MAX,
-        "how many (compare: " HELP_NUMBER(TRIALS_SIM) " of each script on each engine, "
-        HELP_NUMBER(TRIALS_REAL) " with --real; figures: as "
-        "each figure has it)"),
+        "number of trials (compare: " HELP_NUMBER(TRIALS_SIM) " per script and engine, "
+        HELP_NUMBER(TRIALS_REAL) " with --real; figures: depends on the figure)"),
     {"seed", 's', FLAG_TEXT, "SEED",
-     .help = "of the first trial; the next ones count up (compare: the script's; figures: 1)"},
+     .help = "seed of the first trial; later trials count up (compare: the script's; figures: 1)"},
     {"real",
-     .help = "real processes. compare: instead of the simulator, with a proxy between them and a "
-             "library below that break things; figures: also the parts that need them"},
-    CMD_NUMBER("jobs", 'j', 1, POOL_CORES_MAX, "processes at a time (one for each core)"),
+     .help = "use real processes. compare: instead of the simulator, with faults injected by a "
+             "proxy and a preloaded library; figures: also run the parts that need processes"},
+    CMD_NUMBER("jobs", 'j', 1, POOL_CORES_MAX, "parallel processes (one per core)"),
     {"output", 'o', FLAG_TEXT, "PATH",
-     .help = "PATH.html, PATH.json and, of compare, PATH.csv (synod-compare, synod-figures)"},
-    {"no-output", .help = "none of these files"},
-    {"quiet", 'q', .help = "no progress; tables only of what is red"},
+     .help = "write PATH.html, PATH.json and, for compare, PATH.csv (synod-compare, "
+             "synod-figures)"},
+    {"no-output", .help = "write no files"},
+    {"quiet", 'q', .help = "hide the progress bar, and print tables only for failures"},
     {0},
 };
 
 static const struct cmd_flag compare_flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE",
-     .help = "raft, multipaxos, paxos, several with commas, or all (all)"},
-    {"netns", .help = "with --real: cut links by network namespaces (root)"},
-    {"situations", .help = "only the scripts of the opening tables, as in make compare"},
-    {"list", .help = "names and what each script is about, and nothing else"},
+     .help = "raft, multipaxos, paxos, a comma-separated list, or all (all)"},
+    {"netns", .help = "with --real: cut links with network namespaces (needs root)"},
+    {"situations", .help = "run only the scripts of the summary tables, as make compare does"},
+    {"list", .help = "list the scripts with their descriptions, and exit"},
     {0},
 };
 
 static const struct cmd_flag figures_flags[] = {
-    {"quick", .help = "few trials, to see what comes"},
+    {"quick", .help = "run only a few trials, for a preview"},
     {0},
 };
 
@@ -98,7 +98,7 @@ static void say_seeds(const struct compare_options *o, char text[SEEDS_TEXT_MAX]
         same = same && o->scripts[i].scenario.seed == first;
     }
     if (!same) {
-        (void) snprintf(text, SEEDS_TEXT_MAX, "%u in a row, from the seed in each script",
+        (void) snprintf(text, SEEDS_TEXT_MAX, "%u consecutive, starting at each script's seed",
                         o->run.trials);
     } else if (o->run.trials == 1) {
         (void) snprintf(text, SEEDS_TEXT_MAX, "%" PRIu64, first);
@@ -136,7 +136,7 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
 {
     int err = parse_both(args, &o->run, error);
     if (err == OK && cmd_given(args, "netns") && !o->run.real) {
-        return cmd_wrong(error, "--netns is for processes: add --real");
+        return cmd_wrong(error, "--netns needs real processes: add --real");
     }
     o->named = args->cli.words_count > 0;
     if (err == OK && o->named && cmd_given(args, "situations")) {
@@ -249,19 +249,19 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_compare = {
     .name = "compare",
-    .about = "fault scripts on every engine: one table, one page",
+    .about = "run fault scripts on every engine and compare the results",
     .usage = "compare [--real] [SCRIPT...] [FLAG...]\n"
              "\n"
              "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
-             "judges each run, and prints what it did to the clients and what it cost: first\n"
-             "which engine wins, and by how much. Writes the same as a page, JSON and CSV.\n"
-             "SCRIPT is a file, or a name of --list; without one all of the library are run.\n",
+             "and checks each run. Prints which engine wins and by how much, then the effect\n"
+             "on clients and the cost. Also writes the results as HTML, JSON and CSV. SCRIPT\n"
+             "is a file or a name from --list; by default, all built-in scripts are run.\n",
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"
-             "Exit codes: 0 all as the scripts expect; 1 something was not, or all was\n"
-             "skipped; 2 wrong usage, bad input, a void trial or output that cannot be\n"
-             "written; 130 interrupted.\n",
+             "Exit codes: 0 every result was as its script expects; 1 one was not, or all were\n"
+             "skipped; 2 usage error, bad input, a void trial or unwritable output; 130\n"
+             "interrupted.\n",
     .flags = {compare_flags, both_flags},
     .words_max = UINT32_MAX,
     .run = run_compare,
@@ -301,11 +301,11 @@ static int write_figures(const struct wanted *w, const struct cmd_args *args, ui
 {
     struct cmd_result r;
     char seeds[SEEDS_TEXT_MAX];
-    (void) snprintf(seeds, sizeof seeds, "from %" PRIu64 " on, in each setting", seed);
+    (void) snprintf(seeds, sizeof seeds, "starting at %" PRIu64 " in each setting", seed);
     cmd_result_begin(&r, args, "Synod: published figures, reproduced", seeds, "--output figures");
     json_text(&r.json, "lead",
               bytes_str("Experiments from the literature on consensus, repeated with Synod's "
-                        "engines. Each value of ours has the command that reproduces it."));
+                        "engines. Each of our values comes with the command that reproduces it."));
     json_begin_array(&r.json, "sections");
     for (uint32_t i = 0; i < w->made; i++) {
         figure_json(&w->figures[i], &r.json);
@@ -356,7 +356,7 @@ static int make_figures(struct wanted *w, struct experiment_options *o, const st
     cmd_catch_interrupts();
     int err = make_all(w, o, cmd_given(args, "quiet"));
     if (err == ERR_LIMIT) {
-        return cmd_wrong(error, "no memory for so many trials; ask for fewer (--trials)");
+        return cmd_wrong(error, "not enough memory for this many trials; ask for fewer (--trials)");
     }
     for (uint32_t i = 0; i < w->made; i++) {
         failed += w->figures[i].failed;
@@ -402,15 +402,15 @@ static void list_figures(void)
 
 const struct cmd cmd_figures = {
     .name = "figures",
-    .about = "published experiments repeated, their values beside ours",
+    .about = "reproduce published experiments and compare the values",
     .usage = "figures [NAME...] [FLAG...]\n"
              "\n"
-             "Repeats published experiments on these engines and prints the published value\n"
-             "beside ours, with the band in which it passes. Writes the same as a page with\n"
-             "plots, and as JSON. The figures with words as names are experiments of our own.\n"
-             "Without a NAME all are made; the names are at the end.\n",
-    .notes = "Exit codes: 0 all pass; 1 something does not; 2 wrong usage or output that\n"
-             "cannot be written; 130 interrupted.\n",
+             "Repeats published experiments on these engines and prints each published value\n"
+             "next to ours, with the range that passes. Also writes the results as JSON and as\n"
+             "a page with plots. Figures whose names are words are our own experiments.\n"
+             "Without a NAME, all are run; the names are listed below.\n",
+    .notes = "Exit codes: 0 all checks pass; 1 a check fails; 2 usage error or unwritable\n"
+             "output; 130 interrupted.\n",
     .list = list_figures,
     .flags = {figures_flags, both_flags},
     .words_max = UINT32_MAX,

@@ -19,54 +19,55 @@ static const char *const starts[] = {
 static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE", .help = "raft, multipaxos, paxos or all (default)"},
     {"change", 0, FLAG_TEXT, "ENGINE",
-     .help = "one change of the configuration, at any moment: to raft, multipaxos, paxos or "
-             "all in turn; renew keeps the engine"},
+     .help = "allow one reconfiguration at any moment: to raft, multipaxos, paxos or all in turn; "
+             "renew keeps the engine"},
     CMD_NUMBER("callers", 0, 1, EXPLORE_BUDGET_MAX,
-               "proposals of that change, by any nodes, of which one wins: 1 to 15 ("
+               "competing proposals of that change, from any nodes: 1 to 15 ("
                HELP_NUMBER(EXPLORE_DEFAULT_CALLERS) ")"),
     CMD_NUMBER("remove", 0, 1, EXPLORE_NODES_MAX, "that change removes node N; node 1 leads first"),
     CMD_NUMBER("standbys", 0, 0, EXPLORE_NODES_MAX - 1,
-               "the last N nodes observe; that change promotes those that are due (0)"),
+               "the last N nodes start as observers; that change promotes those that are eligible "
+               "(0)"),
     {"start", 0, FLAG_CHOICE, "START",
-     .help = "empty; quiet: what the nodes say at the start is delivered; led: a node leads and "
-             "nothing is under way (default); split: two nodes stand, or propose, at the same "
-             "moment",
+     .help = "the initial state. empty; quiet: the startup messages have been delivered; led: "
+             "there is a leader and nothing is in flight (default); split: two nodes campaign or "
+             "propose at the same moment",
      .choices = starts},
     CMD_NUMBER("nodes", 'n', 1, EXPLORE_NODES_MAX,
                "1 to 5 nodes (" HELP_NUMBER(EXPLORE_DEFAULT_NODES) ")"),
     CMD_NUMBER("commands", 0, 0, EXPLORE_COMMANDS_MAX,
-               "proposals in all, by any node that takes them: 0 to 4 ("
+               "total proposals, at any node that accepts them: 0 to 4 ("
                HELP_NUMBER(EXPLORE_DEFAULT_COMMANDS) ")"),
     CMD_NUMBER("proposers", 0, 1, EXPLORE_NODES_MAX,
-               "only nodes 1 to N get commands and changes (all): reaches deeper"),
+               "only nodes 1 to N get commands and changes (all); searches deeper"),
     CMD_NUMBER("reads", 0, 0, EXPLORE_READS_MAX,
-               "linearizable reads in all, at any node: 0 to 2 (0)"),
+               "total linearizable reads, at any node: 0 to 2 (0)"),
     CMD_NUMBER("timeouts", 0, 0, EXPLORE_BUDGET_MAX,
-               "deadlines that pass, of all nodes together: 0 to 15 ("
+               "total timeouts, across all nodes: 0 to 15 ("
                HELP_NUMBER(EXPLORE_DEFAULT_TIMEOUTS) ")"),
     CMD_NUMBER("crashes", 0, 0, EXPLORE_BUDGET_MAX,
                "power losses with restart: 0 to 15 (" HELP_NUMBER(EXPLORE_DEFAULT_CRASHES) ")"),
-    CMD_NUMBER("duplicates", 0, 0, EXPLORE_BUDGET_MAX, "messages delivered once more: 0 to 15 (0)"),
+    CMD_NUMBER("duplicates", 0, 0, EXPLORE_BUDGET_MAX, "duplicated messages: 0 to 15 (0)"),
     {"product",
-     .help = "with pre-vote, check-quorum and quorum-connected election, as in production; without "
-             "it they are off and the budgets reach further"},
-    {"fifo", .help = "links keep the order of messages, but still lose any: reaches deeper"},
-    {"instant-disk", .help = "writes are durable at once: reaches deeper"},
+     .help = "enable pre-vote, check-quorum and quorum-connected election, as in production; by "
+             "default they are off, so the same budgets search deeper"},
+    {"fifo", .help = "links deliver in order, but may still lose messages; searches deeper"},
+    {"instant-disk", .help = "writes are durable immediately; searches deeper"},
     {"small-messages", .help = "at most one entry in each message"},
     CMD_NUMBER("depth", 0, 0, UINT32_MAX, "at most N steps (0: until the budgets are used up)"),
     CMD_NUMBER("states-max", 0, 1, UINT32_MAX,
                "at most N states ("
-               HELP_NUMBER(EXPLORE_DEFAULT_STATES_MAX) "); one takes about 100 bytes"),
+               HELP_NUMBER(EXPLORE_DEFAULT_STATES_MAX) "); each takes about 100 bytes"),
     CMD_NUMBER("observe", 0, 0, UINT32_MAX,
-               "run N of the paths once more under the simulator's observer ("
+               "rerun N of the paths under the simulator's invariant checker ("
                HELP_NUMBER(EXPLORE_DEFAULT_OBSERVE) ")"),
-    CMD_NUMBER("seconds", 0, 0, 1u << 30, "at most N seconds an engine"),
-    {"unreduced", .help = "also visit the states that can show nothing new: checks the reductions"},
+    CMD_NUMBER("seconds", 0, 0, 1u << 30, "at most N seconds per engine"),
+    {"unreduced", .help = "also visit redundant states, to check the state-space reductions"},
     {"histories",
-     .help = "tell states of a node apart by all it was given: needs no knowledge of the engines, "
-             "and reaches less far"},
+     .help = "identify a node's state by its input history; works with any engine, but searches "
+             "less deeply"},
     {"replay", 0, FLAG_TEXT, "PATH",
-     .help = "the steps of a path as a violation prints it, with the states"},
+     .help = "show the steps and states of a path that a violation printed"},
     {0},
 };
 
@@ -116,7 +117,7 @@ static bool explore_one(struct explore_options o, uint64_t limit_us)
     uint64_t end_us = limit_us == UINT64_MAX ? UINT64_MAX : begin_us + limit_us;
     o.stop = should_stop;
     o.ctx = &end_us;
-    printf("%s from %s%s%s%s%s: %u nodes, %u commands, %u reads, %u time-outs, %u crashes, %u "
+    printf("%s from %s%s%s%s%s: %u nodes, %u commands, %u reads, %u timeouts, %u crashes, %u "
            "duplicates\n",
            engine_name(o.engine), explore_start_name(o.start), o.product ? ", product" : "",
            o.fifo ? ", fifo" : "", o.instant_disk ? ", instant disk" : "",
@@ -222,12 +223,13 @@ static int run(const struct cmd_args *args, struct buf *error)
                          2 + o.standbys);
     }
     if (change == NULL && cmd_given(args, "callers")) {
-        return cmd_wrong(error, "--callers: only with --change");
+        return cmd_wrong(error, "--callers needs --change");
     }
     for (uint32_t i = 0; i < count + nexts_count; i++) {
         const struct engine_ops *engine = i < count ? engines[i] : nexts[i - count];
         if (own_engine_is(engine)) {
-            return cmd_wrong(error, "it cannot read the state of %s; run: make contract ENGINE=%s",
+            return cmd_wrong(error, "the explorer cannot read the state of %s; run: make contract "
+                                    "ENGINE=%s",
                              engine_name(engine), engine_name(engine));
         }
     }
@@ -250,15 +252,15 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_explore = {
     .name = "explore",
-    .about = "every order of events of a very small cluster",
+    .about = "model-check every order of events in a very small cluster",
     .usage = "explore [--engine ENGINE|all] [FLAG...]\n"
              "       synod-sim explore --replay PATH\n"
              "\n"
-             "Tries every step that a small cluster of real engines can take, in any\n"
-             "order of deliveries, losses, disk completions, time-outs, proposals and\n"
-             "crashes, within budgets, and checks the properties in each. Breadth first: the\n"
+             "Model-checks a small cluster of real engines. Within the budgets, it tries every\n"
+             "order of deliveries, losses, disk completions, timeouts, proposals and crashes,\n"
+             "and checks the properties in each state. The search is breadth-first, so the\n"
              "first violation has a shortest path.\n",
-    .notes = "Exit codes: 0 no violation; 1 a violation; 2 wrong usage; 130 interrupted.\n",
+    .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",
     .flags = {flags},
     .run = run,
 };

@@ -8,8 +8,8 @@
 enum { SCRIPT_MAX = 1 << 20, EVENTS_TOLD_MAX = 20000 };
 
 static const struct cmd_flag flags[] = {
-    {"text", 0, FLAG_SWITCH, .help = "tell the run in words, in place of JSON"},
-    {"all", 0, FLAG_SWITCH, .help = "with --text: each message and each write, too"},
+    {"text", 0, FLAG_SWITCH, .help = "describe the run in words instead of JSON"},
+    {"all", 0, FLAG_SWITCH, .help = "with --text: include every message and disk write"},
     {0},
 };
 
@@ -53,13 +53,13 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_frames = {
     .name = "frames",
-    .about = "run a script of the playground here: as JSON, or in words",
+    .about = "run a playground script and print it as JSON or text",
     .usage = "frames FILE.play [--text [--all]]\n"
              "\n"
-             "Runs a script of the playground without a browser. After each line but those of\n"
-             "the set-up it prints what the page would draw, as one line of JSON.\n"
-             "lab/play/play.h describes both.\n",
-    .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 wrong usage or a wrong line.\n",
+             "Runs a playground script without a browser. After each line that follows the\n"
+             "setup, it prints what the page would draw as one line of JSON. Both formats are\n"
+             "described in lab/play/play.h.\n",
+    .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 usage error or invalid line.\n",
     .flags = {flags},
     .words_max = 1,
     .run = run,

@@ -20,8 +20,8 @@ enum { SCRIPT_MAX = 1 << 16, PATH_SIZE = 4096 };
 static const struct cmd_flag hunt_flags[] = {
     {"engine", 'e', FLAG_TEXT, "NAME", .help = "raft, multipaxos or paxos (raft)"},
     CMD_NUMBER("runs", 0, 1, 1000000000,
-               "how many scripts it tries, about (" HELP_NUMBER(RUNS_DEFAULT) ")"),
-    CMD_NUMBER("seed", 0, 0, UINT64_MAX, "of the search (" HELP_NUMBER(SEED_DEFAULT) ")"),
+               "roughly how many scripts to try (" HELP_NUMBER(RUNS_DEFAULT) ")"),
+    CMD_NUMBER("seed", 0, 0, UINT64_MAX, "seed of the search (" HELP_NUMBER(SEED_DEFAULT) ")"),
     {0},
 };
 
@@ -41,7 +41,7 @@ static int run_hunt(const struct cmd_args *args, struct buf *error)
                                          (uint32_t) cmd_number(args, "runs", RUNS_DEFAULT)};
     struct buf script;
     if (options.engine == NULL) {
-        return cmd_wrong(error, "\"%s\" is no engine; write raft, multipaxos or paxos", name);
+        return cmd_wrong(error, "\"%s\" is not an engine; use raft, multipaxos or paxos", name);
     }
     buf_init(&script, SCRIPT_MAX);
     struct hunt_result r = hunt(&options, &script);
@@ -49,9 +49,9 @@ static int run_hunt(const struct cmd_args *args, struct buf *error)
         (void) printf("# None of %u runs breaks a rule.\n", r.runs);
         return CMD_GREEN;
     }
-    (void) printf("# This run %s, in %u lines behind its set-up.\n"
-                  "# It is the shortest of the %u that a search of %u runs has found and shrunk.\n"
-                  "# No line of it can go. A shorter run%s may still exist.\n",
+    (void) printf("# This run %s, in %u lines after its setup.\n"
+                  "# It is the shortest of the %u that a search of %u runs found and shrank.\n"
+                  "# No line can be removed. A shorter run%s may still exist.\n",
                   preys[r.prey], r.lines, r.finds, r.runs,
                   r.prey < HUNT_LOST ? ", or one that loses a write," : "");
     if (play_mutant[0] != '\0') {
@@ -64,20 +64,20 @@ static int run_hunt(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_hunt = {
     .name = "hunt",
-    .about = "search for a short script of the playground that loses a write",
+    .about = "search for a short playground script that loses a write",
     .usage = "hunt [--engine NAME] [--runs N] [--seed N]\n"
              "\n"
-             "Tries scripts of the playground, and goes on where a rule is broken, until a\n"
-             "client can tell. Prints the shortest script with the worst harm that it finds.\n"
-             "It is for an engine that you have changed or written. synod-sim frames tells\n"
-             "the script in words, and synod-sim play shows it.\n",
-    .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 wrong usage.\n",
+             "Tries playground scripts, and extends those that break a rule until a client can\n"
+             "see the effect. Prints the shortest script that does the worst harm found. Use\n"
+             "it on an engine that you have changed or written. synod-sim frames describes the\n"
+             "script in words, and synod-sim play shows it.\n",
+    .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 usage error.\n",
     .flags = {hunt_flags},
     .run = run_hunt,
 };
 
 static const struct cmd_flag break_flags[] = {
-    {"output", 'o', FLAG_TEXT, "FILE", .help = "the page (synod-break.html)"},
+    {"output", 'o', FLAG_TEXT, "FILE", .help = "the page to write (synod-break.html)"},
     {0},
 };
 
@@ -102,8 +102,8 @@ static int run_break(const struct cmd_args *args, struct buf *error)
     char script[PATH_SIZE];
     if ((realpath("/proc/self/exe", self) == NULL || !find_script(self, script)) &&
         (realpath("Makefile", here) == NULL || !find_script(here, script))) {
-        return cmd_wrong(error, "break compiles a changed copy of Synod's source, which is not "
-                                "here; in the source, run: make && build/synod-sim break");
+        return cmd_wrong(error, "break needs Synod's source to compile a modified copy; in the "
+                                "source tree, run: make && build/synod-sim break");
     }
     const char *output = cmd_given(args, "output") ? cmd_text(args, "output") : "synod-break.html";
     (void) execl(script, script, cmd_program(), output,
@@ -118,14 +118,14 @@ const struct cmd cmd_break = {
     .usage = "break [RULE] [-o FILE]\n"
              "\n"
              "Builds the engines with one rule broken, and searches for the shortest run that\n"
-             "loses an acknowledged write, or else does the worst harm. It tells the run in\n"
-             "words, repeats it on the unbroken engine, and writes a playground that opens\n"
-             "with it. Where that search finds nothing, the page is a film of the simulator.\n"
-             "Without RULE it lists the rules. It needs the source and a compiler.\n"
+             "loses an acknowledged write or, failing that, does the worst harm. It describes\n"
+             "the run, repeats it on the unmodified engine, and writes a playground page that\n"
+             "opens with it. If the search finds nothing, the page is a replay of a simulator\n"
+             "run. Without RULE, it lists the rules. It needs the source and a compiler.\n"
              "\n"
              "  synod-sim break vote-before-sync\n",
-    .notes = "Exit codes: 0 the page is written; 1 no run shows the broken rule; 2 wrong\n"
-             "usage, or something cannot be built.\n",
+    .notes = "Exit codes: 0 the page was written; 1 no run shows the broken rule; 2 usage\n"
+             "error or build failure.\n",
     .flags = {break_flags},
     .words_max = 1,
     .run = run_break,

@@ -142,7 +142,8 @@ static int run(const struct cmd_args *args, struct buf *error)
     json_error_t why;
     const char *title, *command;
     if (args->cli.words_count == 0 || !cmd_given(args, "html")) {
-        return cmd_wrong(error, "name the JSON and the page: synod-sim page a.json --html a.html");
+        return cmd_wrong(error, "name the JSON file and the page: synod-sim page a.json --html "
+                                "a.html");
     }
     buf_init(&text, JSON_MAX);
     int err = cmd_read(args->cli.words[0], &text, error);
@@ -151,15 +152,15 @@ static int run(const struct cmd_args *args, struct buf *error)
     }
     result = json_loadb((const char *) text.data, text.size, JSON_DECODE_INT_AS_REAL, &why);
     if (result == NULL) {
-        err = cmd_wrong(error, "%s is not the JSON of compare, figures, show or bench: %s",
+        err = cmd_wrong(error, "%s is not JSON output of compare, figures, show or bench: %s",
                         args->cli.words[0],
                         json_error_code(&why) == json_error_premature_end_of_input
                             ? "it ends too early"
-                            : "it is no valid JSON");
+                            : "it is not valid JSON");
         goto out;
     }
     err = json_unpack(result, "{s:s, s:s}", "title", &title, "command", &command) != 0
-              ? cmd_wrong(error, "%s is not the JSON of compare, figures, show or bench",
+              ? cmd_wrong(error, "%s is not JSON output of compare, figures, show or bench",
                           args->cli.words[0])
               : write_file(cmd_text(args, "html"), bytes_of(text.data, text.size), title, error);
 out:
@@ -170,15 +171,15 @@ out:
 
 const struct cmd cmd_page = {
     .name = "page",
-    .about = "the page of a result that was kept as JSON",
+    .about = "turn a saved JSON result into a page",
     .usage = "page FILE.json --html FILE\n"
              "\n"
-             "Writes the page for the JSON of compare, figures, show, bench or scripts/bench.\n"
-             "It runs nothing: a page is its JSON, and the scripts that draw it.\n",
+             "Writes the HTML page for the JSON output of compare, figures, show, bench or\n"
+             "scripts/bench. Nothing is run again: a page consists of its JSON and the scripts\n"
+             "that draw it.\n",
     .notes = "  synod-sim page build/compare.json --html compare.html\n"
              "\n"
-             "Exit codes: 0 written; 2 wrong usage, bad input or output that cannot be\n"
-             "written.\n",
+             "Exit codes: 0 written; 2 usage error, bad input or unwritable output.\n",
     .flags = {flags},
     .words_max = 1,
     .run = run,

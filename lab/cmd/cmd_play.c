@@ -22,24 +22,26 @@ extern const char play_style[], play_script[], play_rules[], play_lessons[];
 #define TAPE_MB 40
 
 static const struct cmd_flag flags[] = {
-    {"output", 'o', FLAG_TEXT, "FILE", .help = "the page (" OUTPUT ")"},
+    {"output", 'o', FLAG_TEXT, "FILE", .help = "the page to write (" OUTPUT ")"},
     {"modules", 0, FLAG_TEXT, "FILE",
-     .help = "the engines as WebAssembly (" MODULES " beside this program)"},
+     .help = "the engines as WebAssembly (" MODULES " next to this program)"},
     {0},
 };
 
 static const struct cmd_flag film_flags[] = {
     {"engine", 'e', FLAG_TEXT, "LIST",
-     .help = "of a film: raft, multipaxos, paxos, or several with commas, side by side"},
-    {"seed", 's', FLAG_TEXT, "SEED", .help = "instead of the one in the fault script"},
-    {"scenario", 0, FLAG_TEXT, "FILE", .help = "the fault script, as other commands name it"},
-    {"from", 0, FLAG_DURATION, "T", .help = "from this virtual time on: 1.5s, 300ms",
+     .help = "for a replay: raft, multipaxos, paxos, or a comma-separated list to show side by "
+             "side"},
+    {"seed", 's', FLAG_TEXT, "SEED", .help = "override the seed in the fault script"},
+    {"scenario", 0, FLAG_TEXT, "FILE", .help = "the fault script; the same as giving it as an "
+                                               "argument"},
+    {"from", 0, FLAG_DURATION, "T", .help = "start at this virtual time, such as 1.5s or 300ms",
      .most = CMD_TIME_MAX_US},
-    {"to", 0, FLAG_DURATION, "T", .help = "up to this one", .most = CMD_TIME_MAX_US},
+    {"to", 0, FLAG_DURATION, "T", .help = "stop at this virtual time", .most = CMD_TIME_MAX_US},
     CMD_NUMBER("max", 0, 1, 400,
-               "megabytes that a browser must hold of each run ("
-               HELP_NUMBER(TAPE_MB) "); the page has about an "
-               "eighth. What does not fit is cut"),
+               "limit on each run's uncompressed size in the browser, in MB ("
+               HELP_NUMBER(TAPE_MB) "); the file is about an eighth of that. Longer runs are "
+                                    "truncated"),
     {0},
 };
 
@@ -84,8 +86,8 @@ static int write_with_modules(const char *path, struct bytes script, const char 
     size_t said = error->size;
     if (modules == NULL && process_find(MODULES, found, error) != OK) {
         buf_truncate(error, said);
-        return cmd_wrong(error, "the engines are not built for the browser yet; in the source, "
-                                "run: make playground");
+        return cmd_wrong(error, "the engines are not built for the browser yet; in the source "
+                                "tree, run: make playground");
     }
     buf_init(&text, MODULES_MAX);
     int err = cmd_read(modules == NULL ? found : modules, &text, error);
@@ -110,7 +112,7 @@ static int write_playground(const struct cmd_args *args, const char *output, str
     struct buf script;
     if (any_given(args, film_flags) || any_given(args, cmd_swarm_flags)) {
         return cmd_wrong(error,
-                         "only a film takes these flags; name its run, as in: %s play raft:42",
+                         "these flags only apply to a replay; name a run, as in: %s play raft:42",
                          cmd_program());
     }
     buf_init(&script, SCRIPT_MAX);
@@ -168,7 +170,7 @@ static int write_film(const struct cmd_args *args, struct cmd_target_words words
     }
     if (err == OK) {
         (void) printf("%.*s\n", (int) note.size, (const char *) note.data);
-        err = write_page(output, "Synod: a film of a run", NULL,
+        err = write_page(output, "Synod: replay of a run", NULL,
                          &(struct page_data){"film", "application/json", buf_bytes(&json)}, error);
     }
     buf_release(&note);
@@ -194,7 +196,7 @@ static int run(const struct cmd_args *args, struct buf *error)
         return write_playground(args, output, error);
     }
     if (word != NULL && (is_seed(word) ? words.seed : words.path) != NULL) {
-        return cmd_wrong(error, "--%s and \"%.80s\": one is enough",
+        return cmd_wrong(error, "--%s and \"%.80s\": give only one of them",
                          is_seed(word) ? "seed" : "scenario", word);
     }
     if (word == NULL || is_seed(word)) {
@@ -214,23 +216,24 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_play = {
     .name = "play",
-    .about = "write the playground, or a film of a run, as a page",
+    .about = "write the playground, or a replay of a run, as a page",
     .usage = "play [FILE.play | SEED | FAULT-SCRIPT] [FLAG...]\n"
              "\n"
-             "Writes one page that needs no network.\n"
+             "Writes a single page that works offline.\n"
              "\n"
-             "Alone, it writes the playground: the engines run in the page, and you break\n"
-             "them by clicks. With FILE.play, the page opens at the end of that script.\n"
+             "Without arguments, it writes the playground: the engines run in the page, and\n"
+             "you inject faults by clicking. With FILE.play, the page opens at the end of that\n"
+             "script.\n"
              "\n"
-             "With a seed or a fault script, it writes a film of the simulator's run: the\n"
-             "state of each node at each moment, forwards and back. The film of a red run\n"
-             "ends at the violation, and opens shortly before it.\n",
+             "With a seed or a fault script, it writes a replay of the simulator's run, in\n"
+             "which you can step forward and back through the state of every node. The replay\n"
+             "of a red run ends at the violation and opens shortly before it.\n",
     .notes = "  synod-sim play raft:42\n"
              "  synod-sim play crash-leader                    three engines side by side\n"
              "  synod-sim play control-stale-reads -e raft     a red run\n"
              "  synod-sim play raft:42 --from 20s --to 25s -o part.html\n"
              "\n"
-             "Exit codes: 0 written, whether the run was green or red; 2 wrong usage or bad\n"
+             "Exit codes: 0 written, whether the run was green or red; 2 usage error or bad\n"
              "input.\n",
     .flags = {flags, film_flags, cmd_swarm_flags},
     .words_max = 1,

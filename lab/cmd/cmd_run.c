@@ -16,14 +16,14 @@ enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024, LIMIT_S = 600 };
 static const struct cmd_flag flags[] = {
     {"print", .help = "print the scenario, as --scenario reads it, instead of running it"},
     {"trace", 0, FLAG_TEXT, "FILE",
-     .help = "every event as a line of JSON, as synod serve --trace writes it"},
-    {"history", 0, FLAG_TEXT, "FILE", .help = "what clients saw, as synod-sim check reads it"},
-    {"real", .help = "on real processes instead of the simulator"},
+     .help = "write every event as a line of JSON, like synod serve --trace"},
+    {"history", 0, FLAG_TEXT, "FILE", .help = "write the client history, for synod-sim check"},
+    {"real", .help = "run on real processes instead of the simulator"},
     {"tls",
-     .help = "with --real: clients speak TLS, and auth is on; their certificate makes them root"},
-    {"counts", .help = "all that was counted, and which rarely taken paths were reached"},
-    {"quiet", 'q', .help = "one line for a green run"},
-    {"no-fork", .help = "run in this process, for a debugger: a crash is a crash"},
+     .help = "with --real: enable TLS and auth; clients log in as root with a certificate"},
+    {"counts", .help = "print all counters, and the rare code paths that were reached"},
+    {"quiet", 'q', .help = "print only one line for a green run"},
+    {"no-fork", .help = "run in this process, so that a debugger can catch a crash"},
     {0},
 };
 
@@ -177,8 +177,8 @@ static int run(const struct cmd_args *args, struct buf *error)
     }
     if (cmd_given(args, "print") && (cmd_given(args, "trace") || cmd_given(args, "history") ||
                                      cmd_given(args, "quiet") || cmd_given(args, "counts"))) {
-        return cmd_wrong(error, "--print runs nothing: leave it out, or --trace, --history, "
-                                "--quiet and --counts");
+        return cmd_wrong(error, "--print runs nothing, so it cannot be combined with --trace, "
+                                "--history, --quiet or --counts");
     }
     if (cmd_given(args, "tls") && !cmd_given(args, "real")) {
         return cmd_wrong(error, "the simulator has no TLS: add --real, or leave out --tls");
@@ -215,22 +215,23 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_run = {
     .name = "run",
-    .about = "run one seed or scenario, judge it, and say what happened",
+    .about = "run one seed or scenario, check it, and report the result",
     .usage = "run SEED | --engine ENGINE --seed N | --scenario FILE\n"
              "\n"
-             "Runs one scenario, drawn from a seed or read from a file, and judges it. A\n"
-             "scenario for any engine is run with each, or with the one of --engine. A red\n"
-             "run names the property, the time and the command that reproduces the failure.\n",
+             "Runs and checks one scenario, generated from a seed or read from a file. A\n"
+             "scenario for any engine runs on each of them, unless you give --engine. A red\n"
+             "run prints the violated property, the time, and the command that reproduces it.\n",
     .notes = "  synod-sim run raft:42\n"
              "  synod-sim run --engine paxos --seed 7 --mode liveness --trace run.jsonl\n"
              "  synod-sim run raft:42 --print > mine.txt; synod-sim run --scenario mine.txt\n"
              "\n"
              "Anything you leave out of a scenario takes its production default. Errors name\n"
              "the line, the word and the allowed values. A file with `expect red` is a\n"
-             "control: green only if the run is red. A run that misses a `require` line is\n"
-             "void: it has broken no property, but its script has not done what it says.\n"
+             "negative control: it passes only if the run fails. A run that does not meet a\n"
+             "`require` line is void: it violated no property, but did not test what it\n"
+             "should.\n"
              "\n"
-             "Exit codes: 0 green; 1 red; 2 wrong usage, bad input or a void run.\n",
+             "Exit codes: 0 green; 1 red; 2 usage error, bad input or a void run.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
     .run = run,

@@ -12,16 +12,16 @@
 enum { LIMIT_S = 600, RECORDED_MAX = 4 * 1000 * 1000 };
 
 static const struct cmd_flag flags[] = {
-    {"html", 0, FLAG_TEXT, "FILE", .help = "a picture for the browser, in one file"},
-    {"json", 0, FLAG_TEXT, "FILE", .help = "the data of that picture"},
-    {"text", .help = "for the terminal, a line for each event (the default without a file)"},
+    {"html", 0, FLAG_TEXT, "FILE", .help = "write the diagram as a single HTML file"},
+    {"json", 0, FLAG_TEXT, "FILE", .help = "write the diagram's data as JSON"},
+    {"text", .help = "print one line per event (the default without a file)"},
     {"from", 0, FLAG_DURATION, "T", .help = "from this virtual time on: 1.5s, 300ms",
      .most = CMD_TIME_MAX_US},
     {"to", 0, FLAG_DURATION, "T", .help = "up to this one", .most = CMD_TIME_MAX_US},
     CMD_NUMBER("max", 0, 1, DIAGRAM_EVENTS_MAX,
-               "events at most (" HELP_NUMBER(DIAGRAM_EVENTS_DEFAULT) "; up to "
+               "maximum number of events (" HELP_NUMBER(DIAGRAM_EVENTS_DEFAULT) "; up to "
                HELP_NUMBER(DIAGRAM_EVENTS_MAX) ")"),
-    {"all", .help = "heartbeats, gossip and what follows from other events, too"},
+    {"all", .help = "include heartbeats, gossip and events implied by others"},
     {0},
 };
 
@@ -144,17 +144,17 @@ const struct cmd cmd_show = {
     .about = "draw a run: who sent what when, as text or HTML",
     .usage = "show SEED | --scenario FILE [FLAG...]\n"
              "\n"
-             "Runs it and draws it: a lane for each node, messages as arrows, faults,\n"
-             "leaders, commits, writes. Without --from and --to: the events before the\n"
-             "violation. Of a green seed: its first election and writes. Of a green script:\n"
-             "a change of leader after a fault.\n",
-    .notes = "  To begin with, one election and one put:\n"
+             "Runs a scenario and draws a space-time diagram with a lane for each node,\n"
+             "showing messages, faults, leaders, commits and writes. Without --from and --to,\n"
+             "it shows the events before the violation; for a green seed, the first election\n"
+             "and writes; and for a green script, a leader change after a fault.\n",
+    .notes = "  Start with one election and one put:\n"
              "  synod-sim show --scenario docs/learn/one-put.fault -e raft --to 0.6s\n"
              "  synod-sim show raft:42\n"
              "  synod-sim show --scenario red.txt --html red.html\n"
              "  synod-sim show raft:42 --from 2s --to 2.3s --max 1000 --html run.html\n"
              "\n"
-             "Exit codes: 0 drawn, whether the run was green or red; 2 wrong usage or bad\n"
+             "Exit codes: 0 drawn, whether the run was green or red; 2 usage error or bad\n"
              "input.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,

@@ -23,8 +23,8 @@ enum {
 #define TRIES_DEFAULT 3000
 
 static const struct cmd_flag flags[] = {
-    {"output", 'o', FLAG_TEXT, "FILE", .help = "write the scenario there instead of to stdout"},
-    CMD_NUMBER("tries", 0, 1, TRIES_MAX, "at most so many runs (" HELP_NUMBER(TRIES_DEFAULT) ")"),
+    {"output", 'o', FLAG_TEXT, "FILE", .help = "write the scenario to this file instead of stdout"},
+    CMD_NUMBER("tries", 0, 1, TRIES_MAX, "maximum number of runs (" HELP_NUMBER(TRIES_DEFAULT) ")"),
     {0},
 };
 
@@ -156,7 +156,7 @@ static int shrink(const struct scenario *from, const struct cmd_target *target, 
                    (double) smallest.length_us / 1e6);
     if (j->broken || cmd_interrupts() > 0 || tries >= j->tries_max) {
         (void) fprintf(stderr, "it ended early%s; there may be a smaller one\n",
-                       j->broken ? ", as no process could be started any more" : "");
+                       j->broken ? ", because no more processes could be started" : "");
     }
     int result = write_scenario(&smallest, j, target, path, error);
     scenario_release(&smallest);
@@ -195,17 +195,17 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_shrink = {
     .name = "shrink",
-    .about = "make a red run small: the shortest scenario that still fails",
+    .about = "minimize a red run to the shortest scenario that still fails",
     .usage = "shrink SEED | --scenario FILE [-o FILE] [--tries N]\n"
              "\n"
-             "Makes a red run small: leaves out what it can while the run breaks the same\n"
-             "property, and prints what is left as a scenario file. Each try is a process of\n"
-             "its own: a run that crashes can be shrunk too. Ctrl-C ends it with the smallest\n"
-             "one so far.\n",
+             "Minimizes a red run: removes as much as it can while the run still violates the\n"
+             "same property, and prints the result as a scenario file. Each try runs in its\n"
+             "own process, so crashes can be minimized too. Ctrl-C stops it and keeps the\n"
+             "smallest scenario so far.\n",
     .notes = "  synod-sim shrink raft:42 -o lab/faults/what-it-shows.fault\n"
              "\n"
-             "Exit codes: 0 a scenario that is red was written; 2 wrong usage, bad input, or\n"
-             "the run is green.\n",
+             "Exit codes: 0 a red scenario was written; 2 usage error, bad input, or the run\n"
+             "is green.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
     .run = run,

@@ -22,24 +22,24 @@ static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE",
      .help = "raft, multipaxos, paxos, several with commas, or all (all)"},
     CMD_NUMBER("seeds", 0, 1, INT64_MAX / SWEEP_ENGINES_MAX,
-               "for each engine ("
-               HELP_NUMBER(SEEDS_DEFAULT) "; without limit when --seconds is given)"),
+               "seeds per engine ("
+               HELP_NUMBER(SEEDS_DEFAULT) "; unlimited when --seconds is given)"),
     {"from", 0, FLAG_TEXT, "SEED", .help = "the first seed (1)"},
     CMD_NUMBER("seconds", 0, 1, 1u << 30, "start no more runs after this time"),
-    CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "runs at a time (one for each core)"),
-    {"until-red", .help = "end at the first red run"},
+    CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "parallel runs (one per core)"),
+    {"until-red", .help = "stop at the first red run"},
     CMD_NUMBER("run-limit", 0, 1, 86400,
-               "seconds of real time, then a run is red (" HELP_NUMBER(RUN_LIMIT_S) ")"),
+               "a run is red after this many seconds of real time (" HELP_NUMBER(RUN_LIMIT_S) ")"),
     {"resume", 0, FLAG_TEXT, "FILE",
-     .help = "keep there what is done, and continue from there after an interruption; --seeds, "
-             "--seconds and --jobs may differ then"},
-    {"reach", .help = "fail for what never happened, even after a few runs"},
+     .help = "save progress in this file, and resume from it after an interruption; --seeds, "
+             "--seconds and --jobs may change in between"},
+    {"reach", .help = "fail if a fault or code path was never reached, even in a small sweep"},
     {"no-reach",
-     .help = "never fail for that. Without either flag a sweep does from 200 runs of each engine "
-             "on, unless --nodes, --mode or --beyond is given"},
-    {"json", 0, FLAG_TEXT, "FILE", .help = "the numbers as JSON"},
-    {"counts", .help = "everything that happened, and every path that was reached"},
-    {"quiet", 'q', .help = "no progress; the table only when something is red"},
+     .help = "never fail for that. By default, this check applies from 200 runs per engine, unless "
+             "--nodes, --mode or --beyond is given"},
+    {"json", 0, FLAG_TEXT, "FILE", .help = "print the results as JSON"},
+    {"counts", .help = "print all counters, and every code path that was reached"},
+    {"quiet", 'q', .help = "hide the progress bar, and print the table only if a run is red"},
     {0},
 };
 
@@ -152,21 +152,21 @@ static int run(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_sweep = {
     .name = "sweep",
-    .about = "run many seeds on all cores; say what happened, what never did",
+    .about = "run many seeds on all cores; report failures and coverage",
     .usage = "sweep [--engine ENGINE[,ENGINE]|all] [--seeds N]\n"
              "                       [--seconds N] [FLAG...]\n"
              "\n"
-             "Runs many seeds, several at a time, each in a process of its own (one that\n"
-             "crashes is red). Says at the end what happened and which runs were red.\n"
+             "Runs many seeds in parallel, each in its own process; a crash counts as red. At\n"
+             "the end, it prints statistics and lists the red runs.\n"
              "\n"
              "A large sweep also fails if something never happened in any run: a rarely taken\n"
              "path, a disk fault that no write ever hit, or clients that never got an answer.\n",
     .notes = "  synod-sim sweep                                    300 seeds of each engine\n"
-             "  synod-sim sweep --seconds 3600 --resume sweep.txt  an hour; again: one more\n"
+             "  synod-sim sweep --seconds 3600 --resume sweep.txt  an hour more each time\n"
              "  synod-sim sweep --engine raft --from 1000 --seeds 50 --nodes 5\n"
              "\n"
-             "Exit codes: 0 green; 1 a run was red or something was never reached; 2 wrong\n"
-             "usage or bad input; 130 interrupted and nothing red until then.\n",
+             "Exit codes: 0 green; 1 a run was red or something was never reached; 2 usage\n"
+             "error or bad input; 130 interrupted before any run was red.\n",
     .flags = {flags, cmd_swarm_flags},
     .run = run,
 };

@@ -21,19 +21,19 @@ const struct cmd_flag cmd_target_flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE", .help = "raft, multipaxos or paxos"},
     {"seed", 's', FLAG_TEXT, "SEED", .help = "a number, or ENGINE:NUMBER as a red run prints it"},
     {"scenario", 0, FLAG_TEXT, "FILE",
-     .help = "this scenario instead of one drawn from a seed; it may name the engine"},
+     .help = "use this scenario instead of generating one from a seed; it may name the engine"},
     {0},
 };
 
 const struct cmd_flag cmd_swarm_flags[] = {
     CMD_NUMBER("nodes", 'n', 1, SCENARIO_NODES_MAX,
-               "1 to 7 nodes instead of a number drawn from the seed"),
+               "1 to 7 nodes; by default, the seed decides"),
     {"mode", 0, FLAG_CHOICE, "MODE",
      .help = "safety (in the end everything heals, and all nodes must agree) or liveness (only a "
-             "majority heals, and must answer) instead of one drawn from the seed",
+             "majority heals, and must answer); by default, the seed decides",
      .choices = cmd_modes},
-    {"beyond", .help = "draw damage to more nodes than the cluster can bear: it may then stop "
-                       "answering, but must not answer wrongly"},
+    {"beyond", .help = "damage more nodes than the cluster can tolerate: it may then become "
+                       "unavailable, but must never give a wrong answer"},
     {0},
 };
 
@@ -133,8 +133,8 @@ static int parse_seed(const char *text, const struct engine_ops **engine, uint64
     uint64_t seed = 0;
     if (parse_digits(unicode_trim(bytes_str(digits)), &seed) != OK) {
         return cmd_wrong(error,
-                         "bad seed \"%.80s\"; a decimal number from 0 to %" PRIu64
-                         ", or ENGINE:NUMBER as in raft:42; a file goes behind --scenario",
+                         "bad seed \"%.80s\"; a decimal number from 0 to %" PRIu64 ", or "
+                         "ENGINE:NUMBER as in raft:42; for a file, use --scenario",
                          text, UINT64_MAX);
     }
     *ret_seed = seed;
@@ -185,7 +185,7 @@ int cmd_target_parse(const struct cmd_args *args, struct cmd_target *ret_target,
         .path = cmd_text(args, "scenario"),
     };
     if (cmd_given(args, "seed") && args->cli.words_count > 0) {
-        return cmd_wrong(error, "--seed %.80s and \"%.80s\": one seed is enough",
+        return cmd_wrong(error, "--seed %.80s and \"%.80s\": give only one seed",
                          cmd_text(args, "seed"), words.seed);
     }
     return cmd_target_of(words, cmd_swarm(args), ret_target, error);
@@ -209,12 +209,12 @@ int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
     t.engine = t.engine == NULL ? wanted : t.engine;
     if (t.path != NULL && (t.swarm.nodes != 0 || t.swarm.mode >= 0 || t.swarm.beyond)) {
         return cmd_wrong(error,
-                         "--nodes, --mode and --beyond shape the scenario drawn from a seed; "
-                         "that of --scenario is in its file");
+                         "--nodes, --mode and --beyond only apply to a scenario generated from a "
+                         "seed; with --scenario, edit the file");
     }
     if (t.path == NULL && (word == NULL || t.engine == NULL)) {
         return cmd_wrong(error, "which run? %s",
-                         word != NULL ? "--engine ENGINE is missing beside the seed"
+                         word != NULL ? "the seed also needs --engine ENGINE"
                                       : "give a SEED like raft:42, or --scenario FILE");
     }
     int err = OK;

@@ -82,7 +82,7 @@ static int record(struct screening *s, struct take *t, bool keeps_end, struct bu
     t->window = s->window;
     t->tape = tape_new(s->options->tape_max, keeps_end);
     if (t->tape == NULL) {
-        return cmd_wrong(error, "no memory for a film: %s", strerror(errno));
+        return cmd_wrong(error, "not enough memory for a replay: %s", strerror(errno));
     }
     int err = trial_run(&trial, &result, error);
     if (err != OK) {
@@ -92,7 +92,7 @@ static int record(struct screening *s, struct take *t, bool keeps_end, struct bu
         return cmd_wrong(error, "%s cannot be recorded: %s", t->name, result.text);
     }
     if (t->tape->size == 0) {
-        return cmd_wrong(error, "%s ends before %.3f s, where the film begins; try --from 0",
+        return cmd_wrong(error, "%s ends before %.3f s, where the replay starts; try --from 0",
                          t->name, seconds(s->window.from_us));
     }
     t->died = result.red && result.at_us == 0;
@@ -139,23 +139,24 @@ static void describe(const struct screening *s, struct buf *note)
     for (const struct take *t = s->takes; t < s->takes + s->count; t++) {
         const char *engine = s->count == 1 ? "" : engine_name(t->scenario.engine);
         if (t->result.red && violation_us(t) == UINT64_MAX) {
-            ERR_IGNORE(buf_printf(note, "The run of %s dies behind the film. ", t->name));
+            ERR_IGNORE(buf_printf(note, "The run of %s crashes after the end of the replay. ",
+                                  t->name));
         } else if (t->result.red) {
             ERR_IGNORE(buf_printf(note, "%s is violated at %.6f s%s%s. ", property_of(t),
                                   seconds(violation_us(t)), s->count == 1 ? "" : " by ", engine));
         }
     }
-    ERR_IGNORE(buf_printf(note, "%sThe film shows %.3f s to %.3f s",
+    ERR_IGNORE(buf_printf(note, "%sThe replay shows %.3f s to %.3f s",
                           s->red == NULL ? "Every check passed. " : "", seconds(w->from_us),
                           seconds(to_us)));
     ERR_IGNORE(to_us < s->end_us ? buf_printf(note, " of %.3f s.", seconds(s->end_us))
                                  : buf_printf(note, "."));
     if (s->cut_begin) {
-        ERR_IGNORE(buf_printf(note, " What comes before does not fit; for it, add --to %.3fs.",
+        ERR_IGNORE(buf_printf(note, " Earlier events do not fit; to see them, add --to %.3fs.",
                               seconds(w->from_us)));
     }
     if (s->cut_end) {
-        ERR_IGNORE(buf_printf(note, " What comes after does not fit; for it, add --from %.3fs.",
+        ERR_IGNORE(buf_printf(note, " Later events do not fit; to see them, add --from %.3fs.",
                               seconds(to_us)));
     }
 }

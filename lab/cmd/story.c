@@ -158,8 +158,8 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
                    story->real ? "real" : "virtual",
                    good && r->red   ? "red, as it should be"
                    : good           ? "every check passed"
-                   : run_is_void(r) ? "the script has not done what it says"
-                   : s->expect_red  ? "it should break a property"
+                   : run_is_void(r) ? "the script's requirements were not met"
+                   : s->expect_red  ? "it was expected to violate a property"
                                     : "a property was violated");
     if (r->red) {
         print_red(story, r, out);

@@ -127,9 +127,9 @@ static int read_file(struct sweep *s, FILE *f, struct buf *error)
         line[strcspn(line, "\n")] = '\0';
         if (number < HEAD_LINES && strcmp(line, head[number]) != 0) {
             return number == 0
-                       ? cmd_wrong(error, "%s: not a file of --resume; name another one", path)
+                       ? cmd_wrong(error, "%s: not a --resume file; name another one", path)
                        : cmd_wrong(error,
-                                   "%s is of another sweep (\"%.200s\", this is \"%.200s\"): "
+                                   "%s belongs to another sweep (\"%.200s\", this is \"%.200s\"): "
                                    "remove it or name another file",
                                    path, line, head[number]);
         }

@@ -51,16 +51,17 @@ void trial_judge(const struct pool_end *end, uint32_t limit_s, struct run_result
         return;
     }
     if (end->late) {
-        (void) snprintf(how, sizeof how, "did not end within %u s of real time", limit_s);
+        (void) snprintf(how, sizeof how, "did not finish within %u s of real time", limit_s);
     } else if (WIFSIGNALED(status)) {
 #ifdef __GLIBC__
         const char *name = sigabbrev_np(WTERMSIG(status));
-        (void) snprintf(how, sizeof how, "the process died by SIG%s", name == NULL ? "?" : name);
+        (void) snprintf(how, sizeof how, "the process was killed by SIG%s",
+                        name == NULL ? "?" : name);
 #else
-        (void) snprintf(how, sizeof how, "the process died by signal %d", WTERMSIG(status));
+        (void) snprintf(how, sizeof how, "the process was killed by signal %d", WTERMSIG(status));
 #endif
     } else {
-        (void) snprintf(how, sizeof how, "the process ended itself with status %d",
+        (void) snprintf(how, sizeof how, "the process exited with status %d",
                         WEXITSTATUS(status));
     }
     telling_line(end->errors_fd, said, sizeof said);

@@ -149,8 +149,8 @@ int compare_run(struct comparison *c, const struct compare_options *o, struct bu
     int err = experiment_run(&c->e);
     if (err == ERR_LIMIT) {
         ERR_IGNORE(buf_printf(error,
-                              "no memory for the results of %" PRIu64 " trials; ask for "
-                              "fewer of them (--trials)",
+                              "not enough memory for the results of %" PRIu64 " trials; ask for "
+                              "fewer (--trials)",
                               c->e.trials));
         return err;
     }

@@ -181,7 +181,7 @@ void compare_overview(const struct comparison *c, struct table *t)
     uint32_t count;
     buf_init(&calm, TEXT_MAX);
     struct ranked *ranked = rank(c, &count, &calm);
-    table_init(t, "Median down-time by fault");
+    table_init(t, "Median downtime by fault");
     table_column(t, "fault", false);
     table_column(t, "script", false);
     add_engines(c, t);
@@ -195,7 +195,7 @@ void compare_overview(const struct comparison *c, struct table *t)
     }
     if (calm.size > 0) {
         table_note(t,
-                   "As expected on every engine, with a median of 0 or meant to be red: %.*s.",
+                   "As expected on every engine, with a median of 0 or expected to be red: %.*s.",
                    (int) calm.size, (const char *) calm.data);
     }
     free(ranked);
@@ -215,7 +215,7 @@ static void print_reds(const struct comparison *c, FILE *out)
         char *command = compare_trial_command(c->options, cell->script, cell->engine, m->seed);
         (void) fprintf(out, "\n%s on %s: %s %s\n  %s\n", cell->script->name,
                        engine_name(cell->engine), m->is_void ? "VOID" : m->property,
-                       !m->done                ? "the run died, or did not end in its time"
+                       !m->done                ? "the run crashed or timed out"
                        : !m->red && !m->is_void ? "expected red, came out green"
                                                 : m->text,
                        command);

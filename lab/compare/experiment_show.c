@@ -71,8 +71,9 @@ void experiment_cell(const struct experiment *e, const char *rows, const char *c
         for (uint32_t i = 0; i < ARRAY_SIZE(ends); i++) {
             experiment_text(e, n, ends[i], end[i]);
         }
-        table_details(cell, "median of %zu in %s to %s (%s), quarters %s and %s, range %s to %s",
-                      s.count, end[0], end[1], sum.sure ? "95 % sure" : "too few to be 95 % sure",
+        table_details(cell, "median of %zu in %s to %s (%s), quartiles %s and %s, range %s to %s",
+                      s.count, end[0], end[1], sum.sure ? "95 % sure" : "too few for 95 % "
+                                                                        "confidence",
                       end[2], end[3], end[4], end[5]);
     }
     bool replays = e->kind->scenario != NULL || e->kind->command != NULL;
@@ -183,8 +184,8 @@ void experiment_plot_cdf(const struct experiment *e, const char *title, const ch
         free(all.values);
     }
     struct plot p = {.title = title,
-                     .about = "Cumulative distribution. A line that ends below 1 has trials in "
-                              "which it never came to that.",
+                     .about = "Cumulative distribution. A line ends below 1 if the event never "
+                              "happened in some trials.",
                      .x_title = experiment_measure(e, measure)->title,
                      .y_title = "share of trials",
                      .kind = PLOT_STEP,
@@ -222,8 +223,8 @@ void experiment_plot(const struct experiment *e, enum plot_kind kind, const char
         }
     }
     struct plot p = {.title = title,
-                     .about = kind == PLOT_BARS ? "Medians of the trials, with the least and the "
-                                                  "most. The scale is logarithmic."
+                     .about = kind == PLOT_BARS ? "Medians of the trials, with their minimum and "
+                                                  "maximum. The scale is logarithmic."
                                                 : "Medians of the trials. A 0 is drawn at 0.1.",
                      .x_title = "setting",
                      .y_title = experiment_measure(e, n.measure)->title,
@@ -258,7 +259,7 @@ void experiment_plot_profile(const struct experiment *e, const char *rows, const
     }
     struct plot p = {.title = f->title,
                      .about = "Means of the trials. Where lines coincide, the first hides the "
-                              "others: a click on its name takes it away.",
+                              "others; click its name to hide it.",
                      .x_title = f->x_title,
                      .y_title = f->y_title,
                      .kind = PLOT_LINE,

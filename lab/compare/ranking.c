@@ -258,11 +258,11 @@ static void say_method(struct ranking *r, const struct compare_options *o)
     } else {
         ERR_IGNORE(buf_printf(
             &r->method,
-            "The numbers are means of %u trials, a number fixed before the run, and less is "
+            "The numbers are means of %u trials, a number fixed before the run, and lower is "
             "better. An engine wins only if the confidence interval of the difference (first "
             "engine minus second, paired by seed) excludes zero. The %u intervals are widened so "
-            "that they hold together with 95 %%. \"No difference shown\" does not mean equal: the "
-            "interval says how large a difference may still be.",
+            "that they hold jointly with 95 %% confidence. \"No difference shown\" does not mean "
+            "equal: the interval says how large a difference may still be.",
             o->run.trials, r->matches[0].rows * r->matches_count));
     }
 }

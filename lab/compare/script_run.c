@@ -250,8 +250,8 @@ uint32_t script_table(struct figure *f, const char *title, const struct script_r
 {
     const struct names engines = experiment_names(&f->e, "*", "*", true);
     struct table *t = figure_table(f, title,
-                                   "Means of the trials. The intervals are paired by seed, and "
-                                   "all of this table hold together with 95 % confidence.");
+                                   "Means of the trials. The intervals are paired by seed, and all "
+                                   "those in this table hold jointly with 95 % confidence.");
     uint32_t differences = 0;
     table_column(t, "setting", false);
     table_column(t, "measure", false);
@@ -295,7 +295,7 @@ uint32_t script_table_of(struct figure *f, const char *title, const char *column
 void script_finding(struct figure *f, const char *text, uint32_t differences)
 {
     if (f->e.settings[0].trials < STATS_PAIRS_MIN) {
-        figure_finding(f, "%s The trials are too few to compare Raft with Multi-Paxos.", text);
+        figure_finding(f, "%s There are too few trials to compare Raft with Multi-Paxos.", text);
     } else if (differences == 0) {
         figure_finding(f, "%s No difference between Raft and Multi-Paxos is shown.", text);
     } else {

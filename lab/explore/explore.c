@@ -245,7 +245,7 @@ static void move(struct explorer *x, struct ex_state *s, uint32_t input)
     }
     s->timeouts = 1;
     if (x->start_count == EX_START_MAX || ex_next(x, s, input, s) != EX_NEXT_OK) {
-        ex_bad(x, "", "the start does not fit into the tables");
+        ex_bad(x, "", "the initial state does not fit into the tables");
         return;
     }
     x->start_inputs[x->start_count++] = input;
@@ -270,7 +270,7 @@ static void calm(struct explorer *x, struct ex_state *s)
         }
         move(x, s, choices[at]);
     }
-    ex_bad(x, "", "the start does not come to rest");
+    ex_bad(x, "", "the initial state does not settle");
 }
 
 static uint32_t node_with(const struct explorer *x, const struct ex_state *s, uint8_t role)
@@ -449,10 +449,10 @@ static const char *bound_of(struct explorer *x, uint64_t at)
 {
     const struct explore_options *o = &x->options;
     if (x->result->states >= u64_min(o->states_max, UINT32_MAX - EX_CHOICES_MAX)) {
-        return "the number of states";
+        return "the state limit";
     }
     if (o->depth != 0 && x->result->depth_complete == o->depth) {
-        return "the depth";
+        return "the depth limit";
     }
     return at % STOP_EVERY == 0 && o->stop != NULL && o->stop(o->ctx) ? "time" : NULL;
 }
@@ -501,7 +501,7 @@ static void search(struct explorer *x, const struct ex_state *first)
     r->bound = r->red          ? r->bound
                : bound != NULL ? bound
                : r->complete   ? "nothing: the space is exhausted"
-                               : "the tables of the explorer";
+                               : "the size of the explorer's tables";
 }
 
 /* ---- Replay ---- */
@@ -517,8 +517,8 @@ static uint32_t next_choice(struct explorer *x, const struct ex_state *s, const 
     unsigned long choice = number ? strtoul(*at + 1, &end, 10) : count;
     if (choice >= count) {
         ERR_IGNORE(buf_printf(error,
-                              "`%.12s`: of %u choices there is no such one; the path is cut off or "
-                              "of another version",
+                              "`%.12s`: not one of the %u choices; the path is truncated or from "
+                              "another version",
                               *at, count));
         return EX_NONE;
     }

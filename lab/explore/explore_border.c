@@ -49,11 +49,12 @@ static void check_beginning(struct ex_instance *i, const struct ex_disk *before)
     const char *flaw = flaw_of(i, before);
     uint32_t leader = ex_first_leader(i->x, d->values[d->end]);
     if (flaw != NULL) {
-        ex_bad(i->x, "C2", "node %u begins behind slot %" PRIu64 " %s", i->node, d->end, flaw);
+        ex_bad(i->x, "C2", "node %u starts after slot %" PRIu64 " %s", i->node, d->end, flaw);
     }
     if (d->epoch != epoch_appointed(i) ||
         (ex_engine(i->x, 1)->id == ENGINE_RAFT && d->vote != leader)) {
-        ex_bad(i->x, "C4", "node %u begins without its word for the first leader %u", i->node,
+        ex_bad(i->x, "C4", "node %u starts without its vote or promise for the first leader %u",
+               i->node,
                leader);
     }
     if (!ex_votes(i->x, 0, (uint32_t) d->end_signer)) {
@@ -96,7 +97,7 @@ void ex_border_trace(struct ex_instance *i, const struct trace_event *event)
     }
     if (event->kind == TRACE_BECAME_LEADER && d->end != 0 && event->epoch <= epoch_appointed(i) &&
         (!i->proposed || i->node != ex_first_leader(i->x, d->values[d->end]))) {
-        ex_bad(i->x, "C4", "node %u leads by a stop-sign that this process has not proposed",
+        ex_bad(i->x, "C4", "node %u leads through a stop-sign that this process did not propose",
                i->node);
     }
 }
@@ -108,7 +109,7 @@ void ex_border_send(struct ex_instance *i, const struct message *m)
                i->node, message_name(m->type), m->stamp.number);
     } else if (m->type < MSG_STOP_SIGN && (!ex_votes(i->x, m->stamp.number, m->from) ||
                                            !ex_votes(i->x, m->stamp.number, m->to))) {
-        ex_bad(i->x, "R8", "node %u sends %s to %u, and one of them is no voter", i->node,
+        ex_bad(i->x, "R8", "node %u sends %s to %u, and one of them is not a voter", i->node,
                message_name(m->type), m->to);
     }
 }
@@ -130,6 +131,6 @@ void ex_border_stepped(struct ex_instance *i, const struct message *m)
 {
     if (m->type == MSG_PULL_REPLY && i->c->engine->protocol->id == ENGINE_RAFT &&
         i->c->out.hard.epoch < m->epoch) {
-        ex_bad(i->x, "C11", "node %u takes pulled entries without the giver's term", i->node);
+        ex_bad(i->x, "C11", "node %u takes pulled entries without the source's term", i->node);
     }
 }

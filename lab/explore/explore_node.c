@@ -462,7 +462,8 @@ void ex_instance_give(struct ex_instance *i, uint32_t input)
             i->known[sent->message->from] = sent->life;
         }
         if (consensus_step(i->c, sent->message) == ERR_FORKED) { /* other errors only drop it */
-            ex_bad(i->x, "C3", "node %u meets another configuration of its own number", i->node);
+            ex_bad(i->x, "C3", "node %u meets a different configuration with the same number as "
+                               "its own", i->node);
         }
         break;
     case EX_STORE:

@@ -95,7 +95,7 @@ void ex_bad(struct explorer *x, const char *property, const char *format, ...)
 void ex_rules_write(struct ex_instance *i, const struct log_write *w, uint8_t role)
 {
     if (is_raft(i->x, i->disk.epoch) && role == ROLE_LEADER && w->truncate_from != 0) {
-        ex_bad(i->x, "R2", "node %u cuts its log at %llu while it leads", i->node,
+        ex_bad(i->x, "R2", "node %u truncates its log at %llu while it is leader", i->node,
                llu(w->truncate_from));
     }
     for (uint32_t k = 0; k < w->entries_count; k++) {
@@ -125,7 +125,8 @@ void ex_rules_store(struct ex_instance *i, const struct log_write *w)
         }
     }
     if (w->truncate_from != 0 && w->truncate_from <= d->commit) {
-        ex_bad(i->x, "R5", "node %u cuts its log at %llu, committed to %llu", i->node,
+        ex_bad(i->x, "R5", "node %u truncates its log at %llu, but has committed up to %llu",
+               i->node,
                llu(w->truncate_from), llu(d->commit));
     }
     for (uint32_t k = 0; k < w->promises_count; k++) {
@@ -354,7 +355,7 @@ static void choose_prefix(struct explorer *x, struct monitor *m, const struct ex
     memcpy(&d, intern_get(&x->tables[EX_ROWS], f->disk).data, sizeof d);
     for (uint64_t slot = 1; slot <= f->slot; slot++) {
         if (d.values[slot] == 0) {
-            ex_bad(x, "R3", "node %u has entry %llu and not %llu", l->node, llu(f->slot),
+            ex_bad(x, "R3", "node %u has entry %llu but not %llu", l->node, llu(f->slot),
                    llu(slot));
             return;
         }
@@ -377,7 +378,7 @@ static bool on_held(struct explorer *x, struct monitor *m, const struct ex_local
         ex_bad(x, is_raft(x, f->epoch) ? "R3" : "P5",
                "node %u %s value %u in slot %u under %llx, elsewhere it is value %llu%s", l->node,
                f->kind == FACT_ASKED ? "asks for" : "holds", f->value, f->slot, llu(f->epoch),
-               llu(h->value), h->value == f->value ? " behind another log" : "");
+               llu(h->value), h->value == f->value ? " after a different log prefix" : "");
         return true;
     }
     const struct chosen *c = &m->chosen[f->slot][epoch_configuration(f->epoch)];
@@ -395,7 +396,8 @@ static bool on_held(struct explorer *x, struct monitor *m, const struct ex_local
     }
     if (!ex_votes(x, epoch_configuration(f->epoch), l->node)) {
         if (c->value != f->value) {
-            ex_bad(x, "R8", "node %u is no voter, and holds slot %u before it is chosen", l->node,
+            ex_bad(x, "R8", "node %u is not a voter, but holds slot %u before it is chosen",
+                   l->node,
                    f->slot);
         }
     } else if (f->counts) {
@@ -477,7 +479,7 @@ static void check_commit(struct explorer *x, const struct monitor *m, const stru
                    "node %u commits slot %llu, which no quorum holds durably", l->node, llu(slot));
         } else if (!holds(s, c)) {
             ex_bad(x, is_raft(x, s->epoch) ? "R5" : "P3",
-                   "node %u commits value %llu in slot %llu; chosen is %llu", l->node,
+                   "node %u commits value %llu in slot %llu, but %llu was chosen", l->node,
                    llu(s->value), llu(slot), llu(c->value));
         }
     }

@@ -101,7 +101,7 @@ void ex_text_input(const struct explorer *x, uint32_t input, struct buf *out)
         PUT(out, "node %u: its oldest write is durable", node);
         break;
     case EX_TIMEOUT:
-        PUT(out, "node %u: its deadline passes", node);
+        PUT(out, "node %u: its timer fires", node);
         break;
     case EX_PROPOSE:
         PUT(out, "node %u: propose c%u", node, arg);
@@ -140,7 +140,8 @@ void ex_text_state(const struct explorer *x, const struct ex_state *s, struct bu
         const struct ex_local *l = &x->locals[s->local[node - 1]];
         const struct ex_view *view = (const void *) intern_get(&x->tables[EX_ROWS], l->view).data;
         const struct ex_disk *d = (const void *) intern_get(&x->tables[EX_ROWS], l->disk).data;
-        PUT(out, "    node %u life %u %s epoch ", node, l->life, consensus_role_name(l->role));
+        PUT(out, "    node %u incarnation %u %s epoch ",
+            node, l->life, consensus_role_name(l->role));
         epoch_text(x, l->epoch, out);
         PUT(out, " commit %u log", l->commit);
         uint64_t last = EX_SLOTS - 1;
@@ -243,7 +244,8 @@ int ex_text_parse(const char *code, struct explore_options *ret_options, const c
     }
     if (o.engine == NULL || own_engine_is(o.engine) || own_engine_is(o.next) ||
         o.start == EXPLORE_STARTS || !within(&o) || !good) {
-        PUT(error, "`%.40s` is not a path; one begins like raft-led-bare-n3c2r0t2x1d0.4.0", code);
+        PUT(error, "`%.40s` is not a path; a path starts like raft-led-bare-n3c2r0t2x1d0.4.0",
+            code);
         return ERR_INVALID;
     }
     *ret_options = o;

@@ -40,13 +40,13 @@ function downTime(data, row, engine) {
 }
 
 function downTimeNote(data, engines) {
-    return (data.matches ? "Down-time is the sum of the times in which writes were overdue and " +
-                           "none was answered. " : "") +
-        (data.trials === 1 ? "" : "A whisker is the 95 % range of the median; below six " +
-                                  "trials it spans them all. ") +
-        (engines.includes("paxos") ? "Basic Paxos has no leader: a fault of the leader hits one " +
-                                     "of its nodes. " : "") +
-        "Scripts that are meant to be red are left out.";
+    return (data.matches ? "Downtime is the total time during which writes were overdue and none " +
+                           "was answered. " : "") +
+        (data.trials === 1 ? "" : "Whiskers show the 95 % confidence interval of the median; " +
+                                  "with fewer than six trials, they span all trials. ") +
+        (engines.includes("paxos") ? "Basic Paxos has no leader, so a fault aimed at the leader " +
+                                     "hits one of its nodes. " : "") +
+        "Scripts that are expected to be red are left out.";
 }
 
 /* The first scripts of each fault in the overview, which has the longest down-time first. */
@@ -59,7 +59,7 @@ function downTimeChart(data) {
     const counting = data.scripts.filter(s => !s.engines[0].verdict.startsWith("red as expected"));
     for (const fault of FAULTS.filter(f => counting.some(script => script.fault === f))) {
         const mine = timed.filter(row => row[0].text === fault);
-        const more = rows.every(row => row[0].text !== fault) ? ": no down-time"
+        const more = rows.every(row => row[0].text !== fault) ? ": no downtime"
             : mine.length === 0 ? ": see the table"
             : mine.length > each ? `: the first ${each} of ${mine.length}` : "";
         headings.push([shown.length, fault[0].toUpperCase() + fault.slice(1) + more]);
@@ -68,7 +68,7 @@ function downTimeChart(data) {
     return shown.length > 0 && {
         kind: "bars", title: data.overview.title, headings, groups: shown.map(row => row[1].text),
         about: downTimeNote(data, columns.map(column => column.title)),
-        y: {title: "down-time, median of the trials", time: true, min: 0},
+        y: {title: "downtime, median of the trials", time: true, min: 0},
         series: columns.slice(2).map(({title}, e) => ({
             name: title, colour: colourOf(title),
             points: shown.map((row, i) => [i, ...downTime(data, row, e)])
@@ -90,7 +90,7 @@ function downTimeSection(data) {
     const rows = data.overview.rows.map(([fault, script, ...cells]) =>
         [fault, {...script, link: script.text}, ...cells]);
     const table = rows.length === 0 ? {kind: "text", text: data.overview.about}
-        : {...data.overview, rows, title: "Down-time in all scripts"};
+        : {...data.overview, rows, title: "Downtime in all scripts"};
     return {name: "down-time", title: "Down-time", parts: [downTimeChart(data), table]};
 }
 
@@ -106,8 +106,8 @@ function servingChart(run, latency) {
         kind: "line", title: latency ? "Latency" : "Throughput",
         x: {title: "time", time: true, min: run.configurations[0]?.at_us,
             max: points.length * run.step_us},
-        y: latency ? {title: "latency: the median, and fastest to slowest", time: true, log: true}
-                   : {title: "answered writes a second", min: 0},
+        y: latency ? {title: "latency: median, minimum and maximum", time: true, log: true}
+                   : {title: "answered writes per second", min: 0},
         /* The lines meet in the bucket of the change. */
         series: run.configurations.map((c, i) => ({
             name: c.engine, colour: colourOf(c.engine),
@@ -119,12 +119,12 @@ function servingChart(run, latency) {
 
 function whileServing({nodes, while_serving: run}) {
     const verdict = run.red ? [run.text, "bad"]
-                            : ["no call failed, no write lost or doubled", "good"];
+                            : ["no call failed, no write lost or duplicated", "good"];
     return {
-        name: "while-serving", title: "Another engine while serving",
+        name: "while-serving", title: "Switching engines under load",
         text: [`One run: ${nodes} nodes change their engine while ${run.clients} clients write. ` +
                "A pause is the longest time without an answered write, from a change until an " +
-               `election time-out (${duration(run.election_us)}) later.`],
+               `election timeout (${duration(run.election_us)}) later.`],
         parts: [{kind: "badges", items: [verdict]},
                 servingChart(run, false), servingChart(run, true),
                 {kind: "command", text: run.replay}]
@@ -144,7 +144,7 @@ function measureCell(cell, word, unit) {
         tone: worst ? (value > 0 ? "bad" : "good") : undefined,
         details: worst || count < 2 ? undefined
             : `median of ${count} in ${text("median_low")} to ${text("median_high")} ` +
-              `(${m.sure ? "" : "too few to be "}95 % sure), quarters ${text("p25")} and ` +
+              `(${m.sure ? "" : "too few for "}95 % confidence), quartiles ${text("p25")} and ` +
               `${text("p75")}, range ${text("min")} to ${text("max")}`
     };
 }
@@ -186,8 +186,8 @@ function scriptCharts(data, script) {
     const distribution = (title, word) => ({
         kind: "steps", title, x: {title: data.measures[word].title, time: true, log: true},
         y: {title: "share of trials", min: 0, max: 1},
-        about: "Cumulative distribution. A line that ends below 1 has trials in which it never " +
-               "came to that.",
+        about: "Cumulative distribution. A line ends below 1 if the event never happened in some " +
+               "trials.",
         series: series(({measures: {[word]: {samples}}}) => samples.filter(s => s !== null)
             .sort((a, b) => a - b)
             .flatMap((s, i) => [...i === 0 ? [[s, 0]] : [], [s, (i + 1) / samples.length]]))
@@ -196,7 +196,7 @@ function scriptCharts(data, script) {
         {kind: "line", title: "Throughput around the fault",
          about: `Means of the trials. The marks are the faults of one run on ${cells[0].engine}; ` +
                 "in other runs they may hit other nodes, or come at other times.",
-         x: {title: "time", time: true}, y: {title: "answered operations a second", min: 0},
+         x: {title: "time", time: true}, y: {title: "answered operations per second", min: 0},
          marks: marksOf(cells[0].profile.faults),
          series: series(({profile: p}) => p.rates.map((rate, i) => [(i + 0.5) * p.step_us, rate])
              .filter(([, rate]) => rate !== null))},
@@ -219,8 +219,8 @@ function runFold(data, cell) {
         parts: [{kind: "command", text: run.replay}, {kind: "text", text: run.text},
                 run.diagram ? {kind: "run", title: `Messages on ${cell.engine}`, ...run.diagram}
                 : data.back_end === "simulator" && {
-                    kind: "text", text: "As a space-time diagram: the same words with show " +
-                                        "instead of run, and --html FILE."}]
+                    kind: "text", text: "For a space-time diagram, replace run with show in this " +
+                                        "command and add --html FILE."}]
     };
 }
 

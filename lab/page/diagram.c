@@ -223,12 +223,12 @@ static size_t find_interesting(const struct choice *c, uint32_t max, const char 
         }
     }
     if (begin != SIZE_MAX) {
-        *why = "around a change of leader after a fault";
+        *why = "around a leader change after a fault";
     } else if (first_fault != SIZE_MAX) {
         *why = "around the first fault";
         begin = first_fault;
     } else if (first_end != SIZE_MAX) {
-        *why = "around the first change of the configuration";
+        *why = "around the first reconfiguration";
         begin = first_end;
     } else {
         *why = first_leader == SIZE_MAX ? "the beginning" : "around the first leader";
@@ -281,9 +281,9 @@ static void choose_window(struct diagram *d, const struct choice *c)
         begin = o->from_us == 0 ? 0 : count_until(c, o->from_us - 1);
         end = o->to_us == 0 ? c->count : count_until(c, o->to_us);
         end = end < begin ? begin : end;
-        d->why = "as asked for";
+        d->why = "as requested";
         if (end - begin > o->max) {
-            d->why = "as asked for, as far as --max goes";
+            d->why = "as requested, up to --max";
             end = begin + o->max;
         }
     } else if (o->result->red) {

@@ -61,8 +61,8 @@ static void put_data(const struct page_data *d, FILE *out)
 void page_write(const struct page *p, FILE *out)
 {
     put_head(p, out);
-    (void) fputs("<noscript><p>A script draws this page, and scripts are switched off. Allow "
-                 "them for this file: it loads nothing from the network.</p></noscript>\n",
+    (void) fputs("<noscript><p>This page needs JavaScript, which is disabled. Enable it for this "
+                 "file: it loads nothing from the network.</p></noscript>\n",
                  out);
     for (uint32_t i = 0; i < p->data_count; i++) {
         put_data(&p->data[i], out);

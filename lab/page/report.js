@@ -140,23 +140,24 @@ function addSection(parent, name, title) {
 }
 
 function drawCitation(parent, data, json) {
-    const section = addSection(parent, "cite", "Cite and repeat");
+    const section = addSection(parent, "cite", "Cite and reproduce");
     const [version, build] = data.program.split(" ");
     const list = add(section, "dl", {class: "facts"});
     for (const [title, text] of [["Synod", version], ["commit", data.commit], ["build", build],
                                  ["seeds", data.seeds]].filter(([, text]) => text)) {
         add(list, "dt", {}, title);
-        add(list, "dd", {}, text.replace(/-dirty$/, ", with changes that are not committed"));
+        add(list, "dd", {}, text.replace(/-dirty$/, ", with uncommitted changes"));
     }
-    addProse(section, "This command makes the page again. CITATION.cff in the sources says " +
-                      "how to cite Synod.");
+    addProse(section, "This command reproduces the page. CITATION.cff in the sources says how to " +
+                      "cite Synod.");
     PARTS.command(section, {text: data.command});
-    const tools = add(section, "p", {class: "tools"}, "All of this page: ");
+    const tools = add(section, "p", {class: "tools"}, "The whole page: ");
     addDownload(tools, "synod", "json", () => json);
     add(tools, "button", {title: "Print, or save as PDF"}, "PDF").onclick = () => print();
     const licence = document.getElementById("licence").textContent;
     if (HAS_LIBRARY) {
-        addFold(section, "more", `This page holds Chart.js ${Chart.version}, under the MIT licence`,
+        addFold(section, "more", `This page includes Chart.js ${Chart.version}, under the MIT ` +
+                                 "licence",
                 inside => PARTS.code(inside, {text: licence}));
     }
 }
@@ -221,8 +222,8 @@ addEventListener("DOMContentLoaded", () => {
         document.querySelectorAll("header, main").forEach(part => part.remove());
         const main = add(document.body, "main");
         add(main, "h1", {}, "This result cannot be drawn");
-        addProse(main, "Its JSON is damaged, or another version of Synod wrote it. The member " +
-                       '"command" of the JSON makes it again.');
+        addProse(main, "Its JSON is damaged, or another version of Synod wrote it. To regenerate " +
+                       'it, run the command in its "command" field.');
         PARTS.code(main, {text: String(error)});
         throw error;
     }

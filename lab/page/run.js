@@ -324,7 +324,7 @@ function drawKeys(parent, {events, spans, to}) {
     among(spans, SPANS).forEach(s => addPath(key("", s[1]), "stay " + s[0], ["M", 14, 0, "V", 14]));
     among(events, EVENTS).forEach(e => addShape(key(...e), "mark", SHAPES[e[0]], 14, 7));
     if (events.some(e => e.with !== undefined)) {
-        addPath(key("", "call of a client"), "client", ["M", 0, 7, "H", 28]);
+        addPath(key("", "client call"), "client", ["M", 0, 7, "H", 28]);
     }
 }
 
@@ -334,7 +334,7 @@ function drawKeys(parent, {events, spans, to}) {
 function makeReadable(r, svg, parent) {
     var chosen = -1;
     var said = add(parent, "p", {"class": "said", "aria-live": "polite"},
-                   "Tap anything to read all of it, or step through with the arrow keys.");
+                   "Click or tap an event for details, or step through with the arrow keys.");
     function mark(number, how) {
         var parts = svg.querySelectorAll('[data-item="' + number + '"]');
         Array.prototype.forEach.call(parts, function (g) { g.classList[how]("chosen"); });
@@ -375,7 +375,7 @@ function describe(parent, data) {
         `${seconds(data.from)} s to ${seconds(data.to)} s (${data.why})` +
         (data.all ? "" : "; heartbeats and gossip are left out") +
         ". Time runs downwards, stretched where much happens." + (data.unrecorded > 0
-        ? ` ${data.unrecorded} events at the end of the run were too many to be recorded.` : ""));
+        ? ` ${data.unrecorded} events at the end of the run exceeded the recording limit.` : ""));
 }
 
 /* Adds the picture of a run to the end of `parent`, `width` pixels wide. */

@@ -74,7 +74,7 @@ function drawTable(parent, table, width) {
     element.style.setProperty("--across", Math.max(Math.floor(width / cellWidth), 1));
     if (cells.some(cell => cell.details || cell.replay)) {
         addFold(parent, "more", cells.some(cell => cell.replay)
-                ? "Commands that make these numbers again" : "More on these numbers",
+                ? "Commands that reproduce these numbers" : "More on these numbers",
                 inside => drawMore(add(inside, "dl"), table));
     }
 }

@@ -125,7 +125,7 @@ def test_compare_has_each_script_on_demand():
     cells = data["scripts"][0]["engines"]
     for page in views(path("compare.html")):
         page.click("th a", "cut")
-        for fold in "Commands that make", "Distributions", "One run on raft", "The script":
+        for fold in "Commands that reproduce", "Distributions", "One run on raft", "The script":
             page.click("#cut summary", fold)
         assert FAULTS["cut"].split(" for")[0] in page.text("#cut .code")
         assert cells[0]["replay"] in page.text("#cut .more dl")
@@ -179,7 +179,7 @@ def test_figures_are_those_of_the_json():
     data = load("figures")
     for page in views(path("figures.html")):
         page.click("nav a", data["sections"][1]["title"])
-        page.click("#e4 summary", "Commands that make")
+        page.click("#e4 summary", "Commands that reproduce")
         assert data["sections"][0]["parts"][0]["rows"][0][0]["replay"] in page.text("#e4 .more dl")
         check_parts(page, data, [part for section in data["sections"] for part in section["parts"]])
     with view(path("figures.html")) as page:

@@ -50,7 +50,7 @@ def test_break_lists_the_rules_and_helps_with_a_wrong_name():
 def test_break_without_the_source_says_so():
     alone = shutil.copy(SIM, path("synod-sim"))
     expect(subprocess.run([alone, "break", "vote-before-sync"], capture_output=True, text=True, cwd=work),
-           USAGE, err="source, which is not here")
+           USAGE, err="source to compile a modified copy")
 
 
 @pytest.mark.long

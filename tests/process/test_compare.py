@@ -156,7 +156,7 @@ def test_few_trials_give_no_verdict():
     r = expect(sim("compare", calm, file, "--no-output", "--trials", "2"), GREEN, r"\nshort +down-time +too few trials")
     assert "wins by" not in r.stdout and "A verdict needs at least 6 trials" in r.stdout, r.stdout[:2500]
     assert re.search(r"^network +short ", r.stdout, re.M), r.stdout[:2500]
-    assert "with a median of 0 or meant to be red: calm" in r.stdout, r.stdout[:2500]
+    assert "with a median of 0 or expected to be red: calm" in r.stdout, r.stdout[:2500]
     assert re.match(r"12 runs, about \d+ s ", r.stderr), r.stderr[:200]
     expect(sim("compare", calm, "--no-output", "--trials", "1", "-e", "raft"), GREEN, "^Only raft was run")
 
@@ -221,10 +221,10 @@ def test_wrong_usage_is_one_line():
     expect(sim("compare", work), USAGE, "^$", "is a folder; name the scripts in it")
     bad = write("bad.fault", "scenario 2\nat 1s craash 2\n")
     expect(sim("compare", bad), USAGE, "^$", r"bad\.fault: line 2: `craash`: unknown fault; one of ")
-    expect(sim("page", file, "--html", path("x.html")), USAGE, "^$", "is not the JSON of compare")
+    expect(sim("page", file, "--html", path("x.html")), USAGE, "^$", "is not JSON output of compare")
     expect(sim("page", write("half.json", '{"title": '), "--html", path("x.html")), USAGE, "^$", "it ends too early")
     expect(sim("page", "none.json", "--html", path("x.html")), USAGE, "^$", "none.json: cannot read")
-    expect(sim("page", file), USAGE, "^$", "name the JSON and the page")
+    expect(sim("page", file), USAGE, "^$", "name the JSON file and the page")
     expect(sim("figures", "e99"), USAGE, "^$", "e99: there is no such figure; there are e1 ")
     expect(sim("figures", "e1", "-o", ""), USAGE, "^$", "--output needs a name")
     expect(sim("figures", "e1", "e1"), USAGE, "^$", "given twice")

@@ -72,7 +72,7 @@ def test_wrong_usage_is_one_line():
     expect(sim(), USAGE, "^$", "no command")
     expect(sim("swep"), USAGE, "^$", 'did you mean "sweep"')
     expect(sim("run"), USAGE, "^$", "SEED like raft:42")
-    expect(sim("run", "--seed", "5"), USAGE, "^$", "--engine ENGINE is missing")
+    expect(sim("run", "--seed", "5"), USAGE, "^$", "the seed also needs --engine ENGINE")
     expect(sim("run", "raft:x"), USAGE, "^$", 'bad seed "raft:x".*ENGINE:NUMBER')
     expect(sim("run", "raft:-1"), USAGE, "^$", 'bad seed "raft:-1"')
     expect(sim("run", "raft:18446744073709551616"), USAGE, "^$", "bad seed")
@@ -126,7 +126,7 @@ def test_output_that_cannot_be_written_is_an_error():
         with open("/dev/full", "w", encoding="ascii") as full:
             r = subprocess.run([SIM, *args], stdout=full, stderr=subprocess.PIPE, text=True,
                                timeout=300, check=False)
-        assert r.returncode == USAGE and "cannot write to the standard output" in r.stderr, (args, r)
+        assert r.returncode == USAGE and "cannot write to standard output" in r.stderr, (args, r)
     # A reader that has enough is no error.
     p = subprocess.Popen([SIM, "show", "raft:3", "--max", "5000"], stdout=subprocess.PIPE,
                          stderr=subprocess.PIPE)
@@ -152,7 +152,7 @@ def test_a_scenario_that_does_not_parse():
     expect(sim("shrink", "--scenario", path("bad")), USAGE, "^$", "line 4")
     expect(sim("run", "--scenario", red_file(), "--engine", "paxos"), USAGE, "^$",
            "is for engine raft")
-    expect(sim("run", "--scenario", red_file(), "--nodes", "3"), USAGE, "^$", "is in its file")
+    expect(sim("run", "--scenario", red_file(), "--nodes", "3"), USAGE, "^$", "with --scenario, edit the file")
 
 
 # ---- Runs
@@ -297,15 +297,15 @@ def test_a_resume_file_of_another_sweep_is_refused():
     file = path("other")
     base = ("sweep", "--no-reach", "-q", "--resume", file, "--seeds", 2)
     sim(*base, "--engine", "paxos")
-    expect(sim(*base, "--engine", "raft"), USAGE, "^$", "is of another sweep")
-    expect(sim(*base, "--engine", "paxos", "--nodes", 3), USAGE, "^$", "is of another sweep")
+    expect(sim(*base, "--engine", "raft"), USAGE, "^$", "belongs to another sweep")
+    expect(sim(*base, "--engine", "paxos", "--nodes", 3), USAGE, "^$", "belongs to another sweep")
     with open(file, encoding="utf-8") as f:
         text = f.read()
     for name, change, err in (
             ("build", re.sub(r"(?m)^build .*", "build 0.0.0 000000000000", text), "another sweep"),
             ("cut", text[: len(text) // 2].rsplit("\n", 1)[0] + "\n", "no \"end\""),
             ("noise", text.replace("elapsed", "elasped"), "line 4"),
-            ("none", "hello\n", "not a file of --resume")):
+            ("none", "hello\n", "not a --resume file")):
         with open(file, "w", encoding="utf-8") as f:
             f.write(change)
         r = sim(*base, "--engine", "paxos")
@@ -320,7 +320,7 @@ def test_a_run_that_is_killed_is_red_and_the_sweep_goes_on():
     signal_a_run(p, signal.SIGKILL)
     out, _ = p.communicate(timeout=300)
     assert p.returncode == RED, out
-    assert re.search(r"raft:\d+  -  at 0.000000 s: the process died by SIGKILL", out), out
+    assert re.search(r"raft:\d+  -  at 0.000000 s: the process was killed by SIGKILL", out), out
     assert numbers()["runs"] == 10, out
 
 
@@ -372,7 +372,7 @@ def test_a_run_that_hangs_is_red():
     signal_a_run(p, signal.SIGSTOP)
     out, _ = p.communicate(timeout=300)
     assert p.returncode == RED, out
-    assert "did not end within 2 s of real time" in out, out
+    assert "did not finish within 2 s of real time" in out, out
 
 
 # ---- Pictures
@@ -428,24 +428,24 @@ def test_a_red_run_names_the_command_of_its_film():
 
 
 def test_a_film_that_does_not_fit_says_what_is_cut():
-    said = expect(sim("play", "raft:3", "--max", 1), GREEN, r"shows 0\.000 s to .* does not fit").stdout
+    said = expect(sim("play", "raft:3", "--max", 1), GREEN, r"shows 0\.000 s to .* do not fit").stdout
     assert os.path.getsize(path("synod-play.html")) < 500_000
     rest = re.search(r"add (--from (\S+)s)\.", said)
     expect(sim("play", "raft:3", "--max", 1, *rest[1].split()), GREEN, f"shows {rest[2]} s to ")
     expect(sim("play", "control-lying-disks", "-e", "raft", "--max", 1), GREEN,
-           r"D8 is violated at 3\.500000 s\. The film shows (\S+) s to 3\.500 s\. .* add --to \1s\.")
+           r"D8 is violated at 3\.500000 s\. The replay shows (\S+) s to 3\.500 s\. .* add --to \1s\.")
 
 
 def test_play_says_what_is_wrong():
     expect(sim("play", "rafd:1"), USAGE, "^$", 'unknown engine "rafd"')
-    expect(sim("play", "42"), USAGE, "^$", "--engine ENGINE is missing")
+    expect(sim("play", "42"), USAGE, "^$", "the seed also needs --engine ENGINE")
     expect(sim("play", "raft:1", "-e", "paxos,raft"), USAGE, "^$", "contradict")
-    expect(sim("play", "raft:1", "--seed", 2), USAGE, "^$", "one is enough")
+    expect(sim("play", "raft:1", "--seed", 2), USAGE, "^$", "give only one of them")
     expect(sim("play", "crash-leder"), USAGE, "^$", "did you mean crash-leader")
     expect(sim("play", "raft:3", "--from", "900s"), USAGE, "^$", "the run ends at")
     expect(sim("play", "raft:3", "--to", "0"), USAGE, "^$", "not after")
     expect(sim("play", "raft:3", "--to", "1ms", "-o", "/dev/full"), USAGE, "", "cannot write")
-    expect(sim("play", "--from", "1s"), USAGE, "^$", "only a film")
+    expect(sim("play", "--from", "1s"), USAGE, "^$", "only apply to a replay")
     expect(sim("play", "none.play"), USAGE, "^$", "none.play: cannot read: No such file")
 
 

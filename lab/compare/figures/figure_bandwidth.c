@@ -75,7 +75,7 @@ static void plot_curves(struct figure *f, const struct network *n, uint32_t late
     const char *y_title = experiment_measure(&f->e, latency)->title;
     (void) snprintf(title, sizeof title, "%u Mbit/s: %s against throughput", n->mbit, y_title);
     plot_json(&(struct plot) {.title = title,
-                              .about = "Each point of a line has more clients than the one before.",
+                              .about = "Each point on a line has more clients than the one before.",
                               .x_title = "writes a second",
                               .y_title = y_title,
                               .kind = PLOT_LINE,
@@ -114,15 +114,15 @@ static void show(struct figure *f)
                                          .high = 1.1 * capacity});
     }
     script_finding(f,
-                   "An engine with a leader fills the leader's links. From there on, more clients "
-                   "only add latency.",
+                   "An engine with a leader saturates the leader's links. Beyond that point, more "
+                   "clients only add latency.",
                    differences);
 }
 
 const struct figure_ops figure_bandwidth = {
     .name = "bandwidth",
     .title = "Latency against throughput under limited bandwidth",
-    .source = "Our own experiment. The bands of the checks follow from the rate of the links.",
+    .source = "Our own experiment. The ranges that pass are derived from the link bandwidth.",
     .setup = "Simulator, three nodes. Each direction between two nodes carries 10 Mbit/s with a "
              "round trip of 20 ms, or 100 Mbit/s with 2 ms. 1 to 64 clients write through any node "
              "without a pause, and their own links have no limit.",

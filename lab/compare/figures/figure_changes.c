@@ -121,10 +121,11 @@ static void show_snapshots(struct figure *f)
 const struct figure_ops figure_reconfiguration = {
     .name = "reconfiguration",
     .title = "Reconfiguration under load",
-    .source = "Our own experiment. All engines change their members by stop-signs, so it says "
+    .source = "Our own experiment. All engines change membership with stop-signs, so this says "
               "nothing about Raft's joint consensus.",
-    .setup = SETUP "A new member needs a snapshot. An old one is removed 0.5 s after that has "
-                   "arrived. Basic Paxos has no leader, so its first member stands in for one.",
+    .setup = SETUP "A new member needs a snapshot. The old member is removed 0.5 s after the "
+                   "snapshot arrives. Basic Paxos has no leader, so its first member stands in for "
+                   "one.",
     .kind = &script_kind,
     .plan = plan_reconfiguration,
     .show = show_reconfiguration,

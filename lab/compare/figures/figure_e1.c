@@ -253,22 +253,26 @@ static void tables(struct figure *f)
     const uint32_t count = ARRAY_SIZE(NUMBERS);
     for (uint32_t w = 0; w < ARRAY_SIZE(WAYS); w++) {
         experiment_list(&f->e, WAYS[w].name, "[0-9]*", NUMBERS, count,
-                        figure_table(f, "Death of the leader until all have heard the new one",
-                                     "Time-outs in milliseconds."));
+                        figure_table(f, "Time from the leader's crash until all servers know the "
+                                        "new leader",
+                                     "Timeouts are in milliseconds."));
     }
     experiment_list(&f->e, "Paxos", "*", &NUMBERS[OF_ELECTIONS], count - OF_ELECTIONS,
-                    figure_table(f, "Without a leader: until a new command is committed", NULL));
+                    figure_table(f, "Without a leader: time until a new command is committed",
+                                 NULL));
     experiment_list(&f->e, "Raft", "nine*|WAN*", NUMBERS, count,
-                    figure_table(f, "More servers, longer ways", NULL));
+                    figure_table(f, "More servers, longer delays", NULL));
     experiment_grid(&f->e, "out*", "*", NUMBERS[0],
-                    figure_table(f, "What splits votes is the way out, not the round trip", NULL));
+                    figure_table(f, "Split votes depend on the outbound delay, not the round trip",
+                                 NULL));
     experiment_list(
         &f->e, "*", "open*", NUMBERS, count,
-        figure_table(f, "What the thesis leaves open, time-outs of 150 to 300 ms",
-                     "Loss is of all messages. A link's own delay is up to 3 times as long or as "
-                     "short. One way: between two survivors one direction is down, and who cannot "
-                     "hear the leader is not waited for. Terms: three survivors refuse the old "
-                     "leader, so their timers have run for any time when it dies."));
+        figure_table(f, "What the thesis leaves open, with timeouts of 150 to 300 ms",
+                     "Loss applies to all messages. A link's own delay is up to 3 times longer or "
+                     "shorter than the default. One way: one direction between two survivors is "
+                     "down, and the trial does not wait for a server that cannot hear the leader. "
+                     "Terms: three survivors reject the old leader, so their timers are at "
+                     "arbitrary points when it crashes."));
 }
 
 static void plots(struct figure *f)
@@ -278,13 +282,17 @@ static void plots(struct figure *f)
     static const struct plot_mark bases[] = {{35e3, 35e3, "published: mean 12-24"},
                                              {152e3, 152e3, "published: worst 12-24"}};
     const struct experiment *e = &f->e;
-    experiment_plot_cdf(e, "Raft, top of Figure 16: the spread", "Raft", SPREADS, ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Raft, top of Figure 16: timeout randomness",
+                        "Raft", SPREADS, ELECTION_ELECTED,
                         spreads, 2, &f->plots);
-    experiment_plot_cdf(e, "Raft, bottom of Figure 16: the base", "Raft", BASES, ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Raft, bottom of Figure 16: minimum timeout",
+                        "Raft", BASES, ELECTION_ELECTED,
                         bases, 2, &f->plots);
-    experiment_plot_cdf(e, "Multi-Paxos: the spread", "Multi-Paxos", SPREADS, ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Multi-Paxos: timeout randomness",
+                        "Multi-Paxos", SPREADS, ELECTION_ELECTED,
                         NULL, 0, &f->plots);
-    experiment_plot_cdf(e, "Multi-Paxos: the base", "Multi-Paxos", BASES, ELECTION_ELECTED, NULL, 0,
+    experiment_plot_cdf(e, "Multi-Paxos: minimum timeout",
+                        "Multi-Paxos", BASES, ELECTION_ELECTED, NULL, 0,
                         &f->plots);
     experiment_plot_cdf(e, "All know the leader, 150-155 ms", "Raft*|Multi-Paxos*", "150-155",
                         ELECTION_ELECTED, NULL, 0, &f->plots);
@@ -301,11 +309,11 @@ static void show(struct figure *f)
     plots(f);
     figure_finding(
         f,
-        "The formula of split votes holds in the simulator. Raft needs the spread: at 150-155 ms "
-        "99 %% are elected within %.0f ms; Multi-Paxos, where the higher ballot wins and any log "
-        "may, within %.0f ms. Paxos without a leader does not notice the death: %.1f ms. What "
-        "splits votes is the way from a candidate's time-out to the others, its own write "
-        "included, not the round trip.",
+        "The split-vote formula holds in the simulator. Raft needs randomized timeouts: at 150-155 "
+        "ms, 99 %% of its elections finish within %.0f ms. In Multi-Paxos, where the higher ballot "
+        "wins regardless of its log, they finish within %.0f ms. Leaderless Paxos is unaffected by "
+        "the crash: %.1f ms. Split votes depend on the delay from a candidate's timeout until the "
+        "others hear it, including its disk write, and not on the round trip.",
         experiment_value(e, "Raft", "150-155", NUMBERS[3]) / 1000,
         experiment_value(e, "Multi-Paxos", "150-155", NUMBERS[3]) / 1000,
         experiment_value(e, "Paxos", "one*", NUMBERS[OF_ELECTIONS]) / 1000);
@@ -313,16 +321,16 @@ static void show(struct figure *f)
 
 const struct figure_ops figure_e1 = {
     .name = "e1",
-    .title = "Raft Figure 16: election time against the spread of time-outs",
+    .title = "Raft Figure 16: election time against timeout randomness",
     .source = "Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, 9.3 and "
               "Figure 16; Ongaro's dissertation, chapter 9",
-    .setup = "Five servers under virtual time. The dying leader beats at half the least time-out "
-             "and dies at a random moment between two beats; two of the four survivors lack an "
-             "entry. Nobody waits longer than 60 s. A message takes 2 ms (20 % more or less) and a "
-             "write 0.5 ms, so a candidate is heard 2.5 ms after its time-out; a round of votes "
-             "takes 10 ms. The paper says \"a broadcast time of roughly 15 ms\" of its cluster and "
-             "not how much of it is before the others hear; the two are fitted to two published "
-             "numbers (marked), and other values are a table.",
+    .setup = "Five servers under virtual time. The leader sends heartbeats at half the minimum "
+             "timeout and crashes at a random moment between two of them; two of the four "
+             "survivors are missing an entry. Trials stop after 60 s. A message takes 2 ms (plus "
+             "or minus 20 %) and a disk write 0.5 ms, so a candidate is heard 2.5 ms after its "
+             "timeout; a round of votes takes 10 ms. The paper gives \"a broadcast time of roughly "
+             "15 ms\" for its cluster, but not how much of that is outbound delay. We fitted both "
+             "to two published numbers (marked), and a table shows other values.",
     .kind = &election_kind,
     .plan = plan,
     .claims = CLAIMS,

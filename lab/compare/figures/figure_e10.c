@@ -84,13 +84,13 @@ static void show(struct figure *f)
     experiment_list(
         e, "*", "*", numbers, ARRAY_SIZE(numbers),
         figure_table(f, "All sets of directed cuts",
-                     "Majority: one whose members all reach each other both ways. Hub: a node that "
-                     "reaches a majority both ways, without which nobody can gather a quorum. "
-                     "Available: of all sets, those in which a write that was called while cut was "
-                     "answered before the heal. Slowest write: the longest from the cut to the "
-                     "first such answer, where there is a majority. In part: a node of it got no "
-                     "answer, because another majority, which it reaches only in part, has the "
-                     "leader: messages are not relayed."));
+                     "Majority: a majority whose members all reach each other in both directions. "
+                     "Hub: a node that reaches a majority in both directions; without one, no node "
+                     "can gather a quorum. Available: the sets in which a write issued during the "
+                     "cut was answered before the links healed. Slowest write: the longest time "
+                     "from the cut to the first such answer, among the sets with a majority. In "
+                     "part: a node in the majority got no answer, because the leader is in another "
+                     "majority that it only partly reaches, and messages are not relayed."));
     for (uint32_t nodes = 3; nodes <= CUT_NODES_MAX; nodes += 2) {
         struct number by_cuts[CUT_LINKS_MAX + 1];
         char titles[CUT_LINKS_MAX + 1][16], columns[16], title[64];
@@ -113,11 +113,11 @@ static void show(struct figure *f)
     }
     const struct number up = numbers[1];
     figure_finding(f,
-                   "No set of cuts that was tried makes an engine unsafe, and all recover. Engines "
-                   "with a leader answer writes where, and only where, some node reaches a "
-                   "majority both ways; that its members reach each other is not needed. Of all "
-                   "sets of cuts of five nodes %.1f %% have such a node, %.1f %% a fully connected "
-                   "majority.",
+                   "Every engine stayed safe and recovered under every set of cuts tried. Engines "
+                   "with a leader answer writes if and only if some node reaches a majority in "
+                   "both directions; the members of that majority need not reach each other. With "
+                   "five nodes, %.1f %% of all sets of cuts have such a node, and %.1f %% have a "
+                   "fully connected majority.",
                    100 * experiment_value(e, HUB, "5 nodes", up),
                    100 * experiment_value(e, MAJORITY, "5 nodes", up));
 }
@@ -126,13 +126,14 @@ const struct figure_ops figure_e10 = {
     .name = "e10",
     .title = "Every set of cuts of three and five nodes",
     .source =
-        "Alquraan, Takruri, Alfatafta, Al-Kiswany: An Analysis of Network-Partitioning "
-        "Failures in Cloud Systems, OSDI 2018: 136 failures of 25 systems, 27 % with loss of "
-        "data, 83 % to be shown on 3 nodes; and 32 found by cutting links in 7 systems (NEAT)",
+        "Alquraan, Takruri, Alfatafta, Al-Kiswany: An Analysis of Network-Partitioning Failures in "
+        "Cloud Systems, OSDI 2018: 136 failures in 25 systems, 27 % with data loss, 83 % "
+        "reproducible on 3 nodes; and 32 more found by cutting links in 7 systems (NEAT)",
     .setup =
-        "Simulator. Write, cut, write, heal, write, read all: 8 clients write and read through "
-        "any node, node 1 leads when the links are cut. Election time-out 100 ms; cut for 8 of "
-        "them; histories are checked to be linearizable. Quick: five nodes by a sample.",
+        "Simulator. Write, cut, write, heal, write, read all: 8 clients write and read through any "
+        "node, and node 1 is the leader when the links are cut. The election timeout is 100 ms, "
+        "and the cut lasts 8 timeouts. Histories are checked for linearizability. A quick run only "
+        "samples the cuts of five nodes.",
     .kind = &cut_kind,
     .plan = plan,
     .claims = CLAIMS,

@@ -115,19 +115,21 @@ static void show(struct figure *f)
     const struct number p95 = numbers[5], packets = numbers[9];
     check_packets(f);
     experiment_list(e, "*", "*", numbers, ARRAY_SIZE(numbers),
-                    figure_table(f, "Elections by what candidates wait",
-                                 "Packets: requests for votes (or promises) sent, one to the dead "
-                                 "leader among them, and answers that have come. The least is 6."));
-    experiment_plot_cdf(e, "Raft, time-outs of 150-155 ms", "Raft", "150-155*", ELECTION_ELECTED,
+                    figure_table(f, "Elections by candidate timeout policy",
+                                 "Packets counts the vote (or prepare) requests sent, including "
+                                 "one to the dead leader, and the replies received. The minimum is "
+                                 "6."));
+    experiment_plot_cdf(e, "Raft, timeouts of 150-155 ms", "Raft", "150-155*", ELECTION_ELECTED,
                         marks, 2, &f->plots);
-    experiment_plot_cdf(e, "Multi-Paxos, time-outs of 150-155 ms", "Multi-Paxos", "150-155*",
+    experiment_plot_cdf(e, "Multi-Paxos, timeouts of 150-155 ms", "Multi-Paxos", "150-155*",
                         ELECTION_ELECTED, NULL, 0, &f->plots);
     figure_finding(
         f,
-        "A timer of its own for candidates, 23 to 46 ms, takes Raft's 95th percentile at 150-155 "
-        "ms from %.0f to %.0f ms and its packets from %.0f to %.0f; back-off alone to %.0f ms. At "
-        "150-300 ms no policy matters. Multi-Paxos gains nothing: among duelling candidates the "
-        "highest ballot wins, in %.0f packets at 150-155 ms whatever losers wait.",
+        "A separate candidate timeout of 23 to 46 ms takes Raft's 95th percentile at 150-155 ms "
+        "from %.0f to %.0f ms and its packets from %.0f to %.0f; backoff alone takes it to %.0f "
+        "ms. At 150-300 ms the policy makes no difference. Multi-Paxos gains nothing: among "
+        "duelling candidates the highest ballot wins, in %.0f packets at 150-155 ms however long "
+        "the losers wait.",
         experiment_value(e, "Raft", "150-155, original", p95) / 1000,
         experiment_value(e, "Raft", "150-155, fixed*", p95) / 1000,
         experiment_value(e, "Raft", "150-155, original", packets),
@@ -138,13 +140,14 @@ static void show(struct figure *f)
 
 const struct figure_ops figure_e2 = {
     .name = "e2",
-    .title = "Raft Refloated: what candidates wait, packets and time of an election",
+    .title = "Raft Refloated: candidate timeouts, packets and election time",
     .source = "Howard, Schwarzkopf, Madhavapeddy, Crowcroft, Raft Refloated: Do We Have Consensus? "
               "OSR 49(1), 2015",
-    .setup = "As E1; followers' time-outs from 150 ms on. A message takes 2.9 ms (20 % more or "
-             "less), a write 0.1 ms. That way out is fitted to the published packets of the "
-             "original at 150-155, all other cells follow. Back-off doubles the spread of a "
-             "candidate's timer with each attempt in vain.",
+    .setup = "The setup is that of E1, with follower timeouts from 150 ms. A message takes 2.9 ms "
+             "(plus or minus 20 %) and a disk write 0.1 ms. This outbound delay is fitted to the "
+             "published packet count of the original policy at 150-155 ms; no other cell is "
+             "fitted. Backoff doubles the range of a candidate's timeout after each failed "
+             "attempt.",
     .kind = &election_kind,
     .plan = plan,
     .claims = CLAIMS,

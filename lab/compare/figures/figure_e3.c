@@ -146,8 +146,8 @@ static double crossover(const struct experiment *e, uint32_t network, uint32_t s
 static void show_crossover(struct figure *f)
 {
     struct table *t = figure_table(
-        f, "Tail from which Raft commits a new command sooner than Multi-Paxos, in the median",
-        "Bytes of payload; between the tails that were tried by interpolation.");
+        f, "Tail size above which Raft commits a new command sooner than Multi-Paxos (medians)",
+        "Payload bytes, interpolated between the tail sizes that were tried.");
     table_column(t, "values, one way", false);
     table_column(t, "since the death", true);
     table_column(t, "since the win", true);
@@ -188,20 +188,20 @@ static void show(struct figure *f)
                             NETWORKS[n].name);
             experiment_list(&f->e, "*", columns, numbers, ARRAY_SIZE(numbers),
                             figure_table(f, title,
-                                         "Medians. Rewritten: put again under another "
-                                         "term or ballot, on all four disks."));
+                                         "Medians. Rewritten counts entries written again under a "
+                                         "new term or ballot, summed over all four disks."));
             experiment_plot(&f->e, PLOT_LINE, title, "*", columns, numbers[2], &f->plots);
             experiment_plot(&f->e, PLOT_LINE, title, "*", columns, numbers[4], &f->plots);
         }
     }
     figure_finding(
         f,
-        "Where logs differ by a short tail, Multi-Paxos has a new command committed sooner, "
-        "because no candidate fails for its log. With values of 1 KiB and 0.25 ms one way, Raft is "
-        "sooner from about %.2g MB of tail on: it sends what a quorum lacks once, while Paxos has "
-        "it sent to the new leader and from there to everybody. At 15 ms the implementations "
-        "differ too: a new Raft leader waits one round trip for its first append before it sends "
-        "more.",
+        "Where logs differ by a short tail, Multi-Paxos commits a new command sooner, because no "
+        "candidate is rejected for its log. With values of 1 KiB and 0.25 ms one way, Raft is "
+        "faster once the tail exceeds about %.2g MB: it sends the missing entries once, while "
+        "Paxos sends them to the new leader and from there to every node. At 15 ms the "
+        "implementations differ too: a new Raft leader waits one round trip for its first append "
+        "before it sends more.",
         crossover(&f->e, 0, 1, ELECTION_COMMITTED) / 1e6);
 }
 
@@ -210,12 +210,12 @@ const struct figure_ops figure_e3 = {
     .title = "Paxos vs Raft: what an election costs when logs have diverged",
     .source = "Howard and Mortier, Paxos vs Raft: Have we reached consensus on distributed "
               "consensus? PaPoC 2020 (claims, no measurements)",
-    .setup = "Five servers as E1, time-outs of 150 to 300 ms, heartbeats every 50 ms, all switches "
-             "as the product has them. Two of the four survivors hold a tail that nobody knows to "
-             "be chosen. Links of 1 Gbit/s in and out of each node, disks of 200 MB/s and 0.2 ms "
-             "with group commit. 1000 trials for tails of up to 1000 entries, 100 and less for "
-             "long ones. Tails above 1 GiB, and of the leaderless engine above 1000 entries, are "
-             "left out.",
+    .setup = "Five servers as in E1, timeouts of 150 to 300 ms, heartbeats every 50 ms, and all "
+             "options at their production defaults. Two of the four survivors hold a log tail that "
+             "is not known to be chosen. Links of 1 Gbit/s in and out of each node, disks of 200 "
+             "MB/s and 0.2 ms with group commit. 1000 trials for tails of up to 1000 entries, and "
+             "100 or fewer for longer ones. Tails above 1 GiB, or above 1000 entries for the "
+             "leaderless engine, are left out.",
     .kind = &election_kind,
     .plan = plan,
     .claims = CLAIMS,

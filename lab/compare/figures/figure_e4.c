@@ -86,39 +86,39 @@ static void show(struct figure *f)
     experiment_list(
         &f->e, "*", "* nodes*", numbers, ARRAY_SIZE(numbers),
         figure_table(f, "What one write costs",
-                     "Round trips and durable writes in turn are what the latency is made of: a "
-                     "message takes 10 ms, a durable write 700 us, everything else nothing. "
-                     "Messages without heartbeats and gossip; bytes are those of their frames, "
-                     "with a value of some 100 bytes. A node that does not lead forwards the write "
-                     "and hears of the choice: one round trip more."));
+                     "Latency consists of round trips and sequential durable writes: a message "
+                     "takes 10 ms, a durable write 700 us, and everything else no time. Message "
+                     "counts exclude heartbeats and gossip; bytes are frame sizes, with a value of "
+                     "about 100 bytes. A follower forwards the write and waits to hear that it was "
+                     "chosen, which adds a round trip."));
     if (f->e.options->real) {
         static const char published[] =
-            "As published, of five replicas of 2006 (3DB in brackets): 5 B with 1, 10 and 20 "
+            "Published for five replicas on 2006 hardware (3DB in brackets): 5 B with 1, 10 and 20 "
             "clients 91 (75), 490 (134) and 640 (178) writes a second; 8 KB with 1 and 4 clients "
             "345 (172) and 777-949 (217) KB/s; 32 KB with 1 client 672-822 (338) KB/s. Here the "
             "replicas and the clients share one machine and its disk.";
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_RATE, .stat = STAT_MEAN},
-                        figure_table(f, "Five processes: writes a second", published));
+                        figure_table(f, "Five processes: writes per second", published));
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_KB, .stat = STAT_MEAN},
                         figure_table(f, "Five processes: KB/s", published));
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_P99, .stat = STAT_MEAN},
-                        figure_table(f, "Five processes: latency p99", NULL));
+                        figure_table(f, "Five processes: p99 latency", NULL));
     }
     figure_finding(f, "With one proposer at a time, Basic Paxos needs two round trips and two "
-                      "durable writes in turn. Multi-Paxos and Raft need one of each when the "
-                      "leader is asked, and as many messages as each other. The paper counts five "
-                      "durable writes for Basic Paxos, and we do not reproduce that: here the "
-                      "proposer writes at the same time as the acceptors, and the choice is not "
-                      "written before the answer.");
+                      "sequential durable writes. Multi-Paxos and Raft need one of each when the "
+                      "client calls the leader, and both send the same number of messages. The "
+                      "paper counts five durable writes for Basic Paxos, and we do not reproduce "
+                      "that: here the proposer writes at the same time as the acceptors, and the "
+                      "choice is not written before the answer.");
 }
 
 const struct figure_ops figure_e4 = {
     .name = "e4",
     .title = "Paxos Made Live: what a write costs",
     .source = "Chandra, Griesemer, Redstone: Paxos Made Live, PODC 2007, table 1",
-    .setup = "Simulator, one client, one write at a time through a node at random, 60 of them, "
-             "constant delays. With --real also throughput: five processes of synod on loopback, "
-             "fsync on, each client with one call at a time.",
+    .setup = "Simulator, one client, one write at a time through a random node, 60 writes, "
+             "constant delays. With --real, throughput is also measured: five synod processes on "
+             "loopback, fsync on, and one call in flight per client.",
     .kind = &cost_kind,
     .plan = plan,
     .claims = CLAIMS,

@@ -107,28 +107,30 @@ static void show(struct figure *f)
         const struct outage o = {.graph = g, .election_us = 500000, .lasts_us = MINUTE_US};
         (void) snprintf(columns, sizeof columns, "%s*", outage_title(g));
         (void) snprintf(column, sizeof column, "%s, 500 ms", outage_title(g));
-        (void) snprintf(title, sizeof title, "Down-time by election time-out, %s", outage_title(g));
+        (void) snprintf(title, sizeof title, "Downtime by election timeout, %s", outage_title(g));
         experiment_grid(e, "*", columns, down,
                         figure_table(f, title,
-                                     "The longest time without an answered write, median "
-                                     "of the trials. Partitions last a minute if "
-                                     "nothing else is said."));
+                                     "The longest time without an answered write, median of the "
+                                     "trials. Partitions last a minute unless stated otherwise."));
         outage_plot_rates(e, "[!p]*", column, &o, &f->plots);
     }
     experiment_list(
         e, "*", "chained, 500 ms*", chained, ARRAY_SIZE(chained),
         figure_table(f, "Chained: writes and leader changes",
-                     "Decided in 4 minutes as published, in millions: Omni-Paxos 21.8-22.1, Raft "
+                     "Published decisions in 4 minutes, in millions: Omni-Paxos 21.8-22.1, Raft "
                      "20.1-21.8, Raft PV+CQ 21.0-21.5, VR 21.3-22.1, Multi-Paxos 15.8-16.3. Our "
-                     "clients call any node and wait: where the leader stays at an end, those that "
-                     "ask the other end time out, which costs more than changes of leader do."));
-    experiment_plot(e, PLOT_BARS, "Down-time, election time-out 500 ms", "*", "*, 500 ms", down,
+                     "clients call any node and wait: if the leader stays at one end of the chain, "
+                     "clients at the other end time out, which costs more than leader changes "
+                     "do."));
+    experiment_plot(e, PLOT_BARS, "Downtime with an election timeout of 500 ms",
+                    "*", "*, 500 ms", down,
                     &f->plots);
-    figure_finding(f, "The mirror image is there: classic Raft is down for good in the constrained "
-                      "election and passes the quorum loss, classic Multi-Paxos the other way "
-                      "round. With pre-vote and check-quorum, Multi-Paxos survives both, while "
-                      "Raft is still down in the constrained election. With the quorum-connected "
-                      "elector every engine is back within 4 election time-outs in all three.");
+    figure_finding(f, "The two protocols mirror each other: classic Raft never recovers from the "
+                      "constrained election but survives the quorum loss, and classic Multi-Paxos "
+                      "does the opposite. With pre-vote and check-quorum, Multi-Paxos survives "
+                      "both, while Raft is still down in the constrained election. With the "
+                      "quorum-connected elector every engine recovers within 4 election timeouts "
+                      "in all three scenarios.");
 }
 
 const struct figure_ops figure_e8 = {
@@ -138,8 +140,9 @@ const struct figure_ops figure_e8 = {
     .setup = "Simulator. 5 nodes (chained: 3), one-way delay 0.1 to 1 ms, a durable write 0.1 to "
              "1.5 ms, 40 clients that write through any node. Classic: pre-vote, check-quorum and "
              "quorum-connected off; PV+CQ has the first two. In the constrained election the hub "
-             "is cut off from the leader for half a time-out before everything else breaks. "
-             "Published: 5 servers of a cloud, in memory, a client with many proposals.",
+             "is cut off from the leader for half a timeout before everything else breaks. "
+             "Published: 5 cloud servers, in-memory storage, and one client with many proposals in "
+             "flight.",
     .kind = &outage_kind,
     .plan = plan,
     .claims = CLAIMS,

@@ -79,25 +79,25 @@ static void show(struct figure *f)
         const char *title, *note;
     } tables[] = {
         {{OUTAGE_ELECTIONS, .stat = STAT_MAX, .good_max = 4},
-         "Live or not: longest down-time, in election time-outs",
+         "Liveness: longest downtime, in election timeouts",
          "The longest time without an answered write, the worst of the trials. Green: at most 4."},
         {{OUTAGE_DEAD, .stat = STAT_MEAN, .good_max = 0.01},
-         "Down for good",
+         "Never recovers",
          "Trials in which nothing is answered from the middle of the partition to its end."},
         {{.measure = OUTAGE_LEADERS},
-         "Leader changes a minute",
-         "Medians; nodes that became leader."},
+         "Leader changes per minute",
+         "Medians of how often a node became leader."},
         {{.measure = OUTAGE_FIRST},
          "Time to first commit",
-         "Medians, from the cut to the first answer of a write that was called after it; the whole "
-         "partition when there was none."},
+         "Median time from the cut until a write issued after it was answered, or the length of "
+         "the partition if none was."},
         {{.measure = OUTAGE_CAMPAIGNS},
-         "Campaigns a minute",
-         "Medians; nodes that became candidate or asked."},
+         "Campaigns per minute",
+         "Medians of how often a node started an election or a pre-vote."},
         {{.measure = OUTAGE_WRITES},
-         "Answered writes a second",
-         "Medians. 40 clients call any node and wait: those at nodes that get no service are held "
-         "up by time-outs."},
+         "Answered writes per second",
+         "Medians. 40 clients call any node and wait: those at unavailable nodes are held up by "
+         "timeouts."},
     };
     static const enum outage_graph drawn[] = {OUTAGE_TWO_LEAVES, OUTAGE_LEADER_LEAF,
                                               OUTAGE_FLAPPING};
@@ -105,26 +105,26 @@ static void show(struct figure *f)
         experiment_grid(&f->e, "*", "*", tables[i].number,
                         figure_table(f, tables[i].title, tables[i].note));
     }
-    experiment_plot(&f->e, PLOT_BARS, "Leader changes a minute", DRAWN, "*", tables[2].number,
+    experiment_plot(&f->e, PLOT_BARS, "Leader changes per minute", DRAWN, "*", tables[2].number,
                     &f->plots);
     for (uint32_t i = 0; i < ARRAY_SIZE(drawn); i++) {
         const struct outage o = outage_of(&f->e, &SYSTEMS[0], drawn[i]);
         outage_plot_rates(&f->e, DRAWN, outage_title(drawn[i]), &o, &f->plots);
     }
-    figure_finding(f, "As the article has it, plain Raft changes its leader for ever in the first "
-                      "graph, pre-vote alone deadlocks in the second, and both switches together "
-                      "are live in both. In the constrained election they are enough for "
-                      "Multi-Paxos, but not for Raft. With the quorum-connected elector, every "
+    figure_finding(f, "As the article predicts, plain Raft changes leaders forever in the first "
+                      "graph, pre-vote alone deadlocks in the second, and pre-vote with "
+                      "check-quorum is live in both. In the constrained election they are enough "
+                      "for Multi-Paxos, but not for Raft. With the quorum-connected elector, every "
                       "engine is live in the whole suite.");
 }
 
 const struct figure_ops figure_e9 = {
     .name = "e9",
-    .title = "Liveness where not everybody hears everybody",
+    .title = "Liveness under partial connectivity",
     .source = "Howard, Abraham: Raft does not Guarantee Liveness in the face of Network Faults, "
               "Decentralized Thoughts, 2020; Lianza, Snook: A Byzantine failure in the real world, "
               "Cloudflare, 2020",
-    .setup = "Simulator, every engine, every setting of its elector. Election time-out 500 ms, "
+    .setup = "Simulator, every engine, every setting of its elector. Election timeout 500 ms, "
              "links broken for a minute (quick: half), one-way delay 0.1 to 1 ms, 40 clients that "
              "write through any node. The article reasons about graphs; nothing was measured "
              "there. PV+CQ is pre-vote with check-quorum.",

@@ -105,7 +105,7 @@ static void show(struct figure *f)
         scenario_release(&s);
         buf_release(&error);
     }
-    experiment_plot(&f->e, PLOT_BARS, "Median latency of writes, all sites together", "*", "*",
+    experiment_plot(&f->e, PLOT_BARS, "Median write latency across all sites", "*", "*",
                     (struct number) {.measure = MEASURE_PUT_P50}, &f->plots);
     script_finding(f,
                    "With a leader, a write takes the round trip to the leader and the leader's "
@@ -116,9 +116,9 @@ static void show(struct figure *f)
 const struct figure_ops figure_sites = {
     .name = "sites",
     .title = "Latency by site in a wide-area cluster",
-    .source = "Our own experiment. The bands of the checks follow from the latency matrix.",
-    .setup = "Simulator, the scripts five-regions and two-data-centres: 50 calls a second, half of "
-             "them writes, each at the nearest node. Leader priorities place the leader; Basic "
+    .source = "Our own experiment. The ranges that pass are derived from the latency matrix.",
+    .setup = "Simulator, the scripts five-regions and two-data-centres: 50 calls per second, half "
+             "of them writes, each at the nearest node. Leader priorities place the leader; Basic "
              "Paxos has none and ignores them.",
     .kind = &script_kind,
     .plan = plan,

@@ -50,7 +50,7 @@ static void show(struct figure *f)
     uint32_t differences = script_table_of(f, "YCSB", "*", measures, ARRAY_SIZE(measures));
     experiment_plot(&f->e, PLOT_BARS, "Throughput of 16 clients", "*", "*",
                     (struct number) {.measure = MEASURE_THROUGHPUT}, &f->plots);
-    script_finding(f, "Every history is linearizable. Skew matters through the cache of values.",
+    script_finding(f, "Every history is linearizable. Skew matters because of the value cache.",
                    differences);
 }
 
