@@ -17,7 +17,8 @@
 enum { KEYS = 600, SECOND = 1000000, LEASE = -7 };
 
 #define EVERY(...) API_RANGE("k", API_TO("l"), __VA_ARGS__)
-#define SORTED(target, ...) EVERY(.sort_target = API__RANGE_REQUEST__SORT_TARGET__##target, __VA_ARGS__)
+#define SORTED(target, ...)                                                                        \
+    EVERY(.sort_target = API__RANGE_REQUEST__SORT_TARGET__##target, __VA_ARGS__)
 #define RANGE_STREAM "/etcdserverpb.KV/RangeStream"
 #define DESCENDING .sort_order = API__RANGE_REQUEST__SORT_ORDER__DESCEND
 
@@ -207,7 +208,8 @@ TEST(test_answer_feeder_page_of_keys_stays_the_same_when_they_change)
     memset(key, 'k', sizeof key - 1);
     for (int round = 0; round < 2; round++) {
         struct state_result *expected = read_whole(TAG_RANGE, EVERY(.keys_only = true));
-        struct front_call *call = round == 0 ? NULL : stalled(CLIENT_RANGE, EVERY(.keys_only = true));
+        struct front_call *call =
+            round == 0 ? NULL : stalled(CLIENT_RANGE, EVERY(.keys_only = true));
         for (int i = 0; i < KEYS; i++) {
             static char value[4000];
             memset(value, 'v', sizeof value - 1);
