@@ -10,7 +10,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS)
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/lib/synod' $(SHIM)
 	$(if $(wildcard $(WASM)/modules.js),install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/synod/wasm' $(WASM)/modules.js, \
-	  @echo 'install: synod-sim play will show films only; for the playground, run make playground and install again')
+	  @echo 'install: synod-sim play can only write replays; for the playground, run make playground and install again')
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' lab/faults/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md
 	for part in docs/*/; do \
@@ -25,7 +25,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	$(call install_output,echo 'u synod - Synod /var/lib/synod',lib/sysusers.d/synod.conf)
 	$(call install_output,$(BIN)/synod help --man synod.1,share/man/man1/synod.1)
 	$(call install_output,scripts/help-to-man $(BIN)/synod-bench $(VERSION) 'load for a cluster of Synod or etcd',share/man/man1/synod-bench.1)
-	$(call install_output,scripts/help-to-man $(BIN)/synod-sim $(VERSION) 'simulate and compare clusters of Synod',share/man/man1/synod-sim.1)
+	$(call install_output,scripts/help-to-man $(BIN)/synod-sim $(VERSION) 'simulate and compare Synod clusters',share/man/man1/synod-sim.1)
 	$(call install_output,$(BIN)/synod help --man synod.yaml.5,share/man/man5/synod.yaml.5)
 	$(call install_output,$(BIN)/synod completion bash,share/bash-completion/completions/synod)
 	$(call install_output,$(BIN)/synod completion zsh,share/zsh/site-functions/_synod)

@@ -46,7 +46,7 @@ $(WASM)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(WASM_CC) $(WASM_FLAGS)' | cmp -s - $@ || { \
 	  echo 'int main(void) { return 0; }' | $(WASM_CC) $(WASM_FLAGS) -include stdio.h -x c -o $@.wasm - || { \
-	    echo '$(WASM_CC) cannot build WebAssembly. Name another clang by WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
+	    echo '$(WASM_CC) cannot build WebAssembly. Choose another clang with WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
 	    exit 1; }; \
 	  echo '$(WASM_CC) $(WASM_FLAGS)' > $@; }
 

@@ -46,7 +46,7 @@ def parts_of(path):
             continue
         if not parts:
             if line.strip():
-                raise Mistake(f"{path}:{number}: a lesson begins with 'title:'")
+                raise Mistake(f"{path}:{number}: a lesson must begin with 'title:'")
             continue
         _, key, part = parts[-1]
         words = " ".join(line.split())
@@ -59,7 +59,7 @@ def parts_of(path):
         elif CONDITION.fullmatch(words[1:].strip()):
             part["conditions"].append(words[1:].strip())
         else:
-            raise Mistake(f"{path}:{number}: a condition looks like '? 2 nodes role=follower'")
+            raise Mistake(f"{path}:{number}: a condition must look like '? 2 nodes role=follower'")
     return parts
 
 
@@ -67,7 +67,7 @@ def lesson_of(path):
     """The parts by their keys. "step" is a list; `before` leads from the start to each."""
     name = re.fullmatch(r"\d+-([a-z0-9-]+)\.lesson", os.path.basename(path))
     if not name:
-        raise Mistake(f"{path}: the name of a lesson looks like 10-my-lesson.lesson")
+        raise Mistake(f"{path}: the name of a lesson must look like 10-my-lesson.lesson")
     lesson, before = {"name": name[1], "step": []}, None
     for number, key, part in parts_of(path):
         part["text"] = part["text"].strip()
@@ -81,7 +81,7 @@ def lesson_of(path):
             part["before"] = steps[-1]["before"] + steps[-1]["script"] if goes_on else ""
             steps.append(part)
         elif key in lesson:
-            raise Mistake(f"{path}:{number}: a lesson has one '{key}'")
+            raise Mistake(f"{path}:{number}: a lesson may have only one '{key}'")
         else:
             lesson[key] = part
         before = part

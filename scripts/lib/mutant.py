@@ -52,7 +52,7 @@ class Mutant:
         fields = dict(re.findall(r"^(\w+): (.*)$", head, re.M))
         missing = {"rule", "property", "test" if "test" in fields else "engines"} - set(fields)
         if missing:
-            sys.exit(f"mutants: {path}: the head lacks {', '.join(sorted(missing))}")
+            sys.exit(f"mutants: {path}: the header lacks {', '.join(sorted(missing))}")
         self.rule = fields["rule"]
         self.property = fields["property"]
         self.test, *self.environment = shlex.split(fields.get("test", "")) or [None]

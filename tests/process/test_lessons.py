@@ -88,9 +88,9 @@ def test_the_page_lists_each_lesson_with_its_number():
 def test_a_wrong_file_is_refused_with_its_line():
     good = "title: t\nstart: s\nquestion: q\nhint: h\ngoal: g\nstep: s\n    run 1ms\nanswer: a\n"
     for text, said in ((good + "\ntitel: t\n", ":10: a lesson has no part 'titel'"),
-                       (good + "hint: h\n", ":9: a lesson has one 'hint'"),
+                       (good + "hint: h\n", ":9: a lesson may have only one 'hint'"),
                        (good + "    run 1ms\n", ":9: 'answer' takes no such indented line"),
-                       (good + "step: s\n    ? x > 1\n", ":10: a condition looks like"),
+                       (good + "step: s\n    ? x > 1\n", ":10: a condition must look like"),
                        (good + "broken: b\n", ":9: 'break' must come before"),
                        (good.replace("goal: g\n", ""), "the part 'goal' is missing")):
         try:
