@@ -194,15 +194,15 @@ static const char *op_contradiction(const struct history_op *op)
         return "has a kind or result that does not exist";
     }
     if (op->result != HIST_UNKNOWN && op->return_ns < op->call_ns) {
-        return "returns before its call: return_ns is at least call_ns";
+        return "returns before its call: return_ns must be at least call_ns";
     }
     if ((op->kind == HIST_PUT || op->kind == HIST_APPEND || op->kind == HIST_CAS) &&
         op->value.data == NULL) {
-        return "has no value to write: value is a string";
+        return "has no value to write: value must be a string";
     }
     if (op->kind == HIST_GET && answered && op->ok != (op->value.data != NULL)) {
-        return op->ok ? "found a value that is not there: value is a string when ok is true"
-                      : "has a value that was not found: value is null when ok is false";
+        return op->ok ? "found a value that is not there: value must be a string when ok is true"
+                      : "has a value that was not found: value must be null when ok is false";
     }
     return NULL;
 }
@@ -247,8 +247,8 @@ static int check_turns(const struct history *h, const struct turn *turns, struct
                               before->line > 0 ? before->line : a->number));
         ERR_IGNORE(buf_printf(error, "%s",
                               before->result == HIST_UNKNOWN
-                                  ? "after an unknown outcome a client gets a new name"
-                                  : "a client has one call at a time"));
+                                  ? "after an unknown outcome a client needs a new name"
+                                  : "a client can have only one call in flight"));
         return ERR_INVALID;
     }
     return OK;

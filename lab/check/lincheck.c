@@ -210,15 +210,15 @@ static enum lincheck_verdict check_all(struct check *c, struct buf *text)
     if (c->wrong != LIN_NONE) {
         lin_text_wrong(c->h, c->wrong, &c->order, c->exact, text);
         ERR_IGNORE(
-            buf_printf(text, "%s", complete ? "" : "; given up before all keys were checked"));
+            buf_printf(text, "%s", complete ? "" : "; gave up before all keys were checked"));
         return LINCHECK_WRONG;
     }
     if (!complete) {
         ERR_IGNORE(buf_printf(text,
-                              "gave up after %" PRIu64 " steps%s: neither an order nor its absence "
-                              "was found",
+                              "gave up after %" PRIu64 " steps%s: linearizability was neither "
+                              "proved nor disproved",
                               c->budget.steps,
-                              c->budget.memory ? ", out of memory for places" : ""));
+                              c->budget.memory ? ", out of memory for search states" : ""));
         return LINCHECK_GAVE_UP;
     }
     ERR_IGNORE(buf_printf(text, "linearizable"));

@@ -158,7 +158,7 @@ static const char *either(const struct observer *o, const char *raft, const char
 bool observer_note_leader(struct observer *o, struct obs_node *n, uint64_t epoch)
 {
     if (!RULE(o, map_put(&o->leaders, epoch, n) != ERR_EXISTS, "R1", n, at(0, epoch),
-              "became leader, after another node did", at(0, 0))) {
+              "became leader, although another node already had", at(0, 0))) {
         return false;
     }
     n->leader = true;
@@ -181,7 +181,7 @@ static void check_commit(struct observer *o, struct obs_node *n)
     }
     for (uint64_t i = n->commit_checked + 1; i <= n->commit; i++) {
         if (!RULE(o, observer_holds(o, &n->handed, i), either(o, "R7", "P3"), n, at(i, 0),
-                  "committed another value than was chosen, or none", at(0, 0))) {
+                  "committed a value other than the chosen one, or none", at(0, 0))) {
             return;
         }
     }
@@ -201,22 +201,26 @@ static bool check_known(struct observer *o, const struct obs_node *n, uint64_t c
 static void on_apply(struct observer *o, struct obs_node *n, const struct trace_event *e)
 {
     struct log_pos where = at(e->index, 0);
-    if (RULE(o, e->index == n->applied + 1, either(o, "R7", "P8"), n, where, "applied it after",
+    if (RULE(o, e->index == n->applied + 1, either(o, "R7", "P8"), n, where,
+             "applied it out of order, after",
              at(n->applied, 0)) &&
-        RULE(o, e->index <= o->era->end, "R8", n, where, "applied what is void behind",
+        RULE(o, e->index <= o->era->end, "R8", n, where,
+             "applied a void entry after the stop-sign at",
              at(o->era->end, 0)) &&
         RULE(o, e->index <= n->commit, either(o, "R5", "P3"), n, where,
-             "applied what it does not know to be committed; it knows", at(n->commit, 0)) &&
+             "applied an entry it does not know to be committed; it has committed up to",
+             at(n->commit, 0)) &&
         RULE(o, e->index <= o->era->chosen_prefix, either(o, "R5", "P3"), n, where,
-             "applied what is not chosen; chosen is", at(o->era->chosen_prefix, 0))) {
+             "applied an entry that is not chosen; the log is chosen up to",
+             at(o->era->chosen_prefix, 0))) {
         struct obs_place *p = observer_place(o, e->index);
         if (RULE(o, !p->applied || p->state_hash == e->hash, either(o, "R5", "P9"), n, where,
-                 "has another state than some node had", at(0, 0))) {
+                 "has a different state than another node had", at(0, 0))) {
             p->applied = true;
             p->state_hash = e->hash;
             n->applied = e->index;
             (void) RULE(o, observer_on_quorum(o, e->index), "D1", n, where,
-                        "applied what no quorum holds durably", at(0, 0));
+                        "applied an entry that is not durable on a quorum", at(0, 0));
         }
     }
 }
@@ -227,7 +231,7 @@ static void on_receive(struct observer *o, struct obs_node *n, const struct trac
     observer_node(o, e->from)->heard_us = e->time_us;
     uint64_t *heard = &n->heard[e->from];
     (void) RULE(o, e->ctx >= *heard, either(o, "R6", "P14"), n, at(0, e->epoch),
-                "acts on a message from an earlier life of its sender", at(0, 0));
+                "acts on a message from an earlier incarnation of its sender", at(0, 0));
     *heard = e->ctx;
     if (e->message == MSG_REPLICA_READ) {
         n->readers[e->from] = e->ctx;
@@ -284,10 +288,11 @@ void observer_handed(struct observer *o, uint32_t node, const struct log_write *
         top = u64_max(top, w->promises[w->promises_count - 1].index);
     }
     if (o->failed ||
-        !RULE(o, top <= OBSERVER_INDEX_MAX, "D4", n, at(top, 0), "writes beyond any log",
+        !RULE(o, top <= OBSERVER_INDEX_MAX, "D4", n, at(top, 0),
+              "writes at an index beyond any log",
               at(0, 0)) ||
         !check_known(o, n, w->hard_set && w->snapshot == NULL ? w->hard.commit : 0,
-                     "writes as committed; chosen is")) {
+                     "writes this as committed; the log is chosen up to")) {
         return;
     }
     if (n->pending_count == n->pending_capacity) {
@@ -338,7 +343,7 @@ void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos)
     if (RULE(o, pos.index <= n->flushed, either(o, "R10", "P10"), n, pos,
              "trimmed its log; its durable state is at", at(n->flushed, 0)) &&
         RULE(o, !is_raft(o) || pos.index < o->era->base || epoch == pos.epoch, "R3", n, pos,
-             "trimmed its log, which has another", at(0, epoch))) {
+             "trimmed its log, whose entry there has", at(0, epoch))) {
         observer_image_trim(&n->synced, pos.index);
         observer_image_trim(&n->handed, pos.index);
     }
@@ -377,11 +382,13 @@ void observer_recovered(struct observer *o, uint32_t node, const struct logstore
     n->handed.slots = xmemdup(n->synced.slots, n->synced.size * sizeof n->synced.slots[0]);
     /* R7: applied <= commit <= last, and nobody knew more than is true. */
     uint64_t known = u64_max(u64_max(recovery->hard.commit, applied), recovery->trimmed.index);
-    if (check_known(o, n, known, "recovered as committed or applied; chosen is") &&
+    if (check_known(o, n, known, "recovered this as committed or applied; the log is chosen up "
+                                 "to") &&
         RULE(o, known <= recovery->last, "R7", n, at(known, 0),
-             "recovered as committed or applied; its log ends at", at(recovery->last, 0)) &&
+             "recovered this as committed or applied; its log ends at", at(recovery->last, 0)) &&
         RULE(o, applied >= recovery->trimmed.index || (applied == 0 && n->state_harmed), "R7", n,
-             at(applied, 0), "recovered as applied; its log is trimmed to", recovery->trimmed)) {
+             at(applied, 0), "recovered this as applied; its log is trimmed to",
+             recovery->trimmed)) {
         n->commit_checked = recovery->trimmed.index;
         observer_note_commit(o, n, known);
     }
@@ -424,7 +431,7 @@ void observer_send(struct observer *o, uint32_t node, const struct message *m)
         return;
     }
     check_commit(o, n);
-    if (check_known(o, n, m->commit, "sends as committed; chosen is")) {
+    if (check_known(o, n, m->commit, "sends this as committed; the log is chosen up to")) {
         o->era->protocol->send(o, n, m);
     }
 }
@@ -450,9 +457,10 @@ void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64
         RULE(o, applied > 0 || n->synced.trimmed == 0, "D5", n, at(0, 0),
              "answered a client from an empty state", at(0, 0)) &&
         RULE(o, applied >= floor, "R9", n, at(applied, 0),
-             "answered a client, which asked when this was committed:", at(floor, 0))) {
+             "answered a client whose call started after the commit of", at(floor, 0))) {
         bool held = !write || (applied <= o->era->chosen_prefix && observer_on_quorum(o, applied));
-        (void) RULE(o, held, "D1", n, at(applied, 0), "answered a write, which no quorum holds",
+        (void) RULE(o, held, "D1", n, at(applied, 0),
+                    "acknowledged a write that is not on a quorum",
                     at(0, 0));
     }
 }

@@ -65,7 +65,8 @@ static void end_era(struct observer *o, const struct obs_node *n, const struct o
     era->next = observer_era_new(era, c);
     for (const struct obs_era *old = era; old != NULL && c->change != 0; old = old->before) {
         (void) RULE(o, old->configuration.change != c->change, "C8", n, at(era->end, 0),
-                    "is the last of a quorum for a change that took effect at", at(old->base, 0));
+                    "completes a quorum for a change that already took effect at",
+                    at(old->base, 0));
     }
     observer_members_follow(o, era);
     /* The slot keeps its hash under the new epoch, so Raft's chain goes on from there. */
@@ -127,11 +128,11 @@ static void on_end(struct observer *o, struct obs_node *n, const struct trace_ev
     const struct log_pos where = at(e->index, 0);
     bool told = e->from != 0;
     if (RULE(o, is_end(n->era, e->index, (uint32_t) e->hash), told ? "C10" : "C1", n, where,
-             "ends its configuration, but not by the lowest chosen stop-sign", at(0, 0)) &&
+             "ends its configuration, but not at the lowest chosen stop-sign", at(0, 0)) &&
         RULE(o, n->commit + (told ? 1 : 0) >= e->index, "C2", n, where,
-             "ends its configuration, and has committed only", at(n->commit, 0)) &&
+             "ends its configuration, but has committed only up to", at(n->commit, 0)) &&
         RULE(o, observer_on_quorum(o, e->index), "R8", n, where,
-             "ends its configuration by a stop-sign that no quorum holds", at(0, 0))) {
+             "ends its configuration at a stop-sign that no quorum holds", at(0, 0))) {
         observer_note_commit(o, n, e->index);
         observer_void_read_points(n);
         n->era->last_epochs[n->id] = is_raft(o) ? n->epoch : 0;
@@ -146,7 +147,7 @@ bool observer_border_trace(struct observer *o, struct obs_node *n, const struct 
     if (!RULE(o, n->crossing == CROSSING_NONE, "C2", n, where,
               "runs an engine before the write that starts it is durable", at(0, 0)) ||
         !RULE(o, e->configuration == number_of(n) && e->engine == n->era->configuration.engine,
-              "C2", n, where, "runs another configuration or engine than its disk holds",
+              "C2", n, where, "runs a different configuration or engine than its disk holds",
               at(0, 0))) {
         return false;
     }
@@ -221,16 +222,17 @@ static bool check_beginning(struct observer *o, const struct obs_node *n, const 
     bool again = top != NULL && is_end(era, top->index, top->value->crc) &&
                  top->epoch == epoch_first(next->number);
     return RULE(o, is_end(era, w->stop_sign->index, w->stop_sign->value->crc), "C8", n, where,
-                "writes another successor than was chosen", at(0, 0)) &&
+                "writes a next configuration other than the chosen one", at(0, 0)) &&
            RULE(o, observer_cuts_above(w, era->end), "C2", n, where,
-                "begins a configuration, and keeps what is void", at(0, 0)) &&
+                "starts a configuration, but keeps void entries", at(0, 0)) &&
            RULE(o, again, "C2", n, where,
-                "begins a configuration, and does not write the stop-sign under its first epoch",
+                "starts a configuration, but does not write the stop-sign under its first epoch",
                 at(0, 0)) &&
            RULE(o, w->hard_set && w->hard.commit == era->end, "C2", n, where,
-                "begins a configuration, and does not write that as committed", at(0, 0)) &&
+                "starts a configuration, but does not write the stop-sign as committed",
+                at(0, 0)) &&
            RULE(o, observer_bound(era->next, &w->hard), "C4", n, where,
-                "begins a configuration, and is not bound to its first leader", at(0, 0));
+                "starts a configuration, but is not bound to its first leader", at(0, 0));
 }
 
 /* What the old engine wrote in its last turn is judged by its protocol. What is void stays in the
@@ -243,7 +245,7 @@ static void hand_beginning(struct observer *o, struct obs_node *n, const struct 
     old.truncate_from = w->truncate_from <= end ? w->truncate_from : 0;
     n->era->protocol->handed(o, n, &old);
     (void) RULE(o, observer_holds(o, &n->handed, end - 1), "C2", n, at(end, 0),
-                "begins a configuration, and lacks what was chosen before", at(0, 0));
+                "starts a configuration, but is missing earlier chosen entries", at(0, 0));
     const struct log_write stop = {.entries = &w->entries[old.entries_count], .entries_count = 1};
     observer_image_write(o, &n->handed, &stop);
     n->crossing = CROSSING_HANDED;
@@ -253,11 +255,12 @@ void observer_engine_handed(struct observer *o, struct obs_node *n, const struct
 {
     const struct log_pos where = at(0, w->hard_set ? w->hard.epoch : n->handed.hard.epoch);
     if (RULE(o, n->crossing != CROSSING_HANDED, "C2", n, where,
-             "writes before the beginning of its configuration is durable", at(0, 0)) &&
-        RULE(o, epochs_own(n, w), "C3", n, where, "writes what belongs to another configuration",
+             "writes before the start of its configuration is durable", at(0, 0)) &&
+        RULE(o, epochs_own(n, w), "C3", n, where,
+             "writes data that belongs to another configuration",
              at(0, 0)) &&
         RULE(o, w->entries_count == 0 || where.epoch >= n->pulled_epoch, "C11", n, where,
-             "writes pulled entries; their giver was in", at(0, n->pulled_epoch))) {
+             "writes pulled entries; their source was in", at(0, n->pulled_epoch))) {
         n->era->protocol->handed(o, n, w);
     }
 }
@@ -266,7 +269,7 @@ void observer_border_handed(struct observer *o, struct obs_node *n, const struct
 {
     if (w->stop_sign != NULL) {
         if (RULE(o, n->crossing == CROSSING_ENDED, "C2", n, at(0, w->hard.epoch),
-                 "begins a configuration twice, or before the last one ended", at(0, 0)) &&
+                 "starts a configuration twice, or before the last one ended", at(0, 0)) &&
             check_beginning(o, n, w)) {
             hand_beginning(o, n, w);
         }
@@ -331,15 +334,15 @@ static void pull_reply_sent(struct observer *o, const struct obs_node *n, const 
 {
     const struct obs_era *era = observer_era_numbered(o, m->ctx);
     bool good = RULE(o, era != NULL && m->epoch >= era->last_epochs[n->id], "C11", n,
-                     at(0, m->epoch), "gives entries, but not with its last term", at(0, 0));
+                     at(0, m->epoch), "serves entries, but not with its last term", at(0, 0));
     for (uint32_t i = 0; good && i < m->entries_count; i++) {
         const struct entry *entry = &m->entries[i];
         const struct obs_place *p = observer_place_find(o, entry->index);
         good = RULE(o, entry->index < era->end && p->chosen && p->chosen_crc == entry->value->crc,
                     "C11", n, at(entry->index, entry->epoch),
-                    "gives what was not chosen below the stop-sign", at(0, 0)) &&
+                    "serves an entry that was not chosen below the stop-sign", at(0, 0)) &&
                RULE(o, m->epoch >= p->committed_by, "C11", n, at(entry->index, m->epoch),
-                    "gives what was committed in", at(0, p->committed_by));
+                    "serves an entry that was committed in", at(0, p->committed_by));
     }
 }
 
@@ -351,7 +354,7 @@ bool observer_border_send(struct observer *o, const struct obs_node *n, const st
     } else if (m->type == MSG_REPLICA_READ_REPLY) {
         uint32_t to = observer_node(o, m->to)->id;
         (void) RULE(o, n->readers[to] == n->heard[to], "R9", n, at(m->pos.index, 0),
-                    "gives a read point to a later life than has asked", at(0, 0));
+                    "sends a read index to a later incarnation than the one that asked", at(0, 0));
     }
     return RULE(o, m->stamp.number <= number_of(n), "C2", n, where,
                 "sends under a configuration that is not durable", at(0, 0)) &&
@@ -368,6 +371,6 @@ void observer_read(struct observer *o, uint32_t node, uint64_t asked_us)
 {
     const struct obs_node *n = observer_enter(o, node);
     (void) RULE(o, n->read_us >= asked_us, o->founders->next == NULL ? "R9" : "C5", n,
-                at(n->applied, 0), "answered a read without a read point that still holds",
+                at(n->applied, 0), "answered a read without a valid read index",
                 at(0, 0));
 }

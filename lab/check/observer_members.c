@@ -29,10 +29,12 @@ bool observer_may_trace(struct observer *o, const struct obs_node *n, const stru
     case TRACE_PROMISE:
     case TRACE_ACCEPT:
     case TRACE_PROPOSE:
-        return RULE(o, is_voter(n), "R8", n, at(e->index, e->epoch), "takes part, and is no voter",
+        return RULE(o, is_voter(n), "R8", n, at(e->index, e->epoch),
+                    "takes part in consensus, but is not a voter",
                     at(0, 0));
     case TRACE_READ_READY:
-        return MEMBER_RULE(o, is_voter(n), "R9", n, "makes its own read point, and is no voter");
+        return MEMBER_RULE(o, is_voter(n), "R9", n,
+                           "computes its own read index, but is not a voter");
     default:
         return true;
     }
@@ -52,11 +54,12 @@ bool observer_may_write(struct observer *o, const struct obs_node *n, const stru
     bool votes =
         w->hard_set && w->hard.vote != 0 && (era == NULL || !observer_bound(era, &w->hard));
     good = MEMBER_RULE(o, !votes && w->promises_count == 0, "R8", n,
-                       "writes a vote or a promise, and is no voter");
+                       "writes a vote or a promise, but is not a voter");
     for (uint32_t i = 0; good && i < w->entries_count; i++) {
         const struct entry *entry = &w->entries[i];
         good = RULE(o, observer_has_chosen(o, entry->index, entry->value->crc), "R8", n,
-                    at(entry->index, entry->epoch), "writes what is not chosen, and is no voter",
+                    at(entry->index, entry->epoch),
+                    "writes an entry that is not chosen, but is not a voter",
                     at(0, 0));
     }
     return good;
@@ -66,7 +69,7 @@ bool observer_may_send(struct observer *o, const struct obs_node *n, const struc
 {
     return RULE(o, is_voter(n) && membership_rank(&n->era->voters, m->to) >= 0, "R8", n,
                 at(0, m->epoch),
-                "sends a message of the engine, and one of the two ends is no voter", at(0, 0));
+                "sends an engine message, but the sender or the receiver is not a voter", at(0, 0));
 }
 
 /* Changes. */
@@ -136,7 +139,7 @@ static void check_newcomer(struct observer *o, const struct obs_era *era,
     bool allowed = rank + 1 == next->members.count &&
                    (next->attributes[rank].invited ? invites : healed(o, era) != 0);
     (void) (MEMBER_RULE(o, n->id > o->id_max, "C12", n, "is added under an id that was in use") &&
-            MEMBER_RULE(o, !configuration_votes(next, n->id), "C6", n, "begins as a voter") &&
+            MEMBER_RULE(o, !configuration_votes(next, n->id), "C6", n, "starts as a voter") &&
             MEMBER_RULE(o, allowed, "C12", n,
                         "is added, but neither by an operator nor by the key of a lost disk"));
     o->id_max = n->id;
@@ -150,9 +153,10 @@ static void check_promotion(struct observer *o, const struct obs_era *era,
     bool due =
         was == SUFFRAGE_STAGING || (was == SUFFRAGE_STANDBY && era->next->voters.count % 2 == 1);
     (void) (MEMBER_RULE(o, n->reached >= era->configuration.number, "C6", n,
-                        "gets a vote before it has caught up") &&
+                        "is promoted before it has caught up") &&
             MEMBER_RULE(o, by_name || due, "C6", n,
-                        "gets a vote unasked, as a learner or for an even number of voters"));
+                        "is promoted without a request, as a learner or for an even number of "
+                        "voters"));
 }
 
 /* A member of the era, in the next one. */
@@ -167,7 +171,7 @@ static void check_member(struct observer *o, const struct obs_era *era, const st
     bool shall_go = asks(change, CHANGE_REMOVE, n) || asks(change, CHANGE_REPLACE, n) ||
                     (goes && healed(o, era) == n->id);
     if (!MEMBER_RULE(o, goes == shall_go, "C8", n,
-                     goes ? "is removed unasked" : "stays after its removal") ||
+                     goes ? "is removed without a request" : "stays after its removal") ||
         goes) {
         return;
     }
@@ -179,7 +183,7 @@ static void check_member(struct observer *o, const struct obs_era *era, const st
                        "C8", n, "lacks the priority that it should have");
     if (now->attributes[rank].invited && key != NULL) {
         (void) MEMBER_RULE(o, claimed(o, (struct observer_claim){now->keys[rank], *key}), "C12", n,
-                           "joins with a key that its ticket has not signed");
+                           "joins with a key that its join token has not signed");
     }
     if (!configuration_votes(next, n->id)) {
         (void) MEMBER_RULE(o, !configuration_votes(now, n->id) && !asks(change, CHANGE_PROMOTE, n),
@@ -202,7 +206,7 @@ static void check_room(struct observer *o, const struct obs_era *next,
         const struct obs_node *n = observer_node(o, next->voters.ids[i]);
         left -= n->heard_us < asked->time_us ? 1 : 0;
         (void) MEMBER_RULE(o, left >= next->quorum, "C6", n,
-                           "is silent, and a change leaves no quorum without it");
+                           "is unresponsive, and a change leaves no quorum without it");
     }
 }
 

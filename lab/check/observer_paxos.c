@@ -27,7 +27,7 @@ static void count_ballot(struct observer *o, const struct obs_node *n, struct lo
     struct obs_place *p = observer_place(o, pos.index);
     p->ballots++;
     (void) RULE(o, is_multi(o) || p->ballots <= OBSERVER_BALLOTS_MAX, "P12", n, pos,
-                "goes on with a duel of proposers that does not end", at(0, 0));
+                "continues an endless duel of proposers", at(0, 0));
 }
 
 /* P5: one value for each slot and ballot. */
@@ -35,7 +35,8 @@ struct obs_record *observer_content(struct observer *o, const struct obs_node *n
                                     struct log_pos pos, uint32_t crc)
 {
     struct obs_record *r = observer_record(o, pos);
-    if (!RULE(o, !r->valued || r->crc == crc, "P5", n, pos, "has another value than some node had",
+    if (!RULE(o, !r->valued || r->crc == crc, "P5", n, pos,
+              "has a different value than another node had",
               at(0, 0))) {
         return NULL;
     }
@@ -55,7 +56,7 @@ static void choose(struct observer *o, const struct obs_node *n, uint64_t index,
 {
     struct obs_place *p = observer_place(o, index);
     if (!RULE(o, !p->chosen || p->chosen_crc == r->crc, "P1", n, at(index, r->epoch),
-              "is the last of a quorum for a value; another value was chosen under",
+              "completes a quorum for a value; another value was chosen under",
               at(0, p->chosen_epoch))) {
         return;
     }
@@ -78,8 +79,8 @@ static void durable(struct observer *o, const struct obs_node *n, struct log_pos
 static void check_chosen(struct observer *o, const struct obs_node *n, uint64_t index, uint32_t crc)
 {
     (void) RULE(o, observer_has_chosen(o, index, crc), "P3", n, at(index, 0),
-                observer_is_chosen(o, index) ? "takes a value to be chosen; another one is"
-                                             : "takes a value to be chosen; none is on a quorum",
+                observer_is_chosen(o, index) ? "considers a value chosen, but another one was"
+                                             : "considers a value chosen, but none is on a quorum",
                 at(0, 0));
 }
 
@@ -119,7 +120,7 @@ static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
 {
     if (RULE(o, index > n->commit, "P8", n, at(index, 0), "commits after", at(n->commit, 0)) &&
         RULE(o, index <= o->era->chosen_prefix, "P3", n, at(index, 0),
-             "commits; chosen without a gap is", at(o->era->chosen_prefix, 0))) {
+             "commits; the log is chosen without gaps up to", at(o->era->chosen_prefix, 0))) {
         observer_note_commit(o, n, index);
     }
 }
@@ -185,7 +186,7 @@ static void handed_entry(struct observer *o, struct obs_node *n, const struct ha
     } else if (RULE(o, entry->epoch >= promised || observer_has_chosen(o, entry->index, crc), "P4",
                     n, pos, "writes what it accepted, having promised", at(0, promised))) {
         (void) RULE(o, !is_multi(o) || n->handed.hard.epoch >= entry->epoch, "P4", n, pos,
-                    "accepts and promises only", at(0, n->handed.hard.epoch));
+                    "accepts, but has promised only", at(0, n->handed.hard.epoch));
     }
     s->epoch = entry->epoch;
     s->crc = crc;
@@ -201,7 +202,7 @@ static void on_handed(struct observer *o, struct obs_node *n, const struct log_w
         n->handed.hard = w->hard;
         n->promised = u64_max(n->promised, w->hard.epoch);
     }
-    (void) RULE(o, w->truncate_from == 0, "P4", n, at(w->truncate_from, 0), "cuts its log",
+    (void) RULE(o, w->truncate_from == 0, "P4", n, at(w->truncate_from, 0), "truncates its log",
                 at(0, 0));
     for (uint32_t i = 0; i < w->entries_count && !o->failed; i++) {
         handed_entry(o, n, &before, &w->entries[i]);
@@ -259,13 +260,13 @@ static void check_ballot(struct observer *o, struct obs_node *n, const struct me
     (void) (RULE(o, ballot_node(m->epoch) == n->id, "P7", n, where,
                  "sends a proposal under the ballot of another node", at(0, 0)) &&
             RULE(o, m->epoch > n->used_before, word_of(n, "P7"), n, where,
-                 "sends a proposal; an earlier life used", at(0, n->used_before)) &&
+                 "sends a proposal; an earlier incarnation used", at(0, n->used_before)) &&
             RULE(o,
                  is_multi(o) ? m->epoch <= reserved
                              : ballot_round(m->epoch) <= ballot_round(reserved),
                  "P7", n, where,
                  reserved == 0 ? "sends a proposal; no ballot is reserved durably"
-                               : "sends a proposal; reserved durably is",
+                               : "sends a proposal; it has durably reserved only",
                  at(0, reserved)));
     n->used = u64_max(n->used, m->epoch);
 }
@@ -278,10 +279,10 @@ static void accepted_sent(struct observer *o, struct obs_node *n, const struct m
         const struct log_pos pos = {i, m->epoch};
         uint64_t held = observer_slot(&n->synced, i)->epoch;
         uint64_t *sent = is_multi(o) ? &n->sent : &observer_mark(n, i)->sent;
-        if (RULE(o, held >= m->epoch, "P14", n, pos, "sends that it accepted; durable is",
+        if (RULE(o, held >= m->epoch, "P14", n, pos, "reports an accept; its disk has",
                  at(0, held)) &&
             RULE(o, m->epoch >= *sent || m->to == n->id, word_of(n, "P4"), n, pos,
-                 "sends that it accepted, after a promise of", at(0, *sent))) {
+                 "reports an accept after a promise of", at(0, *sent))) {
             *sent = u64_max(*sent, m->epoch);
             durable(o, n, pos);
         }
@@ -297,7 +298,7 @@ static void chosen_sent(struct observer *o, struct obs_node *n, const struct mes
     bool notice = m->type == MSG_PAXOS_CHOSEN && m->entries_count == 0 && m->pos.index != 0;
     for (uint64_t i = m->pos.index; notice && i <= m->last && !o->failed; i++) {
         (void) RULE(o, observer_is_chosen(o, i), "P3", n, at(i, m->epoch),
-                    "sends that this is chosen", at(0, 0));
+                    "reports this as chosen, but it is not", at(0, 0));
     }
 }
 

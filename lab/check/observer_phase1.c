@@ -60,12 +60,12 @@ static void check_slot(struct observer *o, struct obs_node *n, const struct mess
     bool trimmed = index <= n->synced.trimmed;
     bool good =
         RULE(o, entry != NULL || !trimmed, "P10", n, where,
-             "promises, and nothing was accepted, it says, where its log is trimmed", at(0, 0)) &&
+             "promises, and reports no accepted value where its log is trimmed", at(0, 0)) &&
         RULE(o, accepted <= told, observer_is_chosen(o, index) ? "P10" : "P6", n, where,
-             "promises, and leaves out that it accepted", at(0, accepted));
+             "promises, but omits that it accepted", at(0, accepted));
     if (good && entry != NULL && !trimmed &&
         RULE(o, observer_slot(&n->synced, index)->epoch >= told, "P14", n, where,
-             "promises, and reports what is not durable:", at(0, told))) {
+             "promises, but reports a value that is not durable:", at(0, told))) {
         (void) observer_content(o, n, at(index, told), entry->value->crc); /* reports */
     }
 }
@@ -82,7 +82,7 @@ static void check_word(struct observer *o, struct obs_node *n, const struct mess
         return;
     }
     /* One to itself may come here later than those to others that were made after it. */
-    if (RULE(o, durable >= m->epoch, "P14", n, where, "sends its promise; durable is",
+    if (RULE(o, durable >= m->epoch, "P14", n, where, "sends its promise; its disk has",
              at(0, durable)) &&
         m->to != n->id &&
         RULE(o, m->epoch >= *sent, word_of(n, "P4"), n, where, "sends its promise after",
@@ -282,7 +282,7 @@ static void check_no_gap(struct observer *o, struct obs_node *n, struct log_pos 
     bool good = true;
     for (uint64_t i = u64_max(n->proposed, o->era->chosen_prefix) + 1; good && i < pos.index; i++) {
         good = RULE(o, observer_is_chosen(o, i), "P8", n, pos,
-                    "proposes, and this is neither chosen nor proposed:", at(i, 0));
+                    "proposes, but this is neither chosen nor proposed:", at(i, 0));
     }
     n->proposed = u64_max(n->proposed, pos.index);
 }
@@ -300,7 +300,7 @@ void observer_proposed(struct observer *o, struct obs_node *n, struct log_pos po
     }
     r->safe = true;
     if (is_multi(o) && RULE(o, n->leader && n->lead_epoch == pos.epoch, "P6", n, pos,
-                            "proposes, and does not lead", at(0, 0))) {
+                            "proposes, but is not the leader", at(0, 0))) {
         check_no_gap(o, n, pos);
     }
     /* C4: no ballot of the era lies below that of its first leader, so every value is safe. */
@@ -339,7 +339,7 @@ void observer_led(struct observer *o, struct obs_node *n, const struct trace_eve
     uint64_t promised = n->synced.hard.epoch;
     if (!RULE(o, ballot_node(e->epoch) == n->id, "P7", n, where,
               "leads under the ballot of another node", at(0, 0)) ||
-        !RULE(o, promised >= e->epoch, "P14", n, where, "leads; its own promise that is durable is",
+        !RULE(o, promised >= e->epoch, "P14", n, where, "leads; its own durable promise is",
               at(0, promised))) {
         return;
     }

@@ -44,7 +44,7 @@ static void check_complete(struct observer *o, const struct obs_node *n)
         i--; /* a late winner of an old term need not know what came after */
     }
     (void) RULE(o, i == 0 || observer_holds(o, &n->handed, i), "R4", n, at(0, n->lead_epoch),
-                "leads without what was chosen at", at(i, observer_place_find(o, i)->chosen_by));
+                "leads without the entry chosen at", at(i, observer_place_find(o, i)->chosen_by));
 }
 
 static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
@@ -56,7 +56,7 @@ static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
         votes += voter != n && id_of(&voter->granted, term) == n->id ? 1 : 0;
     }
     if (RULE(o, own->epoch > term || (own->epoch == term && own->vote == n->id), "R6", n,
-             at(0, term), "became leader before its own vote is durable", at(0, 0)) &&
+             at(0, term), "became leader before its own vote was durable", at(0, 0)) &&
         RULE(o, observer_by_appointment(o, n, term) || votes >= o->era->quorum, "R1", n,
              at(0, term), "became leader without enough votes", at(0, 0)) &&
         observer_note_leader(o, n, term)) {
@@ -86,11 +86,11 @@ static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
         /* "Only log entries from the leader's current term are committed by counting replicas". */
         uint64_t by = counted(n, index);
         good = RULE(o, observer_slot(&n->handed, by)->epoch == n->lead_epoch, "R7", n, where,
-                    "commits as leader of", at(0, n->lead_epoch)) &&
+                    "commits an entry of another term as leader of", at(0, n->lead_epoch)) &&
                RULE(o,
                     by <= o->era->chosen_prefix && observer_holds(o, &n->handed, by) &&
                         observer_on_quorum(o, index),
-                    "R7", n, where, "commits what is not durable on a quorum", at(0, 0));
+                    "R7", n, where, "commits an entry that is not durable on a quorum", at(0, 0));
     } else if (good) {
         good = RULE(o, index <= o->committed, "R7", n, where, "commits; no leader went beyond",
                     at(o->committed, 0));
@@ -106,7 +106,7 @@ static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
 
 static void note_term(struct observer *o, struct obs_node *n, uint64_t term)
 {
-    (void) RULE(o, term >= n->epoch, "R7", n, at(0, term), "comes from", at(0, n->epoch));
+    (void) RULE(o, term >= n->epoch, "R7", n, at(0, term), "has gone back from", at(0, n->epoch));
     n->epoch = term;
 }
 
@@ -126,7 +126,8 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
         n->leader = false;
         break;
     case TRACE_TRUNCATE:
-        (void) RULE(o, !n->leader, "R2", n, at(e->index, n->lead_epoch), "cuts its log as leader",
+        (void) RULE(o, !n->leader, "R2", n, at(e->index, n->lead_epoch),
+                    "truncates its log as leader",
                     at(0, 0));
         n->cut_ok = true;
         break;
@@ -151,7 +152,7 @@ static void check_cut(struct observer *o, const struct obs_node *n, const struct
     bool chosen = from <= o->era->chosen_prefix && observer_holds(o, image, from) &&
                   observer_place_find(o, from)->chosen_by <= term;
     (void) RULE(o, !chosen, word_of(n, "R4"), n, at(from, 0),
-                "cuts its log, which holds there what is chosen", at(0, 0));
+                "truncates a chosen entry from its log", at(0, 0));
 }
 
 /* R3: the hash of the log up to this entry, from what is below it in the image; 0: a hole. */
@@ -178,12 +179,12 @@ static struct obs_record *link_entry(struct observer *o, const struct obs_node *
 {
     const struct log_pos pos = {entry->index, entry->epoch};
     uint64_t hash = chain(o, image, entry);
-    if (!RULE(o, hash != 0, "R3", n, pos, "has nothing at the index before it", at(0, 0))) {
+    if (!RULE(o, hash != 0, "R3", n, pos, "has no entry at the previous index", at(0, 0))) {
         return NULL;
     }
     struct obs_record *r = observer_record(o, pos);
     if (!RULE(o, !r->valued || r->hash == hash, "R3", n, pos,
-              "has another entry, or other ones before it, than some node had", at(0, 0))) {
+              "has a different entry or log prefix than another node had", at(0, 0))) {
         return NULL;
     }
     r->valued = true;
@@ -225,7 +226,7 @@ static void on_handed(struct observer *o, struct obs_node *n, const struct log_w
     if (w->truncate_from != 0) {
         const struct log_write cut = {.truncate_from = w->truncate_from};
         if (RULE(o, !n->leader || n->cut_ok || w->truncate_from > n->handed.last, "R2", n,
-                 at(w->truncate_from, n->lead_epoch), "cuts its log as leader", at(0, 0))) {
+                 at(w->truncate_from, n->lead_epoch), "truncates its log as leader", at(0, 0))) {
             check_cut(o, n, &n->handed, w);
         }
         observer_image_write(o, &n->handed, &cut);
@@ -250,7 +251,7 @@ static void choose(struct observer *o, const struct obs_node *n, struct log_pos 
         p->chosen_by = pos.epoch;
     }
     if (RULE(o, i == 0 || observer_holds(o, &n->synced, i), "R5", n, pos,
-             "is the last of a quorum; another entry was chosen before at", at(i, 0))) {
+             "completes a quorum; a different entry was chosen earlier at", at(i, 0))) {
         observer_extend_prefix(o, n);
     }
 }
@@ -274,7 +275,7 @@ static void durable(struct observer *o, const struct obs_node *n, const struct e
         } else {
             const struct obs_place *p = observer_place_find(o, pos.index);
             (void) RULE(o, p->chosen_hash == r->hash, "R5", n, pos,
-                        "is the last of a quorum; another entry was chosen of",
+                        "completes a quorum; a different entry was chosen in",
                         at(0, p->chosen_epoch));
         }
     }
@@ -325,7 +326,7 @@ static void vote_sent(struct observer *o, struct obs_node *n, const struct messa
 {
     const struct hard_state *own = &n->synced.hard;
     if (RULE(o, own->epoch > m->epoch || (own->epoch == m->epoch && own->vote == m->to), "R6", n,
-             at(0, m->epoch), "sends its vote before that is durable", at(0, 0))) {
+             at(0, m->epoch), "sends its vote before it is durable", at(0, 0))) {
         note_vote(o, n, m->epoch, m->to);
         ERR_IGNORE(map_put(&n->granted, m->epoch, id_pointer(m->to))); /* said before, or full */
     }
@@ -364,13 +365,14 @@ static void match_sent(struct observer *o, const struct obs_node *n, const struc
         return; /* made before the cut that became durable together with it (raft_fetch.c) */
     }
     if (RULE(o, !in_this_turn || !cut_pending(n, m->last), "R6", n, where,
-             "reports a match, while it cuts its log there", at(0, 0)) &&
+             "reports a match while it is truncating its log there", at(0, 0)) &&
         RULE(o, s->epoch != 0, "R6", n, where, "reports a match; its durable log ends at",
              at(image->last, 0)) &&
         leader->leader && leader->lead_epoch == m->epoch && m->last > leader->handed.trimmed) {
         const struct obs_slot *theirs = observer_slot(&leader->handed, m->last);
         (void) RULE(o, theirs->hash == s->hash, "R6", n, where,
-                    "reports a match; the leader has another entry, of", at(0, theirs->epoch));
+                    "reports a match; the leader has a different entry, from",
+                    at(0, theirs->epoch));
     }
 }
 

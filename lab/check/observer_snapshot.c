@@ -28,10 +28,11 @@ static bool label_true(struct observer *o, const struct obs_node *n, struct log_
 
 void observer_install(struct observer *o, struct obs_node *n, struct log_pos pos)
 {
-    if (RULE(o, pos.index > n->commit, "R10", n, pos, "installs a snapshot, and has committed",
+    if (RULE(o, pos.index > n->commit, "R10", n, pos,
+             "installs a snapshot, but has already committed",
              at(n->commit, 0)) &&
         RULE(o, label_true(o, n, pos), "R10", n, pos,
-             "installs a snapshot, and no node has applied such an entry", at(0, 0))) {
+             "installs a snapshot, but no node has applied such an entry", at(0, 0))) {
         n->snapshot = pos;
         n->crossing = CROSSING_INSTALLS;
         n->leader = false;
@@ -47,7 +48,7 @@ static void hand_within(struct observer *o, struct obs_node *n, const struct log
     const struct log_pos pos = n->snapshot;
     bool may_cut = !is_raft(o) || n->cut_ok || !observer_holds(o, &n->handed, pos.index);
     if (!RULE(o, w->truncate_from == 0 || may_cut, "R10", n, pos,
-              "cuts entries that follow its snapshot", at(0, 0))) {
+              "truncates entries that follow its snapshot", at(0, 0))) {
         return;
     }
     observer_engine_handed(o, n, w);
@@ -64,9 +65,9 @@ static void hand_across(struct observer *o, struct obs_node *n, const struct log
     const struct log_pos pos = n->snapshot;
     bool later = era->protocol == &observer_raft && w->hard.epoch > observer_appointed_epoch(era);
     if (RULE(o, observer_cuts_above(w, pos.index), "C2", n, pos,
-             "begins a configuration, and keeps what is void", at(0, 0)) &&
+             "starts a configuration, but keeps void entries", at(0, 0)) &&
         RULE(o, later || observer_bound(era, &w->hard), "C4", n, pos,
-             "begins a configuration, and is not bound to its first leader", at(0, 0))) {
+             "starts a configuration, but is not bound to its first leader", at(0, 0))) {
         struct log_write old = *w;
         old.truncate_from = w->truncate_from <= pos.index ? w->truncate_from : 0;
         n->era->protocol->handed(o, n, &old);
@@ -125,7 +126,7 @@ void observer_restored(struct observer *o, struct obs_node *n, const struct trac
     if (RULE(o, named && e->index > n->applied, "R10", n, where,
              "uses a snapshot that its durable log does not name", at(0, 0)) &&
         RULE(o, e->hash == observer_place_find(o, e->index)->state_hash, "R10", n, where,
-             "has another state from a snapshot than the log gives", at(0, 0))) {
+             "gets a different state from a snapshot than the log produces", at(0, 0))) {
         n->applied = e->index;
         n->flushed = e->index;
     }

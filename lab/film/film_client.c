@@ -178,7 +178,8 @@ void film_called(void *film, const struct run_call *call)
     write_call(f, c, "waiting", NULL);
     describe(&c->request, true, words);
     film_say(f, (struct trace_event){.kind = TRACE_REQUEST, .node = c->node}, "",
-             "Node %u is asked by a client%s: %s%s.", c->node, call->again ? " again" : "", words,
+             "Node %u receives a client request%s: %s%s.",
+             c->node, call->again ? " again" : "", words,
              call->local ? ", without a quorum" : "");
 }
 
@@ -198,7 +199,7 @@ void film_answered(void *film, uint32_t client, const struct run_answer *answer)
         film_say(f, event, "", "A client gets no answer from node %u to %s.", c->node, words);
     } else if (answer->err != OK) {
         write_call(f, c, "refused", err_text(answer->err));
-        film_say(f, event, "", "A client fails at node %u: %s → %s.", c->node, words,
+        film_say(f, event, "", "A client's request fails at node %u: %s → %s.", c->node, words,
                  err_text(answer->err));
     } else {
         const Api__RangeResponse *range = (const void *) answer->response;

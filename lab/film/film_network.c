@@ -169,7 +169,7 @@ static void say_links(struct film *f, enum link_change change)
 {
     static const char *const words[LINK_CHANGES] = {"", "Links are cut", "Links are clogged",
                                                     "Links become slow or lossy",
-                                                    "Links are mended"};
+                                                    "Links are healed"};
     char list[PLAY_TEXT_SIZE] = "";
     bool all = true;
     for (uint32_t a = 1; a <= f->sim->scenario->nodes; a++) {

@@ -101,7 +101,7 @@
  *      "index": 2, "last": 2, "from": 0, "to": 0, "message": "", "note": "",
  *      "id": 0, "role": "leader",      id of the message or call; role: "" unless the node leads
  *      "text": "Node 1 appends entry 2 to its log."}],
- *    "skipped": [{"line": 9, "text": "no such message is under way"}],         the newest 8
+ *    "skipped": [{"line": 9, "text": "no such message is in flight"}],         the newest 8
  *    "counts": {"messages": 14, "idle": 40, "round_trips": 3, "writes": 9, "leaderless": 352000},
  *    "violation": null,                or the first: {"time": 9, "property": "R6", "text": "..."}
  *    "harm": null}                     or the worst that clients saw: {"time", "kind", "text"}

@@ -159,7 +159,7 @@ static void answer(struct play *p, struct play_call *call, enum play_state state
     call->ended = ++p->clock;
     describe(p, call, what);
     if (state == PLAY_UNKNOWN) {
-        play_say(p, event, id, "Nobody knows whether \"%s\" takes effect: %s.", what, why);
+        play_say(p, event, id, "It is unknown whether \"%s\" takes effect: %s.", what, why);
     } else if (state == PLAY_REFUSED) {
         play_say(p, event, id, "\"%s\" at node %u fails: %s.", what, call->node, why);
     } else if (call->op == PLAY_GET) {
@@ -185,7 +185,7 @@ void play_applied(void *play, uint32_t node, const struct entry *entry)
     play_label(p, entry->value, label);
     play_say(p, (struct trace_event) {.kind = TRACE_APPLY, .node = node, .index = entry->index}, 0,
              "Node %u %s %s %" PRIu64 ": %s%s.", node, again ? "skips" : "applies",
-             play_slot_noun(engine), entry->index, label, again ? " has taken effect before" : "");
+             play_slot_noun(engine), entry->index, label, again ? " has already taken effect" : "");
     if (put != NULL && !again) {
         put->applied |= 1u << node;
         p->nodes[node].data[put->key] = id_of(p, put);
@@ -340,8 +340,8 @@ static void serve(struct play *p, struct play_call *call)
     }
     if (now_us >= call->begun_us + p->patience_us) {
         give_up(p, call,
-                call->proposer == 0 && !call->given ? "its node finds no quorum to turn to"
-                                                    : "no answer has come in time");
+                call->proposer == 0 && !call->given ? "its node cannot reach a quorum"
+                                                    : "it timed out");
         return;
     }
     if (s->proposer != call->proposer || epoch != call->epoch || now_us >= call->retry_us) {
@@ -395,7 +395,7 @@ int play_call(struct play *p, uint32_t node, const struct play_command *c, struc
         (c->verb == PLAY_SWITCH && p->switches == TEST_SIGNS_MAX - 1)) {
         return play_refuse(
             error, ERR_LIMIT,
-            "a session has at most %u calls and %u switches; go back, or begin again",
+            "a session has at most %u calls and %u switches; go back, or start over",
             PLAY_CALLS_MAX, TEST_SIGNS_MAX - 1);
     }
     if (c->verb == PLAY_SWITCH) {

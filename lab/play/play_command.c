@@ -114,7 +114,7 @@ static const char *run(struct play *p, const struct play_command *c)
             (void) run_until(p, &next, STEP_MAX_US); /* an idle second is a step, too */
         }
     } else if (!run_until(p, c, p->until_max_us)) {
-        return "what it waits for does not happen";
+        return "the event it waits for never happens";
     }
     return NULL;
 }
@@ -142,10 +142,10 @@ static const char *crash(struct play *p, uint32_t node)
 {
     uint32_t writes = test_engine_writes(&p->cluster->nodes[node].engine);
     if (!play_runs(p, node)) {
-        return "the node is down already";
+        return "the node is already down";
     }
     FAULT(p, node, "Node %u crashes%s.", node,
-          writes == 0 ? "" : ", and loses what is not on its disk yet");
+          writes == 0 ? "" : ", and loses what it has not yet written to disk");
     test_cluster_crash(p->cluster, node);
     play_crashed(p, node);
     return NULL;
@@ -173,17 +173,17 @@ static const char *at_node(struct play *p, enum play_verb verb, uint32_t node)
     case PLAY_TIMEOUT:
         if (!play_runs(p, node) ||
             !play_timer_set(p->cluster->nodes[node].engine.consensus, p->cluster->now_us)) {
-            return "the node has no timer that could run out";
+            return "the node has no running timer";
         }
-        FAULT(p, node, "The timer of node %u runs out.", node);
+        FAULT(p, node, "The timer of node %u fires.", node);
         test_cluster_wake(p->cluster, node);
         return NULL;
     default:
         if (e->held == (verb == PLAY_HOLD_DISK)) {
-            return e->held ? "the disk is held already" : "the disk is not held";
+            return e->held ? "the disk is already held" : "the disk is not held";
         }
         e->held = !e->held;
-        FAULT(p, node, "The disk of node %u %s.", node, e->held ? "stands still" : "goes on");
+        FAULT(p, node, "The disk of node %u %s.", node, e->held ? "stalls" : "resumes");
         return NULL;
     }
 }
@@ -244,7 +244,7 @@ static void say_rule(struct play *p, const struct play_pattern *at, const char *
 static const char *add_rule(struct play *p, const struct play_pattern *at, bool blocks)
 {
     if (at->id != 0 && find(p, at, 0, UINT32_MAX) == NULL) {
-        return "no such message is under way";
+        return "no such message is in flight";
     }
     if (at->id == 0) {
         (void) end_rules(p, at, blocks); /* the new one stands for them */
@@ -293,7 +293,7 @@ static const char *deliver_or_drop(struct play *p, const struct play_command *c)
         }
         test_cluster_deliver(p->cluster, packet);
     }
-    return after == 0 ? "no such message is under way" : NULL;
+    return after == 0 ? "no such message is in flight" : NULL;
 }
 
 static const char *heal(struct play *p, const struct play_pattern *at)
@@ -361,12 +361,12 @@ int play_do(struct play *p, const struct play_command *command, struct buf *erro
     struct play_command c = *command;
     const char *why = NULL;
     if (c.verb <= PLAY_STEP && p->cluster->now_us == PLAY_TIME_MAX_US) {
-        return play_refuse(error, ERR_LIMIT, "a session lasts 10 minutes; go back, or begin again");
+        return play_refuse(error, ERR_LIMIT, "a session lasts 10 minutes; go back, or start over");
     }
     if ((c.verb == PLAY_HOLD || c.verb == PLAY_BLOCK) && p->rules_count == PLAY_RULES_MAX) {
         return play_refuse(error, ERR_LIMIT,
-                           "at most %u holds and blocks are in force; end them by \"release *>*\" "
-                           "and \"heal\"",
+                           "at most %u holds and blocks can be active; clear them with \"release "
+                           "*>*\" and \"heal\"",
                            PLAY_RULES_MAX);
     }
     bool found = resolve(p, &c.at.from) && resolve(p, &c.at.to);

@@ -145,7 +145,7 @@ static int read_node(const struct play *p, const char *word, uint32_t *ret_node,
         *ret_node = (uint32_t) id;
     } else {
         return play_refuse(error, ERR_INVALID,
-                           "\"%s\" is no node; write 1 to %u, leader or follower", word,
+                           "\"%s\" is not a node; use 1 to %u, leader or follower", word,
                            p->options.nodes);
     }
     return OK;
@@ -188,7 +188,7 @@ static int read_type(const char *word, const char **ret_type, struct buf *error)
         }
     }
     const char *meant = suggest(word, names, ARRAY_SIZE(names));
-    return play_refuse(error, ERR_INVALID, "\"%s\" is no type of message; try %s", word,
+    return play_refuse(error, ERR_INVALID, "\"%s\" is not a message type; try %s", word,
                        meant != NULL ? meant : "prepare, accept, vote_request or append");
 }
 
@@ -197,7 +197,8 @@ static int read_name(const char *word, char name[PLAY_WORD_MAX + 1], struct buf 
     size_t size = strlen(word);
     if (size > PLAY_WORD_MAX || strspn(word, NAME_CHARACTERS) < size) {
         return play_refuse(error, ERR_INVALID,
-                           "\"%s\" is no key or value; write at most %u letters or digits", word,
+                           "\"%s\" is not a valid key or value; use at most %u letters or digits",
+                           word,
                            PLAY_WORD_MAX);
     }
     memcpy(name, word, size + 1);
@@ -209,7 +210,7 @@ static int read_engine(const char *word, struct buf *error)
     return engine_by_name(word) != NULL
                ? OK
                : play_refuse(error, ERR_INVALID,
-                             "\"%s\" is no engine; write raft, multipaxos or paxos", word);
+                             "\"%s\" is not an engine; use raft, multipaxos or paxos", word);
 }
 
 /* `kind` is a word of a form. */
@@ -249,7 +250,7 @@ static int unknown_command(const char *word, struct buf *error)
     }
     memcpy(names + ARRAY_SIZE(forms), setups, sizeof setups);
     const char *meant = suggest(word, names, ARRAY_SIZE(names));
-    return play_refuse(error, ERR_INVALID, "\"%s\" is no command; try %s", word,
+    return play_refuse(error, ERR_INVALID, "\"%s\" is not a command; try %s", word,
                        meant != NULL ? meant : "run, step, put, get, crash, restart, cut or heal");
 }
 
@@ -318,7 +319,7 @@ static int set(struct play *p, const char *name, const char *word, struct buf *e
     const char *names[ARRAY_SIZE(all) + 1] = {"entries"};
     if (same(name, "entries")) {
         if (!same(word, "one") && !same(word, "many")) {
-            return play_refuse(error, ERR_INVALID, "entries is one or many");
+            return play_refuse(error, ERR_INVALID, "entries must be one or many");
         }
         o->message_bytes_max = same(word, "one") ? 1 : 1u << 20;
         return OK;
@@ -331,11 +332,11 @@ static int set(struct play *p, const char *name, const char *word, struct buf *e
             *all[i].on = same(word, "on");
             return OK;
         } else if (same(name, all[i].name)) {
-            return play_refuse(error, ERR_INVALID, "%s is on or off", name);
+            return play_refuse(error, ERR_INVALID, "%s must be on or off", name);
         }
     }
     const char *meant = suggest(name, names, ARRAY_SIZE(names));
-    return play_refuse(error, ERR_INVALID, "\"%s\" is no setting; try %s", name,
+    return play_refuse(error, ERR_INVALID, "\"%s\" is not a setting; try %s", name,
                        meant != NULL ? meant : "pre_vote, delay, disk or election");
 }
 
@@ -345,7 +346,8 @@ static int set_up(struct play *p, const struct line *l, struct buf *error)
     const char *word = l->count == 2 ? l->words[1] : "";
     uint64_t number;
     if (p->cluster != NULL) {
-        return play_refuse(error, ERR_INVALID, "the nodes run already; put \"%s\" at the top%s",
+        return play_refuse(error, ERR_INVALID,
+                           "the nodes are already running; put \"%s\" at the top%s",
                            verb, same(verb, "engine") ? ", or write \"switch\"" : "");
     }
     if (same(verb, "set")) {
@@ -393,8 +395,8 @@ static int do_line(struct play *p, const struct line *l, struct buf *error)
     }
     if (p->cluster == NULL && o->heartbeat_us >= o->election_us) {
         return play_refuse(error, ERR_INVALID,
-                           "heartbeats must come sooner than elections; above this line, set "
-                           "election %" PRIu64 "ms",
+                           "the heartbeat interval must be shorter than the election timeout; "
+                           "above this line, set election %" PRIu64 "ms",
                            o->heartbeat_us / 1000 * 6);
     }
     play_start(p);
@@ -407,7 +409,7 @@ int play_line(struct play *p, struct bytes line, uint32_t number, struct buf *er
     size_t size = 0;
     for (; size < line.size && line.data[size] != '#'; size++) {
         if (size == LINE_SIZE - 1 || line.data[size] == '\0') {
-            return play_refuse(error, ERR_LIMIT, "a line is text of at most %u characters",
+            return play_refuse(error, ERR_LIMIT, "a line must be text of at most %u characters",
                                LINE_SIZE - 1);
         }
         l.text[size] = (char) line.data[size];

@@ -49,24 +49,26 @@ static const char *const marks[MARKS] = {
         "does not commit an entry of an older term, though a majority has it",
     [MARK_RAFT_OLD_TERM_REFUSED] = "refuses a request of an older term",
     [MARK_RAFT_VOTE_REFUSED_LOG] = "refuses its vote: its own log is more up to date",
-    [MARK_RAFT_VOTE_REFUSED_TAKEN] = "refuses its vote: it has voted for another in this term",
+    [MARK_RAFT_VOTE_REFUSED_TAKEN] = "refuses its vote: it has voted for another node in this term",
     [MARK_RAFT_VOTE_REFUSED_LEADER] = "keeps its term, because it hears a leader",
     [MARK_RAFT_PREVOTE_REFUSED_LOG] = "would not vote: its own log is more up to date",
     [MARK_RAFT_PREVOTE_REFUSED_LEADER] = "would not vote: it hears a leader",
-    [MARK_RAFT_MAY_NOT_STAND] = "does not stand: it reaches no majority, or its disk hangs",
-    [MARK_RAFT_FETCH] = "asks for the entries that it lacks to be elected",
+    [MARK_RAFT_MAY_NOT_STAND] = "does not start an election: it cannot reach a majority, or its "
+                                "disk hangs",
+    [MARK_RAFT_FETCH] = "asks for the missing entries that it needs to be elected",
     [MARK_RAFT_READ_WAITS_OWN_TERM] = "holds a read back until an entry of its term is committed",
-    [MARK_RAFT_READ_FORWARDED] = "asks the leader how much a read must wait for",
+    [MARK_RAFT_READ_FORWARDED] = "asks the leader which index a read must wait for",
     [MARK_ACCEPT_REFUSED] = "refuses to accept: it has promised a higher ballot",
     [MARK_CHOSEN_IS_ANOTHER] = "gives up the value that it had accepted: another is chosen",
-    [MARK_LEARN_ASKED] = "asks a peer for choices that it has missed",
+    [MARK_LEARN_ASKED] = "asks a peer for chosen values that it has missed",
     [MARK_PAXOS_PREPARE_REFUSED] = "refuses to promise: it has promised a higher ballot",
     [MARK_PAXOS_PROMISE_WITH_VALUE] = "reports the value that it has accepted",
     [MARK_PAXOS_VALUE_ADOPTED] = "must adopt the value that a promise reports",
     [MARK_PAXOS_VALUE_OF_HIGHER_BALLOT] = "hears of two proposals, and takes the higher ballot's",
     [MARK_PAXOS_DUEL_BACKOFF] = "has lost a duel, and waits before it tries again",
-    [MARK_PAXOS_REPAIR] = "takes up a slot that nobody has finished",
-    [MARK_MULTIPAXOS_MAY_NOT_STAND] = "does not stand: it reaches no majority, or its disk hangs",
+    [MARK_PAXOS_REPAIR] = "takes over an unfinished slot",
+    [MARK_MULTIPAXOS_MAY_NOT_STAND] = "does not start an election: it cannot reach a majority, or "
+                                      "its disk hangs",
     [MARK_MULTIPAXOS_PREPREPARE_REFUSED] = "would not promise a new ballot now",
     [MARK_MULTIPAXOS_RECOVERED_REFUSES] = "keeps a promise from before its restart",
     [MARK_MULTIPAXOS_VALUE_OF_HIGHER_BALLOT] =
@@ -74,7 +76,7 @@ static const char *const marks[MARKS] = {
     [MARK_MULTIPAXOS_VALUE_ADOPTED] = "must adopt the value that a promise reports",
     [MARK_MULTIPAXOS_READ_BARRIER] =
         "holds a read back until the slots of earlier leaders are chosen",
-    [MARK_MULTIPAXOS_READ_FORWARDED] = "asks the leader how much a read must wait for",
+    [MARK_MULTIPAXOS_READ_FORWARDED] = "asks the leader which index a read must wait for",
     [MARK_BORDER_APPOINTED] = "is the first leader of the new configuration",
 };
 
@@ -90,26 +92,26 @@ static const char *sentence(const struct trace_event *e)
         [TRACE_ACCEPT] = "accepts $v for $s in $e",
         [TRACE_PROPOSE] = "proposes $v for $s in $e",
         [TRACE_APPEND] = "appends $s in $e",
-        [TRACE_TRUNCATE] = "cuts its log from $s on",
-        [TRACE_COMMIT] = "knows that all up to $s is chosen",
+        [TRACE_TRUNCATE] = "truncates its log from $s on",
+        [TRACE_COMMIT] = "knows that everything up to $s is chosen",
         [TRACE_CHOSEN] = "learns that $v is chosen for $s",
-        [TRACE_DISPLACED] = "gives up $s, and seeks another one for $v",
+        [TRACE_DISPLACED] = "gives up $s, and tries another one for $v",
         [TRACE_GAP_FILLED] = "fills the gap in $s with a no-op",
         [TRACE_READ_READY] = "may answer a read once it has applied $s",
         [TRACE_STEP_DOWN] = "steps down: $n",
         [TRACE_DROP] = "ignores the $m of $f: $n",
-        [TRACE_WRITE] = "begins to write $s to its disk",
+        [TRACE_WRITE] = "starts writing $s to its disk",
         [TRACE_DURABLE] = "has its write on disk",
         [TRACE_START] = "starts, with a log up to $s",
         [TRACE_END] = "stops its engine at the stop-sign in $s",
-        [TRACE_BEGIN] = "goes on with $g",
+        [TRACE_BEGIN] = "continues with $g",
         [TRACE_PULLED] = "gets $s from $f",
         [TRACE_INSTALL] = "installs a snapshot up to $s",
     };
     static const char *const of_raft[TRACE_KINDS] = {
         [TRACE_BECAME_FOLLOWER] = "is a follower of $t in $e",
         [TRACE_APPEND] = "appends $s to its log",
-        [TRACE_TRUNCATE] = "deletes $s and all that follow it",
+        [TRACE_TRUNCATE] = "deletes $s and everything after it",
         [TRACE_COMMIT] = "advances its commitIndex to $i",
     };
     bool raft = e->engine == ENGINE_RAFT;
@@ -118,14 +120,14 @@ static const char *sentence(const struct trace_event *e)
     } else if (e->kind == TRACE_BECAME_FOLLOWER && e->to == 0) {
         return "is a follower in $e, and knows no leader";
     } else if (e->kind == TRACE_BECAME_CANDIDATE && !raft) {
-        return "stands for election";
+        return "starts an election";
     } else if (e->kind == TRACE_BECAME_CANDIDATE && e->note != NULL && e->note[0] == 'p') {
         return "asks whether it could win $e";
     } else if (e->kind == TRACE_PROMISE && own_engine_kin(e->engine) == ENGINE_MULTIPAXOS) {
         return "promises $e for all slots from $s on";
     } else if (e->kind == TRACE_WRITE && e->index == 0) {
-        return raft ? "begins to write its term and vote to its disk"
-                    : "begins to write a ballot to its disk";
+        return raft ? "starts writing its term and vote to its disk"
+                    : "starts writing a ballot to its disk";
     } else if (e->kind == TRACE_START && e->index == 0) {
         return "starts with an empty log";
     } else if (raft && e->kind < TRACE_KINDS && of_raft[e->kind] != NULL) {

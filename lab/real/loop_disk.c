@@ -57,7 +57,7 @@ int loop_disk_available(struct buf *error)
         missing = "mkfs.ext4 (package e2fsprogs)";
     }
     if (missing != NULL) {
-        ERR_IGNORE(buf_printf(error, "disks that lose their power need %s", missing));
+        ERR_IGNORE(buf_printf(error, "power-loss faults need %s", missing));
         return ERR_UNSUPPORTED;
     }
     return OK;
@@ -176,7 +176,7 @@ int loop_disk_new(const char *folder, uint64_t bytes, struct loop_disk **ret_dis
         rc = make_image(d, bytes, error);
     }
     if (rc == OK && keeper_new(detach_path, d->path, &d->keeper) != OK) {
-        ERR_IGNORE(buf_printf(error, "no process for what would unmount %s", d->path));
+        ERR_IGNORE(buf_printf(error, "cannot start the process that unmounts %s", d->path));
         rc = ERR_IO;
     }
     if (rc == OK) {
@@ -222,7 +222,7 @@ int loop_disk_power_loss(struct loop_disk *d, struct buf *error)
     }
     int rc = syscall(SYS_ioctl, fd, EXT4_SHUTDOWN, &how) == 0
                  ? OK
-                 : disk_fail(error, "take the power of", d->path);
+                 : disk_fail(error, "cut the power to", d->path);
     (void) close(fd);
     if (rc == OK && unmount(d) != OK) {
         rc = disk_fail(error, "unmount", d->path);

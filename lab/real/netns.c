@@ -78,11 +78,12 @@ int netns_available(struct buf *error)
         static const char *const trial[] = {"unshare", "--net", "--mount", "ip", "link",
                                             "add",     "type",  "veth",    NULL};
         missing = ip("netns list") == ERR_NOT_FOUND ? "ip (package iproute2)"
-                  : keeper_run(trial) != OK ? "the right to make them, which most containers lack"
+                  : keeper_run(trial) != OK ? "permission to create them, which most containers "
+                                              "lack"
                                             : NULL;
     }
     if (missing != NULL) {
-        ERR_IGNORE(buf_printf(error, "links by network namespaces need %s", missing));
+        ERR_IGNORE(buf_printf(error, "network namespaces need %s", missing));
         return ERR_UNSUPPORTED;
     }
     return OK;
@@ -258,7 +259,7 @@ int netns_new(uint32_t nodes, const uint16_t *peer_ports, struct link_layer **re
     rc = keeper_new(remove_all, n, &n->keeper);
     rc = rc != OK ? rc : make_all(n);
     if (rc != OK) {
-        ERR_IGNORE(buf_printf(error, "cannot make network namespaces, bridges or veth devices"));
+        ERR_IGNORE(buf_printf(error, "cannot create network namespaces, bridges or veth devices"));
         netns_free(n);
         return rc;
     }

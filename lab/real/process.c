@@ -160,12 +160,12 @@ static void release(struct processes *p)
 static int check_programs(const struct real_options *o, struct buf *error)
 {
     if (o->synod == NULL || access(o->synod, X_OK) != 0) {
-        ERR_IGNORE(buf_printf(error, "there is no program %s: make all",
+        ERR_IGNORE(buf_printf(error, "the program %s is missing; run make all",
                               o->synod == NULL ? "synod" : o->synod));
         return ERR_NOT_FOUND;
     }
     if (o->shim == NULL || access(o->shim, R_OK) != 0) {
-        ERR_IGNORE(buf_printf(error, "there is no library %s: make all",
+        ERR_IGNORE(buf_printf(error, "the library %s is missing; run make all",
                               o->shim == NULL ? "shim_preload.so" : o->shim));
         return ERR_NOT_FOUND;
     }
@@ -203,7 +203,7 @@ int processes_new(struct uv_loop_s *loop, const struct processes_options *option
         rc = make_node(p, &p->nodes[i], error);
     }
     if (rc == OK && uv_signal_init(loop, &p->children) != 0) {
-        ERR_IGNORE(buf_printf(error, "no handle for signals: too many open files?"));
+        ERR_IGNORE(buf_printf(error, "cannot set up signal handling: too many open files?"));
         rc = ERR_IO;
     }
     if (rc != OK) {
@@ -326,7 +326,7 @@ int processes_power_loss(struct processes *p, uint32_t node, struct buf *error)
 {
     struct process *n = node_of(p, node);
     if (n->disk == NULL) {
-        ERR_IGNORE(buf_printf(error, "node %u has no disk that can lose its power", node));
+        ERR_IGNORE(buf_printf(error, "node %u has no disk that supports power loss", node));
         return ERR_UNSUPPORTED;
     }
     end(n);

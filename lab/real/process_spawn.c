@@ -272,6 +272,7 @@ int process_find(const char *name, char ret_path[PROCESS_PATH_MAX], struct buf *
         }
     }
     ERR_IGNORE(
-        buf_printf(error, "there is no %s beside this program: make all, or make install", name));
+        buf_printf(error, "there is no %s next to this program; run make all or make install",
+                   name));
     return ERR_NOT_FOUND;
 }

@@ -228,7 +228,8 @@ static bool watch_disks(struct real *r, uint64_t now)
         if (n->failed_us == 0 || !runs) {
             n->failed_us = u64_max(now, 1);
         } else if (now > n->failed_us + limit_us) {
-            run_fail(r->run, "D6", "node %u goes on %u s after a call to its disk failed", i,
+            run_fail(r->run, "D6", "node %u is still running %u s after a call to its disk failed",
+                     i,
                      (unsigned) (limit_us / 1000000));
         }
     }
@@ -403,12 +404,12 @@ static int make_folder(struct real *r)
     (void) snprintf(r->folder, sizeof r->folder, "%.4000s/synod-real-XXXXXX",
                     tmp == NULL || *tmp == '\0' ? "/tmp" : tmp);
     if (mkdtemp(r->folder) == NULL) {
-        ERR_IGNORE(buf_printf(r->error, "cannot make %s: %s", r->folder, strerror(errno)));
+        ERR_IGNORE(buf_printf(r->error, "cannot create %s: %s", r->folder, strerror(errno)));
         r->folder[0] = '\0';
         return ERR_IO;
     }
     if (keeper_new(remove_folder, r->folder, &r->keeper) != OK) {
-        ERR_IGNORE(buf_printf(r->error, "cannot watch over %s: %s", r->folder, strerror(errno)));
+        ERR_IGNORE(buf_printf(r->error, "cannot supervise %s: %s", r->folder, strerror(errno)));
         return ERR_IO;
     }
     return OK;

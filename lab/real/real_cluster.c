@@ -65,7 +65,7 @@ static void judge(struct real *r, uint32_t node, bool crashed, const char *how, 
     if (!crashed && real_member_removed(r, node, said)) {
         run_node_removed(r->run, node);
     } else if (crashed || run_node_ended(r->run, node, reasons) == 0) {
-        run_fail(r->run, "", "node %u ended %s: %s", node, how, said);
+        run_fail(r->run, "", "node %u exited %s: %s", node, how, said);
     }
     r->nodes[node].failing = false;
 }
@@ -76,18 +76,18 @@ static void on_exit_of_node(void *ctx, uint32_t node, int status, const char *sa
     char how[64];
     bool killed = WIFSIGNALED(status);
     bool taken = !killed && WEXITSTATUS(status) == CLI_PORT_IN_USE; /* no fault of the node */
-    (void) snprintf(how, sizeof how, killed ? "by signal %d" : "with code %d",
+    (void) snprintf(how, sizeof how, killed ? "on signal %d" : "with code %d",
                     killed ? WTERMSIG(status) : WEXITSTATUS(status));
     if (r->closing) {
         return;
     }
     if (r->run == NULL) {
         real_abort(r, taken ? ERR_ADDRESS_IN_USE : ERR_IO,
-                   "node %u does not start (it ended %s): %s", node, how, said);
+                   "node %u does not start (it exited %s): %s", node, how, said);
         return;
     }
     if (taken) {
-        real_abort(r, ERR_IO, "node %u cannot come back: %s", node, said);
+        real_abort(r, ERR_IO, "node %u cannot restart: %s", node, said);
         return;
     }
     real_events(r); /* its last ones come first */
@@ -246,7 +246,7 @@ static const ProtobufCMessage *answer_of(struct real_node *n, const struct clien
     arena_reset(&r->arena);
     if (result->outcome == CLIENT_OK &&
         pb_unpack(type, blob_bytes(result->message), &r->arena, &message) != OK) {
-        run_fail(r->run, "", "node %u answers with what is no %s", n->id, type->short_name);
+        run_fail(r->run, "", "node %u answers with an invalid %s", n->id, type->short_name);
     }
     return message;
 }

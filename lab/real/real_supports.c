@@ -16,7 +16,7 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
     }
     switch (step->kind) {
     case STEP_RELOAD:
-        return "the processes share one file of settings";
+        return "the processes share one configuration file";
     case STEP_UPGRADE:
     case STEP_DOWNGRADE:
     case STEP_RAISE:
@@ -24,11 +24,11 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
     case STEP_CLOCK_JUMP:
     case STEP_CLOCK_STOP:
     case STEP_CLOCK_DRIFT:
-        return "a process has the clock of the machine";
+        return "real processes use the machine's clock";
     case STEP_QUALITY:
-        return step->duplicate_permyriad > 0 ? "TCP delivers nothing twice" : NULL;
+        return step->duplicate_permyriad > 0 ? "TCP never delivers duplicates" : NULL;
     case STEP_CLOG:
-        return o->netns ? "a namespace cannot hold packets back; use the proxy" : NULL;
+        return o->netns ? "a namespace cannot delay packets; use the proxy" : NULL;
     default:
         return NULL;
     }
@@ -66,7 +66,7 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
     scenario_init(&plain, scenario->engine, 0);
     if (err == OK && scenario->duplicate_permyriad != plain.duplicate_permyriad &&
         scenario->duplicate_permyriad > 0) {
-        ERR_IGNORE(buf_printf(error, "network duplicate: TCP delivers nothing twice"));
+        ERR_IGNORE(buf_printf(error, "network duplicate: TCP never delivers duplicates"));
         err = ERR_UNSUPPORTED;
     }
     scenario_release(&plain);
@@ -85,7 +85,8 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
     }
     if (err == OK && scenario->users > 0) {
         ERR_IGNORE(
-            buf_printf(error, "clients users: only the simulator shows the log that judges them"));
+            buf_printf(error, "clients users: only the simulator exposes the log needed to check "
+                              "them"));
         err = ERR_UNSUPPORTED;
     }
     if (err == OK) {

@@ -43,7 +43,7 @@ static void on_message(void *ctx, const struct client_result *result)
                   &response) == OK) {
         run_watched(s->real->run, s->number, (const Api__WatchResponse *) response, OK);
     } else {
-        run_fail(s->real->run, "K5", "node %u sends what is no WatchResponse", s->node);
+        run_fail(s->real->run, "K5", "node %u sends an invalid WatchResponse", s->node);
     }
     arena_release(&arena);
 }

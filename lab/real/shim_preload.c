@@ -77,7 +77,7 @@ static void __attribute__((constructor)) start(void)
     }
     (void) syscall(SYS_close, fd);
     if (((struct shim_page *) at)->version != SHIM_VERSION) {
-        give_up("is of another version than", path);
+        give_up("has a different version than", path);
     }
     root_size = strlen(folder);
     memcpy(root, folder, root_size + 1);

@@ -269,7 +269,7 @@ static int give_line(struct trace_read *t, struct bytes line, const struct trace
     if (err == OK) {
         sink->emit(sink->ctx, &event);
     } else {
-        ERR_IGNORE(buf_printf(error, "%s, line %" PRIu64 ": no event of a trace: %.*s", t->path,
+        ERR_IGNORE(buf_printf(error, "%s, line %" PRIu64 ": not a trace event: %.*s", t->path,
                               t->lines, (int) u64_min(line.size, 200),
                               (const char *) line.data)); /* a text */
     }

@@ -113,7 +113,7 @@ static struct history_value saw(struct run *r, struct run_client *c, struct run_
     if (told->there) {
         value = run_value_number(r, key, told->value);
         if (value == 0) {
-            run_fail(r, "P2", "client %u read what nobody wrote", c->id);
+            run_fail(r, "P2", "client %u read a value that nobody wrote", c->id);
         }
         seen(r, key, told->mod, value);
     }

@@ -51,8 +51,8 @@ void run_configuration(struct run *r, uint32_t node, const struct run_configurat
     if (known->engine != told->engine || !merge(&known->index, told->index) ||
         !merge(&known->change, told->change)) {
         run_fail(r, "C8",
-                 "node %u says that configuration %u runs %s behind slot %" PRIu64
-                 " by change %" PRIu64 "; it runs %s behind slot %" PRIu64 " by change %" PRIu64,
+                 "node %u says that configuration %u runs %s after slot %" PRIu64 " by change "
+                 "%" PRIu64 "; it runs %s after slot %" PRIu64 " by change %" PRIu64,
                  node, told->number, engine_name(engine_by_id(told->engine)), told->index,
                  told->change, engine_name(engine_by_id(known->engine)), known->index,
                  known->change);
@@ -243,7 +243,7 @@ static void take_outcome(struct run *r, struct run_operator *o, const struct run
         : won && o->change.engine != 0 && told.engine != o->change.engine
             ? "it asked for another engine"
         : !won && r->configurations[told.number].change == o->change.id ? "it has won"
-        : o->state == OPERATOR_CONFIRMS && won != o->won ? "it was told otherwise before"
+        : o->state == OPERATOR_CONFIRMS && won != o->won ? "it got a different answer earlier"
                                                          : NULL;
     if (wrong != NULL) {
         run_fail(r, "C8",

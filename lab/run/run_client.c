@@ -496,7 +496,8 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
 {
     (void) snprintf(c->last, sizeof c->last, "%s %s", err_name(err), text == NULL ? "" : text);
     if (!legal(r, c, err)) {
-        run_fail(r, "", "client %u was answered by node %u: %s; that says nothing to this call",
+        run_fail(r, "", "client %u was answered by node %u: %s; that is not a valid answer to this "
+                        "call",
                  c->id, c->node, c->last);
         return;
     }
@@ -595,7 +596,8 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
         }
         break;
     default:
-        run_fail(r, "", "node %u answered client %u with what is no answer to its call", c->node,
+        run_fail(r, "", "node %u answered client %u with a reply that does not match its call",
+                 c->node,
                  c->id);
         break;
     }

@@ -56,24 +56,24 @@ static void check_totals(struct run *r)
     run_count_world(r, counts);
     uint64_t writes = r->result->length_counts[COUNT_WRITES_OK];
     if (writes < s->writes_min) {
-        run_fail(r, "R11", "%" PRIu64 " writes were answered, and the script expects %u", writes,
+        run_fail(r, "R11", "%" PRIu64 " writes were answered, but the script expects %u", writes,
                  s->writes_min);
     }
     if (s->leaders_max != 0 && r->leaders > s->leaders_max) {
-        run_fail(r, "R11", "the cluster had %" PRIu64 " leaders, and the script allows %u",
+        run_fail(r, "R11", "the cluster had %" PRIu64 " leaders, but the script allows %u",
                  r->leaders, s->leaders_max);
     }
     if (s->settled_us != 0 && (r->result->settle_us == 0 || r->result->settle_us > s->settled_us)) {
         run_fail(r, "R11",
-                 "the nodes agreed %" PRIu64 " us after the faults (0: never), and the script "
+                 "the nodes agreed %" PRIu64 " us after the faults (0: never), but the script "
                  "allows %" PRIu64 " us",
                  r->result->settle_us, s->settled_us);
     }
     if (s->overhead_percent != 0 &&
         counts[COUNT_BYTES] * 100 > counts[COUNT_PAYLOAD] * (100 + s->overhead_percent)) {
         run_fail(r, "N1",
-                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64
-                 ", and the script allows an overhead of %u %%",
+                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64 ", but the script allows "
+                 "an overhead of %u %%",
                  counts[COUNT_BYTES], counts[COUNT_PAYLOAD], s->overhead_percent);
     }
 }
@@ -90,7 +90,7 @@ static void finish(struct run *r)
         }
         run_fail(r, "K1", "%s", report.text);
     } else if (verdict == LINCHECK_INVALID) {
-        run_fail(r, "", "the history is not one: %s", report.text);
+        run_fail(r, "", "the history is malformed: %s", report.text);
     } else if (verdict == LINCHECK_GAVE_UP) {
         run_count(r, COUNT_UNDECIDED);
     }
@@ -109,7 +109,7 @@ static void drain(struct run *r, bool late)
     if (done) {
         finish(r);
     } else if (late) {
-        run_fail(r, "R11", "the cluster does not say which leases are left");
+        run_fail(r, "R11", "the cluster does not list the remaining leases");
     }
 }
 
@@ -133,7 +133,7 @@ static void check_gap(struct run *r)
     uint64_t gap = r->write_us == 0 ? r->length_us : r->result->gap_us;
     if (s->gap_elections != 0 && gap > limit) {
         run_fail(r, "R11",
-                 "no write was answered for %" PRIu64 " us, %u election time-outs are allowed", gap,
+                 "no write was answered for %" PRIu64 " us; the limit is %u election timeouts", gap,
                  s->gap_elections);
     }
 }
@@ -142,7 +142,7 @@ static void check_leader(struct run *r)
 {
     uint32_t wanted = r->scenario->last_leader;
     if (wanted != 0 && run_leader(r) != wanted) {
-        run_fail(r, "R11", "node %u leads (0: none does), and the script expects node %u",
+        run_fail(r, "R11", "node %u leads (0: none does), but the script expects node %u",
                  run_leader(r), wanted);
     }
 }
@@ -306,7 +306,7 @@ static void read_back(struct run *r, uint64_t now)
         check_revisions(r);
         begin_drain(r);
     } else if (now >= r->deadline_us) {
-        fail_unsettled(r, "the keys are not read back");
+        fail_unsettled(r, "the keys could not be read back");
     }
 }
 
@@ -346,10 +346,10 @@ static void end_watch(struct run *r, uint64_t now)
         }
     }
     if (!run_operators_idle(r)) {
-        run_fail(r, "R11", "the core does not answer a change of the configuration");
+        run_fail(r, "R11", "the core does not answer a reconfiguration request");
     }
     if (leaders > LEADERS_MAX + r->newest - r->strict_newest) {
-        run_fail(r, "R11", "the leader changed %" PRIu64 " times in %u election time-outs", leaders,
+        run_fail(r, "R11", "the leader changed %" PRIu64 " times in %u election timeouts", leaders,
                  r->world->strict);
     }
     if (!run_over(r)) {

@@ -81,8 +81,8 @@ static void judge_survival(struct run *r, const struct run_holder *h)
     uint64_t bound_us = 2 * (uint64_t) l->ttl * SECOND_US + run_elections(r, EXPIRY_ELECTIONS);
     if (!l->in_doubt && h->sent_well_us > l->renewed_well_us + bound_us) {
         run_fail(r, "K12",
-                 "lease %" PRId64 " of %" PRId64 " s is still there when the cluster has been well "
-                 "for %" PRIu64 " us since its renewal",
+                 "lease %" PRId64 " of %" PRId64 " s still exists although the cluster has been "
+                 "healthy for %" PRIu64 " us since its renewal",
                  l->id, l->ttl, h->sent_well_us - l->renewed_well_us);
     }
 }
@@ -114,7 +114,7 @@ static void take_ttl(struct run *r, struct run_holder *h, int64_t ttl)
         *l = (struct run_lease){.id = l->id};
     } else if (ttl != l->ttl || (l->ended_us != 0 && l->ended_us < h->sent_us)) {
         run_fail(r, "K6", "lease %" PRId64 " %s", l->id,
-                 ttl != l->ttl ? "has another TTL than was granted" : "outlives its key");
+                 ttl != l->ttl ? "has a different TTL than was granted" : "outlives its key");
     } else if (h->tag != TAG_LEASE_TTL) {
         l->promised_us = h->sent_us + (uint64_t) ttl * SECOND_US;
         l->renewed_well_us = run_well_us(r);
@@ -139,7 +139,8 @@ static void take_remains(struct run *r, struct run_holder *h, size_t count)
         h->done = h->tag == TAG_RANGE;
         h->none_listed = true;
     } else if (h->overdue) {
-        run_fail(r, "K6", "%zu %s still there when the cluster has been well for %" PRIu64 " us",
+        run_fail(r, "K6", "%zu %s still there although the cluster has been healthy for "
+                          "%" PRIu64 " us",
                  count, h->tag == TAG_RANGE ? "leased keys are" : "leases are",
                  run_leases_bound_us(r));
     }
@@ -218,8 +219,8 @@ static void judge_renewal(struct run *r, const struct run_holder *h, int err)
     if (s->renewal_us != 0 && h->tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
         (took_us > s->renewal_us || run_unavailable(err))) {
         run_fail(r, "R11",
-                 "a renewal of lease %" PRId64 " ended with %s after %" PRIu64
-                 " us, and the script expects an answer within %" PRIu64 " us",
+                 "a renewal of lease %" PRId64 " ended with %s after %" PRIu64 " us, but the "
+                 "script expects an answer within %" PRIu64 " us",
                  h->lease.id, err_name(err), took_us, s->renewal_us);
     }
 }

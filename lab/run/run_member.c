@@ -146,14 +146,14 @@ const char *run_members_owed(const struct run *r)
         if (n->up && run_is_member(r, i)) {
             running[run_member(r, i)->suffrage]++;
         } else if (n->up && !(n->known && n->status.stranded)) {
-            return n->id == 0 ? "a node waits for its id" : "a removed node runs on";
+            return n->id == 0 ? "a node waits for its id" : "a removed node is still running";
         }
     }
     if (running[SUFFRAGE_STAGING] > 0 || running[SUFFRAGE_STANDBY] > voters % 2) {
-        return "an observer waits for its vote";
+        return "an observer is still waiting to be promoted";
     }
     uint32_t expected = r->scenario->voters;
     return expected != 0 && (voters != expected || running[SUFFRAGE_VOTER] != expected)
-               ? "the script expects other voters"
+               ? "the script expects a different number of voters"
                : NULL;
 }

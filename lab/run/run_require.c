@@ -85,11 +85,11 @@ static bool leader_was_in_place(const struct scenario_requirement *q,
                                 const struct trigger_seen *seen, struct printer *why)
 {
     if (seen->leader == 0) {
-        printer_put(why, "no node led then");
+        printer_put(why, "there was no leader at that time");
     } else if (q->kind == REQUIRE_LEADER_AT && seen->leader != q->when.node) {
         printer_put(why, "node %" PRIu32 " led", seen->leader);
     } else if (q->kind == REQUIRE_LEADER_STAYS && seen->times > 0) {
-        printer_put(why, "node %" PRIu32 " lost the lead at %.3f s", seen->leader,
+        printer_put(why, "node %" PRIu32 " lost leadership at %.3f s", seen->leader,
                     (double) seen->first_us / 1e6);
     } else {
         return true;

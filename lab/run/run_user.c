@@ -29,7 +29,7 @@ void run_log_command(struct run *r, const struct run_command *c)
     }
     if (due != (rights_is_refusal(c->err) ? c->err : OK) || (due != OK && c->changed)) {
         run_fail(r, "K9",
-                 "entry %" PRIu64 " answers the %s of user %" PRIu64 " with %s%s; %s is due",
+                 "entry %" PRIu64 " answers the %s of user %" PRIu64 " with %s%s; expected %s",
                  c->index, ((const ProtobufCMessage *) c->ask.message)->descriptor->short_name,
                  c->ask.caller.user, err_name(c->err), c->changed ? " and changes the state" : "",
                  err_name(due));
@@ -42,8 +42,8 @@ void run_user_judge(struct run *r, struct rights_window window, const struct rig
     run_count(r, verdict == OK ? COUNT_PERMITTED : COUNT_DENIED);
     if (!rights_sometime(&r->rights, window, ask, verdict)) {
         run_fail(r, "K9",
-                 "%s gets %s for the %s of user %" PRIu64 "; no state since entry %" PRIu64
-                 " says so",
+                 "%s gets %s for the %s of user %" PRIu64 "; no state since entry %" PRIu64 " "
+                 "justifies that",
                  who, err_name(verdict),
                  ((const ProtobufCMessage *) ask->message)->descriptor->short_name,
                  ask->caller.user, window.index);

@@ -61,9 +61,9 @@ static void take_previous(struct run *r, const struct run_watcher *w, const Api_
         return;
     }
     uint64_t cell = run_ledger_find(r, event->prev_kv, w->name);
-    if (require(r, w, w->prev_kv, "gets a previous value unasked") &&
+    if (require(r, w, w->prev_kv, "gets a previous value it did not request") &&
         require(r, w, cell < w->next && (w->next - cell) % width == 0,
-                "gets a previous value that is none")) {
+                "gets a wrong previous value")) {
         run_ledger_put(r, cell, event->prev_kv, w->name);
         for (cell += width; cell < w->next; cell += width) {
             run_ledger_say(r, cell, DEED_NOTHING, w->name);
@@ -78,7 +78,7 @@ static void take_events(struct run *r, struct run_watcher *w, const Api__WatchRe
         uint8_t deed = event->type == API__EVENT__EVENT_TYPE__PUT ? DEED_PUT : DEED_DELETE;
         uint64_t cell = run_ledger_find(r, event->kv, w->name);
         if (!require(r, w, cell >= w->next, "gets an earlier event") ||
-            !require(r, w, (wanted(r, w, cell) & deed) != 0, "gets an event unasked")) {
+            !require(r, w, (wanted(r, w, cell) & deed) != 0, "gets an event it did not request")) {
             return;
         }
         skip_to(r, w, cell);
@@ -100,7 +100,7 @@ static void take_events(struct run *r, struct run_watcher *w, const Api__WatchRe
 static void take_progress(struct run *r, struct run_watcher *w, int64_t revision)
 {
     uint64_t cell = run_ledger_row(r, revision + 1);
-    if (require(r, w, cell >= w->next, "is told of a progress that lies behind it")) {
+    if (require(r, w, cell >= w->next, "gets a progress notification for an earlier revision")) {
         skip_to(r, w, cell);
     }
 }
@@ -120,13 +120,13 @@ static void take(struct run *r, struct run_watcher *w, const Api__WatchResponse 
 {
     int64_t revision = response->header->revision;
     if (!require(r, w, (bool) response->created == (w->state == WATCHER_ASKED),
-                 "does not get `created` first and once")) {
+                 "does not get `created` first and exactly once")) {
         return;
     }
     if (response->compact_revision != 0) {
         take_compacted(r, w, response->compact_revision);
     } else if (response->canceled) {
-        (void) require(r, w, w->cancels, "is canceled unasked");
+        (void) require(r, w, w->cancels, "is canceled without a request");
         w->state = WATCHER_FREE;
     } else if (!run_ledger_has(r, revision, w->name)) {
         return;
@@ -134,7 +134,7 @@ static void take(struct run *r, struct run_watcher *w, const Api__WatchResponse 
         w->state = WATCHER_CREATED;
         w->next = w->next != 0 ? w->next : run_ledger_row(r, revision + 1);
     } else if (response->fragment) {
-        (void) require(r, w, w->fragment, "gets a fragment unasked");
+        (void) require(r, w, w->fragment, "gets a fragment it did not request");
         take_events(r, w, response);
     } else {
         take_events(r, w, response);
@@ -183,7 +183,8 @@ void run_watched(struct run *r, uint32_t stream, const Api__WatchResponse *respo
         }
     }
     if (!expected) {
-        run_fail(r, "K5", "stream %u gets a response for watcher %" PRId64 ", which it lacks",
+        run_fail(r, "K5", "stream %u gets a response for watcher %" PRId64 ", which it does not "
+                          "have",
                  stream, response->watch_id);
     }
 }

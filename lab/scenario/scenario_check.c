@@ -19,18 +19,19 @@ static int check_mode(const struct scenario *s, struct buf *error)
     for (uint32_t i = 0; i <= SCENARIO_NODES_MAX; i++) {
         if (s->core[i] && (i == 0 || i > s->nodes)) {
             return scenario_error(error,
-                                  "mode: node %u of the core is not there; nodes 1 to %u are", i,
+                                  "mode: node %u of the core does not exist; the nodes are 1 to %u",
+                                  i,
                                   s->nodes);
         }
         core += s->core[i] ? 1 : 0;
     }
     if (s->hub != 0 && !s->core[s->hub]) {
-        return scenario_error(error, "mode: node %u, the hub, is not of the core", s->hub);
+        return scenario_error(error, "mode: node %u, the hub, is not in the core", s->hub);
     }
     return 2 * core > s->nodes
                ? OK
                : scenario_error(error,
-                                "mode: a core of %u of %u nodes is no majority, which takes %u",
+                                "mode: a core of %u of %u nodes is not a majority, which needs %u",
                                 core, s->nodes, s->nodes / 2 + 1);
 }
 
@@ -99,28 +100,29 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         bool wrong;
         const char *why;
     } pairs[] = {
-        {s->spare >= s->nodes, "nodes: all are spare; one at least must found the cluster"},
-        {s->voters != 0 && s->mode != SCENARIO_SAFETY, "expect voters: it needs `mode safety`"},
+        {s->spare >= s->nodes, "nodes: all are spare; at least one must be an initial member"},
+        {s->voters != 0 && s->mode != SCENARIO_SAFETY, "expect voters: requires `mode safety`"},
         {s->settled_us != 0 && s->mode != SCENARIO_SAFETY,
-         "expect settled: it needs `mode safety`"},
+         "expect settled: requires `mode safety`"},
         {s->last_leader > s->nodes, "expect leader: there is no such node"},
         {surplus != 0, "priorities: there are more of them than nodes"},
-        {s->renewal_us != 0 && s->holders == 0, "expect renewals: there are no holders of leases"},
-        {s->rate != 0 && s->clients == 0, "rate: nobody calls: there are no clients"},
+        {s->renewal_us != 0 && s->holders == 0, "expect renewals: there are no lease holders"},
+        {s->rate != 0 && s->clients == 0, "rate: there are no clients to make calls"},
         {s->preload_us != 0 && s->clients == 0, "preload: there are no clients to put the keys"},
-        {s->preload_us >= s->length_us, "preload: the time must lie before `length`"},
+        {s->preload_us >= s->length_us, "preload: the time must be before `length`"},
         {s->keys > SCENARIO_FEW_KEYS && scenario_coordinates(s),
          "keys: with streams, holders or users there are at most 64"},
-        {s->reads_local && s->clients == 0, "reads local: nobody reads: there are no clients"},
+        {s->reads_local && s->clients == 0, "reads local: there are no clients to read"},
         {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,
          "reads local: there are no gets in the mix"},
         {weights == 0 && s->clients > 0,
-         "mix: the clients have nothing to do; one weight at least is above 0"},
+         "mix: the clients have nothing to do; at least one weight must be above 0"},
         {s->expect_red && (s->gap_elections != 0 || s->answers_us != 0),
-         "expect red: a run that is to be red cannot be expected to be available as well"},
-        {s->answers_us >= s->length_us, "expect answers: the time must lie before `length`"},
+         "expect red: a run cannot be expected to be both red and available"},
+        {s->answers_us >= s->length_us, "expect answers: the time must be before `length`"},
         {s->warm_up_us >= s->length_us, "warm-up: it must end before `length`"},
-        {!s->expect_red && s->expect_property[0] != '\0', "expect: a property is for `expect red`"},
+        {!s->expect_red && s->expect_property[0] != '\0',
+         "expect: a property can only follow `expect red`"},
         {s->expect_property[0] != '\0' && !is_known_property(s->expect_property),
          "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C12, N1"},
     };
@@ -154,16 +156,16 @@ static int check_damage(const struct scenario *s, const struct scenario_step *st
 {
     if (!is_down(step, g)) {
         return scenario_error(error,
-                              "node %u must be down there: a `power-loss %u` or `crash %u` comes "
-                              "before, and no restart in between",
+                              "node %u must be down at this point: put `power-loss %u` or `crash "
+                              "%u` before it, with no restart in between",
                               step->a, step->a, step->a);
     }
     if (step->kind == STEP_DISK_RESTORE && !g->saved[step->a]) {
-        return scenario_error(error, "there is nothing to put back: `disk %u save` comes before",
+        return scenario_error(error, "there is nothing to restore: put `disk %u save` before it",
                               step->a);
     }
     return s->mode == SCENARIO_LIVENESS && s->core[step->a]
-               ? scenario_error(error, "node %u is of the core, which must not lose its disk",
+               ? scenario_error(error, "node %u is in the core, so it must not lose its disk",
                                 step->a)
                : OK;
 }
@@ -197,10 +199,10 @@ static int check_step(const struct scenario *s, const struct scenario_step *step
     if (err == OK && step->at_us > s->length_us) {
         char length[FIELD_TEXT_MAX];
         field_number_text(UNIT_TIME, s->length_us, length);
-        err = scenario_error(error, "it is behind the end, length %s", length);
+        err = scenario_error(error, "it is after the end of the run (length %s)", length);
     }
     if (err == OK && step->when.kind == WHEN_WRITES && s->clients == 0) {
-        err = scenario_error(error, "nobody writes: there are no clients");
+        err = scenario_error(error, "there are no clients to write");
     }
     if (err == OK && scenario_step_needs_down(step->kind)) {
         err = check_damage(s, step, g, error);

@@ -256,7 +256,7 @@ static int check_value(const struct field *f, struct scenario_span value, struct
     field_number_text(f->unit, f->max, most);
     return scenario_error(error, "%s%s%s: %s is outside of %s to %s%s", f->line,
                           f->line[0] == '\0' || f->word[0] == '\0' ? "" : " ", f->word, has, least,
-                          most, min > max ? ", the least first" : "");
+                          most, min > max ? ", smallest first" : "");
 }
 
 int field_check(const struct field *f, const void *base, struct buf *error)
@@ -439,11 +439,11 @@ static int read_elections(struct reader *r, uint64_t *ret_us)
     uint64_t millionths = 0;
     const char *cause;
     if (r->election_us == 0) {
-        return reader_bad(r, r->words[r->at + 1], "the election time-out itself is a time");
+        return reader_bad(r, r->words[r->at + 1], "the election timeout itself must be a duration");
     }
     if (parse_fixed(word, MILLION, &millionths, &cause) != OK ||
         millionths / MILLION > UINT64_MAX / 2 / r->election_us) {
-        return reader_bad(r, word, "a number of election time-outs such as 2 or 1.5 is expected");
+        return reader_bad(r, word, "a number of election timeouts such as 2 or 1.5 is expected");
     }
     r->at += 2;
     *ret_us =
@@ -516,7 +516,7 @@ int reader_fields(struct reader *r, const struct field *table, const char *line,
             }
             found = table[i].word[0] == '\0' ? r->at == 1 : reader_skip(r, table[i].word);
             if (found && seen->field[i]) {
-                return reader_bad(r, r->words[r->at - 1], "it is said a second time");
+                return reader_bad(r, r->words[r->at - 1], "it is given twice");
             }
             if (found) {
                 seen->field[i] = true;

@@ -58,7 +58,9 @@ static int read_mark(struct reader *r, struct scenario_requirement *q)
         }
     }
     return err != OK ? err
-                     : reader_bad(r, word, "unknown path; `run --counts` names those of a run");
+                     : reader_bad(r, word,
+                                  "unknown path; `run --counts` lists the paths that a run "
+                                  "reaches");
 }
 
 static int read_leader_at(struct reader *r, struct scenario_requirement *q)

@@ -138,7 +138,7 @@ static int read_nodes(struct reader *r, struct draft *d)
         }
         for (uint32_t i = 0; i < d->nodes_count && err == OK; i++) {
             if (d->nodes[i] == node) {
-                err = reader_bad(r, word, "each node is named once");
+                err = reader_bad(r, word, "each node may be named only once");
             }
         }
         if (err != OK) {
@@ -484,13 +484,14 @@ static int check_peer(const struct scenario *s, uint32_t node, struct buf *error
 {
     return node >= 1 && node <= s->nodes
                ? OK
-               : scenario_error(error, "node %u is not there; nodes 1 to %u are", node, s->nodes);
+               : scenario_error(error, "node %u does not exist; the nodes are 1 to %u",
+                                node, s->nodes);
 }
 
 static int check_target(const struct scenario *s, uint32_t target, struct buf *error)
 {
     if (target == SCENARIO_NODE_ALL || target == SCENARIO_NODE_IT) {
-        return scenario_error(error, "this one takes a role, or a node's number, 1 to %u",
+        return scenario_error(error, "this step takes a role, or a node's number, 1 to %u",
                               s->nodes);
     }
     if (!is_role(target)) {
@@ -517,7 +518,7 @@ static int check_node(const struct scenario *s, const struct scenario_step *step
         return check_target(s, step->a, error);
     }
     return step->a >= SCENARIO_NODE_FOLLOWER
-               ? scenario_error(error, "this one takes %sa node's number, 1 to %u",
+               ? scenario_error(error, "this step takes %sa node's number, 1 to %u",
                                 (traits & FOLLOWER) != 0 ? "a follower, or " : "", s->nodes)
                : check_peer(s, step->a, error);
 }

@@ -50,7 +50,7 @@ static int parse_version(struct parser *p)
     int err = reader_next(&p->r, "the version, 2,", &word);
     return err != OK || word_is(word, "2")
                ? err
-               : reader_bad(&p->r, word, "this version of the format is unknown; 2 is known");
+               : reader_bad(&p->r, word, "unknown format version; only 2 is supported");
 }
 
 static int parse_engine(struct parser *p)
@@ -86,7 +86,7 @@ static int parse_mode(struct parser *p)
         uint32_t node = 0;
         err = err == OK ? reader_field(&p->r, &core, &node) : err;
         if (err == OK && p->s->core[node]) {
-            err = reader_bad(&p->r, p->r.words[p->r.at - 1], "each node is named once");
+            err = reader_bad(&p->r, p->r.words[p->r.at - 1], "each node may be named only once");
         }
         p->s->core[node] = err == OK;
     } while (err == OK && reader_more(&p->r) && !reader_peek(&p->r, "hub"));
@@ -159,7 +159,7 @@ static int parse_expect(struct parser *p)
         return reader_bad(r, word, "unknown expectation; one of " EXPECTATIONS ", red");
     }
     if (err == OK && (p->expects & what) != 0) {
-        err = reader_bad(r, word, "it is said a second time");
+        err = reader_bad(r, word, "it is given twice");
     }
     p->expects |= what;
     if (err == OK && (p->expects & EXPECT_RED) != 0 && p->expects != EXPECT_RED) {
@@ -246,12 +246,12 @@ static int parse_line(struct parser *p, struct bytes line)
         i++;
     }
     if (p->lines_seen == 0 && i != 0) {
-        return reader_bad(r, word, "the first line is `scenario 2`");
+        return reader_bad(r, word, "the first line must be `scenario 2`");
     }
     if (i == ARRAY_SIZE(LINES)) {
         err = parse_fields(p, word);
     } else if (!LINES[i].repeats && (p->lines_seen & 1u << i) != 0) {
-        err = reader_bad(r, word, "it is said a second time");
+        err = reader_bad(r, word, "it is given twice");
     } else {
         r->election_us = p->election_us;
         p->lines_seen |= 1u << i;
@@ -342,7 +342,7 @@ int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf 
     buf_release(&storage);
     return err != OK || p.lines_seen != 0
                ? err
-               : scenario_error(error, "nothing is there; a scenario begins with `scenario 2`");
+               : scenario_error(error, "the script is empty; a scenario starts with `scenario 2`");
 }
 
 /* ---- Printing ---- */

@@ -51,7 +51,7 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
     struct call *call = &sim->calls[client];
     const struct node *n = &sim->nodes[call->node];
     if (err == ERR_NOT_BEGUN && n->table.begun) {
-        run_fail(sim->run, "", "node %u has begun and says that it has not", n->number);
+        run_fail(sim->run, "", "node %u has bootstrapped but says that it has not", n->number);
     }
     if (err == ERR_NO_SPACE_QUOTA) {
         sim_space_refused(sim, n);

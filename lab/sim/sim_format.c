@@ -65,7 +65,8 @@ void sim_format_turn(struct sim *sim, const struct node *n)
 {
     if (n->program < sim->format && state_applied(replica_state(n->replica)) > sim->format_index) {
         run_fail(sim->run, "U2",
-                 "node %u has applied more than slot %" PRIu64 ", and lacks the format behind it",
+                 "node %u has applied more than slot %" PRIu64 ", but does not support the format "
+                 "used after it",
                  n->number, sim->format_index);
     }
 }
@@ -74,7 +75,8 @@ void sim_format_turn(struct sim *sim, const struct node *n)
 void sim_format_refused(struct sim *sim, struct node *n)
 {
     if (n->program == FORMAT_NEXT || (sim->format < FORMAT_NEXT && n->table.begun)) {
-        run_fail(sim->run, "U2", "node %u is refused, and knows the cluster's format", n->number);
+        run_fail(sim->run, "U2", "node %u is refused, although it supports the cluster's format",
+                 n->number);
         return;
     }
     run_note(sim->run, n->number, scenario_step_note(STEP_UPGRADE));

@@ -177,7 +177,7 @@ static void arrive(struct sim *sim, struct node *n, const struct greeting *g)
     uint32_t dialled = g->answer ? peer->id : 0;
     sim_node_enter(sim, n);
     if (sim_member_forge(sim, n, g, &other) && greet(n, &other, dialled) == OK) {
-        run_fail(sim->run, "C10", "node %u lets a stranger connect", n->number);
+        run_fail(sim->run, "C10", "node %u accepts an unauthenticated connection", n->number);
     }
     int err = greet(n, g, dialled);
     if (!n->table.begun && g->hello.format > n->program) {
@@ -228,7 +228,8 @@ void sim_greet_table(struct sim *sim, struct node *n, const struct configuration
         begun += other->begun ? 1 : 0;
         if (other->begun && !configuration_equal(other, table)) {
             run_fail(sim->run, i > scenario_founders(sim->scenario) ? "C13" : "D3",
-                     "two clusters have begun: one at node %u, another at node %u", i, n->number);
+                     "two clusters have bootstrapped: one at node %u, another at node %u",
+                     i, n->number);
         }
     }
     if (table->begun) {

@@ -143,7 +143,7 @@ static int failed_call(struct sim *sim, struct node *n, const struct sim_disk_co
     sim->result->counts[COUNT_EIO_SYNCS] += syncs;
     sim->result->counts[COUNT_ENOSPC] += full;
     if (writes + syncs > 0 && err == OK) {
-        run_fail(sim->run, "D6", "node %u: a call of the disk failed and the store reports success",
+        run_fail(sim->run, "D6", "node %u: a disk operation failed, but the store reports success",
                  n->number);
     }
     return err;
@@ -293,7 +293,8 @@ static void snapshot_done(struct sim *sim, struct node *n)
     sim_disk_lie(n->disk, sim->now_us < n->lies_until_us);
     int err = failed_call(sim, n, &before, snapshot_perform(n, job));
     if (err == ERR_MALFORMED) { /* no member sends wrong rows here */
-        run_fail(sim->run, "R10", "node %u takes chunks that make no state", n->number);
+        run_fail(sim->run, "R10", "node %u accepts chunks that do not form a valid state",
+                 n->number);
     }
     if (err != OK) {
         snapshot_job_free(job);
@@ -430,7 +431,7 @@ void sim_io_judge(struct sim *sim, struct node *n)
     }
     if (judged && (stood || status.consensus.role == ROLE_LEADER)) {
         run_fail(sim->run, "D10", "node %u %s, although only its disk hangs, since %" PRIu64 " ms",
-                 n->number, stood ? "stands for election" : "leads",
+                 n->number, stood ? "starts an election" : "leads",
                  (sim->now_us - since_us) / 1000);
     }
 }

@@ -138,7 +138,7 @@ static void hear_verdict(struct sim *sim, struct node *n, const struct greeting 
     } else if (err == ERR_MEMBER_UNKNOWN && answer->hello.known >= n->claim.since) {
         if (has_place(sim, &applicant.key) || has_place(sim, &applicant.proof)) {
             run_fail(sim->run, "R11",
-                     "node %u sends node %u away, which has a place in configuration %u",
+                     "node %u rejects node %u, which is a member of configuration %u",
                      answer->node, n->number, sim->newest.number);
         }
         sim_node_stop(sim, n, false);
@@ -147,7 +147,8 @@ static void hear_verdict(struct sim *sim, struct node *n, const struct greeting 
         sim_node_stop(sim, n, false);
         sim_format_refused(sim, n);
     } else if (err == ERR_MALFORMED) {
-        run_fail(sim->run, "", "node %u answers a claim with %s", answer->node, err_name(err));
+        run_fail(sim->run, "", "node %u answers a join request with %s",
+                 answer->node, err_name(err));
     }
 }
 

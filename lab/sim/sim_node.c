@@ -86,7 +86,7 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     struct list_node *node;
     if (!n->table.begun && (!list_empty(&out->writes) || !list_empty(&out->messages) ||
                             out->flush != NULL || out->replies_count > 0)) {
-        run_fail(sim->run, "D3", "node %u takes part before it has begun", n->number);
+        run_fail(sim->run, "D3", "node %u takes part before it has bootstrapped", n->number);
     }
     if (out->configuration != NULL) {
         sim_io_configure(sim, n, out->configuration);
@@ -361,7 +361,7 @@ static void judge(struct sim *sim, struct node *n, int err, const char *where, c
         const char *property = err == ERR_DIVERGED                              ? "R5"
                                : err == ERR_CORRUPT || err == ERR_STATE_DAMAGED ? "D4"
                                                                                 : "";
-        run_fail(sim->run, property, "node %u ended at %s without a reason: %s %s", n->number,
+        run_fail(sim->run, property, "node %u stopped at %s without a reason: %s %s", n->number,
                  where, err_name(err), text);
         break;
     }

@@ -85,7 +85,7 @@ void sim_space_turn(struct sim *sim, struct node *n)
 void sim_space_refused(struct sim *sim, const struct node *n)
 {
     if (fill_percent(sim) != 0 && sim->scenario->options[OPTION_QUOTA] == 0) {
-        run_fail(sim->run, "D12", "node %u refuses a put, and every disk can hold the state",
+        run_fail(sim->run, "D12", "node %u refuses a put, although every disk can hold the state",
                  n->number);
     }
 }
@@ -112,7 +112,8 @@ static void judge_drop(struct sim *sim, const struct node *n, uint64_t index)
     }
     if (holders <= voters / 2) {
         run_fail(sim->run, "D11",
-                 "node %u drops a state of index %" PRIu64 ", and only %u of %u voters hold one",
+                 "node %u drops a state of index %" PRIu64 ", although only %u of %u voters hold "
+                 "one",
                  n->number, index, holders, voters);
     }
 }
@@ -157,7 +158,7 @@ bool sim_space_heals(struct sim *sim, const struct node *n, int cause)
         return false;
     }
     if (cause != ERR_STALE && !(cause == ERR_CORRUPT && n->harmed[SCENARIO_FILE_LOG])) {
-        run_fail(sim->run, "D12", "node %u gives up its id and a sound log after %s", n->number,
+        run_fail(sim->run, "D12", "node %u gives up its id and an intact log after %s", n->number,
                  err_name(cause));
     }
     return true;
@@ -168,7 +169,7 @@ void sim_space_shown(struct sim *sim, const struct node *n, const char *what)
     uint64_t applied = state_applied(replica_state(n->replica));
     if (applied < n->joined_index) {
         run_fail(sim->run, "K10",
-                 "node %u %s at index %" PRIu64 ", and it has joined at index %" PRIu64, n->number,
+                 "node %u %s at index %" PRIu64 ", although it joined at index %" PRIu64, n->number,
                  what, applied, n->joined_index);
     }
 }

@@ -33,9 +33,9 @@ void own_engine_add(const char *file, const struct engine_ops *ops)
 {
     const char *name = strrchr(file, '/') == NULL ? file : strrchr(file, '/') + 1;
     size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_-");
-    need(count < ENGINES_MAX, file, "there is room for 16 engines of one's own; remove one");
+    need(count < ENGINES_MAX, file, "at most 16 custom engines are supported; remove one");
     need(size > 0 && size < NAME_SIZE && strcmp(name + size, ".c") == 0, file,
-         "an engine's name has up to 20 of a-z, 0-9, _ and -; rename the file");
+         "an engine's name may have up to 20 characters from a-z, 0-9, _ and -; rename the file");
     memcpy(names[count], name, size);
     need(engine_by_name(names[count]) == NULL && strcmp(names[count], "all") != 0, file,
          "this name is taken; rename the file");

@@ -364,7 +364,7 @@ static struct event next_event(struct test_cluster *t)
 static void tick_again(struct test_cluster *t, struct test_node *n)
 {
     if (t->now_us < n->again_until_us) {
-        test_cluster_fail(t, "consensus_deadline", "node %u: the deadline stands still",
+        test_cluster_fail(t, "consensus_deadline", "node %u: the deadline does not advance",
                           n->engine.options.self);
         t->now_us++;
     }

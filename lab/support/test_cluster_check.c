@@ -98,7 +98,7 @@ void test_cluster_apply(struct test_cluster *t, struct test_node *n, uint64_t co
         struct command command = {0};
         size_t cursor = 0;
         if (log_entry(n->engine.log, index, &entry) != OK) {
-            test_cluster_fail(t, "R5/P3", "node %u: committed entry %llu is nowhere", id,
+            test_cluster_fail(t, "R5/P3", "node %u: committed entry %llu is missing", id,
                               llu(index));
             return;
         }

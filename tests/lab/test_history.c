@@ -253,9 +253,10 @@ TEST(test_history_overlapping_calls_of_a_client_are_refused)
     /* In whatever order the lines come. */
     expect_refused(PUT_AT("1", "10", "20") PUT_AT("2", "1", "30") PUT_AT("1", "1", "11"),
                    "line 1: client 1: put is called while the call of this client at line 3");
-    expect_refused(PUT_AT("1", "1", "9") PUT_AT("1", "2", "3"), "a client has one call at a time");
+    expect_refused(PUT_AT("1", "1", "9") PUT_AT("1", "2", "3"),
+                   "a client can have only one call in flight");
     expect_refused(LOST_AT("\"a\"", "1") PUT_AT("\"a\"", "5", "9"),
-                   "after an unknown outcome a client gets a new name");
+                   "after an unknown outcome a client needs a new name");
     /* One may begin when the other ends. */
     history_free(expect_read(PUT_AT("1", "1", "2") PUT_AT("1", "2", "2") PUT_AT("1", "2", "5"), 3));
     history_free(expect_read(PUT_AT("1", "1", "2") LOST_AT("1", "2") PUT_AT("3", "3", "4"), 3));

@@ -499,7 +499,7 @@ TEST(test_lincheck_impossible_history_is_invalid)
     put(h, "1", 7, 8);
     history_at(h, 1)->client = 0;
     assert_int_equal(lincheck_run(h, NULL, &report), LINCHECK_INVALID);
-    assert_non_null(strstr(report.text, "a client has one call at a time"));
+    assert_non_null(strstr(report.text, "a client can have only one call in flight"));
     history_at(h, 1)->client = 1;
     history_at(h, 1)->return_ns = 6;
     assert_int_equal(lincheck_run(h, NULL, &report), LINCHECK_INVALID);

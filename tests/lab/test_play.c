@@ -227,7 +227,7 @@ TEST(test_play_messages_wait_arrive_and_vanish_as_told)
     assert_text("nodes.2.data.x", "a");
     assert_sound();
     play("deliver 2>3 %s", type);
-    assert_text("skipped.0.text", "no such message is under way");
+    assert_text("skipped.0.text", "no such message is in flight");
 }
 
 TEST(test_play_without_timers_only_timeout_elects)
@@ -334,14 +334,14 @@ TEST(test_play_wrong_line_names_the_remedy_and_changes_nothing)
 {
     static const char *const wrong[][2] = {
         {"crsh 1", "try crash"},
-        {"crash 4", "write 1 to 3"},
+        {"crash 4", "use 1 to 3"},
         {"crash", "like this: crash 1"},
         {"run 5", "run 20ms"},
         {"put 1 x 1 2 3 4 5", "like this: put 1 7"},
         {"put 1 <b>", "letters or digits"},
         {"drop 1>2 acept", "try accept"},
-        {"drop 1>9", "\"9\" is no node"},
-        {"switch zab", "write raft"},
+        {"drop 1>9", "\"9\" is not a node"},
+        {"switch zab", "use raft"},
         {"nodes 5", "at the top"},
     };
     begin();

@@ -125,10 +125,10 @@ TEST(test_roles_and_requirements_that_cannot_be_are_refused)
 {
     static const char *const cases[][2] = {
         {"at 1s crash follower5", "there is no follower5 in a cluster of 5"},
-        {"at 1s crash follower follower1", "`follower1`: each node is named once"},
-        {"at 1s restart follower", "this one takes a node's number"},
+        {"at 1s crash follower follower1", "`follower1`: each node may be named only once"},
+        {"at 1s restart follower", "this step takes a node's number"},
         {"at 1s cut leader->leader", "this names one role twice"},
-        {"at 1s cut leader->all", "this one takes a role, or a node's number"},
+        {"at 1s cut leader->all", "this step takes a role, or a node's number"},
         {"at 1s cut ->leader", "a link is expected"},
         {"at 1s partition leader | 2", "by number or by role, not both"},
         {"at 1s partition leader | leader", "each node once"},
@@ -183,8 +183,8 @@ TEST(test_run_that_misses_a_requirement_is_void_and_not_red)
     } cases[] = {
         {"raft", "at 2s crash follower\nrequire leader stays", NULL},
         {"raft", "at 2s crash leader\nrequire leader stays from 1s to 1.9s", NULL},
-        {"raft", "at 2s crash leader\nrequire leader stays from 2s", "lost the lead at 2.000 s"},
-        {"raft", "require leader stays from 1ms", "no node led then"},
+        {"raft", "at 2s crash leader\nrequire leader stays from 2s", "lost leadership at 2.000 s"},
+        {"raft", "require leader stays from 1ms", "there was no leader at that time"},
         {"raft", FOUR_LEADS "require leader 5 at 2s", "require leader 5 at 2s: node 4 led"},
         {"raft", "at 2s crash leader\nrequire leader changes from 2s", NULL},
         {"raft", "at 2s crash follower\nrequire leader changes from 2s", "never happened"},

@@ -369,9 +369,10 @@ TEST(test_run_end_waits_for_what_is_due_about_members)
         const char *text;
     } cases[] = {
         {{3, SUFFRAGE_LEARNER, false}, "expect voters 2\n", NULL},
-        {{3, SUFFRAGE_LEARNER, false}, "expect voters 3\n", "the script expects other voters"},
-        {{3, SUFFRAGE_STANDBY, false}, "", "an observer waits for its vote"},
-        {{0}, "", "a removed node runs on"},
+        {{3, SUFFRAGE_LEARNER, false}, "expect voters 3\n",
+         "the script expects a different number of voters"},
+        {{3, SUFFRAGE_STANDBY, false}, "", "an observer is still waiting to be promoted"},
+        {{0}, "", "a removed node is still running"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         const struct run_configuration next = {

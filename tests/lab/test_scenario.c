@@ -523,7 +523,7 @@ TEST(test_scenario_load_names_the_file)
     buf_clear(&error);
     assert_int_equal(scenario_load(path, &s, &error), ERR_INVALID);
     (void) snprintf(expected, sizeof expected,
-                    "%s: `at 1s power-loss 5`: node 5 is not there; nodes 1 to 3 are", path);
+                    "%s: `at 1s power-loss 5`: node 5 does not exist; the nodes are 1 to 3", path);
     assert_true(bytes_equal(buf_bytes(&error), bytes_str(expected)));
     scenario_release(&s);
     tempdir_remove(dir);

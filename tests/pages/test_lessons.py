@@ -91,7 +91,7 @@ def test_a_first_visitor_meets_the_primer_and_goes_through_all_answers():
         page.wait("'ready' in document.body.dataset")
         assert not page.js("return stage.playing;"), "the first election waits for the reader"
         page.check()
-        page.click("button", "Begin with lesson 1")
+        page.click("button", "Start with lesson 1")
         for lesson in LESSONS:
             wait_for_lesson(page, lesson)
             play_answer(page, lesson)
@@ -106,7 +106,7 @@ def test_a_first_visitor_meets_the_primer_and_goes_through_all_answers():
 
 def test_the_primer_leads_to_the_first_lesson_on_raft():
     with view(PLAYGROUND) as page:
-        page.click("button", "Begin with Raft")
+        page.click("button", "Start with Raft")
         page.find(".lesson h2", "Raft elects a leader")
 
 
@@ -139,7 +139,7 @@ def test_the_address_keeps_lesson_and_clicks():
         page.find(".reached")
         page.driver.refresh()
         page.find(".reached")
-        page.click(".lesson button", "Mend the rule")
+        page.click(".lesson button", "Restore the rule")
         page.wait("stage.frames[0].broken === '' && !stage.param('script')")
         assert not page.all(".reached, .broken-rule")
         page.click(".segments button", "Multi-Paxos")
@@ -151,8 +151,8 @@ def test_a_wrong_turn_is_named_and_a_new_cluster_forgets_the_lesson():
         page.find(".status", "Nodes 1 and 2 claim to lead")
         page.find(".reading", "without check-quorum")
         page.find("#key").send_keys("y")
-        page.click("button", "Mend all")
-        page.find(".notice", "Time stands still")
+        page.click("button", "Heal all")
+        page.find(".notice", "Paused. Press")
         page.js("stage.speed = 50;")
         play_until(page, "document.querySelector('.astray').textContent")
         page.click(".lesson button", "Reset")

@@ -46,7 +46,7 @@ def test_a_wrong_line_is_named_and_the_session_goes_on():
         said = page.js("""return Session.open('nodes 3\\nrun 1s\\n').then((s) => {
             try { s.do('put 1 a\\ncrash 9'); } catch (e) { return [e.message, s.do('run 1s').calls[0].state]; }
         });""")
-        assert said == ['line 4: "9" is no node; write 1 to 3, leader or follower', "ok"], said
+        assert said == ['line 4: "9" is not a node; use 1 to 3, leader or follower', "ok"], said
 
 
 def test_a_failed_assert_is_a_violation():

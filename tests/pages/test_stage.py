@@ -101,14 +101,14 @@ def test_a_node_crashes_restarts_and_loses_its_links():
         page.click(".menu button", "Cut")
         page.find(".wire[data-link='1-2'][data-cut]")
         page.click(".wire[data-link='1-2']")
-        page.click(".menu button", "Mend")
+        page.click(".menu button", "Heal")
         act(page, 1, "3")
         assert frame(page)["cuts"] == [[1, 3]]
         page.click("button", "Crash the leader")
-        assert "No node leads" in page.text(".status")
+        assert "There is no leader" in page.text(".status")
         act(page, 2, "Time out now")
         page.find(".node[data-node='2'][data-role=pre-candidate]")
-        page.click("button", "Mend all")
+        page.click("button", "Heal all")
         now = frame(page)
         assert now["cuts"] == [] and all(node["up"] for node in now["nodes"]) and now["timers"]
         assert now["nodes"][1]["role"] == "precandidate", "a node that runs is left alone"

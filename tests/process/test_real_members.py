@@ -19,9 +19,9 @@ def run_real(script, counts, *flags):
     for engine in ("paxos", "multipaxos", "raft"):
         for lines in (text, re.sub(r"(?m)^length .*$", "length 200s", text)):
             result = sim("run", "--real", *flags, "--engine", engine, "--scenario", write(f"{script}.fault", lines))
-            if "disks that lose their power need" in result.stderr:
+            if "power-loss faults need" in result.stderr:
                 raise Skip(result.stderr.strip())
-            unfinished = result.returncode == GREEN or "the script expects other voters" in result.stdout
+            unfinished = result.returncode == GREEN or "the script expects a different number of voters" in result.stdout
             if re.search(wanted, result.stdout) or not unfinished:
                 break
         expect(result, GREEN, wanted)

@@ -50,7 +50,7 @@ def test_run_that_misses_a_requirement_is_an_error_of_the_script():
 # ---- Real processes
 
 def test_real_run_tells_what_it_cannot_do_and_how_to_run_it_again():
-    expect(sim("run", "--scenario", red_file(), "--real"), USAGE, "^$", "clock 3 .*clock of the machine")
+    expect(sim("run", "--scenario", red_file(), "--real"), USAGE, "^$", "clock 3 .*use the machine's clock")
     possible = "".join(line for line in ALWAYS_RED.splitlines(True) if " clock " not in line)
     told = expect(sim("run", "--scenario", red_file(possible), "--real"), RED,
                   r"reproduce  .* --real\n")

@@ -56,7 +56,7 @@ static void plan(struct experiment *e)
     .number = {.measure = OUTAGE_LEADERS, .stat = STAT_MIN}, .low = 6.01, .high = INFINITY
 
 static const struct claim CLAIMS[] = {
-    {"Raft, classic", "two leaves", NULL, "for ever", RESTLESS},
+    {"Raft, classic", "two leaves", NULL, "forever", RESTLESS},
     {"Raft, PV+CQ", "two leaves", NULL, "live", LONGEST},
     {"Raft, PV+CQ", "two leaves", NULL, "live", CHANGES},
     {"Raft, pre-vote", "leader on a leaf", NULL, "deadlock without check-quorum", DEAD},

@@ -33,7 +33,7 @@ class ClusterView {
         const [logs, logsHead] = part('logs', 'Logs');
         this.legend = el(logsHead, 'ul.key');
         this.logs = el(logs, 'div.logs', {tabindex: 0, role: 'group', 'aria-label': 'Logs'});
-        this.calls = el(logs, 'ul.calls', {'aria-label': 'The newest calls of clients'});
+        this.calls = el(logs, 'ul.calls', {'aria-label': 'Recent client calls'});
         const list = el(part('story', 'What happens')[0], 'ol.story');
         const [rule, ruleHead] = part('rule', 'The rule behind it');
         this.caveat = el(ruleHead, 'span.bad');
@@ -51,7 +51,7 @@ class ClusterView {
         });
         setText(this.title, engineTitle(frame.engine));
         this.heads.forEach(head => setAttributes(head, {'data-engine': this.title.textContent}));
-        setText(this.caveat, broken ? 'The source is shown without the break.' : '');
+        setText(this.caveat, broken ? 'The source shown is the unmodified version.' : '');
         refill(this.status, [clusterWords(frame), broken, frame.timers, held], status => {
             status.append(clusterWords(frame));
             if (broken) {

@@ -89,10 +89,10 @@ class ClientControls {
         const faults = el(this.box, 'div.faults');
         this.crash = el(faults, 'button', {onclick: () => stage.command('crash leader')});
         this.mend = el(faults, 'button', {onclick: () => stage.command(this.mendLines())},
-            'Mend all');
+            'Heal all');
         this.engine = el(faults, 'select', {
             id: 'switch',
-            'aria-label': 'Change the engine while the cluster serves',
+            'aria-label': 'Change the engine while the cluster keeps serving',
             onchange: () => {
                 stage.command(`switch ${this.engine.value}`);
                 this.engine.value = '';
@@ -158,14 +158,14 @@ class Transport {
             const made = el(bar, 'button', {id, title, 'aria-label': title, onclick});
             return Object.assign(made, {icon: addIcon(made, id)});
         };
-        this.back = button('back', 'Back to the event before (←)', () => stage.back());
+        this.back = button('back', 'Back to the previous event (←)', () => stage.back());
         this.play = button('play', 'Play', () => stage.toggle());
         this.step = button('step', 'Step to the next event (→)', () => stage.step());
         this.play.classList.add('primary');
         const line = el(bar, 'div.timeline');
         this.marks = el(line, 'div.marks', {'aria-hidden': 'true'});
         this.slider = el(line, 'input', {
-            type: 'range', id: 'time', min: 0, step: 'any', 'aria-label': 'Time line',
+            type: 'range', id: 'time', min: 0, step: 'any', 'aria-label': 'Timeline',
             oninput: () => stage.seek(Number(this.slider.value)),
         });
         this.clock = el(bar, 'span.clock');
@@ -210,13 +210,14 @@ class Transport {
 }
 
 const SCRIPT_HELP = [
-    ['engine raft · nodes 5 · seed 2', 'come first; so does set delay|jitter|disk|election 10ms'],
+    ['engine raft · nodes 5 · seed 2', 'these go first, as does set delay|jitter|disk|election ' +
+                                       '10ms'],
     ['run 20ms · run until leader · step', 'let time pass; also until answered, until quiet'],
     ['put 1 x 7 · get leader x', 'a client calls a node: a number, leader or follower'],
     ['crash 2 · restart 2 · timeout 2', 'act on a node'],
     ['isolate 1 · cut 1 2 · heal', 'act on links'],
-    ['hold 2 · release 2', 'a disk completes no write, and goes on'],
-    ['deliver m17 · drop 1>2 · hold 1>* accept', 'act on messages, by id or by way and type'],
+    ['hold 2 · release 2', 'stall a disk, and resume it'],
+    ['deliver m17 · drop 1>2 · hold 1>* accept', 'act on messages, by id or by direction and type'],
     ['timers off · switch raft', 'only timeout starts elections; change the engine'],
 ];
 
@@ -230,7 +231,7 @@ class ScriptEditor {
         this.dialog = el(document.body, 'dialog.editor', {'aria-label': 'The script'});
         el(this.dialog, 'h2', {}, 'The script of this run');
         el(this.dialog, 'p.note', {}, 'Each click adds a line, and the same lines always give ' +
-            'the same run. The address of this page holds them, too.');
+            'the same run. They are also stored in the URL of this page.');
         this.text = el(this.dialog, 'textarea', {
             rows: 12, spellcheck: 'false', autocapitalize: 'off', 'aria-label': 'Script',
         });
@@ -285,9 +286,9 @@ class ScriptEditor {
         this.stage.remember();
         try {
             await navigator.clipboard.writeText(location.href);
-            this.say('Copied. The part from # on opens this run in any copy of this page.');
+            this.say('Copied. The part after # opens this run in any copy of this page.');
         } catch {
-            this.say('The browser allows no copying here. Copy the address of this page.', true);
+            this.say('The browser blocked copying. Copy the URL of this page instead.', true);
         }
     }
 

@@ -130,7 +130,7 @@ function lastUpTo(times, time) {
 /* Reels on one clock, as FilmTrack (track.js) wants them. */
 class Film {
     constructor({title, note, delay, end, atViolation, atFault}, reels) {
-        Object.assign(this, {title: `A film of ${title}`, note, delay, reels});
+        Object.assign(this, {title: `Replay of ${title}`, note, delay, reels});
         const all = Float64Array.from(reels.flatMap(reel => [...reel.times])).sort();
         this.times = all.filter((time, i) => time !== all[i - 1] && time <= end);
         this.length = this.times.length;
@@ -172,7 +172,7 @@ function addMarkButtons(stage, marks) {
         : marks.findLast(({time}) => time < stage.track.time);
     [[-1, 'Previous mark'], [1, 'Next mark']].forEach(([way, words]) => {
         const button = el(row, 'button', {
-            title: 'The time line marks faults, their ends, new leaders, and a violation',
+            title: 'The timeline marks faults, their ends, new leaders, and a violation',
             onclick: () => mark(way) && stage.seek(mark(way).time),
         }, words);
         const draw = () => setAttributes(button, {'aria-disabled': String(!mark(way))});
@@ -190,7 +190,7 @@ addEventListener('stage', async ({detail: stage}) => {
     const film = Promise.all(data.runs.map(Reel.unpack)).then(reels => new Film(data, reels));
     await stage.show(film);
     setText(stage.remark, 'A slot shows the first command of its batch, and +2 counts the ' +
-        'others. r3=412 puts; r3=412? is a transaction that puts if its condition holds.');
+        'others. r3=412 is a put, and r3=412? is a conditional put.');
     const {marks} = await film;
     const wrong = marks.find(mark => mark.kind === 'violation');
     if (wrong) {

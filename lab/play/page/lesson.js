@@ -77,7 +77,7 @@ class LessonPanel {
         el(actions, 'button', {onclick: () => this.begin()}, 'Reset');
         if (lesson.break) {
             el(actions, 'button', {onclick: () => course.open(lesson, !broken)},
-                broken ? 'Mend the rule' : 'Break a rule');
+                broken ? 'Restore the rule' : 'Break a rule');
         }
     }
 
@@ -131,7 +131,8 @@ class LessonPanel {
 
     /* Says that the learner has taken a wrong turn, as long as that is so. */
     warn(astray) {
-        const text = astray ? `${this.read(this.lesson.astray).text} "Reset" begins again.` : '';
+        const text = astray ? `${this.read(this.lesson.astray).text} Press "Reset" to start ` +
+                              'over.' : '';
         if (text && !this.astray.textContent) {
             setText(this.astray, text);
             this.astray.scrollIntoView({block: 'nearest'});
@@ -157,7 +158,7 @@ class LessonPanel {
         addProse(goal, this.read(lesson.answer).text);
         const next = course.lessons[course.lessons.indexOf(lesson) + 1];
         el(goal, 'button.primary', {onclick: () => next ? course.open(next) : course.leave()},
-            next ? 'Next lesson' : 'Play on');
+            next ? 'Next lesson' : 'Keep playing');
         stage.pause();
         goal.scrollIntoView({block: 'nearest'});
     }
@@ -247,9 +248,9 @@ class Course {
         }
         const actions = el(sheet, 'div.actions');
         el(actions, 'button.primary', {onclick: () => this.open(this.lessons[0])},
-            'Begin with lesson 1');
+            'Start with lesson 1');
         const raft = this.lessons.find(lesson => /^engine raft$/m.test(lesson.start.script));
-        el(actions, 'button', {onclick: () => this.open(raft)}, 'Begin with Raft');
+        el(actions, 'button', {onclick: () => this.open(raft)}, 'Start with Raft');
         el(actions, 'button', {
             onclick: () => {
                 this.showSheet(null);

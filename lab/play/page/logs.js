@@ -35,8 +35,8 @@ function slotWords(node, slot) {
         : `${slot.value}, ${words[slot.state] ?? slot.state}, ${epoch}`;
     const promise = slot.promised ? `; promised to ballot ${slot.promised}` : '';
     const instead = slot.disk?.value ? `, which still has ${slot.disk.value}` : '';
-    const disk = !slot.durable ? `; not yet on the disk${instead}`
-        : slot.value || slot.promised ? '; on the disk' : '';
+    const disk = !slot.durable ? `; not yet on disk${instead}`
+        : slot.value || slot.promised ? '; on disk' : '';
     return `${place}: ${content}${promise}${disk}.`;
 }
 
@@ -89,7 +89,7 @@ function diskWords(node) {
         ...node.writes > 0 ? hard(node).filter(words => !has.includes(words)) : [],
         slots(slot => slot.value && (onDisk(slot).value !== slot.value ||
             onDisk(slot).epoch !== slot.epoch)),
-        slots(slot => !slot.value && onDisk(slot).value, 'cut of '),
+        slots(slot => !slot.value && onDisk(slot).value, 'truncation of '),
         ...promises(slot => ![onDisk(slot).promised, slot.epoch].includes(slot.promised), s => s),
     ];
     const [there, missing] = [has, lacks].map(list => list.filter(words => words).join(', '));
@@ -175,11 +175,11 @@ function drawCounts(list, {counts}) {
     const number = count => count?.toLocaleString('en') ?? '–';
     const rows = [
         ['messages', number(counts.messages), 'messages',
-            `From one node to another. ${counted(counts.idle ?? 0, 'heartbeat')} and the like ` +
-            'are not counted.'],
+            `Messages between nodes. ${counted(counts.idle ?? 0, 'heartbeat')} and the like are ` +
+            'not counted.'],
         ['round_trips', number(counts.round_trips), 'round trips',
             'A request and its answers. One that goes to several nodes at once counts once.'],
-        ['writes', number(counts.writes), 'durable writes', 'On all disks together.'],
+        ['writes', number(counts.writes), 'durable writes', 'The total across all disks.'],
         ['leaderless', counts.leaderless === null ? '–'
             : millis(Math.round(counts.leaderless / 1000) * 1000), 'without a leader',
         'The time in which no node led a majority. Basic Paxos needs no leader.'],

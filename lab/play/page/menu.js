@@ -90,7 +90,7 @@ class Menu {
             ...raftIndexWords(node, frame).map(words => `${words}.`),
             node.notes?.join(', '),
             up && node.timeout && frame.timers !== false &&
-                `Its timer runs out in ${millis(Math.max(0, node.timeout - frame.time))}.`);
+                `Its timer fires in ${millis(Math.max(0, node.timeout - frame.time))}.`);
         this.offer([
             up && ['Crash', `crash ${id}`],
             ['Restart', `restart ${id}`],
@@ -102,7 +102,7 @@ class Menu {
             up && ['Get here', this.stage.client.getLine(id)],
         ]);
         this.offer(whole.map(peer => [peer, `cut ${id} ${peer}`]), 'Cut its link to');
-        this.offer(cut.map(peer => [peer, `heal ${id} ${peer}`]), 'Mend its link to');
+        this.offer(cut.map(peer => [peer, `heal ${id} ${peer}`]), 'Heal its link to');
     }
 
     fillLink([a, b], frame) {
@@ -110,7 +110,7 @@ class Menu {
         const ways = cut?.[2] && !second ? `from node ${cut[0]} to node ${cut[1]}` : 'both ways';
         this.head(`The link between nodes ${a} and ${b}`,
             cut ? `It is cut: messages are lost ${ways}.` : 'It carries messages both ways.');
-        this.offer([cut ? ['Mend', `heal ${a} ${b}`] : ['Cut', `cut ${a} ${b}`]]);
+        this.offer([cut ? ['Heal', `heal ${a} ${b}`] : ['Cut', `cut ${a} ${b}`]]);
     }
 
     /* Side by side, an id names another message in each cluster. A link is the same in all. */
@@ -125,7 +125,7 @@ class Menu {
             `From node ${from} to node ${to}${epoch && `, in ${epoch}`}. ` + (held ? 'It is held.'
                 : doomed ? 'As things stand, it will be lost.'
                     : `It arrives in ${millis(Math.max(0, message.due - frame.time))}.`),
-            several && `Side by side, you act on all that is on its way from ${from} to ${to}.`);
+            several && `Side by side, you act on all messages in flight from ${from} to ${to}.`);
         this.offer([['Deliver now', `deliver ${name}`], ['Drop', `drop ${name}`]]);
     }
 }

@@ -8,7 +8,7 @@ class Panes {
     constructor(parent) {
         this.box = el(parent, 'div.segments.panes', {
             role: 'group',
-            'aria-label': 'What stands under the pictures',
+            'aria-label': 'What to show below the diagrams',
         });
         for (const [pane, title] of Object.entries(PANES)) {
             el(this.box, 'button', {value: pane, onclick: () => this.show(pane)}, title);

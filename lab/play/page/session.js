@@ -35,7 +35,7 @@ class Session {
         const name = at < 0 ? '' : lines[at].match(/break\s+([\w-]+)/)[1];
         const position = globalThis.PLAY_MODULES.modules.findIndex((one) => one.name === name);
         if (position < 0) {
-            const remedy = `for one that has it, run: synod-sim break ${name}`;
+            const remedy = `to build one that has it, run: synod-sim break ${name}`;
             throw new ScriptError(at + 1, `this page lacks "${name}"; ${remedy}`);
         }
         Session.compiled[position] = Session.compiled[position] ?? Session.compile(position);

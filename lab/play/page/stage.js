@@ -21,13 +21,13 @@ const PACE = {
     budgetMs: 12, /* of computing, for one picture */
 };
 
-const HOW_TO_READ = 'A filled dart is a request, a hollow one an answer, a small grey one a ' +
-    'heartbeat. A pale one will be lost. The arc around a node is its timer. The drum beside it ' +
-    'is its disk, with the number of writes under way. A Raft entry shows its value and its ' +
-    'term, and has the colour of that term. A Paxos slot shows its value and its ballot, and has ' +
-    'the colour of the value. ≥ marks a promise. Ballot 2.1 is round 2 of node 1. The time line ' +
-    'marks calls ●, faults ✕, repairs ✚ and new leaders ♛. A node that is down shows what its ' +
-    'disk has. Space plays and pauses; ← and → step.';
+const HOW_TO_READ = 'A filled arrow is a request, a hollow one is a reply, and a small grey one ' +
+    'is a heartbeat. A pale one will be lost. The arc around a node is its timer. The drum ' +
+    'beside it is its disk, with the number of writes in flight. A Raft entry shows its value ' +
+    'and its term, and has the colour of that term. A Paxos slot shows its value and its ballot, ' +
+    'and has the colour of the value. ≥ marks a promise. Ballot 2.1 is round 2 of node 1. The ' +
+    'timeline marks calls ●, faults ✕, repairs ✚ and new leaders ♛. A node that is down shows ' +
+    'what its disk has. Space plays and pauses; ← and → step.';
 
 class Stage extends EventTarget {
     constructor() {
@@ -161,7 +161,7 @@ class Stage extends EventTarget {
     /* Shows a recorded run, as FilmTrack describes it, or a promise of one. */
     async show(promised) {
         this.loads++;
-        this.say('Unpacking the film…');
+        this.say('Unpacking the replay…');
         const film = await promised;
         this.mount(new FilmTrack(film));
         el(this.caption, 'h2', {}, film.title);
@@ -197,7 +197,8 @@ class Stage extends EventTarget {
                 this.play();
             }
             if (/^\w+ m\d/m.test(script)) {
-                this.say('The script names single messages, and here these may be others.');
+                this.say('The script refers to individual messages, which may be different ones ' +
+                         'here.');
             }
         }
     }
@@ -219,7 +220,7 @@ class Stage extends EventTarget {
             this.say(idle.map(({engine, skipped}) => {
                 const where = this.frames.length > 1 ? ` in ${engineTitle(engine)}` : '';
                 return `Nothing happened${where}: ${skipped[skipped.length - 1].text}.`;
-            }).join(' ') || (this.hasMoved ? '' : 'Time stands still. Press ▶\ufe0e to go on.'));
+            }).join(' ') || (this.hasMoved ? '' : 'Paused. Press ▶\ufe0e to continue.'));
         });
         this.remember();
     }

@@ -3,7 +3,7 @@
  * puts a run on it. stage.js says how lessons and films get in before that.
  */
 const OLD_BROWSER = 'This browser is too old for the playground, or has WebAssembly switched ' +
-    'off. Open this file in Chrome 114, Firefox 125, Safari 17 or a later one.';
+    'off. Open this file in Chrome 114, Firefox 125, Safari 17 or later.';
 
 /* Popovers came last of all that the page uses. A film needs no WebAssembly. */
 function browserSuffices() {
@@ -17,7 +17,7 @@ function introduce(stage, script) {
     const mutant = Session.mutants().find(one => one.name === name);
     const box = el(stage.panel.parentNode, 'div.film-caption');
     stage.caption.before(box);
-    el(box, 'h2', {}, `This page holds a run${mutant ? ' on engines that break a rule' : ''}`);
+    el(box, 'h2', {}, `This page contains a run${mutant ? ' on engines that break a rule' : ''}`);
     el(box, 'p.note', {}, mutant ? `The rule: ${mutant.rule}` : '');
     el(el(box, 'div.actions'), 'button', {
         onclick: async () => {
@@ -49,7 +49,7 @@ addEventListener('DOMContentLoaded', async () => {
         return;
     }
     if (!stage.live) {
-        stage.say('This page holds no engines. `make playground` writes one that does.');
+        stage.say('This page has no engines. `make playground` writes one that does.');
     } else if (await stage.load(held ?? FIRST_SCRIPT) && plays && !held && !calm()) {
         stage.play();
     }

@@ -113,8 +113,8 @@ class Story {
         line?.element.setAttribute('aria-current', 'true');
         refill(this.card, line ? [line.event.text, line.rule.says] : null, card => {
             if (!line) {
-                el(card, 'p.note', {}, 'When an event touches a rule of the protocol, that rule ' +
-                    'stands here, with the code that enforces it.');
+                el(card, 'p.note', {}, 'When an event involves a rule of the protocol, the rule ' +
+                    'appears here with the code that enforces it.');
                 return;
             }
             const {rule} = line;
@@ -134,7 +134,7 @@ class Story {
 
 function citation({paper, section}) {
     const part = /^\d/.test(section) ? `, section ${section}` : section && `, ${section}`;
-    return paper ? (PAPER_TITLES[paper] ?? paper) + part : 'A rule of Synod’s own';
+    return paper ? (PAPER_TITLES[paper] ?? paper) + part : 'A rule specific to Synod';
 }
 
 function addSource(parent, {source, first, line}) {

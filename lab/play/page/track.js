@@ -143,7 +143,7 @@ class LiveTrack {
     append(command, notes = []) {
         if (this.lines.length >= TRACK_LINES_MAX || this.end >= TRACK_MAX_US) {
             throw new Error(`a run has at most ${TRACK_LINES_MAX} commands and ` +
-                `${TRACK_MAX_US / 1e6} s; go back, or take a new cluster`);
+                `${TRACK_MAX_US / 1e6} s; go back, or start a new cluster`);
         }
         const before = this.frames;
         const start = this.end;

@@ -10,15 +10,16 @@ const ENGINE_TITLES = {paxos: 'Basic Paxos', multipaxos: 'Multi-Paxos', raft: 'R
  * family gives the colour; an answer has none of its own and is drawn hollow.
  */
 const MESSAGE_WORDS = {
-    prevote: ['elect', 'Would you vote for me? Asking changes no term.'],
+    prevote: ['elect', 'Would you vote for me? Asking does not change the term.'],
     prevote_reply: ['elect answer', 'Yes, I would vote for you.',
         'No: I hear a leader, or your log or your term is older than mine.'],
-    vote_request: ['elect', 'Vote for me in this term. Here are index and term of my last entry.'],
-    vote: ['elect answer', 'You have my one vote of this term. It is on my disk.',
-        'No: I have voted for another, or your log or your term is older than mine.'],
+    vote_request: ['elect', 'Vote for me in this term. Here are the index and term of my last ' +
+                            'entry.'],
+    vote: ['elect answer', 'You have my only vote in this term. It is on my disk.',
+        'No: I have voted for another node, or your log or your term is older than mine.'],
     append: ['log', 'Add these entries to your log, if its entry at prevLogIndex has the term ' +
         'prevLogTerm.'],
-    append_reply: ['log answer', 'My log equals yours up to here, and it is on my disk.',
+    append_reply: ['log answer', 'My log matches yours up to here, and it is on my disk.',
         'No: I have no entry with that prevLogIndex and prevLogTerm, or your term is over.'],
     heartbeat: ['idle', 'I am alive, and this is how much of the log you may apply.'],
     heartbeat_reply: ['idle answer', 'I hear you, and I still follow you.',
@@ -26,9 +27,10 @@ const MESSAGE_WORDS = {
     alive: ['idle', 'I am alive, and these are the nodes that I hear.'],
     read_index: ['ask', 'A client wants to read here. How much of the log must I apply first?'],
     read_index_reply: ['ask answer', 'Apply the log up to here, and then answer your client.'],
-    timeout_now: ['elect', 'Take over from me: stand for election at once.'],
-    fetch: ['log', 'Your log is newer than mine. Send me what I lack, so that I can stand.'],
-    fetch_reply: ['log answer', 'Here are the entries that you lack.', 'I have nothing for you.'],
+    timeout_now: ['elect', 'Take over from me: start an election now.'],
+    fetch: ['log', 'Your log is newer than mine. Send me the entries I am missing, so that I can ' +
+                   'run for leader.'],
+    fetch_reply: ['log answer', 'Here are the entries you are missing.', 'I have nothing for you.'],
     commit_notice: ['commit', 'My commitIndex has advanced. You may apply the log up to there.'],
     prepare: ['elect', 'Phase 1: promise to refuse lower ballots, and tell me what you have ' +
         'accepted.'],
@@ -38,25 +40,26 @@ const MESSAGE_WORDS = {
     accepted: ['log answer', 'I have accepted your value. It is on my disk.'],
     nack: ['refuse answer', 'No: I have promised a higher ballot, or I hear another leader.'],
     chosen: ['commit', 'A majority has accepted these slots. Their values will never change.'],
-    learn: ['commit', 'I have missed some choices. Which values do these slots have?'],
+    learn: ['commit', 'I have missed some decisions. Which values were chosen for these slots?'],
     learn_reply: ['commit answer', 'These are the chosen values that you asked for.'],
     read: ['ask', 'A client wants to read here. Which slots must I apply first?'],
     read_reply: ['ask answer', 'As far as I know, the log reaches up to here.',
         'I cannot tell you now.'],
-    preprepare: ['elect', 'Would you promise me a ballot? Asking raises none.'],
+    preprepare: ['elect', 'Would you promise me a ballot? Asking does not raise any ballot.'],
     preprepare_reply: ['elect answer', 'Yes, I would promise.',
         'No: I hear a leader, or you are too far behind.'],
-    paxos_timeout_now: ['elect', 'Take over from me: begin phase 1 at once.'],
+    paxos_timeout_now: ['elect', 'Take over from me: start phase 1 now.'],
     stop_sign: ['commit', 'The old configuration has ended at this slot. Here is the next one.'],
     pull: ['commit', 'I am behind. Send me chosen entries.'],
-    pull_reply: ['commit answer', 'Here are chosen entries that you lack.'],
-    pull_offer: ['commit', 'You lack entries that have left my memory. Ask me for them.'],
+    pull_reply: ['commit answer', 'Here are the chosen entries you are missing.'],
+    pull_offer: ['commit', 'You are missing entries that I no longer have in memory. Ask me for ' +
+                           'them.'],
     forward: ['ask', 'A client gave me these commands. Please propose them.'],
     forward_reply: ['ask answer', 'I have proposed your commands.', 'I cannot propose them now.'],
     gossip: ['idle', 'This is how much I have applied, and the hash of my state.'],
     change: ['ask', 'A client wants another configuration. Please propose it.'],
-    chunk_ask: ['commit', 'Send me the next piece of your snapshot.'],
-    chunk: ['commit answer', 'Here is a piece of my snapshot.'],
+    chunk_ask: ['commit', 'Send me the next chunk of your snapshot.'],
+    chunk: ['commit answer', 'Here is a chunk of my snapshot.'],
     read_point_ask: ['ask', 'A client wants to read here. How much must I apply first?'],
     read_point: ['ask answer', 'Apply the log up to here, and then answer your client.'],
     lead: ['elect', 'A client wants another leader. Please hand over.'],
@@ -148,5 +151,5 @@ function clusterWords(frame) {
         return `Nodes ${new Intl.ListFormat('en-GB').format(rivals.map(String))} claim to lead.`;
     }
     return leader ? `Node ${leader.id} leads in ${epochWords(leader.engine, leader.epoch)}.`
-        : 'No node leads.';
+        : 'There is no leader.';
 }
