@@ -134,7 +134,7 @@ class Report:
                 return text + failed
             judged = judged and (not first or self.systems[0] == "etcd")
             value = value - base if row.figure is P_999 else value / base
-            text += f", {value:+.1f} ms" if row.figure is P_999 else f", {value:#.3g} x"
+            text += f", {value:+.1f} ms" if row.figure is P_999 else f", {number(value) if value >= 1 else f'{value:#.3g}'} x"
         if judged:
             must, aim = (value >= mark if row.figure is RATE else value <= mark for mark in (row.must, row.aim))
             text += ": missed" if failed or not must else ": aim met" if aim else ": must met"

@@ -12,6 +12,7 @@ from base64 import b64decode
 from pathlib import Path
 
 import pytest
+
 from console import CLUSTER, START, blocks, console
 from synod_cluster import PATIENCE, wait_for
 
@@ -33,8 +34,9 @@ class Application:
             (self.home / script.split()[1].rstrip(":")).write_text(script)
 
     def call(self, *command, check=True):
-        return subprocess.run(command, cwd=self.home, env=self.env, stdout=subprocess.PIPE, text=True,
-                              check=check, timeout=2 * PATIENCE)
+        return subprocess.run(
+            command, cwd=self.home, env=self.env, stdout=subprocess.PIPE, text=True, check=check, timeout=2 * PATIENCE
+        )
 
     def synod(self, *words):
         return self.call("synod", *words, "--timeout", f"{PATIENCE}s").stdout
@@ -48,8 +50,11 @@ class Application:
     def start(self, name, *command):
         """Starts a script in a process group of its own. What it prints goes to the file `name`."""
         with open(self.home / name, "w", encoding="utf-8") as log:
-            self.started.append(subprocess.Popen(["bash", *command], cwd=self.home, env=self.env, stdout=log,
-                                                 stderr=log, start_new_session=True))
+            self.started.append(
+                subprocess.Popen(
+                    ["bash", *command], cwd=self.home, env=self.env, stdout=log, stderr=log, start_new_session=True
+                )
+            )
         return self.started[-1]
 
     def read(self, name):
@@ -58,6 +63,8 @@ class Application:
     def restart_nodes(self):
         for name, line in zip(("db1", "db2", "db3"), START.splitlines(), strict=False):
             self.run(f"{name}$ kill -9 $!; wait\n{line}\n")
+        for endpoint in self.env["SYNOD_ENDPOINTS"].split(","):
+            self.run(f"you$ until synod get app/ --endpoints {endpoint}; do sleep 1; done\n")
 
 
 @contextlib.contextmanager
@@ -69,7 +76,7 @@ def paused(script):
 
 @pytest.fixture
 def app(tmp_path):
-    add_user, = (block for block in blocks("docs/guide/production.md") if "synod user add app" in block)
+    (add_user,) = (block for block in blocks("docs/guide/production.md") if "synod user add app" in block)
     with console() as run:
         run(f"{CLUSTER}{add_user}{LOG_IN}you$ jq -n env >{tmp_path}/env\n")
         application = Application(run, json.loads((tmp_path / "env").read_text()))
@@ -147,8 +154,8 @@ def test_a_paused_leader_is_fenced_off(app):
 def test_tasks_return_from_dead_slow_and_failing_workers(app):
     def start_slow_worker(name, task):
         """Returns when the worker runs the task, which it finishes once the file `go` exists."""
-        worker = app.start(name, "work.sh", name, "sh", "-c",
-                           f"echo running >&2; until [ -e go ]; do sleep 0.1; done; echo {name}")
+        wait = "until [ -e go ] || [ ! -e lib.sh ]; do sleep 0.1; done"  # also ends if the test is over
+        worker = app.start(name, "work.sh", name, "sh", "-c", f"echo running >&2; {wait}; echo {name}")
         assert app.submit(task, "input") == 0
         wait_for(lambda: "running" in app.read(name), f"{name} to run its task")
         return worker
