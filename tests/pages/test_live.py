@@ -89,7 +89,7 @@ def login(page, name, password):
         page.js("document.querySelector('#login input').select();")
         page.press(name, Keys.TAB, password, Keys.ENTER)
         page.wait("$('login').elements.password.value === ''", "the end of the login")
-        return not page.js("return /needs a cluster|does not answer/.test(session.notice);")
+        return not page.js("return /cluster is unavailable|does not respond/.test(session.notice);")
     wait_for(judged, f"a node to judge the login of {name}")
 
 
@@ -120,7 +120,7 @@ def test_the_page_outlives_its_node_and_the_quorum():
                 count(page, "#picture .leader", 0)
                 count(page, f"#node-{last} button[aria-disabled=true]", 2)
                 click(page, f"#node-{last} button.kill")
-                page.find("#pressed", f"n{last} must stay")
+                page.find("#pressed", f"n{last} cannot stop")
                 page.find("#about", f"as n{last} has them")
                 page.find("#about", "may be out of date")
                 page.find("#rows", "hello")
@@ -132,7 +132,7 @@ def test_the_page_outlives_its_node_and_the_quorum():
                 page.find("#findings", "nothing is wrong")
                 if width == PHONE:
                     c.command("down")
-                    page.find("#verdict", "no node answers since")
+                    page.find("#verdict", "no node responds since")
 
 
 def test_a_node_that_hangs_can_be_killed_and_started_by_keyboard():
@@ -233,16 +233,16 @@ def browse(page, c, lease):
     assert not page.all("img")
     page.find("#rows summary", r"big/\xe2\x80\xaetxt")
     click(page, "#rows summary", "big/value")
-    page.find("#rows .note", "1,000,000 bytes; here are the first 16,384")
+    page.find("#rows .note", "1,000,000 bytes; showing the first 16,384")
     page.check()
     search(r"bin/\xff")
     page.find("#about", "1 key,")
     click(page, "#rows summary", r"bin/\xff\x01")
     page.find("#rows pre", "00 01 fe")
     search("jobs/")
-    page.find("#about", "20 keys, and 25 behind them")
+    page.find("#about", "20 keys, and 25 more")
     click(page, "#next")
-    page.find("#about", "20 keys, and 5 behind them")
+    page.find("#about", "20 keys, and 5 more")
     page.press(Keys.ENTER)  # the button has kept the focus
     page.find("#rows li:first-child", "jobs/40")
     c.put("jobs/44", f"changed at {page.width}")
@@ -254,6 +254,20 @@ def browse(page, c, lease):
     click(page, "#leases")
     click(page, "#rows summary", lease)
     page.find("#rows pre", HOSTILE)
+
+
+def test_long_revisions_are_shown_in_full():
+    revision = 2**62 - 1001  # a JavaScript number would round it
+    with LocalCluster(nodes=1) as c:
+        with open(c.config_path, "a", encoding="utf-8") as config:
+            config.write(f"cluster.first_revision: {revision - 1}\n")
+        c.command("up", "--detach")
+        c.put("k" * 200, "v" * 200)
+        for width in DESK, PHONE:
+            with live(c, 1, width) as page:
+                for selector in "#facts", "#about", ".row > :last-child":
+                    cell = page.find(selector, f"revision {revision}")
+                    assert page.js("return arguments[0].scrollWidth <= arguments[0].clientWidth;", cell), selector
 
 
 def test_a_user_sees_its_keys_and_only_root_has_buttons():
@@ -374,4 +388,4 @@ def test_another_page_can_neither_call_nor_frame():
                     node)
             wait_for(lambda: any("frame-ancestors" in m for m in page.console()), "the frame to be refused")
         server.shutdown()
-        assert c.get("foreign") is None and "a client asks for" not in c[1].log()
+        assert c.get("foreign") is None and "a client requested" not in c[1].log()

@@ -40,12 +40,12 @@ const times = (title, tally) => ({
 });
 
 const CHARTS = [
-    {title: 'Requests a second', text: rough, scale: linear, series: {
+    {title: 'Requests per second', text: rough, scale: linear, series: {
         writes: done('writes'), reads: done('reads'),
         failed: loads => total(loads, 'writes', 'failed') + total(loads, 'reads', 'failed'),
     }},
-    times('Time of a write', 'writes'), times('Time of a read', 'reads'),
-    times('Time of a sync of the log', 'log_syncs'),
+    times('Write latency', 'writes'), times('Read latency', 'reads'),
+    times('Log sync latency', 'log_syncs'),
 ];
 
 class Charts {

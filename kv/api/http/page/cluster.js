@@ -30,8 +30,8 @@ async function call(origin, path, request, {token, ms = 6000, bytesMax = Infinit
         }
         body = JSON.parse(text);
     } catch {
-        throw size > bytesMax ? failure(TOO_LARGE, 'the answer is too large for this page')
-                              : failure(0, `${new URL(origin).host} does not answer`);
+        throw size > bytesMax ? failure(TOO_LARGE, 'the response is too large for this page')
+                              : failure(0, `${new URL(origin).host} does not respond`);
     } finally {
         clearTimeout(timer);
     }
@@ -204,22 +204,22 @@ class Session {
     /* A call as this user. */
     async call(path, request, {at = this.node, ...options} = {}) {
         const user = this.auth ? this.user : null;
-        if (!at) throw failure(0, 'no node answers');
+        if (!at) throw failure(0, 'no node responds');
         const token = this.trusts(at) ? user?.token : undefined;
         try {
             return await call(at.origin, path, request, {token, ...options});
         } catch (error) {
             if (error.code === UNAUTHENTICATED && user === this.user && at.id === this.node?.id) {
-                this.set(null, 'Your login has ended.');
+                this.set(null, 'Your session has expired.');
             }
             throw error;
         }
     }
 
     async login(name, password) {
-        if (!this.cluster.why?.serves) throw failure(0, 'a login needs a cluster that serves');
+        if (!this.cluster.why?.serves) throw failure(0, 'the cluster is unavailable');
         if (!this.node || !this.trusts(this.node)) {
-            throw failure(0, `${location.host} does not answer`);
+            throw failure(0, `${location.host} does not respond`);
         }
         const {origin} = this.node;
         const {token} = await call(origin, 'auth/authenticate', {name, password});

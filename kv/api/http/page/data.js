@@ -31,11 +31,11 @@ async function loadKeys(session, {range, start}) {
         if (!answer) continue;
         const kvs = answer.kvs ?? [], revision = answer.header.revision;
         const count = kvs.length === 0 ? 'No keys' : answer.more
-            ? `${kvs.length} keys, and ${whole(num(answer.count) - kvs.length)} behind them`
+            ? `${kvs.length} keys, and ${whole(num(answer.count) - kvs.length)} more`
             : several(kvs.length, 'key');
         return {
             rows: kvs.map(kv => keyRow(session, kv, keys_only)),
-            about: `${count}, as ${session.cluster.nameOf(at.id)} has them at revision ` +
+            about: `${count}, read from ${session.cluster.nameOf(at.id)} at revision ` +
                 `${revision}.${doubt}`,
             next: answer.more ? `${bytesOf(kvs[kvs.length - 1].key)}\0` : undefined,
             follows: !keys_only && num(answer.count) <= FOLLOW_KEYS_MAX,
@@ -55,7 +55,7 @@ function keyRow(session, listed, bare) {
         const bytes = bytesOf(kv.value), {text, shown, binary} = valueText(bytes);
         el(div, 'p.note', [
             several(bytes.length, 'byte') + (binary ? ', in hexadecimal' : '') +
-                (bytes.length > shown ? `; here are the first ${whole(shown)}` : ''),
+                (bytes.length > shown ? `; showing the first ${whole(shown)}` : ''),
             `version ${kv.version}`, `created at revision ${kv.create_revision}`,
             kv.lease && `lease ${leaseText(kv.lease)}`,
         ].filter(Boolean).join(' · '));
@@ -78,10 +78,11 @@ async function loadWatches(session, {start = 0}) {
     const answers = await Promise.allSettled(session.nodes.map(async at =>
         ({at, ...await session.call('live/watchers', {}, {at, ms: LOOK_MS})})));
     const good = answers.flatMap(a => a.value ?? []);
-    if (good.length === 0) throw answers[0]?.reason ?? failure(0, 'no node answers');
+    if (good.length === 0) throw answers[0]?.reason ?? failure(0, 'no node responds');
     for (const {at, watchers = []} of good.sort((a, b) => a.at.id - b.at.id)) {
         rows.push(...watchers.map(w => [
-            rangeText({begin: bytesOf(w.key), end: bytesOf(w.end)}) + (w.cut ? ' (cut)' : ''),
+            rangeText({begin: bytesOf(w.key), end: bytesOf(w.end)}) +
+                (w.cut ? ' (truncated)' : ''),
             w.stalled ? 'its client is too slow' : `waits for revision ${w.next_revision ?? 1}`,
             `at ${cluster.nameOf(at.id)}`,
         ]));
@@ -111,7 +112,7 @@ async function loadLeases(session, {text, start = 0}) {
         async open(div) {
             const {keys = []} = await session.call('lease/timetolive', {ID, keys: true},
                                                    {bytesMax: ANSWER_BYTES_MAX});
-            const cut = keys.length > 100 ? '; here are the first 100' : '';
+            const cut = keys.length > 100 ? '; showing the first 100' : '';
             el(div, 'p.note', several(keys.length, 'key') + cut);
             const lines = keys.slice(0, 100).map(key => lineOf(bytesOf(key)));
             if (lines.length > 0) el(div, 'pre', lines.join('\n'), {tabindex: 0});
@@ -124,10 +125,10 @@ async function loadLeases(session, {text, start = 0}) {
 
 const TABS = {
     keys: {load: loadKeys, label: 'Prefix', hint: '\\xNN is a byte',
-           denied: 'Your roles do not let you read all of these keys. Give a longer prefix.'},
+           denied: 'Your roles do not let you read all of these keys. Enter a longer prefix.'},
     watches: {load: loadWatches},
     leases: {load: loadLeases, label: 'Id', hint: 'all leases',
-             denied: 'Only a user who may read the keys of all leases can list them. Give an id.'},
+             denied: 'Only a user who may read the keys of all leases can list them. Enter an id.'},
 };
 
 class Browser {
@@ -185,11 +186,12 @@ class Browser {
         let page;
         this.loadedAt = Infinity;
         try {
-            if (!cluster.why) throw failure(0, 'no node answers');
+            if (!cluster.why) throw failure(0, 'no node responds');
             page = await tab.load(this.session, {...this.query, start: starts[starts.length - 1]});
         } catch (error) {
             page = {rows: [], follows: ![DENIED, INVALID, TOO_LARGE].includes(error.code),
-                    about: error.code === DENIED && tab.denied || `Not now: ${error.message}.`};
+                    about: error.code === DENIED && tab.denied ||
+                        `Unavailable: ${error.message}.`};
         }
         if (load !== this.loads) return;
         Object.assign(this, {page, loadedFrom: source, loadedAt: Date.now()});
@@ -200,7 +202,7 @@ class Browser {
             if (changed) li.firstChild.ontoggle?.();
         });
         const frozen = page.rows.length > 0 && !page.follows;
-        say($('about'), page.about + (frozen ? ' Press Show to renew this large list.' : ''));
+        say($('about'), page.about + (frozen ? ' Press Show to refresh this large list.' : ''));
         enable($('back'), starts.length > 1);
         enable($('next'), page.next !== undefined);
         $('back').hidden = $('next').hidden = starts.length === 1 && page.next === undefined;
@@ -215,7 +217,8 @@ class Browser {
             details.ontoggle = async () => {
                 const div = el(null, 'div');
                 if (details.open) {
-                    await li.row.open(div).catch(e => el(div, 'p.note', `Not now: ${e.message}.`));
+                    await li.row.open(div)
+                        .catch(e => el(div, 'p.note', `Unavailable: ${e.message}.`));
                 }
                 details.lastChild.replaceWith(div);
             };

@@ -18,9 +18,9 @@ function silence() {
     const {heardAt, refuser, home: {error}} = cluster;
     const since = heardAt ? ` since ${heardAt.toTimeString().slice(0, 5)}` : '';
     const text = error?.code ? error.message : refuser
-        ? `a member runs, but answers only the pages of members; open ${refuser}/`
-        : 'it keeps asking; start the nodes, or mend the network';
-    return {verdict: `no node answers${refuser ? ' this page' : ''}${since}`,
+        ? `a member is running, but responds only to pages served by members; open ${refuser}/`
+        : 'still retrying; start the nodes, or fix the network';
+    return {verdict: `no node responds${refuser ? ' to this page' : ''}${since}`,
             findings: [{problem: true, who: 'this page', text}]};
 }
 
@@ -60,7 +60,7 @@ $('login').onsubmit = async event => {
     const {user, password} = event.target.elements;
     event.preventDefault();
     await session.login(user.value, password.value)
-        .catch(error => session.notice = `No login: ${error.message}.`);
+        .catch(error => session.notice = `Login failed: ${error.message}.`);
     password.value = '';
     draw();
     (session.user ? $('keys') : password).focus();

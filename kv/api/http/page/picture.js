@@ -139,7 +139,7 @@ class NodeList {
         const verb = action === 'START' ? 'start' : 'stop', name = this.cluster.nameOf(id);
         if (this.pressed.has(id)) return;
         if (!at && verb === 'stop') {
-            return say($('pressed'), `${name} must stay: no other node could start it again.`);
+            return say($('pressed'), `${name} cannot stop: no other node could restart it.`);
         }
         this.pressed.set(id, {verb, until: Date.now() + PRESS_MS});
         const flag = action === 'KILL' ? ' --kill' : '';
@@ -158,7 +158,7 @@ class NodeList {
         const {verb, until} = this.pressed.get(id) ?? {};
         const done = verb === 'start' ? !!this.cluster.endpoint(id) : !exists(this.cluster, id);
         if (verb && !done && Date.now() > until) {
-            say($('pressed'), `${this.cluster.nameOf(id)} does not ${verb}. ` +
+            say($('pressed'), `${this.cluster.nameOf(id)} did not ${verb}. ` +
                               `'synod cluster ${verb} ${this.cluster.nameOf(id)}' says why.`);
         }
         if (done || Date.now() > until) this.pressed.delete(id);
@@ -171,7 +171,7 @@ class NodeList {
         li.parts = {
             name: el(title, 'b'), role: el(title, 'span.dim'), figures: el(li, 'p.figures'),
             trips: el(li, 'p.trips.dim'),
-            kill: el(head, 'button.kill', 'Kill', {title: 'End it at once, as a crash would'}),
+            kill: el(head, 'button.kill', 'Kill', {title: 'Kill it immediately, as a crash would'}),
             power: el(head, 'button.power'),
             bars: ['last', 'stable', 'committed', 'applied'].map(k => [k, el(bar, `i.${k}`)]),
         };
