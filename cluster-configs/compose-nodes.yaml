@@ -1,4 +1,4 @@
-# The configuration of the nodes in compose.yaml. The name of a service is that of its host.
+# The configuration of the nodes in compose.yaml. Each service's name is also its host name.
 cluster:
   name: compose
   members:

@@ -1,5 +1,5 @@
 # Three nodes in containers: docker compose -f cluster-configs/compose.yaml up -d
-# The first time, begin the cluster: docker compose -f cluster-configs/compose.yaml exec n1 synod cluster init
+# The first time, bootstrap the cluster: docker compose -f cluster-configs/compose.yaml exec n1 synod cluster init
 # This machine reaches them at the ports of `make cluster`. See docs/guide/service.md.
 name: synod
 

@@ -1,4 +1,4 @@
-# The cluster of nodes-3.yaml with Multi-Paxos, under a name of its own.
+# The cluster of nodes-3.yaml with Multi-Paxos, under its own cluster name.
 cluster:
   name: multipaxos-3
   engine: multipaxos

@@ -1,4 +1,4 @@
-# The cluster of nodes-5.yaml with Multi-Paxos, under a name of its own.
+# The cluster of nodes-5.yaml with Multi-Paxos, under its own cluster name.
 cluster:
   name: multipaxos-5
   engine: multipaxos

@@ -3,7 +3,7 @@
 #   build/synod serve --config cluster-configs/nodes-1.yaml --node 1 --wait-for-init
 #   build/synod cluster init
 #
-# The second command begins the cluster. Run it only once, after the first start.
+# The second command bootstraps the cluster. Run it only once, after the first start.
 # `synod serve --help-config` lists every setting with its default.
 cluster:
   name: nodes-1

@@ -3,8 +3,8 @@
 #   build/synod serve --config cluster-configs/nodes-5.yaml --node 1 --wait-for-init
 #   build/synod cluster init
 #
-# The same file is for all nodes; start each with its own number. When all are up, the second command
-# begins the cluster. Run it only once.
+# All nodes use the same file; start each with its own number. When all are up, the second command
+# bootstraps the cluster. Run it only once.
 # `synod serve --help-config` lists every setting with its default.
 cluster:
   name: nodes-5

@@ -1,4 +1,4 @@
-# The cluster of nodes-1.yaml with Basic Paxos, under a name of its own.
+# The cluster of nodes-1.yaml with Basic Paxos, under its own cluster name.
 cluster:
   name: paxos-1
   engine: paxos

@@ -1,4 +1,4 @@
-# The cluster of nodes-5.yaml with Basic Paxos, under a name of its own.
+# The cluster of nodes-5.yaml with Basic Paxos, under its own cluster name.
 cluster:
   name: paxos-5
   engine: paxos

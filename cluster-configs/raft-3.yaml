@@ -1,4 +1,4 @@
-# The cluster of nodes-3.yaml with Raft, under a name of its own.
+# The cluster of nodes-3.yaml with Raft, under its own cluster name.
 cluster:
   name: raft-3
   engine: raft

@@ -5,7 +5,7 @@ groups:
       - alert: SynodDown
         expr: up{job=~"synod.*"} == 0
         for: 2m
-        annotations: {summary: "{{ $labels.instance }} does not answer"}
+        annotations: {summary: "{{ $labels.instance }} is not responding"}
       - alert: SynodNoQuorum
         expr: etcd_server_has_leader == 0
         for: 1m

@@ -11,7 +11,7 @@
 Name:           synod
 Version:        %{synod_version}
 Release:        %{synod_release}
-Summary:        Replicated key-value store with the API of etcd
+Summary:        Replicated key-value store with the etcd API
 # Synod's own is MIT. The others are those of the libraries in its programs.
 License:        MIT AND BSD-2-Clause AND BSD-3-Clause AND ISC AND X11 AND GPL-3.0-or-later WITH GCC-exception-3.1
 Requires(post): /usr/bin/systemd-sysusers

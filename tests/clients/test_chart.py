@@ -301,7 +301,7 @@ def test_five_members_shrink_only_while_the_rest_is_healthy_and_grow_again(relea
     sick.signal(sick.machine.processes["synod-1"], signal.SIGSTOP)
     release.kubelet.wait_for(lambda: not release.voters(), "a silent member")
     assert release.attempt("upgrade", "synod", CHART, "--set", "replicas=3").returncode != 0
-    assert any("synod-1 is not a voter that is ready" in pod.log() for pod in release.pods.values())
+    assert any("synod-1 is not a ready voter" in pod.log() for pod in release.pods.values())
     sick.signal(sick.machine.processes["synod-1"], signal.SIGCONT)
     assert sorted(release.settle(5).values()) == [1, 2, 3, 4, 5]
 

@@ -22,8 +22,8 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients. The certificate must name
   # NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc.
   secret: ""
-  # With a Secret of the same form here, every client must show a certificate. The chart's own
-  # commands show this one.
+  # With a Secret of the same form here, every client must present a certificate. The chart's own
+  # commands present this one.
   clientSecret: ""
 
 auth:
@@ -35,7 +35,7 @@ auth:
   #   grants: [{prefix: app/, access: readwrite}]
   users: []
 
-# Keeps snapshots and every change on a volume of its own, to restore any moment.
+# Keeps snapshots and every change on a volume of its own, for point-in-time recovery.
 archiver:
   enabled: false
   keep: 7d

@@ -69,7 +69,7 @@ shrink() {
     row "$leaving" >/dev/null || continue
     for staying in $(seq 0 $(($1 - 1))); do
       if ! row "$staying" | grep -q ' ready  *voter'; then
-        echo "$NAME-$leaving is not removed, because $NAME-$staying is not a voter that is ready" >&2
+        echo "$NAME-$leaving is not removed, because $NAME-$staying is not a ready voter" >&2
         return 1
       fi
     done

@@ -22,7 +22,7 @@ while :; do
     serve --node "$POD" --wait-for-init
   fi
   if answer=$(synod member replace "$POD" 2>&1); then
-    echo "$POD has no data of a member, so it joins under a new id" >&2
+    echo "$POD has no member data, so it joins under a new id" >&2
     rm -rf $data/joining # an unfinished attempt, whose key may belong to the id that has just ended
     token=$(echo "$answer" | sed -n 's/^synod serve --join \([^ ]*\).*/\1/p')
     serve --join "$token" --name "$POD" --peer "$POD.$DOMAIN:2380" --client "$POD.$DOMAIN:2379"
@@ -33,7 +33,7 @@ while :; do
   if [ "$answer" != "$said" ]; then
     said=$answer
     cat >&2 <<END
-$POD waits: it has no data of a member, and cannot join the cluster $NAME.
+$POD waits: it has no member data, and cannot join the cluster $NAME.
   $answer
   It joins when a quorum runs and lists this pod; only 'helm upgrade --set replicas=N' changes that list.
   If the volumes of a majority are lost, restore a backup (docs/guide/kubernetes.md).
