@@ -18,7 +18,7 @@
 
 /* How a program refuses a newer format. It takes the cluster's number, and the program's. */
 #define FORMAT_LACKED                                                                              \
-    "the cluster runs format %u, and this program knows formats up to %u; the data is sound: "     \
+    "the cluster runs format %u, and this program supports formats up to %u; the data is intact: " \
     "start this node with a newer synod"
 
 /* The same for the layout of one file or row, which has a version of its own. */

@@ -272,11 +272,13 @@ int parse_size(struct bytes text, uint64_t *ret_bytes, const char **cause)
     /* Kubernetes reads 8G as decimal and 500m as half a byte; Docker and systemd read both as
      * binary. */
     if (is_one_of(text, "k m g t")) {
-        return refuse(cause, "a unit of one letter is ambiguous, so write MiB for powers of 1024 "
-                             "or MB for powers of 1000, and likewise with K, G and T");
+        return refuse(cause,
+                      "a one-letter unit is ambiguous, so write MiB for powers of 1024 or MB for "
+                      "powers of 1000, and likewise with K, G and T");
     }
     if (is_one_of(text, "kb mb gb tb") && isupper(text.data[0]) && text.data[1] == 'b') {
-        return refuse(cause, "a small b may mean bits or bytes, so write bytes with a capital B");
+        return refuse(cause,
+                      "a lowercase b may mean bits or bytes, so write bytes with a capital B");
     }
     uint64_t unit = text.size == 0 ? 1 : factor_of(text, SIZE_UNITS);
     if (unit == 0) {
@@ -394,7 +396,7 @@ int parse_address(struct bytes text, struct bytes *ret_host, uint16_t *ret_port,
     *cause = "";
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] <= ' ' || unicode_space(bytes_after(text, i)) > 0) {
-            return refuse(cause, "it holds a space or an invisible character");
+            return refuse(cause, "it contains a space or an invisible character");
         }
     }
     if (count_of(text, "/") > 0) {
@@ -404,7 +406,7 @@ int parse_address(struct bytes text, struct bytes *ret_host, uint16_t *ret_port,
         after--;
     }
     if (after <= 1) {
-        return refuse(cause, "host:port is needed, like 127.0.0.1:2379");
+        return refuse(cause, "expected host:port, like 127.0.0.1:2379");
     }
     struct bytes host = bytes_of(text.data, after - 1);
     bool brackets = host.size > 2 && host.data[0] == '[' && host.data[host.size - 1] == ']';
@@ -420,7 +422,7 @@ int parse_address(struct bytes text, struct bytes *ret_host, uint16_t *ret_port,
                                   : "it has more than one colon, but one host:port is needed");
     }
     if (parse_digits(bytes_after(text, after), &port) != OK || port == 0 || port > UINT16_MAX) {
-        return refuse(cause, "the port is a number from 1 to 65535");
+        return refuse(cause, "the port must be a number from 1 to 65535");
     }
     *ret_host = host;
     *ret_port = (uint16_t) port;

@@ -37,8 +37,9 @@ static int host_check(struct bytes address, const char **cause)
     struct bytes host;
     uint16_t port;
     if (address.size > 0 && memchr(address.data, '/', address.size) != NULL) {
-        return refuse(cause, "the scheme is http://, https://, unix:// or unixs://, and no path "
-                             "follows the port");
+        return refuse(cause,
+                      "the scheme must be http://, https://, unix:// or unixs://, and no path may "
+                      "follow the port");
     }
     return address.size >= URL_ADDRESS_SIZE ? refuse(cause, "the host name is too long")
                                             : parse_address(address, &host, &port, cause);
@@ -69,7 +70,7 @@ int url_list_parse(const char *text, struct url_list *ret_list, const char **cau
     for (bool more = text[0] != '\0'; more;) {
         const size_t size = strcspn(text, ",");
         if (list.count == URLS_MAX) {
-            return refuse(cause, "a list has at most 8 addresses");
+            return refuse(cause, "a list may have at most 8 addresses");
         }
         if (url_parse(unicode_trim(bytes_of(text, size)), &list.at[list.count++], cause) != OK) {
             return ERR_INVALID;

@@ -273,7 +273,7 @@ void api_finish(struct api_call *call, int status, const char *text)
 {
     struct api_connection *c = call->connection;
     if (status != GRPC_OK) {
-        DIAG_AT(DIAG_LEVEL_DEBUG, "%s fails with %s: %s", call->method->path,
+        DIAG_AT(DIAG_LEVEL_DEBUG, "%s failed with %s: %s", call->method->path,
                 grpc_status_name(status), text);
     }
     api_wire_finish(c, call->grpc_call, status, text);
@@ -352,8 +352,9 @@ static void refuse_path(struct api_connection *c, const struct grpc_begin *begin
     char unknown[256];
     const char *text = unknown;
     if (bytes_equal(path, bytes_str("/etcdserverpb.Maintenance/Downgrade"))) {
-        text = "synod: downgrades are not implemented: the format of a cluster never falls, and an "
-               "older synod that knows it just starts; see 'synod cluster format'";
+        text =
+            "synod: downgrades are not implemented: a cluster's format cannot be lowered, and an "
+            "older synod that supports it simply starts; see 'synod cluster format'";
     } else {
         (void) snprintf(unknown, sizeof unknown, "unknown service or method %.*s", (int) path.size,
                         (const char *) path.data); /* a longer one is cut */

@@ -200,7 +200,8 @@ static void begin_unless_page(void *ctx, struct grpc *g, const struct grpc_begin
     for (uint32_t i = 0; i < call->metadata_count; i++) {
         if (bytes_equal(call->metadata[i].name, bytes_str("origin"))) {
             api_wire_finish(ctx, call->call, GRPC_PERMISSION_DENIED,
-                            "synod: no web page may call gRPC, and this request has an Origin");
+                            "synod: web pages may not call gRPC, and this request has an Origin "
+                            "header");
             return;
         }
     }

@@ -62,27 +62,26 @@ static const struct {
       "synod: the request needs a newer format than the cluster runs; see 'synod cluster format'"}},
     {ERR_NOT_BEGUN,
      {GRPC_UNAVAILABLE,
-      "synod: the cluster has not begun: not all of its members have met; the log of this node "
-      "names the missing ones, or says that it waits for 'synod cluster init'"}},
+      "synod: the cluster is not bootstrapped: not all of its members are connected; the log of "
+      "this node names the missing ones, or says that it waits for 'synod cluster init'"}},
     {ERR_CONTESTED,
      {GRPC_UNAVAILABLE,
       "synod: the state of this node differs from that of another, and no majority has decided yet "
       "which of the two is right"}},
     {ERR_DISK_HANGS,
-     {GRPC_UNAVAILABLE, "synod: the disk of this node hangs; nothing was done; ask another node"}},
+     {GRPC_UNAVAILABLE, "synod: the disk of this node hangs; nothing was done; try another node"}},
     {ERR_DISK_FULL,
      {GRPC_RESOURCE_EXHAUSTED,
-      "synod: the disk of this node has too little free space to defragment; no data is harmed; "
+      "synod: the disk of this node has too little free space to defragment; the data is intact; "
       "free 50 MB and twice storage.state_write_buffer_bytes there, then run 'synod defrag'"}},
     {ERR_VIEW_LOST,
      {GRPC_UNAVAILABLE,
-      "synod: this node has given the call up, because the client read too slowly or the node "
-      "takes over the state of a peer; ask again"}},
+      "synod: this node aborted the call, because the client read too slowly or the node is "
+      "installing a peer's state; try again"}},
     {ERR_TIMEOUT, {GRPC_UNAVAILABLE, REFUSAL_TIMEOUT}},
     {ERR_SESSION_EXPIRED,
-     {GRPC_FAILED_PRECONDITION,
-      REFUSAL_SESSION ": begin a new one with sequence 1; whether the request was applied "
-                      "before is unknown"}},
+     {GRPC_FAILED_PRECONDITION, REFUSAL_SESSION
+      ": start a new one with sequence 1; whether the request was applied before is unknown"}},
     {ERR_USER_EMPTY, {GRPC_INVALID_ARGUMENT, REFUSAL_NO_USER}},
     {ERR_AUTH_TOKEN, {GRPC_UNAUTHENTICATED, REFUSAL_TOKEN}},
     {ERR_PERMISSION, {GRPC_PERMISSION_DENIED, REFUSAL_PERMISSION}},

@@ -141,7 +141,7 @@ void api_slow_work(struct api *a)
         return;
     }
     if (a->slow.left_out > 0) {
-        DIAG_WARN("%" PRIu64 " more slow requests within %d s have no line; the slowest took "
+        DIAG_WARN("%" PRIu64 " more slow requests within %d s were not logged; the slowest took "
                   "%" PRIu64 " ms",
                   a->slow.left_out, PERIOD_S, a->slow.left_out_max_us / 1000);
     }

@@ -82,7 +82,7 @@ struct load {
 
 static const struct client_result timed_out = {.outcome = CLIENT_TIMED_OUT,
                                                .status = GRPC_DEADLINE_EXCEEDED,
-                                               .text = "no answer within --timeout"};
+                                               .text = "no response within --timeout"};
 
 static uint64_t now_us(void)
 {
@@ -482,8 +482,8 @@ static void await_count(struct load *l, struct bench_watch *w, const uint64_t *c
     }
     if (*count != goal && l->result->failed++ == 0) {
         (void) snprintf(l->result->first_error, sizeof l->result->first_error,
-                        "watchers got %" PRIu64 " of %" PRIu64 " answers. %.150s", *count, goal,
-                        w->failure); /* it fits */
+                        "watchers received %" PRIu64 " of %" PRIu64 " responses. %.150s", *count,
+                        goal, w->failure); /* it fits */
     }
 }
 
@@ -512,7 +512,8 @@ static int run_load(const struct bench_options *options, struct bench_result *re
     l.alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     if (l.alarm_fd < 0 || uv_loop_init(&l.loop) != 0) {
         (void) close(l.alarm_fd); /* if it is open */
-        return TEXT_FAIL(error, ERR_IO, "cannot make an event loop: raise the limit of open files");
+        return TEXT_FAIL(error, ERR_IO,
+                         "cannot create an event loop: raise the open file limit (ulimit -n)");
     }
     rng_init(&l.rng, options->seed);
     list_init(&l.free);

@@ -23,27 +23,25 @@
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
 
 static const char usage[] =
-    "usage: synod-bench put|get|watch|lease|update [FLAG...]\n"
-    "\n"
-    "Puts load on a Synod or etcd cluster; reports throughput, latency and the servers' CPU time.\n"
-    "Without --rate, each client waits for its answer, so a stall delays few calls (closed loop).\n"
-    "With --rate, calls are due at fixed moments, and latency counts from then (open loop).\n"
-    "Latencies include failed calls. The progress goes to stderr.\n"
-    "No call is sent twice, and a write that counts as failed may have been applied.\n"
-    "It repeats no call. All endpoints must be up at the start; while one is away later, its\n"
-    "calls go to the next one.\n"
-    "watch puts keys that have watchers, and fails unless as many events come as are due.\n"
-    "lease gives each key a lease of its own, then measures keep-alives for them in turn.\n"
+    "usage: synod-bench put|get|watch|lease|update [FLAG...]\n\n"
+    "Generates load on a Synod or etcd cluster and reports throughput, latency and server CPU "
+    "time.\n"
+    "Without --rate, each client waits for its response, so a stall delays few calls (closed "
+    "loop).\n"
+    "With --rate, calls follow a fixed schedule, and latency counts from the scheduled time (open\n"
+    "loop). Latencies include failed calls. Calls are never retried, and a write that counts as\n"
+    "failed may have been applied. All endpoints must be up at the start; if one goes down later,\n"
+    "its calls go to the next one. Progress goes to stderr. Ctrl-C stops early and prints the "
+    "report.\n\n"
+    "watch puts keys that have watchers, and fails unless the expected number of events arrives.\n"
+    "lease gives each key its own lease, then measures keep-alives for them in turn.\n"
     "update acts like Kubernetes: it gets a key, then puts it unless it has changed. One call in\n"
-    "1000 lists a page of 500 keys.\n"
-    "Ctrl-C ends the load early and prints the report.\n"
-    "\n"
+    "1000 lists a page of 500 keys.\n\n"
     "Flags:\n";
 
 static const char usage_tail[] =
     "\n"
-    "Exit codes: 0 all calls answered; 1 some failed; 2 wrong usage; 3 endpoint unreachable.\n"
-    "\n"
+    "Exit codes: 0 all calls succeeded; 1 some failed; 2 usage error; 3 endpoint unreachable.\n\n"
     "Examples:\n"
     "  synod-bench put --clients 256 --duration 10s\n"
     "  synod-bench get --consistency s --endpoints 127.0.0.1:2379,127.0.0.1:22379\n";
@@ -106,45 +104,48 @@ static const struct cli_flag flags[] = {
     [CERT] = CLI_FLAG_CERT,
     [KEY] = CLI_FLAG_KEY,
     [CONNECTIONS] = {"connections", 0, FLAG_NUMBER, "N",
-                     "connections, spread over the endpoints ("
-                     HELP_NUMBER(CONNECTIONS_DEFAULT) ")",
+                     "connections, spread over the endpoints (" HELP_NUMBER(
+                         CONNECTIONS_DEFAULT) ")",
                      NULL},
     [CLIENTS] = {"clients", 0, FLAG_NUMBER, "N",
-                 "calls under way at most, spread over the connections ("
-                 HELP_NUMBER(CLIENTS_DEFAULT) ")",
+                 "maximum calls in flight, spread over the connections (" HELP_NUMBER(
+                     CLIENTS_DEFAULT) ")",
                  NULL},
     [VALUE_SIZE] = {"value-size", 0, FLAG_SIZE, "BYTES",
                     "size of each value (" HELP_NUMBER(VALUE_SIZE_DEFAULT) ")", NULL},
     [KEY_SIZE] = {"key-size", 0, FLAG_SIZE, "BYTES",
                   "size of each key (" HELP_NUMBER(KEY_SIZE_DEFAULT) ")", NULL},
     [KEY_SPACE] = {"key-space", 0, FLAG_NUMBER, "N",
-                   "number of different keys (" HELP_NUMBER(KEY_SPACE_DEFAULT) "; watch: "
-                   HELP_NUMBER(WATCH_KEY_SPACE_DEFAULT) ")",
+                   "number of different keys (" HELP_NUMBER(
+                       KEY_SPACE_DEFAULT) "; watch: " HELP_NUMBER(WATCH_KEY_SPACE_DEFAULT) ")",
                    NULL},
     [WATCHERS] = {"watchers", 0, FLAG_NUMBER, "N",
-                  "watch: watchers of each key (" HELP_NUMBER(WATCHERS_DEFAULT) ")", NULL},
+                  "watch: watchers per key (" HELP_NUMBER(WATCHERS_DEFAULT) ")", NULL},
     [STREAMS] = {"streams", 0, FLAG_NUMBER, "N",
-                 "watch: streams over which those of each key are spread ("
-                 HELP_NUMBER(STREAMS_DEFAULT) ")",
+                 "watch: streams to spread each key's watchers over (" HELP_NUMBER(
+                     STREAMS_DEFAULT) ")",
                  NULL},
     [TTL] = {"ttl", 0, FLAG_SECONDS, "SECONDS",
-             "lease: time to live of each (" HELP_NUMBER(TTL_DEFAULT) ")", NULL},
-    [SEQUENTIAL] = {"sequential", 0, FLAG_SWITCH, NULL, "keys in order instead of at random", NULL},
+             "lease: TTL of each lease (" HELP_NUMBER(TTL_DEFAULT) ")", NULL},
+    [SEQUENTIAL] = {"sequential", 0, FLAG_SWITCH, NULL, "use keys in order instead of at random",
+                    NULL},
     [TOTAL] = {"total", 0, FLAG_NUMBER, "N", "stop after N calls and measure all of them", NULL},
     [DURATION] = {"duration", 0, FLAG_DURATION, "TIME",
                   "measure for this long (" HELP_NUMBER(DURATION_DEFAULT_S) "s)", NULL},
     [WARMUP] = {"warmup", 0, FLAG_DELAY, "TIME",
-                "first run this long without measuring (" HELP_NUMBER(WARMUP_DEFAULT_S) "s)", NULL},
-    [RATE] = {"rate", 0, FLAG_NUMBER, "N", "calls a second; 0: as fast as answers come (0)", NULL},
+                "warm up for this long before measuring (" HELP_NUMBER(WARMUP_DEFAULT_S) "s)",
+                NULL},
+    [RATE] = {"rate", 0, FLAG_NUMBER, "N", "calls per second; 0: as fast as responses arrive (0)",
+              NULL},
     [CONSISTENCY] = {"consistency", 0, FLAG_CHOICE, "l|s",
                      "gets are linearizable (l, default) or serializable (s)", consistencies},
     [TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
-                 "a call fails after this (" HELP_NUMBER(TIMEOUT_DEFAULT_S) "s)", NULL},
+                 "timeout for each call (" HELP_NUMBER(TIMEOUT_DEFAULT_S) "s)", NULL},
     [SEED] = {"seed", 0, FLAG_NUMBER, "N",
-              "seed of the random keys and values (" HELP_NUMBER(SEED_DEFAULT) ")", NULL},
+              "seed for the random keys and values (" HELP_NUMBER(SEED_DEFAULT) ")", NULL},
     [SERVER_PIDS] = {"server-pids", 0, FLAG_TEXT, "LIST",
-                     "measure the CPU time of these processes; default: those of this machine that "
-                     "listen on the endpoints' ports",
+                     "measure the CPU time of these processes (default: local ones that listen on "
+                     "the endpoints' ports)",
                      NULL},
     [WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT", "simple or json", formats},
     [HELP] = {"help", 'h', FLAG_SWITCH, NULL, "show this help", NULL},
@@ -247,7 +248,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
         kind++;
     }
     if (kind == ARRAY_SIZE(kinds)) {
-        return wrong("say put, get, watch, lease or update");
+        return wrong("choose a workload: put, get, watch, lease or update");
     }
     if (check_ranges(v) != 0) {
         return EXIT_USAGE;
@@ -276,7 +277,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
     };
     struct bench_options *o = &b->options;
     if (snprintf(NULL, 0, "%" PRIu64, o->key_space - 1) > (int) o->key_size) {
-        return wrong("keys of this --key-size cannot tell so many apart; lower --key-space");
+        return wrong("--key-size is too small for this many distinct keys; lower --key-space");
     }
     if (kind == BENCH_WATCH) {
         o->streams =
@@ -364,7 +365,7 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
                       per_op(b->servers_us, r->done * b->options.watchers));
     }
     if (r->moved > 0) {
-        (void) printf("%" PRIu64 " calls went to another endpoint while theirs was away\n",
+        (void) printf("%" PRIu64 " calls went to another endpoint while theirs was down\n",
                       r->moved);
     }
     if (r->late > 0) {

@@ -291,7 +291,7 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
     bool group = is_group(argv[1]);
     char word[64];
     if (argv[1][0] == '-') {
-        return cli_fail(cli, CLI_USAGE, "write %s after the command; see 'synod help'", argv[1]);
+        return cli_fail(cli, CLI_USAGE, "put %s after the command; see 'synod help'", argv[1]);
     }
     /* A longer word is cut and then resembles nothing. */
     (void) snprintf(word, sizeof word, "%s%s%s", argv[1], group && argc > 2 ? " " : "",
@@ -300,7 +300,7 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         names[count++] = cli_command_at(i)->name;
     }
     if (group && (argc == 2 || argv[2][0] == '-')) {
-        return cli_fail(cli, CLI_USAGE, "'%s' needs a second word; see 'synod help %s'", argv[1],
+        return cli_fail(cli, CLI_USAGE, "'%s' needs a subcommand; see 'synod help %s'", argv[1],
                         argv[1]);
     }
     const char *meant = suggest(word, names, count);
@@ -404,14 +404,14 @@ static int check_words(struct cli *cli, const struct cli_args *args)
         const struct cli_flag *f = &c->flags[i];
         const char *mark = strstr(f->help, " (needed)");
         if (mark != NULL && cli_text(&args->values[i], NULL) == NULL) {
-            return cli_fail(cli, CLI_USAGE, "--%s %s is needed: %.*s", f->name, f->argument,
+            return cli_fail(cli, CLI_USAGE, "--%s %s is required: %.*s", f->name, f->argument,
                             (int) (mark - f->help), f->help);
         }
     }
     if (args->autocorrected != NULL) {
         const char *text = cli_format(cli,
                                       "an argument looks like --%s, but has a typographic dash; "
-                                      "type two hyphens, or put -- before it if it is no flag",
+                                      "type two hyphens, or put -- before it if it is not a flag",
                                       args->autocorrected->name);
         /* As the end of a range, it would delete or open up nearly all later keys. */
         if (c == &cli_del || c == &cli_revert || c == &cli_role_grant_permission) {

@@ -15,7 +15,7 @@
 
 #define SHELL_PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789,-./:@_"
 #define SHELL_IN_QUOTES "$`\"\\" /* what a shell heeds even between double quotes */
-#define SEE_STATUS "'synod status' shows whether a majority runs"
+#define SEE_STATUS "'synod status' shows whether a majority is running"
 #define SEE_ALARMS "; nothing was done; 'synod alarm list' says why, and what to do"
 
 struct client_options cli_client_options(const struct cli *cli)
@@ -130,9 +130,9 @@ static const char *denied_advice(struct cli *cli)
     const char *name = cli->login.user[0] == '\0' ? "NAME" : cli->login.user;
     return cli_format(
         cli,
-        "; the user %s%.200s may not do this; 'synod user get %.200s --detail' shows "
-        "what it may do, and root gives it more (see 'synod help role grant-permission'); "
-        "users, members and maintenance need the role root",
+        "; the user %s%.200s may not do this; 'synod user get %.200s --detail' shows what it may "
+        "do, and root can grant more (see 'synod help role grant-permission'); users, members and "
+        "maintenance need the role root",
         certified ? "of " : "", certified ? cli->tls.cert : name, name);
 }
 
@@ -144,8 +144,9 @@ const char *cli_advice(struct cli *cli, const char *text)
         {"received message larger than max",
          "; split the request, or raise limits.request_bytes_max and limits.receive_bytes_max"},
         {"is a future revision", "; 'synod status' shows the newest one"},
-        {"has been compacted", "; a compaction has dropped that history"},
-        {"lease not found", "; it has ended, or never was; 'synod lease list' shows the leases"},
+        {"has been compacted", "; compaction has removed that history"},
+        {"lease not found",
+         "; it has expired, was revoked or never existed; 'synod lease list' shows the leases"},
         {"authentication failed", "; check --user and the password; root sets a new one with "
                                   "'synod user passwd NAME --user root'"},
         {"root user does not exist", "; create it with 'synod user add root'"},
@@ -155,15 +156,16 @@ const char *cli_advice(struct cli *cli, const char *text)
         {"role name not found", "; create it with 'synod role add ROLE', or see 'synod role list'"},
         {"role is not granted", "; 'synod user get NAME' shows the user's roles"},
         {"permission is not granted", "; name the range as 'synod role get ROLE' shows it"},
-        {"invalid auth management", "; a range must not be empty, and the user root and its role "
-                                    "root stay until 'synod auth disable'"},
+        {"invalid auth management",
+         "; a range must not be empty, and the user root and its role root cannot be removed "
+         "before 'synod auth disable'"},
     };
     if (cli->login.user[0] == '\0' && client_wants_login(text)) {
-        return "; the cluster wants a login: give --user NAME, or set SYNOD_USER";
+        return "; the cluster requires a login: give --user NAME, or set SYNOD_USER";
     }
     if (cli->guests != 0 && client_wants_login(text)) {
-        return "; without TLS, the password goes only to --endpoints and to the members that these "
-               "hear; add this address to --endpoints if it is your node's";
+        return "; without TLS, the password is sent only to --endpoints and to members that they "
+               "are connected to; add this address to --endpoints if it is one of your nodes";
     }
     if (strstr(text, REFUSAL_PERMISSION) != NULL) {
         return denied_advice(cli);
@@ -192,7 +194,7 @@ static void describe(struct cli *cli, const struct client_result *result,
                               result->text, result->unknown ? "" : "; nothing was done",
                               cli->endpoints_given ? ""
                                                    : "; start a cluster with 'synod cluster up', "
-                                                     "or name its servers with --endpoints"));
+                                                     "or specify its servers with --endpoints"));
         break;
     case CLIENT_TIMED_OUT:
         ERR_IGNORE(buf_printf(ret_text, "timed out after %g s: %s (%s)",
@@ -205,7 +207,7 @@ static void describe(struct cli *cli, const struct client_result *result,
     }
     if (result->unknown) {
         /* The text may say that nothing was done, which is true of the last try alone. */
-        const char *why = result->attempts > 1 ? "an earlier try may have got through, so " : "";
+        const char *why = result->attempts > 1 ? "an earlier attempt may have succeeded, so " : "";
         ERR_IGNORE(buf_printf(ret_text, "; %sthe outcome is unknown: %s%s", why,
                               question->if_unknown,
                               result->outcome == CLIENT_TIMED_OUT ? "; " SEE_STATUS : ""));
@@ -214,8 +216,9 @@ static void describe(struct cli *cli, const struct client_result *result,
         ERR_IGNORE(buf_printf(ret_text, "; %s",
                               question->if_timed_out != NULL ? question->if_timed_out : usual));
     } else if (result->status == GRPC_UNIMPLEMENTED) {
-        ERR_IGNORE(buf_printf(ret_text, "; this server does not know the call; name the nodes of a "
-                                        "Synod cluster with --endpoints"));
+        ERR_IGNORE(buf_printf(ret_text,
+                              "; this server does not support this call; specify the nodes of a "
+                              "Synod cluster with --endpoints"));
     } else if (result->outcome == CLIENT_REFUSED) {
         ERR_IGNORE(buf_printf(ret_text, "%s", cli_advice(cli, result->text)));
     }
@@ -226,12 +229,12 @@ static int fail(struct cli *cli, const struct client_result *result,
 {
     if (result->outcome == CLIENT_OK && question->write) {
         return cli_fail(cli, CLI_TIMED_OUT,
-                        "the server's answer does not decode; the outcome is unknown: %s",
+                        "cannot decode the server's response; the outcome is unknown: %s",
                         question->if_unknown);
     }
     if (result->outcome == CLIENT_OK) {
         return cli_fail(cli, CLI_REFUSED,
-                        "the server's answer does not decode; is it an etcd v3 server?");
+                        "cannot decode the server's response; is this an etcd v3 server?");
     }
     describe(cli, result, question, &cli->error);
     return cli_fail_error(cli, exit_of(result, question));

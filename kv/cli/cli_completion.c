@@ -195,9 +195,10 @@ const struct cli_command cli_completion = {
     .group = "Other",
     .name = "completion",
     .arguments = "bash|zsh|fish [-- WORD...]",
-    .summary = "print a script that completes commands and flags",
-    .description = "'make install' puts the scripts where the shells find them. With words, it\n"
-                   "prints what the last one may become; that is what the scripts ask.\n",
+    .summary = "print a shell completion script",
+    .description =
+        "'make install' puts the scripts where the shells find them. Given WORDs, the command\n"
+        "prints the completions of the last one; the scripts call it that way.\n",
     .examples = "  source <(synod completion bash)\n"
                 "  source <(synod completion zsh)\n"
                 "  synod completion fish | source\n",

@@ -15,15 +15,16 @@ const struct cli_flag cli_common_flags[] = {
     [COMMON_HELP] = {"help", 'h', FLAG_SWITCH, NULL, "show this help", NULL},
     [COMMON_ENDPOINTS] =
         {"endpoints", 0, FLAG_TEXT, "LIST",
-         "servers to ask: HOST:PORT,... (default $SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")", NULL},
+         "servers to contact: HOST:PORT,... (default $SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")",
+         NULL},
     [COMMON_USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
     [COMMON_PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [COMMON_CACERT] = CLI_FLAG_CACERT,
     [COMMON_CERT] = CLI_FLAG_CERT,
     [COMMON_KEY] = CLI_FLAG_KEY,
     [COMMON_TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
-                        "give up after this, retries included (default "
-                        HELP_NUMBER(CLI_TIMEOUT_S) "s)",
+                        "total timeout, including retries (default " HELP_NUMBER(
+                            CLI_TIMEOUT_S) "s)",
                         NULL},
     [COMMON_WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT", "simple (default) or json",
                           formats},
@@ -65,16 +66,16 @@ static const char overview_head[] =
 static const char overview_tail[] =
     "\n"
     "First steps:\n"
-    "  synod cluster up --nodes 3            a cluster on this machine; Ctrl-C ends it\n"
+    "  synod cluster up --nodes 3            start a local cluster; Ctrl-C stops it\n"
     "  synod put greeting hello              in another terminal\n"
     "  synod get greeting\n"
-    "  synod status\n"
-    "\n";
+    "  synod status\n\n";
 
 static const char exit_codes[] =
-    "Exit codes: 0 done (a missing key is no error); 1 the server refused; 2 wrong usage; 3 no\n"
-    "server could be reached, so nothing was done; 4 a try got no answer, so a write may have\n"
-    "been applied or not; 5 a local problem: configuration, data, files; 6 a port is in use.\n";
+    "Exit codes: 0 success (a missing key is not an error); 1 the server refused; 2 usage\n"
+    "error; 3 no server was reachable, so nothing was done; 4 a request got no response, so\n"
+    "a write may or may not have been applied; 5 a local problem: configuration, data,\n"
+    "files; 6 a port is in use.\n";
 
 void cli_help_overview(struct cli *cli)
 {

@@ -61,7 +61,7 @@ static void put_command(struct cli *cli, const struct cli_command *c)
 {
     put(cli, ".SS synod ", c->name, c->arguments[0] == '\0' ? "" : " ");
     put(cli, "", c->arguments, "\n");
-    put(cli, "", c->summary, c->client ? " (takes the flags of clients)\n" : "\n");
+    put(cli, "", c->summary, c->client ? " (takes the client flags)\n" : "\n");
     if (c->description != NULL) {
         put(cli, ".PP\n", c->description, "");
     }
@@ -75,8 +75,9 @@ void cli_man_commands(struct cli *cli, const char *exit_codes)
 {
     const char *group = "";
     head(cli, "SYNOD 1", "synod \\- a replicated key\\-value store");
-    cli_print(cli, ".SH SYNOPSIS\n\\fBsynod\\fR \\fICOMMAND\\fR [\\fIARGUMENT\\fR...] "
-                   "[\\fIFLAG\\fR...]\n.SH FLAGS OF CLIENTS\n");
+    cli_print(cli, ".SH SYNOPSIS\n"
+                   "\\fBsynod\\fR \\fICOMMAND\\fR [\\fIARGUMENT\\fR...] [\\fIFLAG\\fR...]\n"
+                   ".SH CLIENT FLAGS\n");
     put_flags(cli, cli_common_flags, COMMON_COUNT);
     for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
         const struct cli_command *c = cli_command_at(i);

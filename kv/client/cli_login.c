@@ -100,8 +100,9 @@ static int ask(const char *what, const char *user, char ret_line[CLI_LOGIN_SIZE]
     int fd = open("/dev/tty", O_RDWR | O_CLOEXEC);
     if (fd < 0 || tcgetattr(fd, &before) != 0) {
         (void) close(fd); /* if it is open */
-        return fail(error, "there is no terminal to ask for the password; set SYNOD_PASSWORD, or "
-                           "give it on stdin with --password -");
+        return fail(error,
+                    "there is no terminal to prompt for the password; set SYNOD_PASSWORD, or give "
+                    "it on stdin with --password -");
     }
     struct termios quiet = before;
     quiet.c_lflag = (quiet.c_lflag & ~(tcflag_t) (ECHO | ISIG)) | ICANON;
@@ -177,12 +178,14 @@ int cli_login_check_new(const char *password, struct buf *error)
 {
     struct bytes text = bytes_str(password);
     if (unicode_detect(text) != UNICODE_UTF8 || unicode_skip_bom(text).size != text.size) {
-        return fail(error, "the password begins with an invisible byte order mark (BOM), so nobody "
-                           "could type it; " SAVE_AS_UTF8);
+        return fail(error,
+                    "the password starts with an invisible byte order mark (BOM), so nobody could "
+                    "type it; " SAVE_AS_UTF8);
     }
     if (unicode_trim(text).size != text.size) {
-        (void) fprintf(stderr, "synod: warning: the password begins or ends with a space or an "
-                               "invisible character, which is part of it\n");
+        (void) fprintf(stderr,
+                       "synod: warning: the password starts or ends with a space or an invisible "
+                       "character, which is part of it\n");
     }
     return OK;
 }

@@ -10,7 +10,8 @@
 enum { CLI_LOGIN_SIZE = 1024 }; /* of a name or a password, with its zero byte */
 
 #define CLI_USER_HELP "log in as NAME or NAME:PASSWORD (default $SYNOD_USER)"
-#define CLI_PASSWORD_HELP "-: the first line of stdin (default $SYNOD_PASSWORD, or it asks)"
+#define CLI_PASSWORD_HELP                                                                          \
+    "password; '-' reads a line from stdin (default $SYNOD_PASSWORD, or a prompt)"
 
 /* NULL: not given. */
 struct cli_login_texts {

@@ -51,7 +51,8 @@ int client_blocking_new(const struct client_options *options, struct client_bloc
     struct client_blocking *b = xcalloc(1, sizeof *b);
     if (uv_loop_init(&b->loop) != 0) {
         free(b);
-        return TEXT_FAIL(error, ERR_IO, "cannot make an event loop: raise the limit of open files");
+        return TEXT_FAIL(error, ERR_IO,
+                         "cannot create an event loop: raise the open file limit (ulimit -n)");
     }
     int err = client_new(&b->loop, options, &b->client, error);
     if (err != OK) {

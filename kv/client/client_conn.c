@@ -249,7 +249,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *read)
     }
     if (size == UV_EOF) {
         socket_broke(s, CLIENT_FAILURE_OTHER, "the server closed the connection%s",
-                     s->held ? " at once, as a node's peer port does" : "");
+                     s->held ? " immediately, as a node's peer port does" : "");
         return;
     }
     if (size < 0) {
@@ -454,7 +454,7 @@ static void on_timeout(uv_timer_t *timer)
         /* The state stays, so that no second lookup begins; a late answer still counts. */
         c->options.on_event(c->options.ctx);
         c->options.on_down(c->options.ctx, false, CLIENT_FAILURE_OTHER,
-                           "resolving the name takes too long");
+                           "name resolution takes too long");
         return;
     }
     socket_close(c->current);

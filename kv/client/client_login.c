@@ -103,7 +103,7 @@ static void on_login(void *ctx, const struct client_result *result)
         op->result.endpoint = op->endpoint;
         op->result.status = malformed ? GRPC_INTERNAL : result->status;
         client_op_text(op, malformed ? CLIENT_FAILURE_OTHER : result->failure,
-                       bytes_str(malformed ? "the login's answer is malformed" : result->text));
+                       bytes_str(malformed ? "the login response is malformed" : result->text));
         if (result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
             malformed) {
             client_op_finish(op, CLIENT_REFUSED, false);

@@ -163,7 +163,7 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
         client_op_finish(op, CLIENT_REFUSED, false);
     } else if (status == GRPC_OK) {
         op->result.status = GRPC_INTERNAL;
-        client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("the answer has no message"));
+        client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("the response has no message"));
         client_op_finish(op, CLIENT_REFUSED, op->request.write);
     } else if (status == GRPC_UNAVAILABLE || refused) {
         attempt_failed(op, refused);
@@ -206,15 +206,15 @@ void client_op_timed_out(struct client_op *op)
     if (at_login && op->text[0] == '\0') {
         op->result.endpoint = op->endpoint;
         op->result.status = GRPC_DEADLINE_EXCEEDED;
-        client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("no answer to the login"));
+        client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("no response to the login"));
     } else if (op->text[0] == '\0') {
         client_op_text(op, CLIENT_FAILURE_OTHER,
                        bytes_str(reached ? "no answer" : "no connection"));
     } else if (op->state == OP_SENT && op->result.failure != CLIENT_FAILURE_NO_ANSWER) {
         memcpy(before, op->text, sizeof before);
         /* The last try stands last: the result names its endpoint. A longer text is cut. */
-        (void) snprintf(op->text, CLIENT_TEXT_MAX, "an earlier try: %.400s; the last: no answer",
-                        before);
+        (void) snprintf(op->text, CLIENT_TEXT_MAX,
+                        "an earlier attempt: %.400s; the last: no response", before);
     }
     if (op->state == OP_SENT && op->client->options.retry) {
         op->client->servers[op->endpoint].silent = true;

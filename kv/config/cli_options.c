@@ -62,9 +62,9 @@ int cli_parse_value(const char *what, enum cli_flag_kind kind, const char *text,
     uint64_t number = 0;
     const char *cause;
     if (!read_number(kind, bytes_str(text), &number, &cause) || number > INT64_MAX) {
-        const char *wanted = kind == FLAG_NUMBER ? "a number from 0 on is needed"
-                             : kind == FLAG_SIZE ? "a size is needed, like 256 or 4KiB"
-                                                 : "a duration is needed, like 5s, 250ms or 2m";
+        const char *wanted = kind == FLAG_NUMBER ? "expected a non-negative number"
+                             : kind == FLAG_SIZE ? "expected a size, like 256 or 4KiB"
+                                                 : "expected a duration, like 5s, 250ms or 2m";
         return TEXT_FAIL(error, ERR_INVALID, "%s %.60s: %s%s%s", what, text, wanted,
                          cause[0] == '\0' ? "" : "; ", cause);
     }
@@ -198,7 +198,7 @@ static int set_value(const char *who, const struct cli_flag *flag, const char *t
     case FLAG_SWITCH:
         return text == NULL || parse_bool(bytes_str(text), &value->set) == OK
                    ? OK
-                   : fail(error, who, "--%s takes no value but true or false;", flag->name);
+                   : fail(error, who, "--%s takes no value other than true or false;", flag->name);
     case FLAG_TEXT:
         return OK;
     case FLAG_CHOICE:

@@ -44,18 +44,10 @@ struct cli_flag {
 
 /* The rows of a client's three flags for TLS, named as in etcdctl. */
 #define CLI_FLAG_CACERT                                                                            \
-    {                                                                                              \
-        "cacert", 0, FLAG_TEXT, "FILE", "speak TLS, and trust this authority ($SYNOD_CACERT)",     \
-            NULL                                                                                   \
-    }
-#define CLI_FLAG_CERT                                                                              \
-    {                                                                                              \
-        "cert", 0, FLAG_TEXT, "FILE", "show this certificate ($SYNOD_CERT)", NULL                  \
-    }
+    {"cacert", 0, FLAG_TEXT, "FILE", "use TLS and trust this CA certificate ($SYNOD_CACERT)", NULL}
+#define CLI_FLAG_CERT {"cert", 0, FLAG_TEXT, "FILE", "client certificate ($SYNOD_CERT)", NULL}
 #define CLI_FLAG_KEY                                                                               \
-    {                                                                                              \
-        "key", 0, FLAG_TEXT, "FILE", "its private key ($SYNOD_KEY)", NULL                          \
-    }
+    {"key", 0, FLAG_TEXT, "FILE", "private key of the client certificate ($SYNOD_KEY)", NULL}
 
 struct cli_value {
     bool set;

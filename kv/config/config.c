@@ -114,8 +114,8 @@ static int section_check(const struct config_source *s, const struct config_item
                            meant);
     }
     return config_fail(s, item->line,
-                       "unknown section %s; there are cluster, node, tls, timing, consensus, "
-                       "limits and storage",
+                       "unknown section %s; the sections are cluster, node, tls, timing, "
+                       "consensus, limits and storage",
                        item->section);
 }
 
@@ -143,7 +143,8 @@ static int key_unknown(const struct config_source *s, const struct config_item *
         return config_fail(s, item->line, "unknown key %s.%s; did you mean %s?", item->section,
                            item->key, meant);
     }
-    return config_fail(s, item->line, "unknown key %s.%s; 'synod serve --help-config' lists all",
+    return config_fail(s, item->line,
+                       "unknown key %s.%s; 'synod serve --help-config' lists all keys",
                        item->section, item->key);
 }
 
@@ -325,7 +326,7 @@ static int item_set(const struct config_source *s, struct config *c, const struc
         return section_check(s, item);
     }
     if (item->tag != NULL) {
-        config_warn(c, item->line, "the tag %.40s is ignored, and the value is read as it stands",
+        config_warn(c, item->line, "the tag %.40s is ignored, and the value is read literally",
                     item->tag);
     }
     bool is_members = strcmp(item->section, "cluster") == 0 && strcmp(item->key, "members") == 0;
@@ -800,14 +801,16 @@ static const char help_head[] =
     "# Every setting with its default and [its range]. A file needs only cluster.members.\n"
     "# Durations: 250 (milliseconds), 250ms, 1.5s, 5m, 1h30m, 7d or 2w.\n"
     "# Sizes: 65536 (bytes), 64KiB, 1.5GiB or 8Gi; KB, MB, GB and TB are powers of 1000.\n"
-    "# Counts: 4096, 1_000_000 or 1e6. Switches: true, yes or on; false, no or off.\n"
+    "# Counts: 4096, 1_000_000 or 1e6. Booleans: true, yes or on; false, no or off.\n"
     "# A path may begin with ~/. A key may be written with its section: limits.quota_bytes.\n"
-    "# A running node takes those with (reloads) at SIGHUP; the others need a restart.\n";
+    "# SIGHUP reloads the settings marked (reloads); the others need a restart.\n";
 
 static const char help_members[] =
-    "  members: # all of them; a majority is a quorum, so 3 survive the loss of one and 5 of two\n"
+    "  members: # all of them; a majority is a quorum, so 3 tolerate one failure and 5 tolerate "
+    "two\n"
     "    - {id: 1, name: n1, peer: \"10.0.0.1:2380\", client: \"10.0.0.1:2379\"}\n"
-    "    # A member may also have a priority [0 to 50] (reloads); the highest healthy one leads.\n";
+    "    # A member may also have a priority [0 to 50] (reloads); the healthy voter with the "
+    "highest leads.\n";
 
 /* One line of help. Errors: ERR_LIMIT. */
 static int help_row(uint32_t row, struct buf *out)

@@ -148,7 +148,7 @@ static int tls_check(const struct config_source *s, const struct config *c)
                                                 : NULL;
     if (given != NULL && (c->tls.cert[0] == '\0' || c->tls.key[0] == '\0')) {
         return config_fail(s, c->lines[config_key_find("tls", given)],
-                           "TLS needs both tls.cert and tls.key; 'synod cert' makes the files");
+                           "TLS needs both tls.cert and tls.key; 'synod cert' creates the files");
     }
     return OK;
 }

@@ -31,188 +31,209 @@
     T(cluster, name, "synod", "name of the cluster; the same on all nodes")                        \
     T(cluster, engine, DEFAULT_ENGINE, "engine of a new cluster: paxos, multipaxos or raft")       \
     N(cluster, first_revision, CONFIG_COUNT, 1, FIRST_REVISION_MAX, DEFAULT_FIRST_REVISION,        \
-      "revision of a new cluster; older ones count as compacted")
+      "first revision of a new cluster; older ones count as compacted")
 
 #define CONFIG_NODE_KEYS(N, B, T)                                                                  \
-    N(node, id, CONFIG_COUNT, 0, NODE_ID_MAX, 0, "member this node is; 0: given by --node")        \
+    N(node, id, CONFIG_COUNT, 0, NODE_ID_MAX, 0,                                                   \
+      "id of the member that this node runs as; 0: given by --node")                               \
     T(node, data_dir, DEFAULT_DATA_ROOT "/{cluster}/{name}",                                       \
-      "directory of the node; {cluster}, {name} and {id} are replaced")                            \
-    T(node, listen_peer, "", "host:port to listen on for peers; empty: the member's own")          \
+      "data directory; {cluster}, {name} and {id} are replaced")                                   \
+    T(node, listen_peer, "", "host:port to listen on for peers; empty: the member's peer address") \
     T(node, listen_client, "",                                                                     \
-      "list of host:port or http, https, unix or unixs URLs; empty: the member's own address")     \
-    T(node, listen_metrics, "", "such a list that serves only probes and metrics; empty: none")    \
-    T(node, heal, "auto", "with damaged data: auto gets it anew from the cluster, ask stops")      \
-    T(node, log_level, "info", "error, warn, info, or debug: also calls that fail")                \
-    T(node, log_format, "text", "text, or json: one object a line")                                \
+      "client listeners: a list of host:port or http, https, unix or unixs URLs; empty: the "      \
+      "member's client address")                                                                   \
+    T(node, listen_metrics, "",                                                                    \
+      "listeners that serve only probes and metrics, written as in listen_client; empty: none")    \
+    T(node, heal, "auto",                                                                          \
+      "what to do with damaged data: auto fetches it again from the cluster, ask stops the node")  \
+    T(node, log_level, "info", "error, warn, info, or debug: also logs failed calls")              \
+    T(node, log_format, "text", "text, or json: one object per line")                              \
     T(node, trace, "", "file for trace events, placeholders as in data_dir; empty: none")
 
 #define CONFIG_TLS_KEYS(N, B, T)                                                                   \
     T(tls, cert, "",                                                                               \
-      "the node's certificate for clients, placeholders as in data_dir; empty: no TLS")            \
-    T(tls, key, "", "its private key")                                                             \
-    T(tls, ca, "", "authorities that sign certificates of clients; empty: clients show none")      \
-    T(tls, client_certs, "auto", "required or optional; auto: required if there is a tls.ca")      \
-    B(tls, cert_users, true, "a client's certificate logs it in as the user of its common name")   \
-    T(tls, min_version, "1.2", "oldest TLS that clients may speak: 1.2 or 1.3")                    \
-    T(tls, max_version, "1.3", "newest TLS that clients may speak; peers always speak 1.3")        \
-    T(tls, cipher_suites, "", "list of the suites for TLS 1.2, by IANA's names; empty: all")       \
-    T(tls, peer_cert, "", "the node's certificate for peers; empty: it shows only its own key")    \
-    T(tls, peer_key, "", "its private key")                                                        \
-    T(tls, peer_ca, "", "authorities of which peers must show a certificate; empty: none")         \
-    T(tls, peer_names, "", "list of the common names that it may have; empty: any")                \
-    T(tls, peer_hosts, "", "list of hosts, of which it must name one; empty: any")
+      "server certificate for client connections, placeholders as in data_dir; empty: no TLS")     \
+    T(tls, key, "", "private key of tls.cert")                                                     \
+    T(tls, ca, "", "CA certificates that sign client certificates; empty: clients present none")   \
+    T(tls, client_certs, "auto",                                                                   \
+      "whether client certificates are required or optional; auto: required if tls.ca is set")     \
+    B(tls, cert_users, true, "a client certificate logs in as the user in its common name")        \
+    T(tls, min_version, "1.2", "minimum TLS version for clients: 1.2 or 1.3")                      \
+    T(tls, max_version, "1.3", "maximum TLS version for clients; peers always use 1.3")            \
+    T(tls, cipher_suites, "", "list of TLS 1.2 cipher suites, by IANA name; empty: all")           \
+    T(tls, peer_cert, "",                                                                          \
+      "certificate for peer connections; empty: the node presents only its own key")               \
+    T(tls, peer_key, "", "private key of tls.peer_cert")                                           \
+    T(tls, peer_ca, "",                                                                            \
+      "CA certificates that must have signed a peer's certificate; empty: none is required")       \
+    T(tls, peer_names, "", "list of allowed common names of peer certificates; empty: any")        \
+    T(tls, peer_hosts, "", "list of hosts, one of which a peer certificate must name; empty: any")
 
 #define CONFIG_TIMING_KEYS(N, B, T)                                                                \
     N(timing, election_ms, CONFIG_DURATION, 10, 50000, DEFAULT_ELECTION_MS,                        \
-      "a node that hears no leader for this long starts an election")                              \
+      "election timeout: a node that hears no leader for this long starts an election")            \
     N(timing, election_spread_ms, CONFIG_DURATION, 0, 50000, 0,                                    \
-      "it waits up to this much longer, at random; 0: up to election_ms")                          \
+      "maximum random delay added to election_ms; 0: up to election_ms")                           \
     N(timing, candidate_ms, CONFIG_DURATION, 0, 50000, 0,                                          \
-      "a candidate that has not won tries again after this; 0: about election_ms")                 \
+      "a candidate that has not won retries after this long; 0: about election_ms")                \
     N(timing, candidate_spread_ms, CONFIG_DURATION, 0, 50000, 0,                                   \
-      "it waits up to this much longer, at random; 0: up to candidate_ms")                         \
+      "maximum random delay added to candidate_ms; 0: up to candidate_ms")                         \
     N(timing, heartbeat_ms, CONFIG_DURATION, 0, 25000, 0,                                          \
-      "a leader sends heartbeats this often; 0: five times in election_ms")                        \
+      "heartbeat interval of the leader; 0: a fifth of election_ms")                               \
     N(timing, resend_ms, CONFIG_DURATION, 1, 60000, DEFAULT_RESEND_MS,                             \
-      "a node repeats an unanswered protocol message after this")                                  \
+      "a node resends an unanswered protocol message after this long")                             \
     N(timing, backoff_min_ms, CONFIG_DURATION, 1, 60000, DEFAULT_BACKOFF_MIN_MS,                   \
-      "paxos: longest first back-off after a lost duel; it doubles")                               \
+      "paxos: maximum initial backoff after losing to another proposer; it doubles each time")     \
     N(timing, backoff_max_ms, CONFIG_DURATION, 1, 60000, DEFAULT_BACKOFF_MAX_MS,                   \
-      "paxos: longest back-off")                                                                   \
+      "paxos: maximum backoff")                                                                    \
     N(timing, disk_stuck_ms, CONFIG_DURATION, 10, 600000, DEFAULT_DISK_STUCK_MS,                   \
-      "a disk hangs if a job waits longer; its node then leaves the lead to a better one")         \
+      "a disk counts as hung if a job waits longer; its node then yields leadership to a "         \
+      "healthier one")                                                                             \
     N(timing, request_timeout_ms, CONFIG_DURATION, 10, 3600000, DEFAULT_REQUEST_TIMEOUT_MS,        \
-      "longest time for a request; its timeout if the client sets none")                           \
+      "maximum request timeout, and the default if the client sets none")                          \
     N(timing, slow_request_ms, CONFIG_DURATION, 0, 3600000, 300,                                   \
-      "a read or write that takes this long gets a line in the log; 0: none does")                 \
+      "log reads and writes that take at least this long; 0: off")                                 \
     N(timing, retry_ms, CONFIG_DURATION, 10, 60000, DEFAULT_RETRY_MS,                              \
-      "a node checks on a forwarded batch that is not applied after this; the wait doubles")       \
+      "a node follows up on a forwarded batch that is not applied after this long; the wait "      \
+      "doubles")                                                                                   \
     N(timing, read_retry_ms, CONFIG_DURATION, 1, 60000, DEFAULT_READ_RETRY_MS,                     \
-      "a node retries a read that got no read point after this, or later on a long link")          \
+      "a node retries a read that got no read point after this long, or later on a slow link")     \
     N(timing, gossip_ms, CONFIG_DURATION, 1, 60000, DEFAULT_GOSSIP_MS,                             \
-      "nodes tell each other how far they have applied, this often")                               \
+      "how often nodes tell each other how far they have applied")                                 \
     N(timing, reconnect_min_ms, CONFIG_DURATION, 1, 60000, 50,                                     \
-      "a node reconnects to a peer after this; the wait doubles")                                  \
+      "initial delay before reconnecting to a peer; it doubles each time")                         \
     N(timing, reconnect_max_ms, CONFIG_DURATION, 1, 600000, 1000,                                  \
-      "longest wait before a node reconnects to a peer")                                           \
+      "maximum delay before reconnecting to a peer")                                               \
     N(timing, connect_timeout_ms, CONFIG_DURATION, 10, 600000, 2000,                               \
-      "a node gives up an attempt to connect to a peer after this")                                \
+      "timeout for connecting to a peer")                                                          \
     N(timing, handshake_timeout_ms, CONFIG_DURATION, 10, 600000, 5000,                             \
-      "a peer that connected must say who it is within this, and a client finish TLS")             \
+      "timeout for a peer to identify itself, and for a client's TLS handshake")                   \
     N(timing, watch_progress_ms, CONFIG_DURATION, 10, 86400000, DEFAULT_WATCH_PROGRESS_MS,         \
-      "a watcher that asks for progress and gets no events is told the revision this often")       \
+      "interval of progress notifications for idle watchers that request them")                    \
     N(timing, compaction_ms, CONFIG_DURATION, 10, 86400000, DEFAULT_COMPACTION_MS,                 \
-      "with a limit on the history, the cluster compacts this often")                              \
+      "interval of automatic compaction, if the history has a limit")                              \
     N(timing, grace_ms, CONFIG_DURATION, 0, 3600000, 5000,                                         \
-      "a node that is asked to stop waits this long for open requests and a new leader")
+      "on shutdown, how long a node waits for in-flight requests and a new leader")
 
 #define CONFIG_CONSENSUS_KEYS(N, B, T)                                                             \
-    B(consensus, pre_vote, DEFAULT_PRE_VOTE, "raft: ask before starting an election (thesis 9.6)") \
+    B(consensus, pre_vote, DEFAULT_PRE_VOTE,                                                       \
+      "raft: hold a pre-vote before starting an election (thesis 9.6)")                            \
     B(consensus, check_quorum, DEFAULT_CHECK_QUORUM,                                               \
       "a leader that hears no quorum steps down (thesis 6.2); "                                    \
       "if off, any node may depose a live leader")                                                 \
     B(consensus, quorum_connected, DEFAULT_QUORUM_CONNECTED,                                       \
       "only nodes that hear a quorum stand for election")                                          \
     B(consensus, candidate_backoff, false,                                                         \
-      "the random wait of a candidate doubles after each election it has not won")
+      "a candidate's random delay doubles after each election that it does not win")
 
 #define CONFIG_LIMITS_KEYS(N, B, T)                                                                \
     N(limits, request_bytes_max, CONFIG_SIZE, 1024, CONFIG_GIB, DEFAULT_REQUEST_BYTES,             \
-      "largest write; the answer to a larger one is \"request is too large\"")                     \
+      "maximum size of a write; a larger one fails with \"request is too large\"")                 \
     N(limits, receive_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, 2 * CONFIG_MIB,                     \
-      "largest message taken from a client at all")                                                \
+      "maximum size of any message from a client")                                                 \
     N(limits, response_bytes_max, CONFIG_SIZE, 1024, INT32_MAX, DEFAULT_RESPONSE_BYTES,            \
-      "largest answer")                                                                            \
+      "maximum size of a response")                                                                \
     N(limits, clients_bytes_max, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB,                       \
       DEFAULT_CLIENTS_BYTES,                                                                       \
-      "half-sent requests and unread answers of all clients; above it the greediest is closed")    \
+      "memory for partial requests and unread responses of all clients; above it the largest "     \
+      "user's connection is closed")                                                               \
     N(limits, headers_bytes_max, CONFIG_SIZE, 1024, CONFIG_MIB, 16 * CONFIG_KIB,                   \
-      "headers of one request")                                                                    \
+      "maximum size of the headers of one request")                                                \
     N(limits, window_bytes, CONFIG_SIZE, 65535, INT32_MAX, CONFIG_MIB,                             \
       "HTTP/2 flow control window")                                                                \
-    N(limits, connections_max, CONFIG_COUNT, 1, 1000000, 4096, "client connections")               \
+    N(limits, connections_max, CONFIG_COUNT, 1, 1000000, 4096,                                     \
+      "maximum number of client connections")                                                      \
     N(limits, handshakes_max, CONFIG_COUNT, 1, 1000000, 1024,                                      \
-      "those of them in their TLS handshake; more wait, and displace the oldest")                  \
+      "maximum concurrent TLS handshakes of clients; further ones wait, and displace the oldest")  \
     N(limits, streams_max, CONFIG_COUNT, 1, 1000000, 1024,                                         \
-      "concurrent calls on one client connection; it doubles when streams take half of it")        \
+      "maximum concurrent calls per client connection; it doubles when streams take half of it")   \
     N(limits, node_streams_max, CONFIG_COUNT, 1, 1000000, 32768,                                   \
-      "streams and waiting locks of all clients; keep-alive streams may add a quarter")            \
+      "maximum streams and lock waiters of all clients; keep-alive streams may add a quarter")     \
     N(limits, watchers_max, CONFIG_COUNT, 1, 100000000, DEFAULT_WATCHERS,                          \
-      "watchers of all clients; one more is refused with \"too many requests\"")                   \
+      "maximum watchers of all clients; further ones fail with \"too many requests\"")             \
     N(limits, watch_buffer_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB,                         \
       DEFAULT_WATCH_BUFFER_BYTES,                                                                  \
-      "unread events of one stream; above it its watchers catch up from the history later")        \
+      "buffer for unread events per stream; above it the watchers catch up from the history "      \
+      "later")                                                                                     \
     N(limits, leases_max, CONFIG_COUNT, 1, 100000000, DEFAULT_LEASES,                              \
-      "leases of the cluster; one more grant at this node gets \"too many requests\"")             \
+      "maximum leases in the cluster; further grants at this node fail with \"too many "           \
+      "requests\"")                                                                                \
     N(limits, calls_max, CONFIG_COUNT, 1, 1000000, DEFAULT_CALLS,                                  \
-      "requests under way; the answer to one more is \"too many requests\"")                       \
+      "maximum requests in flight; further ones wait, or fail with \"too many requests\"")         \
     N(limits, call_bytes_max, CONFIG_SIZE, CONFIG_KIB, 64 * CONFIG_GIB, DEFAULT_CALL_BYTES,        \
-      "bytes of the requests under way")                                                           \
+      "maximum total size of the requests in flight")                                              \
     N(limits, apply_lag_max, CONFIG_COUNT, 1, 1000000000, DEFAULT_APPLY_LAG,                       \
-      "entries committed and not applied; above it the answer is \"too many requests\"")           \
-    N(limits, txn_ops_max, CONFIG_COUNT, 1, 100000, 128, "operations in a transaction")            \
+      "maximum entries committed but not applied; above it requests wait, or fail with \"too "     \
+      "many requests\"")                                                                           \
+    N(limits, txn_ops_max, CONFIG_COUNT, 1, 100000, 128, "maximum operations in a transaction")    \
     N(limits, sessions_max, CONFIG_COUNT, 16, 16777216, DEFAULT_SESSIONS,                          \
-      "client sessions kept, equal on all nodes; above it the least recently used goes")           \
+      "maximum client sessions, the same on all nodes; above it the least recently used is "       \
+      "evicted")                                                                                   \
     N(limits, batch_bytes_max, CONFIG_SIZE, 1024, CONFIG_GIB, DEFAULT_BATCH_BYTES,                 \
-      "commands put into one entry of the log")                                                    \
+      "maximum size of the commands batched into one log entry")                                   \
     N(limits, batch_commands_max, CONFIG_COUNT, 1, 8192, DEFAULT_BATCH_COMMANDS,                   \
-      "commands put into one entry of the log")                                                    \
+      "maximum commands batched into one log entry")                                               \
     N(limits, message_bytes_max, CONFIG_SIZE, 1024, CONFIG_GIB, DEFAULT_MESSAGE_BYTES,             \
-      "entries in one message to a peer")                                                          \
+      "maximum size of the entries in one message to a peer")                                      \
     N(limits, inflight_max, CONFIG_COUNT, 1, 65536, DEFAULT_INFLIGHT,                              \
-      "messages to a peer, or slots, that are not yet answered")                                   \
+      "maximum unacknowledged messages to a peer, or slots in flight")                             \
     N(limits, reads_max, CONFIG_COUNT, 1, 1000000, DEFAULT_READS,                                  \
-      "reads waiting for their read point")                                                        \
+      "maximum reads waiting for their read point")                                                \
     N(limits, frame_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, CONFIG_GIB, 8 * CONFIG_MIB,            \
-      "largest message taken from a peer")                                                         \
+      "maximum size of a message from a peer")                                                     \
     N(limits, peer_queue_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, 64 * CONFIG_GIB,                  \
-      DEFAULT_PEER_QUEUE_BYTES, "messages waiting to be sent to one peer")                         \
+      DEFAULT_PEER_QUEUE_BYTES, "maximum size of the send queue of one peer")                      \
     N(limits, peer_queue_frames_max, CONFIG_COUNT, 16, 16777216, 65536,                            \
-      "messages waiting to be sent to one peer")                                                   \
+      "maximum messages in the send queue of one peer")                                            \
     N(limits, values_cache_bytes, CONFIG_SIZE, 0, 1024 * CONFIG_GIB, DEFAULT_VALUES_CACHE_BYTES,   \
-      "values kept in memory for reads")                                                           \
+      "size of the value cache for reads")                                                         \
     N(limits, state_unwritten_bytes_max, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB,               \
-      DEFAULT_UNWRITTEN_BYTES, "changes not yet on disk; above it new requests wait")              \
+      DEFAULT_UNWRITTEN_BYTES,                                                                     \
+      "maximum size of changes not yet on disk; above it new requests wait")                       \
     N(limits, log_memory_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB,                        \
-      DEFAULT_LOG_MEMORY_BYTES, "recent entries of the log kept in memory")                        \
+      DEFAULT_LOG_MEMORY_BYTES, "size of the cache of recent log entries")                         \
     N(limits, snapshot_bytes_per_second, CONFIG_SIZE, 0, 64 * CONFIG_GIB, 0,                       \
-      "a node that is far behind takes a peer's state at this rate; 0: it uses spare capacity")    \
+      "rate at which a node that is far behind fetches a peer's state; 0: use spare capacity")     \
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, DEFAULT_LOG_SLOTS,                        \
-      "entries between the last one applied and the last one known")                               \
+      "maximum entries between the last one applied and the last one known")                       \
     N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 8 * CONFIG_GIB,               \
-      "keys, values and their history; above it the cluster refuses puts; 0: no quota")            \
+      "storage quota for keys, values and their history; above it the cluster refuses puts; 0: "   \
+      "no quota")                                                                                  \
     N(limits, history_keep_ms, CONFIG_DURATION, 0, 365 * UINT64_C(86400000), 0,                    \
-      "the cluster compacts revisions that are older; 0: it does not")                             \
+      "automatically compact revisions older than this; 0: off")                                   \
     N(limits, history_keep_revisions, CONFIG_COUNT, 0, UINT64_C(1000000000000), 0,                 \
-      "the cluster compacts all but so many revisions; 0: it does not")                            \
+      "automatically compact all but this many revisions; 0: off")                                 \
     N(limits, log_keep_bytes, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB, DEFAULT_LOG_KEEP_BYTES,  \
-      "log kept for nodes that were away; its files need as much again, and at least 64MiB")       \
+      "size of the log kept for nodes that were down; its files need as much again, and at least " \
+      "64MiB")                                                                                     \
     N(limits, log_keep_entries, CONFIG_COUNT, 0, 1000000000, DEFAULT_LOG_KEEP_ENTRIES,             \
-      "or this many entries, if that is less")
+      "maximum log entries kept; the lower of this and log_keep_bytes applies")
 
 #define CONFIG_STORAGE_KEYS(N, B, T)                                                               \
-    T(storage, log, "segments", "where a new log is kept: segments, leveldb or memory")            \
-    T(storage, state, "leveldb", "where keys and values are kept: leveldb or memory")              \
-    B(storage, reserve, true, "refuse puts while the disk still has room to delete and compact")   \
+    T(storage, log, "segments", "storage backend for a new log: segments, leveldb or memory")      \
+    T(storage, state, "leveldb", "storage backend for keys and values: leveldb or memory")         \
+    B(storage, reserve, true,                                                                      \
+      "refuse puts while the disk still has enough space to delete and compact")                   \
     N(storage, log_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB,                   \
       DEFAULT_WRITE_BUFFER_BYTES,                                                                  \
-      "size of 8 segments, or LevelDB's buffer; a small limits.log_keep_bytes lowers it")          \
+      "size of 8 log segments, or LevelDB's write buffer; a small limits.log_keep_bytes lowers "   \
+      "it")                                                                                        \
     N(storage, state_write_buffer_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, CONFIG_GIB, 4 * CONFIG_MIB, \
-      "LevelDB write buffer of each of the two databases of the state")                            \
+      "LevelDB write buffer of each of the two state databases")                                   \
     N(storage, state_cache_bytes, CONFIG_SIZE, 64 * CONFIG_KIB, 1024 * CONFIG_GIB, 4 * CONFIG_MIB, \
-      "LevelDB block cache of each of them")                                                       \
+      "LevelDB block cache of each of the two state databases")                                    \
     N(storage, state_filter_bits, CONFIG_COUNT, 0, 32, 0,                                          \
-      "bits for each row in the Bloom filters of their new tables; 0: no filters")                 \
+      "Bloom filter bits per row in new tables of the state; 0: no filters")                       \
     N(storage, scrub_bytes_per_second, CONFIG_SIZE, 0, 64 * CONFIG_GIB, 4 * CONFIG_MIB,            \
-      "a node rereads and checks its files at this rate; 0: it does not")                          \
+      "rate at which a node rereads and verifies its files; 0: off")                               \
     N(storage, scrub_pause_ms, CONFIG_DURATION, 1, 365 * UINT64_C(86400000), 6 * 3600000,          \
-      "between two such rounds; the first begins at most a minute after the start")                \
+      "pause between scrub rounds; the first round begins within a minute of startup")             \
     N(storage, flush_ms, CONFIG_DURATION, 1, 60000, DEFAULT_FLUSH_MS,                              \
-      "a node writes changes of the state to disk this long after the first one")                  \
+      "flush state changes to disk this long after the first one")                                 \
     N(storage, flush_operations, CONFIG_COUNT, 1, 1000000, DEFAULT_FLUSH_OPERATIONS,               \
-      "or when there are this many")                                                               \
+      "flush state changes once there are this many")                                              \
     N(storage, flush_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, DEFAULT_FLUSH_BYTES,          \
-      "or when they have this size")
+      "flush state changes once they reach this size")
 
 #define CONFIG_KEYS(N, B, T)                                                                       \
     CONFIG_CLUSTER_KEYS(N, B, T)                                                                   \

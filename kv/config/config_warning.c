@@ -69,7 +69,7 @@ static void warn_if_unit_is_missing(struct config *c, const struct config_item *
     bool size = k->type == CONFIG_SIZE;
     const char *larger = size ? "MiB" : history && !days ? "h" : "s";
     config_warn(c, item->line,
-                "%s.%s is %" PRIu64 " %s, which is very little; add the unit that you mean, as in "
+                "%s.%s is %" PRIu64 " %s, which is very small; add the unit that you mean, as in "
                 "%" PRIu64 "%s or %" PRIu64 "%s",
                 k->section, k->key, number, size ? "bytes" : "milliseconds", number, larger, number,
                 size ? "B" : "ms");
@@ -83,10 +83,10 @@ static const char *path_oddity(const char *path)
         return "a curly quote is part of the name; write \" instead";
     }
     if (unicode_trim(text).size != text.size || unicode_find_odd_space(text) < text.size) {
-        return "a space or line end that is hard to see is part of the name; remove it";
+        return "an invisible space or line break is part of the name; remove it";
     }
     if (strchr(path, '$') != NULL) {
-        return "variables are not replaced, so the $ is part of the name; write the path itself";
+        return "variables are not expanded, so the $ is part of the name; write the path itself";
     }
     if (path[0] == '~' && path[1] != '/' && path[1] != '\0') {
         return "only ~/ means the home directory, so this ~ is part of the name; write the full "
@@ -114,7 +114,7 @@ static const struct {
     const char *key;
     const char *advice;
 } RETIRED[] = {
-    {"cluster", "id", "has no effect, because a cluster gets its id when it begins; delete it"},
+    {"cluster", "id", "has no effect, because a cluster gets its id at bootstrap; delete it"},
     {"limits", "peer_connections_max",
      "has no effect, because a node limits connections on its peer port by itself; delete it"},
     {"limits", "output_bytes_max",

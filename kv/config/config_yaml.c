@@ -98,7 +98,7 @@ static int scalar_read(struct reading *r, const yaml_node_t *node, const char *w
     }
     const char *text = (const char *) node->data.scalar.value;
     if (strlen(text) != node->data.scalar.length) {
-        return config_fail(r->source, line_of(node), "%s holds a zero byte", what);
+        return config_fail(r->source, line_of(node), "%s contains a NUL byte", what);
     }
     if (node->data.scalar.length > CONFIG_TEXT_MAX) { /* each alias makes another copy */
         return config_fail(r->source, line_of(node), "%s is longer than %d bytes", what,
@@ -429,7 +429,7 @@ static int syntax_fail(const struct config_source *s, const yaml_parser_t *parse
                                            found);
     }
     if (parser->context != NULL && begin < line) { /* an open quote or bracket shows only later */
-        return config_fail(s, line, "%s %s that begins in line %u", problem, parser->context,
+        return config_fail(s, line, "%s %s that starts in line %u", problem, parser->context,
                            begin);
     }
     return config_fail(s, line, "%s", problem);

@@ -24,8 +24,9 @@ int home_path_expand(const char **path, char *room, size_t room_size, const char
     }
     bool only_at_home = fits && access(room, F_OK) == 0 && access(given, F_OK) != 0;
     if (access("~/.", F_OK) == 0 && !only_at_home) {
-        *remark = "the working directory has a folder named ~, which is used instead of the home "
-                  "directory; write ./~ to keep it, or move its contents and remove it";
+        *remark =
+            "the working directory has a directory named ~, which is used instead of the home "
+            "directory; write ./~ to keep it, or move its contents and remove it";
         if (strlen(given) + strlen("./") < room_size) {
             (void) snprintf(room, room_size, "./%s", given); /* it fits */
             *path = room;

@@ -92,7 +92,7 @@ int datadir_peek_key(void *ctx, const char *path, bool create, struct node_key *
 static int refuse_half_restored(const struct datadir *d, struct error *error)
 {
     return FAIL_ADVISE(error, ERR_INVALID,
-                       CAUSE("data directory %s holds a restore that has not finished", d->path),
+                       CAUSE("data directory %s holds an unfinished restore", d->path),
                        ADVICE("run that 'synod snapshot restore' again"));
 }
 
@@ -200,8 +200,8 @@ static void warn_of_root(const char *dir)
 {
     struct stat key;
     if (geteuid() == 0 && stat(node_dir_path(dir, "key").text, &key) == 0 && key.st_uid != 0) {
-        DIAG_WARN("this node runs as root, and its data belongs to user %u, who cannot use the "
-                  "files that root makes; before that user starts it again, run 'chown -R %u %s'",
+        DIAG_WARN("this node runs as root, and its data belongs to user %u, who cannot use files "
+                  "created by root; before that user starts it again, run 'chown -R %u %s'",
                   (unsigned) key.st_uid, (unsigned) key.st_uid, dir);
     }
 }
@@ -242,9 +242,9 @@ int datadir_open_read_only(struct datadir *d, bool running, struct error *error)
     options.unlocked = running;
     if (node_dir_has(options.dir, "joining/members")) {
         return FAIL_ADVISE(error, ERR_AGAIN,
-                           CAUSE("%s was stopped while new data took the place of the old",
+                           CAUSE("%s was stopped while new data was replacing the old",
                                  options.dir),
-                           ADVICE("start the node, which finishes that"));
+                           ADVICE("start the node, which finishes the replacement"));
     }
     if (node_dir_has(options.dir, "restoring")) {
         return refuse_half_restored(d, error);
@@ -311,7 +311,7 @@ int datadir_was_removed(const struct datadir *d, struct error *error)
     bool given_up = strstr(text, GIVEN_UP) == text;
     return FAIL_ADVISE(error, ERR_MEMBER_UNKNOWN,
                        CAUSE("data directory %s%s%s", d->path,
-                             given_up ? ": " : " is that of a member that the cluster has removed",
+                             given_up ? ": " : " belongs to a member that the cluster has removed",
                              given_up ? text : ""),
                        ADVICE(REMEDY_REMOVED));
 }
@@ -321,7 +321,7 @@ int datadir_not_ours(const struct datadir *d, const char *name, const char *clus
 {
     return FAIL_ADVISE(error, ERR_MISMATCH,
                        CAUSE("data directory %s belongs to member %s of cluster '%s', and this "
-                             "command is for another",
+                             "command is for another member",
                              d->path, name, cluster),
-                       ADVICE("give each node a directory of its own (--data-dir)"));
+                       ADVICE("give each node its own directory (--data-dir)"));
 }

@@ -24,8 +24,8 @@
 #include "kv/state/rows.h"
 
 #define UNUSED_REMEDY                                                                              \
-    "this directory is unused, as its cluster has never begun: if the configuration is right "     \
-    "now, delete the directory and start the node with --init"
+    "this directory is unused, as its cluster was never bootstrapped: if the configuration is "    \
+    "now correct, delete the directory and start the node with --init"
 
 static bool exists(const struct node_data_options *o, const char *path)
 {
@@ -58,7 +58,7 @@ int node_data_make_dirs(const char *dir, struct error *error)
         } else if (errno != EEXIST || !is_dir(path)) {
             err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
             int number = c == '/' && errno == EEXIST ? ENOTDIR : errno; /* as for `dir` itself */
-            error_add(error, err, "cannot make the directory %s: %s", dir, strerror(number));
+            error_add(error, err, "cannot create the directory %s: %s", dir, strerror(number));
         }
         *p = c;
         if (c == '\0' || err != OK) {
@@ -148,7 +148,7 @@ static int check_identity(const struct node_data_options *o, const struct node_d
         return FAIL_ADVISE(error, ERR_MISMATCH,
                            CAUSE("data directory %s belongs to node %u, this is node %u", o->dir,
                                  have->node, want->node),
-                           ADVICE("give each node a directory of its own (--data-dir)"));
+                           ADVICE("give each node its own directory (--data-dir)"));
     }
     return OK;
 }
@@ -194,8 +194,8 @@ static int check_members(const struct node_data_options *o, const struct node_da
                              "configuration lists %s",
                              o->dir, membership_text(agreed, theirs),
                              membership_text(o->members, ours)),
-                       ADVICE("correct the configuration: the members stay those that the "
-                              "cluster began with"));
+                       ADVICE("correct the configuration: it must list the cluster's initial "
+                              "members"));
 }
 
 /* See node_data.h for which files may be missing. */
@@ -257,7 +257,7 @@ static int restore_rows(const struct node_data_options *o, struct node_data *dat
                         struct error *error)
 {
     struct store_iter *it = NULL;
-    char newer[96] = "this program lacks its kind";
+    char newer[96] = "this program does not support its type";
     const uint64_t total = store_disk_size(data->state);
     uint64_t read = 0;
     bool heads_taken = false;
@@ -554,7 +554,8 @@ static int check_owner(const struct node_data_options *o, struct node_data *data
     for (size_t i = 0; i < ARRAY_SIZE(databases) && data->rows > 0; i++) {
         const struct node_path dir = node_dir_path(data->state_path, databases[i]);
         if (o->device == NULL && owner_of(dir.text, &data->key) == OWNER_OTHER) {
-            error_add(error, ERR_STATE_DAMAGED, "%s is another node's, as its file 'owner' shows",
+            error_add(error, ERR_STATE_DAMAGED,
+                      "%s belongs to another node, as its file 'owner' shows",
                       i == 0 ? data->state_path : dir.text);
             note_damage(data, error);
             state_free(data->machine);
@@ -587,8 +588,8 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
     if (applied > log->last ||
         (data->state == NULL && !exists(o, data->state_path) && exists(o, data->spare_path))) {
         return STORE_FAIL(error, ERR_CORRUPT,
-                          "%s/log and %s do not fit together: the log is older, and may lack "
-                          "votes and promises",
+                          "%s/log and %s do not match: the log is older, and may lack votes and "
+                          "promises",
                           o->dir, data->state_path);
     }
     if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {

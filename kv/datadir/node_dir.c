@@ -227,7 +227,7 @@ int node_dir_lock(const char *dir, int *ret_fd, struct error *error)
     if (fcntl(fd, F_SETLK, &lock) != 0 && (errno == EAGAIN || errno == EACCES)) {
         (void) close(fd); /* nothing was written */
         return FAIL_ADVISE(error, ERR_LOCKED,
-                           CAUSE("data directory %s is used by a running process", dir),
+                           CAUSE("data directory %s is in use by a running process", dir),
                            ADVICE("stop that process (fuser %s shows it); each node needs a data "
                                   "directory of its own",
                                   path.text));
@@ -249,14 +249,14 @@ int node_dir_stopped(const char *dir, struct error *error)
         (void) close(fd); /* nothing was written */
     }
     if (runs) {
-        return FAIL_ADVISE(error, ERR_LOCKED, CAUSE("the node of %s is running", dir),
+        return FAIL_ADVISE(error, ERR_LOCKED, CAUSE("the node that uses %s is running", dir),
                            ADVICE("stop it first, if 'synod status' shows that the cluster can "
-                                  "spare it"));
+                                  "tolerate losing it"));
     }
     if (!node_dir_has(dir, "log") && !node_dir_has(dir, "state") && !node_dir_has(dir, "state2")) {
         return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("%s has neither a log nor a state", dir),
-                           ADVICE("give the data directory of a node (--data-dir), and see that "
-                                  "its disk is mounted"));
+                           ADVICE("give the data directory of a node (--data-dir), and make sure "
+                                  "that its disk is mounted"));
     }
     return OK;
 }
@@ -289,7 +289,8 @@ int node_dir_check_join(const char *dir, struct error *error)
         return FAIL_ADVISE(error, ERR_INVALID,
                            CAUSE("%s is a mount point, which a snapshot could not replace",
                                  state.text),
-                           ADVICE("mount that disk at %s instead; the command still works", dir));
+                           ADVICE("mount that disk at %s instead; then run the same command again",
+                                  dir));
     }
     if (lstat(log.text, &st) != 0 || !node_move_is_elsewhere(log.text)) {
         return OK;
@@ -301,16 +302,16 @@ int node_dir_check_join(const char *dir, struct error *error)
                    ? OK
                    : FAIL_ADVISE(error, ERR_IO,
                                  CAUSE("cannot write to %s: %s", log.text, strerror(errno)),
-                                 ADVICE("mount its disk and give the directory to the node's "
-                                        "user, or remove it; the command still works"));
+                                 ADVICE("mount its disk and give the directory to the node's user, "
+                                        "or remove it; then run the same command again"));
     }
     if (used || store_dir_is_vacant(log.text) || node_dir_has(log.text, "SEGMENTS") ||
         node_dir_has(log.text, "CURRENT")) {
         return OK;
     }
     return FAIL_ADVISE(error, ERR_EXISTS, CAUSE("%s holds files that are not a log", log.text),
-                       ADVICE("give the log an empty directory of its own; the command still "
-                              "works"));
+                       ADVICE("give the log an empty directory of its own; then run the same "
+                              "command again"));
 }
 
 /* A directory that was prepared for the log stays where it is, and only its files are exchanged.

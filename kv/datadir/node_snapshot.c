@@ -189,8 +189,8 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
         error_add(error, err, "snapshot in %s: write failed: %s: %s", data->spare_path,
                   err_text(err), store_last_error(spare->store));
         error_advise(error, "nothing is lost; %s and start the node again",
-                     err == ERR_NO_SPACE ? "make room for a peer's state beside this node's own"
-                                         : "mend the disk");
+                     err == ERR_NO_SPACE ? "make room for a peer's state next to this node's own"
+                                         : "repair the disk");
     }
     return err;
 }
@@ -237,7 +237,7 @@ static int defragment(struct node_data *data, struct snapshot_job *job, struct e
     if (err_is_fatal(err)) {
         error_add(error, err, "state database %s: cannot defragment: %s: %s", data->state_path,
                   err_text(err), store_last_error(data->state));
-        error_advise(error, "mend the disk and start the node again");
+        error_advise(error, "repair the disk and start the node again");
     }
     return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }

@@ -15,7 +15,7 @@
 /* For a node with a damaged log that no quorum can give a new id. */
 #define REMEDY_REPAIR                                                                              \
     "stop all nodes, and run 'synod repair plan' with every data directory that is left: a "       \
-    "repair keeps a sound state and what is left of a damaged log"
+    "repair keeps an intact state and what is left of a damaged log"
 
 /* For the only voter of a cluster. */
 #define REMEDY_ALONE                                                                               \

@@ -78,7 +78,7 @@ static int dir_lock(struct store_dir *d, const char *path, struct error *error)
     }
     if (errno == EWOULDBLOCK) {
         return FAIL_ADVISE(error, ERR_LOCKED,
-                           CAUSE("cannot open %s: it is used by a running process", path),
+                           CAUSE("cannot open %s: it is in use by a running process", path),
                            ADVICE("stop that process (fuser %s shows it); each node needs a data "
                                   "directory of its own",
                                   path));
@@ -231,7 +231,7 @@ static int dir_open(const char *path, const char *marker, int lock, struct store
         rc = ERR_NOT_FOUND;
     } else if (fstatat(d->fd, marker, &st, 0) != 0) {
         error_add(error, ERR_CORRUPT,
-                  "cannot open %s: its file %s is missing, so it is damaged, or is no database",
+                  "cannot open %s: its file %s is missing, so it is damaged, or is not a database",
                   d->path, marker);
         error_set_default_advice(error, REMEDY);
         rc = ERR_CORRUPT;
@@ -277,14 +277,14 @@ static int create_in_place(struct store_dir *d, struct error *error)
     if (stat(d->path, &st) != 0) {
         return FAIL_ADVISE(error, ERR_IO,
                            CAUSE("cannot follow the link %s: %s", d->path, strerror(errno)),
-                           ADVICE("mount its disk, or make the directory that it points to"));
+                           ADVICE("mount its disk, or create the directory that it points to"));
     }
     int rc = store_dir_is_vacant(d->path) ? dir_lock(d, d->path, error) : OK;
     if (rc != OK) {
         return rc;
     }
     if (d->fd < 0 || !store_dir_is_vacant(d->path)) { /* only the answer under the lock is final */
-        return FAIL_ADVISE(error, ERR_EXISTS, CAUSE("cannot create %s: it exists already", d->path),
+        return FAIL_ADVISE(error, ERR_EXISTS, CAUSE("cannot create %s: it already exists", d->path),
                            ADVICE("start the node without --init"));
     }
     int mark = openat(d->fd, INCOMPLETE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -371,7 +371,7 @@ int store_dir_commit(struct store_dir *d, struct error *error)
     }
     if (rename(d->temporary, d->path) != 0) {
         if (errno == ENOTEMPTY || errno == EEXIST || errno == ENOTDIR) {
-            return FAIL(error, ERR_EXISTS, "cannot create %s: it exists already", d->path);
+            return FAIL(error, ERR_EXISTS, "cannot create %s: it already exists", d->path);
         }
         return dir_fail(error, "rename to", d->path, errno);
     }

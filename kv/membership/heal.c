@@ -53,7 +53,7 @@ const char *heal_obstacle(const struct heal_facts *facts)
         return TOLD_TO_ASK;
     }
     if (facts->member_file_lost) {
-        return "its file 'members' is lost";
+        return "its 'members' file is missing";
     }
     if (facts->key_lost) {
         return KEY_LOST;

@@ -136,7 +136,7 @@ static int draw_versions(struct drawing *p)
     p->edits_hidden = p->edits - u64_min(p->edits, EDITS_MAX);
     p->edits = 0;
     if (p->edits_hidden > 0) {
-        SAY(p, "edits 1 to " U " are left out; the dump without --versions has all\n",
+        SAY(p, "edits 1 to " U " are omitted; the dump without --versions shows them all\n",
             p->edits_hidden);
     }
     leveldb_version_release(&p->version);
@@ -437,7 +437,7 @@ int dump_draw(struct dump *d)
 {
     if (!node_dir_has(d->o->dir, "CURRENT")) {
         return FAIL_ADVISE(d->error, ERR_NOT_FOUND,
-                           CAUSE("%s is no database of LevelDB that this user can read", d->o->dir),
+                           CAUSE("%s is not a LevelDB database that this user can read", d->o->dir),
                            ADVICE("a drawing needs one, as in: --data-dir "
                                   "/var/lib/synod/state/series"));
     }
@@ -447,9 +447,9 @@ int dump_draw(struct dump *d)
     }
     if (err == ERR_AGAIN) {
         error_clear(d->error);
-        error_add(d->error, ERR_IO, "the node changed %s during each of %d tries", d->o->dir,
+        error_add(d->error, ERR_IO, "the node changed %s during each of %d attempts", d->o->dir,
                   TRIES);
-        error_advise(d->error, "run the command again when it writes less");
+        error_advise(d->error, "run the command again when the node is less busy");
     }
     return err == ERR_AGAIN ? ERR_IO : err;
 }

@@ -343,7 +343,7 @@ int dump_leveldb(struct dump *d)
         }
     }
     if (!found) {
-        error_add(d->error, ERR_NOT_FOUND, "%s has no database of LevelDB that this user can read",
+        error_add(d->error, ERR_NOT_FOUND, "%s has no LevelDB database that this user can read",
                   d->o->dir);
         error_advise(d->error, "give the data directory of a node (--data-dir)");
     }

@@ -47,13 +47,13 @@ static int check_pair(const struct migrate_node *a, const struct migrate_node *b
     }
     if (a->id == b->id) {
         return FAIL_ADVISE(error, ERR_MISMATCH,
-                           CAUSE("%s and %s are both of node %u", a->dir, b->dir, a->id),
+                           CAUSE("%s and %s both belong to node %u", a->dir, b->dir, a->id),
                            ADVICE("give one directory for each node"));
     }
     if (a->meta.applied < b->trimmed || b->meta.applied < a->trimmed) {
         const bool a_older = a->meta.applied < b->trimmed;
         return FAIL_ADVISE(error, ERR_MISMATCH,
-                           CAUSE("%s is an old copy, or of another cluster than %s",
+                           CAUSE("%s is an old copy, or from a different cluster than %s",
                                  (a_older ? a : b)->dir, (a_older ? b : a)->dir),
                            ADVICE(ONE_CLUSTER));
     }
@@ -123,7 +123,7 @@ static int check_quorum(struct migration *m)
     name_missing(m);
     return FAIL_ADVISE(m->error, ERR_AGAIN,
                        CAUSE(") may have acknowledged writes that no other node has"),
-                       ADVICE("give their directories, too; if they are lost for good, --force "
+                       ADVICE("give their directories, too; if they are permanently lost, --force "
                               "saves what is left"));
 }
 

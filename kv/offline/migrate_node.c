@@ -42,7 +42,7 @@ static int open_store(const struct migrate_node *node, const char *name, struct 
                          ret_store, error);
     if (err == ERR_LOCKED) {
         error_clear(error);
-        return FAIL_ADVISE(error, err, CAUSE("the node of %s is running", node->dir),
+        return FAIL_ADVISE(error, err, CAUSE("the node that uses %s is running", node->dir),
                            ADVICE("stop all nodes of the cluster first"));
     }
     if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
@@ -201,8 +201,8 @@ int migrate_node_open(struct migrate_node *node, const char *dir, struct error *
     int err = node_dir_stopped(dir, error);
     if (err == ERR_NOT_FOUND) {
         error_drop_advice(error);
-        error_advise(error,
-                     "give the data directory of each node, and see that its disk is mounted");
+        error_advise(error, "give the data directory of each node, and make sure that its disk is "
+                            "mounted");
     }
     buf_init(&row, SMALL_ROW_MAX);
     err = err != OK ? err : open_log(node, &row, error);

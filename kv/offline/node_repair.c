@@ -176,8 +176,8 @@ static int read_heir(struct node_repair *n, struct error *error)
     const char *dir = n->dirs[0];
     if (node_dir_has(dir, "removed") || node_dir_has(dir, "joining/members")) {
         return FAIL_ADVISE(error, ERR_MEMBER_UNKNOWN,
-                           CAUSE("%s is of a member that its cluster has removed, or gone on "
-                                 "without",
+                           CAUSE("%s belongs to a member that its cluster has removed, or "
+                                 "continued without",
                                  dir),
                            ADVICE("give another survivor as --data-dir"));
     }
@@ -196,7 +196,7 @@ static int read_heir(struct node_repair *n, struct error *error)
         error_advise(error, "--data-dir must be the whole directory of a node %s%s",
                      err == ERR_STALE
                          ? "that can start; if there is no other, see 'synod help release'"
-                         : "with its key and a sound state",
+                         : "with its key and an intact state",
                      damaged ? "; copies of the other nodes may replace what its log has lost"
                              : "");
         if (err == ERR_CORRUPT && node_dir_count(dir, "before-repair-") > 0) {
@@ -234,8 +234,8 @@ static int read_other(struct node_repair *n, uint32_t i, struct error *error)
     }
     if (err == OK && card->id != 0 && !fits_card(s, card)) {
         err = FAIL(error, ERR_CORRUPT,
-                   "the damaged log of %s, with the rows that the other directories supply, "
-                   "is not of the node that its file 'members' names",
+                   "the damaged log of %s, with the rows that the other directories supply, does "
+                   "not belong to the node that its 'members' file names",
                    dir);
     }
     free(card);
@@ -305,7 +305,7 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     if (p->result == OK && wire_hello_decode(g->body, &arena, &hello) == OK &&
         hello.configuration.cluster_id == p->cluster_id) {
         p->result = ERR_LOCKED;
-        error_add(p->error, ERR_LOCKED, "member %u still runs, at %s", hello.from,
+        error_add(p->error, ERR_LOCKED, "member %u is still running at %s", hello.from,
                   p->addresses[g->dialled - 1]);
         error_advise(p->error,
                      "if 'synod status' shows that no quorum is left, stop it, and then copy its "
@@ -363,7 +363,7 @@ static int probe(const struct node_repair *n, struct error *error)
     uv_timer_t timer = {.data = &p};
     uv_loop_t loop;
     if (uv_loop_init(&loop) != 0) {
-        return FAIL(error, ERR_IO, "cannot ask the members: too many files are open");
+        return FAIL(error, ERR_IO, "cannot query the members: too many files are open");
     }
     ERR_IGNORE(uv_timer_init(&loop, &timer)); /* these cannot fail */
     ERR_IGNORE(uv_timer_start(&timer, on_timeout, PROBE_MS, 0));
@@ -401,8 +401,8 @@ static void explain(const struct node_repair *n, int err, struct error *error)
         error_add(error, err, "%s lacks entries that the others have trimmed%s", n->dirs[0],
                   n->survivors[r->culprit].damaged ? ", or hold in a damaged log" : "");
         error_advise(error,
-                     "let member %u go on instead: give its directory (%s) as --data-dir, on its "
-                     "machine",
+                     "let member %u continue instead: give its directory (%s) as --data-dir, on "
+                     "its machine",
                      survivor_id(&n->survivors[r->culprit]), dir);
     } else {
         static const struct {
@@ -410,11 +410,12 @@ static void explain(const struct node_repair *n, int err, struct error *error)
             const char *cause;
             const char *advice;
         } faults[] = {
-            {ERR_EMPTY, "is of a cluster that has not begun", "leave it out"},
-            {ERR_EXISTS, "is of the same member as another directory", "give each once"},
-            {ERR_MISMATCH, "is of another cluster than the rest, or of another history of it",
+            {ERR_EMPTY, "belongs to a cluster that is not bootstrapped", "leave it out"},
+            {ERR_EXISTS, "belongs to the same member as another directory", "give each once"},
+            {ERR_MISMATCH,
+             "belongs to a different cluster than the rest, or to a different history of it",
              "leave out those that do not belong"},
-            {ERR_LIMIT, "has used up the numbers of configurations", "restore a backup"},
+            {ERR_LIMIT, "has run out of configuration numbers", "restore a backup"},
             {OK, "has not caught up since it joined or lost its state", /* any other error */
              "give another survivor as --data-dir, or restore a backup"},
         };

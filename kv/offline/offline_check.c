@@ -19,7 +19,7 @@ static void foretell_rebuild(const struct datadir *d, struct buf *report)
 {
     const struct heal_decision decision = datadir_decide_rebuild(d->path, true);
     bool asks = decision.action == HEAL_ASK;
-    SAY("The log is sound. Start the node: it keeps its id, and rebuilds the state.\n"
+    SAY("The log is intact. Start the node: it keeps its id, and rebuilds the state.\n"
         "%s %s, first run 'touch %s/rebuild'",
         asks ? "As" : "If", asks ? decision.obstacle : "node.heal is ask", d->path);
 }
@@ -39,8 +39,8 @@ static void foretell_healing(struct datadir *d, struct buf *report)
         SAY("The node does not heal itself, because %s", decision.obstacle);
         SAY("; %s", datadir_replace_advice(d, "", tls).text);
     } else {
-        SAY("Start the node: it heals, as soon as the others have a quorum.\n"
-            "If node.heal is ask, it ends instead");
+        SAY("Start the node: it heals as soon as the others have a quorum.\n"
+            "If node.heal is ask, it exits instead");
         SAY("; %s", datadir_replace_advice(d, "", tls).text);
     }
 }
@@ -51,7 +51,9 @@ static void explain(struct datadir *d, int cause, bool starts, struct error *err
 {
     const char *dir = d->path;
     if (cause != ERR_STATE_DAMAGED && cause != ERR_CORRUPT && cause != ERR_STALE) {
-        SAY("A node does not start from %s.\n%s\n", dir, error_line(error).text);
+        SAY("A node cannot start from %s.\n"
+            "%s\n",
+            dir, error_line(error).text);
         return;
     }
     if (cause == ERR_STATE_DAMAGED) {
@@ -60,11 +62,11 @@ static void explain(struct datadir *d, int cause, bool starts, struct error *err
     error_set_default_advice(error, NULL);
     SAY("%s is damaged.\n%s\n", dir, error_line(error).text);
     if (starts && d->found.members.members.count == 1) {
-        SAY("The node may still start, and no other has its data. So start it, and save the keys "
-            "with 'synod snapshot save FILE'.\n");
+        SAY("The node may still start, and no other node has its data. So start it, and save the "
+            "keys with 'synod snapshot save FILE'.\n");
         return;
     }
-    SAY("%s", starts ? "A start may miss this damage; then the scrubber finds it.\n" : "");
+    SAY("%s", starts ? "Startup may miss this damage; the scrubber will then find it.\n" : "");
     if (cause == ERR_STATE_DAMAGED) {
         foretell_rebuild(d, report);
     } else {
@@ -83,15 +85,15 @@ static int tell(struct datadir *d, enum look look, struct buf *report, struct er
         look == LOOK_CHECK ? "is sound"
         : look == LOOK_STOPPED
             ? "belongs to a node that is stopped"
-            : "belongs to a node that runs. Its memory may be ahead of its disk");
+            : "belongs to a node that is running. Its memory may be ahead of its disk");
     int err = offline_describe(d, look != LOOK_CHECK, report);
     if (err != OK) {
         buf_truncate(report, size);
         error_add(error, err, "cannot read %s: %s", dir, err_text(err));
     } else if (d->data.recovery.configuration.begun &&
                (d->found.id == 0 || node_card_is_foreign(&d->found, dir))) {
-        SAY("Its file 'members' is missing, damaged or another node's. A start with --config "
-            "writes it anew.\n");
+        SAY("Its 'members' file is missing, damaged or another node's. Starting with --config "
+            "rewrites it.\n");
     }
     return err;
 }
@@ -142,7 +144,7 @@ int offline_inspect(const char *dir, struct buf *report, struct error *error)
     }
     error_drop_advice(error);
     error_advise(error,
-                 "the node runs, and may have changed its files while they were read: try again "
-                 "when it has less to do, or stop it");
+                 "the node is running, and may have changed its files while they were read: try "
+                 "again when it is less busy, or stop it");
     return ERR_AGAIN;
 }

@@ -22,18 +22,18 @@ static const struct {
     const char *name; /* or its beginning, if it ends in a dash */
     const char *purpose;
 } files[] = {
-    {"log", "the entries, and what the node has voted and promised; synced before it answers"},
-    {"state", "the keys with their history, leases and users; it follows from the log"},
-    {"state2", "the same; it takes turns with 'state' when a snapshot comes from a peer"},
+    {"log", "the entries, and what the node has voted for and promised; synced before it responds"},
+    {"state", "the keys with their history, leases and users; derived from the log"},
+    {"state2", "the same data; alternates with 'state' when a snapshot arrives from a peer"},
     {"heads", "the keys of a large state without their values, for a fast start; only a cache"},
-    {"key", "the secret by which the other nodes know this disk"},
+    {"key", "the secret key that identifies this node to the others"},
     {"members", "who this node is and where its cluster is, in case the log cannot be read"},
-    {"written", "counts the log's writes, and so shows if the log has lost its end"},
-    {"lock", "keeps a second process out"},
-    {"tls", "says that the node does not start without TLS for clients"},
-    {"alone", "says that a restore has made a one-node store"},
-    {"initial-cluster", "the members with which a restore has told 'synod etcd' to begin"},
-    {"joining", "new data in the making, while the node joins or heals"},
+    {"written", "counts the log's writes, to detect a truncated log"},
+    {"lock", "locks out a second process"},
+    {"tls", "records that the node does not start without TLS for clients"},
+    {"alone", "records that a restore created a one-node store"},
+    {"initial-cluster", "the initial members that a restore recorded for 'synod etcd'"},
+    {"joining", "new data being built while the node joins or heals"},
     {"damaged-", "data that the node has set aside as damaged"},
     {"removed-", "data of a member that the cluster has removed"},
     {"before-repair-", "the log as it was before a repair"},
@@ -111,7 +111,7 @@ static void say_slot_promises(const struct node_data *d, uint64_t chosen, struct
     } else if (open > PROMISES_SHOWN) {
         SAY("It holds promises for %" PRIu64 " more slot%s.\n", PLURAL(open - PROMISES_SHOWN));
     }
-    SAY("Its own next ballot lies above round %" PRIu64 ", so it uses none twice.\n",
+    SAY("Its own next ballot will be above round %" PRIu64 ", so it never reuses one.\n",
         ballot_round(epoch_local(d->recovery.hard.epoch)));
 }
 
@@ -124,9 +124,9 @@ static void say_word(const struct node_data *d, const struct configuration *now,
     } else if (now->engine == ENGINE_RAFT) {
         SAY("Its term is %" PRIu64 ". ", epoch_local(hard->epoch));
         if (hard->vote == 0) {
-            SAY("In that term it has voted for nobody.\n");
+            SAY("In that term it has not voted.\n");
         } else {
-            SAY("In that term it has voted for node %u, and so can vote for no other.\n",
+            SAY("In that term it has voted for node %u, so it cannot vote for another.\n",
                 hard->vote);
         }
     } else if (now->engine == ENGINE_PAXOS) {
@@ -160,10 +160,10 @@ static void say_value(const struct value *value, struct buf *report)
     if (value->kind == VALUE_NOOP) {
         SAY("no-op: it opens a term, or fills a gap");
     } else if (value->kind == VALUE_CONFIG && configuration_decode(value->bytes, &next) == OK) {
-        SAY("stop-sign: the log goes on under %s, with %" PRIu64 " member%s", engine_of(&next),
+        SAY("stop-sign: the log continues under %s, with %" PRIu64 " member%s", engine_of(&next),
             PLURAL(next.members.count));
     } else if (value->kind != VALUE_COMMANDS) {
-        SAY("a value of a newer program");
+        SAY("a value written by a newer version");
     }
     for (uint32_t i = 0; value->kind == VALUE_COMMANDS && i < COMMANDS_SHOWN &&
                          value_next(value, &cursor, &command);
@@ -187,7 +187,7 @@ static int say_entries(const struct node_data *d, uint64_t chosen, struct buf *r
     say_range(u64_max(applied, log->trimmed.index), chosen,
               "chosen, and not yet in the state on disk", report);
     say_range(chosen, log->last,
-              "open, as far as this disk knows: it notes a choice with a later write", report);
+              "open, as far as this disk knows: a choice is recorded with a later write", report);
     SAY("%s", count > 0 ? "The log ends with:\n" : "");
     for (uint64_t index = log->last - count + 1; index <= log->last; index++) {
         struct entry_list list;
@@ -222,7 +222,7 @@ static int say_state(const struct node_data *d, struct buf *report)
     if (keys > KEYS_SHOWN) {
         SAY("  and %" PRIu64 " more\n", keys - KEYS_SHOWN);
     }
-    SAY("Each write has made a revision. The state keeps those from %" PRId64 " on.\n",
+    SAY("Each write created a revision. The state keeps those from %" PRId64 " on.\n",
         state_compact_revision(d->machine) < 1 ? 1 : state_compact_revision(d->machine));
     const uint32_t alarms_count = alarms_list(d->machine, &alarms);
     SAY("It has %" PRIu64 " lease%s and %" PRIu64 " alarm%s. Clients %s.\n",
@@ -258,7 +258,7 @@ int offline_describe(const struct datadir *dir, bool all, struct buf *report)
         SAY(", which has %" PRIu64 " member%s and runs %s.\n", PLURAL(now.members.count),
             engine_of(&now));
     } else {
-        SAY(", which has not begun.\n");
+        SAY(", which is not bootstrapped.\n");
     }
     if (all && log->configuration.begun) {
         say_members(dir, &now, report);
@@ -275,7 +275,7 @@ int offline_describe(const struct datadir *dir, bool all, struct buf *report)
     SAY("%sThe state is at entry %" PRIu64 " and revision %" PRId64 ", with %" PRIu64 " key%s.\n",
         all ? "\n" : "", applied, state_revision(d->machine), PLURAL(state_keys(d->machine)));
     if (applied < log->trimmed.index) {
-        SAY("The node must get a state from a peer before it answers.\n");
+        SAY("The node must fetch the state from a peer before it can serve.\n");
     }
     if (all && err == OK) {
         err = say_state(d, report);

@@ -157,7 +157,7 @@ static int check_unused(const char *dir, struct error *error)
         return OK;
     }
     return FAIL_ADVISE(error, ERR_EXISTS,
-                       CAUSE("%s is not empty, and a restore overwrites nothing", dir),
+                       CAUSE("%s is not empty, and a restore never overwrites data", dir),
                        ADVICE("give another one (--data-dir), or move that directory aside if no "
                               "node runs from it"));
 }
@@ -176,7 +176,7 @@ static int restore(const struct datadir_options *o, const struct replica_options
         return node_dir_delete(dir, "restoring", error);
     }
     error_drop_advice(error); /* it is meant for a node */
-    error_advise(error, "nothing was restored; remove the cause, and repeat the command");
+    error_advise(error, "nothing was restored; fix the cause, and repeat the command");
     ERR_IGNORE(clear(o, NULL)); /* the next try does the rest */
     return err;
 }

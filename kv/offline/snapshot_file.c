@@ -190,7 +190,7 @@ static int take_rows(struct pass *p, snapshot_row_fn *fn, void *ctx, bool *ret_s
     return err;
 }
 
-#define WRONG_SUM "its contents do not fit its SHA-256"
+#define WRONG_SUM "its contents do not match its SHA-256"
 
 /* Gives each row to fn, and ends the pass. ret_sum gets the SHA-256. */
 static int pass_over_rows(struct pass *p, const struct snapshot_file *f, snapshot_row_fn *fn,
@@ -253,8 +253,8 @@ static int foreign(const struct snapshot_file *f, struct error *error)
     if (f->size == 0) {
         return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is empty", f->name), ADVICE(OTHER_COPY));
     }
-    return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is no snapshot of Synod or etcd", f->name),
-                       ADVICE("'synod snapshot save' makes one"));
+    return FAIL_ADVISE(error, ERR_MALFORMED, CAUSE("%s is not a Synod or etcd snapshot", f->name),
+                       ADVICE("'synod snapshot save' creates one"));
 }
 
 static int parse_head(struct snapshot_file *f, const char *head, struct error *error)
@@ -272,8 +272,8 @@ static int parse_head(struct snapshot_file *f, const char *head, struct error *e
     (void) number_of(head, "\ncluster format: ", 10, &f->cluster_format); /* 0: the first */
     if (f->cluster_format > FORMAT_NEWEST) {
         return FAIL_ADVISE(error, ERR_VERSION,
-                           CAUSE("%s is of a cluster that ran format %" PRIu64 ", and this "
-                                 "program knows formats up to %d",
+                           CAUSE("%s is from a cluster that ran format %" PRIu64 ", and this "
+                                 "program supports formats up to %d",
                                  f->name, f->cluster_format, FORMAT_NEWEST),
                            ADVICE("use a newer synod"));
     }
@@ -285,12 +285,12 @@ static int parse_head(struct snapshot_file *f, const char *head, struct error *e
         !number_of(head, "\nbytes of rows: ", 10, &f->rows_size) || f->revision == 0 ||
         f->revision >= ROW_COUNTER_END || f->sessions_max == 0 || f->sessions_max > UINT32_MAX ||
         f->rows_size > INT64_MAX) {
-        return damaged(f, "its head is not complete", error);
+        return damaged(f, "its header is incomplete", error);
     }
     uint64_t size = BLOCK + f->rows_size + padding(f) + SNAPSHOT_FILE_SUM_SIZE;
     if (f->size != size) {
         return FAIL_ADVISE(error, ERR_CORRUPT,
-                           CAUSE("%s is %s: it has %" PRIu64 " bytes, and its head says %" PRIu64,
+                           CAUSE("%s is %s: it has %" PRIu64 " bytes, and its header says %" PRIu64,
                                  f->name, f->size < size ? "cut" : "damaged", f->size, size),
                            ADVICE(OTHER_COPY));
     }
@@ -356,7 +356,7 @@ static int judge(const struct snapshot_file *f, const struct trial *t, struct er
     }
     if (err != OK || state_applied(s) != f->index || state_hash(s) != f->state_hash ||
         (f->rows_size > 0 && (uint64_t) state_revision(s) != f->revision)) {
-        return damaged(f, "its SHA-256 is right, but its rows are no sound state", error);
+        return damaged(f, "its SHA-256 is right, but its rows do not form a valid state", error);
     }
     return OK;
 }

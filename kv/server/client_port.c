@@ -261,9 +261,9 @@ void client_port_bound(struct client_port *port)
     struct api_connection *c;
     while ((c = api_greediest(port->api)) != NULL) {
         if (port->greedy++ == 0) {
-            DIAG_WARN("half-sent requests and unread answers of all clients exceed "
-                      "limits.clients_bytes_max (%zu bytes): this node disconnects the client with "
-                      "most of them, now and whenever it happens again",
+            DIAG_WARN("partial requests and unread responses of all clients exceed "
+                      "limits.clients_bytes_max (%zu bytes): this node disconnects the client that "
+                      "holds the most, now and whenever it happens again",
                       port->context->options->api.bytes_max);
         }
         client_close(container_of(c, struct client, api));
@@ -310,8 +310,9 @@ static int client_feed(struct client *c, struct bytes in)
 {
     if (!c->heard && c->tls == NULL && tls_is_hello(in)) {
         c->heard = true;
-        client_blame(c, "it speaks TLS, and this node does not; its endpoint must begin with "
-                        "http://, or this node needs a certificate (--tls-dir)");
+        client_blame(c,
+                     "it speaks TLS, and this node does not; its endpoint must start with http://, "
+                     "or this node needs a certificate (--tls-dir)");
     }
     c->heard = true;
     bool more = c->tls == NULL || client_decrypt(c, &in);
@@ -323,8 +324,8 @@ static int client_feed(struct client *c, struct bytes in)
 static void client_end(struct client *c, bool orderly)
 {
     if (list_node_linked(&c->stranger)) {
-        client_blame(c, "it left during the TLS handshake; perhaps it does not accept this node's "
-                        "certificate, or its host name");
+        client_blame(c, "it disconnected during the TLS handshake; perhaps it does not accept this "
+                        "node's certificate, or its host name");
     }
     c->ended = orderly && !c->lingering && api_connection_feed_end(&c->api);
     if (!c->ended && c->tls != NULL && orderly) {
@@ -384,7 +385,7 @@ static void make_room(struct client_sockets *clients)
     if (!clients->probes_only && (*(idle ? &port->idle : &port->refused))++ == 0) {
         DIAG_WARN("%u clients are connected: for each new one this node disconnects %s; raise %s",
                   port->count,
-                  idle ? "the longest idle one" : "a busy one of the client that has most",
+                  idle ? "the longest idle one" : "a busy one of the client that has the most",
                   port->max >= port->context->options->connections_max
                       ? "limits.connections_max"
                       : "the limit of open files (ulimit -n)");
@@ -471,7 +472,7 @@ static bool client_floods(struct client *c, uint64_t address)
         return false;
     }
     c->heard = true;
-    client_blame(c, "its address has too many TLS handshakes under way" RAISE);
+    client_blame(c, "its address has too many TLS handshakes in progress" RAISE);
     return true;
 }
 
@@ -487,7 +488,7 @@ static bool handshake_may_begin(struct client_sockets *clients)
 {
     return clients->strangers_count < clients->port->context->options->handshakes_max ||
            stranger_expire(clients, STRANGER_SAFE_MS,
-                           "its TLS handshake had to give way to a newer one" RAISE);
+                           "its TLS handshake was displaced by a newer one" RAISE);
 }
 
 /* Accepts the next connection, or sets `more` if that must wait for a later turn. */
@@ -572,9 +573,9 @@ static int bind_listener(struct client_listener *l, struct error *error)
         l->address->is_path ? place->host : address_text(place->host.text, place->port);
     if (rc == UV_EADDRINUSE) {
         return FAIL_ADVISE(error, ERR_ADDRESS_IN_USE,
-                           CAUSE("%s address %s is in use: another node or etcd runs there", whose,
-                                 name.text),
-                           ADVICE("end it or choose another %s",
+                           CAUSE("%s address %s is in use: another node or etcd is running there",
+                                 whose, name.text),
+                           ADVICE("stop it or choose another %s",
                                   l->address->is_path ? "path" : "port"));
     }
     return FAIL(error, ERR_IO, "%s address %s: %s", whose, name.text,

@@ -135,7 +135,7 @@ static void log_done(void *ctx, struct job *base)
         error_advise(server_fail(w->context, job->err, "log database in %s: write failed: %s: %s",
                                  w->context->dir->path, err_text(job->err),
                                  logstore_last_error(w->context->dir->data.log)),
-                     "this node has acknowledged nothing after it; mend the disk and start the "
+                     "this node has acknowledged nothing after it; repair the disk and start the "
                      "node again");
     } else if (job->kind == JOB_WRITE) {
         replica_log_stored(w->context->replica, job->write->id);
@@ -183,7 +183,7 @@ static void state_done(void *ctx, struct job *base)
         error_advise(server_fail(w->context, job->err, "state database in %s: write failed: %s: %s",
                                  w->context->dir->path, err_text(job->err),
                                  store_last_error(w->context->dir->data.state)),
-                     "nothing is lost: the log has it; mend the disk and start the node again");
+                     "nothing is lost: the log has it; repair the disk and start the node again");
     }
     metric_observe(&w->state_syncs, &disk_sync_bounds, job->sync_us);
     replica_state_flushed(w->context->replica, job->flush, job->err);
@@ -332,7 +332,7 @@ static void snapshot_done(void *ctx, struct job *base)
         scrubber_end_step(w->scrubber);
     } else if (job->kind == JOB_CARD) {
         if (job->err != OK) {
-            DIAG_WARN("%s; this node goes on, but may be unable to heal itself",
+            DIAG_WARN("%s; this node continues, but may be unable to heal itself",
                       error_line(job->error).text);
         }
         ASSERT(w->card_pending);
@@ -347,7 +347,7 @@ static void snapshot_done(void *ctx, struct job *base)
         if (job->snapshot->kind == SNAPSHOT_DEFRAGMENT) {
             defragment_note(w, job);
         } else if (job->snapshot->err != OK) {
-            DIAG_WARN("the snapshot has rows that are damaged, or of a newer version of synod; "
+            DIAG_WARN("the snapshot has rows that are damaged, or from a newer version of synod; "
                       "this node will ask for another");
         }
         replica_snapshot_done(w->context->replica, job->snapshot);

@@ -174,8 +174,8 @@ int peer_check_certificate(const struct server_context *context, const uint8_t *
         return TEXT_FAIL(why, ERR_INVALID, "%s",
                          o->peer_tls.cert != NULL
                              ? "it refuses this node's certificate; its log says why"
-                             : "it demands a certificate of its peers; set tls.peer_cert and "
-                               "tls.peer_key on this node");
+                             : "it requires a peer certificate; set tls.peer_cert and tls.peer_key "
+                               "on this node");
     }
     if (o->peer_tls.ca == NULL) {
         return OK;
@@ -332,9 +332,8 @@ static void fail_stale(struct peer_links *l, const struct message *m,
                                       "ends at start %" PRIu64 " and write %" PRIu64,
                                       l->context->dir->path, peer, envelope->to_incarnation,
                                       envelope->to_seen, ours.from_incarnation, ours.from_written);
-    error_advise(error,
-                 "somebody restored an old copy, or the disk lost synced writes; this node has "
-                 "forgotten votes and promises, and would break them");
+    error_advise(error, "an old copy was restored, or the disk lost synced writes; this node has "
+                        "forgotten votes and promises, and would break them");
     error_set_default_advice(error, REMEDY);
 }
 
@@ -353,8 +352,8 @@ static int on_frame(void *ctx, uint32_t peer, const uint8_t *key, struct blob *b
     arena_reset(&l->arena);
     int err = wire_peer_decode(body, &l->arena, &m, &envelope);
     if (err != OK) {
-        DIAG_WARN("closed a connection of node %u: it sent a message that does not decode (%s)",
-                  peer, err_name(err));
+        DIAG_WARN("closed a connection of node %u: it sent a malformed message (%s)", peer,
+                  err_name(err));
         return err;
     }
     if (m->from != peer) {

@@ -80,7 +80,7 @@ static int scrub_files(struct scrub_step *step)
     size_t size = node_dir_read(dir, "key", key, sizeof key);
     if (step->key_size > 0 && step->key_size < sizeof key &&
         !bytes_equal(bytes_of(key, size), bytes_of(step->key, step->key_size))) {
-        DIAG_WARN("%s/key is damaged or missing; this node writes it anew", dir);
+        DIAG_WARN("%s/key is damaged or missing; this node is rewriting it", dir);
         err = node_dir_write(dir, "key", bytes_of(step->key, step->key_size), &step->error);
     }
     struct node_card *card = xmalloc(sizeof *card);
@@ -115,10 +115,10 @@ static void note_damage(struct scrubber *c, char damage[REASON_SIZE])
         (void) snprintf(damage, REASON_SIZE, "%.*s", REASON_SIZE - 1, c->step.error.cause);
     }
     if (c->step.err == ERR_CORRUPT && !known) {
-        DIAG_ERROR("the scrubber has found damage: %s; this node serves on until the others can do "
-                   "without its data; if 'synod status' keeps showing it, do not restart this "
-                   "node, and take a backup at a node whose state is sound: "
-                   "synod snapshot save FILE --endpoints THAT_NODE",
+        DIAG_ERROR("the scrubber has found damage: %s; this node keeps serving until the others "
+                   "can do without its data; if 'synod status' keeps showing it, do not restart "
+                   "this node, and take a backup at a node whose state is intact: synod snapshot "
+                   "save FILE --endpoints THAT_NODE",
                    damage);
     } else if (c->step.err == OK && known) {
         DIAG_INFO("the damaged file is no longer in use");
@@ -131,11 +131,11 @@ static void note_damage(struct scrubber *c, char damage[REASON_SIZE])
 static void end_part(struct scrubber *c)
 {
     if (c->step.err == ERR_NOT_FOUND) {
-        DIAG_WARN("%s/members is damaged or missing; this node writes it anew",
+        DIAG_WARN("%s/members is damaged or missing; this node is rewriting it",
                   c->context->dir->path);
         c->context->dir->card_due = c->context->dir->card.id != 0;
     } else if (c->step.err != OK && c->step.err != ERR_CORRUPT) {
-        DIAG_WARN("the scrubber leaves a part to its next round: %s",
+        DIAG_WARN("the scrubber postponed a part to its next round: %s",
                   error_line(&c->step.error).text);
     } else if (c->part != PART_FILES) {
         note_damage(c, c->damage[c->part - PART_LOG]);

@@ -60,7 +60,7 @@ static void begin_stop(struct server *s, const char *why)
     if (h->stopping) {
         return;
     }
-    DIAG_INFO("%s: stopping after the open requests", why);
+    DIAG_INFO("%s: stopping after the requests in flight", why);
     h->stopping = true;
     h->grace_end_us = server_now_us() + s->options->grace_us;
     h->goodbye_end_us = u64_min(h->grace_end_us, server_now_us() + GOODBYE_US);
@@ -136,11 +136,11 @@ static void configure(struct server *s, const struct configuration *configuratio
     if (err != OK) {
         error_advise(server_fail(&s->context, err, "log database in %s: write failed: %s: %s",
                                  s->dir.path, err_text(err), logstore_last_error(s->dir.data.log)),
-                     "mend the disk and start the node again");
+                     "repair the disk and start the node again");
         return;
     }
     if (configuration->begun) {
-        DIAG_INFO("the cluster has begun: its id is %016" PRIx64, configuration->cluster_id);
+        DIAG_INFO("the cluster is bootstrapped: its id is %016" PRIx64, configuration->cluster_id);
     }
     replica_configured(s->context.replica);
 }
@@ -189,8 +189,8 @@ static bool may_close(const struct server *s, uint64_t now)
         return s->clients.count == 0 || now >= h->goodbye_end_us;
     }
     if (now >= h->grace_end_us) {
-        DIAG_WARN("timing.grace_ms is over: this node stops although %s",
-                  calls ? "requests are open" : "the others have not taken over");
+        DIAG_WARN("timing.grace_ms has elapsed: this node is stopping although %s",
+                  calls ? "requests are in flight" : "the others have not taken over");
     }
     return now >= h->grace_end_us;
 }
@@ -245,7 +245,7 @@ static void on_signal(uv_signal_t *handle, int number)
     if (!server_serving(s)) {
         uv_stop(s->loop); /* it waits for its address, or for an id */
     } else if (second) {
-        DIAG_INFO("second signal: stopping at once");
+        DIAG_INFO("second signal: stopping immediately");
         close_all(s);
     } else {
         begin_stop(s, number == SIGINT ? "SIGINT" : "SIGTERM");
@@ -484,7 +484,7 @@ int server_run(const struct server_options *options, struct error *error)
     stderr_queue_start();
     if (uv_loop_init(&loop) != 0) {
         return FAIL(error, ERR_IO,
-                    "cannot make an event loop: raise the limit of open files (ulimit -n)");
+                    "cannot create an event loop: raise the open file limit (ulimit -n)");
     }
     for (size_t i = 0; i < ARRAY_SIZE(signals); i++) {
         signals[i].data = &s;

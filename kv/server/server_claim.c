@@ -59,7 +59,7 @@ static void add_contact(struct claim *c, const char *address)
         }
     }
     if (c->contacts_count < NODES_MAX) {
-        c->contacts[c->contacts_count++] = (struct contact){address, "no answer yet", false, 0};
+        c->contacts[c->contacts_count++] = (struct contact) {address, "no response yet", false, 0};
     }
 }
 
@@ -103,14 +103,14 @@ static int hear_unknown(const struct claim *c, uint64_t waited_ms, struct buf *w
         text_add(why, "the cluster has removed or replaced this member; " REMEDY_REMOVED);
     } else if (c->ticket->pins_count > 0) {
         text_add(why,
-                 "the secret of this command was used before, or its member was "
-                 "removed; to start a node that has joined, give its --data-dir; else "
-                 "'synod member replace %s' or 'synod member add' prints a new command",
+                 "this join token was already used, or its member was removed; to start a node "
+                 "that has joined, give its --data-dir; otherwise 'synod member replace %s' or "
+                 "'synod member add' prints a new command",
                  self->name[0] != '\0' ? self->name : "NAME");
     } else {
         text_add(why,
-                 "cluster '%s' expects no new member at %s without a secret; run "
-                 "'etcdctl member add' with this peer address, or 'synod member add'",
+                 "cluster '%s' expects no new member at %s without a join token; run 'etcdctl "
+                 "member add' with this peer address, or 'synod member add'",
                  c->answer.name, self->peer);
         return waited_ms < LAG_MS || c->pending ? ERR_AGAIN : ERR_MEMBER_UNKNOWN;
     }
@@ -126,8 +126,9 @@ static int hear_in_use(const struct claim *c, uint64_t waited_ms, struct buf *wh
                          "another member has this name or client address, or one of them is not "
                          "valid; correct --name or --client");
     }
-    text_add(why, "this member runs elsewhere, from another copy of the directory; keep this copy "
-                  "stopped");
+    text_add(why,
+             "this member is running elsewhere, from another copy of the directory; keep this copy "
+             "stopped");
     return waited_ms * 1000 < patience_us ? ERR_AGAIN : ERR_EXISTS;
 }
 
@@ -140,7 +141,7 @@ static int hear_insecure(const struct claim *c, struct buf *why)
         "with --tls-dir DIR, without plain client addresses, and with the cluster's tls "
         "settings if it has --config; "
         "the invitation is still open",
-        certificates ? "demands certificates of its clients" : "speaks TLS with its clients",
+        certificates ? "requires client certificates" : "uses TLS with its clients",
         c->applicant.client_security == CLIENT_SECURITY_PLAIN ? "in plain text"
                                                               : "to clients without one");
 }
@@ -169,11 +170,11 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
         return hear_insecure(c, why);
     case ERR_VERSION:
         return TEXT_FAIL(why, err,
-                         "the cluster runs format %u, and this program knows formats up to "
-                         "%u; repeat this command with a newer synod",
+                         "the cluster runs format %u, and this program supports formats up to %u; "
+                         "repeat this command with a newer synod",
                          c->answer.format, c->applicant.format_max);
     default:
-        return TEXT_FAIL(why, ERR_AGAIN, "its welcome does not decode");
+        return TEXT_FAIL(why, ERR_AGAIN, "its join response is malformed");
     }
 }
 
@@ -241,8 +242,8 @@ static void tell(uv_timer_t *timer)
     for (uint32_t i = 0; i < c->contacts_count; i++) {
         text_add(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason);
     }
-    DIAG_WARN("waiting to join the cluster: %.*sthese must be the peer addresses of members, "
-              "and a majority must run; trying again",
+    DIAG_WARN("waiting to join the cluster: %.*sthese must be the peer addresses of members, and a "
+              "majority must be running; trying again",
               (int) line.size, (const char *) line.data);
     buf_release(&line);
     c->pending = false; /* another node may have taken the invitation meanwhile */
@@ -270,7 +271,7 @@ static int ask(struct claim *c)
     }
     uv_update_time(s->loop);
     c->began_ms = uv_now(s->loop);
-    s->doing = "asking the members to let it join; a majority of them must run";
+    s->doing = "asking to join the cluster; a majority of the members must be running";
     s->timer->data = c;
     ERR_IGNORE(uv_timer_start(s->timer, tell, TELL_MS, REPEAT_MS)); /* not closing */
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                    /* until uv_stop */

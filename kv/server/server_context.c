@@ -52,8 +52,8 @@ void server_fail_replica(struct server_context *c, int err)
     replica_status(c->replica, &status);
     if (err == ERR_DIVERGED) {
         error_set_default_advice(server_fail(c, err,
-                                             "state database in %s: a majority of the members "
-                                             "has another state",
+                                             "state database in %s: a majority of the members has "
+                                             "a different state",
                                              c->dir->path),
                                  REMEDY);
     } else if (err == ERR_CORRUPT) {
@@ -63,8 +63,8 @@ void server_fail_replica(struct server_context *c, int err)
                     FORMAT_NEWEST);
     } else if (err == ERR_FORKED) {
         error_advise(server_fail(c, err,
-                                 "data directory %s: another member has another configuration of "
-                                 "the same number, so the cluster has two histories",
+                                 "data directory %s: another member has a different configuration "
+                                 "with the same number, so the cluster has two histories",
                                  c->dir->path),
                      "this happens when nodes run from old copies of their data; keep all "
                      "directories, and start only the nodes of one history: their logs show each "

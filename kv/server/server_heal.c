@@ -53,8 +53,7 @@ static int heal(struct server *s, int cause, struct error *error)
     error_set_default_advice(error, NULL); /* this function knows better */
     if (facts.voters == 2) {
         DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
-                  "unless a third has come since, " REMEDY_COPY
-                  "; without one, " REMEDY_REPAIR);
+                  "unless a third has joined since, " REMEDY_COPY "; without one, " REMEDY_REPAIR);
     } else if (decision.action == HEAL_NEEDS_COPY) {
         error_advise(error, "the cluster has no other voter: " REMEDY_ALONE);
         return cause;
@@ -67,7 +66,8 @@ static int heal(struct server *s, int cause, struct error *error)
         return cause;
     }
     DIAG_ERROR("%s", error_line(error).text);
-    DIAG_WARN("healing: node %u asks for a new id, and keeps its data until it has one", card->id);
+    DIAG_WARN("healing: node %u is requesting a new id, and keeps its data until it has one",
+              card->id);
     if (facts.voters > 2) {
         DIAG_INFO("if most voters are damaged or gone, none can heal; then " REMEDY_REPAIR);
     }

@@ -34,11 +34,11 @@ static void on_own_name(void *ctx, const struct addresses *addresses)
     if (addresses_own(addresses, n->found)) {
         uv_stop(n->server->loop);
     } else if (n->failures++ % NAME_WARN_EVERY == 0) {
-        DIAG_WARN("cannot listen on %s yet: %s; trying again; if this lasts, "
-                  "correct the name or set node.%s",
+        DIAG_WARN("cannot listen on %s yet: %s; trying again; if this persists, correct the name "
+                  "or set node.%s",
                   address_text(n->host, n->port).text,
                   addresses->count == 0 ? addresses->why
-                                        : "the name has no address of this machine",
+                                        : "the name does not resolve to an address of this machine",
                   n->key);
     }
 }
@@ -77,7 +77,7 @@ static void warn_of_missing(const struct own_name *n)
     }
     text_add(&list, "%s; waiting for it", count > 0 ? ")" : "");
     DIAG_WARN("cannot listen on %s yet: this machine does not have that address%.*s; if this "
-              "lasts, correct the address or set node.%s",
+              "persists, correct the address or set node.%s",
               address_text(n->host, n->port).text, (int) list.size, (const char *) list.data,
               n->key);
     buf_release(&list);
@@ -112,7 +112,7 @@ static void find(struct server *s, const char *key, const char *address, struct 
     struct own_name n = {
         .server = s, .key = key, .host = host.text, .port = place->port, .found = &place->host};
     s->doing = numeric ? "waiting until this machine has the address to listen on"
-                       : "waiting until its host name has an address of this machine";
+                       : "waiting until its host name resolves to an address of this machine";
     s->timer->data = &n;
     uv_timer_cb attempt = numeric ? try_own_address : ask_own_name;
     ERR_IGNORE(uv_timer_start(s->timer, attempt, 0, NAME_RETRY_MS)); /* not closing */
@@ -174,7 +174,7 @@ int server_listen_find(struct server *s, const struct member_attributes *self, s
     int err = find_all(s, self);
     if (err == OK && (s->peer_place.port == 0 || s->clients.addresses.count == 0)) {
         return FAIL_ADVISE(error, ERR_INVALID,
-                           CAUSE("%s/members is lost, or does not say where node %u listens",
+                           CAUSE("%s/members is missing, or does not say where node %u listens",
                                  s->dir.path, s->dir.data.id),
                            ADVICE("give a --config FILE that lists it, or --listen-peer and "
                                   "--listen-client"));
@@ -193,8 +193,8 @@ static int try_place(const struct server_place *place, const char *flag, struct 
     error_add(error, err, "cannot listen for %s%s on %s: %s", flag,
               strcmp(flag, "metrics") == 0 ? "" : "s",
               address_text(place->host.text, place->port).text, strerror(number));
-    error_advise(error, "%s, or give --listen-%s; the command still works",
-                 number == EADDRINUSE ? "end what runs there"
+    error_advise(error, "%s, or give --listen-%s; then run the same command again",
+                 number == EADDRINUSE ? "stop the process that uses it"
                                       : "use the machine that has this address",
                  flag);
     return err;

@@ -29,7 +29,7 @@ static void write_sockets(const struct server *s, struct buf *out)
     const struct metric metrics[] = {
         {"synod_connections", GAUGE, "Client connections.", s->clients.count},
         {"synod_connections_refused_total", COUNTER,
-         "Busy connections of the client with most, closed to make room for new ones.",
+         "Busy connections of the client with the most, closed to make room for new ones.",
          s->clients.refused},
         {"synod_connections_idle_total", COUNTER,
          "Idle client connections closed to make room for new ones.", s->clients.idle},
@@ -40,15 +40,16 @@ static void write_sockets(const struct server *s, struct buf *out)
          "Log lines dropped because nothing read stderr.", stderr_queue_dropped()},
         {"synod_peer_frames_sent_total", COUNTER, "Frames sent to peers.", t.frames_sent},
         {"synod_peer_writes_total", COUNTER, "System calls that sent them.", t.writes},
-        {"synod_peer_frames_received_total", COUNTER, "Frames of peers.", t.frames_received},
+        {"synod_peer_frames_received_total", COUNTER, "Frames received from peers.",
+         t.frames_received},
         {"synod_peer_dropped_full_total", COUNTER, "Frames dropped: the queue to a peer was full.",
          t.dropped_full},
-        {"synod_peer_bad_frames_total", COUNTER, "Frames of peers that were damaged or refused.",
+        {"synod_peer_bad_frames_total", COUNTER, "Frames from peers that were damaged or refused.",
          t.bad_frames},
         {"synod_peer_refused_connections_total", COUNTER,
-         "Connections to the peer port that were not let in.", t.refused},
+         "Connections to the peer port that were refused.", t.refused},
         {"synod_peer_frames_refused_total", COUNTER,
-         "Frames of peers dropped because the disk of the log was far behind.",
+         "Frames from peers dropped because the disk of the log was far behind.",
          s->links.frames_refused},
     };
 
@@ -66,14 +67,16 @@ static void write_peers(const struct server *s, struct buf *out)
     } metrics[] = {
         {"etcd_network_active_peers", GAUGE, NULL, "1 while connected to the peer."},
         {"etcd_network_disconnected_peers_total", COUNTER, NULL, "Connections to the peer lost."},
-        {"etcd_network_peer_sent_bytes_total", COUNTER, "To", "Bytes of messages to the peer."},
-        {"etcd_network_peer_received_bytes_total", COUNTER, "From", "Bytes of its messages."},
+        {"etcd_network_peer_sent_bytes_total", COUNTER, "To",
+         "Bytes of messages sent to the peer."},
+        {"etcd_network_peer_received_bytes_total", COUNTER, "From",
+         "Bytes of messages received from the peer."},
         {"etcd_network_peer_sent_failures_total", COUNTER, "To",
          "Messages dropped: no connection to the peer, or its queue was full."},
         {"etcd_network_snapshot_send_inflights_total", GAUGE, "To",
          "1 while this node sends the peer a snapshot."},
         {"etcd_network_peer_round_trip_time_seconds", HISTOGRAM, "To",
-         "Time of a message to the peer and of one back, through the loops of both nodes."},
+         "Round-trip time to the peer, including the event loops of both nodes."},
     };
     char labels[METRIC_LABELS_SIZE];
 
@@ -182,9 +185,9 @@ static void write_process(struct server *s, struct buf *out)
     const struct metric metrics[] = {
         {"process_resident_memory_bytes", GAUGE, "Resident memory.", usage.resident},
         {"process_open_fds", GAUGE, "Open files and sockets.", open_files(s)},
-        {"process_max_fds", GAUGE, "Their limit.", files.rlim_cur},
-        {"process_start_time_seconds", GAUGE, "Start of the process, since 1970.",
-         s->process->started_s},
+        {"process_max_fds", GAUGE, "Maximum number of open files and sockets.", files.rlim_cur},
+        {"process_start_time_seconds", GAUGE,
+         "Start time of the process, in seconds since the Unix epoch.", s->process->started_s},
     };
 
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
@@ -195,10 +198,10 @@ static void write_process(struct server *s, struct buf *out)
 void server_metrics(void *ctx, struct buf *out)
 {
     struct server *s = ctx;
-    write_syncs(out, "etcd_disk_wal_fsync_duration_seconds", "Synced writes of the log.",
+    write_syncs(out, "etcd_disk_wal_fsync_duration_seconds", "Latency of synced writes to the log.",
                 &s->disk.log_syncs);
-    write_syncs(out, "etcd_disk_backend_commit_duration_seconds", "Synced writes of the state.",
-                &s->disk.state_syncs);
+    write_syncs(out, "etcd_disk_backend_commit_duration_seconds",
+                "Latency of synced writes to the state.", &s->disk.state_syncs);
     write_sockets(s, out);
     server_tls_metrics(s->process->tls, out);
     server_tls_metrics(s->process->peer_tls, out);

@@ -40,7 +40,7 @@ struct server_notify {
 
 static void warn(struct server *s, int number)
 {
-    DIAG_WARN("cannot tell the service manager how this node does: NOTIFY_SOCKET %s: %s",
+    DIAG_WARN("cannot report this node's status to the service manager: NOTIFY_SOCKET %s: %s",
               s->options->notify_socket, strerror(number));
 }
 
@@ -58,8 +58,8 @@ static bool say(struct server *s, const char *text)
 
 static const char *const before_begun[] = {
     [FORMATION_WAITING] = REFUSAL_WAITING,
-    [FORMATION_LISTENING] = "listening for a cluster that exists, before it begins a new one",
-    [FORMATION_MEETING] = "waiting for the other members: a new cluster needs all",
+    [FORMATION_LISTENING] = "checking for an existing cluster before bootstrapping a new one",
+    [FORMATION_MEETING] = "waiting for the other members: bootstrap needs all of them",
 };
 
 /* How a serving node does. True: it hears a quorum, and a rolling restart may go on. */
@@ -72,7 +72,7 @@ static bool describe(struct server *s, char words[WORDS_SIZE])
     const char *trouble = !status.begun ? before_begun[replica_phase(s->context.replica)]
                           : status.disk.hangs != NULL ? "the disk of this node hangs"
                           : status.refusing ? "the state of this node differs from that of another"
-                          : status.snapshot_from != 0 ? "catching up by a snapshot"
+                          : status.snapshot_from != 0 ? "catching up from a snapshot"
                           : !heard                    ? "waiting for a quorum"
                           : !status.caught_up         ? "catching up"
                                                       : NULL;
@@ -122,7 +122,7 @@ void server_notify(struct server *s)
         announce(s, phase, lines);
     }
     (void) snprintf(status, sizeof status, "%s%s",
-                    p->signalled        ? "stopping after the open requests"
+                    p->signalled        ? "stopping after the requests in flight"
                     : server_serving(s) ? words
                                         : s->doing,
                     p->reload_failed ? "; the last reload failed, see the log" : ""); /* it fits */
@@ -197,7 +197,8 @@ void server_notify_stop(struct server *s)
 {
     struct server_notify *n = s->process->notify;
     if (n != NULL) {
-        (void) say(s, "STOPPING=1\nSTATUS=ended; the last lines of its log say why\n"); /* or not */
+        (void) say(s, "STOPPING=1\n"
+                      "STATUS=exited; the last lines of its log say why\n"); /* or not */
         (void) close(n->fd); /* a datagram is gone when it is sent */
         uv_close((uv_handle_t *) &n->timer, on_closed);
         s->process->notify = NULL;

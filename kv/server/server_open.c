@@ -36,8 +36,8 @@ static int make_replica(struct server *s, struct error *error)
         uv_hrtime() ^ ((uint64_t) s->dir.data.id << 32) ^ (s->dir.data.incarnation << 40);
     err = replica_new(&options, &s->dir.data.recovery, s->dir.data.machine, &s->context.replica);
     if (err != OK) {
-        error_add(error, err, "data directory %s: %s: log and state do not fit together",
-                  s->dir.path, err_text(err));
+        error_add(error, err, "data directory %s: %s: log and state do not match", s->dir.path,
+                  err_text(err));
         error_set_default_advice(error, REMEDY);
         return err;
     }
@@ -57,13 +57,15 @@ static int check_founder(struct server *s, struct error *error)
     }
     if (p->restored) {
         return FAIL_ADVISE(error, p->join_ignored ? ERR_INVALID : ERR_NOT_FOUND,
-                           CAUSE("data directory %s was restored, and its cluster has not begun",
+                           CAUSE("data directory %s was restored, and its cluster is not "
+                                 "bootstrapped",
                                  o->dir.path),
                            ADVICE("give --config FILE and --node %u%s", s->dir.data.id,
                                   o->join != NULL ? " in place of --join" : ""));
     }
     return FAIL_ADVISE(error, ERR_NOT_FOUND,
-                       CAUSE("data directory %s is of a cluster that has not begun", o->dir.path),
+                       CAUSE("data directory %s belongs to a cluster that is not bootstrapped",
+                             o->dir.path),
                        ADVICE("give --config FILE and --node N, or --init for a one-node store"));
 }
 
@@ -102,8 +104,8 @@ static int check_ticket(const struct server *s, const struct configuration *memb
     }
     /* A restore has made this founder and new keys, and its service has kept the old command. */
     if (s->process->join_ignored || (!ours && s->restored_founder)) {
-        DIAG_WARN("--join does not count, because this node was restored as a founder; take it out "
-                  "of the command, and give --node %u",
+        DIAG_WARN("--join is ignored, because this node was restored as an initial member; remove "
+                  "it from the command, and give --node %u",
                   s->dir.data.id);
         return OK;
     }
@@ -113,7 +115,8 @@ static int check_ticket(const struct server *s, const struct configuration *memb
     }
     if (s->dir.data.incarnation > 1) { /* else this very command has made the data */
         DIAG_INFO(
-            "%s holds the data of node %u; --join counts only if the cluster has removed that node",
+            "%s holds the data of node %u; --join applies only if the cluster has removed that "
+            "node",
             s->dir.path, s->dir.data.id);
     }
     return OK;
@@ -122,8 +125,8 @@ static int check_ticket(const struct server *s, const struct configuration *memb
 static void warn_unused(const char *flag, const char *given, const char *real)
 {
     if (given[0] != '\0' && strcmp(given, real) != 0) {
-        DIAG_WARN("--%s %s does not count: this node knows its address as %s; 'synod member "
-                  "update' changes that, and --listen-%s says where to listen",
+        DIAG_WARN("--%s %s is ignored: this node knows its address as %s; 'synod member update' "
+                  "changes that, and --listen-%s says where to listen",
                   flag, given, real, flag);
     }
 }
@@ -145,7 +148,7 @@ static int find_self(struct server *s, struct error *error)
     }
     const char *name = s->options->self.name;
     if (name[0] != '\0' && s->options->replica.file == NULL && strcmp(name, s->context.name) != 0) {
-        DIAG_WARN("--name %s does not count: this node is %s; 'synod member update %s --name %s' "
+        DIAG_WARN("--name %s is ignored: this node is %s; 'synod member update %s --name %s' "
                   "renames it",
                   name, s->context.name, s->context.name, name);
     }

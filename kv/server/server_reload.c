@@ -103,11 +103,12 @@ static void on_signal(uv_poll_t *poll, int status, int events)
         return;
     }
     if (o->path == NULL) {
-        DIAG_INFO("reload: this node has no --config to read; certificates need no signal");
+        DIAG_INFO("reload: this node has no --config to read; certificates reload without a "
+                  "signal");
         return;
     }
     if (h->reading != NULL && !h->reading->alone) {
-        refuse(s, bytes_str("the last reading of the configuration file has not ended yet"));
+        refuse(s, bytes_str("the previous read of the configuration file has not finished yet"));
         return;
     }
     let_go(h->reading);
@@ -117,7 +118,7 @@ static void on_signal(uv_poll_t *poll, int status, int events)
     buf_init(&r->error, DIAG_TEXT_MAX);
     if (pthread_create(&thread, NULL, read_file, r) != 0) {
         r->alone = true;
-        refuse(s, bytes_str("cannot start a thread; raise their limit (ulimit -u)"));
+        refuse(s, bytes_str("cannot start a thread; raise the thread limit (ulimit -u)"));
         return;
     }
     (void) pthread_detach(thread); /* never fails for a new thread */

@@ -240,7 +240,7 @@ int server_tls_new(const struct server_tls_options *options, struct server_tls *
     }
     if (err == OK && t->context != NULL && pthread_create(&t->thread, NULL, follow, t) != 0) {
         err = FAIL_ADVISE(error, ERR_IO, CAUSE("cannot start a thread"),
-                          ADVICE("raise their limit (ulimit -u)"));
+                          ADVICE("raise the thread limit (ulimit -u)"));
     }
     if (err != OK) {
         tls_context_free(t->context);
@@ -315,7 +315,7 @@ void server_tls_failed(struct server_tls *t, const char *host, const char *reaso
     if (t->left_out == 0) {
         DIAG_WARN("client %s: %s", host, reason);
     } else {
-        DIAG_WARN("client %s: %s (%" PRIu64 " earlier failures of TLS got no line)", host, reason,
+        DIAG_WARN("client %s: %s (%" PRIu64 " earlier TLS failures were not logged)", host, reason,
                   t->left_out);
     }
     t->left_out = 0;
@@ -360,18 +360,19 @@ void server_tls_metrics(struct server_tls *t, struct buf *out)
     bool on = t->context != NULL;
     const struct metric metrics[] = {
         {"synod_tls_failures_total", COUNTER,
-         "Client connections whose TLS failed, or that did not agree whether to speak it.",
-         t->failures},
+         "Client connections that failed in TLS, or where only one side used TLS.", t->failures},
         {"synod_tls_certificate_expiry_seconds", GAUGE,
-         "When the certificate of the client port expires, since 1970.", (uint64_t) expiry_s},
+         "Expiry time of the client port's certificate, in seconds since the Unix epoch.",
+         (uint64_t) expiry_s},
         {"synod_tls_files_refused", GAUGE,
-         "1 while the TLS files are of no use, and the node serves with earlier ones.", t->refused},
+         "1 while the TLS files are unusable, and the node serves with earlier ones.", t->refused},
     };
     const struct metric peer_metrics[] = {
         {"synod_tls_peer_certificate_expiry_seconds", GAUGE,
-         "When the certificate for peers expires, since 1970.", (uint64_t) expiry_s},
+         "Expiry time of the peer certificate, in seconds since the Unix epoch.",
+         (uint64_t) expiry_s},
         {"synod_tls_peer_files_refused", GAUGE,
-         "1 while the TLS files for peers are of no use, and the node uses earlier ones.",
+         "1 while the TLS files for peers are unusable, and the node uses earlier ones.",
          t->refused},
     };
     uv_mutex_unlock(&t->mutex);

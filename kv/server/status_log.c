@@ -27,8 +27,8 @@ static void log_beyond_log(struct peer_link *p, const struct replica_peer_status
     bool beyond =
         peer->heard_us != 0 && !peer->present && !peer->leaving && peer->applied + 1 < log_first;
     if (beyond && !p->beyond_log) {
-        DIAG_WARN("node %u (%s) is further behind than the log here reaches: it was last heard at "
-                  "entry %" PRIu64 "; start it, and it catches up by a snapshot",
+        DIAG_WARN("node %u (%s) needs entries that this node has trimmed: it was last heard at "
+                  "entry %" PRIu64 "; start it, and it will catch up from a snapshot",
                   p->id, p->name, peer->applied);
     }
     p->beyond_log = beyond;
@@ -80,16 +80,16 @@ static void log_snapshot_in(struct status_log *l, const struct replica_status *s
     } else if (from == l->snapshot_from) {
         return;
     } else if (l->snapshot_from != 0) {
-        DIAG_INFO("gave up the snapshot of node %u (%s); this node keeps its state",
+        DIAG_INFO("abandoned the snapshot from node %u (%s); this node keeps its state",
                   l->snapshot_from, peer_links_name(l->links, l->snapshot_from));
     }
     if (from != 0 && status->stateless) {
-        DIAG_INFO("rebuilding the state by a snapshot from node %u (%s)", from,
+        DIAG_INFO("rebuilding the state from a snapshot of node %u (%s)", from,
                   peer_links_name(l->links, from));
     } else if (from != 0) {
-        DIAG_WARN("catching up by a snapshot from node %u (%s), whose log no longer has entry "
-                  "%" PRIu64,
-                  from, peer_links_name(l->links, from), status->consensus.commit + 1);
+        DIAG_WARN(
+            "catching up from a snapshot of node %u (%s), whose log no longer has entry %" PRIu64,
+            from, peer_links_name(l->links, from), status->consensus.commit + 1);
     }
     l->snapshots = status->snapshots;
     l->snapshot_from = from;
@@ -104,13 +104,13 @@ static void log_refusing(const struct replica_status *status)
     for (uint32_t i = 0; i < status->peers_count; i++) {
         if (status->peers[i].differs != 0) {
             index = u64_max(index, status->peers[i].differs);
-            DIAG_ERROR("node %u has another state than this node at index %" PRIu64,
+            DIAG_ERROR("node %u has a different state than this node at index %" PRIu64,
                        status->peers[i].id, status->peers[i].differs);
         }
     }
     for (uint32_t i = 0; i < status->peers_count; i++) {
         if (status->peers[i].differs == 0 && status->peers[i].agreed < index) {
-            DIAG_ERROR("waiting for node %u to show its state; start it if it is down",
+            DIAG_ERROR("waiting for node %u to report its state; start it if it is down",
                        status->peers[i].id);
         }
     }
@@ -126,8 +126,8 @@ static void log_states(struct status_log *l, const struct replica_status *status
             p->odd = false;
         } else if (p != NULL && !p->odd && !status->contested) {
             p->odd = true;
-            DIAG_ERROR("node %u has a wrong state: at index %" PRIu64 " it differs from that of "
-                       "a majority, which goes on without it",
+            DIAG_ERROR("node %u has a wrong state: at index %" PRIu64 " it differs from that of a "
+                       "majority, which continues without it",
                        peer->id, peer->differs);
         }
     }
@@ -145,7 +145,7 @@ static void log_configuration(struct status_log *l, const struct consensus_statu
 {
     if (c->configuration != l->configuration) {
         l->configuration = c->configuration;
-        DIAG_INFO("configuration %u has begun, engine %s", c->configuration,
+        DIAG_INFO("configuration %u has started, engine %s", c->configuration,
                   engine_name(engine_by_id(c->engine)));
     }
 }
@@ -176,7 +176,7 @@ static void log_leader(struct status_log *l, const struct consensus_status *c)
 static void log_hand_over(struct status_log *l, const struct replica_status *status)
 {
     if (status->priority_hand_overs > l->priority_hand_overs) {
-        DIAG_INFO("handing over to a voter of higher priority");
+        DIAG_INFO("transferring leadership to a voter of higher priority");
     }
     l->priority_hand_overs = status->priority_hand_overs;
 }
@@ -187,8 +187,8 @@ static void log_gate(const struct status_log *l)
     if (replica_phase(l->context->replica) == FORMATION_WAITING) {
         DIAG_WARN("data directory %s: " REFUSAL_WAITING, l->context->dir->path);
     } else if (replica_phase(l->context->replica) == FORMATION_LISTENING) {
-        DIAG_INFO("this node has no data; before it begins a new cluster, it listens for %" PRIu64
-                  " ms for members of one that exists",
+        DIAG_INFO("this node has no data; before it bootstraps a new cluster, it listens for "
+                  "%" PRIu64 " ms for members of an existing one",
                   l->context->options->replica.gate.listen_us / 1000);
     }
 }
@@ -216,7 +216,7 @@ static void log_awaited(struct status_log *l, const struct replica_status *statu
     l->await_ms = now + PEER_REPEAT_MS;
     if (status->begun) {
         DIAG_WARN("no quorum: %u of %u nodes here; reads and writes wait for %u more; if they are "
-                  "lost for good, see 'synod help repair plan'",
+                  "permanently lost, see 'synod help repair plan'",
                   here, voters, voters / 2 + 1 - here);
         return;
     }
@@ -225,13 +225,13 @@ static void log_awaited(struct status_log *l, const struct replica_status *statu
     for (uint32_t i = 0; i < status->peers_count; i++) {
         const struct peer_link *p = peer_links_find(l->links, status->peers[i].id);
         const char *reason = transport_connected(l->links->transport, p->id)
-                                 ? "it waits for other members; its log says for which"
+                                 ? "it is waiting for other members; its log names them"
                                  : p->news.reason;
 
         if (status->peers[i].awaited &&
             !(waits && transport_connected(l->links->transport, p->id))) {
-            DIAG_WARN("the cluster has not begun: waiting for node %u (%s, %s): %s", p->id, p->name,
-                      p->address.text, reason[0] == '\0' ? "no answer yet" : reason);
+            DIAG_WARN("the cluster is not bootstrapped: waiting for node %u (%s, %s): %s", p->id,
+                      p->name, p->address.text, reason[0] == '\0' ? "no response yet" : reason);
         }
     }
 }
@@ -251,8 +251,8 @@ static void log_alarm(const struct alarm *a)
     const char *why = (a->causes & ALARM_BY_DISK) != 0 ? "has only its reserve left on the disk"
                                                        : "has reached limits.quota_bytes";
     if ((a->causes & ALARM_BY_MEMBER) != 0) {
-        DIAG_WARN("alarm NOSPACE: node %" PRIu64 " %s; the cluster refuses puts until there is "
-                  "room; 'synod alarm list' says what to do",
+        DIAG_WARN("alarm NOSPACE: node %" PRIu64 " %s; the cluster refuses puts until space is "
+                  "freed; 'synod alarm list' says what to do",
                   a->member, why);
     } else if (a->type == ALARM_NOSPACE || a->type == ALARM_CORRUPT) {
         DIAG_WARN("alarm %s: a client has raised it; the cluster refuses %s until 'synod alarm "
@@ -270,7 +270,7 @@ static void log_hang(struct status_log *l, const struct disk_status *disk)
                   "lead; check the disk and the kernel log",
                   disk->hangs, l->context->dir->path);
     } else if (disk->hangs == NULL && l->hangs) {
-        DIAG_INFO("the disk answers again");
+        DIAG_INFO("the disk is responding again");
     }
     l->hangs = disk->hangs != NULL;
 }
@@ -287,13 +287,13 @@ static void log_catching_up(struct status_log *l, const struct space_status *spa
 {
     const char *dir = l->context->dir->path;
     if (space->states_dropped != l->states_dropped) {
-        DIAG_WARN("the disk of %s cannot hold a snapshot beside the old state, so this node has "
+        DIAG_WARN("the disk of %s cannot hold a snapshot next to the old state, so this node has "
                   "dropped that state; a quorum of other voters holds a newer one",
                   dir);
     }
     if (space->snapshot_wait != l->snapshot_wait && space->snapshot_wait != SNAPSHOT_WAIT_NONE) {
-        DIAG_WARN("this node waits for a snapshot, for which the disk of %s lacks %" PRIu64
-                  " MB; %s%s",
+        DIAG_WARN("this node is waiting for a snapshot, for which the disk of %s lacks %" PRIu64 " "
+                  "MB; %s%s",
                   dir, (space->snapshot_missing + MB - 1) / MB,
                   space->snapshot_wait == SNAPSHOT_WAIT_QUORUM
                       ? "it drops its old state only while a quorum of other voters holds one that "
@@ -336,7 +336,7 @@ static void log_space(struct status_log *l, const struct replica_status *status)
         log_alarm(&status->alarms[i]);
     }
     if (l->alarms_count > 0 && status->alarms_count == 0) {
-        DIAG_INFO("no alarm stands any more");
+        DIAG_INFO("all alarms are cleared");
     }
     l->alarms_count = status->alarms_count;
 }
@@ -356,10 +356,10 @@ static void log_member(const struct status_log *l, uint32_t id, const struct mem
     if (was == NULL || was->invited != is->invited) {
         DIAG_INFO("node %u (%s, %s) %s", id, is->name, is->peer,
                   is->invited ? "is invited"
-                  : votes     ? "has joined, and votes"
+                  : votes     ? "has joined as a voter"
                               : "has joined as an observer");
     } else if (votes && was->suffrage != SUFFRAGE_VOTER) {
-        DIAG_INFO("node %u (%s) is promoted: it votes", id, is->name);
+        DIAG_INFO("node %u (%s) is promoted to a voter", id, is->name);
     } else if (strcmp(was->peer, is->peer) != 0 || strcmp(was->client, is->client) != 0) {
         DIAG_INFO("node %u (%s) has moved: peers reach it at %s, clients at %s", id, is->name,
                   is->peer, member_urls_of(is->client).address);
@@ -368,7 +368,8 @@ static void log_member(const struct status_log *l, uint32_t id, const struct mem
         if (id == l->context->dir->data.id &&
             (!listens(o->listen_peer, was->peer, is->peer) ||
              (!announced && !listens(o->listen_client, was->client, is->client)))) {
-            DIAG_WARN("this node still listens where it did; restart it at its new addresses");
+            DIAG_WARN("this node still listens on its old addresses; restart it at its new "
+                      "addresses");
         }
     }
 }
@@ -392,8 +393,8 @@ static void log_file(const struct configuration *file, const struct configuratio
     char listed[MEMBERSHIP_TEXT_SIZE];
     char real[MEMBERSHIP_TEXT_SIZE];
     if (file != NULL && !membership_equal(&file->members, &now->members)) {
-        DIAG_INFO("the file lists members %s, which counts only for a new cluster; this node goes "
-                  "on with members %s, as its data says; see 'synod help member'",
+        DIAG_INFO("the file lists members %s, which applies only to a new cluster; this node "
+                  "continues with members %s, as its data says; see 'synod help member'",
                   membership_text(&file->members, listed), membership_text(&now->members, real));
     }
 }
@@ -410,7 +411,7 @@ void status_log_members(const struct status_log *l, const struct configuration *
     if (o->dir.create && !o->unasked && o->replica.consensus.members.count == 1 &&
         card->members.members.count <= 1 && now->members.count > 1) {
         DIAG_WARN("do not start this node with --init again: its file lists only itself, so on an "
-                  "empty disk it would begin a second cluster");
+                  "empty disk it would bootstrap a second cluster");
     }
 }
 
@@ -440,15 +441,15 @@ void status_log_start(struct status_log *l)
               data->created ? "created" : "opened", o->dir.path, status.keys, status.revision,
               status.consensus.last, status.applied);
     if (o->dir.identity.engine != 0 && status.consensus.engine != o->dir.identity.engine) {
-        DIAG_INFO("the file names engine %s, which counts only for a new cluster; this node goes "
-                  "on with %s, as its data says; 'synod cluster engine' changes the engine",
+        DIAG_INFO("the file names engine %s, which applies only to a new cluster; this node "
+                  "continues with %s, as its data says; 'synod cluster engine' changes the engine",
                   engine_name(engine_by_id(o->dir.identity.engine)), engine);
     }
     datadir_log_plan(l->context->dir);
     uint64_t first = o->replica.first_revision;
     if (status.begun && first != 0 && first != status.first_revision) {
         DIAG_WARN("first revision %" PRIu64
-                  " counts only for a new cluster; this one has begun at %" PRIu64,
+                  " applies only to a new cluster; this one started at %" PRIu64,
                   first, u64_max(status.first_revision, 1));
     }
     if (status.stateless) {

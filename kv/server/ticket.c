@@ -150,9 +150,9 @@ int ticket_parse(const char *token, struct ticket *ret_ticket, struct buf *error
     }
     /* The line must not show the secret. */
     return TEXT_FAIL(error, ERR_MALFORMED,
-                     "the token of --join is mistyped or cut off; copy the whole command "
-                     "that 'synod member' printed; after 'etcdctl member add', give "
-                     "peer addresses of members: HOST:PORT[,HOST:PORT...]");
+                     "the --join token is mistyped or truncated; copy the whole command that "
+                     "'synod member' printed; after 'etcdctl member add', give peer addresses of "
+                     "members: HOST:PORT[,HOST:PORT...]");
 }
 
 bool ticket_pins(const struct ticket *t, const struct node_key *key)

@@ -41,7 +41,7 @@ int trace_json_new(const char *path, struct trace_json **ret_trace, struct error
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (fd < 0) {
         return FAIL_ADVISE(error, ERR_IO, CAUSE("trace file %s: %s", path, strerror(errno)),
-                           ADVICE("name a file that can be written"));
+                           ADVICE("specify a writable file"));
     }
     t = xcalloc(1, sizeof *t);
     t->fd = fd;

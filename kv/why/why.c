@@ -123,19 +123,20 @@ static const char *leadership(const struct why_quorum *q, struct arena *arena)
                              : text_in(arena, "leader %s", name_of(arena, q->leader));
     }
     if (waits(q->witness)) {
-        return "the cluster has not begun: nodes without data wait for their disks, or for 'synod "
-               "cluster init'";
+        return "the cluster is not bootstrapped: nodes without data are waiting for their disks, "
+               "or for 'synod cluster init'";
     }
     if (q->witness->known->phase == API__CONFIGURATION_RESPONSE__PHASE__LISTENING) {
-        return "the cluster has not begun: its founders first listen for a cluster that exists";
+        return "the cluster is not bootstrapped: its initial members are checking for an existing "
+               "cluster";
     }
     if (!why_has_begun(q->witness)) {
-        return "the cluster has not begun: its first start needs all members";
+        return "the cluster is not bootstrapped: all initial members must be running";
     }
     if (q->heard > q->voters / 2) {
         return "no leader: requests wait for an election";
     }
-    return text_in(arena, "%s: requests wait until %u voters run and reach each other",
+    return text_in(arena, "%s: requests wait until %u voters are running and can reach each other",
                    q->leaderless ? "too few" : "no leader", q->voters / 2 + 1);
 }
 
@@ -187,8 +188,8 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
         if (alarm_in(error) != NULL) {
             findings_add(
                 list, FINDING_PROBLEM, who,
-                "%.60s stands, so the cluster refuses writes; 'synod alarm list' says what "
-                "to do",
+                "%.60s is active, so the cluster refuses writes; 'synod alarm list' says what to "
+                "do",
                 alarm_in(error));
         } else if (strncmp(error, "catching up", 11) == 0) {
             findings_add(list, FINDING_WARNING, who, "%.300s; wait before you stop another node",
@@ -208,8 +209,8 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
     uint64_t percent = u64_max(status->synod_quota_percent, status->synod_disk_percent);
     if (percent >= WHY_NEARLY_FULL_PERCENT) {
         findings_add(list, FINDING_WARNING, who,
-                     "the %s is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; make "
-                     "room, or drop old revisions with 'synod compact REV'",
+                     "the %s is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; "
+                     "delete keys, or drop old revisions with 'synod compact REV'",
                      percent == status->synod_quota_percent ? "quota" : "disk", percent);
     }
 }
@@ -222,8 +223,8 @@ static const char *link_error(struct arena *arena, const char *error)
 void why_disconnected(struct findings *list, const char *who, const Api__ConfigurationMember *m)
 {
     findings_add(list, FINDING_PROBLEM, who,
-                 "no connection to %s at %.300s, although that node runs%s; read the reason in the "
-                 "log, and see that its peer port is open",
+                 "no connection to %s at %.300s, although that node is running%s; check the log "
+                 "for the reason, and make sure that its peer port is open",
                  name_of(list->arena, m), m->peer, link_error(list->arena, m->link_error));
 }
 
@@ -316,13 +317,13 @@ static void explain_quorum(struct inquiry *in)
     }
     if (q->serves && q->heard < q->voters && q->heard == q->voters / 2 + 1) {
         findings_add(&in->list, FINDING_WARNING, "cluster",
-                     "one more failure stops it; bring the missing voters back first");
+                     "one more failure makes it unavailable; bring the missing voters back first");
     } else if (!q->serves && why_has_begun(q->witness)) {
         findings_add(&in->list, FINDING_PROBLEM, "cluster", "%u of %u nodes hear%s a quorum%s; %s",
                      hearing, q->voters, hearing == 1 ? "s" : "",
-                     unasked ? ", as far as they answer" : "",
-                     hearing > 0 ? "if no leader comes within seconds, read their logs"
-                                 : "bring the others back, and only if they are lost for good, see "
+                     unasked ? ", counting those that respond" : "",
+                     hearing > 0 ? "if no leader is elected within seconds, check their logs"
+                                 : "bring the others back; only if they are permanently lost, see "
                                    "'synod help repair plan'");
     }
 }
@@ -336,12 +337,12 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
     if (m->invited) {
         findings_add(
             list, FINDING_WARNING, who,
-            "invited, but no node has joined yet; run the command that 'synod member add' "
-            "has printed, or, after etcdctl's, 'synod serve --join' with its peer address");
+            "invited, but no node has joined yet; run the command that 'synod member add' printed, "
+            "or, after etcdctl's, 'synod serve --join' with its peer address");
     } else if (r.heard) {
         findings_add(list, FINDING_WARNING, who,
-                     "no answer from %.300s, but its peers hear it; check the way from here to "
-                     "that address, and whether both ends use TLS",
+                     "no response from %.300s, but its peers hear it; check the network path from "
+                     "here to that address, and whether both ends use TLS",
                      m->client);
     } else {
         findings_add(list, FINDING_PROBLEM, who, "unreachable%s%s%s%s; %s",
@@ -351,7 +352,7 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
                      r.beyond_log ? ", and it will need a snapshot" : "",
                      r.connected ? "a connection to it is still open, so look for a process or "
                                    "machine that hangs, or a network that drops packets"
-                                 : "start the node, or mend the network");
+                                 : "start the node, or fix the network");
     }
 }
 
@@ -402,8 +403,8 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
             why_disconnected(list, who, m);
         } else {
             findings_add(list, FINDING_PROBLEM, who,
-                         "no word from %s%s, although that node runs; check the network from "
-                         "there to here",
+                         "no messages from %s%s, although that node is running; check the network "
+                         "from there to here",
                          name_of(list->arena, m), since(in, m->heard_us));
         }
     }

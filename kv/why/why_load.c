@@ -76,14 +76,14 @@ static void explain_calls(struct findings *list, const char *who, const Api__Nod
         return;
     }
     findings_add(list, FINDING_WARNING, who,
-                 "%s causes %u%% of the load, with %" PRIu64 " calls a second on %" PRIu64
-                 " connection%s, so its calls wait for their turn%s; slow that client down if it "
-                 "is not meant to do this%s",
+                 "%s causes %u%% of the load, with %" PRIu64 " calls per second on %" PRIu64 " "
+                 "connection%s, so its calls are throttled%s; slow that client down if this is "
+                 "unintended%s",
                  why_client_name(c, list->arena), c->work_percent, c->calls, c->connections,
                  c->connections == 1 ? "" : "s",
                  c->refused == 0
                      ? ""
-                     : text_in(list->arena, ", and %" PRIu64 " a second are refused", c->refused),
+                     : text_in(list->arena, ", and %" PRIu64 " per second are refused", c->refused),
                  login_advice(c));
 }
 
@@ -110,8 +110,8 @@ void why_load(struct findings *list, const char *who, const Api__NodeLoad *load)
         const Api__ClientLoad *c = limits[i].full ? most(load, limits[i].offset) : NULL;
         if (c != NULL) {
             findings_add(list, FINDING_WARNING, who,
-                         "%s is reached, and %s has most %s: %" PRIu64 "; look for a leak in that "
-                         "client, or raise the limit%s",
+                         "%s is reached, and %s has the most %s: %" PRIu64 "; look for a leak in "
+                         "that client, or raise the limit%s",
                          limits[i].limit, why_client_name(c, list->arena), limits[i].what,
                          field_of(c, limits[i].offset), login_advice(c));
         }

@@ -180,7 +180,7 @@ void grpc_client_headers_done(struct grpc *g, struct grpc_call *call)
         free(call->text);
         call->text = b->text.size > 0 ? text_decode(b->text) : NULL;
     } else if (b->http_status == 200 && !b->content_type_ok) {
-        grpc_client_fail(g, call, GRPC_UNKNOWN, "the content-type of the answer is not gRPC's");
+        grpc_client_fail(g, call, GRPC_UNKNOWN, "the content-type of the response is not gRPC's");
     }
 }
 
@@ -188,7 +188,8 @@ void grpc_client_end_stream(struct grpc *g, struct grpc_call *call)
 {
     char text[TEXT_MAX];
     if (call->has_status && call->status == GRPC_OK && grpc_message_partial(call)) {
-        grpc_call_end(g, call, GRPC_INTERNAL, bytes_str("the answer ends inside a message"), false);
+        grpc_call_end(g, call, GRPC_INTERNAL, bytes_str("the response ends inside a message"),
+                      false);
     } else if (call->has_status) {
         grpc_call_end(g, call, call->status, bytes_str(call->text), false);
     } else if (call->http_status != 200) {
@@ -196,7 +197,7 @@ void grpc_client_end_stream(struct grpc *g, struct grpc_call *call)
         ASSERT(n > 0);
         grpc_call_end(g, call, grpc_status_of_http(call->http_status), bytes_str(text), false);
     } else {
-        grpc_call_end(g, call, GRPC_UNKNOWN, bytes_str("the answer has no status"), false);
+        grpc_call_end(g, call, GRPC_UNKNOWN, bytes_str("the response has no status"), false);
     }
     if (nghttp2_session_get_stream_local_close(g->session, (int32_t) call->id) == 0) {
         grpc_reset(g, call, NGHTTP2_NO_ERROR);

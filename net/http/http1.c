@@ -382,7 +382,7 @@ int http1_next(struct http1 *h, struct http1_request *ret_request)
     }
     err = http1_parse(buf_bytes(&h->in), h->head_max, ret_request);
     if (err == ERR_MALFORMED) {
-        refuse(h, 400, "this is no request of HTTP/1.1\n");
+        refuse(h, 400, "this is not an HTTP/1.1 request\n");
     } else if (err == ERR_TOO_LARGE) {
         refuse(h, 431, "the headers of the request are too large\n");
     } else if (err == ERR_AGAIN) {

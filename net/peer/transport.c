@@ -83,7 +83,7 @@ static int listen_failed(struct error *error, const struct transport_options *op
                   address_text(options->listen_host, options->listen_port).text, why);
     }
     if (err == ERR_ADDRESS_IN_USE) {
-        error_advise(error, "end it or choose another port");
+        error_advise(error, "stop it or choose another port");
     }
     return err;
 }
@@ -121,7 +121,7 @@ static int transport_listen(struct transport *t, const struct transport_options 
         rv = uv_tcp_getsockname(&t->listener, (struct sockaddr *) &address, &size);
     }
     if (rv < 0) {
-        *ret_why = rv == UV_EADDRINUSE ? "address already in use: another node runs there"
+        *ret_why = rv == UV_EADDRINUSE ? "address already in use: another node is running there"
                                        : uv_strerror(rv);
         return listen_error(rv);
     }

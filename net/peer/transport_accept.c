@@ -361,7 +361,7 @@ static void visitor_accept(struct porter *p)
     }
     set_address(v);
     if (p->strangers > TRANSPORT_STRANGERS_MAX) {
-        visitor_refuse(who_leaves(p), "too many connections have not said hello yet");
+        visitor_refuse(who_leaves(p), "too many connections have not completed the handshake yet");
     }
 }
 
@@ -375,7 +375,7 @@ static void expire(struct porter *p)
         if (v->state == VISITOR_PEER) {
             n = list_next(&p->visitors, n);
         } else if (v->expires_ms <= now) {
-            visitor_refuse(v, "it has not said hello in time");
+            visitor_refuse(v, "it did not complete the handshake in time");
             n = list_first(&p->visitors); /* the callback may have closed others */
         } else {
             return;

@@ -266,7 +266,7 @@ static void write_out(struct conn *c)
     if (rv < 0) {
         lost_socket(c, rv);
     } else if (c->writes > WRITES_MAX) {
-        lost(c, "it does not read the answers to its TLS requests");
+        lost(c, "it does not read the responses to its TLS requests");
     }
 }
 

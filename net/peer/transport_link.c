@@ -309,7 +309,7 @@ static void on_lost(void *owner, const char *reason)
     if (o->state == LINK_UP) {
         link_failed(o, reason == NULL ? "it closed the connection" : reason);
     } else {
-        connect_next(o, reason == NULL ? "it closed the connection before it said hello; its log "
+        connect_next(o, reason == NULL ? "it closed the connection before the handshake; its log "
                                          "may say why"
                                        : reason);
     }
@@ -370,7 +370,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     if (o->state != LINK_WAITING) {
-        connect_next(o, "it does not answer in time");
+        connect_next(o, "it did not respond in time");
         return;
     }
     o->state = LINK_RESOLVING;

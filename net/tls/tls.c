@@ -136,10 +136,10 @@ static int broke_tls(struct tls *s)
     unsigned long error = ERR_peek_error();
     int reason = ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0;
     if (reason == SSL_R_UNSUPPORTED_PROTOCOL) {
-        return broke(s, "it speaks an old TLS; nodes speak TLS 1.3");
+        return broke(s, "it uses an old TLS version; nodes use TLS 1.3");
     }
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-        return broke(s, "it shows no key of a node");
+        return broke(s, "it presents no node key");
     }
     char line[TLS_REASON_SIZE];
     (void) snprintf(line, sizeof line, "TLS failed: %s", tls_error_text());
@@ -174,7 +174,7 @@ static int check_handshake(struct tls *s, struct bytes in)
         bool hello = s->accepted && head[0] == RECORD_TYPE_HANDSHAKE;
         if (s->head_size == RECORD_HEAD_SIZE) {
             if (head[0] < RECORD_TYPE_FIRST || head[0] > RECORD_TYPE_LAST || head[1] != 3) {
-                return broke(s, "it does not speak TLS, so it is no node of this version");
+                return broke(s, "it does not speak TLS, so it is not a node of this version");
             }
             if (!hello) {
                 s->record_left = size;
@@ -183,7 +183,7 @@ static int check_handshake(struct tls *s, struct bytes in)
         } else if (s->head_size == RECORD_HEAD_SIZE + HANDSHAKE_HEAD_SIZE) {
             uint32_t announced = (uint32_t) head[6] << 16 | (uint32_t) head[7] << 8 | head[8];
             if (announced + HANDSHAKE_HEAD_SIZE != size) {
-                return broke(s, "it does not begin TLS as a node does");
+                return broke(s, "it does not start TLS as a node does");
             }
             s->record_left = announced;
             s->head_size = 0;
@@ -199,7 +199,7 @@ static int take_key(struct tls *s)
     size_t size = sizeof s->key;
     EVP_PKEY *key = X509_get0_pubkey(SSL_get0_peer_certificate(s->ssl));
     if (EVP_PKEY_get_raw_public_key(key, s->key, &size) != 1 || size != TLS_KEY_SIZE) {
-        return broke(s, "its key is not that of a node");
+        return broke(s, "its key is not a node key");
     }
     s->secured = true;
     /* Strangers hold little; between nodes it would be two allocations a record. */

@@ -79,14 +79,15 @@ static int on_verify(int good, X509_STORE_CTX *store)
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
         (void) broke(c, "its certificate (%s) is from an unknown authority; %s", who,
                      c->stream.accepted ? "this node trusts only those in tls.ca"
-                     : who[0] == '\0'   ? "a node's peer port shows such a one: use its client port"
+                     : who[0] == '\0'   ? "a node's peer port presents such a certificate: use its "
+                                          "client port"
                                         : "give the cluster's ca.crt with --cacert");
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         (void) broke(c,
-                     "its certificate (%s) is not for this host; use a name or address that it "
-                     "lists, or add this one (--hosts in 'synod help cert')",
+                     "its certificate (%s) is not valid for this host; use a name or address that "
+                     "it lists, or add this one (--hosts in 'synod help cert')",
                      who);
         break;
     default:
@@ -104,16 +105,15 @@ static int alerted(struct tls_channel *c, int alert)
     const char *whose = node ? "this node's" : "this client's";
     if (!node && SSL_get_certificate(c->stream.ssl) == NULL &&
         (alert == SSL_AD_CERTIFICATE_REQUIRED || alert == SSL_AD_HANDSHAKE_FAILURE)) {
-        return broke(c, "it wants a client certificate; give --cert and --key");
+        return broke(c, "it requires a client certificate; give --cert and --key");
     }
     switch (alert) {
     case SSL_AD_CERTIFICATE_EXPIRED:
         return broke(c, "it says that %s certificate has expired; renew it ('synod cert --renew')",
                      whose);
     case SSL_AD_UNKNOWN_CA:
-        return broke(c, "it does not know the authority of %s certificate; %s", whose,
-                     node ? "give it the cluster's ca.crt"
-                          : "get one from the cluster's authority");
+        return broke(c, "it does not trust the CA of %s certificate; %s", whose,
+                     node ? "give it the cluster's ca.crt" : "get one from the cluster's CA");
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
     case SSL_AD_CERTIFICATE_REQUIRED:
@@ -121,7 +121,7 @@ static int alerted(struct tls_channel *c, int alert)
         return broke(c, "it does not accept %s certificate; check the %s, authority and dates",
                      whose, node ? "host name" : "purpose");
     default:
-        return broke(c, "it gave up TLS: %s", SSL_alert_desc_string_long(alert));
+        return broke(c, "it aborted TLS: %s", SSL_alert_desc_string_long(alert));
     }
 }
 
@@ -133,11 +133,12 @@ static int failed(struct tls_channel *c)
         return alerted(c, reason - SSL_AD_REASON_OFFSET);
     }
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-        return broke(c, "it shows no certificate, and this node requires one of an authority in "
-                        "tls.ca; make one with 'synod cert --user NAME'");
+        return broke(c,
+                     "it presents no certificate, and this node requires one from a CA in tls.ca; "
+                     "create one with 'synod cert --user NAME'");
     }
     if (reason == SSL_R_UNSUPPORTED_PROTOCOL) {
-        return broke(c, "it speaks an old TLS; 1.2 or later is needed");
+        return broke(c, "it uses an old TLS version; 1.2 or later is required");
     }
     return broke(c, "TLS failed: %s", tls_error_text());
 }
@@ -163,7 +164,7 @@ static void on_message(int writing, int version, int type, const void *data, siz
 
 /* ---- A client of plain text is told in its own protocol (RFC 9113), but meets no parser */
 
-#define PLAIN_REASON "it does not speak TLS; its endpoint must begin with https://"
+#define PLAIN_REASON "it does not speak TLS; its endpoint must start with https://"
 
 static void frame_append(struct tls_channel *c, const char type_flags[2], const uint8_t stream[4],
                          struct bytes payload)

@@ -125,7 +125,7 @@ STACK_OF(X509) * tls_parse_certificates(const char *path, const struct buf *text
     }
     sk_X509_pop_free(all, X509_free);
     ERR_IGNORE(tls_fail(error, "%s %s", path,
-                        whole ? "holds no certificate in PEM" : "is damaged or cut off"));
+                        whole ? "contains no PEM certificate" : "is damaged or truncated"));
     return NULL;
 }
 
@@ -135,8 +135,7 @@ EVP_PKEY *tls_parse_key(const char *path, const struct buf *text, struct buf *er
     EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, tls_no_password, NULL);
     BIO_free(bio);
     if (key == NULL) {
-        ERR_IGNORE(
-            tls_fail(error, "%s holds no whole private key in PEM without a password", path));
+        ERR_IGNORE(tls_fail(error, "%s contains no complete, unencrypted PEM private key", path));
     }
     return key;
 }
@@ -211,7 +210,7 @@ static int show(struct tls_context *c, const struct tls_texts *t, struct buf *er
         c->end = i == 0 || end.s < c->end.s ? end : c->end;
         if (i == 0 ? SSL_CTX_use_cert_and_key(c->context, x, key, NULL, 1) != 1
                    : SSL_CTX_add1_chain_cert(c->context, x) != 1) {
-            err = tls_fail(error, "%s is of no use for TLS: %s", f->cert, tls_error_text());
+            err = tls_fail(error, "%s cannot be used for TLS: %s", f->cert, tls_error_text());
         }
     }
     EVP_PKEY_free(key);
@@ -225,7 +224,7 @@ static int trust(struct tls_context *c, const struct tls_texts *t, struct buf *e
     int err = all == NULL ? ERR_INVALID : OK;
     for (int i = 0; err == OK && i < sk_X509_num(all); i++) {
         if (X509_STORE_add_cert(SSL_CTX_get_cert_store(c->context), sk_X509_value(all, i)) != 1) {
-            err = tls_fail(error, "%s is of no use for TLS: %s", t->files.ca, tls_error_text());
+            err = tls_fail(error, "%s cannot be used for TLS: %s", t->files.ca, tls_error_text());
         }
     }
     if (err == OK) {

@@ -109,7 +109,7 @@ int tls_identity_create(const char *path, struct error *error)
     ASSERT(good); /* only without memory or entropy */
     int err = OK;
     if (!tls_file_write(path, text, true)) {
-        err = errno == EEXIST ? key_error(error, path, ERR_EXISTS, "it exists already", "")
+        err = errno == EEXIST ? key_error(error, path, ERR_EXISTS, "it already exists", "")
                               : system_error(error, path);
     }
     BIO_free(text);

@@ -102,8 +102,8 @@ static int hosts_set(X509 *x, const struct tls_order *o, struct buf *error)
             name = a2i_GENERAL_NAME(NULL, NULL, NULL, GEN_DNS, host, 0);
         }
         if (name == NULL || sk_GENERAL_NAME_push(names, name) == 0) {
-            err =
-                tls_fail(error, "'%.80s' is no host name or address; give it without a port", host);
+            err = tls_fail(error, "'%.80s' is not a host name or address; give it without a port",
+                           host);
         }
     }
     if (err == OK && o->hosts_count > 0) {
@@ -142,7 +142,7 @@ static int sign(X509 *x, X509 *issuer, EVP_PKEY *key, const struct tls_order *o,
 int tls_issue_authority(const struct tls_order *order, struct tls_date *ret_end, struct buf *error)
 {
     if (access(order->cert, F_OK) == 0) {
-        return tls_fail(error, "%s exists already", order->cert);
+        return tls_fail(error, "%s already exists", order->cert);
     }
     X509 *x = X509_new();
     int err = key_use(x, order->key, error);
@@ -211,7 +211,7 @@ int tls_issue(const struct tls_files *authority, const struct tls_order *order,
     if (X509_check_private_key(issuer, key) != 1) {
         err = tls_fail(error, "%s is not the key of %s", authority->key, authority->cert);
     } else if (X509_cmp_current_time(X509_get0_notAfter(issuer)) <= 0) {
-        err = tls_fail(error, "the authority %s has expired; make a new one in another directory",
+        err = tls_fail(error, "the CA %s has expired; create a new one in another directory",
                        authority->cert);
     } else if (order->name != NULL) {
         x = X509_new();
@@ -219,7 +219,7 @@ int tls_issue(const struct tls_files *authority, const struct tls_order *order,
     } else if ((x = certificate_load(order->cert, error)) != NULL) {
         err = X509_verify(x, key) == 1
                   ? OK
-                  : tls_fail(error, "%s is not from the authority %s; move it away", order->cert,
+                  : tls_fail(error, "%s was not issued by the CA %s; move it away", order->cert,
                              authority->cert);
     }
     err = err != OK ? err : sign(x, issuer, key, order, ret_end, error);

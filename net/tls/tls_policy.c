@@ -80,8 +80,9 @@ int tls_context_restrict(struct tls_context *c, const struct tls_policy *policy,
     const bool with_1_2 =
         !policy->without_1_2 && (suites[0] == '\0' || keep_suites(c->context, suites));
     if (!with_1_2 && policy->without_1_3) {
-        return tls_fail(error, "TLS 1.3 is off, and TLS 1.2 is left without a cipher suite; allow "
-                               "one that begins with TLS_ECDHE_ and has AES or ChaCha20");
+        return tls_fail(error,
+                        "TLS 1.3 is off, and TLS 1.2 is left without a cipher suite; allow one "
+                        "that starts with TLS_ECDHE_ and has AES or ChaCha20");
     }
     const bool good =
         (with_1_2 || SSL_CTX_set_min_proto_version(c->context, TLS1_3_VERSION) == 1) &&

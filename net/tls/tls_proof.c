@@ -69,8 +69,8 @@ int tls_proof_make(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE],
     if (!good || out->size > TLS_PROOF_MAX) {
         buf_clear(out);
         return tls_fail(error,
-                        "the peer certificate and its chain have more than %d bytes; leave out "
-                        "the authority's own certificate",
+                        "the peer certificate and its chain have more than %d bytes; leave out the "
+                        "CA's own certificate",
                         TLS_PROOF_MAX);
     }
     return OK;
@@ -158,8 +158,8 @@ int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE]
                     struct bytes proof, const struct tls_demands *demands, struct buf *why)
 {
     if (proof.size == 0) {
-        return tls_fail(why, "it shows no certificate, and this node requires one of an authority "
-                             "in tls.peer_ca");
+        return tls_fail(why, "it presents no certificate, and this node requires one from a CA in "
+                             "tls.peer_ca");
     }
     struct reader in;
     reader_init(&in, proof);
@@ -168,7 +168,7 @@ int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE]
                                 ? NULL
                                 : certificates_read(reader_bytes(&in, reader_left(&in)));
     if (shown == NULL) {
-        return tls_fail(why, "its certificate does not decode");
+        return tls_fail(why, "its certificate is malformed");
     }
     X509 *x = sk_X509_value(shown, 0);
     char who[80] = "";
@@ -181,11 +181,11 @@ int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE]
     } else if (!has_signed(x, key, signature)) {
         err = tls_fail(why, "it does not hold the key of its certificate (%s)", who);
     } else if (!covers_any(x, demands->host)) {
-        err = tls_fail(why, "its certificate (%s) is not for %s", who, demands->host);
+        err = tls_fail(why, "its certificate (%s) is not valid for %s", who, demands->host);
     } else if (!has_any_name(x, demands->names)) {
         err = tls_fail(why, "the name in its certificate (%s) is not in tls.peer_names", who);
     } else if (!covers_any(x, demands->hosts)) {
-        err = tls_fail(why, "its certificate (%s) is for no host in tls.peer_hosts", who);
+        err = tls_fail(why, "its certificate (%s) matches no host in tls.peer_hosts", who);
     }
     sk_X509_pop_free(shown, X509_free);
     ERR_clear_error(); /* otherwise the next stream would take them for its own */

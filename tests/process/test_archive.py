@@ -279,7 +279,7 @@ def test_bad_input_gets_one_line_and_restores_nothing():
         a.stop()
         archive, base, segment = a.data_dir, a.files("*.snap")[0], max(a.files("*.log"))
         said(restore(new[1], archive, "--revision", 3), LOCAL, "ends earlier", "--revision 2 ")
-        said(restore(new[1], archive, "--time", "2020-01-01 00:00"), LOCAL, "begins later", "--revision 1 ")
+        said(restore(new[1], archive, "--time", "2020-01-01 00:00"), LOCAL, "starts later", "--revision 1 ")
         said(restore(new[1], archive, "--time", "yesterday"), USAGE, "2026-03-14T09:26:53Z")
         said(restore(new[1], archive, "--time", "@5", "--revision", 2), USAGE, "not both")
         said(restore(new[1], base, "--revision", 1), USAGE, "is a file")
@@ -405,14 +405,14 @@ def test_a_repaired_cluster_and_one_that_was_set_back_are_refused():
             put(c[1], "other")
         a.start()
         assert a.wait() == LOCAL
-        assert "set back" in a.log()
+        assert "rolled back" in a.log()
         c.stop()
         plan = synod("repair", "plan", "--data-dir", c[1].data_dir).stdout.decode()
         assert synod(*plan.splitlines()[-1].split()[1:], "--yes").returncode == OK
         c.start(1)
         a.start()
         assert a.wait() == LOCAL
-        assert "a repair lies between" in a.log()
+        assert "separated by a repair" in a.log()
         shutil.rmtree(a.data_dir)
         a.start()
         a.catch_up()

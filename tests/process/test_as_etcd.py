@@ -225,7 +225,7 @@ def test_wal_dir_holds_the_log_and_cannot_change_unnoticed():
         c.kill()
         assert Path(c.dir, "fast/wal/SEGMENTS").exists()
         c[1].spawn([*command, "--wal-dir=other"])
-        assert c[1].wait() == LOCAL and "does not lead to --wal-dir other" in c[1].log()
+        assert c[1].wait() == LOCAL and "does not link to --wal-dir other" in c[1].log()
         c[1].spawn([*command, "--wal-dir=fast/wal"])
         c.wait_ready()
         assert c.get("k") == "v"

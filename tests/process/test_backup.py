@@ -176,7 +176,7 @@ def test_founders_refuse_an_empty_node_and_another_file():
         restore(c[1], file)
         restore(c[2], file)
         c.start(ready=False)
-        for words, source in ("but node 3 is empty", other), ("restore all founders from one", file):
+        for words, source in ("but node 3 is empty", other), ("restore all initial members from one", file):
             wait_for(lambda: all(words in n.log() for n in c.nodes.values()), words)
             assert not any(n.ready() for n in c.nodes.values())
             c[3].kill()
@@ -201,7 +201,7 @@ def test_a_node_of_the_old_cluster_is_refused_before_and_after_the_beginning():
             c[i].start()
         exchange(1)
         exchange(2)
-        wait_for(lambda: "was restored to found a new one" in c[1].log(), "the refusal")
+        wait_for(lambda: "was restored to bootstrap a new one" in c[1].log(), "the refusal")
         exchange(3)
         c.wait_ready()
         c[3].kill()
@@ -236,12 +236,12 @@ def test_bad_files_get_one_line_and_make_no_directory():
 
     def sealed(data):
         return data[:-32] + hashlib.sha256(data[:-32]).digest()
-    cases = [(b"", "is empty"), (b"key,value\n", "no snapshot of Synod"),
+    cases = [(b"", "is empty"), (b"key,value\n", "not a Synod or etcd snapshot"),
              (bytes(16) + bytes.fromhex("edda0ced") + bytes(4096), "page 0 has a wrong checksum"),
              (good.replace(b"format 1", b"format 9"), "has format 9, and this synod reads snapshots up to format 1"),
-             (good[:100], "damaged"), (good[:-1], "is cut"), (good[:512], "is cut"), (good + b"\n", "damaged"),
-             (sealed(flipped(good.index(b"new", 512))), "no sound state"),
-             *((flipped(at), "do not fit its SHA-256") for at in (60, 512, 600, len(good) - 33, len(good) - 1))]
+             (good[:100], "damaged"), (good[:-1], "is truncated"), (good[:512], "is truncated"), (good + b"\n", "damaged"),
+             (sealed(flipped(good.index(b"new", 512))), "do not form a valid state"),
+             *((flipped(at), "do not match its SHA-256") for at in (60, 512, 600, len(good) - 33, len(good) - 1))]
     with Cluster(nodes=1) as c:
         file = Path(c.dir, "file")
         for data, words in cases:
@@ -280,7 +280,7 @@ def test_a_restore_overwrites_nothing():
         restore(c[1], backups()[0])
         before = {p: p.read_bytes() for p in Path(c.dir).rglob("*") if p.is_file()}
         said(synod(*restoring(c[1], backups()[1])), LOCAL, "is not empty")
-        said(synod("cluster", "up", "--restore", backups()[1], "--dir", c.dir), LOCAL, "overwrites nothing")
+        said(synod("cluster", "up", "--restore", backups()[1], "--dir", c.dir), LOCAL, "never overwrites data")
         assert before == {p: p.read_bytes() for p in Path(c.dir).rglob("*") if p.is_file()}
 
 
@@ -296,7 +296,7 @@ def test_a_restore_that_is_killed_or_fails_at_any_step_can_be_repeated():
                 if "error" in fault:
                     said(done, LOCAL, "nothing was restored")
                 if left and point % 5 == 1:
-                    said(synod(*c[1].command_line([], None)[1:]), LOCAL, "restore that has not finished")
+                    said(synod(*c[1].command_line([], None)[1:]), LOCAL, "an unfinished restore")
             assert point > 5
             c.start()
             assert everything(c)[1] == keys
@@ -320,7 +320,7 @@ def test_a_save_that_fails_leaves_the_previous_file_and_nothing_else():
         small = subprocess.run(["sh", "-c", 'trap "" XFSZ; ulimit -f 100; exec "$@"', "sh", SYNOD, *save],
                                capture_output=True)
         said(small, LOCAL, "File too large", "nothing was saved")
-        assert "no plain file" in do(c, f"snapshot save {file.parent}", LOCAL)
+        assert "not a regular file" in do(c, f"snapshot save {file.parent}", LOCAL)
         c[2].kill()
         assert synod(*save, "--timeout", "500ms").returncode != OK
         assert os.listdir(file.parent) == ["file"] and file.read_bytes() == good

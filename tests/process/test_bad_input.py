@@ -41,7 +41,7 @@ def test_command_line_mistakes_are_told():
     the_line(synod("pot", "a", "b"), USAGE, "unknown command 'pot'", "'put'")
     the_line(synod("put", "--prevkv", "a", "b"), USAGE, "unknown flag --prevkv", "--prev-kv")
     the_line(synod("serve", "--confg", "x.yaml"), USAGE, "unknown flag --confg", "--config?")
-    the_line(synod("serve", "--check"), USAGE, "--config FILE is needed", "cluster-configs/")
+    the_line(synod("serve", "--check"), USAGE, "--config FILE is required", "cluster-configs/")
     the_line(synod("put"), USAGE, "an argument is missing", "put --help")
     the_line(synod("get", "a", "b", "c"), USAGE, "unexpected argument 'c'")
     the_line(synod("get", "a", "--timeout", "soon"), USAGE, "--timeout soon", "like 5s")
@@ -135,7 +135,7 @@ def test_data_directory_of_another_is_refused():
         data = ("--data-dir", c[1].data_dir)
         port = free_ports(1)[0]
         the_line(serve(changed(c, str(c[1].client_port), str(port)), *data), LOCAL,
-                 "used by a running process", "stop that process")
+                 "in use by a running process", "stop that process")
         assert c.stop() == {1: 0}
         second = f'    - {{id: 2, peer: "127.0.0.1:{port}", client: "127.0.0.1:{port + 1}"}}\n'
         for old, new, node, words in (
@@ -147,7 +147,7 @@ def test_data_directory_of_another_is_refused():
         c[1].start(config=changed(c, '"}\n', '"}\n' + second))
         c.wait_ready()
         assert c.get("a") == "1"
-        assert "the file lists members 1 2, which counts only for a new cluster" in c[1].log()
+        assert "the file lists members 1 2, which applies only to a new cluster" in c[1].log()
 
 
 def test_data_directory_that_cannot_be_is_told():

@@ -43,9 +43,9 @@ def lost_disk(engine):
         shutil.rmtree(c[3].data_dir)
         start_all_with_init(c)
         assert c[3].wait() == LOCAL
-        says(c[3], "node 3 comes empty to a cluster that has data", "is at index")
+        says(c[3], "node 3 has no data, but its cluster does", "is at index")
         c.wait_ready(1, 2)
-        says([c[1], c[2]], "node 3 comes empty to a cluster that has data")  # it met one of them
+        says([c[1], c[2]], "node 3 has no data, but its cluster does")  # it met one of them
         assert c.get("acknowledged", node=1) == "kept"
 
 
@@ -152,8 +152,8 @@ def test_each_member_says_whom_it_waits_for():
         says(c[2], "node 3", "connection refused")
         c[1].start()
         for i, other in ((2, 3), (3, 2)):
-            says(c[i], f"has not begun: waiting for node {other}", "connection refused")
-            says(c[1], f"has not begun: waiting for node {i}", "its log says")
+            says(c[i], f"is not bootstrapped: waiting for node {other}", "connection refused")
+            says(c[1], f"is not bootstrapped: waiting for node {i}", "its log says")
 
 
 def test_directory_of_another_cluster_with_the_same_name_is_refused():
@@ -185,7 +185,7 @@ def test_copies_of_nodes_that_run_elsewhere_stop_nobody():
             says(copy[2], "refuses this node")
             copy.kill(2, 3)
             open(copy[2].log_path, "wb").close()
-        says(c[1], "runs twice", "another one dials this node")
+        says(c[1], "is running twice", "the other connects to this node")
         copy.start(2, 3, ready=False)
         for i in c.ids:  # also while an original is away
             c.restart(i)
@@ -216,6 +216,6 @@ def test_cluster_up_goes_on_where_a_first_start_ended():
         assert synod(*down).returncode == OK
         shutil.rmtree(os.path.join(c.dir, "demo", "n1"))
         lost = synod(*up)
-        assert lost.returncode == LOCAL and b"node 1 comes empty" in lost.stderr, lost
+        assert lost.returncode == LOCAL and b"node 1 has no data, but its cluster does" in lost.stderr, lost
         assert b"2 nodes are ready" in lost.stdout, lost
         assert synod(*down).returncode == OK

@@ -28,7 +28,7 @@ def tour(c):
     nodes = itertools.cycle(c.running())
     for number, (old, new) in enumerate(zip(["paxos", *TOUR], TOUR), 1):
         result = command([c[next(nodes)].endpoint], *(["renew"] if old == new else ["engine", new]))
-        assert said(result, OK).startswith(f"configuration {number} runs {new}, from"), result
+        assert said(result, OK).startswith(f"configuration {number} runs {new}, starting at"), result
         yield number, new
 
 
@@ -74,7 +74,7 @@ def test_changes_under_load_fail_no_write_and_raise_no_alarm():
         for node in c.nodes.values():
             assert "no leader" not in node.log()
             for number, engine in enumerate(TOUR, 1):
-                assert node.log().count(f"configuration {number} has begun, engine {engine}") == 1
+                assert node.log().count(f"configuration {number} has started, engine {engine}") == 1
 
 
 def test_node_that_missed_many_changes_follows_and_votes():
@@ -172,7 +172,7 @@ def intercepted(*others, timeout="20s"):
 
 
 def test_loser_is_told_what_came_instead():
-    for winner, code, text in (("multipaxos", REFUSED, "another"), ("raft", OK, "an equal")):
+    for winner, code, text in (("multipaxos", REFUSED, "another"), ("raft", OK, "an identical")):
         with Cluster(engine="paxos") as c:
             c.start()
             with intercepted() as (client, loser):

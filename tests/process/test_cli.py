@@ -138,7 +138,7 @@ def test_txn():
 
 def test_txn_that_does_not_parse():
     expect(run("txn", stdin='mod "k" = "1"\n'), USAGE, "", "line 1: malformed compare")
-    expect(run("txn", stdin='\nput a\n'), USAGE, "", "line 2: malformed; like put KEY VALUE")
+    expect(run("txn", stdin='\nput a\n'), USAGE, "", "line 2: malformed; expected put KEY VALUE")
     expect(run("txn", stdin='\nput a 1\nput a 2\n'), REFUSED, "", "duplicate key")
 
 
@@ -281,8 +281,8 @@ def test_wrong_usage_is_one_line_and_2():
             (["gett", "a"], "did you mean 'get'?"),
             (["cluster", "upp"], "did you mean 'cluster up'?"),
             (["backup"], "did you mean 'snapshot save'"),
-            (["cluster"], "needs a second word"),
-            (["cluster", "-w", "json", "engine"], "needs a second word"),
+            (["cluster"], "needs a subcommand"),
+            (["cluster", "-w", "json", "engine"], "needs a subcommand"),
             (["engine", "raft"], "did you mean 'cluster engine'?"),
             (["cluster", "renew", "raft"], "synod cluster renew; see"),
             (["delete", "a"], "did you mean 'del'?"),
@@ -293,18 +293,18 @@ def test_wrong_usage_is_one_line_and_2():
             (["get"], "an argument is missing"),
             (["get", "a", "b", "c"], "unexpected argument 'c'"),
             (["get", "a", "--limit"], "--limit needs a value"),
-            (["get", "a", "--limit", "-1"], "a number from 0 on"),
-            (["get", "a", "--limit", "9999999999999999999"], "a number from 0 on"),
+            (["get", "a", "--limit", "-1"], "a non-negative number"),
+            (["get", "a", "--limit", "9999999999999999999"], "a non-negative number"),
             (["get", "a", "--order", "up"], "one of ascend, descend"),
             (["get", "a", "--prefix=k"], "--prefix takes no value"),
             (["get", "a", "b", "--prefix"], "give only one of"),
-            (["get", "a", "--timeout", "soon"], "a duration is needed"),
-            (["get", "a", "--endpoints", "localhost"], "host:port is needed"),
-            (["get", "a", "--endpoints", "h:0"], "the port is a number"),
+            (["get", "a", "--timeout", "soon"], "expected a duration"),
+            (["get", "a", "--endpoints", "localhost"], "expected host:port"),
+            (["get", "a", "--endpoints", "h:0"], "the port must be a number"),
             (["get", "a", "--endpoints", "h:1", "--cacert", "/none"], "cannot read /none"),
             (["get", "a", "--endpoints", ","], "no endpoint given"),
             (["compact", "x"], "is not a revision"),
-            (["serve", "--node", "1"], "--config FILE is needed"),
+            (["serve", "--node", "1"], "--config FILE is required"),
             (["completion", "csh"], "choose bash, zsh or fish"),
             (["help", "xyzzy"], "unknown command 'xyzzy'"),
             (["cluster", "up", "--nodes", "0"], "from 1 to"),
@@ -430,7 +430,7 @@ def local_cluster(engine):
             assert name.read() == "synod\n"
         os.kill(l.pid("n2"), signal.SIGKILL)
         wait_for(lambda: l.pid("n2") is None, "status to notice")
-        assert b"n2 does not run" in expect(l.status(), REFUSED).stdout
+        assert b"n2 is not running" in expect(l.status(), REFUSED).stdout
         expect(synod("get", "a", "--endpoints", l.endpoints), OK, "a\n1\n")
         expect(l.up("--engine", engine), OK)  # starts what is missing, and only that
         assert l.pid("n2") and others == (l.pid("n1"), l.pid("n3"))
@@ -560,14 +560,14 @@ def test_cluster_up_in_the_foreground_tells_exits_and_stops_by_ctrl_c():
             line = p.stdout.readline()
             assert line, "it ended"
         os.kill(l.pid("n3"), signal.SIGKILL)
-        wait_for(lambda: said(b"n3 (node 3) was ended by signal 9 (Killed)"), "the exit to be told")
+        wait_for(lambda: said(b"n3 (node 3) was killed by signal 9 (Killed)"), "the exit to be told")
         expect(synod("put", "a", "1", "--endpoints", l.endpoints), OK)
         expect(l.up(), OK)  # starts n3 again, which is not the first command's
         p.send_signal(signal.SIGINT)
         p.wait(20)
         p.stdout.close()
         assert said(b"n1 (process") and l.pid("n1") is None and l.pid("n2") is None
-        left = f"n3 (process {l.pid('n3')}) still runs; 'synod cluster down --dir {l.dir}' stops it"
+        left = f"n3 (process {l.pid('n3')}) is still running; 'synod cluster down --dir {l.dir}' stops it"
         assert said(left.encode()), left
 
 

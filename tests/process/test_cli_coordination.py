@@ -270,7 +270,7 @@ def test_lock_stops_its_command_before_the_next_holder_begins(scale):
             assert killed.printed() == pids[:1] and not alive(pids[0])
             frozen.process.send_signal(signal.SIGSTOP)
             run(c, "del", "--prefix", "c/")
-            robbed.ends(REFUSED, "deleted its key")
+            robbed.ends(REFUSED, "its key was deleted")
         if robbed.printed()[1:] != ["TERM"]:  # the shell has a tenth of the TTL to say so
             raise TooSlowError(f"no SIGTERM came before the SIGKILL: {robbed.printed()}")
         assert not alive(pids[2])

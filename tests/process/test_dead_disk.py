@@ -35,7 +35,7 @@ def sends_clients_away(c, i):
 
 def recovers(c, shim):
     shim.hang(None)
-    wait_for(lambda: shim.node.ready() and "the disk answers again" in shim.node.log(), "the node to recover")
+    wait_for(lambda: shim.node.ready() and "the disk is responding again" in shim.node.log(), "the node to recover")
     c.put("a", "2", node=shim.node.id)
     c.wait_equal()
 

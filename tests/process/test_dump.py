@@ -317,7 +317,7 @@ def test_inspect_tells_the_word_and_the_open_slots_of_each_engine():
                 result = synod(*words, "--endpoints", c[1].endpoint)
                 assert result.returncode == OK, result
             node = c[1] if engine == "paxos" else c[c.wait_leader()]
-            wait_for(lambda: '"a" is "1"' in inspect(node, "a node that runs", f"runs {engine}"), "the flush")
+            wait_for(lambda: '"a" is "1"' in inspect(node, "a node that is running", f"runs {engine}"), "the flush")
             c.kill(*(i for i in c.ids if c[i] is not node))
             fails_with(lambda: synod("put", "b", "2", "--endpoints", node.endpoint, "--timeout", "1s"),
                        TIMED_OUT, "outcome is unknown")
@@ -338,7 +338,7 @@ def test_inspect_beside_a_busy_node():
             load = Load(c, rate=2000)
             for _ in range(5):
                 load.wait(200)
-                inspect(c[1], "a node that runs", r"The log ends with: \d+ .* put ")
+                inspect(c[1], "a node that is running", r"The log ends with: \d+ .* put ")
             load.stop()
 
 

@@ -80,8 +80,8 @@ def test_a_damaged_file_gets_one_line_and_leaves_nothing():
         def changed(at):
             return good[:at] + b"\xff" + good[at + 1:-32]
 
-        for data, words in ((good[:9000], "is cut"), (good[:-32], "no SHA-256"), (good[:-1], "damaged"),
-                            (changed(9000) + good[-32:], "do not fit its SHA-256"),
+        for data, words in ((good[:9000], "is truncated"), (good[:-32], "no SHA-256"), (good[:-1], "damaged"),
+                            (changed(9000) + good[-32:], "do not match its SHA-256"),
                             (sealed(changed(4096 + 32)), "page 1 has a wrong checksum"),
                             (sealed(changed(8192 + 15)), "page 2 has a wrong header"),
                             (sealed(changed(8192 + 11)), "page 2 is not a valid leaf"),

@@ -72,7 +72,7 @@ def test_streams_that_fill_a_limit_give_way_to_another_address_and_keep_no_opera
         assert c[1].ready()
         assert greedy.ask("lease/keepalive", {"ID": lease})["result"]["TTL"] == "100"
         run(c, "snapshot", "save", f"{c.dir}/backup")
-        assert re.search(rf"limits.{limit}.* is reached, and {GREEDY} has most", run(c, "why"))
+        assert re.search(rf"limits.{limit}.* is reached, and {GREEDY} has the most", run(c, "why"))
 
         assert ["created" in polite.watch()[1] for _ in range(6)] == [True] * 4 + [False] * 2
         assert "too many requests" in greedy.watch()[1]

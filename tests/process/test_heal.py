@@ -70,7 +70,7 @@ def test_without_a_quorum_the_data_stays_and_then_the_node_heals():
         c[3].start()
         c[3].says("it needs a quorum of the other members")
         assert f"{c[2].peer_port}: connection refused" in c[3].log()
-        refused(usual(c[3]), "used by a running process")
+        refused(usual(c[3]), "in use by a running process")
         assert c[3].stop() == OK
         assert c[3].files("log/SEGMENTS") and not c[3].files("damaged-*")
         c.start(2, 3)
@@ -154,7 +154,7 @@ def test_a_damaged_copy_does_not_displace_the_original(scale):
         refused([*usual(c[2])[:4], "--data-dir", copy], "belongs to member n3")
         with within(0.6 * scale):  # an original that is silent for so long counts as dead
             refused([*usual(c[3])[:4], "--data-dir", copy, "--listen-peer", peer, "--listen-client", client],
-                    "has no log", "runs elsewhere")
+                    "has no log", "is running elsewhere")
             assert "is removed" not in c[1].log()
 
 
@@ -196,7 +196,7 @@ def test_the_printed_commands_bring_back_a_node_that_cannot_heal():
 
         c.kill(2)
         shutil.rmtree(c[2].data_dir)
-        refused([*usual(c[2]), "--init"], "comes empty", "synod member replace n2")
+        refused([*usual(c[2]), "--init"], "has no data, but its cluster does", "synod member replace n2")
         join = member(c, "replace", "n2")
         serve(c[2], *join, "--config", c.config_path)
         back(c, c[2], 5)
@@ -221,7 +221,7 @@ def test_a_member_joins_restarts_and_leaves():
         refused(["--join", join[1][1:], *here], "mistyped", code=USAGE)
         refused(["--join", f"{join[1].split('@')[0]}@{n.host}:{other[1].peer_port}", *here],
                 "another cluster")
-        refused([*join, "--data-dir", "/proc/synod"], "cannot make the directory")
+        refused([*join, "--data-dir", "/proc/synod"], "cannot create the directory")
         other.stop()
         refused([*join[:2], "--data-dir", other[1].data_dir], "belongs to member n1")
         with socket.create_server((n.host, n.client_port)):
@@ -232,7 +232,7 @@ def test_a_member_joins_restarts_and_leaves():
             serve(n, *flags)
             c.wait_ready(2)
         assert not n.files("damaged-*")
-        refused([*join[:2], "--data-dir", os.path.join(c.dir, "second")], "was used before")
+        refused([*join[:2], "--data-dir", os.path.join(c.dir, "second")], "was already used")
         member(c, "remove", "n2")
         assert n.wait() == OK and "the cluster has removed this node" in n.log()
         refused([*join, *here], "has removed", "synod member add")

@@ -47,10 +47,10 @@ def test_nodes_wait_for_one_order_and_wait_again_without_their_disks():
         start_waiting(c, 1, 2)
         fails_with(lambda: init(c, "--timeout", "300ms"), REFUSED, "only 2 of 3")
         start_waiting(c, 3)
-        said(init(c, node=2), OK, "has begun\n")
+        said(init(c, node=2), OK, "is bootstrapped\n")
         c.wait_ready()
         c.put("a", "1")
-        said(init(c, node=3), OK, "has begun already")
+        said(init(c, node=3), OK, "is already bootstrapped")
         assert json.loads(init(c, "-w", "json").stdout)["already"] is True
 
         c.kill()
@@ -58,7 +58,7 @@ def test_nodes_wait_for_one_order_and_wait_again_without_their_disks():
             os.rename(n.data_dir, n.data_dir + ".disk")
             os.mkdir(n.data_dir)
         start_waiting(c)
-        wait_for(lambda: b"quorum: 3 of 3, the cluster has not begun" in c.cli("status").stdout, "all to meet")
+        wait_for(lambda: b"quorum: 3 of 3, the cluster is not bootstrapped" in c.cli("status").stdout, "all to meet")
         why = c.cli("why")
         assert why.returncode == REFUSED and f"n1, n2, n3: {WAITS}; if its disk is not" in why.stdout.decode(), why
         assert WAITS in c[1].log() and WAITS in c[1].http("/health")[1] and c[1].http("/livez")[0] == 200
@@ -68,7 +68,7 @@ def test_nodes_wait_for_one_order_and_wait_again_without_their_disks():
             shutil.rmtree(n.data_dir)
             os.rename(n.data_dir + ".disk", n.data_dir)
             n.start("--wait-for-init")
-        assert c[1].wait() == LOCAL and "comes empty to a cluster that has data" in c[1].log()
+        assert c[1].wait() == LOCAL and "has no data, but its cluster does" in c[1].log()
         c.wait_ready(2, 3)
         assert c.get("a", node=2) == "1"
 
@@ -87,7 +87,7 @@ def test_a_directory_that_waited_begins_only_by_an_order_or_with_init():
 def test_no_order_is_taken_while_the_node_listens():
     with Cluster(nodes=1) as c:
         c[1].start("--no-init", "--wait-for-init", "--init-delay", "1h")
-        fails_with(lambda: init(c, "--timeout", "300ms"), REFUSED, "still listen")
+        fails_with(lambda: init(c, "--timeout", "300ms"), REFUSED, "still checking")
         flags = "serve", "--config", c.config_path, "--init"
         said(synod(*flags, env={"SYNOD_INIT_DELAY": "soon"}), USAGE, "SYNOD_INIT_DELAY soon")
         said(synod(*flags, "--init-delay", "2h"), USAGE, "at most 1h")
@@ -111,7 +111,7 @@ def test_a_sole_founder_without_its_disk_begins_no_second_cluster():
             shutil.rmtree(c[1].data_dir)
             os.remove(c[1].log_path)
             serve(c[1], flag, "--init-delay", "1h", *addresses(c[1]))
-            assert c[1].wait() == LOCAL and "comes empty to a cluster that has data" in c[1].log()
+            assert c[1].wait() == LOCAL and "has no data, but its cluster does" in c[1].log()
 
 
 def test_the_leftovers_of_etcd_do_not_pass_in_silence():
@@ -141,7 +141,7 @@ def test_a_joiner_without_tls_keeps_its_invitation_and_hears_of_other_limits():
         c.nodes[2] = joiner
         c[1].start("--no-init", "--wait-for-init", "--tls-dir", str(certs))
         ca, cert, key = certs / "ca.crt", certs / "user-root.crt", certs / "user-root.key"
-        said(init(c, "--cacert", ca, "--cert", cert, "--key", key), OK, "has begun\n")
+        said(init(c, "--cacert", ca, "--cert", cert, "--key", key), OK, "is bootstrapped\n")
 
         context = ssl.create_default_context(cafile=ca)
         context.load_cert_chain(cert, key)
@@ -154,7 +154,7 @@ def test_a_joiner_without_tls_keeps_its_invitation_and_hears_of_other_limits():
 
         flags = ["--join", f"{c[1].host}:{c[1].peer_port}", "--name", "n2", *addresses(joiner)]
         serve(joiner, *flags)
-        assert joiner.wait() == LOCAL and "demands certificates" in joiner.log()
+        assert joiner.wait() == LOCAL and "requires client certificates" in joiner.log()
         shutil.rmtree(joiner.data_dir)  # the next try has another key, so it needs the invitation
         serve(joiner, *flags, "--tls-dir", str(certs))
         joiner.says("serving clients on https://")
@@ -189,5 +189,5 @@ def test_a_restored_node_follows_a_new_token_and_ignores_an_old_one():
         for starts in 1, 2:
             serve(c[3], *flags)
             c.wait_ready()
-            assert c.get("a", node=3) == "1" and c[3].log().count("--join does not count") == starts
+            assert c.get("a", node=3) == "1" and c[3].log().count("--join is ignored") == starts
             c.stop(3)

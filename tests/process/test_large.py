@@ -72,4 +72,4 @@ def test_get_keeps_its_revision_at_another_node_or_says_that_it_is_gone():
 
         code, keys, err = get_with_a_pause(c, compact)
         assert code == REFUSED and len(keys) == 16, (code, err)
-        assert b"after 16 of 250 keys: a compaction has removed revision 5" in err, err
+        assert b"after 16 of 250 keys: revision 5 was compacted" in err, err

@@ -36,7 +36,7 @@ def test_each_address_of_a_list_serves_with_its_own_scheme():
         for url in secure:
             assert c.cli("put", url, "v", *root, endpoints=[url]).returncode == OK
             refused = c.cli("put", url, "v", *root[:2], "--timeout=2s", endpoints=[url])
-            assert b"wants a client certificate" in refused.stderr
+            assert b"requires a client certificate" in refused.stderr
         assert c.cli("status", endpoints=plain[1:]).returncode == OK
 
 
@@ -86,7 +86,7 @@ def test_addresses_that_contradict_the_certificate_are_refused():
             (["--listen-client", f"https://{c[1].endpoint}"], LOCAL, "needs a certificate"),
             (["--listen-metrics", f"unixs://{c.dir}/s"], LOCAL, "needs a certificate"),
             (["--listen-client", f"http://{c[1].endpoint}", "--tls-dir", certs], LOCAL, "would protect nothing"),
-            (["--listen-client", f"tcp://{c[1].endpoint}"], USAGE, "the scheme is"),
+            (["--listen-client", f"tcp://{c[1].endpoint}"], USAGE, "the scheme must be"),
         ]:
             c[1].start(*flags)
             assert c[1].wait() == code and text in c[1].log().splitlines()[-1]

@@ -54,7 +54,7 @@ def test_why_tells_who_is_missing_since_when_in_the_words_of_the_page():
     with Cluster() as c:
         assert c.cli("why").returncode == UNREACHABLE
         c.start(1, 2, ready=False)
-        assert why(c, r".*has not begun.*\nproblem: n3: unreachable since \d\d:\d\d or earlier .*") == REFUSED
+        assert why(c, r".*is not bootstrapped.*\nproblem: n3: unreachable since \d\d:\d\d or earlier .*") == REFUSED
         c.start()
         assert why(c, "quorum: 3 of 3, leader n.\nnothing is wrong") == OK
         c.put("a", "1", node=1)
@@ -65,7 +65,7 @@ def test_why_tells_who_is_missing_since_when_in_the_words_of_the_page():
         assert bucket["count"] == "1" and us <= bucket["upto_us"] <= max(100, 2.5 * us), figures
         c.kill(3)
         assert why(c, r"quorum: 2 of 3, leader n.\nproblem: n3: unreachable since \d\d:\d\d \(connection "
-                      r"refused\); start .*\nwarning: cluster: one more failure stops it.*") == REFUSED
+                      r"refused\); start .*\nwarning: cluster: one more failure makes it unavailable.*") == REFUSED
         c.kill(2)
         assert why(c, r"quorum: 1 of 3, no leader.*\nproblem: cluster: 0 of 3 nodes hear a quorum.*"
                       r"(\nproblem: n.*unreachable since.*refused.*)+") == REFUSED
@@ -169,7 +169,7 @@ def test_buttons_are_refused_outside_a_local_cluster():
         c[2].host = "far..away"  # no name server is asked for a name with an empty label
         c.write_config()
         c[1].start("--local-cluster", c.dir)
-        refused("beyond loopback")
+        refused("non-loopback address")
 
 
 def test_buttons_work_without_a_quorum_and_ctrl_c_stops_what_they_started():
@@ -184,7 +184,7 @@ def test_buttons_work_without_a_quorum_and_ctrl_c_stops_what_they_started():
         assert press(c[1], 2, "KILL", Origin="http://10.1.2.3", Host="10.1.2.3")[0] == 403  # by a proxy
         assert synod("cluster", "stop", "n9", "--dir", c.dir).returncode == USAGE
         assert press(c[1], 2, "KILL")[0] == press(c[1], 3, "STOP", Origin=f"http://{c[2].endpoint}")[0] == 200
-        said("n2 (node 2) was ended by signal 9")
+        said("n2 (node 2) was killed by signal 9")
         said("n3 (node 3) exited with code 0")
         for action in "STOP", "KILL":
             assert "does not stop itself" in press(c[1], 1, action)[1]["message"]
@@ -231,7 +231,7 @@ def test_users_see_their_own_watchers_and_only_root_has_buttons():
         assert len(watchers(root)[0]) == 200 and watchers(root)[1] and watchers(ada) == ([b"app/mine"], False)
         assert "user name is empty" in post(c[1], "live/watchers")[1]["message"]
         assert "user name is empty" in press(c[1], 2, "KILL")[1]["message"]
-        assert press(c[1], 2, "KILL", **ada)[0] == 403 and "a client asks for" not in c[1].log()
+        assert press(c[1], 2, "KILL", **ada)[0] == 403 and "a client requested" not in c[1].log()
         assert press(c[1], 2, "KILL", **root)[0] == press(c[1], 3, "KILL", **root)[0] == 200
         assert why(c, "quorum: 1 of 3(.|\n)*") == REFUSED
         view = look(c[1])

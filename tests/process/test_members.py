@@ -57,7 +57,7 @@ def test_one_node_grows_and_shrinks_and_each_write_counts_once(c):
     for voters in 1, 3, 5, 7:
         standby = join(c)
         wait_members(c, c.ids[:voters], [standby.id])
-        assert ("voters even" if voters < 7 else "as many voters") in row(c, standby.id)
+        assert ("voters even" if voters < 7 else "maximum number of voters") in row(c, standby.id)
         if voters < 7:
             join(c)
             wait_members(c, c.ids)
@@ -119,8 +119,8 @@ def test_leader_removes_itself_and_a_standby_steps_in(c):
 def test_lost_disk_is_replaced_by_a_snapshot_and_a_lost_secret_by_another(c):
     c.kill(3)
     shutil.rmtree(c[3].data_dir)
-    said(fails_with(lambda: member(c, "remove", 2), REFUSED, "stand still", "2 of 3 voters", "1 of 2"), REFUSED)
-    reason = "no leader" if c.engine == "paxos" else "does not answer"
+    said(fails_with(lambda: member(c, "remove", 2), REFUSED, "lose its quorum", "2 of 3 voters", "1 of 2"), REFUSED)
+    reason = "no leader" if c.engine == "paxos" else "does not respond"
     said(fails_with(lambda: member(c, "lead", 3), REFUSED, reason), REFUSED)
     wait_for(lambda: "silent" in row(c, 3), "the list to miss node 3")
     fill = [BENCH, "put", "--endpoints", c[1].endpoint, "--total", "200", "--value-size", "4000"]

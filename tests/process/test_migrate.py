@@ -116,7 +116,7 @@ def test_directories_that_do_not_belong_together_are_refused():
         old.refuses(f"leader follower {other.dir}/behind", "different clusters")
         old.refuses(".", "give those:", "/behind ", "/leader ")
         said(synod("migrate", old.dir / "leader", "-o", "-"), USAGE, "stdout")
-        old.refuses("leader follower leader", "are both of node")
+        old.refuses("leader follower leader", "both belong to node")
         old.refuses("leader follower nowhere", "nowhere has neither a log nor a state")
         new.start()
         new.stop()
@@ -238,7 +238,7 @@ def test_cluster_down_stops_the_nodes_of_0_1_0_and_no_other_process():
         ):
             Path(c.dir, "n2.pid").write_text(f"{in_memory.pid}\n")
             Path(c.dir, "n3.pid").write_text(f"{other.pid}\n")
-            said(synod("cluster", "up", "--fresh", "--dir", c.dir), LOCAL, "a cluster runs")
+            said(synod("cluster", "up", "--fresh", "--dir", c.dir), LOCAL, "a cluster is running")
             c.command("down")
             assert started_by_hand.wait(30) == in_memory.wait(30) == -signal.SIGTERM
             assert other.poll() is None

@@ -100,7 +100,7 @@ def test_names_appear_late_and_a_member_moves():
         c.start(ready=False)
         c[1].says(f"(n2, b:{c[2].peer_port}): cannot resolve the name")
         c[2].says("yet: cannot resolve the name")
-        c[3].says("yet: the name has no address of this machine")
+        c[3].says("yet: the name does not resolve to an address of this machine")
         names(a="127.0.0.11", b="127.0.0.12", c="127.0.0.13")
         c.wait_ready()
         c.kill(2)

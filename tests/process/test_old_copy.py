@@ -33,8 +33,8 @@ def replace(c, source):
     return kept
 
 
-OLD = ("is stale: ", "of this node", "restored an old copy")
-EMPTY = ("node 3 comes empty to a cluster that has data", "is at index")
+OLD = ("is stale: ", "of this node", "an old copy was restored")
+EMPTY = ("node 3 has no data, but its cluster does", "is at index")
 
 
 def must_refuse(c, *flags, words=OLD):

@@ -41,7 +41,7 @@ def test_a_peer_counts_only_with_a_good_certificate_and_takes_a_new_one_while_it
         for stem, reason in ("user-root", "unsuitable certificate purpose"), ("node-n9", "is not in tls.peer_names"):
             install(c, "n2", f"good/{stem}")
             c[1].says(reason)
-        assert "has begun" not in c[1].log() + c[2].log()
+        assert "cluster is bootstrapped" not in c[1].log() + c[2].log()
         config = Path(c.config_path)
         config.write_text(config.read_text().replace("'{name}.", "'good/node-{name}."))
         c[2].signal(signal.SIGHUP)
@@ -61,8 +61,8 @@ def test_a_joiner_without_a_certificate_does_not_spend_its_invitation():
         words = added.stdout.decode().split()
         join = [c.program, "serve", "--join", words[words.index("--join") + 1], "--name=n2", "--data-dir=n2"]
         second.spawn(join)
-        first.says("it shows no certificate")
-        second.says("it demands a certificate of its peers")
+        first.says("it presents no certificate")
+        second.says("it requires a peer certificate")
         second.kill()
         assert "has joined" not in first.log()
         second.spawn([*join, "--config", c.config_path])

@@ -96,7 +96,7 @@ def test_an_old_majority_that_went_on_stops_and_harms_nobody():
         c.start(2, 3, ready=False)
         for i in 2, 3:
             ends(c[i], f"given up at index {last}:")
-        said(plan(c[2]), REFUSED, "gone on without")
+        said(plan(c[2]), REFUSED, "continued without")
         assert [c.get("a", node=i) for i in c.running()] == ["1"] * 3
 
         seen = revision(c, 5)
@@ -118,7 +118,7 @@ def test_two_of_five_merge_their_logs_and_the_second_joins_again():
         copy = os.path.join(c.dir, "copy")
         shutil.copytree(f"{c[2].data_dir}/log", f"{copy}/log")
         said(plan(c[1], c[2]), REFUSED, "running process")
-        said(plan(c[1], copy), REFUSED, "member 2 still runs")
+        said(plan(c[1], copy), REFUSED, "member 2 is still running")
         c.kill(2)
         said(plan(c[1], c[2], c[3]), REFUSED, "are a quorum")
         said(plan(c[1], c[2], copy), REFUSED, "same member")
@@ -138,12 +138,12 @@ def test_a_learner_goes_on_where_a_voter_is_behind_the_trimmed_log():
         c.kill(1)
         for i in range(8):
             c.put("big", str(i) * 500_000, node=2)
-        wait_for(lambda: "further behind than the log here reaches" in learner.log(), "a trim")
+        wait_for(lambda: "needs entries that this node has trimmed" in learner.log(), "a trim")
         c.put("last", "1", node=2)
         wait_for(lambda: c.get("last", node=4, serializable=True), "the learner to have it")
         assert learner.stop() == OK
         c.kill()
-        said(plan(c[1], learner), REFUSED, "trimmed", "let member 4 go on")
+        said(plan(c[1], learner), REFUSED, "trimmed", "let member 4 continue")
         assert synod(*planned(learner, c[1]), "--yes").returncode == OK
         learner.start()
         c.wait_ready(4)
@@ -236,11 +236,11 @@ def test_apply_asks_checks_its_plan_and_can_be_repeated():
         old = planned(c[1])
         c.start()
         c.put("a", "1", node=1)
-        said(synod(*old, "--yes"), REFUSED, "still runs")
+        said(synod(*old, "--yes"), REFUSED, "is still running")
         c.kill()
         before = files(c[1])
         words = planned(c[1])
-        said(plan(c[1], other[1]), REFUSED, "another cluster")
+        said(plan(c[1], other[1]), REFUSED, "a different cluster")
         said(plan(c[1], c.dir), LOCAL, "copy that directory again")
         said(synod(*old, "--yes"), REFUSED, "changed since")
         said(synod("repair", "apply", "--data-dir", c[1].data_dir), USAGE, "--plan")
@@ -255,7 +255,7 @@ def test_apply_asks_checks_its_plan_and_can_be_repeated():
         assert before.items() <= files(c[1]).items()
 
         assert at_terminal(words, b"yes\n") == OK
-        said(synod(*words), OK, "applied already")
+        said(synod(*words), OK, "already been applied")
         assert synod("check", "--data-dir", c[1].data_dir).returncode == OK
         assert b'"forced":true' in synod("dump", "log", "--data-dir", c[1].data_dir).stdout
         shutil.rmtree(f"{c[1].data_dir}/log")

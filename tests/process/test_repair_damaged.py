@@ -87,7 +87,7 @@ def test_a_sound_heir_gets_the_writes_from_a_damaged_copy_or_names_it():
         if plan(c[3], c[1]).returncode == OK:
             heir, other = c[3], c[1]
         else:  # the state of node 1 has applied an entry that node 3 does not know to be chosen
-            said(plan(c[3], c[1]), REFUSED, "let member 1 go on")
+            said(plan(c[3], c[1]), REFUSED, "let member 1 continue")
             heir, other = c[1], c[3]
         repair(c, heir, other)
         assert has_all(c, heir.id)
@@ -104,8 +104,8 @@ def test_a_copy_replaces_the_lost_identity_and_table():
             stranger.start()
             stranger.put("k", "v")
             stranger.kill()
-            said(plan(c[1], stranger[3]), LOCAL, "another node's")
-            said(plan(stranger[3], c[1]), LOCAL, "is not of the node that its file 'members' names")
+            said(plan(c[1], stranger[3]), LOCAL, "belongs to another node")
+            said(plan(stranger[3], c[1]), LOCAL, "does not belong to the node that its 'members' file names")
         repair(c, c[1], c[2], c[3])
         assert has_all(c, 1)
 
@@ -134,7 +134,7 @@ def test_apply_goes_on_after_a_crash_while_it_replaced_the_log():
         for crash in lambda: shutil.rmtree(log), (log / "SEGMENTS").unlink:
             crash()
             assert synod(*words).returncode == OK
-        assert b"applied already" in synod(*words).stdout
+        assert b"already been applied" in synod(*words).stdout
         c.start(1, ready=False)
         wait_for(c[1].ready, "the heir")
         assert has_all(c, 1)

@@ -42,15 +42,15 @@ def edit(c, old, new):
 
 def test_a_file_that_will_hurt():
     for nodes, sections, code, text in (
-            (3, {}, OK, "nothing to mend"),
-            (2, {}, OK, "warning: FILE: 2 members survive no failure"),
+            (3, {}, OK, "nothing to fix"),
+            (2, {}, OK, "warning: FILE: 2 members tolerate no failure"),
             (40, {}, OK, "warning: FILE: an even number"),
             (1, {"storage": {"log": "memory"}}, REFUSED, "problem: FILE: storage.log is memory"),
             (1, {"storage": {"state": "memory"}}, REFUSED, "FILE needs a change"),
             (1, {"storage": {"reserve": "false"}}, OK, "warning: FILE: storage.reserve is false"),
             (1, {"storage": {"scrub_bytes_per_second": 0}}, OK, "warning: FILE: storage.scrub"),
             (1, {"consensus": {"check_quorum": "false"}}, OK, "warning: FILE: consensus.pre_vote"),
-            (1, {"node": {"listen_client": "0.0.0.0:1"}}, OK, "warning: FILE: clients speak plain text")):
+            (1, {"node": {"listen_client": "0.0.0.0:1"}}, OK, "warning: FILE: clients use plain text")):
         with Cluster(nodes=nodes, sections=sections) as c:
             check(c, code, text, "no node of this cluster")
     with Cluster() as c:
@@ -69,14 +69,14 @@ def test_the_disk_of_a_new_node():
         if " /dev/shm tmpfs " in Path("/proc/mounts").read_text():
             check(c, OK, "warning: n1: /dev/shm/x is in memory", flags=["--node", 1, "--data-dir", "/dev/shm/x"])
         c.start()
-        check(c, OK, "warning: n1: the disk has room for")
+        check(c, OK, "warning: n1: the disk has space for")
 
 
 def test_founders_that_differ_from_the_file():
     with Cluster(sections=QUIET) as c:
         c.start(1, ready=False)
         check(c, OK, "warning: n2, n3: connection refused, so", "warning: test: the cluster cannot serve",
-              "1 of 3 nodes answer; quorum: 1 of 3, the cluster has not begun")
+              "1 of 3 nodes respond; quorum: 1 of 3, the cluster is not bootstrapped")
         edit(c, "engine: raft", "engine: paxos")
         check(c, REFUSED, "problem: n1: the engine is raft there, and paxos in the file")
         edit(c, "id: 3, name: n3", "id: 4, name: n3")
@@ -86,7 +86,7 @@ def test_founders_that_differ_from_the_file():
 def test_a_running_cluster_against_the_file():
     with Cluster(sections=QUIET) as c:
         c.start()
-        check(c, OK, "FILE is valid", "3 of 3 nodes answer; quorum: 3 of 3, leader n", "nothing to mend")
+        check(c, OK, "FILE is valid", "3 of 3 nodes respond; quorum: 3 of 3, leader n", "nothing to fix")
         for old, new, code, *texts in (
                 ("name: test", "name: shop", REFUSED, "problem: n1, n2, n3: the node there is in the cluster 'test'"),
                 ("raft", "paxos", OK, "warning: n1, n2, n3: the engine is raft there, and paxos"),
@@ -126,7 +126,7 @@ def test_two_clusters_of_one_name():
         a.start()
         b.start()
         edit(a, "members:\n", f'members:\n    - {{id: 2, name: n2, peer: "127.0.0.1:1", client: "{b[1].endpoint}"}}\n')
-        assert check(a, REFUSED, "problem: n1: the cluster has the id").count("two clusters have one name") == 2
+        assert check(a, REFUSED, "problem: n1: the cluster has the id").count("two clusters share one name") == 2
 
 
 def test_another_program_has_the_port():
@@ -193,6 +193,6 @@ def test_tls_and_users_need_no_flags_but_the_nodes_own():
         c[1].start("--tls-dir", certs)
         for line in "user add root:pw", "auth enable":
             wait_for(lambda: synod(*line.split(), "--endpoints", c[1].endpoint, env=files).returncode == OK, line)
-        check(c, OK, soon, "1 of 1 nodes answer", "0 problems, 1 warning", flags=["--tls-dir", certs])
-        check(c, OK, soon, "1 of 1 nodes answer", env=files)
-        check(c, REFUSED, "problem: n1: it runs, but cannot be asked: it speaks TLS")
+        check(c, OK, soon, "1 of 1 nodes respond", "0 problems, 1 warning", flags=["--tls-dir", certs])
+        check(c, OK, soon, "1 of 1 nodes respond", env=files)
+        check(c, REFUSED, "problem: n1: it is running but cannot be queried: it speaks TLS")

@@ -56,7 +56,7 @@ def test_a_store_without_a_file_keeps_its_keys_and_grows():
         c.put("b", "2", node=2)
         launch(c[1], "serve", "--name", "other")
         c.wait_ready(1)
-        assert "--name other does not count: this node is n1" in c[1].log()
+        assert "--name other is ignored: this node is n1" in c[1].log()
         assert (c.get("a", node=1), c.get("b", node=1)) == ("1", "2")
         said(run(SYNOD, "cluster", "up", cwd=c.dir), LOCAL, "data directory of one node")
 
@@ -188,7 +188,7 @@ def test_sighup_changes_what_it_says():
         n.peer_port = 1
         log = reload(n, "cluster.members needs a restart", timing={"election_ms": "1s"})
         assert "timing.election_ms from 500ms to 1s needs a restart" in log and "changed" not in log
-        assert "cluster.engine from raft to paxos counts only for a new cluster" in log
+        assert "cluster.engine from raft to paxos applies only to a new cluster" in log
         assert "election_ms from 500ms" in reload(n, "cluster.members"), "it still runs with 500ms"
         assert n.stop() == OK
 
@@ -198,7 +198,7 @@ def test_a_file_that_is_of_no_use_changes_nothing():
         n, kept = c[1], "this node keeps all its settings"
         n.start("--log-level", "error")
         c.wait_ready()
-        reload(n, "has the settings that this node runs with")
+        reload(n, "matches the running settings")
         reload(n, "a flag of this node overrides it", node={"log_level": "debug"})
         log = reload(n, kept, limits={"quota_bytes": 1, "colour": 2})
         assert "unknown key limits.colour" in log
@@ -210,7 +210,7 @@ def test_a_file_that_is_of_no_use_changes_nothing():
         c.put("a", "1")
         c.sections = {}
         c.write_config()
-        reload(n, "has the settings that this node runs with")
+        reload(n, "matches the running settings")
 
         os.unlink(c.config_path)
         os.mkfifo(c.config_path)
@@ -249,7 +249,7 @@ def test_each_line_of_the_log_is_json():
         c.put("a", "1")
         assert n.stop() == OK and "stopped" not in n.log()
         long = run(SYNOD, "serve", "--log-format", "json", "--config", "\x01" * 4000)
-        for result, text in (second, "used by a running process"), (long, "\x01" * 100):
+        for result, text in (second, "in use by a running process"), (long, "\x01" * 100):
             last = json.loads(result.stderr)
             assert result.returncode == LOCAL and last["level"] == "error" and text in last["msg"]
 

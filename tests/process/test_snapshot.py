@@ -202,7 +202,7 @@ def test_another_peer_sends_when_the_sender_dies():
         c.write_config()
         c[AWAY].signal(signal.SIGHUP)
         c.wait_ready(AWAY)
-        assert f"gave up the snapshot of node {sender}" in c[AWAY].log()
+        assert f"abandoned the snapshot from node {sender}" in c[AWAY].log()
         check(c)
 
 
@@ -211,7 +211,7 @@ def test_receiver_with_a_full_disk_waits_and_goes_on_when_there_is_space():
         c.start()
         leave_behind(c, SIZE)
         c[AWAY].start()
-        c[AWAY].says("waits for a snapshot, for which the disk")
+        c[AWAY].says("is waiting for a snapshot, for which the disk")
         assert databases(c[AWAY]) == ["state"]
         assert disk.remount("size=24m")
         c.wait_ready(AWAY)

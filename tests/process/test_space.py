@@ -181,7 +181,7 @@ def test_first_revision_needs_all_founders_and_no_later_flag():
         for i in c.ids:
             c[i].start("--first-revision", "5000" if i < 3 else "500")
         wait_for(lambda: "has first revision 5000, this node 500" in c[3].log(), "the refusal")
-        assert "has begun: its id" not in c[1].log()
+        assert "is bootstrapped: its id" not in c[1].log()
         c.kill(3)
         c[3].start("--first-revision", "5000")
         c.wait_ready()

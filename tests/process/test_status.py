@@ -22,7 +22,7 @@ def test_one_endpoint_shows_all_and_the_leader():
     with Cluster() as c:
         c.start(1, 2, ready=False)
         wait_for(lambda: c.status()[1], "node 1")
-        assert status(c, 1, "quorum: 2 of 3, the cluster has not begun.*")[0] == REFUSED
+        assert status(c, 1, "quorum: 2 of 3, the cluster is not bootstrapped.*")[0] == REFUSED
         c.start()
         leader = c.wait_leader()
         a, b = (i for i in c.ids if i != leader)
@@ -69,10 +69,10 @@ def test_a_member_behind_the_logs_is_told_and_gets_the_same_size():
         for i in range(6):
             c.put(f"large{i}", "x" * 1_000_000, node=1)
         wait_for(lambda: status(c, 1, "quorum: 2 of 3.*")[1]["n3"]["LAG"] == ">log", "the column")
-        wait_for(lambda: "WARN  node 3 (n3) is further behind than the log here reaches" in c[1].log() + c[2].log(),
+        wait_for(lambda: "WARN  node 3 (n3) needs entries that this node has trimmed" in c[1].log() + c[2].log(),
                  "the warning")
         c.start(3)
-        assert "WARN  catching up by a snapshot" in c[3].log()
+        assert "WARN  catching up from a snapshot" in c[3].log()
         c.wait_equal()
         for row in status(c, 1, "quorum: 3 of 3.*")[1].values():
             assert row["LAG"] == "0" and row["DB SIZE"].endswith(" MB"), row

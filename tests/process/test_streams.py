@@ -42,7 +42,7 @@ def test_clients_that_do_not_read_stay_connected_and_hold_up_no_stop():
         while got < 12 * MB:
             got += answer(deaf[0]).count(b"\xfe")
         assert c[1].stop() == 0
-        assert "grace_ms is over" not in c[1].log()
+        assert "grace_ms has elapsed" not in c[1].log()
         while answer(deaf[0]) is not None:
             pass
 

@@ -122,14 +122,14 @@ def test_each_mistake_gets_one_line_at_both_ends():
         c.up("--listen-client", f"0.0.0.0:{c.node.client_port}")
         mistakes = [
             ({"url": c.node.endpoint, "flags": []}, "it speaks TLS; use https://", "does not speak TLS"),
-            ({"flags": c.flags()[:2]}, "wants a client certificate", "shows no certificate"),
+            ({"flags": c.flags()[:2]}, "requires a client certificate", "presents no certificate"),
             ({"flags": c.flags("user-old")}, "has expired", "(/CN=old) expired at"),
-            ({"flags": c.flags(dir="other")}, "does not know the authority of this client's",
+            ({"flags": c.flags(dir="other")}, "does not trust the CA of this client's",
              "(/CN=root) is from an unknown authority"),
             ({"flags": c.flags("node-n1")}, "does not accept this client's", "purpose"),
             ({"flags": ["--cacert", c.dir + "/other/ca.crt"]}, "is from an unknown authority",
-             "does not know the authority of this node's"),
-            ({"url": c.url.replace(".0.1", ".0.2")}, "is not for this host", "check the host name"),
+             "does not trust the CA of this node's"),
+            ({"url": c.url.replace(".0.1", ".0.2")}, "is not valid for this host", "check the host name"),
         ]
         for how, client_says, node_says in mistakes * 2:
             assert said(c.ask("put", "a", "1", **how), UNREACHABLE, client_says).count("\n") == 1
@@ -204,7 +204,7 @@ def test_files_are_followed_and_bad_ones_refused():
         (new / "node-n1.crt").write_text(whole + whole[:300])
         Path(c.dir, "next").symlink_to("new")
         Path(c.dir, "next").rename(c.live)
-        c.node.says("keeps the old ones: live/node-n1.crt is damaged or cut off")
+        c.node.says("keeps the old ones: live/node-n1.crt is damaged or truncated")
         shutil.copy(c.certs / "node-n1.key", new)
         (new / "node-n1.crt").write_text(whole)
         c.node.says("keeps the old ones: live/node-n1.key is not the key of")
@@ -243,7 +243,7 @@ def test_sighup_moves_to_other_files_and_never_turns_a_check_off():
 @scaled
 def test_handshakes_are_limited_in_number_and_time(scale):
     for sections, why in [({"limits": {"handshakes_max": 4},
-                            "timing": {"handshake_timeout_ms": "10m"}}, "had to give way"),
+                            "timing": {"handshake_timeout_ms": "10m"}}, "was displaced"),
                           ({"timing": {"handshake_timeout_ms": 1000 * scale}}, "took longer than")]:
         with Secure(**sections) as c, contextlib.ExitStack() as stack:
             c.up()
@@ -295,7 +295,7 @@ def test_start_and_check_find_bad_files():
         assert "warning" not in said(synod(*check), OK, "is valid")
         c.node.host = "127.0.0.7"
         c.write_config()
-        said(synod(*check), OK, "node-n1.crt is not for 127.0.0.7")
+        said(synod(*check), OK, "node-n1.crt is not valid for 127.0.0.7")
         c.node.host = "127.0.0.1"
         c.write_config()
         c.up()
@@ -312,7 +312,7 @@ def test_start_and_check_find_bad_files():
         for command in check, check[:-1]:
             said(synod(*command), LOCAL, "cannot read live/node-n1.key")
         for tls, text in [({"ca": "ca.crt"}, "needs both tls.cert and tls.key"),
-                          ({"client_certs": "required"}, "names no authority"),
+                          ({"client_certs": "required"}, "names no CA"),
                           ({"client_certs": "requierd"}, "did you mean required")]:
             c.sections["tls"] = tls
             c.write_config()
@@ -332,7 +332,7 @@ def test_cert_keeps_authority_and_keys_and_signs_nothing_foreign():
         assert changed == {"node-n1.crt", "user-root.crt"}
         (c.certs / "ca.key").unlink()
         said(synod("cert", "--dir", c.certs, "--user", "bob"), LOCAL, "cannot read")
-        said(synod("cert", "--dir", c.certs / "typo", "--user", "bob"), OK, "gets a new authority")
+        said(synod("cert", "--dir", c.certs / "typo", "--user", "bob"), OK, "gets a new CA")
         assert (c.certs / "ca.crt").read_bytes() == before["ca.crt"]
 
 

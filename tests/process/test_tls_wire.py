@@ -203,7 +203,7 @@ def test_paths_and_guards_are_the_same_in_both_versions(port, flag, version):
         ("/v3/kv/range", ['-d{"key": "YQ=="}'], 200, value),
         ("/v3/kv/put", ["-d@huge"], 429, ""),
         ("/v3/kv/put", ["-d@large", "-HOrigin: https://a.example"], 403, ""),
-        ("/v3/kv/put", ["-d{}", "-HOrigin: " + url], 403, "no web page"),
+        ("/v3/kv/put", ["-d{}", "-HOrigin: " + url], 403, "a web page from that origin may not"),
         ("/v3/live/look", ["-d{}", "-HOrigin: " + url], 200, ""),
         ("/v3/watch", ['-d{"create_request": {"key": "YQ=="}}', "-HGrpc-Timeout: 50m"], 0, "deadline"),
     ]:

@@ -68,7 +68,7 @@ def done(result):
 
 def test_it_follows_the_members_and_outlives_the_node_that_it_was_given():
     with Cluster() as c, Terminal(c) as t:
-        t.shows("no node answers", f"{c[1].endpoint}: .*refused")
+        t.shows("no node responds", f"{c[1].endpoint}: .*refused")
         c.start()
         t.shows("quorum: 3 of 3, leader n.\nnothing is wrong", r"^n2 +(follower|leader)( +\d+){5}  n1 n3$",
                 r"^n3 +\d+% +[\d.]+ MB( +[\d.]+){2} +\d+% ", r"^n3 +\d+% +\d+ +[\d.]+( +\d+%){3}  127")
@@ -90,7 +90,7 @@ def test_it_follows_the_members_and_outlives_the_node_that_it_was_given():
                  "n3" not in t.shows(), "the removal")
         t.shows("quorum: 2 of 2")
         c.kill()
-        assert c[3].endpoint not in t.shows("no node answers", c[2].endpoint)
+        assert c[3].endpoint not in t.shows("no node responds", c[2].endpoint)
         t.ends(0, keys="q")
 
 
@@ -114,7 +114,7 @@ def test_it_browses_keys_watches_and_leases_and_no_key_commands_the_terminal():
                 t.shows("page 2", "^k049 ", keys="NPage NPage NPage Down")
                 t.shows("page 1", "^k048 ", keys="Up")
                 t.shows(r"^large6 .*not loaded", "Press r", keys="/ l a x BSpace Enter")
-                t.shows("^large1$", "1400000 bytes; this is the start", keys="Down Enter")
+                t.shows("^large1$", "1400000 bytes; truncated", keys="Down Enter")
                 t.shows(r"1 of 1 keys", r"^é日本 +\d+  x$", keys=r"/ \ x c 3 Enter")
                 c.put("é2", "new")
                 t.shows("^é2 .* new$")
@@ -166,7 +166,7 @@ def test_with_tls_and_users_only_the_lists_need_a_login():
         top(OK, "at 3 of 3 nodes", *tls, "--user", "ada:a", "--show", "watches")
         top(USAGE, "nowhere", "--cacert", "nowhere")
         c.command("down")
-        top(UNREACHABLE, "no node answers", *tls)
+        top(UNREACHABLE, "no node responds", *tls)
 
 
 def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
@@ -208,9 +208,9 @@ def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
                     assert r.returncode == TIMED_OUT  # not 1, which says that two members differ
                     t.shows(r"^a +\d+  1$", keys="2")
                     c.kill(1)
-                    t.shows("quorum: 1 of 3", "Watchers|Not now", keys="3")
+                    t.shows("quorum: 1 of 3", "Watchers|Unavailable", keys="3")
                     c.kill(3)
-                    t.shows("no node answers")
+                    t.shows("no node responds")
                     c.start(3, ready=False)
                     t.shows("impostor that wants your password")
             finally:

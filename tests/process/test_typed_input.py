@@ -47,15 +47,15 @@ def test_tilde_is_the_home_directory_unless_a_folder_has_that_name():
         folder.mkdir()  # a folder that appears later does not hide the data
         serve()
         c.kill()
-        assert not os.listdir(folder) and "folder named ~" not in c[1].log()
+        assert not os.listdir(folder) and "directory named ~" not in c[1].log()
 
         (home / "data").rename(folder / "data")  # where 1.0.0 has put it
         (home / "trace").unlink()
         serve()
         assert c.get("k") == "v"
         assert (folder / "trace").exists() and not os.listdir(home)
-        assert "node.data_dir: the working directory has a folder named ~" in c[1].log()
-        assert "warning: ./~/trace: the working directory has a folder named ~" in c[1].log()
+        assert "node.data_dir: the working directory has a directory named ~" in c[1].log()
+        assert "warning: ./~/trace: the working directory has a directory named ~" in c[1].log()
 
 
 def test_a_bom_is_refused_in_a_new_password_but_not_in_a_login():

@@ -26,7 +26,7 @@ BUILDS = Path(ROOT, "build", "upgrade")
 NOW = int(re.search(r"define FORMAT_NEWEST (\d+)", Path(ROOT, "base/version.h").read_text())[1])
 NEXT = NOW + 1
 WITHOUT_PRIORITIES = "6d4107040dce0b578548ffab8c7911d16579160a"  # release 1.0.0
-LACKED = f"the cluster runs format {NEXT}, and this program knows formats up to {NOW}"
+LACKED = f"the cluster runs format {NEXT}, and this program supports formats up to {NOW}"
 NEXT_FORMAT = {
     "base/version.h": (r"(define FORMAT_NEWEST) \d+", rf"\1 {NEXT}"),
     "kv/state/request.c": (r"(\[TAG_DELETE\] = \d+,)", rf"\1 [127] = {NEXT},"),
@@ -175,7 +175,7 @@ def up_and_back(before, after, engine):
             one_among_others(c, before, after)
             install(c, before, 2, 3)
             more_writes(c)
-        assert not any("heal" in c[i].log() or "not decode" in c[i].log() for i in c.ids)
+        assert not any("heal" in c[i].log() or re.search("not decode|malformed", c[i].log()) for i in c.ids)
 
 
 def test_old_and_present_under_raft():
@@ -217,7 +217,7 @@ def priorities_beside_the_old_program(engine):
             run(c, f"cluster engine {engine}", node=3)  # all nodes forget the priority together
             install(c, SYNOD, 3)
             wait_for(lambda: all(priorities(i) == [0, 0, 0] for i in c.ids), "no priorities")
-        assert not any("heal" in c[i].log() or "not decode" in c[i].log() for i in c.ids)
+        assert not any("heal" in c[i].log() or re.search("not decode|malformed", c[i].log()) for i in c.ids)
 
 
 def test_priorities_beside_the_old_program_under_raft():
@@ -322,16 +322,16 @@ def test_next_format_waits_for_all_members_and_then_keeps_the_present_program_ou
         assert f" {NOW}/{NEXT} " in run(c, "status")
         assert [c[1].metric("synod_format" + end) for end in ("", "_max")] == [NOW, NEXT]
         for line in "del a", f"cluster format {NEXT}":
-            assert f"member 3 (n3) knows formats up to {NOW}" in run(c, line, REFUSED, node=1)
+            assert f"member 3 (n3) supports formats up to {NOW}" in run(c, line, REFUSED, node=1)
         install(c, next_(), 3)
         assert f"run 'synod cluster format {NEXT} --endpoints " in run(c, "del a", REFUSED, node=1)
         c.stop(3)
-        assert "member 3 (n3) does not answer" in run(c, f"cluster format {NEXT}", REFUSED)
+        assert "member 3 (n3) does not respond" in run(c, f"cluster format {NEXT}", REFUSED)
         assert c.get("a") == "1"
         c.start(3)
         wait_for(lambda: "?" not in run(c, "cluster format", node=1), "node 3")
         assert f"runs format {NEXT};" in run(c, f"cluster format {NEXT}", node=1)
-        assert "never falls" in run(c, f"cluster format {NOW}", REFUSED)
+        assert "cannot be lowered" in run(c, f"cluster format {NOW}", REFUSED)
         assert run(c, "del a") == "1\n"
 
         result = synod("serve", "--config", c.config_path, "--check")
@@ -351,7 +351,7 @@ def test_next_format_waits_for_all_members_and_then_keeps_the_present_program_ou
         assert run(c, "del a") == "0\n"  # all have restarted, and the format stays
         run(c, f"snapshot save {c.dir}/after", program=next_())
         result = synod("snapshot", "status", c.dir + "/after")
-        assert f"format {NEXT}, and this program knows formats up to {NOW}" in result.stderr.decode()
+        assert f"format {NEXT}, and this program supports formats up to {NOW}" in result.stderr.decode()
 
         peer, client = (f"127.0.0.1:{port}" for port in free_ports(2))
         added = json.loads(run(c, f"member add -w json --peer {peer} --client {client}"))

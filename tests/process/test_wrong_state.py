@@ -42,7 +42,7 @@ def must_stop(c):
     """The odd node ends by itself and says why."""
     assert c[ODD].wait() == LOCAL
     last = c[ODD].log().splitlines()[-1]
-    for words in (c[ODD].data_dir, "a majority of the members has another state", REMEDY):
+    for words in (c[ODD].data_dir, "a majority of the members has a different state", REMEDY):
         assert words in last, f"'{words}' is not in: {last}"
 
 
@@ -98,7 +98,7 @@ def test_the_odd_node_heals():
         c.write_config()
         c[ODD].start()
         wait_for(lambda: f"node 4 (n{ODD}) is promoted" in c[1].log(), "its new vote")
-        assert "a majority of the members has another state" in c[ODD].log()
+        assert "a majority of the members has a different state" in c[ODD].log()
         check(c)
 
 

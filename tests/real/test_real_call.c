@@ -111,7 +111,7 @@ TEST(test_real_call_end_says_whether_a_write_may_be_applied)
         {{FAKE_STATUS, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}, ERR_NO_LEADER},
         {{FAKE_STATUS, GRPC_UNAVAILABLE, "etcdserver: request timed out"}, ERR_TIMEOUT},
         {{FAKE_STATUS, GRPC_DEADLINE_EXCEEDED, "late"}, ERR_TIMEOUT},
-        {{FAKE_STATUS, GRPC_FAILED_PRECONDITION, "synod: session expired: begin a new one"},
+        {{FAKE_STATUS, GRPC_FAILED_PRECONDITION, "synod: session expired: start a new one"},
          ERR_SESSION_EXPIRED},
         {{FAKE_STATUS, GRPC_INVALID_ARGUMENT, "no key"}, ERR_INVALID},
         {{FAKE_DROP, 0, NULL}, ERR_TIMEOUT},

@@ -215,7 +215,8 @@ TEST(test_api_slow_lines_are_few_and_the_rest_is_counted)
     assert_int_equal(lines, 10);
     pass_ms(10000);
     assert_string_equal(line,
-                        "4 more slow requests within 10 s have no line; the slowest took 400 ms");
+                        "4 more slow requests within 10 s were not logged; "
+                        "the slowest took 400 ms");
     come(0, CLIENT_PUT, API_PUT("a", "1"));
     pass_ms(100);
     node_choose_next();

@@ -274,7 +274,7 @@ TEST(test_archive_every_revision_and_time_has_the_state_of_the_model)
         }
         assert_refused((struct archive_target) {.revision = revision + 1}, "ends earlier",
                        revision);
-        assert_refused((struct archive_target) {.time_us = 999}, "begins later", 1);
+        assert_refused((struct archive_target) {.time_us = 999}, "starts later", 1);
         (void) end(NULL);
         (void) begin(NULL);
     }
@@ -445,7 +445,7 @@ TEST(test_archive_pruning_keeps_every_moment_since_the_limit)
         }
     }
     assert_int_equal(node_dir_count(a.dir, "0"), 2);
-    assert_refused((struct archive_target) {.revision = 12}, "begins later", 13);
+    assert_refused((struct archive_target) {.revision = 12}, "starts later", 13);
 }
 
 TEST(test_archive_first_revision_applies_to_an_empty_base)

@@ -85,12 +85,14 @@ TEST(test_cli_options_wrong_flags_are_explained)
         {"x --limit", "synod x: --limit needs a value: --limit N; see 'synod x --help'"},
         {"x -l", "synod x: --limit needs a value: --limit N; see 'synod x --help'"},
         {"x --prefix=k",
-         "synod x: --prefix takes no value but true or false; see 'synod x --help'"},
-        {"x --limit 1x", "synod x: --limit 1x: a number from 0 on is needed; see 'synod x --help'"},
-        {"x --limit=-3", "synod x: --limit -3: a number from 0 on is needed; see 'synod x --help'"},
+         "synod x: --prefix takes no value other than true or false; see 'synod x --help'"},
+        {"x --limit 1x",
+         "synod x: --limit 1x: expected a non-negative number; see 'synod x --help'"},
+        {"x --limit=-3",
+         "synod x: --limit -3: expected a non-negative number; see 'synod x --help'"},
         {"x --order up", "synod x: --order up: one of ascend, descend; see 'synod x --help'"},
         {"x --timeout 0",
-         "synod x: --timeout 0: a duration is needed, like 5s, 250ms or 2m; see 'synod x --help'"},
+         "synod x: --timeout 0: expected a duration, like 5s, 250ms or 2m; see 'synod x --help'"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

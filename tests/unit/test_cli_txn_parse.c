@@ -165,20 +165,21 @@ TEST(test_cli_txn_flags_of_operations)
 TEST(test_cli_txn_errors_name_line_and_remedy)
 {
     static const char *const cases[][2] = {
-        {"mod \"k\" = \"1\"", "line 1: malformed compare; like mod(\"key\") = \"3\""},
+        {"mod \"k\" = \"1\"",
+         "line 1: malformed compare; expected something like mod(\"key\") = \"3\""},
         {"mod(\"k\") = \"1\"\nfoo(\"k\") = \"1\"", "line 2: unknown compare"},
         {"mod(\"k\") == \"1\"", "line 1: unknown operator"},
         {"mod(k)!=2", "line 1: malformed compare"}, /* as for etcdctl */
-        {"mod(\"k\") = \"x\"", "line 1: a number is needed"},
-        {"mod(\"k\") = \"\"", "line 1: a number is needed"},
-        {"mod(\"k\") = \"99999999999999999999\"", "line 1: a number is needed"},
+        {"mod(\"k\") = \"x\"", "line 1: this compare needs a number"},
+        {"mod(\"k\") = \"\"", "line 1: this compare needs a number"},
+        {"mod(\"k\") = \"99999999999999999999\"", "line 1: this compare needs a number"},
         {"value(\"k\" = \"v\"", "line 1: malformed compare"},
-        {"\nput a", "line 2: malformed; like put KEY VALUE"},
-        {"\nput a b c", "line 2: malformed; like put KEY VALUE"},
+        {"\nput a", "line 2: malformed; expected put KEY VALUE"},
+        {"\nput a b c", "line 2: malformed; expected put KEY VALUE"},
         {"\nwatch a", "line 2: unknown operation"},
-        {"\nget", "line 2: malformed; like get KEY"},
-        {"\nget a b --prefix", "line 2: malformed; like get KEY"},
-        {"\nget a --prefix --from-key", "line 2: malformed; like get KEY"},
+        {"\nget", "line 2: malformed; expected get KEY"},
+        {"\nget a b --prefix", "line 2: malformed; expected get KEY"},
+        {"\nget a --prefix --from-key", "line 2: malformed; expected get KEY"},
         {"\nput a --b", "line 2: unknown flag; quote it"},
         {"\nget a --limit=x", "line 2: a number is needed"},
         {"\nput a \"b", "line 2: a quote is not closed"},
@@ -186,7 +187,7 @@ TEST(test_cli_txn_errors_name_line_and_remedy)
         {"\nput a \"\\x0\"", "line 2: unknown escape"},
         {"\nput a \"\\ud800\"", "line 2: unknown escape"},
         {"\nput a \"\\", "line 2: unknown escape"},
-        {"\n\n\nput a b", "line 4: a fourth part"},
+        {"\n\n\nput a b", "line 4: unexpected fourth part"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -501,7 +501,7 @@ TEST(test_client_writes_side_by_side_have_sessions_of_their_own)
 TEST(test_client_expired_session_is_replaced_if_the_write_was_sent_once)
 {
     static const struct fake_answer expired = {FAKE_STATUS, GRPC_FAILED_PRECONDITION,
-                                               "synod: session expired: begin a new one"};
+                                               "synod: session expired: start a new one"};
 
     start_servers(1, true);
     start_client();

@@ -518,7 +518,7 @@ TEST(test_config_wrong_structure_has_its_line)
     assert_refused(f, MEMBERS "timing:\n  gossip_ms: 9\ntiming:\n",
                    "test.yaml:7: timing is set twice, first in line 5");
     assert_refused(f, MEMBERS "node:\n  trace: \"a\\0b\"\n",
-                   "test.yaml:6: trace holds a zero byte");
+                   "test.yaml:6: trace contains a NUL byte");
     assert_refused(f, MEMBERS "---\ntiming:\n", "test.yaml:6: a second document in the file");
     /* What libyaml itself refuses, in its words. */
     assert_int_equal(parse(f, MEMBERS "timing:\n\telection_ms: 300\n"), ERR_INVALID);
@@ -609,7 +609,7 @@ TEST(test_config_odd_values_keep_their_meaning_and_warn)
     assert_warns(f, MEMBERS "node:\n  data_dir: $HOME/x\n", 6, "variables");
     assert_warns(f, MEMBERS "node:\n  data_dir: ~ada/x\n", 6, "only ~/");
     assert_warns(f, MEMBERS "node:\n  data_dir: \u201cx\u201d\n", 6, "curly");
-    assert_warns(f, MEMBERS "node:\n  data_dir: x\u00a0y\n", 6, "hard to see");
+    assert_warns(f, MEMBERS "node:\n  data_dir: x\u00a0y\n", 6, "invisible space");
     assert_string_equal(f->config->node.data_dir, "x\u00a0y");
     assert_warns(f, MEMBERS "node:\n  data_dir: !env DIR\n", 6, "!env is ignored");
     assert_warns(f, MEMBERS "timing:\n  election_ms:\n", 6, "default applies");
@@ -674,7 +674,7 @@ TEST(test_config_errors_in_such_forms_have_their_line)
     assert_refused(f, MEMBERS "timing:\n  <<: 5\n",
                    "test.yaml:6: << must merge a mapping, as in \"<<: *name\", or a list of them");
     assert_int_equal(parse(f, MEMBERS "  name: \"open\n\n\n"), ERR_INVALID);
-    assert_non_null(strstr((const char *) f->error.data, "begins in line 5"));
+    assert_non_null(strstr((const char *) f->error.data, "starts in line 5"));
     assert_int_equal(parse(f, MEMBERS "limits:\r\n  quota_bytes: 1,5GiB\r\n"), ERR_INVALID);
     assert_non_null(strstr((const char *) f->error.data, ":6: limits.quota_bytes must be a size"));
     assert_non_null(strstr((const char *) f->error.data, "decimal comma"));

@@ -173,8 +173,8 @@ TEST(test_etcd_node_bad_file_is_refused_with_its_line)
     static const char *const cases[][2] = {
         {"\nelection-timeout: soon", ":2: election-timeout must be a whole number"},
         {"peer-transport-security: {allowed-cn: [a]}", "allowed-cn needs --peer-trusted-ca-file"},
-        {"client-transport-security: {ca-file: a}", "ca-file is not a setting of etcd"},
-        {"cert-file: a\nclient-transport-security: {cert-file: b}", "sets the same as"},
+        {"client-transport-security: {ca-file: a}", "ca-file is not an etcd setting"},
+        {"cert-file: a\nclient-transport-security: {cert-file: b}", "sets the same thing as"},
         {"discovery-config: {endpoints: [a]}", "endpoints is refused"},
         {"name: [{a: b}]", ":1: name must be a single value"},
         {"- name", ":1: expected \"key: value\" lines"},

@@ -68,7 +68,7 @@ TEST(test_heal_each_obstacle_is_named)
     facts.key_lost = true;
     expect_ask(facts, "key is lost");
     facts.member_file_lost = true;
-    expect_ask(facts, "'members' is lost");
+    expect_ask(facts, "'members' file is missing");
     facts.automatic = false;
     expect_ask(facts, "node.heal is ask");
 }

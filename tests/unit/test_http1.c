@@ -248,7 +248,7 @@ TEST(test_http1_what_is_no_request_is_refused_at_once)
     struct fixture *f = *state;
     static const char answer[] =
         "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"
-        "Content-Length: 31\r\nConnection: close\r\n\r\nthis is no request of HTTP/1.1\n";
+        "Content-Length: 32\r\nConnection: close\r\n\r\nthis is not an HTTP/1.1 request\n";
     static const char *const bad[] = {
         "\x16\x03\x01", /* TLS */
         "\r\n\r\n\r\n",

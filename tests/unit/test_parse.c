@@ -107,8 +107,8 @@ TEST(test_parse_unclear_values_are_refused_with_their_cause)
         {SIZE, "1,5GiB", "comma"},
         {SIZE, "1.000", "thousands"},
         {SIZE, "1.500GB", "thousands"},
-        {SIZE, "500m", "one letter"},
-        {SIZE, "8G", "one letter"},
+        {SIZE, "500m", "one-letter"},
+        {SIZE, "8G", "one-letter"},
         {SIZE, "100Mb", "bits"},
         {SIZE, "1.5", "needs a unit"},
         {SIZE, "5ms", "the units are"},
@@ -206,7 +206,7 @@ TEST(test_parse_address_names_the_true_cause)
         {"::1:2379", "IPv6"},         {"[::1]", "IPv6"},
         {"fe80::1:2379", "IPv6"},     {"10.0.0.1:2379:2380", "more than one colon"},
         {"host", "host:port"},        {"tcp://host:1", "scheme"},
-        {"host:2379\r", "invisible"}, {"host:65536", "port is a number"},
+        {"host:2379\r", "invisible"}, {"host:65536", "port must be a number"},
     };
     struct bytes host;
     uint16_t port = 0;

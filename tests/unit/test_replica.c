@@ -293,7 +293,7 @@ TEST(test_replica_copy_that_is_not_at_the_address_counts_for_nothing)
     assert_false(replica_resides(node.replica, 2, hello.incarnation));
     node.reached = true;
     assert_int_equal(node_greet(&hello, 0), ERR_MISMATCH);
-    assert_non_null(strstr(node.why, "node 2 runs twice"));
+    assert_non_null(strstr(node.why, "node 2 is running twice"));
     assert_ok(node_greet(&hello, 2)); /* it was the member */
     assert_true(replica_resides(node.replica, 2, hello.incarnation));
 }

@@ -113,13 +113,13 @@ TEST(test_replica_hello_of_another_cluster_is_refused)
     hello.from = 9;
     assert_refused(ERR_MISMATCH, "node 9", "1 2 3");
     hello.from = NODE_SELF;
-    assert_refused(ERR_MISMATCH, "node 1", "id of its own");
+    assert_refused(ERR_MISMATCH, "node 1", "its own id");
     hello = good;
     dialled = 3;
     assert_refused(ERR_MISMATCH, "node 2 answers at the address of node 3");
     dialled = 0;
     hello.to = 3;
-    assert_refused(ERR_MISMATCH, "node 2 dialled node 3", "node 1");
+    assert_refused(ERR_MISMATCH, "node 2 tried to connect to node 3", "node 1");
     hello = good;
     hello.configuration.keys[2] = node_key_of(9);
     hello.configuration.cluster_id = configuration_id(&hello.configuration, NODE_CLUSTER);
@@ -137,7 +137,7 @@ TEST(test_replica_that_comes_empty_is_refused)
     buf_init(&why, 1000);
     assert_int_equal(replica_greet(node.replica, &key, &hello, 0, false, &why), ERR_MISMATCH);
     assert_ok(buf_append(&why, "", 1));
-    assert_non_null(strstr((const char *) why.data, "node 2 comes empty to a cluster that has data "
+    assert_non_null(strstr((const char *) why.data, "node 2 has no data, but its cluster does "
                                                     "(node 1 is at index 0)"));
     buf_release(&why);
 
@@ -151,7 +151,7 @@ TEST(test_replica_that_comes_empty_is_refused)
     node_start();
     dialled = 2;
     assert_refused(ERR_EMPTY,
-                   "node 1 comes empty to a cluster that has data (node 2 is at index 812)");
+                   "node 1 has no data, but its cluster does (node 2 is at index 812)");
     node_turn();
     assert_int_equal(node.take_err, ERR_EMPTY);
 }

@@ -425,8 +425,8 @@ TEST(test_tls_strangers_are_refused_with_a_reason)
     } cases[] = {
         {{TLS1_3_VERSION, "ED25519", "99991231235959Z"}, NULL},
         {{TLS1_3_VERSION, "ED25519", "19910101000000Z"}, NULL}, /* dates say nothing */
-        {{TLS1_3_VERSION, NULL, NULL}, "shows no key"},
-        {{TLS1_3_VERSION, "P-256", "99991231235959Z"}, "shows no key"},
+        {{TLS1_3_VERSION, NULL, NULL}, "presents no node key"},
+        {{TLS1_3_VERSION, "P-256", "99991231235959Z"}, "presents no node key"},
         {{TLS1_2_VERSION, "ED25519", "99991231235959Z"}, "old TLS"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -28,10 +28,10 @@ TEST(test_url_list_bad_text_names_the_cause)
     char long_path[URL_PATH_SIZE + 8] = "unix://";
     memset(long_path + strlen(long_path), 'x', URL_PATH_SIZE);
     const char *const cases[][2] = {
-        {"ftp://a:1", "the scheme is"},
+        {"ftp://a:1", "the scheme must be"},
         {"http://a:1/v3", "no path"},
-        {"http://a", "host:port is needed"},
-        {"a:1,", "host:port is needed"},
+        {"http://a", "expected host:port"},
+        {"a:1,", "expected host:port"},
         {"https://a:0", "from 1 to 65535"},
         {"unix://", "1 to 107 bytes"},
         {long_path, "1 to 107 bytes"},

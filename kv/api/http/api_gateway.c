@@ -258,7 +258,8 @@ bool api_gateway_begin(struct api_exchange *e, const struct http1_request *reque
                    ? "synod: the gateway refuses the Origin of this request, so that no other "
                      "web page can use it; open the live page by a member's client address, "
                      "or by an IP address"
-                   : "synod: no web page may make this call from there; use the command synod");
+                   : "synod: a web page from that origin may not make this call; use the synod "
+                     "command");
     } else if (options) {
         /* A browser asks this before it sends a token to another member than the page's own. */
         http_answer_header(&e->http, "Access-Control-Allow-Headers", bytes_str("authorization"));
@@ -337,7 +338,7 @@ void api_gateway_read(struct api_exchange *e)
             body_end(e);
         } else if (err != ERR_AGAIN) {
             api_finish(g->call, GRPC_INVALID_ARGUMENT,
-                       "synod: the body of the request breaks off, or its chunks are malformed");
+                       "synod: the request body is truncated, or its chunks are malformed");
         }
     }
     if (g->call != NULL && g->requests > before && api_takes_many(g->call)) {

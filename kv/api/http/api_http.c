@@ -208,7 +208,7 @@ void api_http(struct api *a, const struct http1_request *request, const struct h
         status = 200; /* as in etcd, for any path and whatever the health: HAProxy checks so */
     } else if (route == NULL && file_type == NULL) {
         status = answer(&out, 404,
-                        "404 page not found; there are /, /health, /livez, /readyz, /version, "
+                        "404 page not found; the paths are /, /health, /livez, /readyz, /version, "
                         "/metrics and /v3/...\n");
     } else if (!bytes_equal(request->method, bytes_str("GET")) &&
                !bytes_equal(request->method, bytes_str("HEAD")) &&

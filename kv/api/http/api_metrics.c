@@ -27,28 +27,28 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
         {"etcd_server_has_leader", GAUGE, "1 when this node is in touch with a working cluster.",
          api_serving(a)},
         {"synod_format", GAUGE, "The format that the cluster runs.", s->format},
-        {"synod_format_max", GAUGE, "The newest format that this program knows.", FORMAT_NEWEST},
+        {"synod_format_max", GAUGE, "The newest format that this program supports.", FORMAT_NEWEST},
         {"etcd_server_is_leader", GAUGE, "1 on the leader.", c->role == ROLE_LEADER},
         {"etcd_server_is_learner", GAUGE, "1 on a member without a vote.",
          c->role == ROLE_OBSERVER},
-        {"etcd_server_leader_changes_seen_total", COUNTER, "Changes of the leader seen here.",
+        {"etcd_server_leader_changes_seen_total", COUNTER, "Leader changes seen by this node.",
          c->leader_changes},
         {"synod_leader_priority", GAUGE, "The leader priority of this member.", priority},
         {"synod_priority_hand_overs_total", COUNTER,
-         "Hand-overs that this node has begun, to a voter of higher priority.",
+         "Leadership transfers to a voter of higher priority that this node has started.",
          s->priority_hand_overs},
-        {"synod_saturated_links", GAUGE, "Peers that cannot take what this node has to send them.",
-         saturated},
+        {"synod_saturated_links", GAUGE,
+         "Peers that cannot keep up with what this node sends them.", saturated},
         {"etcd_server_proposals_committed_total", GAUGE, "Index of the last entry committed.",
          c->commit},
         {"etcd_server_proposals_applied_total", GAUGE, "Index of the last entry applied.",
          s->applied},
-        {"etcd_server_proposals_pending", GAUGE, "Writes of clients that wait to be applied.",
+        {"etcd_server_proposals_pending", GAUGE, "Client writes waiting to be applied.",
          s->writes_pending},
         {"etcd_server_proposals_failed_total", COUNTER,
-         "Writes that ran out of time before they were applied, or whose clients gave up.",
+         "Writes that timed out before they were applied, or whose clients gave up.",
          s->writes_failed},
-        {"synod_configuration", GAUGE, "Number of the configuration that runs here.",
+        {"synod_configuration", GAUGE, "Number of this node's current configuration.",
          c->configuration},
         {"synod_epoch", GAUGE, "Term or highest ballot within that configuration.",
          epoch_local(c->epoch)},
@@ -56,21 +56,24 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
          members->members.count},
         {"synod_voters", GAUGE, "Members with a vote.", voters.count},
         {"synod_heard_members", GAUGE,
-         "Voters heard from within an election time-out; a voter counts itself.",
+         "Voters heard from within an election timeout; a voter counts itself.",
          (uint64_t) __builtin_popcountll(c->heard)},
-        {"synod_elections_total", COUNTER, "Elections, or first phases, begun here.", c->elections},
-        {"synod_proposals_dropped_total", COUNTER, "Values that the engine did not take.",
+        {"synod_elections_total", COUNTER,
+         "Elections, or Paxos prepare phases, started by this node.", c->elections},
+        {"synod_proposals_dropped_total", COUNTER, "Values that the engine rejected.",
          c->proposals_dropped},
         {"synod_proposals_displaced_total", COUNTER,
          "Basic Paxos: values that lost their slot to another.", c->displaced},
         {"synod_messages_dropped_total", COUNTER,
-         "Messages of another engine, of no member, or for another node.", c->messages_dropped},
+         "Dropped messages: from another engine, from a non-member, or for another node.",
+         c->messages_dropped},
         {"synod_peer_strays_total", COUNTER, "Messages that were not for this cluster or node.",
          s->strays},
         {"synod_log_writes_total", COUNTER, "Atomic writes of the log.", c->writes},
-        {"synod_log_first_index", GAUGE, "Oldest entry kept.", s->log_first},
-        {"synod_log_last_index", GAUGE, "Newest entry.", c->last},
-        {"synod_log_stable_index", GAUGE, "Newest entry that is durable here.", c->stable},
+        {"synod_log_first_index", GAUGE, "Index of the oldest log entry kept.", s->log_first},
+        {"synod_log_last_index", GAUGE, "Index of the newest log entry.", c->last},
+        {"synod_log_stable_index", GAUGE,
+         "Index of the newest log entry that is durable on this node.", c->stable},
     };
 
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
@@ -85,7 +88,7 @@ static void write_state(const struct api_figures *f, const struct replica_status
          "Size of the rows of the state that are not garbage.", s->size_in_use},
         {"etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", s->keys},
         {"etcd_mvcc_put_total", COUNTER, "Puts applied.", s->counts.puts},
-        {"etcd_mvcc_delete_total", COUNTER, "Deletes of a key or a range applied.",
+        {"etcd_mvcc_delete_total", COUNTER, "Deletes applied, of a key or a range.",
          s->counts.deletes},
         {"synod_leases", GAUGE, "Leases.", s->leases},
         {"etcd_debugging_lease_granted_total", COUNTER, "Leases granted.", s->counts.granted},
@@ -100,9 +103,9 @@ static void write_state(const struct api_figures *f, const struct replica_status
          (uint64_t) (s->compact_revision < 0 ? 0 : s->compact_revision)},
         {"synod_state_durable_index", GAUGE, "Last entry whose effects are durable in the state.",
          s->durable_applied},
-        {"synod_snapshot_sender", GAUGE, "The member whose snapshot is on its way here; 0: none.",
-         s->snapshot_from},
-        {"synod_snapshot_received_bytes", GAUGE, "What has come of that snapshot, or of the last.",
+        {"synod_snapshot_sender", GAUGE,
+         "The member from which this node is receiving a snapshot; 0: none.", s->snapshot_from},
+        {"synod_snapshot_received_bytes", GAUGE, "Bytes received of the current or last snapshot.",
          s->snapshot_bytes},
         {"synod_snapshots_installed_total", COUNTER, "Snapshots that replaced the state here.",
          s->snapshots},
@@ -115,14 +118,15 @@ static void write_state(const struct api_figures *f, const struct replica_status
 static void write_space(const struct replica_status *s, struct buf *out)
 {
     const struct metric quota = {"etcd_server_quota_backend_bytes", GAUGE,
-                                 "limits.quota_bytes, for the size in use.", s->space.quota};
+                                 "limits.quota_bytes, which applies to the size in use.",
+                                 s->space.quota};
     const struct metric metrics[] = {
         {"etcd_disk_defrag_inflight", GAUGE, "1 during a defragmentation.", s->defragmenting},
         {"synod_disk_hangs", GAUGE,
          "1 while a job has waited for the disk for more than timing.disk_stuck_ms.",
          s->disk.hangs != NULL},
-        {"synod_disk_free_bytes", GAUGE, "Free on the data's disk, or the log's if that is fuller.",
-         s->space.disk_free},
+        {"synod_disk_free_bytes", GAUGE,
+         "Free space on the data disk, or on the log disk if that is fuller.", s->space.disk_free},
         {"synod_disk_reserve_bytes", GAUGE, "With less than this free, a voter raises NOSPACE.",
          s->space.disk_reserve},
     };
@@ -136,7 +140,7 @@ static void write_space(const struct replica_status *s, struct buf *out)
         nospace += s->alarms[i].type == ALARM_NOSPACE;
         corrupt += s->alarms[i].type == ALARM_CORRUPT;
     }
-    metric_head(out, name, GAUGE, "Alarms that stand in the cluster.");
+    metric_head(out, name, GAUGE, "Active alarms in the cluster.");
     metric_series(out, name, "type=\"NOSPACE\"", nospace);
     metric_series(out, name, "type=\"CORRUPT\"", corrupt);
 }
@@ -147,9 +151,9 @@ static void write_scrub(const struct api_figures *f, struct buf *out)
         {"synod_scrub_rounds_total", COUNTER, "Rounds in which this node has reread its files.",
          f->scrub_rounds},
         {"synod_scrub_bytes_total", COUNTER, "Bytes reread and checked.", f->scrub_bytes},
-        {"synod_scrub_percent", GAUGE, "Progress of the round under way; 0: there is none.",
+        {"synod_scrub_percent", GAUGE, "Progress of the current scrub round; 0: none is running.",
          f->scrub_percent},
-        {"synod_scrub_damaged", GAUGE, "1 while this node serves with damage that it knows of.",
+        {"synod_scrub_damaged", GAUGE, "1 while this node serves with known damage.",
          f->damage != NULL},
     };
 
@@ -173,18 +177,18 @@ static void write_watches(const struct api *a, struct buf *out)
 static void write_requests(const struct api *a, const struct replica_status *s, struct buf *out)
 {
     const struct metric metrics[] = {
-        {"etcd_network_client_grpc_received_bytes_total", COUNTER, "Bytes of messages of clients.",
-         a->received_bytes},
-        {"etcd_network_client_grpc_sent_bytes_total", COUNTER, "Bytes of messages to clients.",
+        {"etcd_network_client_grpc_received_bytes_total", COUNTER,
+         "Bytes of messages received from clients.", a->received_bytes},
+        {"etcd_network_client_grpc_sent_bytes_total", COUNTER, "Bytes of messages sent to clients.",
          a->sent_bytes},
-        {"synod_calls", GAUGE, "Requests under way.", s->calls},
-        {"synod_calls_bytes", GAUGE, "What counts towards limits.call_bytes_max.", s->call_bytes},
-        {"synod_streams", GAUGE, "What counts towards limits.node_streams_max.", a->streams.count},
-        {"synod_writes_total", COUNTER, "Writes taken.", s->writes},
-        {"synod_reads_total", COUNTER, "Reads taken.", s->reads},
+        {"synod_calls", GAUGE, "Requests in flight.", s->calls},
+        {"synod_calls_bytes", GAUGE, "Current usage of limits.call_bytes_max.", s->call_bytes},
+        {"synod_streams", GAUGE, "Current usage of limits.node_streams_max.", a->streams.count},
+        {"synod_writes_total", COUNTER, "Writes accepted.", s->writes},
+        {"synod_reads_total", COUNTER, "Reads accepted.", s->reads},
         {"synod_slow_requests_total", COUNTER,
          "Reads and writes that took timing.slow_request_ms or more.", a->slow.count},
-        {"synod_refused_total", COUNTER, "Requests refused because too many were under way.",
+        {"synod_refused_total", COUNTER, "Requests refused because too many were in flight.",
          s->refused + a->share.refused_calls + a->share.refused_bytes + a->share.expired},
         {"synod_calls_waiting", GAUGE, "Reads and writes that wait for their turn.",
          a->share.accounts.root.held[FAIR_WAITING]},
@@ -197,7 +201,7 @@ static void write_requests(const struct api *a, const struct replica_status *s, 
          s->retries},
         {"synod_forwards_total", COUNTER, "Batches of writes forwarded to another node.",
          s->forwards},
-        {"synod_clients_bytes", GAUGE, "What counts towards limits.clients_bytes_max.", a->bytes},
+        {"synod_clients_bytes", GAUGE, "Current usage of limits.clients_bytes_max.", a->bytes},
     };
 
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
@@ -258,12 +262,12 @@ static void write_methods(const struct api *a, struct buf *out)
     const struct api_tally *end = a->tallies + a->tallies_count;
     char labels[METRIC_LABELS_SIZE];
     const char *name = "grpc_server_started_total";
-    metric_head(out, name, COUNTER, "Calls begun, by gRPC or JSON.");
+    metric_head(out, name, COUNTER, "Calls started, over gRPC or JSON.");
     for (const struct api_tally *t = a->tallies; t < end; t++) {
         metric_series(out, name, method_labels(t->method, NULL, labels), t->started);
     }
     name = "grpc_server_handled_total";
-    metric_head(out, name, COUNTER, "Calls ended.");
+    metric_head(out, name, COUNTER, "Calls completed.");
     for (const struct api_tally *t = a->tallies; t < end; t++) {
         for (int i = 0; i < (int) ARRAY_SIZE(t->handled); i++) {
             if (t->handled[i] > 0 || i == GRPC_OK || i == GRPC_UNAVAILABLE) {
@@ -273,7 +277,7 @@ static void write_methods(const struct api *a, struct buf *out)
         }
     }
     name = "grpc_server_handling_seconds";
-    metric_head(out, name, HISTOGRAM, "Time of calls that do not wait for other clients.");
+    metric_head(out, name, HISTOGRAM, "Latency of calls that do not wait for other clients.");
     for (const struct api_tally *t = a->tallies; t < end; t++) {
         /* Clients decide how long a watch lasts or a lock waits. That must raise no alert. */
         if (t->started > 0 && (t->method->stream == NULL || t->method->stream->finite)) {
@@ -289,8 +293,8 @@ static void write_methods(const struct api *a, struct buf *out)
 static void write_peers(const struct api *a, const struct replica_status *s, struct buf *out)
 {
     static const char *const names[][2] = {
-        {"synod_peer_applied_index", "Last entry the peer has applied, as it said."},
-        {"synod_peer_silent_seconds", "Time since it said so."},
+        {"synod_peer_applied_index", "Last entry that the peer has reported as applied."},
+        {"synod_peer_silent_seconds", "Time since the peer last reported its progress."},
     };
     char labels[METRIC_LABELS_SIZE];
 
@@ -320,7 +324,7 @@ static void write_identity(const struct consensus_status *c, struct buf *out)
     (void) snprintf(labels, sizeof labels, "version=\"%s\",engine=\"%s\",role=\"%s\",member=\"%u\"",
                     SYNOD_VERSION, engine_name(engine_by_id(c->engine)),
                     consensus_role_name(c->role), c->self);
-    write_fact(out, "synod_info", labels, "What runs here.");
+    write_fact(out, "synod_info", labels, "Information about this node, in the labels.");
     (void) snprintf(labels, sizeof labels, "server_id=\"%x\"", c->self);
     write_fact(out, "etcd_server_id", labels, "The id of this member, hexadecimal.");
     write_fact(out, "etcd_server_version", "server_version=\"" SYNOD_API_VERSION "\"",

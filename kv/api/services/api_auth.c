@@ -60,8 +60,9 @@ static int password_set(struct api_call *call, const char *name, const char *has
         auth_login(replica_state(api_replica(call->api)), bytes_str(name), &old).user != 0 &&
         bytes_empty(old)) { /* the state machine would change nothing, and say OK */
         return api_refuse(call, GRPC_FAILED_PRECONDITION,
-                          "this user was added with --no-password and can get none; nothing was "
-                          "changed; give its roles to a new user, made with 'synod user add NAME'");
+                          "this user was added with --no-password and cannot have a password; "
+                          "nothing was changed; give its roles to a new user, created with 'synod "
+                          "user add NAME'");
     }
     add.name = change.name = PB_TEXT(name);
     add.hashedpassword = change.hashedpassword = PB_TEXT(hash);
@@ -196,7 +197,7 @@ static int password_take(struct api_call *call, const void *request, const char 
     const struct credentials given = credentials_of(call, request);
     char hash[HASH_SIZE + 1];
     if (strlen(given.password) > PASSWORD_SIZE_MAX) {
-        return api_refuse(call, GRPC_INVALID_ARGUMENT, "a password has at most %d bytes",
+        return api_refuse(call, GRPC_INVALID_ARGUMENT, "a password may have at most %d bytes",
                           PASSWORD_SIZE_MAX);
     }
     if (given.password[0] != '\0' || hashed[0] == '\0') {
@@ -230,7 +231,8 @@ static int auth_enable(struct api_call *call, const struct ProtobufCMessage *non
     uint8_t key[AUTH_KEY_SIZE];
     (void) none;
     if (RAND_bytes(key, sizeof key) != 1) {
-        return api_refuse(call, GRPC_INTERNAL, "this node gets no random bytes from its system");
+        return api_refuse(call, GRPC_INTERNAL,
+                          "this node cannot get random bytes from the operating system");
     }
     request.synod_key = PB_DATA(bytes_of(key, sizeof key));
     return execute_instead(call, &request.base);

@@ -57,9 +57,9 @@ static int refuse_room(struct api_call *call, const struct change_report *report
     const struct room *after = &report->after;
     if (after->spare < 0) {
         return api_refuse(call, GRPC_ABORTED,
-                          "the cluster would stand still: %u of %u voters are ready now, %u of %u "
-                          "afterwards; first start or remove those that 'synod member list' shows "
-                          "as silent, or add members",
+                          "the cluster would lose its quorum: %u of %u voters are ready now, %u of "
+                          "%u afterwards; first start or remove those that 'synod member list' "
+                          "shows as silent, or add members",
                           before->ready, before->voters, after->ready, after->voters);
     }
     return api_refuse(call, GRPC_ABORTED,
@@ -70,7 +70,7 @@ static int refuse_room(struct api_call *call, const struct change_report *report
                       call->kind == CHANGE_UPDATE
                           ? "stop this member first"
                           : "first add a member and let it catch up, then remove this one: the new "
-                            "one takes its vote in the same change");
+                            "one takes over its vote in the same change");
 }
 
 static int refuse_in_use(struct api_call *call, const char *what, uint32_t id)
@@ -108,12 +108,12 @@ int api_refuse_format(struct api_call *call, uint16_t format, uint32_t member)
     uint16_t known = api_format_of(&status, member);
     if (m != NULL && known != 0 && known < format) { /* both fit */
         (void) snprintf(first, sizeof first,
-                        "member %u (%s) knows formats up to %u: upgrade it, then run", member,
+                        "member %u (%s) supports formats up to %u: upgrade it, then run", member,
                         m->name, known);
     } else if (m != NULL) {
         (void) snprintf(first, sizeof first,
-                        "member %u (%s) does not answer: start it with a synod that knows format "
-                        "%u, or remove it, then run",
+                        "member %u (%s) does not respond: start it with a synod that supports "
+                        "format %u, or remove it, then run",
                         member, m->name, format);
     }
     return api_refuse(call, GRPC_FAILED_PRECONDITION,
@@ -149,8 +149,8 @@ int api_refuse_change(struct api_call *call, const struct replica_reply *reply)
     case ERR_MEMBER_BEHIND:
         return api_refuse(
             call, GRPC_ABORTED,
-            "member %u does not answer or has not caught up, or its disk hangs; start it, and wait "
-            "until 'synod member list' shows it as ready",
+            "member %u does not respond or has not caught up, or its disk hangs; start it, and "
+            "wait until 'synod member list' shows it as ready",
             id);
     case ERR_LAST_VOTER:
         return api_refuse(call, GRPC_ABORTED,
@@ -158,7 +158,7 @@ int api_refuse_change(struct api_call *call, const struct replica_reply *reply)
                           "then remove this one",
                           id);
     case ERR_NOT_FOUND:
-        return api_refuse(call, no, "member %u is no voter, so it cannot lead; promote it first",
+        return api_refuse(call, no, "member %u is not a voter, so it cannot lead; promote it first",
                           id);
     case ERR_UNSUPPORTED:
         return api_refuse(call, no,
@@ -166,11 +166,11 @@ int api_refuse_change(struct api_call *call, const struct replica_reply *reply)
                           "'synod cluster engine multipaxos'");
     case ERR_INVALID:
         return api_refuse(call, GRPC_INVALID_ARGUMENT,
-                          "a member needs two different addresses and a ticket of its own, and all "
+                          "a member needs two different addresses and its own join token, and all "
                           "names and addresses together may have %d characters",
                           CONFIGURATION_TEXT_MAX);
     case ERR_LIMIT:
-        return api_refuse(call, GRPC_OUT_OF_RANGE, "the ids of members are used up");
+        return api_refuse(call, GRPC_OUT_OF_RANGE, "no member ids are left");
     default:
         return reply->err;
     }

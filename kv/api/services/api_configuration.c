@@ -211,8 +211,8 @@ static const char *lacks(const Api__ChangeRequest *request)
     }
     if (name[0] != '\0' &&
         (!configuration_name_valid(name) || name[strspn(name, "0123456789")] == '\0')) {
-        return "a name of at most 63 letters, digits, '.', '_' and '-', that is no number and "
-               "begins with neither '.' nor '-'";
+        return "a name of at most 63 letters, digits, '.', '_' and '-', that is not a number and "
+               "starts with neither '.' nor '-'";
     }
     return NULL;
 }
@@ -253,14 +253,15 @@ static int configuration_change(struct api_call *call, const struct ProtobufCMes
     }
     if (request->from >= CONFIGURATION_NUMBER_MAX) {
         return api_refuse(call, GRPC_OUT_OF_RANGE,
-                          "no configuration can follow this one: their numbers are used up");
+                          "no configuration can follow this one: no configuration numbers are "
+                          "left");
     }
     for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
         const char *given = addresses[i];
         addresses[i] = given[0] == '\0' ? "" : api_address(call->api, given);
         if (addresses[i] == NULL) {
             return api_refuse(call, GRPC_INVALID_ARGUMENT,
-                              "other machines cannot dial '%.100s'; write HOST:PORT with the "
+                              "other machines cannot connect to '%.100s'; write HOST:PORT with the "
                               "member's own name or address, as in 10.0.0.4:2380 or [fd00::4]:2380",
                               given);
         }
@@ -282,8 +283,8 @@ static int configuration_change(struct api_call *call, const struct ProtobufCMes
     };
     if (!take_priority(request, &args.change)) {
         return api_refuse(call, GRPC_INVALID_ARGUMENT,
-                          "a priority is a number from 0 to %d, or 'file'; it goes with adding, "
-                          "replacing or updating a member",
+                          "a priority is a number from 0 to %d, or 'file'; it applies only when "
+                          "adding, replacing or updating a member",
                           PRIORITY_MAX);
     }
     if (invites(request)) {

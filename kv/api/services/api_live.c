@@ -72,8 +72,8 @@ static const char *no_processes(const struct api_call *call)
     for (uint32_t i = 0; i < 2 * c->members.count; i++) {
         const struct member_attributes *m = &c->attributes[i / 2];
         if (!api_is_loopback(i % 2 == 0 ? m->peer : m->client)) {
-            return "a member has an address beyond loopback, so no node starts and stops others; "
-                   "use 'synod cluster start' and 'stop'";
+            return "a member has a non-loopback address, so nodes may not start or stop each "
+                   "other; use 'synod cluster start' and 'stop'";
         }
     }
     return call->connection->loopback ? NULL : "only a client on loopback may start and stop nodes";
@@ -146,7 +146,7 @@ static int live_why(struct api_call *call, const struct ProtobufCMessage *messag
     }
     if (!good) {
         return api_refuse(call, GRPC_INVALID_ARGUMENT,
-                          "give 1 to %d answers of Look as views, with %d KiB in all at most",
+                          "give 1 to %d Look responses as views, at most %d KiB in total",
                           WHY_VIEWS_MAX, WHY_BYTES_MAX / 1024);
     }
     api_answer(call, NULL, &why_explain(&views, api_arena(call->api))->base);
@@ -210,7 +210,7 @@ static int live_process(struct api_call *call, const struct ProtobufCMessage *me
     };
     if (!order.start && order.member == api_node(a)->self) {
         return api_refuse(call, GRPC_FAILED_PRECONDITION,
-                          "a node does not stop itself, so that one stays to start the others; "
+                          "a node does not stop itself, so that one remains to start the others; "
                           "ask another node, or use 'synod cluster stop %u'",
                           order.member);
     }

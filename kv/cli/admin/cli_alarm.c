@@ -72,17 +72,20 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         return CLI_OK;
     }
     if (any(list, "quota")) {
-        cli_print(cli, "quota: keys and history must fall below 90 %% of limits.quota_bytes; "
-                       "raise it, or make room\n");
+        cli_print(cli,
+                  "quota: keys and history must fall below 90 %% of limits.quota_bytes; raise it, "
+                  "or free up space\n");
     }
     if (any(list, "disk")) {
         cli_print(cli,
-                  "disk: that member has only its reserve left; free space there, or make room\n");
+                  "disk: that member has only its reserve left; free space there, or shrink the "
+                  "store\n");
     }
     if (any(list, "quota") || any(list, "disk")) {
-        cli_advise(cli, "to make room: 'synod del KEY' what you do not need, then 'synod compact "
-                        "now', which drops all history");
-        cli_print(cli, "the alarm then goes by itself\n");
+        cli_advise(cli,
+                   "to free up space: delete unneeded keys with 'synod del KEY', then run 'synod "
+                   "compact now', which drops all history");
+        cli_print(cli, "the alarm then clears automatically\n");
     }
     if (any(list, "client")) {
         cli_advise(cli, "client: the alarm stays until 'synod alarm disarm'");
@@ -95,9 +98,9 @@ const struct cli_command cli_alarm_list = {
     .name = "alarm list",
     .summary = "show why the cluster refuses writes, and what to do",
     .description =
-        "Under NOSPACE the cluster refuses puts and new leases; under CORRUPT, all writes.\n"
-        "A member raises NOSPACE when the quota or its disk is used up, and takes it back when\n"
-        "there is room. An alarm that a client has raised stays until it is disarmed.\n",
+        "Under NOSPACE the cluster refuses puts and new leases; under CORRUPT, all writes. A\n"
+        "member raises NOSPACE when the quota or its disk is full, and clears it once there is\n"
+        "space again. An alarm raised by a client stays until it is disarmed.\n",
     .examples = "  synod alarm list\n"
                 "  synod alarm list -w json | jq -e '.alarms == null'\n",
     .client = true,
@@ -125,7 +128,7 @@ static int run_disarm(struct cli *cli, const struct cli_args *args)
     if (!cli->json && list->n_alarms > 0) {
         cli_print(cli, "disarmed%s\n",
                   any(list, "quota") || any(list, "disk")
-                      ? "; a member that still has no room raises its alarm again"
+                      ? "; a member that is still out of space raises its alarm again"
                       : "");
     }
     return CLI_OK;
@@ -134,9 +137,9 @@ static int run_disarm(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_alarm_disarm = {
     .group = "Nodes and clusters",
     .name = "alarm disarm",
-    .summary = "take back all alarms, and show them",
+    .summary = "clear all alarms and list them",
     .description =
-        "This cannot fill a disk: a member that has no room raises its alarm again at once.\n",
+        "This cannot fill a disk: a member that is out of space raises its alarm again at once.\n",
     .examples = "  synod alarm disarm\n",
     .client = true,
     .run = run_disarm,

@@ -97,8 +97,8 @@ static int run_enable(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_auth_enable = {
     OF_USERS,
     .name = "auth enable",
-    .summary = "make every client log in",
-    .description = "Needs the user root, and gives it the role root, which may do everything.\n"
+    .summary = "require every client to log in",
+    .description = "Requires the user root, and grants it the role root, which has full access.\n"
                    "Without TLS, others on the network can read passwords and tokens.\n",
     .examples = "  synod user add root && synod auth enable\n",
     .run = run_enable,
@@ -113,7 +113,7 @@ static int run_disable(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_auth_disable = {
     OF_USERS,
     .name = "auth disable",
-    .summary = "let every client do everything",
+    .summary = "turn authentication off, giving every client full access",
     .description = "The cluster keeps its users and roles.\n",
     .examples = "  synod auth disable --user root\n",
     .run = run_disable,
@@ -138,7 +138,7 @@ const struct cli_command cli_auth_status = {
     OF_USERS,
     .name = "auth status",
     .summary = "print whether clients must log in",
-    .description = "AuthRevision rises with each change of users and roles.\n",
+    .description = "AuthRevision increases with each change to users or roles.\n",
     .examples = "  synod auth status\n",
     .run = run_status,
 };
@@ -172,7 +172,7 @@ const struct cli_command cli_role_delete = {
     OF_USERS,
     .name = "role delete",
     .arguments = "ROLE",
-    .summary = "delete a role, and take it from its users",
+    .summary = "delete a role and revoke it from its users",
     .examples = "  synod role delete app\n",
     .run = run_role_delete,
 };
@@ -269,8 +269,8 @@ const struct cli_command cli_role_list = {
 };
 
 static const struct cli_flag range_flags[] = {
-    {"prefix", 0, FLAG_SWITCH, NULL, "all keys that begin with KEY", NULL},
-    {"from-key", 0, FLAG_SWITCH, NULL, "all keys from KEY on", NULL},
+    {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
+    {"from-key", 0, FLAG_SWITCH, NULL, "all keys greater than or equal to KEY", NULL},
 };
 
 /* The range in the words from this one on. */
@@ -290,7 +290,7 @@ static int run_grant_permission(struct cli *cli, const struct cli_args *args)
     while (strcasecmp(args->words[1], types[permission.permtype]) != 0) {
         if (++permission.permtype == ARRAY_SIZE(types)) {
             return cli_fail(cli, CLI_USAGE,
-                            "'%.60s' is no permission; say read, write or readwrite",
+                            "'%.60s' is not a permission; use read, write or readwrite",
                             args->words[1]);
         }
     }
@@ -308,8 +308,9 @@ const struct cli_command cli_role_grant_permission = {
     .name = "role grant-permission",
     .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
     .summary = "let a role read or write a key or a range",
-    .description = "Replaces what the role had for exactly this range. A lock or an election NAME\n"
-                   "needs readwrite for the prefix NAME/.\n",
+    .description =
+        "Replaces the role's permission for exactly this range. A lock or an election NAME\n"
+        "needs readwrite for the prefix NAME/.\n",
     .examples = "  synod role grant-permission app readwrite app/ --prefix\n"
                 "  synod role grant-permission auditor read '' --prefix     # all keys\n",
     .run = run_grant_permission,
@@ -336,7 +337,7 @@ const struct cli_command cli_role_revoke_permission = {
     CLI_FLAGS(range_flags),
     .name = "role revoke-permission",
     .arguments = "ROLE KEY [RANGE_END]",
-    .summary = "take a permission from a role",
+    .summary = "revoke a permission from a role",
     .description = "Name the key or the range exactly as it was granted.\n",
     .examples = "  synod role revoke-permission app app/ --prefix\n",
     .run = run_revoke_permission,
@@ -363,10 +364,11 @@ static int new_password(struct cli *cli, char *word, char **ret_password)
     return err == OK ? CLI_OK : cli_fail_error(cli, CLI_USAGE);
 }
 
-#define NEW_PASSWORD "Without PASSWORD, it asks at the terminal, or reads a line of stdin.\n"
+#define NEW_PASSWORD "Without PASSWORD, it prompts at the terminal or reads a line from stdin.\n"
 
 static const struct cli_flag add_flags[] = {
-    {"no-password", 0, FLAG_SWITCH, NULL, "the user shows a certificate with this name", NULL},
+    {"no-password", 0, FLAG_SWITCH, NULL,
+     "the user authenticates with a certificate that has this name", NULL},
 };
 
 static int run_user_add(struct cli *cli, const struct cli_args *args)
@@ -424,7 +426,7 @@ const struct cli_command cli_user_delete = {
     .name = "user delete",
     .arguments = "NAME",
     .summary = "delete a user",
-    .description = "The keys that it has written stay.\n",
+    .description = "The keys that the user wrote are kept.\n",
     .examples = "  synod user delete ada\n",
     .run = run_user_delete,
 };
@@ -469,7 +471,7 @@ const struct cli_command cli_user_get = {
     .name = "user get",
     .arguments = "NAME",
     .summary = "print the roles of a user",
-    .description = "Every user may ask this about itself.\n",
+    .description = "Every user may look up their own roles.\n",
     .examples = "  synod user get ada --detail --user ada\n",
     .run = run_user_get,
 };
@@ -495,8 +497,8 @@ const struct cli_command cli_user_grant_role = {
     OF_USERS,
     .name = "user grant-role",
     .arguments = "NAME ROLE",
-    .summary = "give a user a role",
-    .description = "A user may do what any of its roles may.\n",
+    .summary = "grant a role to a user",
+    .description = "A user has the permissions of all their roles.\n",
     .examples = "  synod user grant-role ada app\n",
     .run = run_grant_role,
 };
@@ -514,7 +516,7 @@ const struct cli_command cli_user_revoke_role = {
     OF_USERS,
     .name = "user revoke-role",
     .arguments = "NAME ROLE",
-    .summary = "take a role from a user",
+    .summary = "revoke a role from a user",
     .examples = "  synod user revoke-role ada app\n",
     .run = run_revoke_role,
 };

@@ -19,18 +19,19 @@ enum { AUTHORITY_DAYS = 3650, HOSTS_MAX = 64 };
 enum { CERT_DIR, CERT_CONFIG, CERT_NODE, CERT_HOSTS, CERT_USER, CERT_RENEW, CERT_DAYS };
 
 static const struct cli_flag cert_flags[] = {
-    [CERT_DIR] = {"dir", 0, FLAG_TEXT, "DIR", "where the files are (default ./" CLI_CERT_DIR ")",
-                  NULL},
-    [CERT_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "for each member, and for the user root",
-                     NULL},
-    [CERT_NODE] = {"node", 0, FLAG_TEXT, "NAME", "for one node; needs --hosts", NULL},
+    [CERT_DIR] = {"dir", 0, FLAG_TEXT, "DIR",
+                  "directory of the certificates (default ./" CLI_CERT_DIR ")", NULL},
+    [CERT_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE",
+                     "issue certificates for every member and for the user root", NULL},
+    [CERT_NODE] = {"node", 0, FLAG_TEXT, "NAME", "issue a certificate for one node; needs --hosts",
+                   NULL},
     [CERT_HOSTS] = {"hosts", 0, FLAG_TEXT, "LIST",
-                    "(more) names and addresses by which clients reach the nodes", NULL},
-    [CERT_USER] = {"user", 0, FLAG_TEXT, "NAME", "for a client that acts as this user", NULL},
-    [CERT_RENEW] = {"renew", 0, FLAG_SWITCH, NULL, "new dates for all nodes and users in DIR",
+                    "(additional) host names and addresses at which clients reach the nodes", NULL},
+    [CERT_USER] = {"user", 0, FLAG_TEXT, "NAME", "issue a client certificate for this user", NULL},
+    [CERT_RENEW] = {"renew", 0, FLAG_SWITCH, NULL, "renew all node and user certificates in DIR",
                     NULL},
     [CERT_DAYS] = {"days", 0, FLAG_NUMBER, "N",
-                   "how long these are valid (default " HELP_NUMBER(DAYS_DEFAULT) ")", NULL},
+                   "validity period in days (default " HELP_NUMBER(DAYS_DEFAULT) ")", NULL},
 };
 
 /* One run. */
@@ -104,8 +105,8 @@ static int issue_named(const struct issuer *is, const char *kind, const char *na
         return cli_fail(is->cli, CLI_USAGE, "--hosts: give at most %d", HOSTS_MAX - 4);
     }
     if (strchr(name, '/') != NULL) {
-        return cli_fail(is->cli, CLI_USAGE, "'%.80s' becomes the name of a file: leave out the /",
-                        name);
+        return cli_fail(is->cli, CLI_USAGE,
+                        "'%.80s' is used as a file name, so it must not contain /", name);
     }
     const struct tls_files f = cli_cert_files(is->cli, is->dir, kind, name);
     const struct tls_order o = {.cert = f.cert,
@@ -148,7 +149,9 @@ static int renew(const struct issuer *is)
     (void) glob(path_of(is->cli, is->dir, CLI_CERT_USER, "*", ".crt"), GLOB_APPEND, NULL, &found);
     if (found.gl_pathc == 0) {
         code = cli_fail(is->cli, CLI_LOCAL,
-                        "%s has no certificate to renew; name their directory with --dir", is->dir);
+                        "%s has no certificate to renew; specify the certificate directory with "
+                        "--dir",
+                        is->dir);
     }
     for (size_t i = 0; i < found.gl_pathc; i++) {
         buf_clear(&is->cli->error);
@@ -185,8 +188,8 @@ static int run_cert(struct cli *cli, const struct cli_args *args)
     if (!v[CERT_CONFIG].set) {
         if (access(cli_cert_files(cli, is.dir, "", "ca").cert, F_OK) != 0) {
             cli_print(cli,
-                      "%.3000s gets a new authority, which no running cluster trusts; "
-                      "to use that of a cluster, name its folder with --dir\n",
+                      "%.3000s gets a new CA, which no running cluster trusts; to use a cluster's "
+                      "CA, specify its directory with --dir\n",
                       is.dir);
         }
         return v[CERT_NODE].set ? issue_named(&is, CLI_CERT_NODE, v[CERT_NODE].text, NULL)
@@ -203,14 +206,14 @@ static int run_cert(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cert = {
     .group = "Nodes and clusters",
     .name = "cert",
-    .summary = "make or renew certificates for TLS with clients",
+    .summary = "create or renew TLS certificates for nodes and clients",
     .description =
         "Writes node-NAME.crt or user-NAME.crt into DIR, each with its .key. If DIR has no\n"
-        "authority, it first makes one for ten years: ca.crt and ca.key. It never replaces the\n"
-        "authority or a key; for a new key, delete the old one first.\n\n"
-        "A node needs ca.crt and its own two files ('synod serve --tls-dir DIR'), and takes new\n"
-        "ones while it runs. A client needs ca.crt and its own two (--cacert, --cert, --key).\n"
-        "Whoever has ca.key can be any user: keep it away from the nodes.\n",
+        "certificate authority (CA), it first creates one that is valid for ten years: ca.crt and\n"
+        "ca.key. It never replaces the CA or a key; to get a new key, delete the old one first.\n\n"
+        "A node needs ca.crt and its own two files ('synod serve --tls-dir DIR'), and reloads\n"
+        "them without a restart. A client needs ca.crt and its own two files (--cacert, --cert,\n"
+        "--key). Anyone who has ca.key can act as any user, so keep it off the nodes.\n",
     .examples = "  synod cert --config cluster.yaml --hosts synod.example.org\n"
                 "  synod cert --user alice\n"
                 "  synod cert --node n4 --hosts 10.0.0.4\n"

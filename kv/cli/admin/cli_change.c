@@ -11,7 +11,7 @@
 #include "kv/cli/cli_internal.h"
 #include "proto/configuration.pb-c.h"
 
-#define NEEDS_MAJORITY "a majority of the voters must run and reach each other"
+#define NEEDS_MAJORITY "a majority of the voters must be running and able to reach each other"
 #define UNCHANGED "nothing was changed; " NEEDS_MAJORITY ": see 'synod status'"
 
 enum { TRIES_MAX = 2 * MEMBERS_MAX }; /* each member may join and be promoted meanwhile */
@@ -79,8 +79,8 @@ static int tell_next(struct cli *cli, const Api__ConfigurationResponse *next, co
                         next->number, next->engine);
     }
     if (!cli->json) {
-        cli_print(cli, "%sconfiguration %u runs %.60s, from log entry %" PRIu64 " on\n",
-                  next->superseded ? "an equal change came first: " : "", next->number,
+        cli_print(cli, "%sconfiguration %u runs %.60s, starting at log entry %" PRIu64 "\n",
+                  next->superseded ? "an identical change came first: " : "", next->number,
                   next->engine, next->index + 1);
     }
     return CLI_OK;
@@ -93,9 +93,9 @@ static int change(struct cli *cli, uint32_t from, char *engine)
     request.from = from;
     request.engine = engine;
     int code = cli_change(cli, &request,
-                          "the cluster may have changed, or may still do so; " NEEDS_MAJORITY
-                          "; then 'synod cluster engine' shows what runs, and you can safely "
-                          "repeat this command",
+                          "the cluster may have changed, or may still do so; " NEEDS_MAJORITY "; "
+                          "then 'synod cluster engine' shows the current engine, and you can "
+                          "safely repeat this command",
                           &next);
     return code == CLI_OK ? tell_next(cli, next, engine) : code;
 }
@@ -127,13 +127,13 @@ const struct cli_command cli_cluster_engine = {
     .group = "Nodes and clusters",
     .name = "cluster engine",
     .arguments = "[raft|multipaxos|paxos]",
-    .summary = "change the engine of a cluster while it serves, or show it",
+    .summary = "show the engine, or switch a running cluster to another one",
     .description =
-        "The cluster goes on under its next configuration, with this engine. Requests wait for a\n"
-        "moment and do not fail. A majority of the nodes must run; the others follow when they\n"
-        "are back. The nodes keep the engine on disk, so you need not edit their files. Of two\n"
-        "changes at the same time one wins, and the other command says what came instead.\n"
-        "Without an argument, the command shows which configuration and engine run.\n",
+        "The cluster moves to its next configuration, which uses this engine. Requests pause\n"
+        "briefly but do not fail. A majority of the nodes must be running; the others follow when\n"
+        "they are back. The nodes store the engine on disk, so you don't have to edit their\n"
+        "configuration files. If two changes race, one wins, and the other command reports the\n"
+        "winner. Without an argument, the command shows the current configuration and engine.\n",
     .examples = "  synod cluster engine multipaxos\n"
                 "  synod cluster engine raft --endpoints 10.0.0.1:2379,10.0.0.2:2379\n"
                 "  synod cluster engine\n",
@@ -152,11 +152,11 @@ static int run_renew(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_renew = {
     .group = "Nodes and clusters",
     .name = "cluster renew",
-    .summary = "go on under the next configuration, with the same engine",
+    .summary = "move to the next configuration, with the same engine",
     .description =
-        "Takes the same steps as 'synod cluster engine', and keeps members and engine. Terms and\n"
-        "ballots begin anew. Use it to rehearse a change; a cluster that runs out of terms or\n"
-        "ballots renews itself.\n",
+        "Takes the same steps as 'synod cluster engine', but keeps the members and the engine.\n"
+        "Terms and ballots start over. Use it to rehearse a change; a cluster that runs out of\n"
+        "terms or ballots renews itself.\n",
     .examples = "  synod cluster renew\n",
     .client = true,
     .run = run_renew,
@@ -164,7 +164,7 @@ const struct cli_command cli_cluster_renew = {
 
 void cli_print_formats(struct cli *cli, const Api__ConfigurationResponse *c)
 {
-    cli_print(cli, "the cluster runs format %u; its members know up to:", c->format);
+    cli_print(cli, "the cluster runs format %u; its members support up to:", c->format);
     for (size_t i = 0; i < c->n_members; i++) {
         const Api__ConfigurationMember *m = c->members[i];
         cli_print(cli, "%s %.64s ", i == 0 ? "" : ",", m->name);
@@ -181,7 +181,7 @@ static int run_format(struct cli *cli, const struct cli_args *args)
     if (args->words_count > 0 &&
         (cli_parse_number(args->words[0], &wanted) != OK || wanted < 1 || wanted > UINT16_MAX)) {
         return cli_fail(cli, CLI_USAGE,
-                        "'%.64s' is no format; 'synod cluster format' shows the numbers",
+                        "'%.64s' is not a format; 'synod cluster format' shows the numbers",
                         args->words[0]);
     }
     int code = cli_read_configuration(cli, false, &c);
@@ -190,8 +190,8 @@ static int run_format(struct cli *cli, const struct cli_args *args)
         request.kind = API__CHANGE_REQUEST__KIND__FORMAT;
         request.format = (uint32_t) wanted;
         code = cli_change(cli, &request,
-                          "the format may have risen, or may still do so; " NEEDS_MAJORITY
-                          "; you can safely repeat this command",
+                          "the format may have been raised, or may still be; " NEEDS_MAJORITY "; "
+                          "you can safely repeat this command",
                           &c);
     }
     if (code != CLI_OK) {
@@ -199,7 +199,7 @@ static int run_format(struct cli *cli, const struct cli_args *args)
     }
     if (wanted != 0 && wanted != c->format) {
         return cli_fail(cli, CLI_REFUSED, "the cluster runs format %u, and %s", c->format,
-                        wanted < c->format ? "a format never falls"
+                        wanted < c->format ? "the format cannot be lowered"
                                            : "another change came first; repeat this command");
     }
     if (cli->json) {
@@ -214,12 +214,13 @@ const struct cli_command cli_cluster_format = {
     .group = "Nodes and clusters",
     .name = "cluster format",
     .arguments = "[NUMBER]",
-    .summary = "finish an upgrade: raise the format of a cluster, or show it",
+    .summary = "show the cluster's format, or raise it to finish an upgrade",
     .description =
-        "A format is all that nodes write to their disks and say to each other. A newer synod\n"
-        "keeps to the format of its cluster, so you can go back to the older one. This command\n"
-        "ends that for good, and turns on what needs the new format. Every member must answer,\n"
-        "and know it. Without a number, the command shows the format and what each member knows.\n",
+        "The format covers everything that nodes write to disk and send to each other. A newer\n"
+        "synod keeps using its cluster's format, so you can roll back to the older release.\n"
+        "Raising the format rules out a rollback for good, and enables the features that need the\n"
+        "new format. Every member must be reachable and support it. Without a number, the command\n"
+        "shows the current format and the newest that each member supports.\n",
     .examples = "  synod cluster format\n"
                 "  synod cluster format 4\n",
     .client = true,

@@ -54,9 +54,9 @@ static int tell_begun(struct cli *cli, const struct why_view *view, bool before)
         cli_print(cli, "{\"cluster_id\":%" PRIu64 ",\"already\":%s}\n", id,
                   before ? "true" : "false");
     } else if (before) {
-        cli_print(cli, "cluster %016" PRIx64 " has begun already; nothing was changed\n", id);
+        cli_print(cli, "cluster %016" PRIx64 " is already bootstrapped; nothing was changed\n", id);
     } else {
-        cli_print(cli, "cluster %016" PRIx64 " has begun\n", id);
+        cli_print(cli, "cluster %016" PRIx64 " is bootstrapped\n", id);
     }
     return CLI_OK;
 }
@@ -68,23 +68,23 @@ static int tell_failure(struct cli *cli, const struct cli_node_status *rows, boo
     if (q.witness == NULL) {
         int code = cli_status_exit(cli, rows);
         return cli_fail(cli, code == CLI_OK ? CLI_REFUSED : code,
-                        "no node of Synod answers (%s: %s); start the nodes with --wait-for-init, "
-                        "or name another with --endpoints",
+                        "no Synod node responds (%s: %s); start the nodes with --wait-for-init, or "
+                        "specify another with --endpoints",
                         cli->endpoints[0], rows[0].error);
     }
     if (ordered) {
         return cli_fail(cli, CLI_TIMED_OUT,
-                        "the cluster has not begun in time, and may still do so; see 'synod why'; "
-                        "you can safely repeat this command");
+                        "the cluster did not bootstrap in time, but may still do so; see 'synod "
+                        "why'; you can safely repeat this command");
     }
     if (q.heard < q.voters) {
         return cli_fail(cli, CLI_REFUSED,
-                        "nothing was changed: only %u of %u members have met, and the first start "
-                        "needs all; 'synod why' names the others",
+                        "nothing was changed: only %u of %u members are connected, and bootstrap "
+                        "needs all of them; 'synod why' names the others",
                         q.heard, q.voters);
     }
     return cli_fail(cli, CLI_REFUSED,
-                    "nothing was changed: the nodes still listen for a cluster that exists "
+                    "nothing was changed: the nodes are still checking for an existing cluster "
                     "(--init-delay); repeat this command, or give a longer --timeout");
 }
 
@@ -118,14 +118,14 @@ static int run_init(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_init = {
     .group = "Nodes and clusters",
     .name = "cluster init",
-    .summary = "begin a new cluster, whose nodes wait for this",
+    .summary = "bootstrap a new cluster whose nodes were started with --wait-for-init",
     .description =
         "Start all members with 'synod serve --wait-for-init', as the systemd unit does. Then run\n"
-        "this command once, against any of them. It returns when the cluster has begun. If it has\n"
-        "begun before, the command says so, changes nothing, and also exits with 0.\n\n"
-        "Nodes wait, too, if their disks are not mounted. This command would then begin a new,\n"
-        "empty cluster, so never let a service or a boot script run it. It begins none if a node\n"
-        "that it reaches, or that reaches a founder, belongs to a cluster that has begun.\n",
+        "this command once, against any of them. It returns when the cluster is bootstrapped. If\n"
+        "it already was, the command says so, changes nothing, and also exits with 0.\n\n"
+        "Nodes also wait if their disks are not mounted. This command would then bootstrap a new,\n"
+        "empty cluster, so never run it from a service or a boot script. It refuses if a node\n"
+        "that it reaches, or that reaches an initial member, belongs to a bootstrapped cluster.\n",
     .examples = "  synod cluster init\n"
                 "  synod cluster init --endpoints 10.0.0.1:2379 --timeout 1m\n",
     .client = true,

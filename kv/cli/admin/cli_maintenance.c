@@ -43,7 +43,7 @@ static int find_members(struct cli *cli)
     for (size_t i = 0; i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
         const Api__Member *m = list->members[i];
         if (m->islearner) {
-            cli_note("member %.60s is left out: a learner takes no such call", m->name);
+            cli_note("skipping member %.60s: a learner does not accept this call", m->name);
         } else if (m->n_clienturls > 0) { /* else it has never started */
             const char *url = m->clienturls[0];
             cli->guests |= (uint32_t) !cli_trusts(cli, rows, cli->endpoints_count, m->id, url)
@@ -95,7 +95,7 @@ static void ask(struct cli *cli, struct node *nodes, uint32_t first, uint32_t en
         n->is.error = arena_strdup(&cli->arena, results[i].text);
         if (n->is.outcome == CLIENT_OK && n->answer == NULL) {
             n->is.outcome = CLIENT_REFUSED;
-            n->is.error = "the answer does not decode; is it an etcd v3 server?";
+            n->is.error = "cannot decode the response; is this an etcd v3 server?";
         }
     }
     blob_unref(message);
@@ -194,12 +194,12 @@ static const struct cli_flag defrag_flags[] = {
 const struct cli_command cli_defrag = {
     .group = "Nodes and clusters",
     .name = "defrag",
-    .summary = "give the space of compacted revisions back to the disk",
+    .summary = "return the space of compacted revisions to the file system",
     .description =
-        "Each of --endpoints rewrites its state database, one after the other, and serves on\n"
-        "meanwhile. Only what 'synod compact' has dropped is freed. Without --timeout, a node has\n"
-        HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes; it goes on after that. If a node fails, "
-        "the exit code is not 0.\n",
+        "Each node in --endpoints rewrites its state database in turn, and keeps serving\n"
+        "meanwhile. Only what 'synod compact' has dropped is freed. If a node fails, the exit\n"
+        "code is not 0. A node keeps defragmenting even if the command times out.\n"
+        "The default timeout per node is " HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes.\n",
     .examples = "  synod defrag --cluster\n",
     CLI_FLAGS(defrag_flags),
     .client = true,
@@ -300,7 +300,7 @@ static int print_verdict(struct cli *cli, const struct node *nodes, int64_t revi
     } else if (v.differ) {
         cli_print(cli,
                   "different: the members disagree at revision %" PRId64 "; copy the data "
-                  "directory of the odd one, then see 'synod help member replace'\n",
+                  "directory of the one that differs, then see 'synod help member replace'\n",
                   revision);
     } else {
         cli_print(cli, "%s: %u of %u members agree at revision %" PRId64 "\n",
@@ -343,9 +343,9 @@ const struct cli_command cli_hash = {
     .summary = "check that all members have the same keys on their disks",
     .description =
         "Each member reads its keys and their history from its disk, up to one revision, and\n"
-        "hashes them. The cluster serves on meanwhile. Without --timeout, they have "
-        HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes.\n"
-        "The exit code is 0 if all agree, 1 if two differ, and 4 if some could not be compared.\n",
+        "hashes them. The cluster keeps serving meanwhile.\n"
+        "The exit code is 0 if all agree, 1 if two differ, and 4 if some could not be compared.\n"
+        "The default timeout is " HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes.\n",
     .examples = "  synod hash\n"
                 "  synod hash -w json | jq -r .verdict\n",
     CLI_FLAGS(hash_flags),

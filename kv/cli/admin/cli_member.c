@@ -22,14 +22,17 @@ enum { F_DRY_RUN, F_FORCE, F_PEER, F_CLIENT, F_NAME, F_PRIORITY, F_LEARNER };
 static const struct cli_flag flags[] = {
     [F_DRY_RUN] = {"dry-run", 0, FLAG_SWITCH, NULL, "only show what would happen", NULL},
     [F_FORCE] = {"force", 0, FLAG_SWITCH, NULL,
-                 "change even if the cluster then survives fewer failures", NULL},
-    [F_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "where the other members reach it", NULL},
-    [F_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "where clients reach it", NULL},
-    [F_NAME] = {"name", 0, FLAG_TEXT, "NAME", "what people call it", NULL},
+                 "proceed even if the cluster would tolerate fewer failures", NULL},
+    [F_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "address at which the other members reach it",
+                NULL},
+    [F_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "address at which clients reach it", NULL},
+    [F_NAME] = {"name", 0, FLAG_TEXT, "NAME", "name of the member", NULL},
     [F_PRIORITY] = {"priority", 0, FLAG_TEXT, "N|file",
-                    "0 to 50; the highest healthy voter leads. 'file': as its file says", NULL},
-    [F_LEARNER] = {"learner", 0, FLAG_SWITCH, NULL, "give it no vote before 'synod member promote'",
-                   NULL},
+                    "0 to 50; the healthy voter with the highest one leads; 'file': use its config "
+                    "file",
+                    NULL},
+    [F_LEARNER] = {"learner", 0, FLAG_SWITCH, NULL,
+                   "keep it without a vote until 'synod member promote'", NULL},
 };
 
 /* By kind. */
@@ -83,7 +86,7 @@ static void print_room(struct cli *cli, const char *when, const Api__Room *room)
     }
     cli_print(cli, "%-7s %u of %u voters ready; the cluster ", when, room->ready, room->voters);
     if (room->spare < 0) {
-        cli_print(cli, "stands still\n");
+        cli_print(cli, "is unavailable\n");
     } else {
         cli_print(cli, "survives %d failure%s\n", room->spare, room->spare == 1 ? "" : "s");
     }
@@ -112,7 +115,8 @@ static void print_change(struct cli *cli, const struct order *o)
     if (o->request.kind == API__CHANGE_REQUEST__KIND__UPDATE && !o->request.dry_run &&
         now != NULL && !now->invited &&
         (o->request.peer[0] != '\0' || o->request.client[0] != '\0')) {
-        cli_print(cli, "Start that node again, and add: --listen-peer %s --listen-client %s\n",
+        cli_print(cli,
+                  "Restart that node with these flags added: --listen-peer %s --listen-client %s\n",
                   now->peer, now->client);
     }
 }
@@ -148,7 +152,7 @@ static int tell(struct cli *cli, struct order *o)
     if (invited && !join_command(o, tls, &command)) {
         code = cli_fail(
             cli, CLI_REFUSED,
-            "another change has removed the new member %u at once; see 'synod member list'",
+            "another change has already removed the new member %u; see 'synod member list'",
             o->after->member);
     } else if (cli->json) {
         json_begin_object(&j, NULL);
@@ -163,8 +167,8 @@ static int tell(struct cli *cli, struct order *o)
                       "The new node needs a certificate: 'synod cert --node NAME --hosts HOST'.\n");
         }
         if (invited) {
-            cli_print(cli, "Run this on the new machine, and add --data-dir DIR. "
-                           "It holds a secret that works once:\n");
+            cli_print(cli, "Run this on the new machine, and add --data-dir DIR. It contains a "
+                           "single-use join token:\n");
             cli_print_bytes(cli, buf_bytes(&command));
             cli_print(cli, "\n");
         }
@@ -208,8 +212,8 @@ static int take_priority(struct cli *cli, const struct cli_args *args, struct or
 }
 
 #define IF_UNKNOWN                                                                                 \
-    "the change may have happened, or may still do so when a majority of the voters runs; see "    \
-    "'synod member list'"
+    "the change may have happened, or may still happen once a majority of the voters is running; " \
+    "see 'synod member list'"
 
 static int change(struct cli *cli, const struct cli_args *args, Api__ChangeRequest__Kind kind)
 {
@@ -238,14 +242,16 @@ static int change(struct cli *cli, const struct cli_args *args, Api__ChangeReque
         o.request.ticket = PB_DATA(bytes_of(o.key.bytes, sizeof o.key.bytes));
     }
     code = cli_change(cli, &o.request,
-                      invites ? IF_UNKNOWN "; if the new member is there, 'synod member replace "
-                                           "NAME' prints a command for it"
+                      invites ? IF_UNKNOWN
+                          "; if the new member is listed, 'synod member replace NAME' prints a "
+                          "join command for it"
                               : IF_UNKNOWN,
                       &o.after);
     if (code == CLI_OK && o.after->superseded) {
         return cli_fail(cli, CLI_REFUSED,
-                        "another change came first and made configuration %u; this command changed "
-                        "nothing; see 'synod member list', and repeat it if you still want it",
+                        "another change came first and created configuration %u; this command "
+                        "changed nothing; see 'synod member list', and repeat it if you still want "
+                        "it",
                         o.after->number);
     }
     if (code == CLI_OK && o.request.priority[0] != '\0' && !knows_priorities(o.after)) {
@@ -272,10 +278,11 @@ const struct cli_command cli_member_add = {
     .arguments = "--peer HOST:PORT --client HOST:PORT",
     .summary = "invite a new node, and print the command that starts it",
     .description =
-        "The new node begins as an observer: it serves clients and counts in no quorum. It gets\n"
-        "a vote when it has caught up, if that makes the number of voters odd. So add two nodes\n"
-        "to grow from 1 to 3, or from 3 to 5. Nothing is edited on the other machines. If you\n"
-        "lose the printed command, 'synod member replace' makes a new one.\n",
+        "The new node starts as an observer: it serves clients but does not count toward the\n"
+        "quorum. It becomes a voter once it has caught up, if that makes the number of voters\n"
+        "odd. So add two nodes to grow from 1 to 3, or from 3 to 5. You don't have to edit\n"
+        "anything on the other machines. If you lose the printed command, 'synod member replace'\n"
+        "prints a new one.\n",
     .examples = "  synod member add --peer 10.0.0.4:2380 --client 10.0.0.4:2379\n"
                 "  synod member add --peer db5:2380 --client db5:2379 --name db5 --learner\n",
     .flags = flags,
@@ -295,12 +302,12 @@ static int run_remove(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_remove = {
     OF_A_MEMBER,
     .name = "member remove",
-    .summary = "take a member out of the cluster for good",
+    .summary = "permanently remove a member from the cluster",
     .description =
-        "The node finishes its calls and ends; its data directory cannot serve again. A standby\n"
-        "that has caught up takes its vote in the same change. The cluster refuses if it would\n"
-        "survive fewer failures afterwards. It counts only the members that answer, so you can\n"
-        "remove a dead one as long as a majority of the voters runs.\n",
+        "The node finishes its requests and exits; its data directory cannot be used again. A\n"
+        "standby that has caught up takes over its vote in the same change. The cluster refuses\n"
+        "if it would tolerate fewer failures afterwards. Only responsive members count, so you\n"
+        "can remove a dead one as long as a majority of the voters is running.\n",
     .examples = "  synod member remove n3 --dry-run\n"
                 "  synod member remove 5 --force\n",
     .flags_count = F_FORCE + 1,
@@ -315,12 +322,12 @@ static int run_replace(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_replace = {
     OF_A_MEMBER,
     .name = "member replace",
-    .summary = "put a new node in the place of one that lost its disk",
+    .summary = "replace a member that lost its disk with a new node",
     .description =
         "Removes the member and invites a new one, in one change, and prints the command that\n"
-        "starts it. The new member has the next id. It keeps the name and the addresses, unless\n"
-        "you give others. To exchange a voter that still runs, add the new node first and then\n"
-        "remove the old one.\n",
+        "starts it. The new member gets the next id. It keeps the name and the addresses, unless\n"
+        "you give others. To replace a voter that is still running, add the new node first and\n"
+        "then remove the old one.\n",
     .examples = "  synod member replace n3\n"
                 "  synod member replace 3 --peer 10.0.0.6:2380 --client 10.0.0.6:2379\n",
     .flags_count = F_PRIORITY + 1,
@@ -335,7 +342,7 @@ static int run_promote(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_promote = {
     OF_A_MEMBER,
     .name = "member promote",
-    .summary = "give a vote to a learner or a standby",
+    .summary = "promote a learner or a standby to a voter",
     .description = "The member must have caught up. The number of voters may become even.\n",
     .examples = "  synod member promote n4\n",
     .flags_count = F_FORCE + 1,
@@ -357,11 +364,11 @@ const struct cli_command cli_member_update = {
     .name = "member update",
     .summary = "change the addresses, the name or the leader priority of a member",
     .description =
-        "For a node that moves with its data. Stop it, run this command, and start it with the\n"
-        "flags that this prints. The others dial it there at once, whatever their files say.\n"
-        "\n"
-        "A priority needs no restart. It overrides the one in the member's configuration file,\n"
-        "until you give '--priority file'. The default is 0.\n",
+        "Use this when a node moves with its data. Stop the node, run this command, and start the\n"
+        "node with the flags that it prints. The other members connect to the new address\n"
+        "immediately, regardless of their configuration files.\n\n"
+        "Changing a priority needs no restart. It overrides the priority in the member's\n"
+        "configuration file until you give '--priority file'. The default is 0.\n",
     .examples = "  synod member update n2 --peer 10.0.1.2:2380 --client 10.0.1.2:2379\n"
                 "  synod member update n1 --priority 2\n",
     .flags_count = F_PRIORITY + 1,
@@ -377,7 +384,7 @@ static int run_lead(struct cli *cli, const struct cli_args *args)
         .write = true,
         .request = &request.base,
         .answer = &api__configuration_response__descriptor,
-        .if_unknown = "'synod member list' shows who leads; you can safely repeat this command",
+        .if_unknown = "'synod member list' shows the leader; you can safely repeat this command",
     };
     struct ProtobufCMessage *answer;
     int code = look(cli, args, &o);
@@ -396,13 +403,12 @@ static int run_lead(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_lead = {
     OF_A_MEMBER,
     .name = "member lead",
-    .summary = "make a voter the leader",
+    .summary = "transfer leadership to a voter",
     .description =
-        "The leader hands over; requests wait for a moment and do not fail. You need not do this\n"
-        "before you stop or remove a leader. Basic Paxos has no leader, and refuses.\n"
-        "\n"
-        "A voter of higher priority does not take the lead back for 10 minutes, unless it\n"
-        "restarts, or the priority of one of the two changes.\n",
+        "The leader hands over; requests pause briefly but do not fail. You don't have to do this\n"
+        "before you stop or remove a leader. Basic Paxos has no leader, so it refuses.\n\n"
+        "A voter with a higher priority does not take leadership back for 10 minutes, unless it\n"
+        "restarts or the priority of either node changes.\n",
     .examples = "  synod member lead n2\n",
     .run = run_lead,
 };

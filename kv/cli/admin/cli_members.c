@@ -42,8 +42,8 @@ const struct cli_command cli_members = {
     .name = "members",
     .summary = "show the members and their addresses, as etcd's API lists them",
     .description =
-        "The ids are hexadecimal, and the JSON is that of 'etcdctl member list -w json'. "
-        "'synod member list'\nalso shows which members answer and which vote.\n",
+        "The ids are hexadecimal, and the JSON matches 'etcdctl member list -w json'. 'synod\n"
+        "member list' also shows which members are up and which vote.\n",
     .examples = "  synod members\n"
                 "  synod members -w json | jq -r '.members[].clientURLs[]'\n",
     .client = true,

@@ -78,7 +78,7 @@ static int ask_from(struct cli *cli, uint32_t first, bool again, struct cli_node
                 cli_unpack(cli, &results[count + i], &api__configuration_response__descriptor);
         } else if (row->outcome == CLIENT_OK) {
             row->outcome = CLIENT_REFUSED;
-            row->error = "the answer does not decode; is it an etcd v3 server?";
+            row->error = "cannot decode the response; is this an etcd v3 server?";
         }
     }
     blob_unref(empty);
@@ -255,7 +255,8 @@ static void add_dead_row(struct cli *cli, struct cli_table *t, const struct cli_
     for (uint32_t i = 3; i < STATUS_COLUMNS - 1; i++) {
         cli_table_add(t, "%s", beyond && strcmp(status_heads[i], "LAG") == 0 ? ">log" : "-");
     }
-    cli_table_add(t, "%s%s%s", row->outcome == CLIENT_TIMED_OUT ? "no answer in time" : row->error,
+    cli_table_add(t, "%s%s%s",
+                  row->outcome == CLIENT_TIMED_OUT ? "no response in time" : row->error,
                   row->outcome == CLIENT_REFUSED ? cli_advice(cli, row->error) : "",
                   beyond                      ? "; it will need a snapshot"
                   : m != NULL && why_hears(m) ? "; but its peers hear it"
@@ -418,7 +419,8 @@ int cli_status_exit(const struct cli *cli, const struct cli_node_status *rows)
 }
 
 static const struct cli_flag status_flags[] = {
-    {"round-trips", 0, FLAG_SWITCH, NULL, "show the round-trip times in a pipe, too", NULL},
+    {"round-trips", 0, FLAG_SWITCH, NULL,
+     "show the round-trip times even if stdout is not a terminal", NULL},
 };
 
 static int run_status(struct cli *cli, const struct cli_args *args)
@@ -447,19 +449,19 @@ const struct cli_command cli_status = {
     .name = "status",
     .summary = "show the state of every node, and whether the cluster can serve",
     .description =
-        "Asks --endpoints, then the other members, and prints a row for each. The last line says\n"
-        "how many voters hear each other, and who leads. The exit code is 0 if the cluster can\n"
-        "serve: a majority is there, with a leader if the engine has one, and no alarm stands.\n"
-        "Otherwise it is 1, and 3 or 4 if no endpoint answers.\n\n"
+        "Queries --endpoints, then the other members, and prints a row for each. The last line\n"
+        "shows how many voters are connected and who leads. The exit code is 0 if the cluster can\n"
+        "serve: it has a quorum, a leader if the engine uses one, and no active alarm. Otherwise\n"
+        "it is 1, or 3 or 4 if no endpoint responds.\n\n"
         "CONFIG is the number of the node's configuration, and TERM the term or highest ballot\n"
         "(round.node) within it. LEADER is the id of the node that it follows. LAG counts the\n"
         "committed entries that it has not applied yet; '>log' means that the others have trimmed\n"
         "them. Nodes that have applied the same index have the same STATE HASH; while auth is on,\n"
-        "only root sees it. SCRUB shows how far the node has reread its files. FORMAT is that of\n"
-        "the cluster, and the newest that the node's program knows. Behind '!' stand alarms,\n"
-        "damage, a disk that hangs, and a quota or disk that is 80 % full.\n"
-        "On a terminal, the round-trip times from each node to its peers follow the table.\n"
-        "'synod why' says in words what is wrong.\n",
+        "only root sees it. SCRUB shows how far the node has reread its files. FORMAT shows the\n"
+        "cluster's format and the newest that the node supports. A '!' introduces alarms, damage,\n"
+        "a hung disk, and a quota or disk that is 80% full.\n\n"
+        "On a terminal, the round-trip times from each node to its peers follow the table. 'synod\n"
+        "why' explains what is wrong.\n",
     .examples = "  synod status\n"
                 "  synod status --endpoints 10.0.0.1:2379,10.0.0.2:2379\n"
                 "  synod status -w json | jq '.[].Status.leader'\n",
@@ -490,12 +492,12 @@ static const char *part_of(const Api__ConfigurationMember *m, uint32_t voters)
         break;
     }
     if (voters >= VOTERS_MAX) {
-        return "standby: the cluster has as many voters as it may";
+        return "standby: the cluster has the maximum number of voters";
     }
     if (m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__STANDBY && voters % 2 == 1) {
         return "standby: its vote alone would make the number of voters even";
     }
-    return "observer: gets a vote when it has caught up";
+    return "observer: becomes a voter once it has caught up";
 }
 
 static const char *priority_of(struct cli *cli, const Api__ConfigurationMember *m)
@@ -569,14 +571,14 @@ static int run_member_list(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_list = {
     .group = "Members",
     .name = "member list",
-    .summary = "show the members, which of them answer, and which vote",
+    .summary = "show the members, which of them are up, and which vote",
     .description =
-        "Shows what one node knows, so it works without a quorum, too. A member is 'ready' if it\n"
-        "answers and has caught up, 'behind' if it only answers, and else 'silent'. It is\n"
-        "'invited' until its node has joined.\n"
-        "\n"
-        "The column PRIORITY appears once a member has a leader priority. '(set)' marks one that\n"
-        "overrides the member's file, and '?' a member that has not told its own.\n",
+        "Shows one node's view, so it also works without a quorum. A member is 'ready' if it\n"
+        "responds and has caught up, 'behind' if it responds but lags, and 'silent' otherwise. It\n"
+        "is 'invited' until its node has joined.\n\n"
+        "The PRIORITY column appears once a member has a leader priority. '(set)' marks one that\n"
+        "overrides the member's configuration file, and '?' a member that has not reported its\n"
+        "priority.\n",
     .examples = "  synod member list\n"
                 "  synod member list -w json | jq -r '.members[].client'\n",
     .client = true,

@@ -29,13 +29,13 @@ static int run_why(struct cli *cli, const struct cli_args *args)
     if (why == NULL) {
         for (uint32_t i = 0; i < cli->endpoints_count; i++) {
             cli_note("%s: %s", cli->endpoints[i],
-                     rows[i].outcome == CLIENT_OK          ? "this is no node of Synod"
-                     : rows[i].outcome == CLIENT_TIMED_OUT ? "no answer in time"
+                     rows[i].outcome == CLIENT_OK          ? "this is not a Synod node"
+                     : rows[i].outcome == CLIENT_TIMED_OUT ? "no response in time"
                                                            : rows[i].error);
         }
         code = cli_status_exit(cli, rows);
         return cli_fail(cli, code == CLI_OK ? CLI_REFUSED : code,
-                        "no node answers; start the nodes, or name another with --endpoints");
+                        "no node responds; start the nodes, or specify another with --endpoints");
     }
     if (cli->json) {
         cli_print_json(cli, &why->base);
@@ -49,15 +49,15 @@ static int run_why(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_why = {
     .group = "Nodes and clusters",
     .name = "why",
-    .summary = "say in words what is wrong with the cluster, and what to do",
+    .summary = "explain what is wrong with the cluster and what to do",
     .description =
-        "Asks --endpoints, then the other members. It needs one node that answers, and neither a\n"
-        "quorum nor a login. The first line is the last of 'synod status'. Problems and warnings\n"
-        "follow: nodes that nobody hears, broken links, disks, alarms, and clients that cause\n"
-        "overload (with auth on, only root sees their names). The live page, which each node\n"
-        "serves at / on its client port, shows the same words.\n\n"
-        "The exit code is 0 if the cluster serves and has no problem. Otherwise it is 1, and 3 or\n"
-        "4 if no endpoint answers.\n",
+        "Queries --endpoints, then the other members. It needs only one responsive node, and\n"
+        "neither a quorum nor a login. The first line is the summary from 'synod status'.\n"
+        "Problems and warnings follow: unreachable nodes, broken links, disks, alarms, and\n"
+        "clients that cause overload (with auth on, only root sees their names). The live page,\n"
+        "which each node serves at / on its client port, shows the same diagnosis.\n\n"
+        "The exit code is 0 if the cluster is serving and has no problem. Otherwise it is 1, or 3\n"
+        "or 4 if no endpoint responds.\n",
     .examples = "  synod why\n"
                 "  synod why --endpoints 10.0.0.2:2379 -w json | jq -r '.findings[].text'\n",
     .client = true,

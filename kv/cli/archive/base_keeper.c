@@ -32,8 +32,7 @@ static void save_failed(struct base_keeper *k, const char *cause)
     k->stage = KEEPER_IDLE;
     k->failures++;
     archive_writer_sweep(k->writer);
-    DIAG_WARN("no base was added: %s; the next try is in %.1f s", cause,
-              (double) k->pause_ms / 1000);
+    DIAG_WARN("no base was added: %s; retrying in %.1f s", cause, (double) k->pause_ms / 1000);
 }
 
 static void check_ended(struct base_keeper *k, bool sound)
@@ -42,13 +41,13 @@ static void check_ended(struct base_keeper *k, bool sound)
     k->stage = KEEPER_IDLE;
     k->damaged = !sound;
     if (!sound) {
-        DIAG_WARN("nothing was pruned, because %s has failed its check", k->file.text);
+        DIAG_WARN("nothing was pruned, because %s failed verification", k->file.text);
         k->failures++;
     } else if (archive_prune(k->writer->dir, k->checked, &error) != OK) {
-        DIAG_WARN("pruning has failed: %s", error_line(&error).text);
+        DIAG_WARN("pruning failed: %s", error_line(&error).text);
         k->failures++;
     } else {
-        DIAG_INFO("pruned what precedes the base of %s", archive_time(k->checked.time_us).text);
+        DIAG_INFO("pruned everything before the base of %s", archive_time(k->checked.time_us).text);
     }
 }
 
@@ -69,7 +68,7 @@ static void child_ended(struct base_keeper *k, bool success)
         k->stage = KEEPER_SAVED;
         k->saved_ms = cli_now_ms();
     } else if (k->stage == KEEPER_SAVING) {
-        save_failed(k, "'synod snapshot save' has failed");
+        save_failed(k, "'synod snapshot save' failed");
     }
 }
 
@@ -156,7 +155,7 @@ static void save(struct base_keeper *k)
     words[count] = k->file.text;
     archive_writer_sweep(k->writer);
     if (node_dir_free(k->writer->dir) < k->writer->base_size) {
-        save_failed(k, "the disk has no room for one; free space there, or lower --keep");
+        save_failed(k, "the disk has no space for one; free space there, or lower --keep");
         return;
     }
     k->stage = KEEPER_SAVING;

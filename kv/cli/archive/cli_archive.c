@@ -25,7 +25,7 @@ int cli_archive_target(struct cli *cli, const struct cli_value *revision,
     }
     if (when->set && parse_time(bytes_str(when->text), &target.time_us) != OK) {
         return cli_fail(cli, CLI_USAGE,
-                        "--time: '%s' is no time since 1970; write 2026-03-14T09:26:53Z, "
+                        "--time: '%s' is not a valid time after 1970; write 2026-03-14T09:26:53Z, "
                         "2026-03-14T10:26+01:00, '2026-03-14 10:26' for local time, or @1773480413",
                         when->text);
     }
@@ -71,8 +71,8 @@ int cli_past_open(struct cli *cli, const char *path, struct archive_target targe
                  command, archive_time(target.time_us).text);
     }
     if (m.ambiguous) {
-        cli_note("synod %s: warning: the archiver's clock has stepped back, and has passed that "
-                 "time more than once; check the revision, or give --revision",
+        cli_note("synod %s: warning: the archiver's clock stepped back and passed that time more "
+                 "than once; check the revision, or give --revision",
                  command);
     }
     return CLI_OK;
@@ -146,10 +146,9 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         cli_flush(cli);
     }
     if (code == CLI_OK && s.problems_count > 0) {
-        code =
-            cli_fail(cli, CLI_LOCAL,
-                     "files that are damaged or missing: %" PRIu32 "; take them from another copy",
-                     s.problems_count);
+        code = cli_fail(cli, CLI_LOCAL,
+                        "damaged or missing files: %" PRIu32 "; restore them from another copy",
+                        s.problems_count);
     } else if (code == CLI_OK && s.ranges_count == 0) {
         code = cli_fail(cli, CLI_LOCAL, "%s has no base yet, so nothing can be restored", dir);
     }
@@ -162,9 +161,10 @@ const struct cli_command cli_archive_list = {
     .name = "archive list",
     .arguments = "DIR",
     .summary = "verify an archive, and show what it can restore",
-    .description = "Reads every file, and needs no cluster. An archiver may be running. Each "
-                   "revision and time within a\nrange can be restored. It exits with 5 if a file "
-                   "is damaged or missing, or if there is no range.\n",
+    .description =
+        "Reads every file and needs no cluster. An archiver may be running. Any revision or time\n"
+        "within a listed range can be restored. The command exits with 5 if a file is damaged or\n"
+        "missing, or if there is no range.\n",
     .examples = "  synod archive list /var/lib/synod-archive\n"
                 "  synod archive list /var/lib/synod-archive -w json\n",
     .flags = &cli_common_flags[COMMON_WRITE_OUT],

@@ -67,11 +67,11 @@ static int page(void *ctx, struct bytes path, struct buf *body)
         return 200;
     }
     if (!bytes_equal(path, bytes_str("/health"))) {
-        text_add(body, "there are only /metrics and /health\n");
+        text_add(body, "only /metrics and /health are served here\n");
         return 404;
     }
     const char *trouble = a->follower.current_ms == 0 || lag_ms(a) >= HEALTHY_LAG_MS
-                              ? "the archive lags"
+                              ? "the archive is lagging"
                           : !a->writer.base_follows ? "the archive needs a new base"
                                                     : NULL;
     text_add(body, "%s\n", trouble != NULL ? trouble : "ok");
@@ -162,13 +162,13 @@ enum { RUN_KEEP, RUN_BASE_EVERY, RUN_METRICS };
 
 static const struct cli_flag run_flags[] = {
     [RUN_KEEP] = {"keep", 0, FLAG_DURATION, "DURATION",
-                  "prune what no moment of this period needs (default: keep all)", NULL},
+                  "prune what is not needed to restore this period (default: keep all)", NULL},
     [RUN_BASE_EVERY] = {"base-every", 0, FLAG_DURATION, "DURATION",
-                        "take a base this often (default " HELP_NUMBER(
+                        "take a base snapshot this often (default " HELP_NUMBER(
                             BASE_EVERY_HOURS) "h, or a quarter of --keep)",
                         NULL},
     [RUN_METRICS] = {"metrics", 0, FLAG_TEXT, "HOST:PORT",
-                     "serve /metrics and /health there, without TLS", NULL},
+                     "serve /metrics and /health at this address, without TLS", NULL},
 };
 
 static int run_archiver(struct cli *cli, const struct cli_args *args)
@@ -184,7 +184,8 @@ static int run_archiver(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, CLI_USAGE, "DIR is empty; give the directory of the archive");
     }
     if (uv_loop_init(&a.loop) != 0) {
-        return cli_fail(cli, CLI_LOCAL, "cannot make an event loop: raise the limit of open files");
+        return cli_fail(cli, CLI_LOCAL,
+                        "cannot create an event loop: raise the open file limit (ulimit -n)");
     }
     diag_set_sink(diag_stderr_sink, NULL);
     node_ring_init(&a.ring, cli, &a.loop);
@@ -210,16 +211,16 @@ const struct cli_command cli_archive_run = {
     .group = "Backups",
     .name = "archive run",
     .arguments = "DIR",
-    .summary = "keep every change of a cluster, to restore any moment",
+    .summary = "archive every change continuously, for point-in-time recovery",
     .description =
-        "Follows the cluster until SIGTERM, and keeps base snapshots and all committed changes in "
-        "DIR. It\nfinds the other members by itself, and outlasts their failures. With users, it "
-        "needs root.\n\n"
-        "A file never changes once its name ends in .log or .snap, so rsync or rclone can copy DIR "
-        "at any\ntime. Only their owner may read the files: they have all values and the hashes of "
-        "passwords.\n\n"
-        "It exits with 5 if DIR has the history of another cluster. A cluster that was restored or "
-        "repaired\nneeds a new DIR.\n",
+        "Follows the cluster until SIGTERM, and stores base snapshots and all committed changes\n"
+        "in DIR. It discovers the other members and fails over between them. With auth on, it\n"
+        "needs the role root.\n\n"
+        "A file never changes once its name ends in .log or .snap, so rsync or rclone can copy\n"
+        "DIR at any time. Only their owner can read the files, because they contain all values\n"
+        "and password hashes.\n\n"
+        "The command exits with 5 if DIR holds the history of another cluster. A cluster that was\n"
+        "restored or repaired needs a new DIR.\n",
     .examples = "  synod archive run /var/lib/synod-archive --keep 7d --metrics 127.0.0.1:2382\n"
                 "  synod snapshot restore /var/lib/synod-archive --time '2026-03-14 09:26'\n",
     CLI_FLAGS(run_flags),

@@ -62,7 +62,7 @@ static void note_failure(struct log_follower *f, const char *where, const char *
 /* The cluster keeps its log for a while, so an operator who frees space in time loses nothing. */
 static void disk_failed(struct log_follower *f, const struct error *error)
 {
-    note_failure(f, "the archive falls behind", error_line(error).text);
+    note_failure(f, "the archive is falling behind", error_line(error).text);
     f->due_ms = cli_now_ms() + DISK_PAUSE_MS;
 }
 
@@ -98,7 +98,7 @@ static void node_is_silent(struct log_follower *f)
     if (f->round.failures + 1 >= f->cli->endpoints_count) {
         f->patience_ms = u64_min(2 * f->patience_ms, u64_max(PATIENCE_MAX_MS, f->cli->timeout_ms));
     }
-    node_failed(f, "no answer in time");
+    node_failed(f, "no response in time");
 }
 
 static void node_has_trimmed(struct log_follower *f)
@@ -114,15 +114,15 @@ static void node_is_foreign(struct log_follower *f, const struct error *error)
         f->round.foreign = true;
         f->cli->failure = *error;
     }
-    node_failed(f, "its history is not that of the archive");
+    node_failed(f, "its history differs from that of the archive");
 }
 
 static void node_has_gone_back(struct log_follower *f)
 {
     struct error error = {0};
     error_add(&error, ERR_MISMATCH,
-              "the cluster lacks entry %" PRIu64 " as %s has it, so its disks were set back to an "
-              "older copy",
+              "the cluster lacks entry %" PRIu64 " as %s has it, so its disks were rolled back to "
+              "an older copy",
               f->writer->tail.last, f->writer->dir);
     node_is_foreign(f, error_advise(&error,
                                     "give it a new directory, and keep this one for restores"));
@@ -132,8 +132,8 @@ static void node_has_refused(struct log_follower *f, const struct client_result 
 {
     const bool old = result->status == GRPC_UNIMPLEMENTED;
     const char *text =
-        old ? "this server cannot send its log; an archive needs one node of a Synod "
-              "newer than 1.0.0"
+        old ? "this server cannot send its log; an archive needs a node that runs a Synod release "
+              "after 1.0.0"
             : result->text;
     if (cli_is_final(result) && result->status != GRPC_RESOURCE_EXHAUSTED) {
         f->round.refusals++;
@@ -166,7 +166,7 @@ static void skip_to(struct log_follower *f, const struct archive_history *histor
         return;
     }
     if (gap) {
-        DIAG_WARN("%s; it gets a gap, and goes on with a new base", cause);
+        DIAG_WARN("%s; recording a gap and continuing with a new base", cause);
         f->gaps++;
     }
     f->may_skip = false;
@@ -252,7 +252,7 @@ static void on_message(void *ctx, const struct client_result *result)
         end_poll(f); /* another user of the writer has met a failure of the disk */
     } else if (m == NULL || (m->position != NULL) == poll->positioned ||
                buf_append_bytes(&poll->run, PB_BYTES(m->entries)) != OK) {
-        node_failed(f, "its answer is malformed");
+        node_failed(f, "its response is malformed");
     } else if (m->position != NULL) {
         take_position(f, m->position);
     } else if (m->count > 0) {
@@ -309,7 +309,7 @@ static void on_done(void *ctx, const struct client_result *result)
     } else if (result->outcome != CLIENT_OK) {
         node_has_refused(f, result);
     } else if (!f->poll.positioned || f->writer->tail.last != f->poll.index) {
-        node_failed(f, "its answer is not complete");
+        node_failed(f, "its response is incomplete");
     } else {
         complete(f);
     }

@@ -139,7 +139,8 @@ static void kill_descendants(void)
     do {
         FILE *children = fopen("/proc/thread-self/children", "r");
         if (children == NULL) {
-            cli_note("synod: cannot find the command's children in /proc: %s; they may still run",
+            cli_note("synod: cannot find the command's children in /proc: %s; they may still be "
+                     "running",
                      strerror(errno));
             return;
         }

@@ -40,7 +40,7 @@ enum { PUT_PREV_KV, PUT_LEASE };
 
 static const struct cli_flag put_flags[] = {
     [PUT_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "also print the previous value", NULL},
-    [PUT_LEASE] = {"lease", 0, FLAG_TEXT, "ID", "delete the key when this lease ends", NULL},
+    [PUT_LEASE] = {"lease", 0, FLAG_TEXT, "ID", "delete the key when this lease expires", NULL},
 };
 
 static int run_put(struct cli *cli, const struct cli_args *args)
@@ -61,7 +61,8 @@ static int run_put(struct cli *cli, const struct cli_args *args)
         }
         if (value.size == 0 && args->words_count < 2) { /* as after "put KEY $UNSET" */
             buf_release(&value);
-            return cli_fail(cli, CLI_USAGE, "no VALUE, and stdin is empty; give '' to store that");
+            return cli_fail(cli, CLI_USAGE,
+                            "no VALUE, and stdin is empty; give '' to store an empty value");
         }
     }
     put.key = PB_DATA(bytes_str(args->words[0]));
@@ -81,9 +82,10 @@ const struct cli_command cli_put = {
     .arguments = "KEY [VALUE]",
     .summary = "store a value under a key",
     .description =
-        "Without VALUE, or with '-', reads the value from stdin, byte for byte. OK means that the\n"
-        "value is on the disks of a majority. If the connection breaks, synod retries at another\n"
-        "endpoint, and the cluster applies the request once. Only '-' takes an empty stdin.\n",
+        "Without VALUE, or with '-', reads the value from stdin, byte for byte. Empty stdin is\n"
+        "accepted only with '-'. OK means that a majority has the value on disk. If the\n"
+        "connection breaks, synod retries at another endpoint, and the cluster applies the\n"
+        "request only once.\n",
     .examples = "  synod put greeting hello\n"
                 "  synod put -- --key-with-dashes value\n"
                 "  synod put picture < picture.png\n"
@@ -114,8 +116,9 @@ static const char *const orders[] = {"ascend", "descend", NULL};
 static const char *const targets[] = {"key", "version", "create", "modify", "value", NULL};
 
 static const struct cli_flag get_flags[] = {
-    [GET_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that begin with KEY", NULL},
-    [GET_FROM_KEY] = {"from-key", 0, FLAG_SWITCH, NULL, "all keys from KEY on", NULL},
+    [GET_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
+    [GET_FROM_KEY] = {"from-key", 0, FLAG_SWITCH, NULL, "all keys greater than or equal to KEY",
+                      NULL},
     [GET_LIMIT] = {"limit", 0, FLAG_NUMBER, "N", "at most N keys (0: all)", NULL},
     [GET_REV] = {"rev", 0, FLAG_NUMBER, "REV", "read the state at this revision (0: now)", NULL},
     [GET_KEYS_ONLY] = {"keys-only", 0, FLAG_SWITCH, NULL, "print keys without values", NULL},
@@ -174,10 +177,10 @@ const struct cli_command cli_get = {
     .arguments = "KEY [RANGE_END]",
     .summary = "read a key, or the keys of a range",
     .description =
-        "Prints each key and its value on a line of its own, and nothing for a missing key.\n"
-        "With RANGE_END, reads the keys from KEY up to RANGE_END, without that one.\n"
-        "A range of any size comes in pages, all at one revision; --timeout is that of a page.\n"
-        "Only an order other than by key must fit into one answer.\n",
+        "Prints each key and its value on separate lines, and nothing for a missing key. With\n"
+        "RANGE_END, reads the keys from KEY up to but excluding RANGE_END. A range of any size is\n"
+        "fetched in pages, all at one revision, and --timeout applies to each page. A range that\n"
+        "is not sorted by key must fit into one response.\n",
     .examples =
         "  synod get greeting\n"
         "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
@@ -193,8 +196,9 @@ const struct cli_command cli_get = {
 enum { DEL_PREFIX, DEL_FROM_KEY, DEL_PREV_KV };
 
 static const struct cli_flag del_flags[] = {
-    [DEL_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that begin with KEY", NULL},
-    [DEL_FROM_KEY] = {"from-key", 0, FLAG_SWITCH, NULL, "all keys from KEY on", NULL},
+    [DEL_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
+    [DEL_FROM_KEY] = {"from-key", 0, FLAG_SWITCH, NULL, "all keys greater than or equal to KEY",
+                      NULL},
     [DEL_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "also print the deleted keys and values",
                      NULL},
 };
@@ -223,7 +227,7 @@ const struct cli_command cli_del = {
     .name = "del",
     .arguments = "KEY [RANGE_END]",
     .summary = "delete a key, or the keys of a range",
-    .description = "Prints how many keys it deleted; 0 is no error.\n",
+    .description = "Prints how many keys it deleted; 0 is not an error.\n",
     .examples = "  synod del greeting\n"
                 "  synod del --prefix user/ --prev-kv\n",
     CLI_FLAGS(del_flags),
@@ -298,8 +302,9 @@ const struct cli_command cli_compact = {
     .name = "compact",
     .arguments = "REV|now",
     .summary = "delete the history before a revision",
-    .description = "Reads and watches at older revisions fail afterwards. Current values stay.\n"
-                   "The quota has room again at once; the files shrink at 'synod defrag'.\n",
+    .description =
+        "Reads and watches at older revisions fail afterwards. Current values are kept. The quota\n"
+        "is freed immediately; the files shrink when you run 'synod defrag'.\n",
     .examples = "  synod compact now\n"
                 "  synod compact 1000 --physical --timeout 1m\n",
     CLI_FLAGS(compact_flags),

@@ -19,7 +19,8 @@ int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id)
     size_t digits = strspn(text, "0123456789abcdefABCDEF");
     if (digits == 0 || digits > 16 || text[digits] != '\0') {
         return cli_fail(cli, CLI_USAGE,
-                        "'%.60s' is not a lease: give its hexadecimal id, as in 'synod lease list'",
+                        "'%.60s' is not a lease id: give its hexadecimal id, as in 'synod lease "
+                        "list'",
                         text);
     }
     *ret_id = (int64_t) strtoull(text, NULL, 16);
@@ -50,7 +51,7 @@ const struct cli_command cli_lease_grant = {
     .summary = "create a lease, for keys that expire",
     .description =
         "Prints the id for 'synod put --lease'. The cluster deletes the lease and its keys when\n"
-        "nobody has renewed it for TTL seconds. It raises a TTL that is too short.\n",
+        "nobody has renewed it for TTL seconds. A TTL below the minimum is raised to it.\n",
     .examples = "  synod lease grant 60\n"
                 "  synod put session/ada here --lease $(synod lease grant 5m | cut -d' ' -f2)\n",
     .run = run_grant,
@@ -120,7 +121,7 @@ const struct cli_command cli_lease_ttl = {
     .name = "lease ttl",
     .arguments = "ID",
     .summary = "print how long a lease has left",
-    .description = "A lease that has ended is no error. In JSON its TTL is -1.\n",
+    .description = "An expired lease is not an error. In JSON its TTL is -1.\n",
     .examples = "  synod lease ttl 1f6c0a94d2e7b305 --keys\n",
     .flags = &keys_flag,
     .flags_count = 1,
@@ -155,7 +156,7 @@ const struct cli_command cli_lease_list = {
 };
 
 static const struct cli_flag keep_alive_flag = {
-    "once", 0, FLAG_SWITCH, NULL, "renew once and end", NULL,
+    "once", 0, FLAG_SWITCH, NULL, "renew once and exit", NULL,
 };
 
 /* Each renewal is a call of its own, so the client finds a node that serves. */
@@ -216,8 +217,8 @@ const struct cli_command cli_lease_keep_alive = {
     .arguments = "ID",
     .summary = "renew a lease until Ctrl-C",
     .description =
-        "Renews after each third of the TTL, at any endpoint that serves. Exits with 1 when the\n"
-        "lease has ended.\n",
+        "Renews every third of the TTL, at any available endpoint. Exits with 1 if the lease has\n"
+        "expired or was revoked.\n",
     .examples = "  synod lease keep-alive 1f6c0a94d2e7b305\n",
     .flags = &keep_alive_flag,
     .flags_count = 1,

@@ -318,7 +318,7 @@ static int fail_lost(const struct lock *l)
 {
     return cli_fail(l->cli, l->gone || l->denied ? CLI_REFUSED : CLI_TIMED_OUT, "lost '%s'%s: %s",
                     l->name, l->command != NULL ? " and stopped the command" : "",
-                    l->gone ? "somebody deleted its key or revoked its lease"
+                    l->gone ? "its key was deleted or its lease was revoked"
                     : l->denied
                         ? "its user may no longer renew the lease"
                         : "could not renew the lease in time; see 'synod status', or raise --ttl");
@@ -366,10 +366,11 @@ enum { F_TTL, F_LISTEN };
 
 static const struct cli_flag flags[] = {
     [F_TTL] = {"ttl", 0, FLAG_DURATION, "TIME",
-               "how long others wait if this process dies (default "
-               HELP_NUMBER(TTL_DEFAULT_S) "s)",
+               "how long others wait if this process dies (default " HELP_NUMBER(
+                   TTL_DEFAULT_S) "s)",
                NULL},
-    [F_LISTEN] = {"listen", 'l', FLAG_SWITCH, NULL, "print the leader and each later one", NULL},
+    [F_LISTEN] = {"listen", 'l', FLAG_SWITCH, NULL, "print the current leader and each new one",
+                  NULL},
 };
 
 static int run(struct lock *l, const struct cli_args *args)
@@ -391,7 +392,7 @@ static int run(struct lock *l, const struct cli_args *args)
     }
     /* After the deadline, whoever waits for our exit has to see it before the lease expires. */
     if (ms_until(deadline_ms(l)) > 0 && !release(l)) {
-        cli_note("synod %s: cannot release '%s'; it is free when the lease expires",
+        cli_note("synod %s: cannot release '%s'; it will be released when the lease expires",
                  l->cli->command->name, l->name);
     }
     if (l->code == CLI_SIGNALED + SIGINT) {
@@ -414,18 +415,16 @@ const struct cli_command cli_lock = {
     .description =
         "Waits for the lock, runs COMMAND, releases the lock and exits with the command's status.\n"
         "Without COMMAND, prints the lock's key. --timeout limits each request, not the wait.\n"
-        "Passes on SIGINT, SIGTERM, SIGHUP and SIGQUIT, and kills what the command then leaves.\n"
-        "If a node fails, its holders keep their locks and its waiters queue again.\n"
-        "Every key below NAME/ counts as a waiter, so keep no data there.\n"
-        "\n"
-        "If synod cannot renew the lease, the command gets SIGTERM at 80% of the TTL. At 90%\n"
-        "it is killed with all its children, and synod exits with 4. The command is also stopped\n"
-        "if synod is killed, or finds the key deleted (exit code 1).\n"
-        "\n"
-        "A second process, lock-guard, does this. If that is killed, the command's children go\n"
-        "on, and a suspended machine stops nothing. So give SYNOD_LOCK_REV, which rises with\n"
-        "each holder, to the resource as a fencing token. SYNOD_LOCK_KEY is the lock's key.\n"
-        "ETCD_LOCK_REV and ETCD_LOCK_KEY have the same values.\n",
+        "Forwards SIGINT, SIGTERM, SIGHUP and SIGQUIT, and then kills any processes that the\n"
+        "command leaves behind. If a node fails, holders keep their locks and its waiters queue\n"
+        "again. Every key under NAME/ counts as a waiter, so don't store data there.\n\n"
+        "If synod cannot renew the lease, the command gets SIGTERM at 80% of the TTL. At 90% it\n"
+        "is killed with all its children, and synod exits with 4. The command is also stopped if\n"
+        "synod is killed, or finds the key deleted (exit code 1).\n\n"
+        "A second process, lock-guard, enforces this. If that is killed, the command's children\n"
+        "keep running, and nothing is stopped while the machine is suspended. So pass\n"
+        "SYNOD_LOCK_REV, which increases with each holder, to the resource as a fencing token.\n"
+        "SYNOD_LOCK_KEY is the lock's key. ETCD_LOCK_REV and ETCD_LOCK_KEY have the same values.\n",
     .examples = "  synod lock backup -- rsync -a data/ archive/\n"
                 "  synod lock schema --ttl 30 -- sh -c 'migrate --token $SYNOD_LOCK_REV'\n"
                 "  synod lock maintenance -w json     # header.revision is the fencing token\n",
@@ -448,11 +447,11 @@ const struct cli_command cli_elect = {
     .group = "Leases and locks",
     .name = "elect",
     .arguments = "NAME [VALUE]",
-    .summary = "campaign in an election, or follow who leads it",
+    .summary = "campaign in an election, or observe its leader",
     .description =
-        "Waits until it leads, prints its key and VALUE, and resigns at Ctrl-C or SIGTERM. If it\n"
-        "cannot renew its lease, it exits with 4 before another candidate can lead. It exits with\n"
-        "1 if it finds its key deleted.\n",
+        "Waits until it is elected, prints its key and VALUE, and resigns on Ctrl-C or SIGTERM.\n"
+        "If it cannot renew its lease, it exits with 4 before another candidate can lead. It\n"
+        "exits with 1 if it finds its key deleted.\n",
     .examples = "  synod elect scheduler 10.0.0.7:8080\n"
                 "  synod elect scheduler --listen\n",
     CLI_FLAGS(flags),

@@ -23,13 +23,14 @@ static int fail(struct cli *cli, const struct pages *p, const struct client_resu
                               "the output ends after %" PRId64 " of %" PRId64 " keys: ", p->printed,
                               p->count));
     } else if (strstr(result->text, "larger than max") != NULL && p->pager.whole) {
-        ERR_IGNORE(buf_printf(&cli->error, "add --limit or leave out --sort-by, which needs all "
-                                           "keys in one answer: "));
+        ERR_IGNORE(buf_printf(&cli->error,
+                              "add --limit or leave out --sort-by, which needs all keys in one "
+                              "response: "));
     }
     if (p->printed > 0 && strstr(result->text, "has been compacted") != NULL) {
         ERR_IGNORE(buf_printf(&cli->error,
-                              "a compaction has removed revision %" PRId64 " meanwhile; run the "
-                              "command again, at a newer revision",
+                              "revision %" PRId64 " was compacted in the meantime; run the command "
+                              "again, at a newer revision",
                               p->pager.range->revision));
         return cli_fail_error(cli, CLI_REFUSED);
     }

@@ -89,10 +89,10 @@ const struct cli_command cli_txn = {
     .name = "txn",
     .summary = "read a transaction from stdin and run it",
     .description =
-        "A transaction has three parts, and an empty line ends each: compares; operations if all\n"
-        "of them hold; operations if not. Prints SUCCESS or FAILURE and the answer of each\n"
-        "operation. FAILURE means that a compare did not hold; it is no error.\n"
-        "\n"
+        "A transaction has three parts, and an empty line ends each: the compares, the operations\n"
+        "to run if all of them hold, and those to run otherwise. Prints SUCCESS or FAILURE and\n"
+        "the result of each operation. FAILURE means that a compare did not hold; it is not an\n"
+        "error.\n\n"
         "  compares    mod, create, version, lease or value of a key: = != < >\n"
         "              mod(\"key\") > \"0\"      create(\"key\") = \"0\": the key does not exist\n"
         "  operations  put KEY VALUE [--prev-kv] [--lease ID]\n"

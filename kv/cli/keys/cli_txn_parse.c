@@ -98,8 +98,8 @@ static void note_oddity(struct parser *p, struct bytes word)
     bool curly = unicode_is_curly_quote(word) ||
                  (word.size > 3 && unicode_is_curly_quote(bytes_after(word, word.size - 3)));
     if (curly || unicode_find_odd_space(word) < word.size) {
-        p->oddity = curly ? "a curly quote does not quote; write \" instead, or put the word "
-                            "between \" and \" if the curly quote belongs to it"
+        p->oddity = curly ? "curly quotes are not treated as quotes; write \" instead, or put the "
+                            "word between \" and \" if the curly quote belongs to it"
                           : "a no-break space does not separate words; write a plain space, or put "
                             "the word between \" and \" if the space belongs to it";
         p->oddity_line = p->line;
@@ -119,7 +119,8 @@ static int quoted_word(struct parser *p, struct bytes in, struct bytes *ret_word
             size_t used = unescape(bytes_of(in.data + i + 1, in.size - i - 1), out + size, &made);
             if (used == 0) {
                 return fail(p,
-                            "unknown escape in quotes (\\n \\t \\\\ \\\" \\x00 \\u00e9 are known)",
+                            "unknown escape in quotes (\\n \\t \\\\ \\\" \\x00 \\u00e9 are "
+                            "supported)",
                             in);
             }
             i += 1 + used;
@@ -261,18 +262,18 @@ static int parse_compare(struct parser *p, struct bytes line, void **ret_compare
     struct Api__Compare *c = message_new(p, &api__compare__descriptor);
     const struct word *w = p->words;
     if (p->words_count != 6 || !word_is(&w[1], "(") || !word_is(&w[3], ")")) {
-        return fail(p, "malformed compare; like mod(\"key\") = \"3\"", line);
+        return fail(p, "malformed compare; expected something like mod(\"key\") = \"3\"", line);
     }
     if (p->oddity_line == p->line) { /* it would compare something else, and run the wrong branch */
-        return fail(p, "this compare is unclear", line);
+        return fail(p, "this compare is ambiguous", line);
     }
     const int target = word_index(&w[0], targets);
     const int result = word_index(&w[4], operators);
     if (target < 0) {
-        return fail(p, "unknown compare; there are mod, create, version, value and lease", line);
+        return fail(p, "unknown compare; use mod, create, version, value and lease", line);
     }
     if (result < 0) {
-        return fail(p, "unknown operator; there are = != < and >", line);
+        return fail(p, "unknown operator; use = != < and >", line);
     }
     c->result = (Api__Compare__CompareResult) result;
     c->target = (Api__Compare__CompareTarget) (target / 2);
@@ -284,7 +285,7 @@ static int parse_compare(struct parser *p, struct bytes line, void **ret_compare
         c->value = PB_DATA(w[5].text);
     } else if (parse_i64(w[5].text, c->target == API__COMPARE__COMPARE_TARGET__LEASE ? 16 : 10,
                          &c->version) != OK) {
-        return fail(p, "a number is needed to compare with", line);
+        return fail(p, "this compare needs a number", line);
     }
     *ret_compare = c;
     return OK;
@@ -378,8 +379,9 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
             }
         } else {
             if (flags && is_autocorrected_flag(w)) {
-                p->oddity = "a typographic dash begins no flag; type two hyphens, or quote the "
-                            "word if it is a key or a value";
+                p->oddity =
+                    "a typographic dash does not start a flag; type two hyphens, or quote the word "
+                    "if it is a key or a value";
                 p->oddity_line = p->line;
                 if (kind == API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
                     return fail(p, "this could delete far too much", w->text);
@@ -397,7 +399,7 @@ static int parse_put(struct parser *p, const struct op_words *o, struct bytes li
 {
     struct Api__PutRequest *put = message_new(p, &api__put_request__descriptor);
     if (o->count != 2) {
-        return fail(p, "malformed; like put KEY VALUE, with quotes around blanks", line);
+        return fail(p, "malformed; expected put KEY VALUE, with quotes around spaces", line);
     }
     put->key = PB_DATA(o->arguments[0]);
     put->value = PB_DATA(o->arguments[1]);
@@ -417,7 +419,7 @@ static int parse_op(struct parser *p, struct bytes line, void **ret_op)
                        : word_is(name, "del") ? API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE
                                               : API__REQUEST_OP__REQUEST__NOT_SET;
     if (op->request_case == API__REQUEST_OP__REQUEST__NOT_SET) {
-        return fail(p, "unknown operation; there are put, get and del", line);
+        return fail(p, "unknown operation; use put, get and del", line);
     }
     int err = sort_words(p, op->request_case, &o);
     if (err != OK) {
@@ -430,7 +432,8 @@ static int parse_op(struct parser *p, struct bytes line, void **ret_op)
     o.range.key = o.arguments[0];
     o.range.end = o.arguments[1];
     if (o.count < 1 || o.count > 2 || cli_range_apply(&o.range, p->arena) != OK) {
-        return fail(p, "malformed; like get KEY [RANGE_END], or KEY with --prefix or --from-key",
+        return fail(p,
+                    "malformed; expected get KEY [RANGE_END], or KEY with --prefix or --from-key",
                     line);
     }
     if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE) {
@@ -519,7 +522,9 @@ int cli_txn_parse(struct bytes text, struct arena *a, struct Api__TxnRequest *re
         bool more;
         err = next_line(&p, false, &line, &more);
         if (err == OK && more) {
-            err = fail(&p, "a fourth part; a transaction has compares, success and failure", line);
+            err =
+                fail(&p, "unexpected fourth part; a transaction has compares, success and failure",
+                     line);
         }
     }
     if (err != OK) {

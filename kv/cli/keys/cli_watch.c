@@ -138,7 +138,7 @@ static int follow(struct stream *s)
         } else if (!begun || cli_is_denied(found.text)) {
             return cli_fail_result(s->cli, &found);
         } else if (!waits) {
-            cli_note("synod %s: no node serves (%s); still trying", s->cli->command->name,
+            cli_note("synod %s: no node is available (%s); still trying", s->cli->command->name,
                      found.text);
         }
         begun = true;
@@ -192,9 +192,10 @@ int cli_listen(struct cli *cli, const char *name)
 enum { WATCH_PREFIX, WATCH_FROM_KEY, WATCH_REV, WATCH_PREV_KV, WATCH_EXEC };
 
 static const struct cli_flag watch_flags[] = {
-    [WATCH_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that begin with KEY", NULL},
-    [WATCH_FROM_KEY] = {"from-key", 0, FLAG_SWITCH, NULL, "all keys from KEY on", NULL},
-    [WATCH_REV] = {"rev", 0, FLAG_NUMBER, "REV", "begin at this revision (0: the next)", NULL},
+    [WATCH_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
+    [WATCH_FROM_KEY] = {"from-key", 0, FLAG_SWITCH, NULL, "all keys greater than or equal to KEY",
+                        NULL},
+    [WATCH_REV] = {"rev", 0, FLAG_NUMBER, "REV", "start at this revision (0: the next)", NULL},
     [WATCH_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "print the previous key and value first",
                        NULL},
     [WATCH_EXEC] = {"exec", 0, FLAG_TEXT, "COMMAND", "run this shell command for each event", NULL},
@@ -227,7 +228,7 @@ static int exec_event(struct cli *cli, const char *command, const struct Api__Ev
     int status = cli->out_failed ? 0 : cli_child_run(&child, PB_BYTES(event->kv->value));
     if (status != 0) {
         return cli_fail(cli, CLI_LOCAL,
-                        "the command ended with status %d; to try again, watch with --rev %s",
+                        "the command exited with status %d; to try again, watch with --rev %s",
                         status, revision);
     }
     return CLI_OK;
@@ -341,13 +342,12 @@ const struct cli_command cli_watch = {
     .arguments = "KEY [RANGE_END]",
     .summary = "print the changes of a key, or of the keys of a range",
     .description =
-        "Prints PUT or DELETE, the key and the value, each on a line, until Ctrl-C. If its node\n"
-        "dies, or fails to serve for half of --timeout, the watch resumes at another endpoint.\n"
-        "It neither loses nor repeats an event.\n"
-        "\n"
+        "Prints PUT or DELETE, the key and the value, each on its own line, until Ctrl-C. If its\n"
+        "node dies, or is unavailable for half of --timeout, the watch resumes at another\n"
+        "endpoint. No event is lost or repeated.\n\n"
         "--exec runs one command at a time, and a command that fails ends the watch. It gets\n"
-        "SYNOD_WATCH_EVENT_TYPE, SYNOD_WATCH_REVISION, SYNOD_WATCH_KEY and SYNOD_WATCH_VALUE.\n"
-        "The value is also on its stdin, and only there if it has a zero byte or exceeds 64 KiB.\n"
+        "SYNOD_WATCH_EVENT_TYPE, SYNOD_WATCH_REVISION, SYNOD_WATCH_KEY and SYNOD_WATCH_VALUE. The\n"
+        "value is also on its stdin, and only there if it has a zero byte or exceeds 64 KiB.\n"
         "Unlike in etcdctl, a word after -- is a key, not a command.\n",
     .examples = "  synod watch greeting\n"
                 "  synod watch --prefix user/ --rev 5 --prev-kv -w json\n"

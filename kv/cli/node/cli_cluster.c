@@ -222,9 +222,11 @@ static const struct cli_flag up_flags[] = {
     [UP_NODES] = {"nodes", 'n', FLAG_NUMBER, "N",
                   "how many nodes (default " HELP_NUMBER(NODES_DEFAULT) ")", NULL},
     [UP_ENGINE] = {"engine", 'e', FLAG_TEXT, "ENGINE",
-                   "of a new cluster: " DEFAULT_ENGINE " (default), multipaxos or paxos", NULL},
+                   "engine of a new cluster: " DEFAULT_ENGINE " (default), multipaxos or paxos",
+                   NULL},
     [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
-                           "of a new cluster (default " HELP_NUMBER(DEFAULT_FIRST_REVISION) ")",
+                           "first revision of a new cluster (default " HELP_NUMBER(
+                               DEFAULT_FIRST_REVISION) ")",
                            NULL},
     [UP_DIR] = {"dir", 0, FLAG_TEXT, "DIR",
                 "directory of data and logs (default ./" CLUSTER_DIR_DEFAULT ")", NULL},
@@ -232,17 +234,17 @@ static const struct cli_flag up_flags[] = {
                       "clients on PORT, PORT+2, ..., peers one above (default 2379, 22379, ...)",
                       NULL},
     [UP_TLS] = {"tls", 0, FLAG_SWITCH, NULL,
-                "from now on clients need TLS and a certificate; makes DIR/certs", NULL},
+                "require TLS and client certificates from now on; creates DIR/certs", NULL},
     [UP_DETACH] = {"detach", 'd', FLAG_SWITCH, NULL, "return when the cluster is ready", NULL},
     [UP_FRESH] = {"fresh", 0, FLAG_SWITCH, NULL, "first delete all data of the cluster in DIR",
                   NULL},
-    [UP_RESTORE] = {"restore", 0, FLAG_TEXT, "FILE", "a new cluster begins with this snapshot",
+    [UP_RESTORE] = {"restore", 0, FLAG_TEXT, "FILE", "bootstrap a new cluster from this snapshot",
                     NULL},
     [UP_KEEP_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
-                         "with --restore: go on at the snapshot's revision", NULL},
+                         "with --restore: continue at the snapshot's revision", NULL},
     [UP_WAIT] = {"wait", 0, FLAG_DURATION, "TIME",
-                 "give up if the cluster is not ready after this (default "
-                 HELP_NUMBER(WAIT_S) "s)",
+                 "give up if the cluster is not ready within this time (default " HELP_NUMBER(
+                     WAIT_S) "s)",
                  NULL},
 };
 
@@ -295,8 +297,8 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
         engine = c->config->cluster.engine; /* the file only says what the cluster began with */
         if (v[UP_FIRST_REVISION].set && first != c->config->cluster.first_revision) {
             return cli_fail(cli, CLI_LOCAL,
-                            "the cluster in %s has begun at another revision; "
-                            "choose another directory with --dir",
+                            "the cluster in %s was bootstrapped at another revision; choose "
+                            "another directory with --dir",
                             c->dir);
         }
         first = c->config->cluster.first_revision;
@@ -384,7 +386,8 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
                         c->dir, c->config->cluster.name, c->config->cluster.members_count, c->dir);
     } else if (runs(c)) {
         code = cli_fail(cli, CLI_LOCAL,
-                        "a cluster runs in %s: stop it first, with 'synod cluster down --dir %s'",
+                        "a cluster is running in %s: stop it first, with 'synod cluster down --dir "
+                        "%s'",
                         c->dir, c->dir);
     } else if (fresh) {
         code = delete_data(c);
@@ -439,7 +442,7 @@ static int configure_restored(struct cluster *c, const struct cli_args *args)
     uint64_t first;
     if (!v[UP_FRESH].set && !cluster_is_new(c)) {
         return cli_fail(c->cli, CLI_LOCAL,
-                        "%s has the data of a cluster, and a restore overwrites nothing; choose "
+                        "%s has the data of a cluster, and a restore never overwrites data; choose "
                         "another directory with --dir",
                         c->dir);
     }
@@ -467,7 +470,8 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     struct cluster c = {.cli = cli, .dir = v[UP_DIR].set ? v[UP_DIR].text : CLUSTER_DIR_DEFAULT};
     if (v[UP_KEEP_HISTORY].set && (!v[UP_RESTORE].set || v[UP_FIRST_REVISION].set)) {
         return cli_fail(cli, CLI_USAGE,
-                        "--keep-history needs --restore FILE, and excludes --first-revision");
+                        "--keep-history needs --restore FILE, and cannot be combined with "
+                        "--first-revision");
     }
     if (node_dir_has(c.dir, "log") && node_dir_has(c.dir, "key")) {
         return cli_fail(cli, CLI_LOCAL,
@@ -500,11 +504,11 @@ const struct cli_command cli_cluster_up = {
     .name = "cluster up",
     .summary = "start a cluster on this machine, or its missing nodes",
     .description =
-        "Starts each node that does not run as a process of its own, waits until all serve, and\n"
-        "shows them. Then it watches the nodes it started: it reports one that ends, and Ctrl-C\n"
-        "stops them. A cluster that DIR has already keeps its nodes, its data and, without\n"
+        "Starts a process for each node that is not running, waits until all are serving, and\n"
+        "lists them. It then supervises the nodes it started: it reports any that exit, and\n"
+        "Ctrl-C stops them. An existing cluster in DIR keeps its nodes, its data and, without\n"
         "--base-port, its ports. It also keeps its engine; 'synod cluster engine' changes that.\n"
-        "It follows changes of the members. Let a new one join with --data-dir DIR/NAME.\n",
+        "Membership changes are picked up if a new member joins with --data-dir DIR/NAME.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
                 "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",
@@ -517,7 +521,7 @@ const struct cli_command cli_cluster_up = {
 static const struct cli_flag dir_flags[] = {
     {"dir", 0, FLAG_TEXT, "DIR", "directory of the cluster (default ./" CLUSTER_DIR_DEFAULT ")",
      NULL},
-    {"kill", 0, FLAG_SWITCH, NULL, "end it at once, as a crash would (SIGKILL)",
+    {"kill", 0, FLAG_SWITCH, NULL, "kill it immediately, as a crash would (SIGKILL)",
      NULL}, /* of stop */
 };
 
@@ -531,7 +535,7 @@ static void print_processes(struct cluster *c)
         } else if (pid < 0) {
             cli_print(c->cli, "%s runs in another container or on another machine\n", name);
         } else {
-            cli_print(c->cli, "%s does not run; the last line of its log: %.1000s\n", name,
+            cli_print(c->cli, "%s is not running; the last line of its log: %.1000s\n", name,
                       cluster_last_log(c, name));
         }
     }
@@ -564,8 +568,8 @@ static int run_existing(struct cli *cli, const struct cli_args *args)
     cli->timeout_ms = STATUS_TIMEOUT_MS;
     if (c.config == NULL) {
         code = cli_fail(cli, CLI_LOCAL,
-                        "there is no cluster in %s: name its directory with --dir, or make a new "
-                        "cluster with 'synod cluster up'",
+                        "there is no cluster in %s: specify its directory with --dir, or create a "
+                        "new cluster with 'synod cluster up'",
                         c.dir);
     } else if (cli->command == &cli_cluster_start) {
         code = check_release(&c);
@@ -583,9 +587,10 @@ const struct cli_command cli_cluster_down = {
     .group = "Nodes and clusters",
     .name = "cluster down",
     .summary = "stop all nodes of a local cluster",
-    .description = "Asks each node to stop and waits until it has; kills one that still runs after "
-                   "10 s.\nThe data stays: 'synod cluster up' starts the cluster again. It is no "
-                   "error if no node runs.\n",
+    .description =
+        "Asks each node to stop and waits for it; a node that is still running after 10 s is\n"
+        "killed. The data is kept: 'synod cluster up' starts the cluster again. It is not an\n"
+        "error if no node is running.\n",
     .examples = "  synod cluster down\n  synod cluster down --dir /tmp/five\n",
     .flags = dir_flags,
     .flags_count = 1,
@@ -598,7 +603,7 @@ const struct cli_command cli_cluster_start = {
     .arguments = "NODE",
     .summary = "start one node of a local cluster",
     .description =
-        "NODE is a name or an id. It returns when the node answers, with a quorum or without.\n",
+        "NODE is a name or an id. Returns once the node responds, with or without a quorum.\n",
     .examples = "  synod cluster start n2\n",
     .flags = dir_flags,
     .flags_count = 1,
@@ -610,7 +615,8 @@ const struct cli_command cli_cluster_stop = {
     .name = "cluster stop",
     .arguments = "NODE",
     .summary = "stop one node of a local cluster",
-    .description = "NODE is a name or an id. A leader first hands over, unless you give --kill.\n",
+    .description =
+        "NODE is a name or an id. A leader first transfers leadership, unless you give --kill.\n",
     .examples = "  synod cluster stop n2\n  synod cluster stop n1 --kill --dir /tmp/five\n",
     CLI_FLAGS(dir_flags),
     .run = run_existing,
@@ -622,7 +628,8 @@ const struct cli_command cli_cluster_status = {
     .summary = "show the nodes of a local cluster and their processes",
     .description =
         "Prints the table of 'synod status', and for each node its process, or the last line of\n"
-        "its log if it does not run. The exit code is 0 if all run and can serve.\n",
+        "its log if it is not running. The exit code is 0 if all nodes are running and can\n"
+        "serve.\n",
     .examples = "  synod cluster status\n",
     .flags = dir_flags,
     .flags_count = 1,

@@ -118,7 +118,7 @@ static void follow_cards(struct cluster *c)
         if (i < count && !m->invited) {
             members[found++] = member_at(c, now, owners[i], names[i]);
         } else {
-            cli_note("member %u (%s) is left out, because its data is not in %s",
+            cli_note("member %u (%s) is skipped, because its data is not in %s",
                      now->members.ids[rank], m->name,
                      cluster_path(c, m->name[0] != '\0' ? m->name : "NAME", ""));
         }

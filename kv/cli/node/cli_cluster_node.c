@@ -37,7 +37,7 @@ int cluster_buttons_press(void *buttons, const struct api_process *order)
     const char *verb = order->start ? "start" : "stop";
     const char *args[] = {
         "synod", "cluster", verb, id, "--dir", b->dir, order->kill ? "--kill" : NULL, NULL};
-    DIAG_INFO("a client asks for: synod cluster %s %s%s", verb, id, order->kill ? " --kill" : "");
+    DIAG_INFO("a client requested: synod cluster %s %s%s", verb, id, order->kill ? " --kill" : "");
     int err = cluster_spawn(b->env, args, NULL, &b->commands[i]);
     if (err != 0) {
         DIAG_WARN("cannot run that command: %s", strerror(err));

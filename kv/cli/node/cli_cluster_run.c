@@ -70,7 +70,7 @@ static void tell_end(const struct run *r, const struct node *n, int status)
     if (r->stopping) {
         cli_note("%s (process %" PRId64 ") stopped", n->name, n->pid);
     } else if (WIFSIGNALED(status)) {
-        cli_note("%s (node %u) was ended by signal %d (%s); the last line of its log: %.1000s",
+        cli_note("%s (node %u) was killed by signal %d (%s); the last line of its log: %.1000s",
                  n->name, n->id, WTERMSIG(status), strsignal(WTERMSIG(status)), line);
     } else {
         cli_note("%s (node %u) exited with code %d; the last line of its log: %.1000s", n->name,
@@ -122,7 +122,7 @@ static int stop(struct run *r, bool ours, int number)
          * only who presses Ctrl-C again means it. */
         bool again = wait_signal(r, POLL_MS) == SIGINT;
         if (!killed && (again || cli_now_ms() - began >= STOP_MS)) {
-            cli_note("some nodes still run: killing them");
+            cli_note("some nodes are still running: killing them");
             killed = true;
             signal_nodes(r, ours, SIGKILL);
         } else if (cli_now_ms() - began >= STOP_MS + KILL_MS) {
@@ -314,8 +314,9 @@ static int wait_ready(struct run *r, bool is_new_cluster, uint64_t wait_ms)
     }
     for (uint32_t i = 0; i < r->count && code == CLI_TIMED_OUT; i++) {
         if (!r->nodes[i].ready) {
-            cli_note("%s does not answer (%s); the last line of its log: %.1000s", r->nodes[i].name,
-                     r->nodes[i].answer, cluster_last_log(r->cluster, r->nodes[i].name));
+            cli_note("%s does not respond (%s); the last line of its log: %.1000s",
+                     r->nodes[i].name, r->nodes[i].answer,
+                     cluster_last_log(r->cluster, r->nodes[i].name));
         }
     }
     blob_unref(question);
@@ -396,8 +397,10 @@ static void tell_ready(struct run *r, uint32_t running)
                   r->nodes[0].pid, r->nodes[0].name, program, dir);
     }
     cli_print(cli, "  %s cluster down%s    # stops all nodes\n", program, dir);
-    cli_print(cli, "\nTo see how the engines agree, in a browser, run in the source:\n"
-                   "  make playground    # writes build/playground.html\n");
+    cli_print(cli,
+              "\n"
+              "To watch the engines reach consensus in a browser, run this in the source tree:\n"
+              "  make playground    # writes build/playground.html\n");
 }
 
 /* Nodes that another command started, also in place of one of ours. */
@@ -406,7 +409,7 @@ static void tell_left(const struct run *r)
     for (uint32_t i = 0; i < r->count; i++) {
         int64_t pid = cluster_pid(r->cluster, r->nodes[i].name);
         if (pid > 0) {
-            cli_note("%s (process %" PRId64 ") still runs; 'synod cluster down%s' stops it",
+            cli_note("%s (process %" PRId64 ") is still running; 'synod cluster down%s' stops it",
                      r->nodes[i].name, pid, dir_flag(r->cluster));
         }
     }
@@ -428,7 +431,7 @@ static uint32_t adopt(struct run *r)
     for (struct node *n = r->nodes; n < r->nodes + r->count; n++) {
         int64_t pid = n->pid == 0 ? cluster_pid(r->cluster, n->name) : 0;
         if (pid > 0 && waitpid((pid_t) pid, NULL, WNOHANG) == 0) {
-            cli_note("%s runs again, as process %" PRId64, n->name, pid);
+            cli_note("%s is running again as process %" PRId64, n->name, pid);
             n->pid = pid;
             n->ours = true;
         }
@@ -447,10 +450,11 @@ static int watch(struct run *r)
         number = wait_signal(r, ADOPT_MS);
     }
     if (number != 0 && number != SIGCHLD) {
-        cli_note("\nstopping the nodes; Ctrl-C once more kills them");
+        cli_note("\n"
+                 "stopping the nodes; press Ctrl-C again to kill them");
         code = stop(r, true, SIGTERM);
     } else {
-        cli_note("all nodes that were started here have ended");
+        cli_note("all nodes that were started here have exited");
     }
     tell_left(r);
     return code;
@@ -481,7 +485,7 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
     }
     for (uint32_t i = 0; i < r.count && code == CLI_OK; i++) {
         if (r.nodes[i].pid != 0) {
-            cli_note("%s runs already, as process %" PRId64, r.nodes[i].name, r.nodes[i].pid);
+            cli_note("%s is already running as process %" PRId64, r.nodes[i].name, r.nodes[i].pid);
         } else {
             cli_note("starting %s", r.nodes[i].name);
             code = spawn(&r, &r.nodes[i]);
@@ -514,7 +518,7 @@ int cluster_stop(struct cluster *c)
     }
     int code = run_begin(&r);
     if (code == CLI_OK && look(&r, false) == 0) {
-        cli_note("no node of %s runs", c->dir);
+        cli_note("no node of %s is running", c->dir);
     }
     return code == CLI_OK ? stop(&r, false, SIGTERM) : code;
 }
@@ -556,8 +560,8 @@ int cluster_start_one(struct cluster *c, const char *node, uint64_t wait_ms)
     if (code == CLI_OK) {
         cli_note("%s runs as process %" PRId64, n->name, n->pid);
     } else if (code == CLI_TIMED_OUT) {
-        cli_note("%s has process %" PRId64
-                 "; if that hangs, 'synod cluster stop %s --kill%s' ends it",
+        cli_note("%s has process %" PRId64 "; if that hangs, 'synod cluster stop %s --kill%s' "
+                 "kills it",
                  n->name, n->pid, n->name, dir_flag(c));
     }
     return code;
@@ -568,7 +572,7 @@ int cluster_stop_one(struct cluster *c, const char *node, bool kill)
     struct run r = {.cluster = c};
     int code = run_begin_one(&r, node);
     if (code == CLI_OK && r.nodes[0].pid == 0) {
-        cli_note("%s does not run", r.nodes[0].name);
+        cli_note("%s is not running", r.nodes[0].name);
     }
     return code == CLI_OK ? stop(&r, false, kill ? SIGKILL : SIGTERM) : code;
 }

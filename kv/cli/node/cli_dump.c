@@ -17,23 +17,22 @@ enum { F_DATA_DIR, F_SECRETS, F_FROM, F_TO };
 enum { F_KEYS = 1, F_VERSIONS, F_TABLE, F_LOOKUP };
 
 static const struct cli_flag flags[] = {
-    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR", "data directory of the stopped node (needed)",
-                    NULL},
+    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                    "data directory of the stopped node (required)", NULL},
     [F_SECRETS] = {"secrets", 0, FLAG_SWITCH, NULL,
-                   "also show the hashes of passwords, and the key that signs tokens", NULL},
+                   "also show password hashes and the key that signs tokens", NULL},
     [F_FROM] = {"from", 0, FLAG_NUMBER, "INDEX", "the first entry and promise to show", NULL},
-    [F_TO] = {"to", 0, FLAG_NUMBER, "INDEX", "the last one", NULL},
+    [F_TO] = {"to", 0, FLAG_NUMBER, "INDEX", "the last entry and promise to show", NULL},
 };
 
 static const struct cli_flag leveldb_flags[] = {
     [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                    "data directory of a node, or one database in it (needed)", NULL},
+                    "data directory of a node, or one database in it (required)", NULL},
     [F_KEYS] = {"keys", 0, FLAG_SWITCH, NULL, "also show each key of each batch and block", NULL},
     [F_VERSIONS] = {"versions", 0, FLAG_SWITCH, NULL,
-                    "draw the last 20 edits, each with the Version that it makes", NULL},
+                    "draw the last 20 edits, each with the Version that it produces", NULL},
     [F_TABLE] = {"table", 0, FLAG_NUMBER, "NUMBER", "draw the blocks of this table", NULL},
-    [F_LOOKUP] = {"lookup", 0, FLAG_TEXT, "HEX", "draw the way of a lookup of this key of LevelDB",
-                  NULL},
+    [F_LOOKUP] = {"lookup", 0, FLAG_TEXT, "HEX", "draw the lookup path of this LevelDB key", NULL},
 };
 
 static bool write_line(void *ctx, struct bytes line)
@@ -71,7 +70,7 @@ static int run_dump(struct cli *cli, const struct cli_args *args)
         .secrets = v[F_SECRETS].set,
     };
     return options.from > options.to
-               ? cli_fail(cli, CLI_USAGE, "--from is above --to; exchange them")
+               ? cli_fail(cli, CLI_USAGE, "--from is greater than --to; swap them")
                : dump(cli, args, options);
 }
 
@@ -129,29 +128,30 @@ const struct cli_command cli_inspect = {
     .group = "Data directories",
     .name = "inspect",
     .arguments = "DIR",
-    .summary = "tell in words what a node's data directory holds",
+    .summary = "summarize what a node's data directory holds",
     .description =
-        "Tells whose directory it is, what the node has voted or promised, which slots of its log "
-        "are chosen,\nthe last entries, the first keys, and what each file is for. It changes no "
-        "file, and the node may\nrun. 'synod check' looks for damage, and 'synod dump' prints "
-        "everything.\n",
+        "Shows which node owns the directory, what it has voted for or promised, which slots of\n"
+        "its log are chosen, the last entries, the first keys, and what each file is for. It\n"
+        "changes no file, and the node may be running. 'synod check' looks for damage, and 'synod\n"
+        "dump' prints everything.\n",
     .examples = "  synod inspect synod-data/n1\n",
     .run = run_inspect,
 };
 
 #define DUMP_TEXT                                                                                  \
-    "\nEach line is a JSON object with a \"type\". No file changes. The dump goes on behind "      \
-    "damage, and then\nexits with 1. docs/guide/repair.md explains the lines.\n"
+    "\n"                                                                                           \
+    "Each line is a JSON object with a \"type\". No file is changed. The dump continues past\n"    \
+    "damage, and then exits with 1. docs/guide/repair.md explains the lines.\n"
 
 const struct cli_command cli_check = {
     .group = "Data directories",
     .name = "check",
-    .summary = "say whether the data of a stopped node is sound",
+    .summary = "check the data of a stopped node for corruption",
     .description =
-        "Reads all that a start and the scrubber would read, and changes no file. It names the "
-        "first damage,\nand says what to do. Exit code 0: sound; 1: damaged, or no node starts "
-        "from it; 5: not checked,\nfor example because the node runs. Only the other nodes can "
-        "tell an old copy of a whole directory.\n",
+        "Reads everything that startup and the scrubber would read, and changes no file. It\n"
+        "reports the first damage and says what to do. Exit code 0: intact; 1: damaged, or no\n"
+        "node can start from it; 5: not checked, for example because the node is running. Only\n"
+        "the other nodes can detect that a whole directory is an old copy.\n",
     .examples = "  synod check --data-dir /var/lib/synod\n",
     .flags = flags,
     .flags_count = F_DATA_DIR + 1,
@@ -189,9 +189,10 @@ const struct cli_command cli_dump_leveldb = {
     .name = "dump leveldb",
     .summary = "print LevelDB's edits, versions and tables, or draw them",
     .description =
-        "Prints each VersionEdit of each MANIFEST, the Version that results, the batches "
-        "of the write-ahead\nfiles, and each table with its blocks. The node may "
-        "run.\n" DUMP_TEXT "\n--versions, --table and --lookup draw one database in text instead. "
+        "Prints each VersionEdit of each MANIFEST, the Version that results, the batches of the\n"
+        "write-ahead files, and each table with its blocks. The node may be running. " DUMP_TEXT
+        "\n"
+        "--versions, --table and --lookup draw one database in text instead.\n"
         "docs/internals/leveldb.md explains them.\n",
     .examples =
         "  synod dump leveldb --data-dir /var/lib/synod | jq 'select(.type == \"version\")'\n"

@@ -89,7 +89,7 @@ static int link_log(struct cli *cli, const struct etcd_node *node)
                     here.st_dev == there.st_dev && here.st_ino == there.st_ino;
         return same ? CLI_OK
                     : cli_fail(cli, CLI_LOCAL,
-                               "the log is in %s, which does not lead to --wal-dir %s; mount that "
+                               "the log is in %s, which does not link to --wal-dir %s; mount that "
                                "disk, or move the log's files there and make %s a link to it",
                                log.text, node->wal_dir, log.text);
     }
@@ -197,13 +197,13 @@ const struct cli_command cli_etcd = {
     .name = "etcd",
     .summary = "run one node from etcd's flags, variables or file",
     .description =
-        "This is the node of 'synod serve' with the command line and the defaults of etcd 3.4 to "
-        "3.7.\nThe program does the same when it is started through a link named etcd.\n\n"
-        "Each flag has a variable: ETCD_DATA_DIR stands for --data-dir. Set only one of the two.\n"
-        "--config-file takes the place of all other flags and variables.\n\n"
-        "Without data, --initial-cluster-state new, which is the default, begins a new cluster. "
-        "Nodes\nwhose disks are all unmounted then serve an empty store, so change it to "
-        "'existing' after the\nfirst start. 'synod etcd --help' says what each flag does.\n",
+        "Runs the same node as 'synod serve', with the command line and defaults of etcd 3.4 to\n"
+        "3.7. The program does the same when it is started through a link named etcd.\n\n"
+        "Each flag has an environment variable, such as ETCD_DATA_DIR for --data-dir. Set only\n"
+        "one of the two. --config-file overrides all other flags and variables.\n\n"
+        "On a node without data, --initial-cluster-state new (the default) bootstraps a new\n"
+        "cluster. If all disks are unmounted, the nodes then serve an empty store, so change it\n"
+        "to 'existing' after the first start. 'synod etcd --help' describes each flag.\n",
     .examples = "  synod etcd --data-dir /var/lib/etcd\n"
                 "  synod etcd --config-file /etc/etcd/etcd.conf.yml\n",
 };

@@ -45,7 +45,8 @@ int etcd_restore_plan(struct cli *cli, const struct etcd_restore_flags *flags,
                                      etcd_input_value(&in, "initial-cluster-token")->text);
     if (strlen(initial) >= FILE_SIZE_MAX || strchr(flags->cluster, '\n') != NULL) {
         return cli_fail(cli, CLI_USAGE,
-                        "--initial-cluster must be one line, and with its token below %d bytes",
+                        "--initial-cluster must be one line, and shorter than %d bytes together "
+                        "with its token",
                         FILE_SIZE_MAX);
     }
     if (config_parse_translated(bytes_str(node.settings), "the settings from etcd's flags",
@@ -67,7 +68,7 @@ int etcd_restore_finish(struct cli *cli, const struct etcd_restore *restore)
         return CLI_OK;
     }
     error_drop_advice(&cli->failure); /* it is meant for a node */
-    error_advise(&cli->failure, "remove the cause, delete %s, and repeat the command",
+    error_advise(&cli->failure, "fix the cause, delete %s, and repeat the command",
                  restore->data_dir);
     return cli_fail_error(cli, CLI_LOCAL);
 }

@@ -19,9 +19,9 @@ enum { MIGRATE_OUTPUT, MIGRATE_FORCE, MIGRATE_SESSIONS_MAX, MIGRATE_WRITE_OUT };
 static const char *const formats[] = {"simple", "json", NULL};
 
 static const struct cli_flag migrate_flags[] = {
-    [MIGRATE_OUTPUT] = {"output", 'o', FLAG_TEXT, "FILE", "the backup to write (needed)", NULL},
+    [MIGRATE_OUTPUT] = {"output", 'o', FLAG_TEXT, "FILE", "the backup to write (required)", NULL},
     [MIGRATE_FORCE] = {"force", 0, FLAG_SWITCH, NULL,
-                       "go on although missing directories leave writes in doubt", NULL},
+                       "continue even if missing directories leave writes in doubt", NULL},
     [MIGRATE_SESSIONS_MAX] = {"sessions-max", 0, FLAG_NUMBER, "N",
                               "limits.sessions_max of the old cluster, if it set one", NULL},
     [MIGRATE_WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT", "simple (default) or json",
@@ -115,12 +115,12 @@ static int run_migrate(struct cli *cli, const struct cli_args *args)
     for (uint32_t i = 0; i < args->words_count; i++) {
         const char *nodes = nodes_below(cli, args->words[i]);
         if (nodes[0] != '\0' && !migrate_is_needed(args->words[i])) {
-            return cli_fail(cli, CLI_LOCAL, "%s holds the directories of nodes; give those:%s",
+            return cli_fail(cli, CLI_LOCAL, "%s contains node directories; give those instead:%s",
                             args->words[i], nodes);
         }
         if (is_inside(cli, file, args->words[i])) {
             return cli_fail(cli, CLI_USAGE,
-                            "%s is inside %s, which must stay as it is; give -o another place",
+                            "%s is inside %s, which must not be modified; give -o another path",
                             file, args->words[i]);
         }
     }
@@ -141,7 +141,7 @@ const struct cli_command cli_migrate = {
     .group = "Backups",
     .name = "migrate",
     .arguments = "OLD-DIR...",
-    .summary = "make a backup from the data directories of synod 0.1.0",
+    .summary = "create a backup from the data directories of synod 0.1.0",
     .description =
         "Stop the old cluster, and give the data directory of each of its nodes. The backup has "
         "every\nacknowledged write, with its revision and its history, even if the nodes were "

@@ -11,16 +11,16 @@ enum { RELEASE_DATA_DIR, RELEASE_ACCEPT_LOSS };
 
 static const struct cli_flag release_flags[] = {
     [RELEASE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                          "data directory of the stopped node (needed)", NULL},
+                          "data directory of the stopped node (required)", NULL},
     [RELEASE_ACCEPT_LOSS] = {"accept-loss", 0, FLAG_SWITCH, NULL,
-                             "release the node; without it, only show what can be lost", NULL},
+                             "release the node; without it, only show what could be lost", NULL},
 };
 
 /* Two that forgot the same are a majority of three, and would go on without what the third has. */
 #define ONE_BY_ONE                                                                                 \
-    "Start all other nodes that can run first. If several are kept out, release one, start "       \
-    "it, and\nwait until 'synod status' shows that it has applied as much as the others; then "    \
-    "the next.\n"
+    "First start all other nodes that can run. If several are kept out, release one, start\n"      \
+    "it, and wait until 'synod status' shows that it has caught up before you release the\n"       \
+    "next.\n"
 
 /* What is missing, and what can come of it. */
 static void tell(struct cli *cli, const char *dir, const struct identity *identity,
@@ -31,11 +31,15 @@ static void tell(struct cli *cli, const char *dir, const struct identity *identi
     cli_print(cli, "%" PRIu64 " writes of its log, and %" PRIu64 " are in ", recovery->seen,
               recovery->written);
     cli_print_bytes(cli, bytes_str(dir));
-    cli_print(cli, ".\nIn the others it may have voted, promised, or stored what was acknowledged "
-                   "to clients. If it takes\npart again, acknowledged writes can be lost, and "
-                   "nodes can differ for ever.\nAs long as a majority of the other nodes runs, "
-                   "leave this one stopped: that loses nothing.\nA copy of the directory made "
-                   "after the node last ran loses nothing either.\n" ONE_BY_ONE);
+    cli_print(
+        cli,
+        ".\n"
+        "In the missing writes it may have voted, promised, or stored what was acknowledged "
+        "to clients. If it\n"
+        "rejoins, acknowledged writes can be lost, and nodes can diverge permanently.\n"
+        "As long as a majority of the other nodes is running, leave this one stopped: that "
+        "loses nothing.\n"
+        "A copy of the directory made after the node last ran loses nothing either.\n" ONE_BY_ONE);
 }
 
 static int release(struct cli *cli, const char *dir, struct logstore *log, bool accepted)
@@ -51,7 +55,7 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
     } else if (!accepted) {
         tell(cli, dir, identity, &recovery);
         code = cli_fail(cli, CLI_REFUSED,
-                        "nothing was changed; --accept-loss releases the node in spite of that");
+                        "nothing was changed; --accept-loss releases the node anyway");
     } else if (logstore_release(log) != OK) {
         code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be written: %s", dir,
                         logstore_last_error(log));
@@ -80,12 +84,12 @@ static int run_release(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_release = {
     .group = "Nodes and clusters",
     .name = "release",
-    .summary = "let a node that lost writes of its log take part again",
+    .summary = "let a node rejoin although its log has lost writes",
     .description =
-        "A node gives up its id when other nodes have seen writes that its log lacks: somebody "
-        "restored an\nold copy, or the disk lost synced writes. This command shows what is "
-        "missing. With --accept-loss it\nlets the node start again. Use that only when the "
-        "cluster cannot go on without the node:\nacknowledged writes may be lost with the missing "
+        "A node refuses to run when other nodes have seen writes that its log lacks, because an\n"
+        "old copy was restored or the disk lost synced writes. This command shows what is\n"
+        "missing. With --accept-loss it lets the node start again. Use that only if the cluster\n"
+        "cannot continue without the node: the missing writes may include acknowledged\n"
         "ones.\n" ONE_BY_ONE,
     .examples = "  synod release --data-dir /var/lib/synod\n",
     CLI_FLAGS(release_flags),

@@ -20,10 +20,10 @@ enum { REPAIR_DATA_DIR, REPAIR_PLAN, REPAIR_YES };
 
 static const struct cli_flag repair_flags[] = {
     [REPAIR_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                         "data directory of the survivor that goes on (needed)", NULL},
-    [REPAIR_PLAN] = {"plan", 0, FLAG_TEXT, "ID", "as 'synod repair plan' has printed it (needed)",
-                     NULL},
-    [REPAIR_YES] = {"yes", 0, FLAG_SWITCH, NULL, "accept the loss without being asked", NULL},
+                         "data directory of the survivor that will continue (required)", NULL},
+    [REPAIR_PLAN] = {"plan", 0, FLAG_TEXT, "ID",
+                     "the plan id that 'synod repair plan' printed (required)", NULL},
+    [REPAIR_YES] = {"yes", 0, FLAG_SWITCH, NULL, "accept the loss without a prompt", NULL},
 };
 
 static void tell_members(struct cli *cli, const struct node_repair *n)
@@ -40,16 +40,17 @@ static void tell_members(struct cli *cli, const struct node_repair *n)
         int rank = membership_rank(&last->members, survivor_id(s));
         lost &= rank < 0 ? lost : ~(UINT64_C(1) << rank);
         cli_print(cli, "member %u %s: entries up to %" PRIu64 ", chosen up to %" PRIu64 "%s\n",
-                  survivor_id(s), i == 0 ? "goes on alone" : "gives its log", s->log.last,
+                  survivor_id(s), i == 0 ? "continues alone" : "contributes its log", s->log.last,
                   survivor_chosen(s), s->damaged ? "; its log is damaged" : "");
     }
     for (uint64_t rest = lost; rest != 0; rest &= rest - 1) {
-        cli_print(cli, "member %u is given up\n", last->members.ids[__builtin_ctzll(rest)]);
+        cli_print(cli, "member %u is abandoned\n", last->members.ids[__builtin_ctzll(rest)]);
     }
     if (lost != 0) {
-        cli_print(cli, "A member that is given up may hold later writes. If its directory still "
-                       "exists, add it to this\ncommand, even if the node does not start because "
-                       "its log is damaged.\n");
+        cli_print(
+            cli,
+            "An abandoned member may hold later writes. If its directory still exists, add it to\n"
+            "this command, even if the node does not start because its log is damaged.\n");
     }
 }
 
@@ -74,11 +75,11 @@ static void tell(struct cli *cli, const struct node_repair *n)
                   "later writes\n",
                   r->rivals);
     }
-    cli_print(
-        cli,
-        "may be lost: every index from %" PRIu64 " on, with writes that were acknowledged\n"
-        "revisions:   leap ahead by the clock, at least by a billion; the history is compacted\n",
-        r->held + 1);
+    cli_print(cli,
+              "may be lost: every index from %" PRIu64 " on, with writes that were acknowledged\n"
+              "revisions:   jump ahead based on the clock, by at least a billion; the history is "
+              "compacted\n",
+              r->held + 1);
 }
 
 static int fail(struct cli *cli, int err)
@@ -112,7 +113,7 @@ static int confirm(struct cli *cli)
     cli_flush(cli);
     if (!isatty(STDIN_FILENO)) {
         return cli_fail(cli, CLI_REFUSED,
-                        "nothing was changed, because there is no terminal to ask at; --yes "
+                        "nothing was changed, because there is no terminal to prompt on; --yes "
                         "accepts the loss");
     }
     (void) fputs("Type yes to accept the loss: ", stderr);
@@ -126,7 +127,7 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
     n->plan = id;
     int err = node_repair_read(n, &cli->failure);
     if (n->key != NULL && node_repair_done(n, id)) {
-        cli_print(cli, "this plan is applied already: start the node as usual\n");
+        cli_print(cli, "this plan has already been applied: start the node as usual\n");
         return CLI_OK;
     }
     err = err != OK ? err : node_repair_plan(n, &cli->failure);
@@ -144,12 +145,12 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
         return code;
     }
     if (node_repair_apply(n, &cli->failure) != OK) {
-        error_advise(&cli->failure, "mend that, and run this command again");
+        error_advise(&cli->failure, "fix that, and run this command again");
         return cli_fail_error(cli, CLI_LOCAL);
     }
     cli_print(cli,
-              "member %u is the only one of the forced configuration %u; its old log is in %s\n"
-              "Start it as usual. Then 'synod member add' brings in others, also the survivors.\n",
+              "member %u is the only member of the forced configuration %u; its old log is in %s\n"
+              "Start it as usual. Then 'synod member add' adds others, including the survivors.\n",
               survivor_id(n->survivors), n->repair.last.number + 1, node_repair_kept(n).text);
     return CLI_OK;
 }
@@ -161,11 +162,12 @@ static int apply(struct cli *cli, const struct cli_args *args, struct node_repai
     int lock = -1;
     if (strlen(id) != 16 || strspn(id, "0123456789abcdef") < 16) {
         return cli_fail(cli, CLI_USAGE,
-                        "--plan ID is needed, with all 16 digits that 'synod repair plan' prints");
+                        "--plan ID is required, with all 16 digits that 'synod repair plan' "
+                        "prints");
     }
     if (stat(n->dirs[0], &dir) == 0 && dir.st_uid != geteuid() && geteuid() == 0) {
         return cli_fail(cli, CLI_LOCAL,
-                        "the node could not use files that root makes in %s; run this command as "
+                        "the node could not use files that root creates in %s; run this command as "
                         "the owner: sudo -u '#%u' synod repair apply ...",
                         n->dirs[0], (unsigned) dir.st_uid);
     }
@@ -187,8 +189,8 @@ static int run_repair(struct cli *cli, const struct cli_args *args)
     int err = node_dir_stopped(dir, &cli->failure);
     if (err == ERR_LOCKED) {
         return cli_fail(cli, CLI_REFUSED,
-                        "the node of %s still runs; stop it only if 'synod status' shows that no "
-                        "quorum is left",
+                        "the node that uses %s is still running; stop it only if 'synod status' "
+                        "shows that no quorum is left",
                         dir);
     }
     if (err != OK) {
@@ -211,14 +213,15 @@ const struct cli_command cli_repair_plan = {
     .group = "Data directories",
     .name = "repair plan",
     .arguments = "[COPY...]",
-    .summary = "a quorum is lost for good: show what going on without it can lose",
+    .summary = "plan the recovery from a permanently lost quorum, and show what may be lost",
     .description =
-        "Stop all nodes that are left. Choose one to go on, and copy the data directories of the "
-        "others to its\nmachine. This command merges their logs, says which indexes may be lost, "
-        "and prints the command that\ndoes it. It changes nothing. It refuses if the survivors "
-        "are a quorum, or if a member still runs.\nIf a lost member can be brought back, do that "
-        "instead: it loses nothing.\nA node whose log is damaged is a survivor, too: it gives its "
-        "state and the rest of its log.\n",
+        "Stop all remaining nodes. Choose one to continue, and copy the data directories of the\n"
+        "others to its machine. This command merges their logs, shows which indexes may be\n"
+        "lost, and prints the command that applies the plan. It changes nothing. It refuses if\n"
+        "the survivors form a quorum or a member is still running.\n\n"
+        "If a lost member can be brought back, do that instead: it loses nothing. A node with a\n"
+        "damaged log also counts as a survivor: it contributes its state and the rest of its\n"
+        "log.\n",
     .examples = "  synod repair plan --data-dir /var/lib/synod\n"
                 "  synod repair plan --data-dir /var/lib/synod /tmp/n2\n",
     .flags = repair_flags,
@@ -230,12 +233,12 @@ const struct cli_command cli_repair_apply = {
     .group = "Data directories",
     .name = "repair apply",
     .arguments = "[COPY...]",
-    .summary = "make one survivor the whole cluster, as planned",
+    .summary = "apply a repair plan, making one survivor the whole cluster",
     .description =
-        "Shows the plan again and asks, because acknowledged writes may be lost. Then it copies "
-        "the log in\n--data-dir, and changes it by one atomic write, or replaces it if it is "
-        "damaged. After a crash, run the\nsame command again. It refuses if a log has changed "
-        "since 'synod repair plan'.\n",
+        "Shows the plan again and asks for confirmation, because acknowledged writes may be lost.\n"
+        "It then copies the log in --data-dir and changes it in one atomic write, or replaces it\n"
+        "if it is damaged. After a crash, run the same command again. It refuses if a log has\n"
+        "changed since 'synod repair plan'.\n",
     .examples = "  synod repair apply --plan 5f0e1c9a7b3d2e48 --data-dir /var/lib/synod /tmp/n2\n",
     CLI_FLAGS(repair_flags),
     .run = run_repair,

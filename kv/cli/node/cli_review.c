@@ -51,7 +51,8 @@ static int review_files(struct review *r, const struct config_member *m,
     }
     if (err == OK && !tls_context_covers(context, host)) { /* clients may use another */
         findings_add(&r->findings, peers ? FINDING_PROBLEM : FINDING_WARNING, m->name,
-                     "%s is not for %s, its %s address; add it (--hosts in 'synod help cert')",
+                     "%s is not valid for %s, its %s address; add it (--hosts in 'synod help "
+                     "cert')",
                      files->cert, host, peers ? "peer" : "client");
     }
     tls_context_free(context);
@@ -82,7 +83,7 @@ static enum reach reach_of(struct review *r, const char *who, const struct confi
     address_resolve(a->host, a->port, &found);
     if (found.count == 0) {
         findings_add(&r->findings, FINDING_WARNING, who,
-                     "%s: %s; check the spelling, unless the name appears later", a->host,
+                     "%s: %s; check the spelling, unless the name will be created later", a->host,
                      found.why);
         return REACH_UNKNOWN;
     }
@@ -126,8 +127,8 @@ static void review_address(struct review *r, const struct config_member *m, bool
     bool literal = address_is_loopback(host) || strcmp(host, "localhost") == 0;
     if (reach == REACH_WILDCARD) {
         findings_add(&r->findings, FINDING_PROBLEM, m->name,
-                     "others dial the %s address, and %s leads them to themselves; write the "
-                     "machine's own address or name, and put %s into node.listen_%s",
+                     "others connect to the %s address, and %s would point them at themselves; "
+                     "write the machine's own address or name, and put %s into node.listen_%s",
                      key, host, host, key);
     } else if (reach == REACH_LOOPBACK && spread && literal) {
         findings_add(
@@ -176,7 +177,7 @@ static void review_addresses(struct review *r, bool tls)
     (void) reach_of_listener(r, "node.listen_peer", r->listen_peer, REACH_UNKNOWN); /* it warns */
     if (reach_of_plain_text(r, tls, listens) >= REACH_NETWORK) {
         findings_add(&r->findings, FINDING_WARNING, c->file,
-                     "clients speak plain text beyond loopback, so others on the network can read "
+                     "clients use plain text beyond loopback, so others on the network can read "
                      "and change their traffic; see 'synod help cert', then set tls.cert or give "
                      "--tls-dir");
     }
@@ -194,9 +195,9 @@ static void review_settings(struct review *r)
         const char *text;
     } rules[] = {
         {count == 2, FINDING_WARNING,
-         "2 members survive no failure, and stop if either fails; list 3"},
+         "2 members tolerate no failure: the cluster stops if either fails; list 3"},
         {count > 2 && count % 2 == 0, FINDING_WARNING,
-         "an even number of members survives no more failures than one member less; list an odd "
+         "an even number of members tolerates no more failures than one member fewer; list an odd "
          "number"},
         {strcmp(c->storage.log, "memory") == 0, FINDING_PROBLEM,
          "storage.log is memory, so a node that stops loses acknowledged writes; delete that line"},
@@ -206,8 +207,8 @@ static void review_settings(struct review *r)
          "storage.reserve is false, so all nodes may fill their disks and stop together; delete "
          "that line"},
         {c->storage.scrub_bytes_per_second == 0, FINDING_WARNING,
-         "storage.scrub_bytes_per_second is 0, so damage on a disk shows only when the data is "
-         "needed; delete that line"},
+         "storage.scrub_bytes_per_second is 0, so disk corruption is detected only when the data "
+         "is needed; delete that line"},
         {!c->consensus.pre_vote || !c->consensus.check_quorum || !c->consensus.quorum_connected,
          FINDING_WARNING,
          "consensus.pre_vote, check_quorum or quorum_connected is false, so one node with a bad "
@@ -283,7 +284,7 @@ int review_run(struct review *r, const struct tls_files *tls)
     uint32_t problems = print_findings(r, FINDING_PROBLEM, "problem");
     uint32_t warnings = print_findings(r, FINDING_WARNING, "warning");
     if (code == CLI_OK && r->findings.count == 0) {
-        cli_print(r->cli, "nothing to mend\n");
+        cli_print(r->cli, "nothing to fix\n");
     } else if (code == CLI_OK) {
         cli_print(r->cli, "%u problem%s, %u warning%s\n", problems, problems == 1 ? "" : "s",
                   warnings, warnings == 1 ? "" : "s");

@@ -89,22 +89,22 @@ static void review_stranger(struct review *r, const struct node *n, const char *
     if (row->failure == CLIENT_FAILURE_TLS) {
         findings_add(
             &r->findings, FINDING_PROBLEM, n->name,
-            "it runs, but cannot be asked: %s (this command takes its files from --tls-dir, "
+            "it is running but cannot be queried: %s (this command takes its files from --tls-dir, "
             "or from SYNOD_CACERT, SYNOD_CERT and SYNOD_KEY)",
             row->error);
     } else if (row->status != NULL && row->status->synod_engine[0] == '\0') {
         findings_add(&r->findings, FINDING_PROBLEM, n->name,
-                     "etcd %.20s has %s; stop it, or choose another port", row->status->version,
-                     endpoint);
+                     "etcd %.20s is using %s; stop it, or choose another port",
+                     row->status->version, endpoint);
     } else if (row->outcome == CLIENT_REFUSED || row->failure == CLIENT_FAILURE_NOT_GRPC) {
         findings_add(&r->findings, FINDING_PROBLEM, n->name,
-                     "another program has %s: %s; stop it, or choose another port", endpoint,
+                     "another program is using %s: %s; stop it, or choose another port", endpoint,
                      row->error);
     } else if (missed) {
         findings_add(
             &r->findings, FINDING_WARNING, n->name,
-            "%s, so it is not compared; start it, unless it is meant to be down or is no member",
-            row->outcome == CLIENT_UNREACHABLE ? row->error : "no answer in time");
+            "%s, so it is not compared; start it, unless it is meant to be down or is not a member",
+            row->outcome == CLIENT_UNREACHABLE ? row->error : "no response in time");
     }
 }
 
@@ -126,7 +126,7 @@ static void identify(struct survey *s, uint32_t i)
     if (n->is == NULL) {
         findings_add(
             &r->findings, FINDING_WARNING, n->name,
-            "it answers, but does not describe itself, so nothing is compared; upgrade it");
+            "it responds but does not describe itself, so nothing is compared; upgrade it");
     } else if (strcmp(n->is->cluster, c->cluster.name) != 0) {
         findings_add(
             &r->findings, FINDING_PROBLEM, n->name,
@@ -139,7 +139,7 @@ static void identify(struct survey *s, uint32_t i)
     } else if (self != NULL && self->name[0] != '\0') {
         if (listed && strcmp(self->name, n->name) != 0) {
             findings_add(&r->findings, FINDING_PROBLEM, n->name,
-                         "%.64s answers at %s; correct the file, or the --node of that process",
+                         "%.64s responds at %s; correct the file, or the --node of that process",
                          self->name, endpoint);
         }
         n->name = self->name;
@@ -157,8 +157,9 @@ static enum severity until_begun(const struct node *n)
 static const char *file_remedy(const struct node *n)
 {
     return until_begun(n) == FINDING_PROBLEM
-               ? "a cluster begins only if all have the same file; start them with this one"
-               : "correct the file: 'synod member list' shows what counts";
+               ? "a cluster bootstraps only if all nodes have the same file; start them with this "
+                 "one"
+               : "correct the file: 'synod member list' shows the actual members";
 }
 
 static void compare_member(struct survey *s, const struct node *n, const struct config_member *m,
@@ -199,7 +200,7 @@ static void compare_members(struct survey *s, const struct node *n)
             compare_member(s, n, m, known->members[k]);
         } else {
             findings_add(&s->review->findings, until_begun(n), n->name,
-                         "the file lists %s, which is no member there; %s", m->name,
+                         "the file lists %s, which is not a member there; %s", m->name,
                          file_remedy(n));
         }
     }
@@ -229,7 +230,7 @@ static void compare_pair(struct survey *s, const struct node *n, const struct no
     if (id != other_id && id != 0 && other_id != 0) {
         findings_add(&s->review->findings, FINDING_PROBLEM, n->name,
                      "the cluster has the id %016" PRIx64 " there, and another one elsewhere: two "
-                     "clusters have one name; keep all data, and stop the nodes of the wrong one",
+                     "clusters share one name; keep all data, and stop the nodes of the wrong one",
                      id);
     } else if (link != NULL && link->disconnected) {
         why_disconnected(&s->review->findings, n->name, link);
@@ -248,13 +249,13 @@ static void compare_pair(struct survey *s, const struct node *n, const struct no
 static const char *harm_of(const char *key)
 {
     static const char *const harms[][2] = {
-        {"timing.election_ms", "the impatient ones depose a sound leader"},
-        {"timing.heartbeat_ms", "the impatient ones depose a sound leader"},
-        {"timing.gossip_ms", "the impatient ones take sound peers for dead"},
+        {"timing.election_ms", "nodes with the shorter timeout depose a healthy leader"},
+        {"timing.heartbeat_ms", "nodes with the shorter timeout depose a healthy leader"},
+        {"timing.gossip_ms", "nodes with the shorter timeout consider healthy peers dead"},
         {"consensus.", "the nodes hold elections by different rules"},
         {"limits.quota_bytes", "the lowest quota stops all puts"},
-        {"limits.history_keep_", "the node that keeps least compacts for all"},
-        {"timing.compaction_ms", "the pace of compaction changes with the leader"},
+        {"limits.history_keep_", "the shortest retention applies to all nodes"},
+        {"timing.compaction_ms", "the compaction interval changes with the leader"},
         {"limits.frame_bytes_max", "a node may refuse the messages of its peers"},
         {"timing.request_timeout_ms", "a request works at one node and fails at another"},
         {"limits.request_bytes_max", "a request works at one node and fails at another"},
@@ -324,7 +325,7 @@ static void compare_version(struct review *r, const struct node *n)
     const Api__StatusResponse *status = n->row->status;
     if (status->synod_format > FORMAT_NEWEST) {
         findings_add(&r->findings, FINDING_PROBLEM, n->name,
-                     "the cluster runs format %u, and this program knows formats up to %u; "
+                     "the cluster runs format %u, and this program supports formats up to %u; "
                      "repeat this command with a newer synod",
                      status->synod_format, FORMAT_NEWEST);
     } else if (strcmp(status->synod_version, SYNOD_VERSION) != 0 ||
@@ -346,8 +347,8 @@ static void review_health(struct review *r, const struct node *n)
     if (n->is->disk_watched && room < r->config->limits.quota_bytes) {
         findings_add(
             &r->findings, FINDING_WARNING, n->name,
-            "the disk has room for %s of keys and history, less than limits.quota_bytes, so "
-            "it fills up first; choose a larger disk, or lower the quota",
+            "the disk has space for %s of keys and history, less than limits.quota_bytes, so it "
+            "fills up first; choose a larger disk, or lower the quota",
             cli_size(r->cli, (int64_t) room));
     }
     if (n->ahead_us > CLOCK_US || n->ahead_us < -CLOCK_US) {
@@ -402,10 +403,10 @@ int review_nodes(struct review *r, const struct tls_files *tls)
         }
     }
     if (answers == 0) {
-        cli_print(cli, "no node of this cluster answers, so nothing is compared\n");
+        cli_print(cli, "no node of this cluster responds, so nothing is compared\n");
         return CLI_OK;
     }
-    cli_print(cli, "%u of %u nodes answer; ", answers, s.count);
+    cli_print(cli, "%u of %u nodes respond; ", answers, s.count);
     if (cli_print_quorum(cli, s.rows) != CLI_OK) {
         findings_add(&r->findings, FINDING_WARNING, s.config->cluster.name,
                      "the cluster cannot serve now; 'synod status' shows who is missing");

@@ -57,45 +57,50 @@ static const char *const formats[] = {"text", "json", NULL};
 static const struct cli_flag serve_flags[] = {
     [SERVE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE", "members of a new cluster, and settings",
                       NULL},
-    [SERVE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME", "member of the configuration, by id or name",
-                    NULL},
-    [SERVE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR", "data directory, instead of that in FILE",
-                        NULL},
+    [SERVE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME",
+                    "which member of the configuration, by id or name", NULL},
+    [SERVE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                        "data directory, overriding the one in FILE", NULL},
     [SERVE_JOIN] = {"join", 0, FLAG_TEXT, "TOKEN",
                     "join a cluster; 'synod member add' prints the command", NULL},
     [SERVE_NAME] = {"name", 0, FLAG_TEXT, "NAME",
                     "name of a member that joins, or of a new one-node store", NULL},
-    [SERVE_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "its address for peers", NULL},
-    [SERVE_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT", "its address for clients", NULL},
+    [SERVE_PEER] = {"peer", 0, FLAG_TEXT, "HOST:PORT", "advertised peer address of that member",
+                    NULL},
+    [SERVE_CLIENT] = {"client", 0, FLAG_TEXT, "HOST:PORT",
+                      "advertised client address of that member", NULL},
     [SERVE_LISTEN_PEER] = {"listen-peer", 0, FLAG_TEXT, "HOST:PORT",
                            "listen for peers here, not at the member's address", NULL},
     [SERVE_LISTEN_CLIENT] = {"listen-client", 0, FLAG_TEXT, "URL,...",
-                             "the same for clients: HOST:PORT, or http, https, unix or unixs URLs",
+                             "listen for clients here: HOST:PORT, or http, https, unix or unixs "
+                             "URLs",
                              NULL},
     [SERVE_LISTEN_METRICS] = {"listen-metrics", 0, FLAG_TEXT, "URL,...",
                               "also listen here, but serve only probes and metrics", NULL},
     [SERVE_TLS_DIR] = {"tls-dir", 0, FLAG_TEXT, "DIR",
-                       "clients speak TLS; DIR has the files of 'synod cert'", NULL},
+                       "require TLS from clients; DIR holds the files from 'synod cert'", NULL},
     [SERVE_TRACE] = {"trace", 0, FLAG_TEXT, "FILE", "write trace events to FILE", NULL},
     [SERVE_LOG_LEVEL] = {"log-level", 0, FLAG_CHOICE, "LEVEL",
-                         "error, warn, info, or debug: also calls that fail", levels},
+                         "error, warn, info, or debug: also logs failed calls", levels},
     [SERVE_LOG_FORMAT] = {"log-format", 0, FLAG_CHOICE, "FORMAT",
-                          "text, or json: one object a line", formats},
+                          "text, or json: one object per line", formats},
     [SERVE_INIT] = {"init", 0, FLAG_SWITCH, NULL,
-                    "without data, begin a new cluster; give it only the first time", NULL},
+                    "if there is no data, bootstrap a new cluster; use it only the first time",
+                    NULL},
     [SERVE_WAIT_FOR_INIT] = {"wait-for-init", 0, FLAG_SWITCH, NULL,
-                             "without data, wait for 'synod cluster init'; it may always stay",
+                             "if there is no data, wait for 'synod cluster init'; safe to leave on",
                              NULL},
     [SERVE_INIT_DELAY] = {"init-delay", 0, FLAG_DELAY, "TIME",
-                          "first listen this long for a cluster that exists ($SYNOD_INIT_DELAY)",
+                          "before bootstrap, check this long for an existing cluster "
+                          "($SYNOD_INIT_DELAY)",
                           NULL},
     [SERVE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
-                              "a new cluster begins at this revision; the same on all founders",
+                              "first revision of a new cluster; the same on all initial members",
                               NULL},
     [SERVE_CHECK] = {"check", 0, FLAG_SWITCH, NULL,
-                     "say what is wrong with FILE and its running nodes; change nothing", NULL},
+                     "check FILE and compare it with the running nodes; changes nothing", NULL},
     [SERVE_LOCAL_CLUSTER] = {"local-cluster", 0, FLAG_TEXT, "DIR",
-                             "'cluster up' gives it: the live page may stop and start nodes", NULL},
+                             "set by 'cluster up': lets the live page stop and start nodes", NULL},
     [SERVE_HELP_CONFIG] = {"help-config", 0, FLAG_SWITCH, NULL,
                            "print a configuration with every setting and its default", NULL},
 };
@@ -454,20 +459,20 @@ static int check_tls(struct cli *cli, const struct serve *s)
     }
     if (!asked && o->tls.cert != NULL && !o->api.tls) {
         return cli_fail(cli, CLI_LOCAL,
-                        "the certificate would protect nothing, because no address in %.200s "
-                        "speaks TLS; write https there, or remove the settings for TLS",
+                        "the certificate would protect nothing, because no address in %.200s uses "
+                        "TLS; write https there, or remove the TLS settings",
                         o->listen_client);
     }
     if (o->tls.ca == NULL && strcmp(s->config->tls.client_certs, "required") == 0) {
         return cli_fail(cli, CLI_LOCAL,
-                        "%s requires certificates of clients, but names no authority for them; set "
-                        "tls.ca, or give --tls-dir",
+                        "%s requires client certificates but names no CA for them; set tls.ca, or "
+                        "give --tls-dir",
                         s->config->file);
     }
     if (s->ticket.tls && !o->api.tls) {
         return cli_fail(cli, CLI_USAGE,
-                        "this cluster's clients speak TLS, and without a certificate this node "
-                        "would serve its keys in plain text; give --tls-dir DIR");
+                        "this cluster's clients use TLS, and without a certificate this node would "
+                        "serve its keys in plain text; give --tls-dir DIR");
     }
     return CLI_OK;
 }
@@ -566,8 +571,8 @@ static void tell_change(void *ctx, enum config_fate fate, const char *what)
 {
     static const char *const reasons[] = {
         [CONFIG_RESTART] = "needs a restart",
-        [CONFIG_FOUNDING] = "counts only for a new cluster",
-        [CONFIG_FLAG] = "does not count, because a flag of this node overrides it",
+        [CONFIG_FOUNDING] = "applies only to a new cluster",
+        [CONFIG_FLAG] = "has no effect, because a flag of this node overrides it",
     };
     struct serve *s = ctx;
     if (fate == CONFIG_WARNING) {
@@ -607,7 +612,7 @@ static int reload(void *ctx, struct bytes text, struct buf *error)
     diag_set_level(DIAG_LEVEL_INFO); /* who sends the signal wants an answer */
     int err = config_reload(c, text, &(struct config_listener){flagged, tell_change, s}, error);
     if (err == OK && s->changes == 0) {
-        DIAG_INFO("reload: %s has the settings that this node runs with", c->file);
+        DIAG_INFO("reload: %s matches the running settings", c->file);
     }
     set_log(c, s->args);
     map_reloaded(c, &s->options);
@@ -736,8 +741,8 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
         if (v[i].set && i <= SERVE_CLIENT && !v[SERVE_JOIN].set &&
             (strcmp(host.text, "0.0.0.0") == 0 || strcmp(host.text, "::") == 0)) {
             return cli_fail(cli, CLI_USAGE,
-                            "others would dial --%s, so it must name this machine; to listen on "
-                            "all addresses, give --listen-%s %.80s",
+                            "others would connect to --%s, so it must name this machine; to listen "
+                            "on all addresses, give --listen-%s %.80s",
                             serve_flags[i].name, serve_flags[i].name, v[i].text);
         }
     }
@@ -750,7 +755,8 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
     if (v[SERVE_NAME].set &&
         (!configuration_name_valid(name) || name[strspn(name, "0123456789")] == '\0')) {
         return cli_fail(cli, CLI_USAGE,
-                        "--name must be 1 to 63 letters, digits, '.', '_' or '-', and no number");
+                        "--name must be 1 to 63 letters, digits, '.', '_' or '-', and not a "
+                        "number");
     }
     if (!v[SERVE_JOIN].set) {
         return CLI_OK;
@@ -855,8 +861,8 @@ static int admit_alone(struct cli *cli, const struct cli_args *args, const char 
     }
     if (node_dir_has(dir, "cluster.yaml")) {
         return cli_fail(cli, CLI_LOCAL,
-                        "%s is the folder of a whole cluster; start that with 'synod cluster up "
-                        "--dir %s', or run this command in another folder",
+                        "%s is the directory of a whole cluster; start that with 'synod cluster up "
+                        "--dir %s', or run this command in another directory",
                         dir, dir);
     }
     if (absent || may_found(args)) {
@@ -879,7 +885,7 @@ static int load(struct cli *cli, struct cli_args *args, struct serve *s)
     bool alone = false;
     if (path == NULL && (v[SERVE_CHECK].set || v[SERVE_NODE].set)) {
         return cli_fail(cli, CLI_USAGE,
-                        "--config FILE is needed for --node and --check; ready-made files are in "
+                        "--config FILE is required for --node and --check; ready-made files are in "
                         "cluster-configs/");
     }
     if (path == NULL && !v[SERVE_JOIN].set) {
@@ -925,34 +931,32 @@ static int run_serve(struct cli *cli, const struct cli_args *given)
 const struct cli_command cli_serve = {
     .group = "Nodes and clusters",
     .name = "serve",
-    .summary = "run one node: of a cluster, or alone",
+    .summary = "run a cluster node, or a one-node store",
     .description =
-        "Without a file, this is a one-node store in ./" CLUSTER_DIR_DEFAULT ", at "
-        ENDPOINT_DEFAULT ". It is made only if that\n"
-        "folder does not exist or holds only an empty 'log', or with --init.\n"
-        "'synod member add' lets it grow.\n\n"
-        "Runs until SIGINT or SIGTERM, then hands over, finishes open requests and stops; a "
-        "second\nsignal stops at once. One configuration file describes the whole cluster and "
-        "is the same on\nall nodes. At SIGHUP the node reads it again; --help-config says which "
-        "settings it then takes.\nThe log goes to stderr.\n\n"
-        "A node without data ends, unless a flag says what to do. With --wait-for-init it waits "
-        "until\n'synod cluster init' begins the cluster. That flag belongs in a service: nodes "
-        "whose disks are\nnot mounted then wait, and begin nothing. With --init, which overrides "
-        "it, they need no command,\nso give --init only the first time. The first start needs all "
-        "members; later a majority is enough.\n\n"
-        "In both cases the node first listens for --init-delay (default: twice "
-        "timing.reconnect_max_ms).\nIt ends if a member of its cluster shows that the cluster has "
-        "begun, because it has forgotten its\nvotes and promises. Give --data-dir, too: the "
-        "default path holds the names of cluster and node,\nso a renamed node would start in an "
+        "Without a file, this runs a one-node store in ./" CLUSTER_DIR_DEFAULT ", at\n"
+        "" ENDPOINT_DEFAULT ". The store is created only if that directory does not exist or\n"
+        "holds only an empty 'log', or with --init. You can grow it with 'synod member add'.\n\n"
+        "On SIGINT or SIGTERM the node transfers leadership, finishes in-flight requests and\n"
+        "exits; a second signal stops it immediately. One configuration file describes the\n"
+        "whole cluster and is the same on all nodes. SIGHUP reloads it; --help-config shows\n"
+        "which settings are reloaded. The log goes to stderr.\n\n"
+        "A node without data exits, unless a flag says what to do. With --wait-for-init it\n"
+        "waits until 'synod cluster init' bootstraps the cluster. Use that flag in a service:\n"
+        "nodes whose disks are not mounted then wait instead of bootstrapping. --init overrides\n"
+        "it and bootstraps without that command, so use --init only the first time. Bootstrap\n"
+        "needs all members; later a majority is enough.\n\n"
+        "In both cases the node first listens for --init-delay (default: twice\n"
+        "timing.reconnect_max_ms). If a member shows that the cluster is already bootstrapped,\n"
+        "the node exits, because it has lost its votes and promises. Also give --data-dir: the\n"
+        "default path contains the cluster and node names, so a renamed node would start in an\n"
         "empty directory.\n\n"
-        "A later member starts with the command that 'synod member add' or 'replace' prints. "
-        "After\n"
-        "'etcdctl member add', TOKEN is the peer address of a member. The same "
-        "command starts it again,\n"
-        "and so does --data-dir alone (with --tls-dir, if it had that). Only --config brings\n"
-        "other settings than the defaults.\n\n"
-        "--check reads FILE, asks the nodes that run, and says what differs or will hurt. It\n"
-        "exits with 1 for a problem, 5 for a FILE that no node can use, and else with 0.\n",
+        "A new member starts with the command that 'synod member add' or 'replace' prints.\n"
+        "After 'etcdctl member add', TOKEN is the peer address of a member. The same command\n"
+        "restarts it, and so does --data-dir alone (with --tls-dir, if it had that). Without\n"
+        "--config, all settings have their defaults.\n\n"
+        "--check reads FILE, queries the running nodes, and reports differences and risky\n"
+        "settings. It exits with 1 if it finds a problem, with 5 if no node can use FILE, and\n"
+        "otherwise with 0.\n",
     .examples =
         "  synod serve\n"
         "  synod serve --config cluster-configs/nodes-3.yaml --node 1 --wait-for-init\n"

@@ -68,7 +68,7 @@ static void warn_of_changes(struct cli *cli, const struct etcd_summary *s)
                  command, s->detached);
     }
     if (s->dropped > 0) {
-        cli_note("synod %s: warning: permissions that allow nothing, and are left out: %" PRIu64,
+        cli_note("synod %s: warning: permissions that allow nothing, and are skipped: %" PRIu64,
                  command, s->dropped);
     }
     if (s->largest > DEFAULT_REQUEST_BYTES) {
@@ -180,7 +180,8 @@ static int open_part(struct save *s)
     s->dir = slash == NULL ? "." : dir;
     s->part = cli_format(s->cli, "%s.%016" PRIx64 ".part", s->path, s->cli->env->seed);
     if (lstat(s->path, &st) == 0 && !S_ISREG(st.st_mode)) {
-        return cli_fail(s->cli, CLI_LOCAL, "%s is no plain file; give the name of one", s->path);
+        return cli_fail(s->cli, CLI_LOCAL, "%s is not a regular file; give the name of one",
+                        s->path);
     }
     int fd = access("/proc/self/fd", X_OK) == 0 ? open(s->dir, O_TMPFILE | O_RDWR, 0600) : -1;
     if (fd < 0) {
@@ -383,12 +384,12 @@ const struct cli_command cli_snapshot_save = {
     .group = GROUP,
     .name = "snapshot save",
     .arguments = "FILE",
-    .summary = "back up a serving cluster in one file",
+    .summary = "back up a running cluster to one file",
     .description =
-        "The file has every write that was acknowledged before the command began, so the cluster "
-        "needs\na quorum. With users, it needs root. FILE is replaced only when the new snapshot "
-        "is complete,\nchecked and on the disk. Only its owner may read it: it has all values and "
-        "the hashes of passwords.\n",
+        "The file contains every write that was acknowledged before the command started, so the\n"
+        "cluster needs a quorum. With auth on, it needs the role root. FILE is replaced only once\n"
+        "the new snapshot is complete, verified and on disk. Only its owner can read it, because\n"
+        "it contains all values and password hashes.\n",
     .examples = "  synod snapshot save backup.snap\n"
                 "  synod snapshot save --format etcd backup.db\n",
     CLI_FLAGS(save_flags),
@@ -440,7 +441,7 @@ const struct cli_command cli_snapshot_status = {
     .group = GROUP,
     .name = "snapshot status",
     .arguments = "FILE",
-    .summary = "check a backup, and show what it holds",
+    .summary = "verify a backup and show what it holds",
     .description = "Reads the whole file, and needs no cluster. It exits with 0 only if the file "
                    "can be restored.\nFILE may also be a snapshot of etcd, or the member/snap/db "
                    "of a stopped etcd.\n",
@@ -464,11 +465,11 @@ static int first_by_clock(struct cli *cli, const char *path, uint64_t revision, 
                         "clock, or give a --first-revision above all that the old cluster has "
                         "reached",
                         path, revision,
-                        clock == 0 ? "shows a year before 2026" : "gives no higher one");
+                        clock == 0 ? "shows a year before 2026" : "does not yield a higher one");
     }
     if (first != clock) {
         cli_note("synod %s: warning: the revision of %s is ahead of this machine's clock, so the "
-                 "cluster leaps to %" PRIu64 "; a later restore of an older backup may need "
+                 "cluster jumps to %" PRIu64 "; a later restore of an older backup may need "
                  "--first-revision",
                  cli->command->name, path, first);
     }
@@ -559,21 +560,23 @@ static const struct cli_flag restore_flags[] = {
                       "from an archive: the state at this time, as in 2026-03-14T09:26:53Z", NULL},
     [RESTORE_CONFIG] = {"config", 'c', FLAG_TEXT, "FILE",
                         "members of the new cluster (default: a one-node store)", NULL},
-    [RESTORE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME", "member of the configuration, by id or name",
-                      NULL},
+    [RESTORE_NODE] = {"node", 0, FLAG_TEXT, "N|NAME",
+                      "which member of the configuration, by id or name", NULL},
     [RESTORE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
                           "new or empty directory (default: as for 'synod serve')", NULL},
     [RESTORE_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
-                                "go on at this revision (default: chosen by the clock)", NULL},
+                                "continue at this revision (default: derived from the clock)",
+                                NULL},
     [RESTORE_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
-                         "go on at the file's revision; only if no client saw a later one", NULL},
+                         "continue at the file's revision; only if no client saw a later one",
+                         NULL},
     [RESTORE_CLUSTER] = {"initial-cluster", 0, FLAG_TEXT, "LIST",
                          "for 'synod etcd', in place of --config: NAME=URL of each member", NULL},
     [RESTORE_NAME] = {"name", 0, FLAG_TEXT, "NAME", "member of --initial-cluster", NULL},
     [RESTORE_TOKEN] = {"initial-cluster-token", 0, FLAG_TEXT, "TEXT",
                        "name of that cluster (default: as for 'synod etcd')", NULL},
     [RESTORE_PEER_URL] = {"initial-advertise-peer-urls", 0, FLAG_TEXT, "URL",
-                          "this member's URL; only compared with --initial-cluster", NULL},
+                          "this member's peer URL; only compared with --initial-cluster", NULL},
 };
 
 static int run_restore(struct cli *cli, const struct cli_args *args)
@@ -635,24 +638,24 @@ const struct cli_command cli_snapshot_restore = {
     .group = GROUP,
     .name = "snapshot restore",
     .arguments = "FILE|DIR",
-    .summary = "make a member of a new cluster from a backup or an archive",
+    .summary = "create a member of a new cluster from a backup or an archive",
     .description =
-        "Restore the same file for every member of the configuration, then start each with 'synod "
-        "serve'\nand the same --config, --node and --data-dir. Names, addresses, engine and the "
-        "number of members\nneed not be those of the old cluster. Stop its nodes first: the new "
+        "Restore the same file for every member of the configuration, then start each with 'synod\n"
+        "serve' and the same --config, --node and --data-dir. Names, addresses, the engine and\n"
+        "the number of members may differ from the old cluster. Stop its nodes first: the new\n"
         "cluster refuses them.\n\n"
-        "Keys, leases, users and roles come back. The new cluster goes on above all revisions "
-        "that the old\none has given out, and its history is compacted, so watchers read anew.\n"
-        "Give --first-revision if Synod 1.0.0 restored or repaired the old cluster after the\n"
-        "backup was made.\n\n"
-        "DIR is an archive of 'synod archive run'. Its log is replayed through a temporary file in "
-        "$TMPDIR\nor /var/tmp. --time takes all that the archiver had received by then.\n\n"
-        "FILE may also be a snapshot of etcd, or the member/snap/db of a stopped etcd. If etcd's "
-        "clients\nwere stopped before the snapshot, --keep-history lets them go on at the same "
-        "revisions.\n"
-        "For nodes that run as 'synod etcd', name the members with the flags of etcdutl's "
-        "restore.\n\n"
-        "To mend one member of a cluster that still has a quorum, use 'synod member replace' "
+        "Keys, leases, users and roles are restored. The new cluster continues above every\n"
+        "revision that the old one issued, and its history is compacted, so watchers read their\n"
+        "keys again. Give --first-revision if Synod 1.0.0 restored or repaired the old cluster\n"
+        "after the backup was made.\n\n"
+        "DIR is an archive written by 'synod archive run'. Its log is replayed through a\n"
+        "temporary file in $TMPDIR or /var/tmp. --time includes everything that the archiver had\n"
+        "received by then.\n\n"
+        "FILE may also be an etcd snapshot, or the member/snap/db of a stopped etcd. If etcd's\n"
+        "clients were stopped before the snapshot, --keep-history lets them continue at the same\n"
+        "revisions. For nodes that run as 'synod etcd', specify the members with the flags of\n"
+        "etcdutl's restore.\n\n"
+        "To fix one member of a cluster that still has a quorum, use 'synod member replace'\n"
         "instead.\n",
     .examples =
         "  synod snapshot restore backup.snap --config cluster.yaml --node 1 --data-dir new/n1\n"

@@ -9,12 +9,12 @@
 enum { PREFIX, REVISION, TIME, FROM, DETACH, YES };
 
 static const struct cli_flag flags[] = {
-    [PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that begin with KEY", NULL},
+    [PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
     [REVISION] = {"revision", 0, FLAG_NUMBER, "N", "go back to this revision", NULL},
     [TIME] = {"time", 0, FLAG_TEXT, "WHEN", "go back to this time; needs --from ARCHIVE", NULL},
     [FROM] = {"from", 0, FLAG_TEXT, "PATH", "read the old keys from this backup or archive", NULL},
     [DETACH] = {"detach", 0, FLAG_SWITCH, NULL,
-                "put back keys whose lease has ended, without a lease", NULL},
+                "restore keys whose lease has ended, without a lease", NULL},
     [YES] = {"yes", 0, FLAG_SWITCH, NULL, "write the changes instead of only showing them", NULL},
 };
 
@@ -75,7 +75,7 @@ const struct cli_command cli_revert = {
     .group = "Keys and values",
     .name = "revert",
     .arguments = "KEY [RANGE_END]",
-    .summary = "put keys back as they were at an earlier revision",
+    .summary = "roll keys back to an earlier revision",
     .description =
         "Creates, updates and deletes keys until the range is as it was. Without --yes, it only\n"
         "shows what it would do. The old keys come from the cluster's history, or --from a backup\n"

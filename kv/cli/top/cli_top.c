@@ -172,10 +172,12 @@ static void put(int y, const char *text, enum top_style style)
 
 static void paint_keys(struct screen *s, bool more)
 {
-    static const char *const hints[] = {
-        [TOP_CLUSTER] = "/ keys by prefix", [TOP_KEYS] = "Enter value  / prefix  r renew",
-        [TOP_WATCHES] = "r renew",          [TOP_LEASES] = "Enter keys  / id  r renew",
-        [TOP_KEY] = "Esc back  r renew",    [TOP_LEASE] = "Esc back  r renew"};
+    static const char *const hints[] = {[TOP_CLUSTER] = "/ keys by prefix",
+                                        [TOP_KEYS] = "Enter value  / prefix  r refresh",
+                                        [TOP_WATCHES] = "r renew",
+                                        [TOP_LEASES] = "Enter keys  / id  r refresh",
+                                        [TOP_KEY] = "Esc back  r refresh",
+                                        [TOP_LEASE] = "Esc back  r refresh"};
     char text[2 * TOP_TYPED_MAX];
     const char *label = top_tab(&s->top) == TOP_LEASES ? "Id, in hex" : "Prefix (\\xNN is a byte)";
     const size_t room = u64_max(s->picture.columns, strlen(label) + 8) - strlen(label) - 3;
@@ -264,7 +266,7 @@ static void prepare_terminal(void)
         (void) init_pair(TOP_WARNING, COLOR_YELLOW, -1);
         (void) init_pair(TOP_PROBLEM, COLOR_RED, -1);
     }
-    (void) mvaddstr(0, 0, "Asking the nodes...");
+    (void) mvaddstr(0, 0, "Querying the nodes...");
 }
 
 /* Until the user leaves. False: ncurses cannot draw on this terminal. */
@@ -369,8 +371,8 @@ static int run(struct screen *s, bool once)
     int code = top_open(&s->top);
     if (code == CLI_OK && !(polls && run_screen(s, input))) {
         if (polls) {
-            cli_note("synod top: this terminal cannot show a screen, so here is one picture; "
-                     "set TERM, for example to xterm");
+            cli_note("synod top: this terminal does not support full-screen output, so here is a "
+                     "single snapshot; set TERM, for example to xterm");
         }
         code = print_once(s);
     }
@@ -394,16 +396,17 @@ static int run_top(struct cli *cli, const struct cli_args *args)
     const struct cli_value *v = args->values;
     if (cli->json) {
         return cli_fail(cli, CLI_USAGE,
-                        "top prints no JSON; use 'synod status -w json', or /metrics");
+                        "top has no JSON output; use 'synod status -w json', or /metrics");
     }
     if (v[TOP_PREFIX].set && strlen(v[TOP_PREFIX].text) >= TOP_TYPED_MAX) {
-        return cli_fail(cli, CLI_USAGE, "the prefix is longer than %d bytes; give its start",
+        return cli_fail(cli, CLI_USAGE, "the prefix is longer than %d bytes; give a shorter one",
                         TOP_TYPED_MAX - 1);
     }
     struct screen *s = xcalloc(1, sizeof *s);
     if (uv_loop_init(&s->loop) != 0) {
         free(s);
-        return cli_fail(cli, CLI_LOCAL, "cannot make an event loop: raise the limit of open files");
+        return cli_fail(cli, CLI_LOCAL,
+                        "cannot create an event loop: raise the open file limit (ulimit -n)");
     }
     ERR_IGNORE(uv_timer_init(&s->loop, &s->timer)); /* cannot fail */
     s->loop.data = s;
@@ -428,34 +431,35 @@ static int run_top(struct cli *cli, const struct cli_args *args)
 }
 
 static const struct cli_flag top_flags[] = {
-    [TOP_SHOW] = {"show", 0, FLAG_CHOICE, "VIEW", "begin with cluster, keys, watches or leases",
-                  (const char *const[]){"cluster", "keys", "watches", "leases", NULL}},
-    [TOP_PREFIX] = {"prefix", 0, FLAG_TEXT, "PREFIX", "begin with these keys; \\xNN is a byte",
-                    NULL},
-    [TOP_ONCE] = {"once", 0, FLAG_SWITCH, NULL, "print one picture, as without a terminal", NULL},
+    [TOP_SHOW] = {"show", 0, FLAG_CHOICE, "VIEW", "initial view: cluster, keys, watches or leases",
+                  (const char *const[]) {"cluster", "keys", "watches", "leases", NULL}},
+    [TOP_PREFIX] = {"prefix", 0, FLAG_TEXT, "PREFIX", "initial key prefix; \\xNN is a byte", NULL},
+    [TOP_ONCE] = {"once", 0, FLAG_SWITCH, NULL, "print the view once, as without a terminal", NULL},
 };
 
 const struct cli_command cli_top = {
     .group = "Nodes and clusters",
     .name = "top",
-    .summary = "watch the cluster, its load, keys, watches and leases in the terminal",
+    .summary = "monitor the cluster, its load, keys, watches and leases in the terminal",
     .description =
-        "Shows what the live page shows, and renews it every second. It asks --endpoints and the\n"
-        "other members, and only reads. The first lines are those of 'synod why'. The cluster's\n"
-        "view needs neither a quorum nor a login; keys, watches and leases are those of --user.\n\n"
-        "1 to 4 or Tab choose the view. Up, Down, PgUp and PgDn move and turn the pages. Enter\n"
-        "opens a key or a lease, and Esc goes back. / asks for a prefix or a lease's id, r renews\n"
-        "a list, and q quits. In keys and values, \\xNN stands for a byte that cannot be shown.\n\n"
-        "LOG has the last entry of each log, and the last that is on disk, committed and applied.\n"
-        "PROCESS is the node's own: CPU counts one core as 100 %, SWITCHES are context switches,\n"
-        "and DISK WAIT is the share of time that writing and syncing its log took. MACHINE is\n"
-        "the one that the node runs on: CPU, IRQ (serving interrupts), IOWAIT (idle while a disk\n"
-        "works) and STOLEN (by the hypervisor) are shares of all cores. A dash means unknown.\n"
-        "The next table adds up the nodes that answer: the rates and means of the last second, a\n"
-        "bound on 99 times in 100, and the highest rate or mean of the chart. Only reads, puts,\n"
-        "deletes and transactions count as requests. LINKS has the round-trip times to peers.\n\n"
-        "Without a terminal it prints one picture. Then the exit code is 0 if a node answers, 1\n"
-        "if a list cannot be read, and 3 or 4 if no endpoint answers.\n",
+        "Shows the same information as the live page, refreshed every second. It queries\n"
+        "--endpoints and the other members, and never writes. The first lines are those of 'synod\n"
+        "why'. The cluster view needs neither a quorum nor a login; keys, watches and leases are\n"
+        "limited to what --user may see.\n\n"
+        "1 to 4 or Tab select the view. Up, Down, PgUp and PgDn scroll and page. Enter opens a\n"
+        "key or a lease, and Esc goes back. / prompts for a prefix or a lease id, r refreshes a\n"
+        "list, and q quits. In keys and values, \\xNN stands for an unprintable byte.\n\n"
+        "LOG shows the last entry of each log, and the last that is on disk, committed and\n"
+        "applied. PROCESS describes the node's process: CPU counts one core as 100%, SWITCHES are\n"
+        "context switches, and DISK WAIT is the share of time spent writing and syncing its log.\n"
+        "MACHINE describes its host: CPU, IRQ (serving interrupts), IOWAIT (idle while waiting\n"
+        "for a disk) and STOLEN (by the hypervisor) are shares of all cores. A dash means\n"
+        "unknown. The next table sums up the responding nodes: the rates and means of the last\n"
+        "second, an upper bound on the 99th percentile, and the peak of the chart. Only reads,\n"
+        "puts, deletes and transactions count as requests. LINKS shows the round-trip times to\n"
+        "peers.\n\n"
+        "Without a terminal it prints the view once. The exit code is then 0 if a node responds,\n"
+        "1 if a list cannot be read, and 3 or 4 if no endpoint responds.\n",
     .examples = "  synod top\n"
                 "  synod top --endpoints 10.0.0.2:2379 --user alice --prefix app/\n"
                 "  synod top --once --show watches\n",

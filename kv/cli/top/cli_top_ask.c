@@ -99,7 +99,7 @@ static void on_answer(void *ctx, const struct client_result *result)
         t->thrift++;
         list_clear(l);
     } else if (a->message == NULL) {
-        l->error = arena_strdup(&l->arena, *result->text ? result->text : "a malformed answer");
+        l->error = arena_strdup(&l->arena, *result->text ? result->text : "malformed response");
         l->stays = l->stays || cli_is_final(result);
     } else {
         l->stays = l->stays || result->message->size > FOLLOW_BYTES_MAX;
@@ -162,8 +162,9 @@ static void list_begin(struct top *t)
     const struct why_views views = views_of(t, true);
     const struct why_quorum q = why_quorum(&views);
     if (q.witness == NULL) {
-        t->coming.error = "no node of --endpoints answers, and without TLS another might be an "
-                          "impostor that wants your password; name one that runs";
+        t->coming.error =
+            "no node in --endpoints responds, and without TLS another might be an impostor that "
+            "wants your password; specify one that is running";
         return;
     }
     struct top_node *witness = t->nodes + (q.witness - views.at);
@@ -312,10 +313,11 @@ static void on_look(void *ctx, const struct client_result *result)
         n->guest_only = true; /* a wrong password must not hide the cluster */
         n->turn ^= 1;
     } else if (result->outcome == CLIENT_TIMED_OUT) {
-        node_hang_up(n, "no answer in time"); /* TCP may take minutes to find a mended network */
+        node_hang_up(n, "no response in time"); /* TCP may take minutes to find a mended network */
     } else if (!is_sound(v)) {
         bool stranger = result->outcome == CLIENT_OK || result->status == GRPC_UNIMPLEMENTED;
-        node_lose(n, stranger ? "this is no node of Synod, or an older one" : result->text);
+        node_lose(n, stranger ? "this is not a Synod node, or it runs an older release"
+                              : result->text);
     } else {
         bool same = n->view != NULL && n->view->known->node == v->known->node &&
                     n->view->status->synod_incarnation == v->status->synod_incarnation &&
@@ -356,7 +358,7 @@ static void node_name(struct top_node *n, const char *endpoint)
 {
     (void) snprintf(n->endpoint, sizeof n->endpoint, "%s", endpoint); /* a good one fits */
     n->outcome = CLIENT_OK;
-    node_lose(n, "no answer yet");
+    node_lose(n, "no response yet");
 }
 
 struct top_node *top_node_of(struct top *t, uint32_t member)
@@ -534,7 +536,7 @@ static void round_end(struct top *t, uint64_t now_ms)
 {
     FOR_NODES(t, n) {
         if (n->view != NULL && n->asked_ms != 0 && now_ms >= n->asked_ms + ROUND_MS) {
-            node_lose(n, "no answer in time");
+            node_lose(n, "no response in time");
         }
     }
     const Api__WhyResponse *why = top_why(t);

@@ -416,7 +416,8 @@ static void draw_cluster(struct pen *p)
 static void begin_rows(struct pen *p, const char *about, const char *heads)
 {
     SAY(p, TOP_PLAIN, "%s%s", about,
-        p->top->shown.stays && p->picture->columns > 0 ? " Press r to renew this large list." : "");
+        p->top->shown.stays && p->picture->columns > 0 ? " Press r to refresh this large list."
+                                                       : "");
     add(p, TOP_HEAD, heads);
     p->picture->fixed = p->picture->count;
 }
@@ -471,7 +472,7 @@ static void draw_key(struct pen *p, const Api__RangeResponse *r)
         kv->lease == 0 ? "" : print(p->top, ", lease %016" PRIx64, (uint64_t) kv->lease),
         origin(p, r));
     LINE(p, TOP_HEAD, "VALUE: %zu bytes%s", kv->value.len,
-         value.size < kv->value.len ? "; this is the start, and 'synod get' prints all" : "");
+         value.size < kv->value.len ? "; truncated; 'synod get' prints the whole value" : "");
     while (value.size > 0) {
         const uint8_t *end = memchr(value.data, '\n', value.size);
         const size_t size = end == NULL ? value.size : (size_t) (end - value.data);
@@ -526,7 +527,8 @@ static void draw_watches(struct pen *p, const struct top_list *l)
 static const char *lease_text(const struct top *t, const Api__LeaseTimeToLiveResponse *r)
 {
     return r == NULL    ? "no answer"
-           : r->ttl < 0 ? print(t, "%016" PRIx64 " has ended, or never was", (uint64_t) r->id)
+           : r->ttl < 0 ? print(t, "%016" PRIx64 " has expired, was revoked or never existed",
+                                (uint64_t) r->id)
                         : print(t, "%016" PRIx64 "  %8" PRId64 " s left of %" PRId64 " s",
                                 (uint64_t) r->id, r->ttl, r->grantedttl);
 }
@@ -559,8 +561,8 @@ static void draw_list(struct pen *p, const struct top_list *l)
     if (l->error != NULL) {
         const bool narrower =
             strstr(l->error, "permission denied") != NULL && p->picture->columns > 0;
-        SAY(p, TOP_PROBLEM, "Not now: %s%s%s", l->error, cli_advice(p->top->cli, l->error),
-            narrower ? "; press / to name a prefix or a lease that you may read" : "");
+        SAY(p, TOP_PROBLEM, "Unavailable: %s%s%s", l->error, cli_advice(p->top->cli, l->error),
+            narrower ? "; press / to enter a prefix or a lease that you may read" : "");
     }
     if (l->ended_ms == 0) {
         add(p, TOP_PLAIN, "Loading...");
@@ -602,7 +604,8 @@ void top_draw(struct top *t, struct top_picture *picture)
     struct pen p = {.top = t, .picture = picture, .why = top_why(t)};
     picture->count = picture->fixed = 0;
     if (p.why == NULL) {
-        SAY(&p, TOP_PROBLEM, "no node answers; start the nodes, or name another with --endpoints");
+        SAY(&p, TOP_PROBLEM,
+            "no node responds; start the nodes, or specify another with --endpoints");
         FOR_NODES(t, n) {
             if (n->endpoint[0] != '\0') {
                 SAY(&p, TOP_PLAIN, "%s: %s", n->endpoint, n->error);

@@ -161,12 +161,12 @@ static int arguments_read(struct etcd_input *in, char *const *at, bool named[ETC
         }
     }
     if (*at != NULL && (strcmp(*at, "gateway") == 0 || strcmp(*at, "grpc-proxy") == 0)) {
-        return TEXT_FAIL(in->error, ERR_INVALID, "Synod has no %s; run that of etcd itself", *at);
+        return TEXT_FAIL(in->error, ERR_INVALID, "Synod has no %s; use etcd's own", *at);
     }
     return *at == NULL ? OK
                        : TEXT_FAIL(in->error, ERR_INVALID,
-                                   "'%.80s' is not a flag; a switch takes its value after '=', as "
-                                   "in --client-cert-auth=true",
+                                   "'%.80s' is not a flag; a boolean flag takes its value after "
+                                   "'=', as in --client-cert-auth=true",
                                    *at);
 }
 
@@ -217,7 +217,7 @@ static int variables_read(struct etcd_input *in, char *const *variables,
             etcd_input_note(in, "the variable %.100s has no effect: etcd has no such flag", name);
         } else if (file[0] != '\0') {
             if (text != file && text[0] != '\0') {
-                etcd_input_note(in, "%s does not count, because %s takes its place", name, file);
+                etcd_input_note(in, "%s is ignored, because %s overrides it", name, file);
             }
         } else if (named[row]) {
             return TEXT_FAIL(in->error, ERR_INVALID,
@@ -261,16 +261,16 @@ static int item_read(struct etcd_input *in, const char *file, const struct confi
         return OK;
     }
     if (row == UINT32_MAX && strstr(item->section, "-security") != NULL) {
-        return TEXT_FAIL(
-            in->error, ERR_INVALID,
-            "%s is not a setting of etcd, so it protects nothing; correct or delete it", origin);
+        return TEXT_FAIL(in->error, ERR_INVALID,
+                         "%s is not an etcd setting, so it protects nothing; correct or delete it",
+                         origin);
     }
     if (row == UINT32_MAX) {
         etcd_input_note(in, "%s has no effect: etcd has no such flag", origin);
         return OK;
     }
     if (in->values[row].given) {
-        return TEXT_FAIL(in->error, ERR_INVALID, "%s sets the same as %s; delete one of them",
+        return TEXT_FAIL(in->error, ERR_INVALID, "%s sets the same thing as %s; delete one of them",
                          origin, in->values[row].origin);
     }
     int64_t ns = 0;
@@ -285,8 +285,8 @@ static int file_read(struct etcd_input *in, const char *file)
 {
     for (uint32_t row = 0; etcd_flag_at(row) != NULL; row++) {
         if (in->values[row].given && in->values[row].text != file) {
-            etcd_input_note(in, "%s does not count, because %s takes its place",
-                            in->values[row].origin, file);
+            etcd_input_note(in, "%s is ignored, because %s overrides it", in->values[row].origin,
+                            file);
         }
         in->values[row] = default_of(in, etcd_flag_at(row));
     }

@@ -174,7 +174,7 @@ static int cluster_read(struct etcd_translation *t, struct initial_cluster *c)
     /* etcd accepts two host names for one address, which only a lookup could tell from a mistake.
      */
     if (strcmp(own.address, c->self->peer.address) != 0) {
-        etcd_input_note(t->in, "%s has %s, but this member's peers dial %s, as %s says",
+        etcd_input_note(t->in, "%s has %s, but this member's peers connect to %s, as %s says",
                         advertised->origin, own.address, c->self->peer.address, v->origin);
     }
     return OK;

@@ -63,7 +63,7 @@ static int set_number(struct etcd_translation *t, const struct etcd_value *from,
     char min[32];
     char max[32];
     if (number < 0 || (uint64_t) number < k->min || (uint64_t) number > k->max) {
-        return ETCD_FAIL(t, "%s %.40s is out of range: it sets %s.%s, which goes from %s to %s",
+        return ETCD_FAIL(t, "%s %.40s is out of range: it sets %s.%s, which ranges from %s to %s",
                          from->origin, from->text, k->section, k->key,
                          config_value_format(k->type, k->min, min),
                          config_value_format(k->type, k->max, max));
@@ -264,14 +264,14 @@ static int translate_client_tls(struct etcd_translation *t)
             first_on(t, "client-cert-auth,trusted-ca-file,key-file,cert-file,auto-tls");
         return idle != NULL ? ETCD_FAIL(t,
                                         "%s would protect nothing, because %s has no https URL; "
-                                        "write https there, or remove the flags for TLS",
+                                        "write https there, or remove the TLS flags",
                                         idle->origin, etcd_value(t, "listen-client-urls")->origin)
                             : OK;
     }
     if (auth->number != 0 && !ca->given) {
         return ETCD_FAIL(t,
-                         "%s needs --trusted-ca-file: Synod does not let the system's authorities "
-                         "vouch for clients",
+                         "%s needs --trusted-ca-file: Synod does not trust the system's CAs for "
+                         "client certificates",
                          auth->origin);
     }
     etcd_set_text(t, "tls.ca", ca->text);
@@ -315,8 +315,8 @@ static int translate_peer_tls(struct etcd_translation *t)
     const struct etcd_value *cert = etcd_value(t, "peer-cert-file");
     if (cert->given && !etcd_value(t, "peer-trusted-ca-file")->given) {
         etcd_input_note(t->in,
-                        "%s: this node shows the certificate, but without --peer-trusted-ca-file "
-                        "it knows its peers only by their own keys",
+                        "%s: this node presents the certificate, but without "
+                        "--peer-trusted-ca-file it identifies its peers only by their own keys",
                         cert->origin);
     }
     return OK;

@@ -34,7 +34,7 @@ static int read_at(const struct bolt_reader *r, uint64_t offset, uint8_t *to, si
         return OK;
     }
     return FAIL(error, ERR_IO, "cannot read %s: %s", r->name,
-                errno != 0 ? strerror(errno) : "it has become shorter");
+                errno != 0 ? strerror(errno) : "it was truncated while being read");
 }
 
 /* ---- The meta pages */
@@ -50,7 +50,7 @@ static int read_meta(const struct bolt_reader *r, uint64_t page, uint64_t file_s
 {
     const uint64_t offset = page * r->page_size;
     if (offset + BOLT_META_END > file_size) {
-        return FAIL(error, ERR_CORRUPT, "%s is cut: it has only %" PRIu64 " bytes", r->name,
+        return FAIL(error, ERR_CORRUPT, "%s is truncated: it has only %" PRIu64 " bytes", r->name,
                     file_size);
     }
     int err = read_at(r, offset, meta, BOLT_META_END, error);
@@ -97,8 +97,9 @@ int bolt_reader_open(FILE *stream, const char *name, uint64_t size, struct bolt_
     r.pages = enc_get_u64(meta + BOLT_AT_PAGES);
     r.root = enc_get_u64(meta + BOLT_AT_ROOT);
     if (r.pages > size / r.page_size) {
-        return FAIL(error, ERR_CORRUPT, "%s is cut: it has %" PRIu64 " of its %" PRIu64 " pages",
-                    name, size / r.page_size, r.pages);
+        return FAIL(error, ERR_CORRUPT,
+                    "%s is truncated: it has %" PRIu64 " of its %" PRIu64 " pages", name,
+                    size / r.page_size, r.pages);
     }
     *ret_reader = r;
     return OK;
@@ -245,7 +246,7 @@ static int look_at_bucket(void *ctx, struct bytes key, struct bytes value)
 static int walk_bucket(struct walk *w, struct bytes bucket)
 {
     if (bucket.size < BOLT_BUCKET_SIZE) {
-        return damaged(w->reader, w->reader->root, "has a bucket that is cut", w->error);
+        return damaged(w->reader, w->reader->root, "has a bucket that is truncated", w->error);
     }
     buf_clear(&w->last_key);
     if (enc_get_u64(bucket.data) != 0) {

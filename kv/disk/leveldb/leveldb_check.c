@@ -247,8 +247,8 @@ static int read_batch(struct walk *w, size_t at)
     }
     if (!fits) {
         return STORE_FAIL(w->error, ERR_CORRUPT,
-                          "%s does not fit %s: the record at offset %" PRIu64 " is not the next "
-                          "one, so a file is cut, old, or of another database",
+                          "%s does not match %s: the record at offset %" PRIu64 " is not the next "
+                          "one, so a file is truncated, outdated, or from another database",
                           w->file, v->file, w->offset + at);
     }
     return OK;
@@ -347,7 +347,7 @@ static int walk_records(struct walk *w, size_t at)
     const bool last = w->size < BLOCK_SIZE;
     w->at = at;
     if (w->ended) {
-        return walk_corrupt(w, 0, "the file goes on after a record that was partly zeroed");
+        return walk_corrupt(w, 0, "the file continues after a record that was partly zeroed");
     }
     if (w->zeros) {
         return all_zero(w->block, w->size) ? OK : walk_corrupt(w, 0, "data follows a zeroed part");
@@ -376,7 +376,7 @@ static int walk_records(struct walk *w, size_t at)
             return OK;
         }
         if (!sound) {
-            return walk_corrupt(w, at, "the checksum of a record differs");
+            return walk_corrupt(w, at, "a record has a wrong checksum");
         }
         int rc = walk_record(w, at, type, bytes_of(p + HEADER_SIZE, size));
         if (rc != OK) {
@@ -587,7 +587,7 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
 static int misfit(const char *file, const char *flaw, const struct leveldb_version *v,
                   struct error *error)
 {
-    return STORE_FAIL(error, ERR_CORRUPT, "%s %s, so it does not fit %s", file, flaw, v->file);
+    return STORE_FAIL(error, ERR_CORRUPT, "%s %s, so it does not match %s", file, flaw, v->file);
 }
 
 int leveldb_logs_read(const char *path, struct leveldb_version *v, struct error *error)
@@ -681,7 +681,7 @@ int leveldb_look(const char *path, const struct leveldb_visitor *visitor, struct
 static int cut_file(const char *file, uint64_t size, struct error *error)
 {
     if (truncate(file, (off_t) size) != 0) {
-        return STORE_FAIL(error, ERR_IO, "cannot cut the torn end of %s: %s", file,
+        return STORE_FAIL(error, ERR_IO, "cannot truncate the torn end of %s: %s", file,
                           strerror(errno));
     }
     return OK;
@@ -793,7 +793,7 @@ static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struc
     leveldb_path(file, path, number, "ldb");
     bool missing = stat(file, &st) != 0;
     if (missing && errno != ENOENT) {
-        return FAIL(error, ERR_IO, "cannot look at %s: %s", file, strerror(errno));
+        return FAIL(error, ERR_IO, "cannot stat %s: %s", file, strerror(errno));
     }
     *bytes += missing ? 0 : (uint64_t) st.st_size;
     if (!missing && !leveldb_table_find_damage(file, &offset)) {

@@ -127,7 +127,7 @@ static int read_files(struct leveldb_reader *s, const char *path, struct error *
         rc = leveldb_look(path, &visitor, &s->version, &cut, error);
     }
     if (rc == OK && (s->senseless || !s->version.known)) {
-        error_add(error, ERR_CORRUPT, "%s is damaged: a record makes no sense",
+        error_add(error, ERR_CORRUPT, "%s is damaged: a record is invalid",
                   s->senseless ? path : s->version.file);
         error_set_default_advice(error, store_remedy(ERR_CORRUPT));
         rc = store_salvaged(&s->salvage, ERR_CORRUPT, error) ? OK : ERR_CORRUPT;

@@ -300,7 +300,10 @@ const char *leveldb_table_flaw(const char *file, const struct leveldb_table *tab
     (void) reader_varint(&r);
     bool same = bytes_equal(reader_bytes(&r, key_size), table->first);
     free(data);
-    return size != table->size ? "has another size" : same ? NULL : "has another key at offset 0";
+    return size != table->size ? "has the wrong size"
+           : same              ? NULL
+                               : "has an unexpected key at "
+                                 "offset 0";
 }
 
 /* An index, and all blocks that it names. */

@@ -172,8 +172,7 @@ int logstore_stale(const struct logstore *s, uint64_t seen, struct error *error)
               "node",
               s->path, s->at.written, seen);
     error_advise(error,
-                 "somebody restored an old copy or cut a file there, or the disk lost synced "
-                 "writes");
+                 "an old copy was restored, a file was truncated, or the disk lost synced writes");
     error_set_default_advice(error, REMEDY);
     return ERR_STALE;
 }

@@ -285,7 +285,7 @@ static int find_record(struct segments *g, struct segments_window *w)
             g->end += g->file_sectors - 1 - g->end % g->file_sectors;
         }
     }
-    return damaged(g, g->file_first * g->file_sectors, "is followed by no record");
+    return damaged(g, g->file_first * g->file_sectors, "is not followed by a record");
 }
 
 /* Replays from `end` on, as far as the records are whole. */
@@ -301,7 +301,7 @@ static int scan_records(struct segments *g, struct segments_window *w,
         struct bytes bytes = bytes_of(record.data + RECORD_HEAD_SIZE, enc_get_u32(record.data));
         g->kept = enc_get_u64(record.data + 4);
         if (g->kept > g->end || !options->replay(g->owner, g->end, bytes)) {
-            rc = damaged(g, g->end, "begins a record that makes no sense");
+            rc = damaged(g, g->end, "begins a record that is invalid");
         }
         if (rc == OK && g->kept >= begin) {
             store_base_forget(g->owner); /* all damage so far was harmless */

@@ -180,7 +180,7 @@ int archive_writer_accepts(const struct archive_writer *w, const struct archive_
     }
     if (w->history_whole && w->history.repair != history->repair) {
         return FAIL_ADVISE(error, ERR_MISMATCH,
-                           CAUSE("a repair lies between this cluster and the archive in %s, so "
+                           CAUSE("this cluster and the archive in %s are separated by a repair, so "
                                  "their histories may differ",
                                  w->dir),
                            ADVICE(OTHER_DIRECTORY));

@@ -29,7 +29,7 @@ static int open_backup(struct past *p, struct error *error)
     struct snapshot_file file;
     if (o->target.time_us != 0) {
         return FAIL_ADVISE(error, ERR_NOT_FOUND,
-                           CAUSE("%s is no archive, and a backup has no times", o->path),
+                           CAUSE("%s is not an archive, and a backup has no timestamps", o->path),
                            ADVICE("give a revision"));
     }
     int err = base_open(o->path, false, &file, error);
@@ -86,8 +86,8 @@ static int apply_block(struct journey *j, const struct archive_block *block, str
         (block->revision != state_revision(r->state) ||
          block->state_hash != state_hash(r->state))) {
         return FAIL_ADVISE(error, ERR_MISMATCH,
-                           CAUSE("at revision %" PRId64 ", the replay of %s has another state "
-                                 "than the cluster had",
+                           CAUSE("at revision %" PRId64 ", the replay of %s does not match the "
+                                 "state that the cluster had",
                                  block->revision, j->past->options.path),
                            ADVICE("restore an earlier revision, or a later base"));
     }
@@ -142,7 +142,7 @@ static int apply_segments(struct past *p, const struct survey *s, const struct a
     for (uint32_t i = from; err == OK && !has_arrived(&j); i++) {
         err = i < count && firsts[i] <= j.applied + 1
                   ? apply_segment(&j, firsts[i], error)
-                  : FAIL(error, ERR_CORRUPT, "%s has changed while it was read", p->options.path);
+                  : FAIL(error, ERR_CORRUPT, "%s changed while it was being read", p->options.path);
     }
     return err;
 }
@@ -173,7 +173,8 @@ static int follow_plan(struct past *p, const struct survey *s, const struct arch
         p->moment.time_us = s->ranges[s->ranges_count - 1].to.time_us;
     } else if (err == OK && p->moment.revision != o->target.revision) {
         return FAIL_ADVISE(error, ERR_NOT_FOUND,
-                           CAUSE("%s cannot give revision %" PRId64, o->path, o->target.revision),
+                           CAUSE("%s cannot restore revision %" PRId64, o->path,
+                                 o->target.revision),
                            ADVICE("the nearest point that can be restored is --revision %" PRId64,
                                   p->replay.passed ? state_revision(p->replay.state)
                                                    : p->moment.revision));

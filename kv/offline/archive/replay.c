@@ -95,7 +95,8 @@ static int unsound(const struct base_load *load, int err)
                            CAUSE("%s has rows that this synod does not know", load->name),
                            ADVICE("use a newer synod"));
     }
-    return FAIL(load->error, ERR_CORRUPT, "%s is damaged: its rows are no sound state", load->name);
+    return FAIL(load->error, ERR_CORRUPT, "%s is damaged: its rows do not form a valid state",
+                load->name);
 }
 
 static int load_row(void *ctx, struct bytes key, struct bytes value)
@@ -163,7 +164,7 @@ static int provide_wanted(struct replay *r, struct error *error)
 static int too_new(struct error *error)
 {
     return FAIL_ADVISE(error, ERR_VERSION,
-                       CAUSE("the archived cluster ran a newer format than this synod knows"),
+                       CAUSE("the archived cluster ran a newer format than this synod supports"),
                        ADVICE("use a newer synod"));
 }
 
@@ -184,7 +185,7 @@ static int apply_command(struct replay *r, const struct command *command, struct
         err = err == ERR_BUSY      ? OK
               : err == ERR_AGAIN   ? provide_wanted(r, error)
               : err == ERR_VERSION ? too_new(error)
-                                   : FAIL(error, ERR_CORRUPT, "a command does not fit the state");
+                                   : FAIL(error, ERR_CORRUPT, "a command does not match the state");
     }
     return err;
 }

@@ -94,7 +94,8 @@ static int read_head(struct segment_reader *r, uint64_t first, struct error *err
     }
     if (enc_get_u32(in + 8) != ARCHIVE_FORMAT) {
         return FAIL_ADVISE(error, ERR_VERSION,
-                           CAUSE("%s has archive format %" PRIu32 ", and this synod knows only %d",
+                           CAUSE("%s has archive format %" PRIu32 ", and this synod supports only "
+                                 "%d",
                                  r->path.text, enc_get_u32(in + 8), ARCHIVE_FORMAT),
                            ADVICE("use a newer synod"));
     }

@@ -46,7 +46,7 @@ static int two_histories(const struct walk *w, const char *path, struct error *e
 {
     return FAIL_ADVISE(error, ERR_MISMATCH,
                        CAUSE("%s mixes two histories: %s is not from the same cluster as the files "
-                             "before it, or a repair lies between them",
+                             "before it, or a repair separates them",
                              w->dir, path),
                        ADVICE("copy each archive to a directory of its own"));
 }
@@ -238,7 +238,7 @@ int survey_run(struct survey *s, const char *dir, struct archive_target target, 
     int err = archive_files_list(dir, &s->files, error);
     if (err == OK && s->files.bases_count == 0 && s->files.segments_count == 0) {
         return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("%s holds no archive", dir),
-                           ADVICE("'synod archive run' makes one"));
+                           ADVICE("'synod archive run' creates one"));
     }
     err = err != OK ? err : check_bases(&w, error);
     return err != OK ? err : walk_segments(&w, error);
@@ -287,17 +287,17 @@ static int refuse(const struct survey *s, const char *dir, struct error *error)
     }
     const struct archive_range *before = after == 0 ? NULL : &s->ranges[after - 1];
     if (s->target.revision != 0) {
-        error_add(error, ERR_NOT_FOUND, "%s cannot give revision %" PRId64, dir,
+        error_add(error, ERR_NOT_FOUND, "%s cannot restore revision %" PRId64, dir,
                   s->target.revision);
     } else if (s->target.time_us != 0) {
-        error_add(error, ERR_NOT_FOUND, "%s cannot give the state of %s", dir,
+        error_add(error, ERR_NOT_FOUND, "%s cannot restore the state as of %s", dir,
                   archive_time(s->target.time_us).text);
     } else {
-        error_add(error, ERR_NOT_FOUND, "%s cannot give its newest state", dir);
+        error_add(error, ERR_NOT_FOUND, "%s cannot restore its newest state", dir);
     }
     error_add(error, ERR_NOT_FOUND, ": %s",
-              s->ranges_count == 0              ? "it has no sound base"
-              : before == NULL                  ? "what can be restored begins later"
+              s->ranges_count == 0              ? "it has no intact base"
+              : before == NULL                  ? "the restorable range starts later"
               : before->end == RANGE_END_NEWEST ? "the archive ends earlier"
                                                 : "there is a gap, because ");
     if (before != NULL && before->end != RANGE_END_NEWEST) {

@@ -101,9 +101,9 @@ static int check_sum(struct survey *s, struct snapshot_file *f, uint64_t size)
     int err = OK;
     if (!good || (size < f->size && fread(block, sizeof f->sum, 1, f->stream) != 1)) {
         err = FAIL(s->error, ERR_IO, "cannot read %s: %s", f->name,
-                   errno != 0 ? strerror(errno) : "it has become shorter");
+                   errno != 0 ? strerror(errno) : "it was truncated while being read");
     } else if (size < f->size && memcmp(block, f->sum, sizeof f->sum) != 0) {
-        err = FAIL(s->error, ERR_CORRUPT, "%s is damaged: its contents do not fit its SHA-256",
+        err = FAIL(s->error, ERR_CORRUPT, "%s is damaged: its contents do not match its SHA-256",
                    f->name);
     }
     EVP_MD_CTX_free(ctx);
@@ -128,7 +128,7 @@ static int check_wal(const struct survey *s, const char *name)
     char dir[PATH_MAX + sizeof "/wal"];
     struct error why = {0};
     if (realpath(name, dir) == NULL) {
-        return FAIL(s->error, ERR_CORRUPT, "%s is cut: it lacks its SHA-256", name);
+        return FAIL(s->error, ERR_CORRUPT, "%s is truncated: it lacks its SHA-256", name);
     }
     for (int level = 0; level < 2; level++) { /* from member/snap/db to member */
         char *slash = strrchr(dir, '/');
@@ -138,13 +138,13 @@ static int check_wal(const struct survey *s, const char *name)
     int err = etcd_wal_check(dir, s->applied, &why);
     if (err == ERR_NOT_FOUND) {
         return FAIL_ADVISE(s->error, ERR_MISMATCH,
-                           CAUSE("%s has no SHA-256, so it is a member's database or a cut "
+                           CAUSE("%s has no SHA-256, so it is a member's database or a truncated "
                                  "snapshot, and may lack acknowledged writes: %s",
                                  name, why.cause),
-                           ADVICE("put the member's WAL there, or " TAKE_A_SNAPSHOT
-                                  "; if only this "
-                                  "file is left, run 'etcdutl snapshot restore --skip-hash-check' "
-                                  "on it, and import the member/snap/db which that writes"));
+                           ADVICE("put the member's WAL there, or " TAKE_A_SNAPSHOT "; if only "
+                                  "this file is left, run 'etcdutl snapshot restore "
+                                  "--skip-hash-check' on it, and import the member/snap/db that it "
+                                  "writes"));
     }
     return err == OK ? OK
                      : FAIL_ADVISE(s->error, ERR_MISMATCH,
@@ -241,7 +241,7 @@ static int survey_bucket(struct survey *s, const char *bucket, bolt_row_fn *fn)
     const char *name = s->file->db.name;
     int err = bolt_reader_walk(&s->file->db, bucket, fn, s, s->error);
     if (err == ERR_NOT_FOUND) {
-        return FAIL(s->error, ERR_MALFORMED, ", so it is not a sound database of etcd");
+        return FAIL(s->error, ERR_MALFORMED, ", so it is not a valid etcd database");
     }
     if (err == ERR_MALFORMED) {
         return FAIL(s->error, ERR_CORRUPT, "%s is damaged: its bucket '%s' has an invalid row",
@@ -432,7 +432,7 @@ int etcd_file_rows(const struct etcd_file *e, const char *activity, snapshot_row
     err = err != OK ? err : bolt_reader_walk(&e->db, "key", convert_key, &c, error);
     buf_release(&c.row);
     if (c.changed || (err == OK && c.crc != e->keys_crc)) {
-        return FAIL(error, ERR_CORRUPT, "%s has changed while it was read", e->db.name);
+        return FAIL(error, ERR_CORRUPT, "%s changed while it was being read", e->db.name);
     }
     for (uint32_t i = 0; err == OK && i < e->last_rows.count; i++) {
         const struct row *row = &e->last_rows.list[i];

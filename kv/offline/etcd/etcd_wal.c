@@ -147,7 +147,7 @@ static int read_file(struct wal *w, const char *path)
 {
     struct stat st;
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
-        return FAIL(w->error, ERR_CORRUPT, "%s is not a plain file", path);
+        return FAIL(w->error, ERR_CORRUPT, "%s is not a regular file", path);
     }
     FILE *stream = fopen(path, "re");
     int err = stream != NULL && fstat(fileno(stream), &st) == 0

@@ -125,13 +125,13 @@ static int check_format(const struct handshake *hs, const struct peer_hello *h, 
         (uint16_t) u64_max(h->format, h->configuration.begun ? h->configuration.format : 0);
     if (format > hs->ctx->options.format_max) {
         return TEXT_FAIL(why, ERR_MISMATCH,
-                         "node %u runs format %u, and this node knows formats up to %u; "
-                         "upgrade this node",
+                         "node %u runs format %u, and this node supports formats up to %u; upgrade "
+                         "this node",
                          h->from, format, hs->ctx->options.format_max);
     }
     if (h->format_max < members_format(hs->members)) {
         return TEXT_FAIL(why, ERR_MISMATCH,
-                         "the cluster runs format %u, and the node there knows formats up to "
+                         "the cluster runs format %u, and the node there supports formats up to "
                          "%u; upgrade that node",
                          members_format(hs->members), h->format_max);
     }
@@ -151,19 +151,20 @@ static int check_places(const struct handshake *hs, const struct peer_hello *h, 
     const char *advice =
         h->known == 0 && hs->members->newest.number == 0
             ? "correct the addresses in the configuration"
-            : "that passes if one has replaced the other; else correct the addresses";
+            : "this is temporary if one has replaced the other; otherwise correct the addresses";
     if (dialled != 0 && h->from != dialled) {
         return TEXT_FAIL(why, ERR_MISMATCH, "node %u answers at the address of node %u; %s",
                          h->from, dialled, advice);
     }
     if (h->to != 0 && h->to != hs->ctx->self) {
         return TEXT_FAIL(why, ERR_MISMATCH,
-                         "node %u dialled node %u and reached this node, which is node %u; %s",
+                         "node %u tried to connect to node %u and reached this node, which is node "
+                         "%u; %s",
                          h->from, h->to, hs->ctx->self, advice);
     }
     if (h->from == hs->ctx->self) {
         return TEXT_FAIL(why, ERR_MISMATCH,
-                         "another node runs as node %u, too; start each node with an id of its own",
+                         "another node is also running as node %u; start each node with its own id",
                          h->from);
     }
     return OK;
@@ -225,19 +226,19 @@ static int check_origin(const struct handshake *hs, const struct peer_hello *h, 
             return OK;
         }
         text_add(why,
-                 "node %u belongs to a cluster that has begun, and this node was "
-                 "restored to found a new one; to keep that cluster, run 'synod "
-                 "member replace' for this node; to give it up, stop all its nodes",
+                 "node %u belongs to a bootstrapped cluster, and this node was restored to "
+                 "bootstrap a new one; to keep that cluster, run 'synod member replace' for this "
+                 "node; to abandon it, stop all its nodes",
                  h->from);
     } else if (restored != (h->applied != 0) || hs->ctx->stateless) {
         text_add(why,
-                 "a founder was restored from a snapshot, but node %u is empty; stop "
-                 "that node, and give it the same file with 'synod snapshot restore'",
+                 "an initial member was restored from a snapshot, but node %u is empty; stop that "
+                 "node, and give it the same file with 'synod snapshot restore'",
                  restored && !hs->ctx->stateless ? h->from : hs->ctx->self);
     } else if (restored && h->hash != state_check_hash(hs->check)) {
         text_add(why,
-                 "node %u was restored from a snapshot whose hash begins with %016" PRIx64 ", this "
-                 "node from %016" PRIx64 "; restore all founders from one file",
+                 "node %u was restored from a snapshot whose hash starts with %016" PRIx64 ", this "
+                 "node from %016" PRIx64 "; restore all initial members from one file",
                  h->from, h->hash, state_check_hash(hs->check));
     } else {
         return OK;
@@ -258,8 +259,8 @@ static int check_table(const struct handshake *hs, const struct node_key *key,
         return OK;
     }
     return TEXT_FAIL(why, ERR_MISMATCH,
-                     "node %u shows a table of the members that contradicts itself; correct "
-                     "its address in the configuration",
+                     "node %u sent an inconsistent member table; correct its address in the "
+                     "configuration",
                      h->from);
 }
 
@@ -267,8 +268,7 @@ static int check_table(const struct handshake *hs, const struct node_key *key,
 static void comes_empty(struct buf *why, uint32_t empty, uint32_t at, uint64_t index,
                         const char *meaning)
 {
-    text_add(why,
-             "node %u comes empty to a cluster that has data (node %u is at index %" PRIu64 ")%s",
+    text_add(why, "node %u has no data, but its cluster does (node %u is at index %" PRIu64 ")%s",
              empty, at, index, meaning);
 }
 
@@ -287,14 +287,14 @@ static int check_member(const struct handshake *hs, const struct node_key *key,
     if (peer == NULL) {
         bool removed = h->from <= hs->members->newest.retired &&
                        configuration_member(&hs->members->newest, h->from) == NULL;
-        return TEXT_FAIL(why, ERR_MISMATCH, "node %u is no member of configuration %u: %s", h->from,
-                         hs->members->newest.number,
+        return TEXT_FAIL(why, ERR_MISMATCH, "node %u is not a member of configuration %u: %s",
+                         h->from, hs->members->newest.number,
                          removed ? "it was removed; stop it"
                                  : "this node has yet to learn of a later one");
     }
     if (!node_key_equal(peer->key, key)) {
         comes_empty(why, h->from, hs->ctx->self, state_applied(hs->ctx->state),
-                    ", or a stranger uses its id: the members know it by another key");
+                    ", or another node is using its id: the members know it by another key");
         return ERR_MISMATCH;
     }
     return OK;
@@ -308,8 +308,8 @@ static int check_copy(const struct peer *peer, const struct peer_hello *h, struc
         return OK;
     }
     return TEXT_FAIL(why, ERR_MISMATCH,
-                     "node %u runs twice, from two copies of its data directory: one answers "
-                     "at its address, another one dials this node; stop the one that dials",
+                     "node %u is running twice, from two copies of its data directory: one answers "
+                     "at its address, the other connects to this node; stop the one that connects",
                      h->from);
 }
 
@@ -363,7 +363,7 @@ static int receive_join(struct handshake *hs, const struct node_key *key,
     }
     bool judged = dialled == 0 && join_secure(h->client_security, hs->ctx->options.client_security);
     hs->verdict = (uint8_t) (judged ? reconfig_join(hs->reconfig, key, &h->claim) : CLAIM_PENDING);
-    return TEXT_FAIL(why, ERR_AGAIN, "the node there has no id yet: it asks to join");
+    return TEXT_FAIL(why, ERR_AGAIN, "the node there has no id yet: it is asking to join");
 }
 
 int handshake_receive(struct handshake *hs, const struct node_key *key,

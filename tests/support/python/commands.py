@@ -67,7 +67,7 @@ def when_ready(command):
     nothing, while a slow member does not count as ready; then it is repeated."""
     def judged():
         result = command()
-        return None if re.search(b"would (stand still|survive fewer)", result.stderr) else result
+        return None if re.search(b"would (lose its quorum|survive fewer)", result.stderr) else result
     return wait_for(judged, "enough members to be ready for the change")
 
 
