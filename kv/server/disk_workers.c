@@ -193,7 +193,8 @@ static void state_done(void *ctx, struct job *base)
 static void read_run(void *state, struct list *jobs)
 {
     const struct node_data *data = state;
-    uint64_t began_us = server_now_us();
+    const struct pool_stopwatch stopwatch = pool_stopwatch_start();
+    uint64_t rows = 0;
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         const struct load *load = &job->load;
@@ -203,8 +204,11 @@ static void read_run(void *state, struct list *jobs)
         } else {
             job->err = of_state(node_fetch_rows(data->state, &job->fetch, job->rows));
         }
-        job->read_us = server_now_us() - began_us;
-        began_us += job->read_us;
+        rows += job->fetch.count;
+    }
+    const uint64_t took_us = pool_stopwatch_us(&stopwatch);
+    LIST_FOR_EACH(jobs, node) {
+        job_of(node)->read_us = took_us * job_of(node)->fetch.count / u64_max(rows, 1);
     }
 }
 

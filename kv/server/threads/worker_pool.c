@@ -3,6 +3,9 @@
  */
 #include "kv/server/threads/worker_pool.h"
 
+#include <sys/resource.h>
+#include <uv.h>
+
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
@@ -73,7 +76,25 @@ void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t
 {
     ASSERT(p->backlog[ticket.worker] >= ticket.units);
     p->backlog[ticket.worker] -= ticket.units;
-    /* A thread that has merely lost its core for a while must not look like a slow disk. */
+    /* One job that has waited for very long must not start all threads. */
     const uint64_t unit_ns = u64_min(1000 * took_us / units_done, SOON_NS * UINT64_C(2));
     p->unit_ns = ((SMOOTHING - 1) * p->unit_ns + unit_ns) / SMOOTHING;
+}
+
+struct pool_stopwatch pool_stopwatch_start(void)
+{
+    struct rusage usage = {0};
+    ERR_IGNORE(getrusage(RUSAGE_THREAD, &usage)); /* it fails only for a bad argument */
+    const int64_t seconds = usage.ru_utime.tv_sec + usage.ru_stime.tv_sec;
+    return (struct pool_stopwatch) {
+        .wall_us = uv_hrtime() / 1000,
+        .cpu_us = (uint64_t) (seconds * 1000000 + usage.ru_utime.tv_usec + usage.ru_stime.tv_usec),
+        .blocks = usage.ru_inblock,
+    };
+}
+
+uint64_t pool_stopwatch_us(const struct pool_stopwatch *began)
+{
+    const struct pool_stopwatch now = pool_stopwatch_start();
+    return now.blocks != began->blocks ? now.wall_us - began->wall_us : now.cpu_us - began->cpu_us;
 }

@@ -42,4 +42,15 @@ struct worker *worker_pool_choose(struct worker_pool *p, uint32_t units,
 void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t units_done,
                       uint64_t took_us);
 
+/* Measures work on a worker's thread. More threads help against a slow disk, but not against busy
+ * cores. So unless the thread has read from a disk, only its CPU time counts. */
+struct pool_stopwatch {
+    uint64_t wall_us;
+    uint64_t cpu_us;
+    int64_t blocks;
+};
+
+struct pool_stopwatch pool_stopwatch_start(void);
+uint64_t pool_stopwatch_us(const struct pool_stopwatch *began);
+
 #endif
