@@ -40,9 +40,8 @@ void api_refuse_size(struct api_call *call, uint64_t size)
     const size_t max = call->api->options.response_bytes_max;
     call->api->refused.answers++;
     (void) snprintf(text, sizeof text,
-                    "grpc: trying to send message larger than max (%" PRIu64
-                    " vs. %zu): the answer would have about so many bytes; "
-                    "read it in pages or by RangeStream%s",
+                    "grpc: trying to send message larger than max (%" PRIu64 " vs. %zu): the "
+                    "response would be about this large; read it in pages or by RangeStream%s",
                     size, max, max < INT32_MAX ? ", or raise limits.response_bytes_max" : "");
     api_finish(call, GRPC_RESOURCE_EXHAUSTED, text);
 }
@@ -52,13 +51,13 @@ static int give_up(struct api_call *call, int err)
 {
     const char *cause = "the history that it is read from has been compacted";
     if (err == ERR_COMPACTED) {
-        cause = "it was read too slowly, and a compaction had to go on";
+        cause = "it was read too slowly, and a compaction had to proceed";
     } else if (err == ERR_LIMIT) {
         cause = "it was read too slowly, and other clients need its memory";
     } else if (err == ERR_STOPPED) {
         cause = "this node is replacing its state with that of a peer";
     }
-    return api_refuse(call, GRPC_UNAVAILABLE, "the answer breaks off: %s", cause);
+    return api_refuse(call, GRPC_UNAVAILABLE, "the response was cut short: %s", cause);
 }
 
 int api_large_work(struct api_large *l)

@@ -159,12 +159,12 @@
       "maximum leases in the cluster; further grants at this node fail with \"too many "           \
       "requests\"")                                                                                \
     N(limits, calls_max, CONFIG_COUNT, 1, 1000000, DEFAULT_CALLS,                                  \
-      "maximum requests in flight; further ones wait, or fail with \"too many requests\"")         \
+      "maximum requests in flight; as many again may wait, and further ones fail with \"too many " \
+      "requests\"")                                                                                \
     N(limits, call_bytes_max, CONFIG_SIZE, CONFIG_KIB, 64 * CONFIG_GIB, DEFAULT_CALL_BYTES,        \
       "maximum total size of the requests in flight")                                              \
     N(limits, apply_lag_max, CONFIG_COUNT, 1, 1000000000, DEFAULT_APPLY_LAG,                       \
-      "maximum entries committed but not applied; above it requests wait, or fail with \"too "     \
-      "many requests\"")                                                                           \
+      "maximum entries committed but not applied; above it requests wait")                         \
     N(limits, txn_ops_max, CONFIG_COUNT, 1, 100000, 128, "maximum operations in a transaction")    \
     N(limits, sessions_max, CONFIG_COUNT, 16, 16777216, DEFAULT_SESSIONS,                          \
       "maximum client sessions, the same on all nodes; above it the least recently used is "       \
@@ -233,7 +233,8 @@
     N(storage, flush_operations, CONFIG_COUNT, 1, 1000000, DEFAULT_FLUSH_OPERATIONS,               \
       "flush state changes once there are this many")                                              \
     N(storage, flush_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, DEFAULT_FLUSH_BYTES,          \
-      "flush state changes once they reach this size")
+      "flush state changes once they reach this size; a steady stream of large values may fill "   \
+      "two write buffers first")
 
 #define CONFIG_KEYS(N, B, T)                                                                       \
     CONFIG_CLUSTER_KEYS(N, B, T)                                                                   \

@@ -314,7 +314,7 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
         if (!o->state_damaged && restore_rows(o, data, NULL) == OK) {
             return OK;
         }
-        DIAG_INFO("%s does not fit the state, so this start reads all values", data->heads.path);
+        DIAG_INFO("%s does not match the state, so this start reads all values", data->heads.path);
         record_heads_drop(&data->heads);
         state_free(data->machine);
         data->rows = 0;

@@ -349,8 +349,8 @@ db3$ printf damage | dd of=copy/log/0000000001.seg bs=1 seek=600 conv=notrunc
 db3$ synod check --data-dir copy; echo "exit code $?"
 copy is damaged.
 cannot open copy/log: 0000000001.seg is damaged: the sector at offset 512 does not match its checksum
-Start the node: it heals, as soon as the others have a quorum.
-If node.heal is ask, it ends instead; run 'synod member replace n3 --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379' and then, with this --data-dir,
+Start the node: it heals as soon as the others have a quorum.
+If node.heal is ask, it exits instead; run 'synod member replace n3 --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379' and then, with this --data-dir,
 the command that it prints, or restore a copy of its data directory made after it last ran.
 exit code 1
 db3$ synod dump log --data-dir ./synod | head -1

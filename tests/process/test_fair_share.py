@@ -80,7 +80,7 @@ def test_streams_that_fill_a_limit_give_way_to_another_address_and_keep_no_opera
         c.put("k", "1")
         lines = [stream.readline().decode() for stream, _ in streams]
         assert sum("events" in line for line in lines) == 4
-        assert sum("has given way" in line for line in lines) == 4
+        assert sum("was closed to make room" in line for line in lines) == 4
 
 
 def test_idle_connections_displace_only_those_of_their_own_address():

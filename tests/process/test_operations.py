@@ -11,18 +11,19 @@ LIFE = """\
 db1$ synod version
 synod ... (etcd API 3.7.0, formats up to 4)
 you$ until synod cluster format | grep -v '?'; do sleep 1; done
-the cluster runs format 4; its members know up to: n1 4, n2 4, n3 4
+the cluster runs format 4; its members support up to: n1 4, n2 4, n3 4
 you$ synod cluster format 4
-the cluster runs format 4; its members know up to: n1 ... n2 ... n3 ...
+the cluster runs format 4; its members support up to: n1 ... n2 ... n3 ...
 you$ synod cluster engine multipaxos
-configuration 1 runs multipaxos, from log entry ... on
+configuration 1 runs multipaxos, starting at log entry ...
 you$ synod member lead n2
 member 2 (n2) leads
 you$ synod member add --peer 10.0.0.4:2380 --client 10.0.0.4:2379
 member 4 (n4) is added in configuration 2
 before: 3 of 3 voters ready; the cluster survives 1 failure
 after:  3 of 3 voters ready; the cluster survives 1 failure
-Run this on the new machine, and add --data-dir DIR. It holds a secret that works once:
+Run this on the new machine with --data-dir DIR, or put its flags into SYNOD_FLAGS in
+/etc/default/synod. The join token works only once:
 synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379
 db4$ synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379 --data-dir /var/lib/synod &
 you$ until synod member list | grep 'n4 .* ready'; do sleep 1; done
@@ -42,7 +43,8 @@ you$ synod member replace n3 --peer 10.0.0.5:2380 --client 10.0.0.5:2379
 member 3 (n3) is replaced by member 5 in configuration 5
 before: 2 of 3 voters ready; the cluster survives 0 failures
 after:  2 of 2 voters ready; the cluster survives 0 failures
-Run this on the new machine, and add --data-dir DIR. It holds a secret that works once:
+Run this on the new machine with --data-dir DIR, or put its flags into SYNOD_FLAGS in
+/etc/default/synod. The join token works only once:
 synod serve --join TOKEN --name n3 --peer 10.0.0.5:2380 --client 10.0.0.5:2379
 db5$ synod serve --join TOKEN --name n3 --peer 10.0.0.5:2380 --client 10.0.0.5:2379 --data-dir /var/lib/synod &
 you$ until synod member list | grep '3 of 3 voters'; do sleep 1; done
@@ -59,7 +61,7 @@ you$ synod member update n3 --peer 10.0.0.6:2380 --client 10.0.0.6:2379
 member 5 (n3) is updated in configuration ...
 before: 2 of 3 voters ready; the cluster survives 0 failures
 after:  2 of 3 voters ready; the cluster survives 0 failures
-Start that node again, and add: --listen-peer 10.0.0.6:2380 --listen-client 10.0.0.6:2379
+Restart that node with these flags added: --listen-peer 10.0.0.6:2380 --listen-client 10.0.0.6:2379
 db5$ synod serve --data-dir /var/lib/synod --listen-peer 10.0.0.6:2380 --listen-client 10.0.0.6:2379 &
 you$ until synod get greeting --endpoints 10.0.0.6:2379; do sleep 1; done
 greeting
@@ -75,7 +77,7 @@ db4$ kill $! && wait $!
 db4$ mkdir /mnt/n4 && cp -r /var/lib/synod/{log,state*,members} /mnt/n4
 db2$ synod repair plan --data-dir /var/lib/synod /mnt/n4 | tail -4
 may be lost: every index from ... on, with writes that were acknowledged
-revisions:   leap ahead by the clock, at least by a billion; the history is compacted
+revisions:   jump ahead based on the clock, by at least a billion; the history is compacted
 Nothing was changed. If no other member can be brought back, run:
 synod repair apply --plan TOKEN --data-dir /var/lib/synod /mnt/n4
 db2$ synod repair apply --plan TOKEN --data-dir /var/lib/synod /mnt/n4 --yes

@@ -360,7 +360,7 @@ db3$ synod serve --config /etc/synod.yaml --node 3 --data-dir /var/lib/synod --t
 you$ export SYNOD_ENDPOINTS=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379
 you$ export SYNOD_CACERT=/etc/certs/ca.crt SYNOD_CERT=/etc/certs/user-root.crt SYNOD_KEY=/etc/certs/user-root.key
 you$ synod cluster init --timeout 1m
-cluster ... has begun
+cluster ... is bootstrapped
 you$ until synod put greeting hello; do sleep 1; done
 OK
 you$ synod cert --user alice --dir /etc/certs

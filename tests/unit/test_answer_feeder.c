@@ -305,7 +305,7 @@ TEST(test_answer_feeder_compaction_waits_for_a_client_that_stands_still_but_not_
     assert_true(state_released(replica_state(node.replica), revision));
     resume(deaf);
     assert_int_equal(deaf->status, GRPC_UNAVAILABLE);
-    assert_non_null(strstr(deaf->text, "a compaction had to go on"));
+    assert_non_null(strstr(deaf->text, "a compaction had to proceed"));
 }
 
 TEST(test_answer_feeder_answers_end_when_their_state_is_replaced)

@@ -103,7 +103,7 @@ static void end_newest_stream(struct api_flow *flow, const char *limit)
     fair_count(&flow->account, FAIR_REFUSED, 1);
     (void) api_refuse(call, GRPC_UNAVAILABLE,
                       "limits.%s is reached, and this client has more than its share, so this "
-                      "stream has given way to another client's",
+                      "stream was closed to make room for another client's",
                       limit); /* always OK */
 }
 

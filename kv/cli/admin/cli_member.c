@@ -164,11 +164,15 @@ static int tell(struct cli *cli, struct order *o)
         print_change(cli, o);
         if (invited && tls) {
             cli_print(cli,
-                      "The new node needs a certificate: 'synod cert --node NAME --hosts HOST'.\n");
+                      "The new node needs a certificate: 'synod cert --node NAME --hosts HOST'. "
+                      "Point\n"
+                      "--tls-dir at it, or drop that flag if the node's configuration file names "
+                      "it.\n");
         }
         if (invited) {
-            cli_print(cli, "Run this on the new machine, and add --data-dir DIR. It contains a "
-                           "single-use join token:\n");
+            cli_print(cli, "Run this on the new machine with --data-dir DIR, or put its flags into "
+                           "SYNOD_FLAGS in\n"
+                           "/etc/default/synod. The join token works only once:\n");
             cli_print_bytes(cli, buf_bytes(&command));
             cli_print(cli, "\n");
         }

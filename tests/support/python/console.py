@@ -21,7 +21,7 @@ START = "".join(
 ) + f"""\
 you$ export SYNOD_ENDPOINTS={NETWORK}1:2379,{NETWORK}2:2379,{NETWORK}3:2379
 you$ synod cluster init --timeout 1m
-cluster ... has begun
+cluster ... is bootstrapped
 you$ until synod put greeting hello; do sleep 1; done
 OK
 """
