@@ -104,8 +104,8 @@ int worker_submit(struct worker *w, struct job *job)
     w->pending++;
     uv_mutex_lock(&w->mutex);
     list_push_back(&w->queued, &job->node);
-    uv_cond_signal(&w->wake);
     uv_mutex_unlock(&w->mutex);
+    uv_cond_signal(&w->wake); /* after the unlock, or the thread would wake only to wait for it */
     return OK;
 }
 
