@@ -43,7 +43,8 @@ struct store_options {
      * that to write less. Then give it at every open, and do not use the key "~". */
     uint8_t series;
     /* For the inner database of a series. A batch is no atom: a crash may leave its first rows. In
-     * return, a batch that fills the write buffer is written once, as a table, and not twice. */
+     * return, a batch that fills the write buffer, or half of it alone, is written once, as a
+     * table, and not twice. */
     bool bulk;
 
     /* true: the path must not hold a store yet; false: it must (a missing one is an error, never

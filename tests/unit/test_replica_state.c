@@ -333,6 +333,30 @@ TEST(test_replica_state_is_flushed_when_there_is_much)
     assert_in_range(puts, 8, 10); /* the session's row counts too */
 }
 
+/* Returns how many puts of this value it takes until a flush begins, and ends that flush. */
+static uint32_t puts_until_flush(const char *value)
+{
+    static uint32_t call;
+    uint32_t puts = 0;
+    for (; node.flush == NULL && puts < 100; puts++) {
+        node_put_now(++call, "a", value);
+        assert_true(node_store_write() != 0);
+    }
+    node_flush_done();
+    return puts;
+}
+
+TEST(test_replica_stream_of_writes_is_flushed_in_larger_batches)
+{
+    static char large[600 * 1000];
+    memset(large, 'v', sizeof large - 1);
+    node.options.flush_operations = 10;
+    node_start_leading();
+    assert_int_equal(puts_until_flush(large), 2);
+    assert_in_range(puts_until_flush("1"), 38, 40);
+    assert_in_range(puts_until_flush("1"), 8, 10); /* that flush was too small for a stream */
+}
+
 /* A state ahead of its own log would be a contradiction after a power cut. */
 TEST(test_replica_flush_waits_for_our_own_log)
 {

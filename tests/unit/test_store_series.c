@@ -126,6 +126,19 @@ TEST(test_store_series_batch_that_fills_the_buffer_is_written_once)
     }
 }
 
+TEST(test_store_series_batch_of_half_a_buffer_is_written_once)
+{
+    open_with_hooks();
+    const uint64_t before = bytes_written();
+    write_rows(0, 30, true);
+    assert_in_range(bytes_written() - before, 30 * ROW, 32 * ROW);
+    assert_true(diary_says("series/LOG", "Level-0 table"));
+    test_store_open(t, false);
+    for (uint32_t n = 0; n < 30; n++) {
+        assert_ok(test_store_get(t, row(n)));
+    }
+}
+
 /* LevelDB goes on after it has failed to begin a new write-ahead file. */
 TEST(test_store_series_batch_fails_if_its_table_cannot_be_begun)
 {

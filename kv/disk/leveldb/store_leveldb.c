@@ -335,15 +335,16 @@ static bool deletes_much(const struct store_leveldb *s, const struct store_batch
            store_batch_count(batch) * s->row_size >= s->write_buffer;
 }
 
-/* Counts a batch that goes into the write buffer, and returns whether that is full then. */
-static bool fills_buffer(struct store_leveldb *s, const struct store_batch *batch)
+/* Counts a batch that goes into the write buffer, and returns whether a table is due: the buffer is
+ * full then, or the batch alone fills half of it. */
+static bool table_due(struct store_leveldb *s, const struct store_batch *batch)
 {
     if (store_batch_deletes(batch) == 0) {
         s->puts += store_batch_count(batch);
         s->puts_size += store_batch_size(batch);
     }
     s->buffered += store_batch_size(batch) + ((size_t) store_batch_count(batch) * ROW_OVERHEAD);
-    return s->buffered >= s->write_buffer;
+    return s->buffered >= s->write_buffer || store_batch_size(batch) >= s->write_buffer / 2;
 }
 
 static int store_leveldb_write(struct store *base, const struct store_batch *batch, bool sync)
@@ -359,7 +360,7 @@ static int store_leveldb_write(struct store *base, const struct store_batch *bat
     if (text != NULL) {
         return leveldb_fail(s, text);
     }
-    if (apart || (s->bulk && fills_buffer(s, batch))) {
+    if (apart || (s->bulk && table_due(s, batch))) {
         write_as_table(s, batch, &text);
     } else {
         (void) batch_fill(s, batch, &cursor, SIZE_MAX); /* an empty one is written, too */

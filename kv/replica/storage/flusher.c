@@ -6,19 +6,31 @@
 
 enum { OVERDUE_FACTOR = 4 }; /* times what makes a flush due, until applying pauses for it */
 
-/* A stream of large values is flushed in batches that fill the store's write buffers, because the
- * store writes these only once (store_options.bulk). Such a batch may take only a share of
- * limits.state_unwritten_bytes_max. */
-enum { STREAM_FLUSH_BYTES = 1 << 20, STREAM_SHARE = 8 };
+/* A stream of writes is flushed in batches that fill the store's write buffers, because the store
+ * writes these only once (store_options.bulk). Such a batch may take only a share of
+ * limits.state_unwritten_bytes_max, and a few times storage.flush_operations. */
+enum { STREAM_FLUSH_BYTES = 1 << 20, STREAM_SHARE = 8, STREAM_OPERATIONS_FACTOR = 4 };
+
+/* Whether the last flush was large and recent. */
+static bool streams(const struct flusher *f)
+{
+    return f->flushing_bytes >= STREAM_FLUSH_BYTES &&
+           f->ctx->now_us < f->since_us + 2 * f->ctx->options.flush_us;
+}
+
+/* How many operations make a flush due. */
+static uint64_t operations_due(const struct flusher *f)
+{
+    const uint64_t usual = f->ctx->options.flush_operations;
+    return streams(f) ? STREAM_OPERATIONS_FACTOR * usual : usual;
+}
 
 /* How many bytes make a flush due. */
 static size_t bytes_due(const struct flusher *f)
 {
     const struct replica_options *o = &f->ctx->options;
-    bool streams =
-        f->flushing_bytes >= STREAM_FLUSH_BYTES && f->ctx->now_us < f->since_us + 2 * o->flush_us;
     uint64_t bulk = u64_min(o->space.buffer_bytes, o->unwritten_max / STREAM_SHARE);
-    return u64_max(o->flush_bytes, streams ? bulk : 0);
+    return u64_max(o->flush_bytes, streams(f) ? bulk : 0);
 }
 
 void flusher_reset(struct flusher *f, struct log_pos pos)
@@ -50,7 +62,7 @@ void flusher_run(struct flusher *f, struct flush_facts facts)
         f->due_us = ctx->now_us + o->flush_us;
     }
     bool due = facts.awaited || ctx->now_us >= f->due_us ||
-               pending.operations >= o->flush_operations || pending.bytes >= bytes_due(f);
+               pending.operations >= operations_due(f) || pending.bytes >= bytes_due(f);
     /* A view that is being opened is labelled with `pos`, so the database must stay there. */
     bool frozen = f->output->opens_in_flight > 0 || context_switching(ctx);
     if (!due || frozen || f->flushing || facts.entry_open || applied > log_stable(ctx->log)) {
@@ -94,6 +106,6 @@ bool flusher_starves(const struct flusher *f)
     }
     const struct state_pending pending = state_pending(ctx->state);
     return (f->due_us != UINT64_MAX && ctx->now_us >= f->due_us + OVERDUE_FACTOR * o->flush_us) ||
-           pending.operations / OVERDUE_FACTOR >= o->flush_operations ||
+           pending.operations / OVERDUE_FACTOR >= operations_due(f) ||
            pending.bytes / OVERDUE_FACTOR >= bytes_due(f);
 }
