@@ -22,9 +22,9 @@ static const struct cmd *const commands[] = {&cmd_run,     &cmd_sweep,   &cmd_sh
                                              &cmd_figures, &cmd_page};
 
 static const char overview_head[] =
-    "synod-sim - runs a whole Synod cluster in one process: real nodes on a simulated\n"
-    "network, with simulated disks and clocks. It injects faults, checks every\n"
-    "property after every event, and reproduces a run exactly from its seed.\n"
+    "synod-sim - runs a whole Synod cluster in one process: real nodes on a\n"
+    "simulated network, with simulated disks and clocks. It injects faults, checks\n"
+    "every property after every event, and reproduces a run exactly from its seed.\n"
     "\n"
     "Usage: synod-sim COMMAND [ARGUMENT...] [FLAG...]\n"
     "\n";

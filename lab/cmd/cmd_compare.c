@@ -259,8 +259,8 @@ const struct cmd cmd_compare = {
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"
-             "Exit codes: 0 every result was as its script expects; 1 one was not, or all were\n"
-             "skipped; 2 usage error, bad input, a void trial or unwritable output; 130\n"
+             "Exit codes: 0 every result was as its script expects; 1 one was not, or all\n"
+             "were skipped; 2 usage error, bad input, a void trial or unwritable output; 130\n"
              "interrupted.\n",
     .flags = {compare_flags, both_flags},
     .words_max = UINT32_MAX,
@@ -406,8 +406,8 @@ const struct cmd cmd_figures = {
     .usage = "figures [NAME...] [FLAG...]\n"
              "\n"
              "Repeats published experiments on these engines and prints each published value\n"
-             "next to ours, with the range that passes. Also writes the results as JSON and as\n"
-             "a page with plots. Figures whose names are words are our own experiments.\n"
+             "next to ours, with the range that passes. Also writes the results as JSON and\n"
+             "as a page with plots. Figures whose names are words are our own experiments.\n"
              "Without a NAME, all are run; the names are listed below.\n",
     .notes = "Exit codes: 0 all checks pass; 1 a check fails; 2 usage error or unwritable\n"
              "output; 130 interrupted.\n",

@@ -256,10 +256,10 @@ const struct cmd cmd_explore = {
     .usage = "explore [--engine ENGINE|all] [FLAG...]\n"
              "       synod-sim explore --replay PATH\n"
              "\n"
-             "Model-checks a small cluster of real engines. Within the budgets, it tries every\n"
-             "order of deliveries, losses, disk completions, timeouts, proposals and crashes,\n"
-             "and checks the properties in each state. The search is breadth-first, so the\n"
-             "first violation has a shortest path.\n",
+             "Model-checks a small cluster of real engines. Within the budgets, it tries\n"
+             "every order of deliveries, losses, disk completions, timeouts, proposals and\n"
+             "crashes, and checks the properties in each state. The search is breadth-first,\n"
+             "so the first violation has a shortest path.\n",
     .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",
     .flags = {flags},
     .run = run,

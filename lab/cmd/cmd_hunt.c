@@ -67,10 +67,10 @@ const struct cmd cmd_hunt = {
     .about = "search for a short playground script that loses a write",
     .usage = "hunt [--engine NAME] [--runs N] [--seed N]\n"
              "\n"
-             "Tries playground scripts, and extends those that break a rule until a client can\n"
-             "see the effect. Prints the shortest script that does the worst harm found. Use\n"
-             "it on an engine that you have changed or written. synod-sim frames describes the\n"
-             "script in words, and synod-sim play shows it.\n",
+             "Tries playground scripts, and extends those that break a rule until a client\n"
+             "can see the effect. Prints the shortest script that does the worst harm found.\n"
+             "Use it on an engine that you have changed or written. synod-sim frames\n"
+             "describes the script in words, and synod-sim play shows it.\n",
     .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 usage error.\n",
     .flags = {hunt_flags},
     .run = run_hunt,

@@ -175,8 +175,8 @@ const struct cmd cmd_page = {
     .usage = "page FILE.json --html FILE\n"
              "\n"
              "Writes the HTML page for the JSON output of compare, figures, show, bench or\n"
-             "scripts/bench. Nothing is run again: a page consists of its JSON and the scripts\n"
-             "that draw it.\n",
+             "scripts/bench. Nothing is run again: a page consists of its JSON and the\n"
+             "scripts that draw it.\n",
     .notes = "  synod-sim page build/compare.json --html compare.html\n"
              "\n"
              "Exit codes: 0 written; 2 usage error, bad input or unwritable output.\n",

@@ -15,9 +15,9 @@ static const struct cmd_flag flags[] = {
     {"html", 0, FLAG_TEXT, "FILE", .help = "write the diagram as a single HTML file"},
     {"json", 0, FLAG_TEXT, "FILE", .help = "write the diagram's data as JSON"},
     {"text", .help = "print one line per event (the default without a file)"},
-    {"from", 0, FLAG_DURATION, "T", .help = "from this virtual time on: 1.5s, 300ms",
+    {"from", 0, FLAG_DURATION, "T", .help = "start at this virtual time, such as 1.5s or 300ms",
      .most = CMD_TIME_MAX_US},
-    {"to", 0, FLAG_DURATION, "T", .help = "up to this one", .most = CMD_TIME_MAX_US},
+    {"to", 0, FLAG_DURATION, "T", .help = "stop at this virtual time", .most = CMD_TIME_MAX_US},
     CMD_NUMBER("max", 0, 1, DIAGRAM_EVENTS_MAX,
                "maximum number of events (" HELP_NUMBER(DIAGRAM_EVENTS_DEFAULT) "; up to "
                HELP_NUMBER(DIAGRAM_EVENTS_MAX) ")"),

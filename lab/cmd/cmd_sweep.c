@@ -20,7 +20,7 @@ enum {
 
 static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE",
-     .help = "raft, multipaxos, paxos, several with commas, or all (all)"},
+     .help = "raft, multipaxos, paxos, a comma-separated list, or all (all)"},
     CMD_NUMBER("seeds", 0, 1, INT64_MAX / SWEEP_ENGINES_MAX,
                "seeds per engine ("
                HELP_NUMBER(SEEDS_DEFAULT) "; unlimited when --seconds is given)"),
@@ -37,7 +37,7 @@ static const struct cmd_flag flags[] = {
     {"no-reach",
      .help = "never fail for that. By default, this check applies from 200 runs per engine, unless "
              "--nodes, --mode or --beyond is given"},
-    {"json", 0, FLAG_TEXT, "FILE", .help = "print the results as JSON"},
+    {"json", 0, FLAG_TEXT, "FILE", .help = "write the results as JSON"},
     {"counts", .help = "print all counters, and every code path that was reached"},
     {"quiet", 'q', .help = "hide the progress bar, and print the table only if a run is red"},
     {0},

@@ -154,7 +154,7 @@ for (const width of [-18, 360, 1280]) {
         />0\.001000 s: append 8 from 1 to 2, arrives at 0\.002000 s</, 1);
     has("the violation", markup, />R6 violated here</g, 1);
     has("a long time", markup, />\+ 48 ms</g, 1);
-    has("a full log is told", markup, /7 events at the end of the run were too many/g, 1);
+    has("a full log is told", markup, /7 events at the end of the run exceeded the recording limit/g, 1);
     is("all is within the picture", [...drawn.querySelectorAll("rect")].filter(
         box => box.x.baseVal.value + box.width.baseVal.value > Math.max(width, NARROWEST) + 1), []);
 }
