@@ -291,7 +291,7 @@ static int parse_head(struct snapshot_file *f, const char *head, struct error *e
     if (f->size != size) {
         return FAIL_ADVISE(error, ERR_CORRUPT,
                            CAUSE("%s is %s: it has %" PRIu64 " bytes, and its header says %" PRIu64,
-                                 f->name, f->size < size ? "cut" : "damaged", f->size, size),
+                                 f->name, f->size < size ? "truncated" : "damaged", f->size, size),
                            ADVICE(OTHER_COPY));
     }
     return OK;

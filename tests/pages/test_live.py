@@ -121,7 +121,7 @@ def test_the_page_outlives_its_node_and_the_quorum():
                 count(page, f"#node-{last} button[aria-disabled=true]", 2)
                 click(page, f"#node-{last} button.kill")
                 page.find("#pressed", f"n{last} cannot stop")
-                page.find("#about", f"as n{last} has them")
+                page.find("#about", f"read from n{last} at")
                 page.find("#about", "may be out of date")
                 page.find("#rows", "hello")
                 page.check()

@@ -102,7 +102,7 @@ def test_first_start_with_a_wrong_engine_is_corrected():
         c.put("k", "v")
         c.kill(3)
         c[3].start(config=wrong)  # now it is worth something
-        says(c[3], "the file names engine paxos", "goes on with raft")
+        says(c[3], "the file names engine paxos", "continues with raft")
         c.wait_ready(3)
         assert c.get("k", node=3) == "v"
 
@@ -153,7 +153,7 @@ def test_each_member_says_whom_it_waits_for():
         c[1].start()
         for i, other in ((2, 3), (3, 2)):
             says(c[i], f"is not bootstrapped: waiting for node {other}", "connection refused")
-            says(c[1], f"is not bootstrapped: waiting for node {i}", "its log says")
+            says(c[1], f"is not bootstrapped: waiting for node {i}", "its log names them")
 
 
 def test_directory_of_another_cluster_with_the_same_name_is_refused():

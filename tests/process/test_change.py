@@ -199,7 +199,7 @@ def test_lost_answer_is_given_again_by_another_node():
         c.start()
         with intercepted(c[2].endpoint) as (client, caller):
             relay(client, c[1], b"raft", lose_answer=True)
-        assert said(caller.result(), OK).startswith("configuration 1 runs raft, from")
+        assert said(caller.result(), OK).startswith("configuration 1 runs raft, starting at")
         wait_running(c, 1, "raft")
 
 

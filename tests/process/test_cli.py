@@ -264,7 +264,7 @@ def test_log_level_debug_names_the_calls_that_fail():
     with Cluster(nodes=1, sections={"node": {"log_level": "debug"}}) as c:
         c.start()
         expect(c.cli("put", "", "v"), REFUSED)
-        c[1].says("DEBUG /etcdserverpb.KV/Put fails with InvalidArgument: etcdserver: key is not")
+        c[1].says("DEBUG /etcdserverpb.KV/Put failed with InvalidArgument: etcdserver: key is not")
 
 
 def test_time_out_does_not_blame_one_endpoint_for_another():
@@ -311,7 +311,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["cluster", "up", "--nodes", "8"], "no port for node 8; give --base-port"),
             (["cluster", "up", "--base-port", "65531"], "no port for node 3"),
             (["cluster", "up", "--engine", "zab"], "one of paxos, multipaxos, raft"),
-            (["--limit", "1", "get", "a"], "write --limit after the command")):
+            (["--limit", "1", "get", "a"], "put --limit after the command")):
         with tempfile.TemporaryDirectory() as scratch:
             r = subprocess.run([SYNOD, *args], capture_output=True, timeout=20, cwd=scratch)
         expect(r, USAGE, "", said)

@@ -100,7 +100,7 @@ def test_users_at_one_address_share_the_watchers():
         ada, bob = (Client(stack, c[1], GREEDY, user) for user in ("ada", "bob"))
         stream, text = ada.watch(21)
         assert text.count("too many requests") == 1
-        assert "user ada has most watchers: 20" in run(c, "why", "--user", "root:pw")
+        assert "user ada has the most watchers: 20" in run(c, "why", "--user", "root:pw")
         assert bob.watch(15)[1].count("too many requests") == 5
         for _ in range(10):
             assert "too many requests" in stream.readline().decode()

@@ -12,7 +12,7 @@ from load import BENCH
 from synod_cluster import OK, Cluster, wait_for
 
 VALUE_BYTES, KEYS = 500_000, 700
-MISFIT = "does not fit the state"
+MISFIT = "does not match the state"
 
 
 def put(c, count):

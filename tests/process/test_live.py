@@ -107,9 +107,9 @@ def test_words_for_partitions_and_for_bad_views():
     with Cluster(nodes=1) as c:
         c.start()
         has([view(1, [1, 2]), view(2, [2])], "2 of 3, no leader", "1 of 3 nodes hears a quorum;",
-            "n3: unreachable since 23:02;", "n2: no word from n1 since 23:02, although that node runs")
+            "n3: unreachable since 23:02;", "n2: no messages from n1 since 23:02, although that node is running")
         has([view(1, [1], wall_us=200000 * 10**6)], "n2, n3: unreachable since 1970-01-01 23:01;")
-        has([view(1, [1, 2, 3], 1)], "leader n1", "warning: n2: no answer from h2:1, but its peers hear it")
+        has([view(1, [1, 2, 3], 1)], "leader n1", "warning: n2: no response from h2:1, but its peers hear it")
         has([view(1, [1]), view(2, [2, 3], 2), view(3, [2, 3], 2, contested=True)], "2 of 3, leader n2",
             "n3: the state differs")
         good = look(c[1])
@@ -189,7 +189,7 @@ def test_buttons_work_without_a_quorum_and_ctrl_c_stops_what_they_started():
         for action in "STOP", "KILL":
             assert "does not stop itself" in press(c[1], 1, action)[1]["message"]
         assert press(c[1], 2, "START")[0] == 200
-        said("n2 runs again")
+        said("n2 is running again")
         files = f"/proc/{c.pid(2)}/fd"
         for fd in os.listdir(files):
             with contextlib.suppress(FileNotFoundError):

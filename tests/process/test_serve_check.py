@@ -55,7 +55,7 @@ def test_a_file_that_will_hurt():
             check(c, code, text, "no node of this cluster")
     with Cluster() as c:
         edit(c, f"127.0.0.1:{c[2].peer_port}", "0.0.0.0:1")
-        check(c, REFUSED, "problem: n2: others dial the peer address, and 0.0.0.0", "1 problem, 0 warnings")
+        check(c, REFUSED, "problem: n2: others connect to the peer address, and 0.0.0.0", "1 problem, 0 warnings")
         c[1].host = c[2].host = "192.0.2.1"
         edit(c, 'client: "192.0.2.1', 'client: "127.0.0.1')
         check(c, REFUSED, "problem: n3: the peer address is on loopback", "warning: n1, n2: they share the machine",
@@ -92,7 +92,7 @@ def test_a_running_cluster_against_the_file():
                 ("raft", "paxos", OK, "warning: n1, n2, n3: the engine is raft there, and paxos"),
                 ("1MiB", "2MiB", OK, "warning: n1, n2, n3: limits.quota_bytes is 1MiB there, and 2MiB in the file; g"),
                 ("1MiB", "1MiB\n  sessions_max: 99", REFUSED, "problem: n1, n2, n3: limits.sessions_max is 65536"),
-                ("name: n3", "name: x", REFUSED, "problem: x: n3 answers at", "warning: n1, n2, n3: the file lists x",
+                ("name: n3", "name: x", REFUSED, "problem: x: n3 responds at", "warning: n1, n2, n3: the file lists x",
                  "warning: n1, n2, n3: member 3 (n3) is not in the file"),
                 (c[3].endpoint, "127.0.0.1:1", OK, f"warning: n1, n2, n3: n3 has the client address {c[3].endpoint}")):
             edit(c, old, new)
@@ -132,7 +132,7 @@ def test_two_clusters_of_one_name():
 def test_another_program_has_the_port():
     with Cluster(nodes=1) as c, socketserver.TCPServer(("127.0.0.1", c[1].client_port), Deaf) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        check(c, REFUSED, f"problem: n1: another program has {c[1].endpoint}")
+        check(c, REFUSED, f"problem: n1: another program is using {c[1].endpoint}")
         server.shutdown()
 
 

@@ -326,7 +326,7 @@ def test_cert_keeps_authority_and_keys_and_signs_nothing_foreign():
         c.cert("--user", "eve", dir="other")
         foreign = Path(shutil.copy(c.dir + "/other/user-eve.crt", c.certs))
         c.cert("--config", c.config_path)
-        said(synod("cert", "--dir", c.certs, "--renew"), LOCAL, "user-eve.crt is not from")
+        said(synod("cert", "--dir", c.certs, "--renew"), LOCAL, "user-eve.crt was not issued by")
         assert foreign.read_bytes() == Path(c.dir, "other/user-eve.crt").read_bytes()
         changed = {name for name in before if (c.certs / name).read_bytes() != before[name]}
         assert changed == {"node-n1.crt", "user-root.crt"}

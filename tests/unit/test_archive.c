@@ -307,7 +307,7 @@ TEST(test_archive_any_damaged_byte_names_the_last_sound_revision)
         file_flip(path.text, at, 0x10);
     }
     file_cut(path.text, final);
-    assert_refused((struct archive_target) {.revision = 4}, "is cut", 3);
+    assert_refused((struct archive_target) {.revision = 4}, "is truncated", 3);
 }
 
 TEST(test_archive_damage_right_after_the_base_hides_no_newer_state)

@@ -487,7 +487,8 @@ TEST(test_config_unknown_names_are_guessed)
     assert_refused(f, MEMBERS "limits:\n  election_ms: 300\n",
                    "test.yaml:6: unknown key limits.election_ms; did you mean timing.election_ms?");
     assert_refused(f, MEMBERS "timing:\n  colour: red\n",
-                   "test.yaml:6: unknown key timing.colour; 'synod serve --help-config' lists all");
+                   "test.yaml:6: unknown key timing.colour; "
+                   "'synod serve --help-config' lists all keys");
     assert_refused(f, "cluster:\n  member:\n    - {id: 1}\n",
                    "test.yaml:3: unknown key cluster.member; did you mean members?");
     assert_refused(f, MEMBERS "timings:\n  election_ms: 300\n",
@@ -495,8 +496,8 @@ TEST(test_config_unknown_names_are_guessed)
     assert_refused(f, MEMBERS "timings:\n",
                    "test.yaml:5: unknown section timings; did you mean timing?");
     assert_refused(f, MEMBERS "colours:\n  red: 1\n",
-                   "test.yaml:5: unknown section colours; there are cluster, node, tls, timing, "
-                   "consensus, limits and storage");
+                   "test.yaml:5: unknown section colours; the sections are cluster, node, tls, "
+                   "timing, consensus, limits and storage");
 }
 
 TEST(test_config_wrong_structure_has_its_line)

@@ -162,7 +162,7 @@ TEST(test_etcd_node_file_replaces_flags_and_variables)
     assert_int_equal(config->timing.watch_progress_ms, 5000);
     assert_int_equal(config->limits.history_keep_ms, 3600000);
     assert_int_equal(input.notes_count, 5);
-    assert_true(noted("ETCD_NAME does not count") && noted("--wal-dir does not count"));
+    assert_true(noted("ETCD_NAME is ignored") && noted("--wal-dir is ignored"));
     assert_true(noted(":8: colour has no effect"));
     assert_accepted(translate_file("# nothing\n", "ETCD_CONFIG_FILE="));
     assert_int_equal(input.notes_count, 0);

@@ -72,7 +72,7 @@ static int read_at(const struct segment_reader *r, uint64_t offset, uint8_t *to,
     for (size_t done = 0; done < size;) {
         const ssize_t n = pread(r->fd, to + done, size - done, (off_t) (offset + done));
         if (n <= 0) {
-            return n < 0 ? unreadable(r, error) : damaged(r, "cut", error);
+            return n < 0 ? unreadable(r, error) : damaged(r, "truncated", error);
         }
         done += (size_t) n;
     }
@@ -158,7 +158,7 @@ bool run_is_sound(struct blob *run, uint32_t count, struct run_summary *ret_summ
 /* The file has no more blocks. That is usual after a crash, or in a copy of a growing file. */
 static int ends_early(const struct segment_reader *r, struct error *error)
 {
-    return r->finished ? damaged(r, "cut", error) : ERR_EOF;
+    return r->finished ? damaged(r, "truncated", error) : ERR_EOF;
 }
 
 static int read_run(const struct segment_reader *r, const struct archive_block *b, uint32_t crc,
