@@ -1,3 +1,4 @@
+# run-tests: long
 """DIR/heads, by which the start of a large state skips its values (docs/internals/storage-format.md)."""
 
 import json
@@ -5,8 +6,6 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
-
-import pytest
 
 from load import BENCH
 from synod_cluster import OK, Cluster, wait_for
@@ -41,7 +40,6 @@ def restart_reads_values(c, meanwhile=lambda: None):
     return bool(re.search(r"read \d+ MB of", c[1].log()[seen:]))
 
 
-@pytest.mark.long
 def test_a_start_skips_the_values_and_takes_no_cache_that_is_wrong():
     with Cluster(nodes=1, sections={"limits": {"log_keep_bytes": "16MiB"}}) as c:
         heads, old = Path(c[1].data_dir, "heads"), Path(c.dir, "old heads")

@@ -22,7 +22,6 @@
 #include "kv/offline/revision_leap.h"
 #include "kv/offline/snapshot_file.h"
 #include "kv/offline/snapshot_sink.h"
-#include "kv/replica/replica_defaults.h"
 #include "kv/server/server.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
