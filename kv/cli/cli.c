@@ -402,7 +402,7 @@ static int check_words(struct cli *cli, const struct cli_args *args)
     const struct cli_command *c = cli->command;
     for (uint32_t i = 0; i < c->flags_count; i++) {
         const struct cli_flag *f = &c->flags[i];
-        const char *mark = strstr(f->help, " (needed)");
+        const char *mark = strstr(f->help, " (required)");
         if (mark != NULL && cli_text(&args->values[i], NULL) == NULL) {
             return cli_fail(cli, CLI_USAGE, "--%s %s is required: %.*s", f->name, f->argument,
                             (int) (mark - f->help), f->help);

@@ -38,7 +38,7 @@ struct cli_flag {
     char letter;                /* 0: none */
     uint8_t kind;               /* enum cli_flag_kind */
     const char *argument;       /* how the help calls it: "FILE" */
-    const char *help;           /* one line; synod insists on a text flag that says " (needed)" */
+    const char *help;           /* one line; a text flag that says " (required)" must be given */
     const char *const *choices; /* FLAG_CHOICE: NULL-terminated */
 };
 

@@ -114,7 +114,7 @@ def test_directories_that_do_not_belong_together_are_refused():
             old.refuses("leader follower old-copy", "old-copy is an old copy")
     with Old("raft") as old, Old("paxos") as other, Cluster(nodes=1) as new:
         old.refuses(f"leader follower {other.dir}/behind", "different clusters")
-        old.refuses(".", "give those:", "/behind ", "/leader ")
+        old.refuses(".", "give those instead:", "/behind ", "/leader ")
         said(synod("migrate", old.dir / "leader", "-o", "-"), USAGE, "stdout")
         old.refuses("leader follower leader", "both belong to node")
         old.refuses("leader follower nowhere", "nowhere has neither a log nor a state")

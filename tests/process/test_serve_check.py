@@ -105,7 +105,7 @@ def test_a_running_cluster_against_the_file():
         c.put("a", "x" * 900_000)
         check(c, REFUSED, "warning: n1, n2, n3: the quota is 85 % full")
         c.cli("put", "b", "-", stdin="x" * 900_000)
-        check(c, REFUSED, "problem: n1, n2, n3: alarm:NOSPACE stands")
+        check(c, REFUSED, "problem: n1, n2, n3: alarm:NOSPACE is active")
 
 
 def test_another_version_and_a_reload():
