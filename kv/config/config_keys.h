@@ -231,9 +231,9 @@
     N(storage, flush_ms, CONFIG_DURATION, 1, 60000, DEFAULT_FLUSH_MS,                              \
       "flush state changes to disk this long after the first one")                                 \
     N(storage, flush_operations, CONFIG_COUNT, 1, 1000000, DEFAULT_FLUSH_OPERATIONS,               \
-      "flush state changes once there are this many")                                              \
+      "flush state changes once there are this many; a steady stream may gather 4 times as many")  \
     N(storage, flush_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, DEFAULT_FLUSH_BYTES,          \
-      "flush state changes once they reach this size; a steady stream of large values may fill "   \
+      "flush state changes once they reach this size; a steady stream of writes may fill "         \
       "two write buffers first")
 
 #define CONFIG_KEYS(N, B, T)                                                                       \
