@@ -23,7 +23,7 @@ member 4 (n4) is added in configuration 2
 before: 3 of 3 voters ready; the cluster survives 1 failure
 after:  3 of 3 voters ready; the cluster survives 1 failure
 Run this on the new machine with --data-dir DIR, or put its flags into SYNOD_FLAGS in
-/etc/default/synod. The join token works only once:
+... The join token works only once:
 synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379
 db4$ synod serve --join TOKEN --name n4 --peer 10.0.0.4:2380 --client 10.0.0.4:2379 --data-dir /var/lib/synod &
 you$ until synod member list | grep 'n4 .* ready'; do sleep 1; done
@@ -44,7 +44,7 @@ member 3 (n3) is replaced by member 5 in configuration 5
 before: 2 of 3 voters ready; the cluster survives 0 failures
 after:  2 of 2 voters ready; the cluster survives 0 failures
 Run this on the new machine with --data-dir DIR, or put its flags into SYNOD_FLAGS in
-/etc/default/synod. The join token works only once:
+... The join token works only once:
 synod serve --join TOKEN --name n3 --peer 10.0.0.5:2380 --client 10.0.0.5:2379
 db5$ synod serve --join TOKEN --name n3 --peer 10.0.0.5:2380 --client 10.0.0.5:2379 --data-dir /var/lib/synod &
 you$ until synod member list | grep '3 of 3 voters'; do sleep 1; done

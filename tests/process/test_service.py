@@ -130,7 +130,7 @@ def test_the_manager_hears_of_each_phase():
             return re.search(r"slow request: Range .* total=2\d\dms", c[1].log())
         wait_for(ends_early, "the new time-out")
         assert c[1].stop() == OK
-        assert "STOPPING=1\nEXTEND_TIMEOUT_USEC=67000000\n" in m.until("STATUS=ended")
+        assert "STOPPING=1\nEXTEND_TIMEOUT_USEC=67000000\n" in m.until("STATUS=exited")
 
         m = Manager("@" + c.dir, 400000)
         c[1].start(env=m.env)

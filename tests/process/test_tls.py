@@ -152,7 +152,7 @@ def test_optional_certificate_must_be_good():
         c.cert("--user", "root", dir="other")
         c.up()
         said(c.ask("put", "a", "1", flags=c.flags()[:2]), OK, "OK")
-        said(c.ask("put", "a", "1", flags=c.flags(dir="other")), UNREACHABLE, "authority")
+        said(c.ask("put", "a", "1", flags=c.flags(dir="other")), UNREACHABLE, "does not trust the CA")
 
 
 def test_common_name_is_the_user():

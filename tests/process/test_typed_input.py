@@ -92,7 +92,7 @@ def test_curly_quotes_in_a_transaction_are_refused_or_draw_a_warning():
         assert refused.returncode == USAGE and b"curly" in refused.stderr, refused
         assert c.get("r") is None
         warned = c.cli("txn", stdin="\nput r \u201cyes\u201d\n")
-        assert warned.returncode == OK and b"warning: line 2: a curly" in warned.stderr, warned
+        assert warned.returncode == OK and b"warning: line 2: curly" in warned.stderr, warned
 
 
 def test_a_flag_with_a_typographic_dash_deletes_nothing():
