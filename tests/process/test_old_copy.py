@@ -158,7 +158,7 @@ def released_one_by_one(engine):
         for i in (2, 3):
             release = ("release", "--data-dir", c[i].data_dir)
             told = synod(*release)
-            assert told.returncode == REFUSED and b"release one, start it" in told.stdout, told
+            assert told.returncode == REFUSED and b"release one, start it" in b" ".join(told.stdout.split()), told
             assert synod(*release, "--accept-loss").returncode == OK
             c.start(i)
             c.wait_equal()
