@@ -104,7 +104,7 @@ def test_a_copy_replaces_the_lost_identity_and_table():
             stranger.start()
             stranger.put("k", "v")
             stranger.kill()
-            said(plan(c[1], stranger[3]), LOCAL, "belongs to another node")
+            said(plan(c[1], stranger[3]), LOCAL, "another node's")
             said(plan(stranger[3], c[1]), LOCAL, "does not belong to the node that its 'members' file names")
         repair(c, c[1], c[2], c[3])
         assert has_all(c, 1)
