@@ -146,6 +146,22 @@ def test_a_value_that_fits_no_transaction_is_reported_and_the_rest_goes_on(c):
     assert state(c)[1] == {key: kv for key, kv in keys.items() if key != large}
 
 
+def test_a_key_that_the_user_may_not_write_is_named_and_the_rest_goes_on(c):
+    lease = grant(c)
+    for key in "app/leased", "other":
+        do(c, "put", key, "1", "--lease", lease)
+    c.put("app/plain", "1")
+    then = state(c)[0]
+    do(c, "del", "app/", "--prefix")
+    for line in "user add root:pw", "user add u:pw", "role add r", "role grant-permission r readwrite app/ --prefix":
+        do(c, *line.split())
+    do(c, "user", "grant-role", "u", "r")
+    do(c, "auth", "enable")
+    assert "add --prefix" in do(c, "revert", "app/", "--revision", then, "--user", "u:pw")
+    said = do(c, "revert", "app/", "--prefix", "--revision", then, "--yes", "--user", "u:pw", code=REFUSED)
+    assert said.startswith('skip   "app/leased": this user may not write it') and 'create "app/plain"' in said
+
+
 def test_a_compacted_revision_comes_from_a_backup_or_an_archive(c, tmp_path):
     archive, backup = tmp_path / "archive", tmp_path / "backup"
 

@@ -65,7 +65,8 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
         code = revert_apply(cli, plan,
                             (struct revert_options) {.revision = range.revision,
                                                      .write = v[YES].set,
-                                                     .detach = v[DETACH].set});
+                                                     .detach = v[DETACH].set,
+                                                     .one_key = range.range_end.len == 0});
     }
     record_file_free(plan);
     return code;

@@ -18,7 +18,7 @@ enum {
     ARENA_CHUNK = 64 * 1024,
 };
 
-enum outcome { DONE, DETACHED, LEASE_ENDED, CHANGED, TOO_LARGE, OUTCOMES };
+enum outcome { DONE, DETACHED, LEASE_ENDED, CHANGED, TOO_LARGE, DENIED, OUTCOMES };
 
 static const struct {
     const char *name; /* in JSON */
@@ -29,6 +29,7 @@ static const struct {
     [LEASE_ENDED] = {"lease_ended", ": its lease has ended"},
     [CHANGED] = {"changed", ": it changed while this command ran"},
     [TOO_LARGE] = {"too_large", ": the value is too large for a transaction"},
+    [DENIED] = {"denied", ": this user may not write it, or another key of its lease"},
 };
 
 static const char *const actions[] = {
@@ -135,8 +136,8 @@ static bool send_steps(struct applier *a, const struct revert_step *steps, size_
     return true;
 }
 
-/* A batch that the cluster refuses for its size, or for a lease that has just ended, goes out again
- * in halves, until the step that is to blame stands alone. */
+/* A batch that the cluster refuses for its size, a permission or a lease that has just ended goes
+ * out again in halves, until the step that is to blame stands alone. */
 static void write_batch(struct applier *a)
 {
     size_t width = a->count;
@@ -151,12 +152,14 @@ static void write_batch(struct applier *a)
         const bool ended = strstr(result.text, "lease not found") != NULL;
         const bool large = strstr(result.text, "request is too large") != NULL ||
                            strstr(result.text, "larger than max") != NULL;
-        if (width > 1 && (ended || large || strstr(result.text, "too many operations") != NULL)) {
+        const bool denied = strstr(result.text, "permission denied") != NULL;
+        const bool many = strstr(result.text, "too many operations") != NULL;
+        if (width > 1 && (ended || large || denied || many)) {
             width /= 2;
         } else if (ended && a->options.detach && !s->lease_ended) {
             s->lease_ended = true;
-        } else if (ended || large) {
-            report(a, s, ended ? LEASE_ENDED : TOO_LARGE);
+        } else if (ended || large || denied) {
+            report(a, s, ended ? LEASE_ENDED : large ? TOO_LARGE : DENIED);
             at++;
         } else {
             cli_flush(a->cli);
@@ -193,10 +196,15 @@ static int take_step(void *ctx, struct bytes place, struct bytes row)
     return OK;
 }
 
+static uint64_t failures(const struct applier *a)
+{
+    return a->counts[CHANGED] + a->counts[TOO_LARGE] + a->counts[DENIED];
+}
+
 static void print_summary(const struct applier *a)
 {
     const uint64_t done = a->counts[DONE] + a->counts[DETACHED];
-    const uint64_t skipped = a->counts[LEASE_ENDED] + a->counts[CHANGED] + a->counts[TOO_LARGE];
+    const uint64_t skipped = a->counts[LEASE_ENDED] + failures(a);
     cli_print(a->cli, "%s %" PRIu64 " key%s to revision %" PRId64,
               a->options.write ? "reverted" : "would revert", done, done == 1 ? "" : "s",
               a->options.revision);
@@ -204,6 +212,9 @@ static void print_summary(const struct applier *a)
         cli_print(a->cli, ", and skip%s %" PRIu64, a->options.write ? "ped" : "", skipped);
     }
     cli_print(a->cli, "%s\n", a->options.write || done == 0 ? "" : "; add --yes to do it");
+    if (done + skipped == 0 && a->options.one_key) {
+        cli_print(a->cli, "To revert all keys that begin with this one, add --prefix.\n");
+    }
     if (a->counts[LEASE_ENDED] > 0) {
         cli_print(a->cli, "With --detach, keys whose lease has ended come back without a lease.\n");
     }
@@ -231,5 +242,5 @@ int revert_apply(struct cli *cli, struct record_file *plan, struct revert_option
         print_summary(&a);
     }
     arena_release(&a.arena);
-    return a.code == CLI_OK && a.counts[CHANGED] + a.counts[TOO_LARGE] > 0 ? CLI_REFUSED : a.code;
+    return a.code == CLI_OK && failures(&a) > 0 ? CLI_REFUSED : a.code;
 }

@@ -13,9 +13,11 @@ struct revert_options {
     int64_t revision; /* the one that the plan goes back to */
     bool write;       /* false only shows the plan */
     bool detach;      /* a key whose lease has ended comes back without a lease */
+    bool one_key;     /* the user has named a key, not a range */
 };
 
-/* Returns an exit code. It is CLI_REFUSED if a key has changed meanwhile or is too large. */
+/* Returns an exit code. It is CLI_REFUSED if a key has changed meanwhile, or the cluster has
+ * refused it. */
 int revert_apply(struct cli *cli, struct record_file *plan, struct revert_options options);
 
 #endif
