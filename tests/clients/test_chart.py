@@ -68,6 +68,7 @@ def test_chart_passes_helm_lint_and_has_the_version_of_the_program():
     [
         ({"replicas": 4}, "replicas"),
         ({"replica": 5}, "replica"),
+        ({"archiver": {"keep": "7"}}, "keep"),
         ({"tls": {"clientSecret": "a"}}, "needs tls.secret"),
         ({"auth": {"users": [{"name": "a", "secret": "a"}]}}, "needs auth.rootSecret"),
         ({"auth": {"rootSecret": "a", "users": [{"name": "root", "secret": "b"}]}}, "cannot name root"),
@@ -193,6 +194,7 @@ class Release:
                 *client.sandbox(),
                 "synod-bench",
                 "put",
+                "--endpoints=https://synod.default.svc:2379",
                 "--rate=50",
                 "--duration=1h",
                 "--connections=3",
@@ -247,6 +249,7 @@ def test_secure_cluster_lives_through_a_lost_volume_scaling_and_an_upgrade(relea
         assert release.pods["synod-0"] is not first
     assert release.synod("get", "$(NAME)/a", "--user=app:second", "--print-value-only") == "kept\n"
     assert "equal: 3 of 3" in release.synod("hash")
+    assert "would revert 1 key" in release.synod("revert", "$(NAME)/a", "--revision=1")
 
     assert sorted("synod_archive_lag_seconds" in text for text in release.scrape()) == [False, False, False, True]
     archiver = release.pods["synod-archive-0"]
@@ -257,7 +260,9 @@ def test_secure_cluster_lives_through_a_lost_volume_scaling_and_an_upgrade(relea
 @outside_ci
 @with_release
 def test_cluster_without_volumes_waits_for_a_restore(release):
-    release.apply({})
+    release.apply({"auth": {"rootSecret": "misspelt"}, "nodeSelector": {"no": "where"}})
+    release.apply({"config": None})  # an upgrade bootstraps if the install could not
+    release.k.kubectl("delete", "pods", "--wait=false", "--selector=app.kubernetes.io/component=member")
     release.settle(3)
     release.synod("put", "a", "kept")
     release.synod("snapshot", "save", "/var/lib/synod/backup")
@@ -267,7 +272,7 @@ def test_cluster_without_volumes_waits_for_a_restore(release):
     names = [f"synod-{i}" for i in range(3)]
     release.lose_volumes(*names)
     before = set(release.kubelet.by_uid)
-    release.helm("rollback", "synod", "1")  # brings back the job that has bootstrapped
+    release.helm("rollback", "synod", "2")  # brings back the job that has bootstrapped
     for name in names:
         release.wait_for_log(name, "If the volumes of a majority are lost, restore a backup")
     release.kubelet.wait_for(

@@ -41,7 +41,8 @@ archiver:
   keep: 7d
   size: 50Gi
   className: ""
-  resources: {}
+  resources:
+    requests: {cpu: 50m, memory: 256Mi}
 
 # Needs the Prometheus Operator.
 serviceMonitor:
@@ -53,6 +54,10 @@ serviceMonitor:
 antiAffinity: required
 resources:
   requests: {cpu: 250m, memory: 512Mi}
+# The resources of the jobs that set up the cluster and remove members.
+jobResources:
+  requests: {cpu: 10m, memory: 32Mi}
+podAnnotations: {}
 nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []

@@ -12,6 +12,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -84,7 +85,7 @@ class Pod:
         for variable in self.container["env"]:
             ((source, ref),) = variable.get("valueFrom", {"value": None}).items()
             if source == "value":
-                variables[variable["name"]] = variable["value"]
+                variables[variable["name"]] = expand(variable["value"], variables)
             elif source == "fieldRef":
                 variables[variable["name"]] = {"metadata.name": self.name}[ref["fieldPath"]]
             else:
@@ -199,7 +200,8 @@ class Pod:
 
     def run_container(self):
         """Runs and probes the container until it ends or the pod is deleted. Gives its exit code."""
-        command = [word.replace("$$", "$") for word in self.container["command"]]
+        variables = self.environment()
+        command = [expand(word, variables) for word in self.container["command"]]
         self.machine.start(self.name, *self.sandbox(), *command)
         process, started = self.machine.processes[self.name], False
         self.report("Running", ready=False)
@@ -222,6 +224,11 @@ class Pod:
             self.deleted.wait()
         if self.exists():
             self.api(f"{CORE}/pods/{self.name}?gracePeriodSeconds=0", "DELETE")
+
+
+def expand(text, variables):
+    """Replaces $(NAME) and $$, as Kubernetes does in commands and variables."""
+    return re.sub(r"\$\$|\$\((\w+)\)", lambda found: variables.get(found[1], found[0]) if found[1] else "$", text)
 
 
 def now():

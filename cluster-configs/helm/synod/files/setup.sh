@@ -3,6 +3,7 @@
 # arguments. Every step may be repeated, and tries until it succeeds.
 set -u
 trap 'exit 1' TERM INT
+export SYNOD_ENDPOINTS="$SERVICE"
 
 retry() {
   until "$@"; do
@@ -21,7 +22,7 @@ create() {
 
 bootstrap() {
   [ -n "${BOOTSTRAPPED:-}" ] ||
-    synod cluster init --endpoints "${SYNOD_ENDPOINTS%%:*}://$NAME-0.$DOMAIN:2379"
+    synod cluster init --endpoints "${SERVICE%%:*}://$NAME-0.$DOMAIN:2379"
 }
 
 # Notes in Kubernetes that the cluster exists, so that nothing bootstraps it again on empty volumes.

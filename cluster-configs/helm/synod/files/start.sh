@@ -21,7 +21,7 @@ while :; do
   if has_data; then
     serve --node "$POD" --wait-for-init
   fi
-  if answer=$(synod member replace "$POD" 2>&1); then
+  if answer=$(synod member replace "$POD" --endpoints "$SERVICE" 2>&1); then
     echo "$POD has no member data, so it joins under a new id" >&2
     rm -rf $data/joining # an unfinished attempt, whose key may belong to the id that has just ended
     token=$(echo "$answer" | sed -n 's/^synod serve --join \([^ ]*\).*/\1/p')

@@ -5,7 +5,7 @@
 # have the old address in its DNS cache. This member must not leave until all links work again.
 deadline=$(($(date +%s) + 40))
 while [ "$(date +%s)" -lt $deadline ]; do
-  synod why
+  synod why --endpoints "$SERVICE"
   [ $? -eq 1 ] || break # 1 means that the cluster has a problem
   sleep 1
 done

@@ -1,6 +1,7 @@
 {{- define "synod.name" -}}
 {{- $name := contains "synod" .Release.Name | ternary .Release.Name (print .Release.Name "-synod") -}}
 {{- if gt (len $name) 44 }}{{ fail (print "the name " $name " is longer than 44 characters; choose a shorter release name") }}{{ end -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) }}{{ fail (print "the name " $name " cannot name a Service; begin it with a letter, and use no dots") }}{{ end -}}
 {{- $name -}}
 {{- end }}
 
@@ -9,9 +10,13 @@
 {{ include "synod.name" . }}-peers.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- define "synod.scheme" -}}
+{{ .Values.tls.secret | empty | ternary "http" "https" }}
+{{- end }}
+
 {{/* The URL of the Service, which leads to the members that are ready. */}}
 {{- define "synod.endpoint" -}}
-{{ .Values.tls.secret | empty | ternary "http" "https" }}://{{ include "synod.name" . }}.{{ .Release.Namespace }}.svc:2379
+{{ include "synod.scheme" . }}://{{ include "synod.name" . }}.{{ .Release.Namespace }}.svc:2379
 {{- end }}
 
 {{- define "synod.labels" -}}
@@ -35,7 +40,7 @@ app.kubernetes.io/component: member
 {{- $_ := set $own "tls" (dict "cert" "/etc/synod-tls/tls.crt" "key" "/etc/synod-tls/tls.key") -}}
 {{- if .Values.tls.clientSecret }}{{ $_ := set $own.tls "ca" "/etc/synod-tls/ca.crt" }}{{ end -}}
 {{- end -}}
-{{ mergeOverwrite (deepCopy .Values.config) $own | toYaml }}
+{{ mergeOverwrite (deepCopy (.Values.config | default dict)) $own | toYaml }}
 {{- end }}
 
 {{/* The fields that the spec of every pod has, up to its list of volumes. */}}
@@ -66,9 +71,10 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* The variables with which 'synod' reaches the cluster as root, and those that the scripts share. */}}
+{{/* The variables with which 'synod' logs in as root, and those that the scripts share. */}}
 {{- define "synod.env" -}}
-- {name: SYNOD_ENDPOINTS, value: {{ include "synod.endpoint" . | quote }}}
+- {name: SERVICE, value: {{ include "synod.endpoint" . | quote }}}
+- {name: TMPDIR, value: /var/lib/synod}
 {{- if .Values.tls.secret }}
 - {name: SYNOD_CACERT, value: /etc/synod-client/ca.crt}
 {{- end }}

@@ -27,7 +27,7 @@ spec:
           resources: {{ toJson .Values.archiver.resources }}
           env:
             {{- include "synod.env" . | nindent 12 }}
-            - {name: TMPDIR, value: /var/lib/synod}
+            - {name: SYNOD_ENDPOINTS, value: $(SERVICE)}
           ports:
             - {name: metrics, containerPort: 2381}
           volumeMounts:

@@ -17,6 +17,7 @@ spec:
       labels: {{- include "synod.memberLabels" . | nindent 8 }}
       annotations:
         checksum/settings: {{ include "synod.settings" . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "synod.pod" . | nindent 6 }}
       automountServiceAccountToken: false
@@ -47,6 +48,8 @@ spec:
             {{- include "synod.env" . | nindent 12 }}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # With 'kubectl exec', commands ask this member, because the Service needs a quorum.
+            - {name: SYNOD_ENDPOINTS, value: "{{ include "synod.scheme" . }}://$(POD).$(DOMAIN):2379"}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}

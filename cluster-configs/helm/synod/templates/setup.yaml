@@ -21,7 +21,9 @@ spec:
           command:
             - sh
             - /etc/synod/setup.sh
-            {{- if .Release.IsInstall }}
+            {{- /* An upgrade may bootstrap only if the install has not got that far. */}}
+            {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state") }}
+            {{- if or .Release.IsInstall (and $state (not $state.data)) }}
             - bootstrap
             {{- end }}
             - record
@@ -42,6 +44,7 @@ spec:
             {{- end }}
             - members
             - {{ quote .Values.replicas }}
+          resources: {{ toJson .Values.jobResources }}
           env:
             {{- include "synod.env" . | nindent 12 }}
             {{- range $i, $user := .Values.auth.users }}
@@ -78,6 +81,7 @@ spec:
             - -c
             - '[ "${REPLICAS_BEFORE:-0}" -le "$0" ] || exec sh /etc/synod/setup.sh shrink "$0"'
             - {{ quote .Values.replicas }}
+          resources: {{ toJson .Values.jobResources }}
           env:
             {{- include "synod.env" . | nindent 12 }}
             - name: REPLICAS_BEFORE
