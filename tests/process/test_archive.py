@@ -324,6 +324,14 @@ def test_old_entries_come_from_the_disk_and_trimmed_ones_leave_a_gap():
         assert state_at(a.data_dir) == observe(c[1])
 
 
+@pytest.mark.parametrize("flag", ["--keep", "--base-every"])
+def test_a_period_needs_a_unit(flag, tmp_path):
+    for number in "7", "0.5", "7 ":
+        result = synod("archive", "run", tmp_path / "a", flag, number, "--endpoints", f"unix://{tmp_path}/none")
+        said(result, USAGE, flag, "needs a unit")
+    assert not (tmp_path / "a").exists()
+
+
 @pytest.mark.long
 def test_pruning_keeps_the_period_restorable():
     with Cluster(nodes=1) as c, Archiver(c, "--keep", "1s") as a:

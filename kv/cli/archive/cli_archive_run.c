@@ -6,6 +6,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text/parse.h"
 #include "base/text/text.h"
 #include "kv/cli/archive/base_keeper.h"
 #include "kv/cli/archive/cli_archive.h"
@@ -171,6 +172,20 @@ static const struct cli_flag run_flags[] = {
                      "serve /metrics and /health at this address, without TLS", NULL},
 };
 
+/* Other durations are in seconds by default, but --keep 7 would then delete nearly everything. */
+static int demand_unit(struct cli *cli, const struct cli_args *args, size_t flag)
+{
+    const struct cli_value *v = &args->values[flag];
+    const struct duration_format with_unit = {.step_us = 1000, .rounding = PARSE_DOWN};
+    const char *cause;
+    uint64_t ms;
+    if (v->set && parse_duration(bytes_str(v->text), with_unit, &ms, &cause) != OK) {
+        return cli_fail(cli, CLI_USAGE, "--%s %.60s: the number needs a unit, as in 7d or 12h",
+                        run_flags[flag].name, v->text);
+    }
+    return CLI_OK;
+}
+
 static int run_archiver(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
@@ -182,6 +197,10 @@ static int run_archiver(struct cli *cli, const struct cli_args *args)
     struct archiver a = {.cli = cli, .started_ms = cli_now_ms(), .writer = {.lock = -1, .fd = -1}};
     if (args->words[0][0] == '\0') {
         return cli_fail(cli, CLI_USAGE, "DIR is empty; give the directory of the archive");
+    }
+    if (demand_unit(cli, args, RUN_KEEP) != CLI_OK ||
+        demand_unit(cli, args, RUN_BASE_EVERY) != CLI_OK) {
+        return CLI_USAGE;
     }
     if (uv_loop_init(&a.loop) != 0) {
         return cli_fail(cli, CLI_LOCAL,
