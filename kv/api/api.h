@@ -84,6 +84,7 @@ struct api_options {
     bool tls;      /* clients reach the members by https */
     bool peer_tls; /* peers show certificates, so their addresses are listed with https */
     bool etcd_snapshots; /* Snapshot sends etcd's format, unless the client asks for Synod's */
+    bool awaits_bootstrap; /* that of the replica */
     uint32_t txn_ops_max;
     uint32_t request_bytes_max; /* etcd: 1.5 MiB; a larger write is "too large" */
     size_t response_bytes_max;  /* of one encoded answer */

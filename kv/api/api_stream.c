@@ -267,6 +267,9 @@ void api_work(struct api *a)
 {
     stream_set_tick(&a->streams, a->node.now_us);
     a->lost_us = api_serving(a) ? UINT64_MAX : u64_min(a->lost_us, a->node.now_us);
+    if (a->options.awaits_bootstrap && replica_phase(a->replica) != FORMATION_BEGUN) {
+        a->lost_us = a->node.now_us; /* calls that require a leader wait, too */
+    }
     api_share_work(a);
     api_large_wake(a);
     if (a->streams.count == 0) {

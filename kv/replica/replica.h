@@ -74,6 +74,7 @@ struct replica_options {
     uint64_t incarnation;
     uint64_t first_revision; /* of a new cluster, up to FIRST_REVISION_MAX; 0: the usual */
     struct formation_gate gate;
+    bool awaits_bootstrap; /* a call that may wait gets ERR_AGAIN in place of ERR_NOT_BEGUN */
     uint8_t client_security; /* enum client_security: a node that joins must have no less (C14) */
     uint8_t priority;        /* to lead, as this node's file has it; at most PRIORITY_MAX */
     /* What this program knows: FORMAT_NEWEST and request_format. The simulator runs others. */

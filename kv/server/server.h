@@ -40,6 +40,7 @@ struct server_options {
     struct member_attributes self; /* "": not given; the addresses count only for joining */
     const struct ticket *join;     /* NULL legal; counts if the directory holds no sound member */
     bool unasked;                  /* dir.create comes from no --init */
+    bool as_etcd;                  /* it was started with etcd's flags */
     uint64_t scrub_rate;           /* bytes a second; 0: no scrubbing */
     uint64_t scrub_pause_us;
 

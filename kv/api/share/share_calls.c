@@ -236,7 +236,9 @@ static void expire(struct api_call *call)
     struct api *a = call->api;
     a->share.expired++;
     fair_count(&call->share.flow->account, FAIR_REFUSED, 1);
-    refuse(call, a->lost_us == UINT64_MAX ? ERR_TOO_MANY_REQUESTS : ERR_NO_LEADER);
+    refuse(call, replica_phase(a->replica) != FORMATION_BEGUN ? ERR_NOT_BEGUN
+                 : a->lost_us == UINT64_MAX                   ? ERR_TOO_MANY_REQUESTS
+                                                              : ERR_NO_LEADER);
 }
 
 static void begin(struct api_call *call)

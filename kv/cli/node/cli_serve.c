@@ -501,6 +501,10 @@ static int map_gate(struct cli *cli, const struct cli_args *args, struct serve *
         .waits = !v[SERVE_INIT].set &&
                  (v[SERVE_WAIT_FOR_INIT].set || node_dir_has(o->dir.path, SERVER_NEEDS_INIT)),
     };
+    /* Scripts call etcd as soon as they have started it, and etcd lets them wait. */
+    o->as_etcd = s->etcd != NULL;
+    o->replica.awaits_bootstrap = o->as_etcd;
+    o->api.awaits_bootstrap = o->as_etcd;
     o->unasked = !v[SERVE_INIT].set; /* --wait-for-init needs no warning either */
     return CLI_OK;
 }

@@ -90,7 +90,7 @@ int call_table_admit(struct call_table *t, const struct call_admission *a)
     if (ctx->fatal != OK) {
         err = ctx->fatal;
     } else if (!ctx->started) {
-        err = ERR_NOT_BEGUN;
+        err = a->may_wait && o->awaits_bootstrap ? ERR_AGAIN : ERR_NOT_BEGUN;
     } else if (a->obstacle != OK) {
         err = a->obstacle;
     } else if (map_get(&t->open, a->id) != NULL) {
