@@ -90,7 +90,8 @@ struct error_line datadir_replace_advice(const struct datadir *d, const char *na
     buf_init(&endpoints, sizeof advice.text / 2);
     for (uint32_t i = 0; c != NULL && i < c->members.count && named < VOTERS_MAX; i++) {
         const struct member_attributes *m = &c->attributes[i];
-        if (!m->invited && strcmp(m->name, name) != 0) {
+        if (!m->invited && strcmp(m->name, name) != 0 &&
+            member_urls_of(m->client).address[0] != '\0') {
             text_add(&endpoints, "%s%s%s", named++ == 0 ? " --endpoints " : ",",
                      tls ? "https://" : "", member_urls_of(m->client).address);
         }

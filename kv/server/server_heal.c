@@ -51,6 +51,13 @@ static int heal(struct server *s, int cause, struct error *error)
         return cause;
     }
     error_set_default_advice(error, NULL); /* this function knows better */
+    if (cause == ERR_EMPTY && s->options->as_etcd) {
+        error_advise(error,
+                     "a member that 'etcdctl member add' has just added must start with "
+                     "--initial-cluster-state existing; for an older member, mount its disk, or "
+                     "run 'etcdctl member remove' and 'etcdctl member add' first");
+        return cause;
+    }
     if (facts.voters == 2) {
         DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
                   "unless a third has joined since, " REMEDY_COPY "; without one, " REMEDY_REPAIR);

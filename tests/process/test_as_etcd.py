@@ -1,5 +1,6 @@
 """Nodes that run from etcd's command line (docs/reference/etcd-flags.md)."""
 
+import concurrent.futures
 import json
 import os
 import re
@@ -184,6 +185,34 @@ def test_urls_are_listed_as_they_were_given_also_for_a_member_that_is_down():
         expected[1][0] = peer_url(c[2])
         post(c[1], "cluster/member/update", {"ID": "2", "peerURLs": expected[1][:1]})
         assert urls(c[1]) == expected
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_call_waits_for_the_bootstrap(nodes):
+    with Cluster(nodes=nodes) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        initial = {"initial-cluster": ",".join(f"{n.name}={peer_url(n)}" for n in c.nodes.values())}
+        first, *others = c.nodes.values()
+        first.spawn([link(c), *words(flags_of(first) | initial)], {"SYNOD_INIT_DELAY": "500ms"})
+        first.says("serving clients")
+        answer = pool.submit(post, first, "kv/put", {"key": "YQ=="})
+        for n in others:
+            n.spawn([link(c), *words(flags_of(n) | initial)], {"SYNOD_INIT_DELAY": "500ms"})
+        assert answer.result()["header"]["revision"] == "2"
+
+
+def test_an_added_member_is_told_the_flag_that_it_lacks():
+    with Cluster(nodes=2) as c:
+        c[1].spawn([link(c), *words(flags_of(c[1]))])
+        c.wait_ready(1)
+        post(c[1], "cluster/member/add", {"peerURLs": [peer_url(c[2])], "isLearner": True})
+        command = [link(c), *words(flags_of(c[2])), f"--initial-cluster=n1={peer_url(c[1])},n2={peer_url(c[2])}"]
+        c[2].spawn(command)
+        assert c[2].wait() == LOCAL
+        assert "--initial-cluster-state existing" in c[2].log()
+        assert "repair plan" not in c[2].log()
+        c[2].spawn([*command, "--initial-cluster-state=existing"])
+        c[2].says("serving clients")
+        wait_for(lambda: "n2" in client_urls(c[1]), "the new member")
 
 
 def test_auto_tls_offers_only_the_versions_and_suites_of_the_flags():
