@@ -302,7 +302,11 @@ TEST(test_archive_any_damaged_byte_names_the_last_sound_revision)
     const size_t final = file_size(path.text) - BLOCK_HEAD_SIZE;
     for (size_t at = 0; at < file_size(path.text); at++) {
         file_flip(path.text, at, 0x10);
-        assert_refused((struct archive_target) {0}, path.text, at < final ? 2 : 3);
+        if (at < final && at >= final - BLOCK_HEAD_SIZE) { /* this block has no entries */
+            assert_moment((struct archive_target) {0}, 4, &now);
+        } else {
+            assert_refused((struct archive_target) {0}, path.text, at < final ? 2 : 3);
+        }
         assert_revision(2);
         file_flip(path.text, at, 0x10);
     }
@@ -315,9 +319,41 @@ TEST(test_archive_damage_right_after_the_base_hides_no_newer_state)
     const struct node_path path = add_segment();
     for (size_t at = 0; at < SEGMENT_HEAD_SIZE + BLOCK_HEAD_SIZE; at++) {
         file_flip(path.text, at, 0x10);
-        assert_refused((struct archive_target) {0}, "a file is damaged", 1);
-        assert_refused((struct archive_target) {.time_us = 9000}, "a file is damaged", 1);
+        if (at < SEGMENT_HEAD_SIZE) {
+            assert_refused((struct archive_target) {0}, "a file is damaged", 1);
+            assert_refused((struct archive_target) {.time_us = 9000}, "a file is damaged", 1);
+        } else { /* the first block has no entries */
+            assert_moment((struct archive_target) {0}, 2, &now);
+            assert_moment((struct archive_target) {.time_us = 9000}, 2, &now);
+        }
         assert_revision(1);
+        file_flip(path.text, at, 0x10);
+    }
+}
+
+TEST(test_archive_damage_before_a_base_spares_the_revisions_after_it)
+{
+    (void) add_segment();
+    put(1, 0);
+    end_block();
+    const struct node_path path = segment_path(a.dir, a.writer.first, true);
+    const size_t before_base = a.writer.size;
+    const uint64_t index = a.writer.tail.last;
+    struct past *base = open_past((struct archive_target) {0});
+    put(2, 0); /* it arrives while the base is being fetched */
+    end_block();
+    archive_maker_base(&a, base, index);
+    const size_t final = file_size(path.text) - BLOCK_HEAD_SIZE;
+    (void) add_segment();
+    for (size_t at = SEGMENT_HEAD_SIZE; at < final; at += 3) {
+        file_flip(path.text, at, 0x10);
+        if (at < before_base || at >= final - BLOCK_HEAD_SIZE) { /* or in a block without entries */
+            assert_revision(4);
+            assert_moment((struct archive_target) {0}, 5, &now);
+        } else {
+            assert_refused((struct archive_target) {0}, path.text, 3);
+        }
+        assert_revision(3);
         file_flip(path.text, at, 0x10);
     }
 }

@@ -113,6 +113,9 @@ static int apply_segment(struct journey *j, uint64_t first, struct error *error)
         if (err == OK) {
             err = apply_block(j, &block, run, error);
             progress_add(&j->progress, block.size);
+        } else if (err == ERR_CORRUPT && segment_reader_skip(&r) && r.last <= j->applied) {
+            error_clear(error); /* the base has the entries that are lost */
+            err = OK;
         }
         blob_unref(run);
     }

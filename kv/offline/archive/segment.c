@@ -13,12 +13,13 @@
 
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
+#include "base/mem.h"
 #include "kv/replica/replica_log.h"
 #include "kv/state/rows.h"
 
 static const uint8_t magic[8] = {'S', 'Y', 'N', 'O', 'D', 'L', 'O', 'G'};
 
-enum { FLAG_AFTER_GAP = 1, FLAG_FINAL = 1, CRC_SIZE = 4 };
+enum { FLAG_AFTER_GAP = 1, FLAG_FINAL = 1, CRC_SIZE = 4, SCAN_SIZE = 16 * 1024 };
 
 uint32_t segment_head_encode(const struct segment_head *head, uint8_t out[SEGMENT_HEAD_SIZE])
 {
@@ -179,6 +180,23 @@ static int read_run(const struct segment_reader *r, const struct archive_block *
     return OK;
 }
 
+static struct archive_block block_head_decode(const uint8_t in[BLOCK_HEAD_SIZE])
+{
+    return (struct archive_block) {.size = enc_get_u32(in),
+                                   .count = enc_get_u32(in + 4),
+                                   .last = enc_get_u64(in + 8),
+                                   .time_us = enc_get_u64(in + 16),
+                                   .revision = (int64_t) enc_get_u64(in + 24),
+                                   .state_hash = enc_get_u64(in + 32),
+                                   .last_crc = enc_get_u32(in + 40),
+                                   .final = (enc_get_u32(in + 44) & FLAG_FINAL) != 0};
+}
+
+static bool block_head_is_intact(const struct segment_reader *r, const uint8_t in[BLOCK_HEAD_SIZE])
+{
+    return crc32c(r->seed, in, BLOCK_HEAD_SIZE - CRC_SIZE) == enc_get_u32(in + 52);
+}
+
 int segment_reader_next(struct segment_reader *r, struct archive_block *ret_block,
                         struct blob **ret_run, struct error *error)
 {
@@ -194,18 +212,10 @@ int segment_reader_next(struct segment_reader *r, struct archive_block *ret_bloc
     if (!r->finished && memcmp(in, zeros, sizeof in) == 0) {
         return ERR_EOF;
     }
-    const struct archive_block b = {.size = enc_get_u32(in),
-                                    .count = enc_get_u32(in + 4),
-                                    .last = enc_get_u64(in + 8),
-                                    .time_us = enc_get_u64(in + 16),
-                                    .revision = (int64_t) enc_get_u64(in + 24),
-                                    .state_hash = enc_get_u64(in + 32),
-                                    .last_crc = enc_get_u32(in + 40),
-                                    .final = (enc_get_u32(in + 44) & FLAG_FINAL) != 0};
+    const struct archive_block b = block_head_decode(in);
     const uint64_t end = r->offset + sizeof in + b.size;
-    if (crc32c(r->seed, in, sizeof in - CRC_SIZE) != enc_get_u32(in + 52) ||
-        b.size > BLOCK_SIZE_MAX || b.last != r->last + b.count || b.revision < 0 ||
-        (b.final && (end != r->size || b.count != 0))) {
+    if (!block_head_is_intact(r, in) || b.size > BLOCK_SIZE_MAX || b.last != r->last + b.count ||
+        b.revision < 0 || (b.final && (end != r->size || b.count != 0))) {
         return damaged(r, "damaged", error);
     }
     if (b.final || end > r->size) {
@@ -218,4 +228,38 @@ int segment_reader_next(struct segment_reader *r, struct archive_block *ret_bloc
         *ret_block = b;
     }
     return err;
+}
+
+/* Whether these bytes are the head of a block that may come at the reader's place or later. */
+static bool is_later_head(const struct segment_reader *r, const uint8_t in[BLOCK_HEAD_SIZE])
+{
+    const struct archive_block b = block_head_decode(in);
+    return enc_get_u32(in + 44) <= FLAG_FINAL && b.last < ROW_COUNTER_END &&
+           b.last >= r->last + b.count && block_head_is_intact(r, in);
+}
+
+bool segment_reader_skip(struct segment_reader *r)
+{
+    uint8_t in[SCAN_SIZE];
+    if (!r->finished || read_at(r, r->offset, in, BLOCK_HEAD_SIZE, NULL) != OK) {
+        return false;
+    }
+    /* If only the entries are damaged, their head says where they end. */
+    uint64_t at =
+        r->offset + BLOCK_HEAD_SIZE + (is_later_head(r, in) ? block_head_decode(in).size : 0);
+    while (at + BLOCK_HEAD_SIZE <= r->size) {
+        const size_t size = (size_t) u64_min(sizeof in, r->size - at);
+        if (read_at(r, at, in, size, NULL) != OK) {
+            return false;
+        }
+        for (size_t i = 0; i + BLOCK_HEAD_SIZE <= size; i++, at++) {
+            if (is_later_head(r, in + i)) {
+                const struct archive_block b = block_head_decode(in + i);
+                r->offset = at;
+                r->last = b.last - b.count;
+                return true;
+            }
+        }
+    }
+    return false;
 }

@@ -78,6 +78,10 @@ void segment_reader_close(struct segment_reader *r);
 MUST_USE int segment_reader_next(struct segment_reader *r, struct archive_block *ret_block,
                                  struct blob **ret_run, struct error *error);
 
+/* After ERR_CORRUPT in a finished segment, moves on to the next block whose head is intact. Entries
+ * up to the new r->last are lost. Returns false, and changes nothing, if there is no such block. */
+bool segment_reader_skip(struct segment_reader *r);
+
 struct run_summary {
     size_t first_size;  /* the bytes of the run that its first entry takes */
     uint32_t first_crc; /* the checksums of the values */

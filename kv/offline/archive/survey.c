@@ -188,6 +188,23 @@ static int walk_blocks(struct walk *w, struct segment_reader *r)
     return err;
 }
 
+/* Damage ends a range, but a later base may need the rest of the segment. */
+static int walk_past_damage(struct walk *w, struct segment_reader *r)
+{
+    for (;;) {
+        const int err = walk_blocks(w, r);
+        const uint64_t reached = r->last;
+        if (err != ERR_CORRUPT || !segment_reader_skip(r)) {
+            return err;
+        }
+        note_problem(w);
+        if (r->last > reached) { /* otherwise the damaged blocks had no entries */
+            take_lone_bases(w, r->last + 1, RANGE_END_DAMAGE);
+            end_range(w, RANGE_END_DAMAGE);
+        }
+    }
+}
+
 static int walk_segments(struct walk *w, struct error *error)
 {
     struct survey *s = w->s;
@@ -205,7 +222,7 @@ static int walk_segments(struct walk *w, struct error *error)
             history_whole = true;
             s->size += r.size;
             begin_segment(w, &r.head);
-            err = walk_blocks(w, &r);
+            err = walk_past_damage(w, &r);
             w->next = r.last + 1;
             segment_reader_close(&r);
         }
@@ -237,6 +254,12 @@ int survey_run(struct survey *s, const char *dir, struct archive_target target, 
     *s = (struct survey) {.target = target, .timed_base = -1};
     int err = archive_files_list(dir, &s->files, error);
     if (err == OK && s->files.bases_count == 0 && s->files.segments_count == 0) {
+        if (node_dir_has(dir, "member/snap/db")) {
+            return FAIL_ADVISE(error, ERR_NOT_FOUND,
+                               CAUSE("%s is a data directory of etcd, not an archive", dir),
+                               ADVICE("to restore it, stop etcd and give %s",
+                                      node_dir_path(dir, "member/snap/db").text));
+        }
         return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("%s holds no archive", dir),
                            ADVICE("'synod archive run' creates one"));
     }
