@@ -24,6 +24,11 @@ int cli_archive_target(struct cli *cli, const struct cli_value *revision,
         return cli_fail(cli, CLI_USAGE, "--revision: the first revision is 1");
     }
     if (when->set && parse_time(bytes_str(when->text), &target.time_us) != OK) {
+        const char *midnight = cli_format(cli, "%s 00:00", when->text);
+        if (parse_time(bytes_str(midnight), &target.time_us) == OK) {
+            return cli_fail(cli, CLI_USAGE, "--time: '%s' lacks the time of day, as in '%s'",
+                            when->text, midnight);
+        }
         return cli_fail(cli, CLI_USAGE,
                         "--time: '%s' is not a valid time after 1970; write 2026-03-14T09:26:53Z, "
                         "2026-03-14T10:26+01:00, '2026-03-14 10:26' for local time, or @1773480413",
