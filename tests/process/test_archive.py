@@ -283,7 +283,12 @@ def test_bad_input_gets_one_line_and_restores_nothing():
         said(restore(new[1], archive, "--time", "yesterday"), USAGE, "2026-03-14T09:26:53Z")
         said(restore(new[1], archive, "--time", "@5", "--revision", 2), USAGE, "not both")
         said(restore(new[1], base, "--revision", 1), USAGE, "is a file")
+        said(restore(new[1], archive, "--time", "2020-01-01"), USAGE, "time of day", "'2020-01-01 00:00'")
         said(restore(new[1], new.dir), LOCAL, "holds no archive")
+        database = Path(new.dir, "etcd/member/snap/db")
+        database.parent.mkdir(parents=True)
+        database.touch()
+        said(restore(new[1], Path(new.dir, "etcd")), LOCAL, f"give {database}")
         said(synod("archive", "list", new.dir + "/none"), LOCAL, "No such file")
         said(synod("archive", "run", c[1].data_dir, "--endpoints", c[1].endpoint), LOCAL, "data directory")
         segment.write_bytes(segment.read_bytes()[:60])
@@ -361,7 +366,18 @@ def test_it_outlasts_the_only_member_that_it_was_given():
         assert c[1].wait() == OK
         put(new, "a")
         a.catch_up()
+        a.kill()
+        put(new, "b")
+        a.start()
+        a.catch_up()
         assert state_at(a.data_dir) == observe(new)
+        # It has learned the members without a password, so none of them may get one now.
+        a.stop()
+        os.remove(a.log_path)
+        a.flags += ["--user", "root:secret"]
+        a.start()
+        a.says(c[1].endpoint)
+        assert new.endpoint not in a.log()
 
 
 @pytest.mark.long

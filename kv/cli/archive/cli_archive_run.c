@@ -124,6 +124,7 @@ static int start(struct archiver *a, const char *dir, const struct cli_value *me
     if (err != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
+    node_ring_recall(&a->ring, dir);
     archive_writer_sweep(&a->writer);
     err = archive_writer_resume(&a->writer, &cli->failure);
     if (err != OK && err != ERR_NO_SPACE) {

@@ -5,12 +5,20 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text/text.h"
+#include "base/text/url.h"
+#include "kv/datadir/node_dir.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 
+#define FILE_NAME "members"
+
+enum { FILE_SIZE_MAX = 32 * 1024 };
 enum { ASK_MS = 2000 }; /* a new member counts only once the node hears it, so it asks again */
 
 void node_ring_init(struct node_ring *ring, struct cli *cli, struct uv_loop_s *loop)
@@ -85,6 +93,76 @@ static void replace_learned(struct node_ring *ring, char **learned, uint32_t cou
     free(current);
 }
 
+/* Writes the first line of the file. With other flags, cli_trusts might decide differently. */
+static void write_flags(const struct node_ring *ring, struct buf *out)
+{
+    const struct cli *cli = ring->cli;
+    for (uint32_t i = 0; i < ring->given; i++) {
+        text_add(out, "%s ", cli->endpoints[i]);
+    }
+    text_add(out, "password=%d tls=%d\n", cli->login.user[0] != '\0',
+             client_speaks_tls(&cli->tls, cli->endpoints[0]));
+}
+
+static void remember(struct node_ring *ring)
+{
+    struct error error = {0};
+    struct buf text;
+    buf_init(&text, FILE_SIZE_MAX);
+    write_flags(ring, &text);
+    for (uint32_t i = ring->given; i < ring->cli->endpoints_count; i++) {
+        text_add(&text, "%s\n", ring->learned[i]);
+    }
+    const bool failed = node_dir_write(ring->dir, FILE_NAME, buf_bytes(&text), &error) != OK;
+    if (failed && !ring->unsaved) {
+        DIAG_WARN("a restart would forget the members: %s", error.cause);
+    }
+    ring->unsaved = failed;
+    buf_release(&text);
+}
+
+/* Whoever can write the file decides where the password goes. */
+static bool is_private(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid == geteuid() &&
+           (st.st_mode & (S_IWGRP | S_IWOTH)) == 0;
+}
+
+static void recall_lines(struct node_ring *ring, char *line)
+{
+    char *learned[CLIENT_ENDPOINTS_MAX] = {0};
+    uint32_t count = ring->given;
+    for (char *end; count < CLIENT_ENDPOINTS_MAX && (end = strchr(line, '\n')) != NULL;
+         line = end + 1) {
+        struct url url;
+        const char *cause;
+        *end = '\0';
+        if (url_parse(bytes_str(line), &url, &cause) == OK) {
+            learned[count++] = xstrdup(line);
+        }
+    }
+    replace_learned(ring, learned, count);
+}
+
+void node_ring_recall(struct node_ring *ring, const char *dir)
+{
+    ring->dir = dir;
+    if (ring->cli->login.user[0] != '\0' && !is_private(node_dir_path(dir, FILE_NAME).text)) {
+        return;
+    }
+    char *text = xcalloc(1, FILE_SIZE_MAX + 1);
+    struct buf flags;
+    buf_init(&flags, FILE_SIZE_MAX);
+    write_flags(ring, &flags);
+    const size_t size = node_dir_read(dir, FILE_NAME, (uint8_t *) text, FILE_SIZE_MAX);
+    if (bytes_has_prefix(bytes_of(text, size), buf_bytes(&flags))) {
+        recall_lines(ring, text + flags.size);
+    }
+    buf_release(&flags);
+    free(text);
+}
+
 static void on_members(void *ctx, const struct client_result *result)
 {
     struct node_ring *ring = ctx;
@@ -113,6 +191,9 @@ static void on_members(void *ctx, const struct client_result *result)
     arena_release(&cli->arena);
     cli->arena = lasting;
     replace_learned(ring, learned, count);
+    if (ring->stale || ring->unsaved) {
+        remember(ring);
+    }
 }
 
 void node_ring_learn(struct node_ring *ring, uint32_t configuration)

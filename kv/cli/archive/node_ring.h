@@ -3,6 +3,9 @@
  *
  * It has the endpoints that the user gave, and those that the cluster names for its members. So the
  * archiver goes on even after all of the first members have been replaced. Loop thread only.
+ *
+ * The file `members` in the archive keeps the learned endpoints for the next start, one on each
+ * line. Its first line has the flags under which cli_trusts has accepted them.
  */
 #ifndef SYNOD_KV_CLI_ARCHIVE_NODE_RING_H
 #define SYNOD_KV_CLI_ARCHIVE_NODE_RING_H
@@ -17,6 +20,8 @@ struct node_ring {
     uint32_t given;
     uint32_t current;
     char *learned[CLIENT_ENDPOINTS_MAX]; /* owned; the texts of cli->endpoints from `given` on */
+    const char *dir;                     /* borrowed; NULL until node_ring_recall */
+    bool unsaved;                        /* the last write of the file has failed */
 
     uint64_t call;          /* the question for the members, or 0 */
     uint32_t asked;         /* the endpoint that it went to */
@@ -27,6 +32,10 @@ struct node_ring {
 void node_ring_init(struct node_ring *ring, struct cli *cli, struct uv_loop_s *loop);
 /* The loop must run on. */
 void node_ring_close(struct node_ring *ring);
+
+/* Takes over the endpoints that an earlier run with the same flags has learned, and from now on
+ * keeps the learned ones in `dir`, which the caller has locked. */
+void node_ring_recall(struct node_ring *ring, const char *dir);
 
 /* Makes sure that there is a client. A new one ends all calls of the old one, and reads the files
  * of TLS again. If that fails, the old one stays. Errors: those of client_new, in cli->error. */
