@@ -573,7 +573,7 @@ static const struct cli_flag restore_flags[] = {
                          "for 'synod etcd', in place of --config: NAME=URL of each member", NULL},
     [RESTORE_NAME] = {"name", 0, FLAG_TEXT, "NAME", "member of --initial-cluster", NULL},
     [RESTORE_TOKEN] = {"initial-cluster-token", 0, FLAG_TEXT, "TEXT",
-                       "name of that cluster (default: etcd-cluster, which stands for 'synod')", NULL},
+                       "name of that cluster (default: etcd-cluster, shown as 'synod')", NULL},
     [RESTORE_PEER_URL] = {"initial-advertise-peer-urls", 0, FLAG_TEXT, "URL",
                           "this member's peer URL; only compared with --initial-cluster", NULL},
 };
