@@ -196,7 +196,7 @@
       "rate at which a node that is far behind fetches a peer's state; 0: use spare capacity")     \
     N(limits, log_slots_max, CONFIG_COUNT, 64, 16777216, DEFAULT_LOG_SLOTS,                        \
       "maximum entries between the last one applied and the last one known")                       \
-    N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 8 * CONFIG_GIB,               \
+    N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 24 * CONFIG_GIB,              \
       "storage quota for keys, values and their history; above it the cluster refuses puts; 0: "   \
       "no quota")                                                                                  \
     N(limits, history_keep_ms, CONFIG_DURATION, 0, 365 * UINT64_C(86400000), 0,                    \

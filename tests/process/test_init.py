@@ -158,7 +158,7 @@ def test_a_joiner_without_tls_keeps_its_invitation_and_hears_of_other_limits():
         shutil.rmtree(joiner.data_dir)  # the next try has another key, so it needs the invitation
         serve(joiner, *flags, "--tls-dir", str(certs))
         joiner.says("serving clients on https://")
-        assert f"limits.quota_bytes differs: this node has {8 << 30}, node 1 has {1 << 30}" in joiner.log()
+        assert f"limits.quota_bytes differs: this node has {24 << 30}, node 1 has {1 << 30}" in joiner.log()
         assert joiner.log().count(" differs: ") == 1
 
 

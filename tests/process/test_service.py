@@ -158,7 +158,7 @@ def test_sighup_changes_what_it_says():
         n = c[1]
         c.start()
         c.put("a", "x" * 20000)
-        reload(n, "changed limits.quota_bytes from 8GiB to 10KiB", limits={"quota_bytes": "10KiB"})
+        reload(n, "changed limits.quota_bytes from 24GiB to 10KiB", limits={"quota_bytes": "10KiB"})
         said(c.cli("put", "b", "1"), REFUSED, "space")
         reload(n, "changed limits.quota_bytes", limits={"quota_bytes": 0})
         wait_for(lambda: c.cli("put", "b", "1").returncode == OK, "room")
@@ -266,7 +266,7 @@ def test_make_install_brings_a_unit_and_manual_pages():
         for name in re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)  ", synod("help").stdout.decode(), re.M):
             assert name.startswith("synod") or f"\n.SS synod {name}" in page, name
         assert "--log-format" in page
-        assert re.search(r"quota_bytes: 8GiB.*\n.*\(reloads\)",
+        assert re.search(r"quota_bytes: 24GiB.*\n.*\(reloads\)",
                          (prefix / "share/man/man5/synod.yaml.5").read_text())
         for program in "synod-bench", "synod-sim":
             page = (prefix / f"share/man/man1/{program}.1").read_text().replace("\\-", "-")
