@@ -16,7 +16,7 @@
 
 enum {
     SALT_DIGITS = 22,
-    COST = 10, /* as etcd; each step doubles the time */
+    COST = 10,               /* as etcd; each step doubles the time */
     BACKLOG_US = 250 * 1000, /* if the oldest call has waited this long, the newest go first */
     OLDEST_TURNS = 4,        /* even then the oldest has one of this many turns */
 };

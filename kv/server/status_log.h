@@ -10,7 +10,7 @@
 struct status_log {
     const struct server_context *context;
     struct peer_links *links;
-    uint64_t await_ms; /* when to log which members are missing, on the loop's clock */
+    uint64_t await_ms;      /* when to log which members are missing, on the loop's clock */
     uint64_t last_at_start; /* the index of the log's last entry when the node started */
 
     /* The status as it was last logged. */

@@ -89,8 +89,10 @@ void http_path_clean(struct buf *out, struct bytes path)
         path = bytes_after(path, segment.size);
         if (bytes_equal(segment, bytes_str("/.."))) {
             size_t size = out->size;
-            while (size > root && out->data[--size] != '/') {
+            while (size > root && out->data[size - 1] != '/') {
+                size--;
             }
+            size -= size > root; /* the slash goes, too */
             buf_truncate(out, size);
         } else if (segment.size > 1 && !bytes_equal(segment, bytes_str("/."))) {
             ERR_IGNORE(buf_append_bytes(out, segment)); /* it has no limit */

@@ -35,13 +35,20 @@ def ctl(node, *words, stdin="", code=0):
 
 def identity(node):
     peer = f"http://{node.host}:{node.peer_port}"
-    return ["--name=e", f"--data-dir={node.data_dir}", f"--initial-cluster=e={peer}",
-            f"--initial-advertise-peer-urls={peer}"]
+    return [
+        "--name=e",
+        f"--data-dir={node.data_dir}",
+        f"--initial-cluster=e={peer}",
+        f"--initial-advertise-peer-urls={peer}",
+    ]
 
 
 def listening(node):
-    return [f"--listen-peer-urls=http://{node.host}:{node.peer_port}",
-            f"--listen-client-urls=http://{node.endpoint}", f"--advertise-client-urls=http://{node.endpoint}"]
+    return [
+        f"--listen-peer-urls=http://{node.host}:{node.peer_port}",
+        f"--listen-client-urls=http://{node.endpoint}",
+        f"--advertise-client-urls=http://{node.endpoint}",
+    ]
 
 
 @contextlib.contextmanager
@@ -51,8 +58,17 @@ def etcd(release, snapshot=None, restore=(), flags=()):
         if snapshot:
             for words in ["status"], ["restore", *identity(node), *restore]:
                 subprocess.run([release[1], "snapshot", *words, snapshot], check=True, capture_output=True)
-        node.spawn([release[0], *identity(node), "--bcrypt-cost=4", "--heartbeat-interval=20",
-                    "--election-timeout=200", *listening(node), *flags])
+        node.spawn(
+            [
+                release[0],
+                *identity(node),
+                "--bcrypt-cost=4",
+                "--heartbeat-interval=20",
+                "--election-timeout=200",
+                *listening(node),
+                *flags,
+            ]
+        )
         wait_for(lambda: node.http("/health")[0] == 200, "etcd")
         yield node
 
@@ -61,8 +77,9 @@ def etcd(release, snapshot=None, restore=(), flags=()):
 def restored(file, *flags, nodes=1):
     with Cluster(nodes=nodes) as c:
         for n in c.nodes.values():
-            result = synod("snapshot", "restore", file, "--config", c.config_path, "--node", n.id,
-                           "--data-dir", n.data_dir, *flags)
+            result = synod(
+                "snapshot", "restore", file, "--config", c.config_path, "--node", n.id, "--data-dir", n.data_dir, *flags
+            )
             assert result.returncode == OK, result
         c.start(ready=False)
         wait_for(lambda: all(n.ready() for n in c.nodes.values()), "the restored cluster")
@@ -83,10 +100,19 @@ def fill(node):
         puts = "".join(f"put k{batch}/{i} {'v' * 20000}\n" for i in range(59))
         ctl(node, "txn", stdin=f"\n{puts}\n\n")
     ctl(node, "put", "large", stdin="x" * 1000000)
-    for line in ("del k0/ --prefix", "compact 4", "user add root:secret", "user add alice:wonder",
-                 "user add robot --no-password", "role add root", "role add reader",
-                 "role grant-permission reader read a", "user grant-role alice reader",
-                 "user grant-role root root", "auth enable"):
+    for line in (
+        "del k0/ --prefix",
+        "compact 4",
+        "user add root:secret",
+        "user add alice:wonder",
+        "user add robot --no-password",
+        "role add root",
+        "role add reader",
+        "role grant-permission reader read a",
+        "user grant-role alice reader",
+        "user grant-role root root",
+        "auth enable",
+    ):
         ctl(node, *line.split())
     return lease
 
@@ -101,8 +127,12 @@ def contents(node, lease):
     assert "compacted" in ctl(node, ROOT_USER, "get", "a", "--rev=3", code=1)
     held = ask("lease", "timetolive", lease, "--keys")[1]
     assert (held["granted-ttl"], held["keys"]) == (600, [base64.b64encode(b"leased").decode()])
-    return [*(ask("get", "", "--prefix", f"--rev={revision}") for revision in (4, 5, 9, 0)),
-            ask("user", "list"), ask("user", "get", "alice"), ask("role", "get", "reader")]
+    return [
+        *(ask("get", "", "--prefix", f"--rev={revision}") for revision in (4, 5, 9, 0)),
+        ask("user", "list"),
+        ask("user", "get", "alice"),
+        ask("role", "get", "reader"),
+    ]
 
 
 def test_everything_moves_there_and_back(release, tmp_path):
@@ -158,8 +188,11 @@ def test_a_bumped_revision_stays(release, tmp_path):
     with etcd(release) as node:
         ctl(node, "put", "a", 1)
         ctl(node, "snapshot", "save", first)
-    subprocess.run([ETCDUTL, "snapshot", "restore", first, "--data-dir", tmp_path / "unstarted", *bump],
-                   check=True, capture_output=True)
+    subprocess.run(
+        [ETCDUTL, "snapshot", "restore", first, "--data-dir", tmp_path / "unstarted", *bump],
+        check=True,
+        capture_output=True,
+    )
     with etcd(release, first, bump) as node:
         ctl(node, "snapshot", "save", second)
     for file in tmp_path / "unstarted/member/snap/db", second:
@@ -190,10 +223,17 @@ def test_the_database_of_a_member_needs_its_wal(release, tmp_path):
         os.makedirs(tmp_path / "member/snap")
         alone = shutil.copy(db, tmp_path / "member/snap")
         said(synod("snapshot", "status", alone), LOCAL, "there is no WAL", "--skip-hash-check")
-        subprocess.run([release[1], "snapshot", "restore", alone, "--skip-hash-check",
-                        "--data-dir", tmp_path / "again"], check=True, capture_output=True)
+        subprocess.run(
+            [release[1], "snapshot", "restore", alone, "--skip-hash-check", "--data-dir", tmp_path / "again"],
+            check=True,
+            capture_output=True,
+        )
         assert synod("snapshot", "status", tmp_path / "again/member/snap/db").returncode == OK
         db.write_bytes((tmp_path / "early").read_bytes()[:-32])  # as a kill leaves it
-        said(synod("snapshot", "restore", db, "--data-dir", tmp_path / "new"), LOCAL,
-             "its WAL has a change", "etcdctl snapshot save")
+        said(
+            synod("snapshot", "restore", db, "--data-dir", tmp_path / "new"),
+            LOCAL,
+            "its WAL has a change",
+            "etcdctl snapshot save",
+        )
         assert not (tmp_path / "new").exists()

@@ -25,9 +25,16 @@ OWN_OBJECTS = ("Lease/kube-system/apiserver-", "Endpoints/default/kubernetes", "
 def etcdctl(k, *words):
     """Asks the member on this machine, with the certificate that kubeadm makes for that."""
     pki = k.etc / "pki/etcd"
-    return k.machine.run(ETCDCTL, "--endpoints=https://127.0.0.1:2379", f"--cacert={pki}/ca.crt",
-                         f"--cert={pki}/healthcheck-client.crt", f"--key={pki}/healthcheck-client.key",
-                         "--dial-timeout=60s", "--command-timeout=60s", *words)
+    return k.machine.run(
+        ETCDCTL,
+        "--endpoints=https://127.0.0.1:2379",
+        f"--cacert={pki}/ca.crt",
+        f"--cert={pki}/healthcheck-client.crt",
+        f"--key={pki}/healthcheck-client.key",
+        "--dial-timeout=60s",
+        "--command-timeout=60s",
+        *words,
+    )
 
 
 def status(k):
@@ -43,7 +50,8 @@ def check_members(planes):
     members = json.loads(etcdctl(planes[0], "member", "list", "-wjson"))["members"]
     assert sorted((m["name"], m["peerURLs"], m["clientURLs"], m.get("isLearner", False)) for m in members) == [
         (k.machine.name, [f"https://{k.machine.address}:2380"], [f"https://{k.machine.address}:2379"], False)
-        for k in planes]
+        for k in planes
+    ]
 
 
 @contextlib.contextmanager
@@ -79,7 +87,8 @@ def deploy(k, name, replicas):
     k.kubectl("create", "deployment", name, "--image=none", f"--replicas={replicas}")
     k.machine.wait_for(
         lambda: sum("nodeName" in pod["spec"] for pod in k.get("pods", f"-lapp={name}")["items"]) == replicas,
-        f"the pods of {name}")
+        f"the pods of {name}",
+    )
 
 
 def test_kubeadm_builds_a_cluster_that_outlives_its_leader():
@@ -115,8 +124,10 @@ def raw(k, path):
 def objects(k):
     """Gives every object that the API server stores, by kind, namespace and name."""
     kinds = set(k.kubectl("api-resources", "--verbs=list", "--output=name").split()) - {"componentstatuses"}
-    found = {"/".join((o["kind"], o["metadata"].get("namespace", ""), o["metadata"]["name"])): o
-             for o in k.get("--all-namespaces", ",".join(kinds))["items"]}
+    found = {
+        "/".join((o["kind"], o["metadata"].get("namespace", ""), o["metadata"]["name"])): o
+        for o in k.get("--all-namespaces", ",".join(kinds))["items"]
+    }
     return {name: o for name, o in found.items() if not name.startswith(OWN_OBJECTS)}
 
 
@@ -136,14 +147,27 @@ def move(planes, program, without, *restore):
         m = k.machine
         m.kill("etcd")
         k.data_dir.rename(k.data_dir.with_name(f"before-{Path(program).name}"))
-        m.run(*restore, file, "--data-dir", k.data_dir, "--name", m.name, "--initial-cluster", members,
-              "--initial-advertise-peer-urls", f"https://{m.address}:2380")
+        m.run(
+            *restore,
+            file,
+            "--data-dir",
+            k.data_dir,
+            "--name",
+            m.name,
+            "--initial-cluster",
+            members,
+            "--initial-advertise-peer-urls",
+            f"https://{m.address}:2380",
+        )
         k.use_store(program, without)
     start_store(planes)
     first.start("kube-apiserver")
     assert objects(first) == before
-    past = raw(first, "/api/v1/namespaces/default/configmaps?fieldSelector=metadata.name=note"
-                     f"&resourceVersionMatch=Exact&resourceVersion={version['metadata']['resourceVersion']}")
+    past = raw(
+        first,
+        "/api/v1/namespaces/default/configmaps?fieldSelector=metadata.name=note"
+        f"&resourceVersionMatch=Exact&resourceVersion={version['metadata']['resourceVersion']}",
+    )
     assert past["items"][0]["metadata"] == version["metadata"], "the history must come along"
     check_members(planes)
     first.kubectl("delete", "leases", "--namespace=kube-system", *CONTROLLERS)  # or the new ones would wait for them
@@ -164,8 +188,9 @@ def test_kubernetes_moves_to_synod_and_back(release):
         first.start(*CONTROLLERS)
         first.kubectl("create", "configmap", "note")
         first.kubectl("create", "secret", "generic", "password", "--from-literal=word=sesame")
-        first.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "large"},
-                      "data": {"text": "x" * 1000000}})
+        first.create(
+            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "large"}, "data": {"text": "x" * 1000000}}
+        )
         deploy(first, "on-etcd", 20)
         there = move(planes, SYNOD, (), SYNOD, "snapshot", "restore", "--keep-history")
         assert {"Secret/default/password", "Deployment/default/on-etcd"} < there.keys() and len(there) > 300

@@ -21,10 +21,26 @@ VERSION = re.search(r"postgresql-(\d+)", subprocess.check_output(["apt-cache", "
 POSTGRES = Path(debian_packages("postgresql", f"postgresql-{VERSION}", f"postgresql-client-{VERSION}", "libpq5"))
 BIN = POSTGRES / f"usr/lib/postgresql/{VERSION}/bin"
 PATRONI = output_folder("patroni")
-prepare("patroni", sys.executable, "-m", "pip", "install", "--quiet", "--upgrade", "--no-deps", "--target", PATRONI,
-        "--requirement", "requirements.txt")
-ENV = ["env", f"PYTHONPATH={PATRONI}", "LC_ALL=C",
-       f"LD_LIBRARY_PATH={next(POSTGRES.glob('usr/lib/*/libpq.so.5')).parent}"]
+prepare(
+    "patroni",
+    sys.executable,
+    "-m",
+    "pip",
+    "install",
+    "--quiet",
+    "--upgrade",
+    "--no-deps",
+    "--target",
+    PATRONI,
+    "--requirement",
+    "requirements.txt",
+)
+ENV = [
+    "env",
+    f"PYTHONPATH={PATRONI}",
+    "LC_ALL=C",
+    f"LD_LIBRARY_PATH={next(POSTGRES.glob('usr/lib/*/libpq.so.5')).parent}",
+]
 # PostgreSQL refuses to run as root. It also outlives Patroni, unless their namespace of processes ends.
 CONTAINER = ["unshare", "--map-user=nobody", "--map-group=65534", "--ipc", "--pid", "--mount-proc", "--kill-child"]
 
@@ -34,11 +50,20 @@ def start_node(m, cluster):
     link = m.root / "etcd"
     if not link.exists():
         link.symlink_to(etcd_program("etcd") if os.environ.get("ENGINE") == "etcd" else SYNOD)
-    m.start("etcd", "env", f"ETCD_NAME={m.name}", f"ETCD_DATA_DIR={m.root}/etcd-data",
-            "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", f"ETCD_INITIAL_ADVERTISE_PEER_URLS=http://{m.address}:2380",
-            "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379", f"ETCD_ADVERTISE_CLIENT_URLS=http://{m.address}:2379",
-            f"ETCD_INITIAL_CLUSTER={','.join(f'{o.name}=http://{o.address}:2380' for o in cluster)}",
-            "ETCD_INITIAL_CLUSTER_STATE=new", "ETCD_INITIAL_CLUSTER_TOKEN=patroni", link)
+    m.start(
+        "etcd",
+        "env",
+        f"ETCD_NAME={m.name}",
+        f"ETCD_DATA_DIR={m.root}/etcd-data",
+        "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380",
+        f"ETCD_INITIAL_ADVERTISE_PEER_URLS=http://{m.address}:2380",
+        "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379",
+        f"ETCD_ADVERTISE_CLIENT_URLS=http://{m.address}:2379",
+        f"ETCD_INITIAL_CLUSTER={','.join(f'{o.name}=http://{o.address}:2380' for o in cluster)}",
+        "ETCD_INITIAL_CLUSTER_STATE=new",
+        "ETCD_INITIAL_CLUSTER_TOKEN=patroni",
+        link,
+    )
 
 
 def curl(m, port_and_path, *flags):
@@ -53,16 +78,28 @@ def leads(m):
 
 def start_patroni(m, node):
     """Patroni is told of one node, and finds the others in the member list."""
-    (m.root / "patroni.yaml").write_text(json.dumps({
-        "scope": "shop", "name": m.name, "etcd3": {"host": f"{node.address}:2379"},
-        "restapi": {"listen": "0.0.0.0:8008", "connect_address": f"{m.address}:8008"},
-        "bootstrap": {"dcs": {"ttl": 120, "loop_wait": 1, "retry_timeout": 50}, "initdb": ["no-sync"]},
-        "postgresql": {
-            "listen": "0.0.0.0:5432", "connect_address": f"{m.address}:5432", "bin_dir": str(BIN),
-            "data_dir": f"{m.root}/postgres", "pgpass": f"{m.root}/pgpass", "basebackup": [{"checkpoint": "fast"}],
-            "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "postgres"}},
-            "pg_hba": ["host all all all trust", "host replication all all trust"],
-            "parameters": {"unix_socket_directories": "", "dynamic_shared_memory_type": "mmap", "fsync": "off"}}}))
+    (m.root / "patroni.yaml").write_text(
+        json.dumps(
+            {
+                "scope": "shop",
+                "name": m.name,
+                "etcd3": {"host": f"{node.address}:2379"},
+                "restapi": {"listen": "0.0.0.0:8008", "connect_address": f"{m.address}:8008"},
+                "bootstrap": {"dcs": {"ttl": 120, "loop_wait": 1, "retry_timeout": 50}, "initdb": ["no-sync"]},
+                "postgresql": {
+                    "listen": "0.0.0.0:5432",
+                    "connect_address": f"{m.address}:5432",
+                    "bin_dir": str(BIN),
+                    "data_dir": f"{m.root}/postgres",
+                    "pgpass": f"{m.root}/pgpass",
+                    "basebackup": [{"checkpoint": "fast"}],
+                    "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "postgres"}},
+                    "pg_hba": ["host all all all trust", "host replication all all trust"],
+                    "parameters": {"unix_socket_directories": "", "dynamic_shared_memory_type": "mmap", "fsync": "off"},
+                },
+            }
+        )
+    )
     m.start("patroni", *CONTAINER, *ENV, sys.executable, "-m", "patroni", "patroni.yaml")
 
 

@@ -32,8 +32,9 @@ def test_a_key_whose_lease_is_missing_is_detached_and_reported():
         pages = bytearray(file.read_bytes()[:-32])
         pages[3 * 4096 + 10] = 0  # the number of rows in the leaf of leases
         file.write_bytes(sealed(pages))
-        result = synod("snapshot", "restore", file, "--keep-history", "--config", new.config_path,
-                       "--data-dir", new[1].data_dir)
+        result = synod(
+            "snapshot", "restore", file, "--keep-history", "--config", new.config_path, "--data-dir", new[1].data_dir
+        )
         assert result.returncode == OK and b"'orphan'" in result.stderr and b"freed" not in result.stderr
         new.start()
         assert "lease" not in json.loads(new.cli("get", "orphan", "-w", "json").stdout)["kvs"][0]
@@ -78,15 +79,19 @@ def test_a_damaged_file_gets_one_line_and_leaves_nothing():
         good = file.read_bytes()
 
         def changed(at):
-            return good[:at] + b"\xff" + good[at + 1:-32]
+            return good[:at] + b"\xff" + good[at + 1 : -32]
 
-        for data, words in ((good[:9000], "is truncated"), (good[:-32], "no SHA-256"), (good[:-1], "damaged"),
-                            (changed(9000) + good[-32:], "do not match its SHA-256"),
-                            (sealed(changed(4096 + 32)), "page 1 has a wrong checksum"),
-                            (sealed(changed(8192 + 15)), "page 2 has a wrong header"),
-                            (sealed(changed(8192 + 11)), "page 2 is not a valid leaf"),
-                            (sealed(changed(8192 + 23)), "outside its bounds"),
-                            (sealed(changed(8192 + 40)), "invalid row")):
+        for data, words in (
+            (good[:9000], "is truncated"),
+            (good[:-32], "no SHA-256"),
+            (good[:-1], "damaged"),
+            (changed(9000) + good[-32:], "do not match its SHA-256"),
+            (sealed(changed(4096 + 32)), "page 1 has a wrong checksum"),
+            (sealed(changed(8192 + 15)), "page 2 has a wrong header"),
+            (sealed(changed(8192 + 11)), "page 2 is not a valid leaf"),
+            (sealed(changed(8192 + 23)), "outside its bounds"),
+            (sealed(changed(8192 + 40)), "invalid row"),
+        ):
             file.write_bytes(data)
             said(synod("snapshot", "restore", file, "--data-dir", f"{c.dir}/new"), LOCAL, words)
             assert not os.path.exists(f"{c.dir}/new")
@@ -111,17 +116,29 @@ def test_the_members_of_a_restore_count_and_not_those_of_the_start():
         file, _ = save(old)
         members = [f"{n.name}=http://{n.host}:{n.peer_port}" for n in c.nodes.values()]
         cluster = f"--initial-cluster={','.join(members)}"
-        for flags, words in ((["--name=n1"], "need --initial-cluster"), ([cluster, "--name=n4"], "no member 'n4'"),
-                             ([cluster, "--config", c.config_path], "not both")):
+        for flags, words in (
+            (["--name=n1"], "need --initial-cluster"),
+            ([cluster, "--name=n4"], "no member 'n4'"),
+            ([cluster, "--config", c.config_path], "not both"),
+        ):
             said(synod("snapshot", "restore", file, "--data-dir", c[1].data_dir, *flags), USAGE, words)
             assert not os.path.exists(c[1].data_dir)
 
         def start(n):  # with the flags that kubeadm has written while the cluster grew
-            n.spawn([c.program, "etcd", f"--name={n.name}", f"--data-dir={n.data_dir}",
-                     f"--initial-cluster={','.join(members[:n.id])}", f"--initial-cluster-token={n.id}",
-                     f"--initial-cluster-state={'new' if n.id == 1 else 'existing'}",
-                     f"--listen-peer-urls=http://{n.host}:{n.peer_port}",
-                     f"--listen-client-urls=http://{n.endpoint}", f"--advertise-client-urls=http://{n.endpoint}"])
+            n.spawn(
+                [
+                    c.program,
+                    "etcd",
+                    f"--name={n.name}",
+                    f"--data-dir={n.data_dir}",
+                    f"--initial-cluster={','.join(members[: n.id])}",
+                    f"--initial-cluster-token={n.id}",
+                    f"--initial-cluster-state={'new' if n.id == 1 else 'existing'}",
+                    f"--listen-peer-urls=http://{n.host}:{n.peer_port}",
+                    f"--listen-client-urls=http://{n.endpoint}",
+                    f"--advertise-client-urls=http://{n.endpoint}",
+                ]
+            )
 
         for n in c.nodes.values():
             result = synod("snapshot", "restore", file, "--name", n.name, "--data-dir", n.data_dir, cluster)

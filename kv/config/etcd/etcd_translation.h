@@ -10,7 +10,7 @@
 
 struct etcd_translation {
     struct etcd_input *in;
-    struct buf yaml; /* a line "section.key: value" for each setting */
+    struct buf yaml;                /* a line "section.key: value" for each setting */
     const struct etcd_value *https; /* a flag with a URL that asks for TLS, or NULL */
     struct etcd_node node;
 };

@@ -29,8 +29,11 @@ def programs():
     """Installs Kubernetes from conda-forge, and gives the folder of its programs."""
     if not (shutil.which("curl") and any(map(shutil.which, ("micromamba", "mamba", "conda")))):
         raise Skip("Kubernetes needs curl, and micromamba, mamba or conda")
-    kubeadm = subprocess.check_output([f"{ROOT}/scripts/with-tools", "sh", "-c", "command -v kubeadm"], text=True,
-                                      env=os.environ | {"TOOLS_LIST": f"{ROOT}/tests/support/kubernetes.yaml"})
+    kubeadm = subprocess.check_output(
+        [f"{ROOT}/scripts/with-tools", "sh", "-c", "command -v kubeadm"],
+        text=True,
+        env=os.environ | {"TOOLS_LIST": f"{ROOT}/tests/support/kubernetes.yaml"},
+    )
     return Path(kubeadm).parent
 
 
@@ -72,10 +75,13 @@ class ControlPlane:
         """Writes the certificates, kubeconfigs and manifests of a cluster's first machine."""
         m = self.machine
         (m.root / "kubeadm.yaml").write_text(
-            document("InitConfiguration", localAPIEndpoint={"advertiseAddress": m.address},
-                     nodeRegistration={"name": m.name})
-            + document("ClusterConfiguration", kubernetesVersion=self.version(),
-                       controlPlaneEndpoint=f"{m.address}:6443"))
+            document(
+                "InitConfiguration", localAPIEndpoint={"advertiseAddress": m.address}, nodeRegistration={"name": m.name}
+            )
+            + document(
+                "ClusterConfiguration", kubernetesVersion=self.version(), controlPlaneEndpoint=f"{m.address}:6443"
+            )
+        )
         for words in "certs all", "kubeconfig all", "etcd local", "control-plane all":
             self.phase(f"init phase {words}")
 
@@ -104,10 +110,14 @@ class ControlPlane:
             for file in first.etc.glob(f"pki/{pattern}"):
                 shutil.copy(file, self.etc / file.relative_to(first.etc))
         shutil.copy(first.kubeconfig, self.kubeconfig)
-        (m.root / "kubeadm.yaml").write_text(document(
-            "JoinConfiguration", nodeRegistration={"name": m.name},
-            controlPlane={"localAPIEndpoint": {"advertiseAddress": m.address}},
-            discovery={"file": {"kubeConfigPath": "/etc/kubernetes/super-admin.conf"}}))
+        (m.root / "kubeadm.yaml").write_text(
+            document(
+                "JoinConfiguration",
+                nodeRegistration={"name": m.name},
+                controlPlane={"localAPIEndpoint": {"advertiseAddress": m.address}},
+                discovery={"file": {"kubeConfigPath": "/etc/kubernetes/super-admin.conf"}},
+            )
+        )
         self.phase("join phase control-plane-prepare all")
         m.start("kubeadm", *self.kubeadm_command("join phase etcd-join --config /kubeadm.yaml"))
         m.wait_for((self.etc / "manifests/etcd.yaml").exists, "the manifest of etcd")
@@ -120,8 +130,12 @@ class ControlPlane:
         """Lets `kubeadm reset` remove this machine's member. It only warns if it fails, so the caller must check."""
         m = self.machine
         # kubeadm takes the machine's name from the kubelet's certificate, and wants a Node of that name.
-        m.run(*self.kubeadm_command(f"init phase kubeconfig kubelet --kubernetes-version={self.version()} "
-                                    f"--node-name={m.name} --apiserver-advertise-address={first.machine.address}"))
+        m.run(
+            *self.kubeadm_command(
+                f"init phase kubeconfig kubelet --kubernetes-version={self.version()} "
+                f"--node-name={m.name} --apiserver-advertise-address={first.machine.address}"
+            )
+        )
         first.add_node(m.name)
         first.kubectl("annotate", "node", m.name, "kubeadm.alpha.kubernetes.io/cri-socket=unix:///none")
         m.run(*self.kubeadm_command("reset phase remove-etcd-member --kubeconfig /etc/kubernetes/super-admin.conf"))
@@ -129,27 +143,36 @@ class ControlPlane:
     # ---- The static pods
 
     def manifest(self, name):
-        return json.loads(self.kubectl("patch", "--local", "--patch={}", "--output=json",
-                                       f"--filename={self.etc}/manifests/{name}.yaml"))
+        return json.loads(
+            self.kubectl(
+                "patch", "--local", "--patch={}", "--output=json", f"--filename={self.etc}/manifests/{name}.yaml"
+            )
+        )
 
     def flags(self, name):
         """The flags in a manifest, with their paths moved into the machine's folder."""
         command = self.manifest(name)["spec"]["containers"][0]["command"]
-        return [flag.replace("=/", f"={self.machine.root}/", 1) for flag in command[1:]
-                if name != "etcd" or not flag.startswith(self.without)]
+        return [
+            flag.replace("=/", f"={self.machine.root}/", 1)
+            for flag in command[1:]
+            if name != "etcd" or not flag.startswith(self.without)
+        ]
 
     def start(self, *names):
         """Starts these static pods, and waits for their probes."""
         for name in names:
-            self.machine.start(name, self.link if name == "etcd" else self.programs / name, *self.flags(name),
-                               *PATIENT.get(name, ()))
+            self.machine.start(
+                name, self.link if name == "etcd" else self.programs / name, *self.flags(name), *PATIENT.get(name, ())
+            )
         for name in names:
             self.wait_for_probes(name)
 
     def answers(self, url):
         """Whether the kubelet would count this probe as passed. It checks no certificate, and shows none."""
-        return self.machine.attempt("curl", "--noproxy", "*", "--insecure", "--fail", "--max-time", 15,
-                                    url).returncode == 0
+        return (
+            self.machine.attempt("curl", "--noproxy", "*", "--insecure", "--fail", "--max-time", 15, url).returncode
+            == 0
+        )
 
     def wait_for_probes(self, name):
         container = self.manifest(name)["spec"]["containers"][0]
@@ -162,8 +185,12 @@ class ControlPlane:
     # ---- The API
 
     def kubectl_command(self, *words):
-        return [self.programs / "kubectl", f"--kubeconfig={self.kubeconfig}",
-                f"--cache-dir={self.machine.root}/cache", *words]
+        return [
+            self.programs / "kubectl",
+            f"--kubeconfig={self.kubeconfig}",
+            f"--cache-dir={self.machine.root}/cache",
+            *words,
+        ]
 
     def kubectl(self, *words, stdin=""):
         return self.machine.run(*self.kubectl_command(*words), stdin=stdin)
@@ -177,9 +204,14 @@ class ControlPlane:
     def add_node(self, name, labels=None):
         """Registers a node that is ready and has room for pods."""
         room = {"cpu": "64", "memory": "256Gi", "pods": "110"}
-        self.create({"apiVersion": "v1", "kind": "Node",
-                     "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, **(labels or {})}},
-                     "status": {"capacity": room, "conditions": [{"type": "Ready", "status": "True"}]}})
+        self.create(
+            {
+                "apiVersion": "v1",
+                "kind": "Node",
+                "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, **(labels or {})}},
+                "status": {"capacity": room, "conditions": [{"type": "Ready", "status": "True"}]},
+            }
+        )
 
 
 @contextlib.contextmanager

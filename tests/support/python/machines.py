@@ -19,8 +19,13 @@ class Namespace:
     """A network namespace. It lives until `stack` is closed or this process ends."""
 
     def __init__(self, stack, unshare):
-        holder = stack.enter_context(subprocess.Popen([*unshare, "sh", "-c", "ip link set lo up && echo && exec cat"],
-                                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        holder = stack.enter_context(
+            subprocess.Popen(
+                [*unshare, "sh", "-c", "ip link set lo up && echo && exec cat"],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+            )
+        )
         if not holder.stdout.readline():
             raise Skip("a network namespace needs root or user namespaces")
         self.pid = holder.pid
@@ -28,8 +33,14 @@ class Namespace:
 
     def attempt(self, *command, stdin=""):
         """Runs a command to its end, and gives the CompletedProcess."""
-        return subprocess.run([*self.enter, *map(str, command)], input=stdin, capture_output=True, text=True,
-                              timeout=PATIENCE_LARGE, check=False)
+        return subprocess.run(
+            [*self.enter, *map(str, command)],
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_LARGE,
+            check=False,
+        )
 
     def run(self, *command, stdin=""):
         """Runs a command that must succeed, and gives its output."""
@@ -47,16 +58,26 @@ class Machine(Namespace):
         self.root.mkdir()
         self.processes = {}
         stack.callback(lambda: self.kill(*self.processes))
-        bridge.run("ip", "-batch", "-", stdin=f"link add name {self.name} type veth peer name eth0 netns {self.pid}\n"
-                                              f"link set {self.name} master bridge0 up\n")
+        bridge.run(
+            "ip",
+            "-batch",
+            "-",
+            stdin=f"link add name {self.name} type veth peer name eth0 netns {self.pid}\n"
+            f"link set {self.name} master bridge0 up\n",
+        )
         self.run("ip", "-batch", "-", stdin=f"address add {self.address}/24 dev eth0\nlink set eth0 up\n")
 
     def start(self, name, *command):
         """Starts a process in the background. `name` stands for it in the other methods."""
         assert name not in self.processes, f"{name} runs already on {self.name}"
         with open(self.root / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen([*self.enter, "setpriv", "--pdeathsig=KILL", *map(str, command)],
-                                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.root)
+            self.processes[name] = subprocess.Popen(
+                [*self.enter, "setpriv", "--pdeathsig=KILL", *map(str, command)],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                cwd=self.root,
+            )
 
     def kill(self, *names):
         for name in names:
@@ -74,10 +95,12 @@ class Machine(Namespace):
 
     def wait_for(self, condition, what):
         """Like synod_cluster.wait_for, but fails at once if a process of this machine has ended by itself."""
+
         def check():
             for name, process in self.processes.items():
                 assert process.poll() is None, f"{name} on {self.name} has exited with {process.returncode}"
             return condition()
+
         return wait_for(check, f"{what} on {self.name}", PATIENCE_LARGE, step=0.3)
 
 
