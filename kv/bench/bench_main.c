@@ -346,7 +346,7 @@ static void print_json(const struct bench_setup *b, const struct bench_result *r
 static void print_simple(const struct bench_setup *b, const struct bench_result *r, double rate)
 {
     const struct histogram *h = &r->latency_us;
-    (void) printf("%s: %" PRIu64 " done, %" PRIu64 " failed in %.2f s: %.0f a second\n",
+    (void) printf("%s: %" PRIu64 " done, %" PRIu64 " failed in %.2f s: %.0f/s\n",
                   kinds[b->options.kind], r->done, r->failed, (double) r->elapsed_us / 1e6, rate);
     (void) printf("latency: mean %.2f ms, p50 %.2f, p99 %.2f, p99.9 %.2f, max %.2f\n",
                   (double) histogram_mean(h) / 1e3, (double) histogram_quantile(h, 500000) / 1e3,
@@ -354,8 +354,9 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
                   (double) histogram_quantile(h, 999000) / 1e3, (double) h->max / 1e3);
     bench_show_histogram(h);
     if (b->pids.count > 0) {
-        (void) printf("CPU per operation: %.1f us in %u server processes, %.1f us in this client\n",
-                      per_op(b->servers_us, r->done), b->pids.count, per_op(b->self_us, r->done));
+        (void) printf("CPU per operation: %.1f us in %u server %s, %.1f us in this client\n",
+                      per_op(b->servers_us, r->done), b->pids.count,
+                      b->pids.count == 1 ? "process" : "processes", per_op(b->self_us, r->done));
     } else {
         (void) printf("CPU per operation: %.1f us in this client%s\n", per_op(b->self_us, r->done),
                       r->moved > 0 ? "" : "; no server process found here");

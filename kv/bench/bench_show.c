@@ -25,7 +25,7 @@ void bench_show_progress(struct bench_progress *shown, const struct bench_progre
         (void) fprintf(stderr, "\r\033[K\033[?7l[%-*.*s] ", PROGRESS_WIDTH,
                        (int) (now->percent * PROGRESS_WIDTH / 100), bar);
     }
-    (void) fprintf(stderr, "%3u %%, %.0f s: %" PRIu64 " a second, %" PRIu64 " failed%s%s",
+    (void) fprintf(stderr, "%3u %%, %.0f s: %" PRIu64 "/s, %" PRIu64 " failed%s%s",
                    now->percent, (double) now->elapsed_us / 1e6,
                    (now->answered - shown->answered) * 1000000 / us, now->failed,
                    now->measuring ? "" : ", warming up", terminal ? "\033[?7h" : "\n");

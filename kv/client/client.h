@@ -6,7 +6,7 @@
  *
  * One connection per endpoint, made when it is needed. Calls go to the current endpoint until it
  * fails; a program that wants several connections makes several clients. What is submitted in one
- * loop turn leaves with one write.
+ * loop turn leaves with one write. Calls beyond the server's limit for a connection wait in order.
  *
  * Retry. A read is sent again, at another endpoint, when an attempt breaks, is answered Unavailable
  * or gets no answer in attempt_ms. A write is sent again when the server certainly never applied

@@ -403,7 +403,9 @@ void client_op_submit(struct client_op *op)
         if (op->maybe) {
             ask_kind(op, e);
         }
-        send_or_wait(op, e);
+        if (list_first(&e->waiting) == &op->node) { /* otherwise client_server_send gets to it */
+            send_or_wait(op, e);
+        }
     } else {
         dial(e);
     }

@@ -200,13 +200,20 @@ void client_op_timed_out(struct client_op *op)
         return;
     }
     /* The server was reached, though this call was not sent. */
-    bool at_login = client_op_needs_login(op) && op->endpoint >= 0 &&
-                    client_conn_grpc(op->client->servers[op->endpoint].conn) != NULL;
-    bool reached = op->result.attempts > 0 || at_login;
+    bool connected =
+        op->endpoint >= 0 && client_conn_grpc(op->client->servers[op->endpoint].conn) != NULL;
+    bool at_login = connected && client_op_needs_login(op);
+    bool queued = connected && !at_login && op->state == OP_WAITING && op->result.attempts == 0;
+    bool reached = op->result.attempts > 0 || at_login || queued;
     if (at_login && op->text[0] == '\0') {
         op->result.endpoint = op->endpoint;
         op->result.status = GRPC_DEADLINE_EXCEEDED;
         client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str("no response to the login"));
+    } else if (queued) {
+        op->result.endpoint = op->endpoint;
+        op->result.status = GRPC_DEADLINE_EXCEEDED;
+        client_op_text(op, CLIENT_FAILURE_OTHER,
+                       bytes_str("not sent: the connection was busy with earlier calls"));
     } else if (op->text[0] == '\0') {
         client_op_text(op, CLIENT_FAILURE_OTHER,
                        bytes_str(reached ? "no answer" : "no connection"));

@@ -50,6 +50,28 @@ def test_calls_that_time_out_count_in_the_percentiles():
     assert r["p50_us"] >= 100000, r
 
 
+def test_calls_beyond_the_limit_of_a_connection_are_sent_in_order():
+    with Cluster(nodes=1, sections={"limits": {"streams_max": 1}}) as c:
+        c.start()
+        # A client sends up to 100 calls before it knows the limit, and repeats those that are refused.
+        flags = f"--clients 200 --connections 1 --total 500 --sequential --timeout {PATIENCE:.0f}s"
+        report = put(c[1].endpoint, flags).communicate(timeout=PATIENCE)[0]
+        assert re.match(r"put: 500 done, 0 failed in \S+ s: \d+/s\n", report), report
+        listed = json.loads(c.cli("get", "k", "--prefix", "-w", "json").stdout)["kvs"]
+        revisions = [int(kv["mod_revision"]) for kv in listed][100:]
+        assert len(revisions) == 400 and revisions == sorted(revisions)
+
+
+def test_calls_that_time_out_behind_a_full_connection_do_not_make_the_server_unreachable():
+    with Cluster(nodes=1) as c:
+        c.start()
+        c[1].pause()  # its kernel still accepts the connection
+        bench = put(c[1].endpoint, "--clients 200 --connections 1 --total 200 --timeout 500ms -w json")
+        report = bench.communicate(timeout=PATIENCE)[0]
+        c[1].resume()
+        assert bench.returncode == 1 and json.loads(report)["timed_out"] == 200, report
+
+
 def test_short_keys_for_many_are_refused():
     r = subprocess.run([BENCH, "put", "--key-size", "4"], capture_output=True, timeout=PATIENCE)
     assert r.returncode == 2 and b"lower --key-space" in r.stderr, r
@@ -68,7 +90,7 @@ def test_terminal_gets_the_progress_and_the_histogram_has_every_call():
         bench = put(c[1].endpoint, f"--clients 2 --duration {PATIENCE:.0f}s", stderr=terminal)
         os.close(terminal)
         shown = b""
-        while not re.search(rb"\r.*\] +\d+ %, \d+ s: [1-9]\d* a second", shown):
+        while not re.search(rb"\r.*\] +\d+ %, \d+ s: [1-9]\d*/s", shown):
             shown += os.read(screen, 1000)
         bench.send_signal(signal.SIGINT)
         report = bench.communicate(timeout=PATIENCE)[0]
