@@ -109,6 +109,8 @@ def patronictl(m, *words):
 
 def wait_until(m, role):
     m.wait_for(lambda: curl(m, f"8008/{role}"), f"Patroni's role {role}")
+    if role == "primary":  # Patroni reports this role before PostgreSQL has finished its promotion.
+        m.wait_for(lambda: sql(m, "select pg_is_in_recovery()") == "f", "the end of the promotion")
 
 
 def sql(m, statement):
