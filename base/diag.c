@@ -104,6 +104,9 @@ void diag_fatal(const char *format, ...)
     va_start(args, format);
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
+    if (diag_redirected != NULL) {
+        diag_redirected->ending();
+    }
     if (diag_is_json && diag_sink != NULL) {
         diag_sink(DIAG_LEVEL_ERROR, text, diag_sink_ctx);
     } else if (diag_redirected != NULL) {

@@ -32,6 +32,7 @@ void diag_set_sink(diag_sink_fn fn, void *ctx);
 /* Stands in for stderr, for diag_stderr_sink and diag_fatal. Any thread may call the functions. */
 struct diag_output {
     void (*write)(const char *line, size_t size); /* the line ends with its newline */
+    void (*ending)(void);                         /* this thread writes the last lines next */
     void (*flush)(void);                          /* the process is about to end */
 };
 

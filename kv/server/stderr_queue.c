@@ -14,9 +14,11 @@
 
 #include "base/assert.h"
 #include "base/diag.h"
+#include "base/mem.h"
 
 enum {
     HALF_BYTES = 512 * 1024,
+    LAST_BYTES = 8 * DIAG_FATAL_MAX, /* of each half, kept for diag_fatal's line, even as JSON */
     LINE_WAIT_NS = 10 * 1000 * 1000,
     FLUSH_WAIT_NS = 1000 * 1000 * 1000,
 };
@@ -31,11 +33,15 @@ static struct {
     uv_cond_t emptied;
     uint32_t half; /* new lines go into this half, while the thread writes the other */
     size_t size;
-    bool busy;    /* some line is not written yet */
-    bool stalled; /* a line has waited in vain since the queue was last empty */
+    bool busy;         /* some line is not written yet */
+    bool stalled;      /* a line has waited in vain since the queue was last empty */
+    bool ending;       /* some thread has called diag_fatal */
+    uint64_t taken_ns; /* when the thread took the half that it writes; 0 while it has none */
     uint64_t dropped;
     char halves[2][HALF_BYTES];
 } queue;
+
+static _Thread_local bool has_last_word; /* this thread has called diag_fatal */
 
 /* Writes line by line, so that the lines of several processes in one pipe do not mix. A log that
  * cannot be written has no place to say so. */
@@ -61,6 +67,7 @@ static void run(void *none)
     (void) pthread_setname_np(pthread_self(), "synod-stderr"); /* only for people who look at ps */
     for (uint64_t reported = 0;;) {
         uv_mutex_lock(&queue.mutex);
+        queue.taken_ns = 0;
         while (queue.size == 0) {
             queue.busy = false;
             queue.stalled = false;
@@ -72,6 +79,7 @@ static void run(void *none)
         const uint64_t dropped = queue.dropped;
         queue.half ^= 1;
         queue.size = 0;
+        queue.taken_ns = uv_hrtime();
         queue.stalled = queue.stalled || dropped > reported; /* it must not wait for itself */
         uv_mutex_unlock(&queue.mutex);
         if (dropped > reported) {
@@ -83,13 +91,20 @@ static void run(void *none)
     }
 }
 
-/* The caller holds the mutex. */
+/* Gives up once the thread has spent `timeout_ns` on writing. The time in which it waits for a CPU
+ * does not count, because it says nothing about the reader. The caller holds the mutex. */
 static void await_empty(uint64_t timeout_ns)
 {
-    const uint64_t end_ns = uv_hrtime() + timeout_ns;
-    for (uint64_t now_ns = uv_hrtime(); queue.busy && now_ns < end_ns; now_ns = uv_hrtime()) {
-        (void) uv_cond_timedwait(&queue.emptied, &queue.mutex,
-                                 end_ns - now_ns); /* it looks again */
+    const uint64_t began_ns = uv_hrtime();
+    for (uint64_t since_ns = 0; queue.busy;) {
+        const uint64_t now_ns = uv_hrtime();
+        if (since_ns == 0 && queue.taken_ns != 0) {
+            since_ns = u64_max(began_ns, queue.taken_ns);
+        }
+        if (since_ns != 0 && now_ns - since_ns >= timeout_ns) {
+            break;
+        }
+        (void) uv_cond_timedwait(&queue.emptied, &queue.mutex, LINE_WAIT_NS); /* it looks again */
     }
     queue.stalled = queue.busy;
 }
@@ -97,9 +112,9 @@ static void await_empty(uint64_t timeout_ns)
 static void add(const char *line, size_t size)
 {
     uv_mutex_lock(&queue.mutex);
-    if (size > HALF_BYTES - queue.size) {
+    if (queue.size + size > (has_last_word ? HALF_BYTES : HALF_BYTES - LAST_BYTES)) {
         queue.dropped++;
-    } else {
+    } else if (has_last_word || !queue.ending) {
         memcpy(queue.halves[queue.half] + queue.size, line, size);
         queue.size += size;
         queue.busy = true;
@@ -108,6 +123,14 @@ static void add(const char *line, size_t size)
             await_empty(LINE_WAIT_NS);
         }
     }
+    uv_mutex_unlock(&queue.mutex);
+}
+
+static void ending(void)
+{
+    has_last_word = true;
+    uv_mutex_lock(&queue.mutex);
+    queue.ending = true;
     uv_mutex_unlock(&queue.mutex);
 }
 
@@ -120,7 +143,7 @@ static void flush(void)
 
 void stderr_queue_start(void)
 {
-    static const struct diag_output output = {.write = add, .flush = flush};
+    static const struct diag_output output = {.write = add, .ending = ending, .flush = flush};
     if (queue.started) {
         return;
     }

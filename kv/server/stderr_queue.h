@@ -4,7 +4,8 @@
  *
  * While the reader keeps up, a line is written before its DIAG_x returns, so a crash loses none.
  * Once a line takes too long, nobody waits any more until the queue is empty again. Lines that do
- * not fit into the queue are dropped, and a later line says how many.
+ * not fit into the queue are dropped, and a later line says how many. The line of diag_fatal
+ * has room of its own and stays the last, although other threads run on while it is written.
  */
 #ifndef SYNOD_KV_SERVER_STDERR_QUEUE_H
 #define SYNOD_KV_SERVER_STDERR_QUEUE_H

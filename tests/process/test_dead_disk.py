@@ -18,7 +18,7 @@ def hang(c, shim, disk, through):
     shim.hang(disk)
     c.put("work", "1", node=through)
     wait_for(lambda: node.metric("synod_disk_hangs"), "the metric")
-    assert f"the disk of the {disk} in {node.data_dir} hangs" in node.log()
+    wait_for(lambda: f"the disk of the {disk} in {node.data_dir} hangs" in node.log(), "the log line")
     row = c.cli("status", node=node.id).stdout.decode()  # perhaps in the middle of the handover
     assert re.search(f"! (etcdserver: no leader; )?the disk of the {disk} hangs", row), row
     for path in "/health", "/readyz":
