@@ -330,7 +330,7 @@ TEST(test_api_snapshots_are_limited_and_hold_nothing_for_ever)
     struct front_call *gone = snapshot_stalled();
     struct front_call *slow = snapshot_stalled();
     assert_int_equal(snapshot_stalled()->status, GRPC_RESOURCE_EXHAUSTED);
-    assert_true(front.connection.requests < 3 * LARGE);
+    assert_true(front.connection.requests < 5 * LARGE); /* two downloads hold two rows each */
     grpc_cancel(front.client, gone->id);
     front_pass(2 * front.options.request_timeout_us);
     settle();
