@@ -8,7 +8,7 @@ import shlex
 import stat
 import time
 
-from load import Load, check
+from load import Load, check, wait_for_entry
 from synod_cluster import LOCAL, OK, Cluster, synod, wait_for
 
 STORAGE = {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536, "flush_ms": 20,
@@ -97,7 +97,9 @@ def test_two_damaged_logs_serve_on_until_they_are_trimmed():
         advice = advice.replace("FILE", f"{c.dir}/file").replace("THAT_NODE", c[2].endpoint)
         assert synod(*shlex.split(advice)).returncode == 0
         c[1].pause()  # and the one that is rid of it last
+        filled = c[2].metric("synod_log_last_index")
         load = Load(c, rate=2000, nodes=[2, 3])
+        wait_for_entry([c[2], c[3]], filled + 650)
         wait_for(lambda: all("no longer in use" in c[i].log() for i in (2, 3)), "the trims")
         load.stop()
         c[1].resume()

@@ -17,7 +17,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from load import BENCH, check
+from load import BENCH, check, wait_for_entry
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, SYNOD, Cluster, free_ports, synod,
                            wait_for)
 
@@ -25,6 +25,7 @@ SOURCES = ["Makefile", "mk", "scripts/install-deps", "base", "consensus", "proto
 BUILDS = Path(ROOT, "build", "upgrade")
 NOW = int(re.search(r"define FORMAT_NEWEST (\d+)", Path(ROOT, "base/version.h").read_text())[1])
 NEXT = NOW + 1
+KEPT = 500  # log entries; they must outlast a transfer
 WITHOUT_PRIORITIES = "6d4107040dce0b578548ffab8c7911d16579160a"  # release 1.0.0
 LACKED = f"the cluster runs format {NEXT}, and this program supports formats up to {NOW}"
 NEXT_FORMAT = {
@@ -85,7 +86,7 @@ def cluster(program, engine="raft", log="segments"):
     with Cluster(engine=engine, sections={
             "timing": {"election_ms": 500, "gossip_ms": 50},
             "storage": {"reserve": "false", "log": log},
-            "limits": {"log_keep_entries": 500}}) as c:  # they must outlast a transfer
+            "limits": {"log_keep_entries": KEPT}}) as c:
         c.program = program
         yield c
 
@@ -101,10 +102,13 @@ def run(c, line, code=OK, program=SYNOD, node=None):
 
 @contextlib.contextmanager
 def writing(c):
-    """Puts through all nodes. At the end all nodes must hold each of them once."""
+    """Puts through all nodes. At the end all nodes must hold each of them once.
+
+    The timeout is as long as the run, because on a machine that cannot keep up the rate, puts would
+    time out before they are sent. A put that hangs keeps the program from ending, and so fails."""
     bench = subprocess.Popen([BENCH, "put", "--endpoints", ",".join(c.endpoints), "--connections",
                               "3", "--clients", "12", "--rate", "300", "--key-space", "100",
-                              "--warmup", "0", "--timeout", "30", "--duration", "600s", "-w", "json"],
+                              "--warmup", "0", "--timeout", "600", "--duration", "600s", "-w", "json"],
                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     try:
         more_writes(c)
@@ -145,6 +149,7 @@ def snapshot(c, sender, receiver, program):
     lead(c, other)  # a node asks a follower; without a leader, the node behind it
     last = c[receiver].metric("synod_log_last_index") + 20
     assert c[receiver].stop() == OK
+    wait_for_entry([c[sender], c[other]], last + KEPT)
     wait_for(lambda: all(c[i].metric("synod_log_first_index") > last for i in (sender, other)),
              "the others to trim")
     seen = len(c[receiver].log())
@@ -267,6 +272,7 @@ def directory_still_opens(log):
             return run(c, line, program=old())
         c.start()
         with writing(c):
+            wait_for_entry(c.nodes.values(), 50 + KEPT)
             wait_for(lambda: all(c[i].metric("synod_log_first_index") > 50 for i in c.ids), "a trim")
         lease = before("lease grant 600").split()[1]
         before(f"put held 1 --lease {lease}")

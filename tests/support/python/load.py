@@ -52,6 +52,15 @@ class Load(threading.Thread):
         assert not self.is_alive() and self.error is None, self.error
 
 
+def wait_for_entry(nodes, index):
+    """Waits until the logs of these nodes reach the index, as long as they keep growing. How long
+    that takes depends on the machine: the slower it is, the more writes share one entry."""
+    def last():
+        return min(node.metric("synod_log_last_index") for node in nodes)
+    while (seen := last()) < index:
+        wait_for(lambda: last() > seen, f"the logs to grow beyond entry {seen}")
+
+
 def read_all(cluster, node):
     """(revision, {key: row}) in the state of one node."""
     result = cluster.cli("get", "", node=node,
