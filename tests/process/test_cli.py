@@ -564,11 +564,23 @@ def test_cluster_up_in_the_foreground_tells_exits_and_stops_by_ctrl_c():
         expect(synod("put", "a", "1", "--endpoints", l.endpoints), OK)
         expect(l.up(), OK)  # starts n3 again, which is not the first command's
         p.send_signal(signal.SIGINT)
-        p.wait(20)
+        assert p.wait(20) == OK
         p.stdout.close()
         assert said(b"n1 (process") and l.pid("n1") is None and l.pid("n2") is None
         left = f"n3 (process {l.pid('n3')}) is still running; 'synod cluster down --dir {l.dir}' stops it"
         assert said(left.encode()), left
+
+
+def test_cluster_up_succeeds_after_cluster_down_and_fails_when_all_nodes_die():
+    for killed, code in (["n1"], OK), (["n1", "n2", "n3"], LOCAL):
+        with Local() as l, subprocess.Popen([SYNOD, "cluster", "up", "--dir", l.dir, "--base-port", str(l.port)],
+                                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as p:
+            assert any(b"Ctrl-C stops" in line for line in p.stdout)
+            for name in killed:
+                os.kill(l.pid(name), signal.SIGKILL)
+                assert any(b"was killed by signal 9" in line for line in p.stdout)
+            expect(l.down(), OK)
+            assert p.wait(20) == code
 
 
 def test_cluster_up_when_a_port_is_taken():

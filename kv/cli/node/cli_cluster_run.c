@@ -51,7 +51,8 @@ struct run {
     const char *question; /* the path of the call that a node answers when it is ready */
     bool is_new;          /* no node of the folder has data */
     bool stopping;
-    bool failed; /* a node ended that should not */
+    bool failed;      /* a node ended that should not */
+    bool last_failed; /* the node that ended last was one of those */
 };
 
 /* ---- Waiting ---- */
@@ -89,7 +90,8 @@ static uint32_t look(struct run *r, bool ours)
                              : cluster_pid(r->cluster, n->name) != n->pid;
         if (n->pid != 0 && ended) {
             tell_end(r, n, status);
-            r->failed = r->failed || (!r->stopping && status != 0);
+            r->last_failed = !r->stopping && status != 0;
+            r->failed = r->failed || r->last_failed;
             n->pid = 0;
             n->ours = false;
         }
@@ -439,7 +441,8 @@ static uint32_t adopt(struct run *r)
     return look(r, true);
 }
 
-/* Until the nodes that this process started have ended or a signal comes. */
+/* Waits until the nodes that this process started have ended or a signal comes. A requested stop
+ * is a success, even if a node has crashed or was killed earlier. Gives an enum cli_exit. */
 static int watch(struct run *r)
 {
     int number = SIGCHLD;
@@ -455,6 +458,7 @@ static int watch(struct run *r)
         code = stop(r, true, SIGTERM);
     } else {
         cli_note("all nodes that were started here have exited");
+        code = r->last_failed ? CLI_LOCAL : CLI_OK;
     }
     tell_left(r);
     return code;
@@ -504,7 +508,7 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
     client_blocking_free(c->cli->client);
     c->cli->client = NULL;
     if (!detach && started > 0) {
-        code = watch(&r);
+        return watch(&r);
     }
     return r.failed ? CLI_LOCAL : code;
 }
