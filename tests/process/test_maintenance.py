@@ -139,9 +139,9 @@ https://10.0.0.1:2379: ... ... before, ... ... now, ... B in use
 https://10.0.0.2:2379: ... ... before, ... ... now, ... B in use
 https://10.0.0.3:2379: ... ... before, ... ... now, ... B in use
 you$ synod hash
-https://10.0.0.1:2379: member 1 has ... compacted at 4
-https://10.0.0.2:2379: member 2 has ... compacted at 4
-https://10.0.0.3:2379: member 3 has ... compacted at 4
+https://10.0.0.1:2379: member 1 has hash ... (compacted at revision 4)
+https://10.0.0.2:2379: member 2 has hash ... (compacted at revision 4)
+https://10.0.0.3:2379: member 3 has hash ... (compacted at revision 4)
 equal: 3 of 3 members agree at revision 4
 """)
 

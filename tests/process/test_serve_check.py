@@ -78,9 +78,9 @@ def test_founders_that_differ_from_the_file():
         check(c, OK, "warning: n2, n3: connection refused, so", "warning: test: the cluster cannot serve",
               "1 of 3 nodes respond; quorum: 1 of 3, the cluster is not bootstrapped")
         edit(c, "engine: raft", "engine: paxos")
-        check(c, REFUSED, "problem: n1: the engine is raft there, and paxos in the file")
+        check(c, REFUSED, "problem: n1: the cluster runs raft, but the file says paxos")
         edit(c, "id: 3, name: n3", "id: 4, name: n3")
-        check(c, REFUSED, "problem: n1: n3 has the id 3 there, and 4 in the file")
+        check(c, REFUSED, "problem: n1: n3 has the id 3 in the cluster, but 4 in the file")
 
 
 def test_a_running_cluster_against_the_file():
@@ -88,9 +88,9 @@ def test_a_running_cluster_against_the_file():
         c.start()
         check(c, OK, "FILE is valid", "3 of 3 nodes respond; quorum: 3 of 3, leader n", "nothing to fix")
         for old, new, code, *texts in (
-                ("name: test", "name: shop", REFUSED, "problem: n1, n2, n3: the node there is in the cluster 'test'"),
-                ("raft", "paxos", OK, "warning: n1, n2, n3: the engine is raft there, and paxos"),
-                ("1MiB", "2MiB", OK, "warning: n1, n2, n3: limits.quota_bytes is 1MiB there, and 2MiB in the file; g"),
+                ("name: test", "name: shop", REFUSED, "problem: n1, n2, n3: the running node is in the cluster 'test'"),
+                ("raft", "paxos", OK, "warning: n1, n2, n3: the cluster runs raft, but the file says paxos"),
+                ("1MiB", "2MiB", OK, "warning: n1, n2, n3: limits.quota_bytes is 1MiB on the node, but 2MiB in the file"),
                 ("1MiB", "1MiB\n  sessions_max: 99", REFUSED, "problem: n1, n2, n3: limits.sessions_max is 65536"),
                 ("name: n3", "name: x", REFUSED, "problem: x: n3 responds at", "warning: n1, n2, n3: the file lists x",
                  "warning: n1, n2, n3: member 3 (n3) is not in the file"),
@@ -100,8 +100,8 @@ def test_a_running_cluster_against_the_file():
         edit(c, "1s", "2s\n  slow_request_ms: 1s")
         c.restart(3)
         c.write_config()
-        check(c, REFUSED, "problem: n3: timing.election_ms is 2s there, and 1s in the file; while the nodes differ",
-              "warning: n3: timing.slow_request_ms is 1s there")
+        check(c, REFUSED, "problem: n3: timing.election_ms is 2s on the node, but 1s in the file; while the nodes differ",
+              "warning: n3: timing.slow_request_ms is 1s on the node")
         c.put("a", "x" * 900_000)
         check(c, REFUSED, "warning: n1, n2, n3: the quota is 85 % full")
         c.cli("put", "b", "-", stdin="x" * 900_000)

@@ -273,10 +273,13 @@ static void print_hashes(struct cli *cli, struct json *j, const struct node *nod
             json_i64(j, "compact_revision", r->compact_revision);
             json_end_object(j);
         } else if (r->compact_revision < 0) {
-            cli_print(cli, "member %" PRIu64 " has %" PRIu32 ", never compacted\n", id, r->hash);
+            cli_print(cli, "member %" PRIu64 " has hash %" PRIu32 " (never compacted)\n", id,
+                      r->hash);
         } else {
-            cli_print(cli, "member %" PRIu64 " has %" PRIu32 ", compacted at %" PRId64 "\n", id,
-                      r->hash, r->compact_revision);
+            cli_print(cli,
+                      "member %" PRIu64 " has hash %" PRIu32 " (compacted at revision %" PRId64
+                      ")\n",
+                      id, r->hash, r->compact_revision);
         }
     }
 }

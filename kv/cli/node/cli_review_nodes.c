@@ -130,7 +130,7 @@ static void identify(struct survey *s, uint32_t i)
     } else if (strcmp(n->is->cluster, c->cluster.name) != 0) {
         findings_add(
             &r->findings, FINDING_PROBLEM, n->name,
-            "the node there is in the cluster '%.64s', not in '%s'; correct the address or "
+            "the running node is in the cluster '%.64s', not in '%s'; correct the address or "
             "cluster.name",
             n->is->cluster, c->cluster.name);
         n->is = NULL;
@@ -172,15 +172,15 @@ static void compare_member(struct survey *s, const struct node *n, const struct 
         if (strcmp(file[i], there[i]) != 0) {
             findings_add(
                 &s->review->findings, FINDING_WARNING, n->name,
-                "%s has the %s address %.300s there, and %s in the file; correct the file, "
-                "or move it with 'synod member update'",
+                "%s has the %s address %.300s in the cluster, but %s in the file; correct the "
+                "file, or move it with 'synod member update'",
                 m->name, i == 0 ? "peer" : "client", there[i], file[i]);
         }
     }
     if (known->id != m->id && until_begun(n) == FINDING_PROBLEM) { /* later, healing changes ids */
         findings_add(&s->review->findings, FINDING_PROBLEM, n->name,
-                     "%s has the id %u there, and %u in the file; %s", m->name, known->id, m->id,
-                     file_remedy(n));
+                     "%s has the id %u in the cluster, but %u in the file; %s", m->name, known->id,
+                     m->id, file_remedy(n));
     }
 }
 
@@ -200,7 +200,7 @@ static void compare_members(struct survey *s, const struct node *n)
             compare_member(s, n, m, known->members[k]);
         } else {
             findings_add(&s->review->findings, until_begun(n), n->name,
-                         "the file lists %s, which is not a member there; %s", m->name,
+                         "the file lists %s, which is not in the cluster; %s", m->name,
                          file_remedy(n));
         }
     }
@@ -213,7 +213,7 @@ static void compare_members(struct survey *s, const struct node *n)
     }
     if (strcmp(known->engine, c->cluster.engine) != 0) {
         findings_add(&s->review->findings, until_begun(n), n->name,
-                     "the engine is %.20s there, and %s in the file; %s", known->engine,
+                     "the cluster runs %.20s, but the file says %s; %s", known->engine,
                      c->cluster.engine,
                      until_begun(n) == FINDING_PROBLEM
                          ? file_remedy(n)
@@ -229,7 +229,7 @@ static void compare_pair(struct survey *s, const struct node *n, const struct no
     const Api__ConfigurationMember *link = why_member(n->row->known, other->row->known->node);
     if (id != other_id && id != 0 && other_id != 0) {
         findings_add(&s->review->findings, FINDING_PROBLEM, n->name,
-                     "the cluster has the id %016" PRIx64 " there, and another one elsewhere: two "
+                     "the cluster id is %016" PRIx64 ", but another node has a different one: two "
                      "clusters share one name; keep all data, and stop the nodes of the wrong one",
                      id);
     } else if (link != NULL && link->disconnected) {
@@ -294,8 +294,8 @@ static void compare_setting(struct survey *s, const struct node *n, const char *
     }
     const char *harm = split ? harm_of(key) : NULL;
     findings_add(&s->review->findings, harm != NULL ? FINDING_PROBLEM : FINDING_WARNING, n->name,
-                 "%.*s is %.*s there, and %.*s in the file%s%s; give it this file, and then "
-                 "SIGHUP or a rolling restart",
+                 "%.*s is %.*s on the node, but %.*s in the file%s%s; give it this file, and then "
+                 "reload it or do a rolling restart",
                  (int) strlen(key) - 2, key, (int) value.size, (const char *) value.data,
                  (int) file.size, (const char *) file.data,
                  harm != NULL ? "; while the nodes differ, " : "", harm != NULL ? harm : "");
@@ -314,8 +314,8 @@ static void compare_settings(struct survey *s, const struct node *n)
     }
     if (n->is->sessions_max != c->limits.sessions_max) {
         findings_add(&s->review->findings, FINDING_PROBLEM, n->name,
-                     "limits.sessions_max is %u there, and %" PRIu64 " in the file; they refuse a "
-                     "node with another number, so correct the file",
+                     "limits.sessions_max is %u in the cluster, but %" PRIu64 " in the file; the "
+                     "members refuse a node with a different value, so correct the file",
                      n->is->sessions_max, c->limits.sessions_max);
     }
 }
