@@ -12,11 +12,15 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	$(if $(wildcard $(WASM)/modules.js),install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/synod/wasm' $(WASM)/modules.js, \
 	  @echo 'install: synod-sim play can only write replays; for the playground, run make playground and install again')
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' lab/faults/*.fault
-	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md CONTRIBUTING.md
 	for part in docs/*/; do \
 	  install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$part $$part*.* || exit 1; \
 	done
-	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml
+	for file in $$(find cluster-configs/helm -type f); do \
+	  install -D -m 644 $$file '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$file || exit 1; \
+	done
+	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod.service,share/doc/synod/cluster-configs/synod.service)
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod.service,lib/systemd/system/synod.service)
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod-archive.service,lib/systemd/system/synod-archive.service)
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod-backup.service,lib/systemd/system/synod-backup.service)

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from libraries import BUILT, HERE, etcd_program, outside_ci
-from console import NETWORK, PLAIN_CLUSTER, blocks, console, localized
+from console import NETWORK, PLAIN_CLUSTER, SYSTEMD, blocks, console, localized
 from control_plane import programs
 from synod_cluster import ROOT, Skip
 
@@ -83,6 +83,7 @@ OLD_FLAGS = (f"--name e9 --listen-peer-urls http://{OLD}:2380 --listen-client-ur
              f"--advertise-client-urls https://{OLD}:2379 --cert-file ../certs/node-etcd.crt "
              "--key-file ../certs/node-etcd.key --trusted-ca-file ../certs/ca.crt --client-cert-auth")
 START_ETCD = f"""\
+you$ cp ../production.yaml ../synod.yaml && ln -s ../certs certs && ln -s certs ../synod && ln -s certs ../etcd
 db9$ synod cert --config ../synod.yaml --dir ../certs
 db9$ synod cert --node etcd --hosts {OLD},{NETWORK}7 --dir ../certs
 db9$ etcd {OLD_FLAGS} &
@@ -105,7 +106,7 @@ def test_synod_takes_the_place_of_etcd():
 
 def test_keys_leases_and_users_move_to_synod_and_back():
     with console() as run:
-        for block in START_ETCD, SAVE, RESTORE, VERIFY:
+        for block in START_ETCD, SYSTEMD, SAVE, RESTORE, VERIFY:
             run(block)
         run("you$ synod put later 3 --endpoints $NEW\n")
         run(BACK)

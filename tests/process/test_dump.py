@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from commands import fails_with, said
-from console import CLUSTER, NETWORK, blocks, console, localized
+from console import CLUSTER, NETWORK, SYSTEMD, blocks, console, localized
 from load import Load
 from synod_cluster import (LOCAL, OK, REFUSED, STEADY, SYNOD, TIMED_OUT, USAGE, Cluster, Skip,
                            synod, wait_for)
@@ -364,9 +364,11 @@ db1$ synod dump leveldb --data-dir ./synod/state/series | jq -c 'select(.type ==
 
 
 def test_the_commands_of_the_page():
+    *while_stopped, start = blocks("docs/guide/repair.md")
     with console() as run:
-        for block in CLUSTER, "you$ synod hash\n", *blocks("docs/guide/repair.md"), AFTER_THE_PAGE:
+        for block in CLUSTER, SYSTEMD, "you$ synod hash\n", *while_stopped, AFTER_THE_PAGE, start:
             run(block)
+        run(localized("you$ until synod get greeting --endpoints 10.0.0.3:2379; do sleep 1; done\n"))
 
 
 def test_the_page_on_leveldb():

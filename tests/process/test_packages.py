@@ -80,6 +80,11 @@ def test_the_debs_hold_what_make_install_brings():
         out("dpkg-deb", "--extract", package, root)
     matches_make_install(root, r"usr/share/doc/[^/]*/(copyright|changelog\.Debian)|etc/needrestart/.*")
     assert "LevelDB Authors" in Path(root, "usr/share/doc/synod/copyright").read_text()
+    manual = Path(root, "usr/share/doc/synod")
+    for page in manual.glob("docs/guide/*.md"):
+        for link in re.findall(r"\]\(([^:#)]+)[#)]", page.read_text()):
+            assert (page.parent / link).exists(), f"{page.name} links to {link}, which is not installed"
+    assert (manual / "cluster-configs/helm/synod/templates/members.yaml").exists()
 
 
 def test_the_rpms_hold_it_too_and_need_only_what_rhel_9_has():
@@ -200,7 +205,7 @@ def test_the_production_guide_and_the_recipes_that_continue_it():
     # The containers have no way out, so apt finds Prometheus in its cache.
     os.makedirs(f"{WORK.name}/apt/partial")
     out("apt-get", "install", "-y", "--download-only", "--no-install-recommends",
-        "-o", f"Dir::Cache::archives={WORK.name}/apt", "prometheus", "curl")
+        "-o", f"Dir::Cache::archives={WORK.name}/apt", "prometheus", "curl", "jq")
     addresses = {"you": ["10.0.0.100"], "db1": ["10.0.0.1"], "db2": ["10.0.0.2"], "db3": ["10.0.0.3"],
                  "db4": ["10.0.0.4", "10.0.0.5"]}
     with containers(WORK.name, addresses) as (run, machines):

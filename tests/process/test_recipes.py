@@ -19,7 +19,7 @@ from synod_cluster import PATIENCE, wait_for
 pytestmark = pytest.mark.needs("jq", "setpriv")
 
 PAGE = "docs/guide/recipes.md"
-LOG_IN, FIRST_TASK = blocks(PAGE)
+(FIRST_TASK,) = blocks(PAGE)
 
 
 class Application:
@@ -78,7 +78,7 @@ def paused(script):
 def app(tmp_path):
     (add_user,) = (block for block in blocks("docs/guide/production.md") if "synod user add app" in block)
     with console() as run:
-        run(f"{CLUSTER}{add_user}{LOG_IN}you$ jq -n env >{tmp_path}/env\n")
+        run(f"{CLUSTER}{add_user}you$ jq -n env >{tmp_path}/env\n")
         application = Application(run, json.loads((tmp_path / "env").read_text()))
         yield application
         for script in application.started:

@@ -34,6 +34,12 @@ you$ export ETCDCTL_CACERT=$SYNOD_CACERT ETCDCTL_CERT=$SYNOD_CERT ETCDCTL_KEY=$S
 """
 # The same members without TLS, users and other settings.
 PLAIN_CLUSTER = START
+# Stand-ins for what a page does as root on a node: systemctl stops or starts the node, and chown does nothing.
+SYSTEMD = "".join(
+    f"db{n}$ chown() {{ :; }}; systemctl() {{ if [ $1 = stop ]; then kill $! && wait $!; "
+    f"else synod serve --config ../synod.yaml --node {n} --data-dir ./synod --wait-for-init & fi; }}\n"
+    for n in (1, 2, 3)
+)
 
 
 def localized(text):
