@@ -126,7 +126,7 @@ def test_two_clusters_of_one_name():
         a.start()
         b.start()
         edit(a, "members:\n", f'members:\n    - {{id: 2, name: n2, peer: "127.0.0.1:1", client: "{b[1].endpoint}"}}\n')
-        assert check(a, REFUSED, "problem: n1: the cluster has the id").count("two clusters share one name") == 2
+        assert check(a, REFUSED, "problem: n1: the cluster id is").count("two clusters share one name") == 2
 
 
 def test_another_program_has_the_port():
