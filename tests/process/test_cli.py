@@ -573,12 +573,16 @@ def test_cluster_up_in_the_foreground_tells_exits_and_stops_by_ctrl_c():
 
 def test_cluster_up_succeeds_after_cluster_down_and_fails_when_all_nodes_die():
     for killed, code in (["n1"], OK), (["n1", "n2", "n3"], LOCAL):
-        with Local() as l, subprocess.Popen([SYNOD, "cluster", "up", "--dir", l.dir, "--base-port", str(l.port)],
-                                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as p:
-            assert any(b"Ctrl-C stops" in line for line in p.stdout)
+        with Local() as l, open(os.path.join(l.dir, "output"), "a+") as out:
+            def said(text):
+                wait_for(lambda: out.seek(0) or text in out.read(), text)
+
+            p = subprocess.Popen([SYNOD, "cluster", "up", "--dir", l.dir, "--base-port", str(l.port)],
+                                 stdout=out, stderr=out)
+            said("Ctrl-C stops")
             for name in killed:
                 os.kill(l.pid(name), signal.SIGKILL)
-                assert any(b"was killed by signal 9" in line for line in p.stdout)
+                said(f"{name} (node {name[1]}) was killed by signal 9")
             expect(l.down(), OK)
             assert p.wait(20) == code
 
