@@ -172,7 +172,7 @@ static bool take_field(struct pass *p, uint64_t size_max, struct bytes *ret_fiel
 /* Stops early at a row that does not parse, or whose key does not ascend. Errors: those of fn. */
 static int take_rows(struct pass *p, snapshot_row_fn *fn, void *ctx, bool *ret_sound)
 {
-    uint8_t copy[ROW_KEY_MAX];
+    uint8_t copy[ROW_KEY_MAX] = {0};
     struct bytes last = bytes_of(copy, 0);
     bool sound = true;
     int err = OK;
