@@ -81,7 +81,7 @@ def under_compaction(cluster: System, op: str, calls: int, keys: int, revisions:
     """Runs a load on random keys, and compacts after every so many revisions. As in Kubernetes, each
     compaction goes up to the revision that the one before it saw."""
     run: Figures = {}
-    leader = cluster.by_rank()[0]
+    leader, refused = cluster.by_rank()[0], 0
     seen = revision(leader)
     with (
         costs(cluster, run),
@@ -90,7 +90,9 @@ def under_compaction(cluster: System, op: str, calls: int, keys: int, revisions:
         while load.poll() is None:
             time.sleep(0.1)
             if (now := revision(leader)) >= seen + revisions:
-                assert call(leader, "kv/compaction", {"revision": seen}, LONG), "a compaction has failed"
+                # A system may lose its leader under this load. The next compaction makes up for this one.
+                refused = 0 if call(leader, "kv/compaction", {"revision": seen}, LONG) else refused + 1
+                assert refused < 3, "three compactions in a row have failed"
                 seen = now
         run.update(report(load))
     return run
