@@ -90,7 +90,7 @@ def under_compaction(cluster: System, op: str, calls: int, keys: int, revisions:
         while load.poll() is None:
             time.sleep(0.1)
             if (now := revision(leader)) >= seen + revisions:
-                # A system may lose its leader under this load. The next compaction makes up for this one.
+                # etcd refuses many calls under this load. The next compaction makes up for this one.
                 refused = 0 if call(leader, "kv/compaction", {"revision": seen}, LONG) else refused + 1
                 assert refused < 3, "three compactions in a row have failed"
                 seen = now
