@@ -5,6 +5,7 @@ import functools
 import hashlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -60,7 +61,7 @@ def restoring(node, file):
 def restore(node, file, *flags):
     done = synod(*restoring(node, file), *flags)
     assert done.returncode == OK, done
-    return int(done.stdout.split()[-7 if len(node.cluster.ids) > 1 else -1].strip(b","))
+    return int(re.search(rb"starts at revision (\d+)", done.stdout)[1])
 
 
 def traced(injection, *words):
