@@ -37,6 +37,10 @@ def write(c, count):
     load = Load(c, rate=4000)
     load.wait(count)
     load.stop()
+    wait_flushed(c)
+
+
+def wait_flushed(c):
     c.wait_equal()
     last = c[VICTIM].metric("synod_log_last_index")
     wait_for(lambda: all(c[i].metric("synod_state_durable_index") >= last for i in c.ids), "the flushes")
@@ -48,6 +52,11 @@ def fill(c):
     write(c, 1500)
     c.restart()
     write(c, 300)
+    # A flush that fills the write buffer leaves the series' write-ahead file empty. The large value
+    # does so on every node, and the small one then leaves something there to damage.
+    for size in (40000, 100):
+        c.put(f"size{size}", "x" * size)
+        wait_flushed(c)
 
 
 def copy_resting(node, to):
