@@ -9,5 +9,6 @@ node:
   data_dir: /var/lib/synod
   listen_peer: "0.0.0.0:2380"
   listen_client: "0.0.0.0:2379"
-limits:
-  history_keep_ms: 24h # compact older revisions automatically
+# History grows until a client compacts it. To do that automatically, uncomment these lines:
+# limits:
+#   history_keep_ms: 24h

@@ -10,5 +10,6 @@ cluster:
   engine: raft # or multipaxos, or paxos; later, `synod cluster engine` changes it
   members:
     - {id: 1, name: n1, peer: "127.0.0.1:2380", client: "127.0.0.1:2379"}
-limits:
-  history_keep_ms: 24h # compact older revisions automatically
+# History grows until a client compacts it. To do that automatically, uncomment these lines:
+# limits:
+#   history_keep_ms: 24h

@@ -13,5 +13,6 @@ cluster:
     - {id: 1, name: n1, peer: "127.0.0.1:2380", client: "127.0.0.1:2379"}
     - {id: 2, name: n2, peer: "127.0.0.1:22380", client: "127.0.0.1:22379"}
     - {id: 3, name: n3, peer: "127.0.0.1:32380", client: "127.0.0.1:32379"}
-limits:
-  history_keep_ms: 24h # compact older revisions automatically
+# History grows until a client compacts it. To do that automatically, uncomment these lines:
+# limits:
+#   history_keep_ms: 24h

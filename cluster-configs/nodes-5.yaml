@@ -15,5 +15,6 @@ cluster:
     - {id: 3, name: n3, peer: "127.0.0.1:32380", client: "127.0.0.1:32379"}
     - {id: 4, name: n4, peer: "127.0.0.1:42380", client: "127.0.0.1:42379"}
     - {id: 5, name: n5, peer: "127.0.0.1:52380", client: "127.0.0.1:52379"}
-limits:
-  history_keep_ms: 24h # compact older revisions automatically
+# History grows until a client compacts it. To do that automatically, uncomment these lines:
+# limits:
+#   history_keep_ms: 24h

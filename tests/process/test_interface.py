@@ -6,6 +6,7 @@ here fails, bring the item back.
 
 import contextlib
 import os
+import re
 from pathlib import Path
 
 import interface
@@ -100,11 +101,17 @@ def test_example_file_of_an_engine_keeps_its_name_engine_and_addresses():
         return [line.split(" #")[0] for line in text.splitlines() if not line.startswith("#")]
 
     for nodes in 1, 3, 5:
-        *members, limits, compaction = lines(f"nodes-{nodes}")[3:]
-        assert (limits, compaction) == ("limits:", "  history_keep_ms: 24h")
+        members = lines(f"nodes-{nodes}")[3:]
         for engine in "raft", "multipaxos", "paxos":
             name = f"{engine}-{nodes}"
             assert lines(name) == ["cluster:", f"  name: {name}", f"  engine: {engine}", *members]
+
+
+def test_released_example_files_keep_all_history():
+    """Whoever runs with one of them would lose old revisions by an upgrade."""
+    for name in "nodes-1", "nodes-3", "nodes-5", "compose-nodes":
+        text = Path(ROOT, "cluster-configs", f"{name}.yaml").read_text()
+        assert not re.search(r"^[^#\n]*history_keep", text, re.M), name
 
 
 def test_members_prints_the_table_of_0_1_0():
