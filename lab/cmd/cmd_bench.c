@@ -131,7 +131,7 @@ static int write_files(const struct cmd_args *args, const struct table *t,
                        const struct cmd_files *files, struct buf *error)
 {
     struct cmd_result r;
-    cmd_result_begin(&r, args, "Synod: simulator speed", "1", "--output bench");
+    cmd_result_begin(&r, args, "Synod: the speed of the simulator", "1", "--output bench");
     json_begin_array(&r.json, "parts");
     plot_speed(t, &r.json);
     table_json(t, &r.json, NULL);

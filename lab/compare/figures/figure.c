@@ -183,7 +183,7 @@ static void check_health(struct figure *f)
                     h.died + h.misplaced, h.run, h.died);
     bool used_enough = (double) (h.died + h.misplaced) <= UNUSED_MAX * (double) h.run;
     add_check(f, used_enough ? PASSED : FAILED,
-              (const char *[]){"trials that crashed or had another leader", NULL, text,
+              (const char *[]){"trials that died, or whose leader was elsewhere", NULL, text,
                                "at most 1 %"},
               NULL, NULL);
 }
@@ -204,7 +204,7 @@ static void begin(struct figure *f, const struct figure_ops *ops,
     (void) snprintf(f->e.again, sizeof f->e.again, "%s figures %s --seed %" PRIu64 "%s%s%s",
                     options->program, ops->name, options->seed, trials,
                     options->quick ? " --quick" : "", options->real ? " --real" : "");
-    table_init(&f->checks, "Published values and ours");
+    table_init(&f->checks, "Published beside ours");
     for (uint32_t i = 0; i < ARRAY_SIZE(columns); i++) {
         table_column(&f->checks, columns[i], i == 1 || i == 2);
     }

@@ -28,7 +28,7 @@ struct figure;
 
 struct figure_ops {
     const char *name;   /* "e1" */
-    const char *title;  /* "Raft Figure 16: election time against timeout randomness" */
+    const char *title;  /* "Raft Figure 16: election time against the spread of time-outs" */
     const char *source; /* paper, section */
     const char *setup;  /* how it is run here, what differs from the paper */
     const struct experiment_kind *kind;

@@ -253,21 +253,18 @@ static void tables(struct figure *f)
     const uint32_t count = ARRAY_SIZE(NUMBERS);
     for (uint32_t w = 0; w < ARRAY_SIZE(WAYS); w++) {
         experiment_list(&f->e, WAYS[w].name, "[0-9]*", NUMBERS, count,
-                        figure_table(f, "Time from the leader's crash until all servers know the "
-                                        "new leader",
+                        figure_table(f, "Death of the leader until all have heard the new one",
                                      "Timeouts are in milliseconds."));
     }
     experiment_list(&f->e, "Paxos", "*", &NUMBERS[OF_ELECTIONS], count - OF_ELECTIONS,
-                    figure_table(f, "Without a leader: time until a new command is committed",
-                                 NULL));
+                    figure_table(f, "Without a leader: until a new command is committed", NULL));
     experiment_list(&f->e, "Raft", "nine*|WAN*", NUMBERS, count,
-                    figure_table(f, "More servers, longer delays", NULL));
+                    figure_table(f, "More servers, longer ways", NULL));
     experiment_grid(&f->e, "out*", "*", NUMBERS[0],
-                    figure_table(f, "Split votes depend on the outbound delay, not the round trip",
-                                 NULL));
+                    figure_table(f, "What splits votes is the way out, not the round trip", NULL));
     experiment_list(
         &f->e, "*", "open*", NUMBERS, count,
-        figure_table(f, "What the thesis leaves open, with timeouts of 150 to 300 ms",
+        figure_table(f, "What the thesis leaves open, time-outs of 150 to 300 ms",
                      "Loss applies to all messages. A link's own delay is up to 3 times longer or "
                      "shorter than the default. One way: one direction between two survivors is "
                      "down, and the trial does not wait for a server that cannot hear the leader. "
@@ -282,17 +279,13 @@ static void plots(struct figure *f)
     static const struct plot_mark bases[] = {{35e3, 35e3, "published: mean 12-24"},
                                              {152e3, 152e3, "published: worst 12-24"}};
     const struct experiment *e = &f->e;
-    experiment_plot_cdf(e, "Raft, top of Figure 16: timeout randomness",
-                        "Raft", SPREADS, ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Raft, top of Figure 16: the spread", "Raft", SPREADS, ELECTION_ELECTED,
                         spreads, 2, &f->plots);
-    experiment_plot_cdf(e, "Raft, bottom of Figure 16: minimum timeout",
-                        "Raft", BASES, ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Raft, bottom of Figure 16: the base", "Raft", BASES, ELECTION_ELECTED,
                         bases, 2, &f->plots);
-    experiment_plot_cdf(e, "Multi-Paxos: timeout randomness",
-                        "Multi-Paxos", SPREADS, ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Multi-Paxos: the spread", "Multi-Paxos", SPREADS, ELECTION_ELECTED,
                         NULL, 0, &f->plots);
-    experiment_plot_cdf(e, "Multi-Paxos: minimum timeout",
-                        "Multi-Paxos", BASES, ELECTION_ELECTED, NULL, 0,
+    experiment_plot_cdf(e, "Multi-Paxos: the base", "Multi-Paxos", BASES, ELECTION_ELECTED, NULL, 0,
                         &f->plots);
     experiment_plot_cdf(e, "All know the leader, 150-155 ms", "Raft*|Multi-Paxos*", "150-155",
                         ELECTION_ELECTED, NULL, 0, &f->plots);
@@ -321,7 +314,7 @@ static void show(struct figure *f)
 
 const struct figure_ops figure_e1 = {
     .name = "e1",
-    .title = "Raft Figure 16: election time against timeout randomness",
+    .title = "Raft Figure 16: election time against the spread of time-outs",
     .source = "Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, 9.3 and "
               "Figure 16; Ongaro's dissertation, chapter 9",
     .setup = "Five servers under virtual time. The leader sends heartbeats at half the minimum "

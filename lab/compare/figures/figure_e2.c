@@ -115,13 +115,13 @@ static void show(struct figure *f)
     const struct number p95 = numbers[5], packets = numbers[9];
     check_packets(f);
     experiment_list(e, "*", "*", numbers, ARRAY_SIZE(numbers),
-                    figure_table(f, "Elections by candidate timeout policy",
+                    figure_table(f, "Elections by what candidates wait",
                                  "Packets counts the vote (or prepare) requests sent, including "
                                  "one to the dead leader, and the replies received. The minimum is "
                                  "6."));
-    experiment_plot_cdf(e, "Raft, timeouts of 150-155 ms", "Raft", "150-155*", ELECTION_ELECTED,
+    experiment_plot_cdf(e, "Raft, time-outs of 150-155 ms", "Raft", "150-155*", ELECTION_ELECTED,
                         marks, 2, &f->plots);
-    experiment_plot_cdf(e, "Multi-Paxos, timeouts of 150-155 ms", "Multi-Paxos", "150-155*",
+    experiment_plot_cdf(e, "Multi-Paxos, time-outs of 150-155 ms", "Multi-Paxos", "150-155*",
                         ELECTION_ELECTED, NULL, 0, &f->plots);
     figure_finding(
         f,
@@ -140,7 +140,7 @@ static void show(struct figure *f)
 
 const struct figure_ops figure_e2 = {
     .name = "e2",
-    .title = "Raft Refloated: candidate timeouts, packets and election time",
+    .title = "Raft Refloated: what candidates wait, packets and time of an election",
     .source = "Howard, Schwarzkopf, Madhavapeddy, Crowcroft, Raft Refloated: Do We Have Consensus? "
               "OSR 49(1), 2015",
     .setup = "The setup is that of E1, with follower timeouts from 150 ms. A message takes 2.9 ms "

@@ -146,7 +146,7 @@ static double crossover(const struct experiment *e, uint32_t network, uint32_t s
 static void show_crossover(struct figure *f)
 {
     struct table *t = figure_table(
-        f, "Tail size above which Raft commits a new command sooner than Multi-Paxos (medians)",
+        f, "Tail from which Raft commits a new command sooner than Multi-Paxos, in the median",
         "Payload bytes, interpolated between the tail sizes that were tried.");
     table_column(t, "values, one way", false);
     table_column(t, "since the death", true);

@@ -98,11 +98,11 @@ static void show(struct figure *f)
             "345 (172) and 777-949 (217) KB/s; 32 KB with 1 client 672-822 (338) KB/s. Here the "
             "replicas and the clients share one machine and its disk.";
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_RATE, .stat = STAT_MEAN},
-                        figure_table(f, "Five processes: writes per second", published));
+                        figure_table(f, "Five processes: writes a second", published));
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_KB, .stat = STAT_MEAN},
                         figure_table(f, "Five processes: KB/s", published));
         experiment_grid(&f->e, "*", "*client*", (struct number){COST_P99, .stat = STAT_MEAN},
-                        figure_table(f, "Five processes: p99 latency", NULL));
+                        figure_table(f, "Five processes: latency p99", NULL));
     }
     figure_finding(f, "With one proposer at a time, Basic Paxos needs two round trips and two "
                       "sequential durable writes. Multi-Paxos and Raft need one of each when the "

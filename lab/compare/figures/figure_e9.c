@@ -56,7 +56,7 @@ static void plan(struct experiment *e)
     .number = {.measure = OUTAGE_LEADERS, .stat = STAT_MIN}, .low = 6.01, .high = INFINITY
 
 static const struct claim CLAIMS[] = {
-    {"Raft, classic", "two leaves", NULL, "forever", RESTLESS},
+    {"Raft, classic", "two leaves", NULL, "for ever", RESTLESS},
     {"Raft, PV+CQ", "two leaves", NULL, "live", LONGEST},
     {"Raft, PV+CQ", "two leaves", NULL, "live", CHANGES},
     {"Raft, pre-vote", "leader on a leaf", NULL, "deadlock without check-quorum", DEAD},
@@ -79,23 +79,23 @@ static void show(struct figure *f)
         const char *title, *note;
     } tables[] = {
         {{OUTAGE_ELECTIONS, .stat = STAT_MAX, .good_max = 4},
-         "Liveness: longest downtime, in election timeouts",
+         "Live or not: longest down-time, in election time-outs",
          "The longest time without an answered write, the worst of the trials. Green: at most 4."},
         {{OUTAGE_DEAD, .stat = STAT_MEAN, .good_max = 0.01},
-         "Never recovers",
+         "Down for good",
          "Trials in which nothing is answered from the middle of the partition to its end."},
         {{.measure = OUTAGE_LEADERS},
-         "Leader changes per minute",
+         "Leader changes a minute",
          "Medians of how often a node became leader."},
         {{.measure = OUTAGE_FIRST},
          "Time to first commit",
          "Median time from the cut until a write issued after it was answered, or the length of "
          "the partition if none was."},
         {{.measure = OUTAGE_CAMPAIGNS},
-         "Campaigns per minute",
+         "Campaigns a minute",
          "Medians of how often a node started an election or a pre-vote."},
         {{.measure = OUTAGE_WRITES},
-         "Answered writes per second",
+         "Answered writes a second",
          "Medians. 40 clients call any node and wait: those at unavailable nodes are held up by "
          "timeouts."},
     };
@@ -105,7 +105,7 @@ static void show(struct figure *f)
         experiment_grid(&f->e, "*", "*", tables[i].number,
                         figure_table(f, tables[i].title, tables[i].note));
     }
-    experiment_plot(&f->e, PLOT_BARS, "Leader changes per minute", DRAWN, "*", tables[2].number,
+    experiment_plot(&f->e, PLOT_BARS, "Leader changes a minute", DRAWN, "*", tables[2].number,
                     &f->plots);
     for (uint32_t i = 0; i < ARRAY_SIZE(drawn); i++) {
         const struct outage o = outage_of(&f->e, &SYSTEMS[0], drawn[i]);
@@ -120,7 +120,7 @@ static void show(struct figure *f)
 
 const struct figure_ops figure_e9 = {
     .name = "e9",
-    .title = "Liveness under partial connectivity",
+    .title = "Liveness where not everybody hears everybody",
     .source = "Howard, Abraham: Raft does not Guarantee Liveness in the face of Network Faults, "
               "Decentralized Thoughts, 2020; Lianza, Snook: A Byzantine failure in the real world, "
               "Cloudflare, 2020",

@@ -105,7 +105,7 @@ static void show(struct figure *f)
         scenario_release(&s);
         buf_release(&error);
     }
-    experiment_plot(&f->e, PLOT_BARS, "Median write latency across all sites", "*", "*",
+    experiment_plot(&f->e, PLOT_BARS, "Median latency of writes, all sites together", "*", "*",
                     (struct number) {.measure = MEASURE_PUT_P50}, &f->plots);
     script_finding(f,
                    "With a leader, a write takes the round trip to the leader and the leader's "

@@ -79,7 +79,7 @@ static void show(struct figure *f)
 {
     static const char *const columns[] = {"script",    "measure", "engine",
                                           "simulated", "real",    "real / simulated"};
-    struct table *t = figure_table(f, "The simulator compared with real processes",
+    struct table *t = figure_table(f, "The simulator beside real processes",
                                    "Medians of the trials. The page shows their ranges.");
     uint32_t compared = 0;
     uint32_t close = 0;
@@ -104,7 +104,7 @@ static void show(struct figure *f)
 
 const struct figure_ops figure_worlds = {
     .name = "worlds",
-    .title = "How closely the simulator and real processes agree",
+    .title = "How far the simulator and real processes agree",
     .source = "Our own experiment. The ratios are not checked, since they depend on the machine.",
     .setup = "Four scripts on every engine, in the simulator and, with --real, on synod processes. "
              "Where a script sets no delay, the simulator's links take 0.1 to 3 ms and the real "
