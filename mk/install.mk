@@ -5,6 +5,10 @@
 # $(call install_output,COMMAND,PATH): what the command prints becomes PREFIX/PATH.
 install_output = install -D -m 644 /dev/null '$(DESTDIR)$(PREFIX)/$2' && $1 >'$(DESTDIR)$(PREFIX)/$2'
 
+# Installed beside the manual: sample configurations, and the files that its pages link to.
+DOC_EXTRAS := cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml cluster-configs/helm CITATION.cff \
+              consensus/engine.h proto/configuration.proto lab/engines/template.c lab/play/play.h lab/scenario/scenario.h
+
 # The playground comes along if it was built, and is brought up to date first.
 install: all install-library $(wildcard $(WASM)/modules.js)
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS)
@@ -16,8 +20,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	for part in docs/*/; do \
 	  install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$part $$part*.* || exit 1; \
 	done
-	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/cluster-configs' cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml
-	for file in $$(find cluster-configs/helm -type f); do \
+	for file in $$(find $(DOC_EXTRAS) -type f); do \
 	  install -D -m 644 $$file '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$file || exit 1; \
 	done
 	$(call install_output,sed 's|/usr/local/|$(PREFIX)/|' cluster-configs/synod.service,share/doc/synod/cluster-configs/synod.service)

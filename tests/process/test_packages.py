@@ -81,7 +81,7 @@ def test_the_debs_hold_what_make_install_brings():
     matches_make_install(root, r"usr/share/doc/[^/]*/(copyright|changelog\.Debian)|etc/needrestart/.*")
     assert "LevelDB Authors" in Path(root, "usr/share/doc/synod/copyright").read_text()
     manual = Path(root, "usr/share/doc/synod")
-    for page in manual.glob("docs/guide/*.md"):
+    for page in manual.glob("**/*.md"):
         for link in re.findall(r"\]\(([^:#)]+)[#)]", page.read_text()):
             assert (page.parent / link).exists(), f"{page.name} links to {link}, which is not installed"
     assert (manual / "cluster-configs/helm/synod/templates/members.yaml").exists()
