@@ -133,10 +133,12 @@ TEST(test_api_large_answer_that_is_not_read_costs_little_and_is_waited_for)
     grpc_hold(front.client, deaf->id, true);
     grpc_hold(front.client, gone->id, true);
     front_settle();
-    assert_in_range(front.connection.bytes + front.connection.large_bytes, 1, KEYS * VALUE / 4);
+    const uint64_t both = front.connection.bytes + front.connection.large_bytes;
+    assert_in_range(both, 1, KEYS * VALUE / 4);
     grpc_cancel(front.client, gone->id);
     api_shutdown(front.api);
     front_settle();
+    assert_in_range(front.connection.bytes + front.connection.large_bytes, 1, both - 1);
     assert_true(api_calls_open(front.api));
     grpc_hold(front.client, deaf->id, false);
     front_settle();
