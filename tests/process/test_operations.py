@@ -11,9 +11,9 @@ LIFE = """\
 db1$ synod version
 synod ... (etcd API 3.7.0, formats up to 4)
 you$ until synod cluster format | grep -v '?'; do sleep 1; done
-the cluster runs format 4; its members support up to: n1 4, n2 4, n3 4
+the cluster runs format 4; its members know up to: n1 4, n2 4, n3 4
 you$ synod cluster format 4
-the cluster runs format 4; its members support up to: n1 ... n2 ... n3 ...
+the cluster runs format 4; its members know up to: n1 ... n2 ... n3 ...
 you$ synod cluster engine multipaxos
 configuration 1 runs multipaxos, starting at log entry ...
 you$ synod member lead n2
@@ -77,7 +77,7 @@ db4$ kill $! && wait $!
 db4$ mkdir /mnt/n4 && cp -r /var/lib/synod/{log,state*,members} /mnt/n4
 db2$ synod repair plan --data-dir /var/lib/synod /mnt/n4 | tail -4
 may be lost: every index from ... on, with writes that were acknowledged
-revisions:   jump ahead based on the clock, by at least a billion; the history is compacted
+revisions:   leap ahead by the clock, at least by a billion; the history is compacted
 Nothing was changed. If no other member can be brought back, run:
 synod repair apply --plan TOKEN --data-dir /var/lib/synod /mnt/n4
 db2$ synod repair apply --plan TOKEN --data-dir /var/lib/synod /mnt/n4 --yes

@@ -255,7 +255,7 @@ def test_apply_asks_checks_its_plan_and_can_be_repeated():
         assert before.items() <= files(c[1]).items()
 
         assert at_terminal(words, b"yes\n") == OK
-        said(synod(*words), OK, "already been applied")
+        said(synod(*words), OK, "applied already")
         assert synod("check", "--data-dir", c[1].data_dir).returncode == OK
         assert b'"forced":true' in synod("dump", "log", "--data-dir", c[1].data_dir).stdout
         shutil.rmtree(f"{c[1].data_dir}/log")

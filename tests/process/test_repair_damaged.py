@@ -134,7 +134,7 @@ def test_apply_goes_on_after_a_crash_while_it_replaced_the_log():
         for crash in lambda: shutil.rmtree(log), (log / "SEGMENTS").unlink:
             crash()
             assert synod(*words).returncode == OK
-        assert b"already been applied" in synod(*words).stdout
+        assert b"applied already" in synod(*words).stdout
         c.start(1, ready=False)
         wait_for(c[1].ready, "the heir")
         assert has_all(c, 1)

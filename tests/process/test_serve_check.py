@@ -42,7 +42,7 @@ def edit(c, old, new):
 
 def test_a_file_that_will_hurt():
     for nodes, sections, code, text in (
-            (3, {}, OK, "nothing to fix"),
+            (3, {}, OK, "nothing to mend"),
             (2, {}, OK, "warning: FILE: 2 members tolerate no failure"),
             (40, {}, OK, "warning: FILE: an even number"),
             (1, {"storage": {"log": "memory"}}, REFUSED, "problem: FILE: storage.log is memory"),
@@ -76,7 +76,7 @@ def test_founders_that_differ_from_the_file():
     with Cluster(sections=QUIET) as c:
         c.start(1, ready=False)
         check(c, OK, "warning: n2, n3: connection refused, so", "warning: test: the cluster cannot serve",
-              "1 of 3 nodes respond; quorum: 1 of 3, the cluster is not bootstrapped")
+              "1 of 3 nodes answer; quorum: 1 of 3, the cluster is not bootstrapped")
         edit(c, "engine: raft", "engine: paxos")
         check(c, REFUSED, "problem: n1: the cluster runs raft, but the file says paxos")
         edit(c, "id: 3, name: n3", "id: 4, name: n3")
@@ -86,7 +86,7 @@ def test_founders_that_differ_from_the_file():
 def test_a_running_cluster_against_the_file():
     with Cluster(sections=QUIET) as c:
         c.start()
-        check(c, OK, "FILE is valid", "3 of 3 nodes respond; quorum: 3 of 3, leader n", "nothing to fix")
+        check(c, OK, "FILE is valid", "3 of 3 nodes answer; quorum: 3 of 3, leader n", "nothing to mend")
         for old, new, code, *texts in (
                 ("name: test", "name: shop", REFUSED, "problem: n1, n2, n3: the running node is in the cluster 'test'"),
                 ("raft", "paxos", OK, "warning: n1, n2, n3: the cluster runs raft, but the file says paxos"),
@@ -193,6 +193,6 @@ def test_tls_and_users_need_no_flags_but_the_nodes_own():
         c[1].start("--tls-dir", certs)
         for line in "user add root:pw", "auth enable":
             wait_for(lambda: synod(*line.split(), "--endpoints", c[1].endpoint, env=files).returncode == OK, line)
-        check(c, OK, soon, "1 of 1 nodes respond", "0 problems, 1 warning", flags=["--tls-dir", certs])
-        check(c, OK, soon, "1 of 1 nodes respond", env=files)
+        check(c, OK, soon, "1 of 1 nodes answer", "0 problems, 1 warning", flags=["--tls-dir", certs])
+        check(c, OK, soon, "1 of 1 nodes answer", env=files)
         check(c, REFUSED, "problem: n1: it is running but cannot be queried: it speaks TLS")

@@ -164,7 +164,7 @@ const struct cli_command cli_cluster_renew = {
 
 void cli_print_formats(struct cli *cli, const Api__ConfigurationResponse *c)
 {
-    cli_print(cli, "the cluster runs format %u; its members support up to:", c->format);
+    cli_print(cli, "the cluster runs format %u; its members know up to:", c->format);
     for (size_t i = 0; i < c->n_members; i++) {
         const Api__ConfigurationMember *m = c->members[i];
         cli_print(cli, "%s %.64s ", i == 0 ? "" : ",", m->name);

@@ -40,16 +40,16 @@ static void tell_members(struct cli *cli, const struct node_repair *n)
         int rank = membership_rank(&last->members, survivor_id(s));
         lost &= rank < 0 ? lost : ~(UINT64_C(1) << rank);
         cli_print(cli, "member %u %s: entries up to %" PRIu64 ", chosen up to %" PRIu64 "%s\n",
-                  survivor_id(s), i == 0 ? "continues alone" : "contributes its log", s->log.last,
+                  survivor_id(s), i == 0 ? "goes on alone" : "gives its log", s->log.last,
                   survivor_chosen(s), s->damaged ? "; its log is damaged" : "");
     }
     for (uint64_t rest = lost; rest != 0; rest &= rest - 1) {
-        cli_print(cli, "member %u is abandoned\n", last->members.ids[__builtin_ctzll(rest)]);
+        cli_print(cli, "member %u is given up\n", last->members.ids[__builtin_ctzll(rest)]);
     }
     if (lost != 0) {
         cli_print(
             cli,
-            "An abandoned member may hold later writes. If its directory still exists, add it to\n"
+            "Such a member may hold later writes. If its directory still exists, add it to\n"
             "this command, even if the node does not start because its log is damaged.\n");
     }
 }
@@ -77,7 +77,7 @@ static void tell(struct cli *cli, const struct node_repair *n)
     }
     cli_print(cli,
               "may be lost: every index from %" PRIu64 " on, with writes that were acknowledged\n"
-              "revisions:   jump ahead based on the clock, by at least a billion; the history is "
+              "revisions:   leap ahead by the clock, at least by a billion; the history is "
               "compacted\n",
               r->held + 1);
 }
@@ -127,7 +127,7 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
     n->plan = id;
     int err = node_repair_read(n, &cli->failure);
     if (n->key != NULL && node_repair_done(n, id)) {
-        cli_print(cli, "this plan has already been applied: start the node as usual\n");
+        cli_print(cli, "this plan is applied already: start the node as usual\n");
         return CLI_OK;
     }
     err = err != OK ? err : node_repair_plan(n, &cli->failure);
@@ -149,7 +149,7 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
         return cli_fail_error(cli, CLI_LOCAL);
     }
     cli_print(cli,
-              "member %u is the only member of the forced configuration %u; its old log is in %s\n"
+              "member %u is the only one of the forced configuration %u; its old log is in %s\n"
               "Start it as usual. Then 'synod member add' adds others, including the survivors.\n",
               survivor_id(n->survivors), n->repair.last.number + 1, node_repair_kept(n).text);
     return CLI_OK;

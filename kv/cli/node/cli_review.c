@@ -284,7 +284,7 @@ int review_run(struct review *r, const struct tls_files *tls)
     uint32_t problems = print_findings(r, FINDING_PROBLEM, "problem");
     uint32_t warnings = print_findings(r, FINDING_WARNING, "warning");
     if (code == CLI_OK && r->findings.count == 0) {
-        cli_print(r->cli, "nothing to fix\n");
+        cli_print(r->cli, "nothing to mend\n");
     } else if (code == CLI_OK) {
         cli_print(r->cli, "%u problem%s, %u warning%s\n", problems, problems == 1 ? "" : "s",
                   warnings, warnings == 1 ? "" : "s");

@@ -403,10 +403,10 @@ int review_nodes(struct review *r, const struct tls_files *tls)
         }
     }
     if (answers == 0) {
-        cli_print(cli, "no node of this cluster responds, so nothing is compared\n");
+        cli_print(cli, "no node of this cluster answers, so nothing is compared\n");
         return CLI_OK;
     }
-    cli_print(cli, "%u of %u nodes respond; ", answers, s.count);
+    cli_print(cli, "%u of %u nodes answer; ", answers, s.count);
     if (cli_print_quorum(cli, s.rows) != CLI_OK) {
         findings_add(&r->findings, FINDING_WARNING, s.config->cluster.name,
                      "the cluster cannot serve now; 'synod status' shows who is missing");
