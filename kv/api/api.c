@@ -70,6 +70,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->dirty);
     stream_set_init(&a->streams);
     api_share_init(a);
+    api_intake_init(a);
     token_cache_init(&a->tokens, options->seed);
     password_queue_init(&a->services.passwords);
     list_init(&a->services.renewing);
@@ -185,6 +186,7 @@ void api_tick(struct api *a, uint64_t now_us)
     a->node.clock_us = now_us;
     api_slow_work(a);
     api_share_tick(a);
+    api_intake_tick(a);
 }
 
 void api_clock(struct api *a, uint64_t now_us)
@@ -510,8 +512,8 @@ static int execute(struct api_call *call, struct bytes message)
     return err != OK ? err : m->execute(call, request);
 }
 
-/* Keeps a request of a stream that is not admitted yet, behind its size. Flow control bounds them.
- */
+/* Keeps a request of a stream that is not admitted yet, behind its size. Flow control bounds only
+ * their compressed size, so they count toward bytes_max. */
 static void early_keep(struct api_call *call, struct bytes message)
 {
     struct blob *early = blob_ref(call->message);

@@ -113,6 +113,11 @@ struct api_options {
     void *process_ctx;
 };
 
+/* The part of a connection that belongs to share/api_intake.h. */
+struct api_intake_place {
+    struct list_node inflating;
+};
+
 /* A client's connection, embedded by its owner, who has the socket. To be read by api*.c only. */
 struct api_connection {
     struct api *api;
@@ -140,6 +145,7 @@ struct api_connection {
     uint64_t address;          /* see api_connection_locate */
     struct list flows;         /* of struct api_flow */
     struct api_flow *flow;     /* the one that the connection itself counts for */
+    struct api_intake_place intake;
     uint64_t heard_us;         /* when its last bytes came */
     bool abandoned;            /* the client has closed its side long after its last request */
     bool probes_only;          /* it came to the metrics port; the server sets it */

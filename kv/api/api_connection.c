@@ -48,6 +48,7 @@ void api_connection_release(struct api_connection *c)
     http1_release(&c->http1);
     blob_unref(c->common_name);
     api_share_disconnect(c);
+    api_intake_disconnect(c);
     c->api->bytes -= c->bytes;
     list_remove(&c->node);
     if (list_node_linked(&c->dirty)) {
@@ -239,20 +240,26 @@ static int begin(struct api_connection *c, struct bytes in)
     return err == OK ? feed(c, in) : err;
 }
 
-int api_connection_feed(struct api_connection *c, struct bytes in)
+void api_connection_took(struct api_connection *c, int err)
 {
-    int err = c->protocol == NOT_KNOWN ? begin(c, in) : feed(c, in);
     c->failed = c->failed || err != OK;
-    c->heard_us = c->api->node.clock_us;
     api_share_fed(c);
     count(c);
     api_mark_dirty(c);
+}
+
+int api_connection_feed(struct api_connection *c, struct bytes in)
+{
+    int err = c->protocol == NOT_KNOWN ? begin(c, in) : feed(c, in);
+    c->heard_us = c->api->node.clock_us;
+    api_connection_took(c, err);
+    api_intake_fed(c);
     return err;
 }
 
 bool api_connection_full(const struct api_connection *c)
 {
-    return http1_full(&c->http1) || api_share_paused(c);
+    return http1_full(&c->http1) || api_share_paused(c) || api_intake_paused(c);
 }
 
 /* A client that only closes its side does so right after its request, and waits for the answer. */

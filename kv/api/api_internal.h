@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "kv/api/api_call.h"
 #include "kv/api/http/api_exchange.h"
+#include "kv/api/share/api_intake.h"
 #include "kv/api/stream_set.h"
 #include "kv/api/token_cache.h"
 
@@ -48,6 +49,7 @@ struct api {
     size_t bytes;            /* what the connections cost */
     struct stream_set streams;
     struct api_share share;
+    struct api_intake intake;
     uint32_t large_count; /* the streams that send a large answer (api_large.c) */
     size_t large_bytes;   /* the sum of the connections' large_bytes */
     struct token_cache tokens;
@@ -77,6 +79,9 @@ MUST_USE int api_read(struct api_call *call);
 
 /* The call will get a reply, from the replica or from the queue before it. */
 void api_count_submitted(struct api_call *call);
+
+/* Input of the connection has been handled, with this result. */
+void api_connection_took(struct api_connection *c, int err);
 
 /* An answer was put into the connection. */
 void api_answered(struct api_connection *c);

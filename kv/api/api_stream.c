@@ -270,6 +270,7 @@ void api_work(struct api *a)
     if (a->options.awaits_bootstrap && replica_phase(a->replica) != FORMATION_BEGUN) {
         a->lost_us = a->node.now_us; /* calls that require a leader wait, too */
     }
+    api_intake_work(a);
     api_share_work(a);
     api_large_wake(a);
     if (a->streams.count == 0) {
@@ -300,6 +301,7 @@ void api_work(struct api *a)
 
 uint64_t api_deadline(const struct api *a)
 {
-    return u64_min(u64_min(api_share_deadline(a), stream_set_deadline(&a->streams)),
+    const uint64_t share_us = u64_min(api_share_deadline(a), api_intake_deadline(a));
+    return u64_min(u64_min(share_us, stream_set_deadline(&a->streams)),
                    a->leaderless || a->streams.count == 0 ? UINT64_MAX : leaderless_at_us(a));
 }

@@ -668,6 +668,7 @@ int client_port_start(struct client_port *port, struct server_context *context, 
 void client_port_flush(struct client_port *port)
 {
     struct api_connection *c;
+    client_port_bound(port); /* for the requests that this turn has inflated */
     while ((c = api_next_dirty(port->api)) != NULL) {
         client_flush(container_of(c, struct client, api));
     }

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/spare.h"
+#include "net/http/grpc_gzip.h"
 #include "net/http/grpc_internal.h"
 #include "net/http/grpc_text.h"
 
@@ -204,7 +205,10 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     } else {
         grpc_expect(g, nghttp2_session_consume(session, stream, size));
     }
-    return g->broken ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
+    if (g->broken) {
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    }
+    return g->gzip != NULL ? NGHTTP2_ERR_PAUSE : 0;
 }
 
 static void goaway_received(struct grpc *g)
@@ -396,6 +400,7 @@ void grpc_limits_init(struct grpc_limits *l)
     l->output_max = (size_t) 64 * 1024 * 1024;
     l->window = 1024 * 1024;
     l->refusals = NULL;
+    l->inflate_budget = NULL;
 }
 
 static bool limits_valid(const struct grpc_limits *l)
@@ -501,6 +506,7 @@ static int grpc_new(const struct grpc_callbacks *callbacks, const struct grpc_li
      * settings the client has acknowledged; twice is a limit that only nonsense reaches. */
     map_init(&g->calls, (size_t) limits->streams_max * 2);
     buf_init(&g->out, OUT_MAX);
+    buf_init(&g->backlog, SIZE_MAX);
     g->chunk = OUT_CHUNK;
     arena_init(&g->block.arena, BLOCK_ARENA_CHUNK, limits->headers_max * (size_t) 2);
     int err = session_new(g);
@@ -559,6 +565,9 @@ void grpc_free(struct grpc *g)
     nghttp2_session_del(g->session);
     arena_release(&g->block.arena);
     buf_release(&g->out);
+    grpc_gzip_free(g->gzip);
+    blob_unref(g->gzip_rest);
+    buf_release(&g->backlog);
     free(g->authority);
     free(g);
 }
@@ -581,20 +590,15 @@ static void session_leave(struct grpc *g)
                     (g->in_headers ? HEADER_MEMORY + g->block.arena.used : 0);
 }
 
-int grpc_feed(struct grpc *g, struct bytes in)
+/* Gives nghttp2 the input, and keeps what a message that is not inflated yet holds up. */
+static int session_receive(struct grpc *g, struct bytes in)
 {
-    ASSERT(!g->inside);
-    ASSERT(!g->closing);
-    if (g->broken || g->lost) {
-        return ERR_CLOSED;
-    }
-    if (in.size == 0) {
-        return OK;
-    }
     g->inside = true;
-    g->stream_before_feed = nghttp2_session_get_last_proc_stream_id(g->session);
-    ssize_t n = nghttp2_session_mem_recv(g->session, in.data, in.size);
+    const ssize_t n = g->gzip != NULL ? 0 : nghttp2_session_mem_recv(g->session, in.data, in.size);
     session_leave(g);
+    if (g->gzip != NULL && n >= 0) {
+        grpc_expect(g, buf_append_bytes(&g->backlog, bytes_after(in, (size_t) n)));
+    }
     if (n == NGHTTP2_ERR_FLOODED) {
         GRPC_REFUSED(g, floods);
         grpc_break(g);
@@ -606,6 +610,46 @@ int grpc_feed(struct grpc *g, struct bytes in)
         return ERR_LIMIT;
     }
     return g->lost ? ERR_MALFORMED : OK;
+}
+
+int grpc_feed(struct grpc *g, struct bytes in)
+{
+    ASSERT(!g->inside);
+    ASSERT(!g->closing);
+    if (g->broken || g->lost) {
+        return ERR_CLOSED;
+    }
+    if (in.size == 0) {
+        return OK;
+    }
+    g->stream_before_feed = nghttp2_session_get_last_proc_stream_id(g->session);
+    return session_receive(g, in);
+}
+
+bool grpc_inflating(const struct grpc *g)
+{
+    return g->gzip != NULL && !g->broken && !g->lost;
+}
+
+int grpc_inflate(struct grpc *g, bool *ret_done)
+{
+    ASSERT(!g->inside);
+    *ret_done = true;
+    if (!grpc_inflating(g)) {
+        return OK;
+    }
+    g->inside = true;
+    *ret_done = grpc_message_inflate(g);
+    session_leave(g);
+    if (g->gzip != NULL) {
+        return OK;
+    }
+    struct buf backlog = g->backlog;
+    buf_init(&g->backlog, SIZE_MAX);
+    /* Even without input, nghttp2 has yet to end the frame. */
+    const int err = session_receive(g, backlog.size > 0 ? buf_bytes(&backlog) : bytes_str(""));
+    buf_release(&backlog);
+    return err;
 }
 
 struct bytes grpc_output(struct grpc *g)
@@ -728,5 +772,8 @@ size_t grpc_queued(const struct grpc *g)
 
 size_t grpc_memory(const struct grpc *g)
 {
-    return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY + g->in_session;
+    const size_t held_up =
+        g->gzip == NULL ? 0 : grpc_gzip_memory(g->gzip) + blob_bytes(g->gzip_rest).size + g->backlog.cap;
+    return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY + g->in_session +
+           held_up;
 }

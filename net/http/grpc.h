@@ -9,8 +9,8 @@
  *
  * A server inflates requests that are compressed with gzip. Neither end compresses what it sends.
  *
- * Callbacks run inside grpc_feed, and on_end also inside grpc_output and grpc_free, on_pull only
- * inside grpc_output; they may call any function here except grpc_free, grpc_feed, grpc_output and
+ * Callbacks run inside grpc_feed and grpc_inflate, and on_end also inside grpc_output and
+ * grpc_free, on_pull only inside grpc_output; they may call any function here except those four and
  * grpc_sent.
  *
  * What the pump does: feed what it read; once per loop turn, and again whenever a write is done,
@@ -120,6 +120,7 @@ struct grpc_limits {
     uint32_t window;      /* flow control window of streams and connection, 65535 to 2^31-1 */
 
     struct grpc_refusals *refusals; /* borrowed, and counted up; NULL is legal */
+    size_t *inflate_budget; /* borrowed: the bytes that may be inflated now; NULL: any number */
 };
 
 /* Defaults: 2 MiB messages (etcd's), 1024 calls, 16 KiB headers, 64 MiB output, 1 MiB window. */
@@ -145,6 +146,14 @@ void grpc_free(struct grpc *g);
  * nothing is read any more).
  */
 int grpc_feed(struct grpc *g, struct bytes in) MUST_USE;
+
+/* Server: whether a message waits for limits.inflate_budget. All input behind it waits, too, so
+ * stop reading. */
+bool grpc_inflating(const struct grpc *g);
+
+/* Goes on with that message, and tells whether it is done. Then the input behind it is handled,
+ * where the next one may wait. Errors: those of grpc_feed. */
+int grpc_inflate(struct grpc *g, bool *ret_done) MUST_USE;
 
 /*
  * Bytes to be sent, collected over everything that was submitted, about 256 KiB at a time: after

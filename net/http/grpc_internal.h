@@ -59,9 +59,8 @@ struct grpc_call {
     /* The message being received. */
     uint8_t prefix[GRPC_PREFIX_SIZE];
     uint8_t prefix_size;
-    size_t message_size;    /* received so far */
-    struct blob *message;   /* larger than that, and not larger than announced */
-    struct grpc_gzip *gzip; /* in place of `message`, if that is compressed */
+    size_t message_size;  /* received so far */
+    struct blob *message; /* larger than that, and not larger than announced */
 
     /* Messages to be sent. */
     struct grpc_out *out_first;
@@ -121,6 +120,12 @@ struct grpc {
     uint32_t pulled;             /* of the calls */
     struct grpc_block block;
 
+    /* Server: the input stands still while a message waits for limits.inflate_budget. */
+    struct grpc_gzip *gzip; /* that message, or NULL */
+    uint32_t gzip_call;
+    struct blob *gzip_rest; /* the DATA of that call that nghttp2 has given with the message */
+    struct buf backlog;     /* the input that nghttp2 has not seen yet */
+
     /* Server: what tells a flood of resets from a client that cancels many calls. */
     uint32_t streams_begun;
     uint32_t rapid_resets;      /* came in the same input as the headers of their stream */
@@ -151,8 +156,10 @@ void grpc_reset(struct grpc *g, struct grpc_call *call, uint32_t error_code);
 
 /* ---- grpc_message.c */
 
-/* Received DATA of a call. */
+/* Received DATA of a call. If g->gzip is set afterwards, no further DATA may follow. */
 void grpc_message_receive(struct grpc *g, struct grpc_call *call, struct bytes in);
+/* Goes on with g->gzip and the DATA behind it. Returns whether that message is done with. */
+bool grpc_message_inflate(struct grpc *g);
 /* Whether the input stops inside a message. */
 bool grpc_message_partial(const struct grpc_call *call);
 /* Queues a message; the caller tells nghttp2. Errors: ERR_LIMIT. */

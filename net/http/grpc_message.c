@@ -56,10 +56,6 @@ static bool message_begin(struct grpc *g, struct grpc_call *call)
         return false;
     }
     call->message_size = 0;
-    if (call->prefix[0] == 1) {
-        call->gzip = grpc_gzip_new(g->limits.message_max);
-        g->received += grpc_gzip_memory(call->gzip);
-    }
     return true;
 }
 
@@ -87,7 +83,7 @@ static size_t take(uint8_t *to, size_t want, struct bytes *in)
     return n;
 }
 
-/* Takes from *in what belongs to a plain message. Returns the message once it is complete. */
+/* Takes from *in what belongs to the message. Returns it once it is complete. */
 static struct blob *plain_receive(struct grpc *g, struct grpc_call *call, struct bytes *in)
 {
     size_t rest = message_announced(call) - call->message_size;
@@ -102,23 +98,18 @@ static struct blob *plain_receive(struct grpc *g, struct grpc_call *call, struct
     return message;
 }
 
-/* Takes from *in what belongs to a compressed message. Returns the inflated message once it is
- * complete, and fails the call if the message is bad. */
-static struct blob *gzip_receive(struct grpc *g, struct grpc_call *call, struct bytes *in)
+/* Goes on with g->gzip. Returns the message once it is inflated, and fails the call if it is bad. */
+static struct blob *gzip_run(struct grpc *g, struct grpc_call *call)
 {
     struct blob *message = NULL;
-    const size_t size = u64_min(message_announced(call) - call->message_size, in->size);
-    g->received -= grpc_gzip_memory(call->gzip);
-    int err = grpc_gzip_feed(call->gzip, bytes_of(in->data, size));
-    *in = bytes_after(*in, size);
-    call->message_size += size;
-    if (err == OK && call->message_size < message_announced(call)) {
-        g->received += grpc_gzip_memory(call->gzip);
+    size_t unlimited = SIZE_MAX;
+    const int err = grpc_gzip_run(
+        g->gzip, g->limits.inflate_budget != NULL ? g->limits.inflate_budget : &unlimited, &message);
+    if (err == ERR_AGAIN) {
         return NULL;
     }
-    err = err != OK ? err : grpc_gzip_detach(call->gzip, &message);
-    grpc_gzip_free(call->gzip);
-    call->gzip = NULL;
+    grpc_gzip_free(g->gzip);
+    g->gzip = NULL;
     if (err == ERR_TOO_LARGE) {
         char text[TEXT_MAX];
         (void) snprintf(text, sizeof text, /* it fits */
@@ -133,9 +124,17 @@ static struct blob *gzip_receive(struct grpc *g, struct grpc_call *call, struct 
     return message;
 }
 
+static void deliver_take(struct grpc *g, struct grpc_call *call, struct blob *message)
+{
+    if (message != NULL && g->callbacks.on_message != NULL) {
+        g->callbacks.on_message(g->callbacks.ctx, g, call->id, message);
+    }
+    blob_unref(message);
+}
+
 void grpc_message_receive(struct grpc *g, struct grpc_call *call, struct bytes in)
 {
-    while (in.size > 0 && !call->ended && !g->broken) {
+    while (in.size > 0 && !call->ended && !g->broken && g->gzip == NULL) {
         if (call->prefix_size < GRPC_PREFIX_SIZE) {
             size_t n = take(call->prefix + call->prefix_size,
                             (size_t) (GRPC_PREFIX_SIZE - call->prefix_size), &in);
@@ -147,17 +146,45 @@ void grpc_message_receive(struct grpc *g, struct grpc_call *call, struct bytes i
                 return;
             }
         }
-        struct blob *message =
-            call->gzip == NULL ? plain_receive(g, call, &in) : gzip_receive(g, call, &in);
+        struct blob *message = plain_receive(g, call, &in);
         if (message == NULL) {
             return;
         }
         call->prefix_size = 0;
-        if (g->callbacks.on_message != NULL) {
-            g->callbacks.on_message(g->callbacks.ctx, g, call->id, message);
+        if (call->prefix[0] == 1) {
+            g->gzip = grpc_gzip_new(message, g->limits.message_max);
+            g->gzip_call = call->id;
+            blob_unref(message);
+            message = gzip_run(g, call);
         }
-        blob_unref(message);
+        deliver_take(g, call, message);
     }
+    if (g->gzip != NULL) {
+        g->gzip_rest = blob_copy(in);
+    }
+}
+
+bool grpc_message_inflate(struct grpc *g)
+{
+    struct grpc_call *call = grpc_find_open(g, g->gzip_call);
+    struct blob *message = NULL;
+    if (call != NULL) {
+        message = gzip_run(g, call);
+    } else {
+        grpc_gzip_free(g->gzip);
+        g->gzip = NULL;
+    }
+    if (g->gzip != NULL) {
+        return false;
+    }
+    struct blob *rest = g->gzip_rest;
+    g->gzip_rest = NULL;
+    if (message != NULL) {
+        deliver_take(g, call, message);
+        grpc_message_receive(g, call, blob_bytes(rest));
+    }
+    blob_unref(rest);
+    return true;
 }
 
 bool grpc_message_partial(const struct grpc_call *call)
@@ -265,11 +292,6 @@ void grpc_message_clear(struct grpc *g, struct grpc_call *call)
         g->received -= call->message->size;
         blob_unref(call->message);
         call->message = NULL;
-    }
-    if (call->gzip != NULL) {
-        g->received -= grpc_gzip_memory(call->gzip);
-        grpc_gzip_free(call->gzip);
-        call->gzip = NULL;
     }
     call->prefix_size = 0;
 }

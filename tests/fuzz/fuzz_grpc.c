@@ -145,6 +145,8 @@ static void drain(struct grpc *g)
     }
 }
 
+static size_t inflate_budget; /* each step uses it up, so messages have to wait */
+
 static void feed(struct grpc *g, const uint8_t *data, size_t size, size_t piece)
 {
     int err = OK;
@@ -154,6 +156,10 @@ static void feed(struct grpc *g, const uint8_t *data, size_t size, size_t piece)
         data += n;
         size -= n;
         drain(g);
+        for (bool done; err == OK && grpc_inflating(g); drain(g)) {
+            inflate_budget = 1;
+            err = grpc_inflate(g, &done);
+        }
     }
     if (err != OK) {
         ASSERT(grpc_finished(g));
@@ -200,6 +206,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct grpc_limits limits;
     struct grpc *g = NULL;
     grpc_limits_init(&limits);
+    inflate_budget = 0;
+    limits.inflate_budget = &inflate_budget;
     if (o.server) {
         ASSERT(grpc_new_server(&callbacks, &limits, &g) == OK);
         http2_serve(g, (data[1] & 16) != 0 ? &echo : NULL);

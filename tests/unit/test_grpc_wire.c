@@ -36,6 +36,7 @@ struct raw {
     const uint8_t *body;
     size_t body_size;
     bool half_open; /* the client does not end its side */
+    size_t inflate_budget;
 };
 
 static void copy_value(char *to, size_t capacity, const uint8_t *value, size_t size)
@@ -111,6 +112,8 @@ static void raw_init(struct raw *r, enum end_mode mode)
     r->server.mode = mode;
     struct grpc_limits limits;
     grpc_limits_init(&limits);
+    r->inflate_budget = SIZE_MAX;
+    limits.inflate_budget = &r->inflate_budget;
     assert_int_equal(grpc_new_server(&callbacks, &limits, &r->server.g), OK);
     nghttp2_session_callbacks *c = NULL;
     assert_int_equal(nghttp2_session_callbacks_new(&c), 0);
@@ -388,7 +391,7 @@ static struct bytes zeros_in_gzip(size_t size, uint8_t *to, size_t capacity)
     return bytes_of(to, (size_t) (z.next_out - to));
 }
 
-TEST(test_grpc_gzip_inflates_up_to_the_limit_and_counts_as_memory)
+TEST(test_grpc_gzip_inflates_up_to_the_limit_and_only_when_complete)
 {
     const size_t limit = (size_t) 2 * 1024 * 1024;
     uint8_t room[4096];
@@ -407,10 +410,45 @@ TEST(test_grpc_gzip_inflates_up_to_the_limit_and_counts_as_memory)
     r.half_open = true;
     raw_request(&r, with_gzip, bytes_of(body.data, body.size - 1));
     assert_int_equal(raw_run(&r), OK);
-    assert_true(grpc_memory(r.server.g) > limit);
+    assert_in_range(grpc_memory(r.server.g), body.size, 2 * sizeof room);
     assert_int_equal(nghttp2_submit_rst_stream(r.session, 0, 5, NGHTTP2_CANCEL), 0);
     assert_int_equal(raw_run(&r), OK);
-    assert_true(grpc_memory(r.server.g) < 4096);
+    assert_true(grpc_memory(r.server.g) < body.size);
+    raw_release(&r);
+}
+
+TEST(test_grpc_input_waits_behind_a_message_that_waits_to_be_inflated)
+{
+    static const char *const steps[] = {
+        "message 1 x\nmessage 1 y\n",
+        "message 1 x\nhalf_close 1\nbegin 3 /s/m\n",
+        "begin 5 /s/m\n", /* call 3 has ended meanwhile */
+        "message 5 x\nhalf_close 5\n",
+    };
+    struct raw r;
+    raw_init(&r, MODE_MANUAL);
+    r.inflate_budget = 0;
+    raw_request(&r, with_gzip, LITERAL("\1\0\0\0\25" GZIP_X "\0\0\0\0\1y\1\0\0\0\25" GZIP_X));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(raw_run(&r), OK);
+        raw_request(&r, with_gzip, LITERAL("\1\0\0\0\25" GZIP_X));
+    }
+    assert_int_equal(raw_run(&r), OK);
+    assert_events(&r.server, "begin 1 /s/m\n");
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        bool done = false;
+        assert_true(grpc_inflating(r.server.g));
+        if (i == 2) {
+            assert_int_equal(grpc_finish(r.server.g, 3, GRPC_ABORTED, NULL), OK);
+            assert_int_equal(raw_run(&r), OK);
+        } else {
+            r.inflate_budget = 1;
+        }
+        assert_int_equal(grpc_inflate(r.server.g, &done), OK);
+        assert_true(done);
+        assert_events(&r.server, steps[i]);
+    }
+    assert_false(grpc_inflating(r.server.g));
     raw_release(&r);
 }
 
