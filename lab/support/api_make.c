@@ -132,6 +132,10 @@ static const Api__ResponseHeader *print_lease(const ProtobufCMessage *response, 
         }
         return r->header;
     }
+    if (response->descriptor == &api__lease_batch_response__descriptor) {
+        print_text(out, "batch");
+        return ((const Api__LeaseBatchResponse *) response)->header;
+    }
     ASSERT(response->descriptor == &api__lease_revoke_response__descriptor);
     print_text(out, "revoke");
     return ((const Api__LeaseRevokeResponse *) response)->header;

@@ -240,6 +240,9 @@ static struct state_result *play(uint64_t index, const struct command *command, 
         if (err == ERR_AGAIN) {
             provide_again();
         }
+        if (test.on_pause != NULL && state_paused_command(test.s) != 0) {
+            test.on_pause(test.on_pause_ctx);
+        }
         err = state_apply(test.s, index, command, want_result, &res);
     }
     ASSERT(err == OK);
@@ -293,12 +296,12 @@ struct state_result *look(const void *message)
 {
     struct bytes request = api_bytes(message, &test.arena);
     struct state_result *res = NULL;
-    int err = state_read(test.s, (struct caller){0}, api_tag(message), request, &res);
+    int err = state_read(test.s, test.reader, api_tag(message), request, &res);
     while (err == ERR_AGAIN || err == ERR_BUSY) {
         if (err == ERR_AGAIN) {
             provide_again();
         }
-        err = state_read(test.s, (struct caller){0}, api_tag(message), request, &res);
+        err = state_read(test.s, test.reader, api_tag(message), request, &res);
     }
     ASSERT(err == OK);
     return res;

@@ -37,6 +37,11 @@ struct test_state {
     uint64_t fetched;   /* rows brought from the disk */
     uint64_t again;     /* times that ERR_AGAIN came */
     struct arena arena; /* of commands and texts; a test may reset it */
+
+    /* For the test to set. */
+    struct caller reader;        /* who makes the reads */
+    void (*on_pause)(void *ctx); /* called between the steps of a command */
+    void *on_pause_ctx;
 };
 
 extern struct test_state test;

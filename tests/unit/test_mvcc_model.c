@@ -2,6 +2,9 @@
  * test_mvcc_model.c - random requests against a naive model that keeps every change for ever; with
  * flushes, crashes and compactions in between, and a cache so small that rows must be brought.
  * Results take tiny steps, between which all of that happens. K1, K2, K4.
+ *
+ * Commands take tiny steps too, between which reads are answered and flushes end. The model knows
+ * no leases or users. With those, a twin that takes no steps says what is expected.
  */
 
 #include "kv/state/state.h"
@@ -12,14 +15,17 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "kv/state/auth/auth.h"
 #include "proto/pb_packer.h"
 #include "proto/rpc.pb-c.h"
-#include "lab/support/api_make.h"
+#include "lab/support/auth_make.h"
 #include "tests/support/mvcc_model.h"
 #include "tests/support/test_state.h"
 #include "tests/support/test.h"
 
-enum { LATE_MAX = 3, CLIENTS = 3 };
+enum { LATE_MAX = 3, CLIENTS = 3, LEASES = 3 };
+
+enum scope { KEYS_ONLY, WITH_LEASES, WITH_USERS };
 
 struct late { /* a result that takes its steps later */
     struct state_result *res;
@@ -34,12 +40,21 @@ struct client {
 };
 
 struct model {
-    struct kv_model k;
+    enum scope scope;
+    struct kv_model k; /* beyond KEYS_ONLY, it has only the two revisions */
+    struct caller user;
     struct rng rng;
-    struct state *twin;        /* everything in memory, no answers, never restarted */
+    struct state *twin;        /* everything in memory, no steps, never restarted */
     struct state_flush *flush; /* out */
     struct late late[LATE_MAX];
     struct client clients[CLIENTS];
+    struct {
+        const void *range;
+        const char *want;
+        int64_t revision;
+        uint64_t keys;
+    } before; /* the command that is being applied */
+    uint32_t pauses;
     uint32_t commands;
     uint32_t refused;
     uint32_t failed;
@@ -114,7 +129,8 @@ static Api__PutRequest *random_put(struct model *m)
     r->prev_kv = chance(m, 30);
     r->ignore_value = chance(m, 10);
     r->ignore_lease = chance(m, 10);
-    r->lease = !r->ignore_lease && chance(m, 4) ? 99 : 0;
+    bool leased = !r->ignore_lease && chance(m, m->scope == KEYS_ONLY ? 4 : 50);
+    r->lease = leased ? 1 + pick(m, LEASES) : 0;
     r->value.len = r->ignore_value ? 0 : size;
     return r;
 }
@@ -164,7 +180,7 @@ static Api__Compare *random_compare(struct model *m)
     if (target == API__COMPARE__COMPARE_TARGET__VALUE) {
         c->value = api_data(now != NULL && chance(m, 70) ? now->value : bytes_str("1"));
     } else if (target == API__COMPARE__COMPARE_TARGET__LEASE) {
-        c->lease = 0;
+        c->lease = m->scope == KEYS_ONLY ? 0 : pick(m, LEASES + 1);
     } else if (target != API__COMPARE__COMPARE_TARGET__VERSION) {
         c->mod_revision = (int64_t) rng_below(&m->rng, (uint64_t) m->k.revision + 1);
     }
@@ -186,8 +202,40 @@ static Api__TxnRequest *random_txn(struct model *m, uint32_t depth, bool read)
     return t;
 }
 
+/* A delete that is likely to pause, among other operations. */
+static Api__TxnRequest *random_wide_txn(struct model *m)
+{
+    Api__TxnRequest *t = api_keep(API_TXN(.n_success = 4), &test.arena);
+    t->success = random_ops(m, t->n_success, 1, false);
+    Api__PutRequest *last = api_keep(API_PUT("z", "", .ignore_value = true), &test.arena);
+    void *wide = api_keep(API_DELETE("b", API_TO("k2"), .prev_kv = chance(m, 50)), &test.arena);
+    t->success[pick(m, 3)] = api_keep(API_OP(wide), &test.arena);
+    t->success[3] = chance(m, 50) ? api_keep(API_OP(last), &test.arena) : t->success[3];
+    return t;
+}
+
+static void *random_lease_write(struct model *m)
+{
+    static int64_t ids[LEASES] = {2, 1, 3};
+    const int64_t id = 1 + pick(m, LEASES);
+    const uint32_t what = pick(m, 10);
+    if (what < 8) {
+        return what < 7 ? api_keep(API_GRANT(id, 10 + id), &test.arena)
+                        : api_keep(API_REVOKE(id), &test.arena);
+    }
+    return api_keep(API_NEW(LeaseBatch, lease_batch, .ids = ids, .n_ids = (size_t) id,
+                            .renewal = pick(m, 1 + m->commands / 4)),
+                    &test.arena);
+}
+
 static void *random_write(struct model *m)
 {
+    if (m->scope != KEYS_ONLY && chance(m, 15)) {
+        return random_lease_write(m);
+    }
+    if (chance(m, 10)) {
+        return random_wide_txn(m);
+    }
     uint32_t what = pick(m, 100);
     if (what < 97) {
         return what < 40   ? (void *) random_put(m)
@@ -211,6 +259,14 @@ static const char *expected(struct model *m, const void *message)
         m->refused++;
         return err_name(err);
     }
+    if (m->scope != KEYS_ONLY) {
+        struct state_result *res = NULL;
+        if (!request.read) {
+            return NULL; /* twin_apply tells */
+        }
+        assert_ok(state_read(m->twin, test.reader, api_tag(message), api_bytes(message, a), &res));
+        return text_of(res);
+    }
     buf_init(&text, 1 << 24);
     kv_model_run(&m->k, message, &text);
     assert_ok(buf_append(&text, "", 1));
@@ -219,21 +275,46 @@ static const char *expected(struct model *m, const void *message)
     return want;
 }
 
-/* The other state machine applies it, too, without an answer, and comes to the same. */
-static void twin_apply(struct model *m, const struct command *c)
+/* The other state machine applies it, too. Returns its answer, unless the model gives those. */
+static const char *twin_apply(struct model *m, const struct command *c)
 {
     struct state_result *res = NULL;
     uint64_t index = state_applied(m->twin) + 1;
-    assert_ok(state_apply(m->twin, index, c, false, &res));
-    assert_null(res);
+    assert_ok(state_apply(m->twin, index, c, m->scope != KEYS_ONLY, &res));
     state_apply_done(m->twin, index);
-    assert_true(state_hash(m->twin) == state_hash(test.s));
+    if (m->scope == KEYS_ONLY) {
+        assert_null(res);
+        return NULL;
+    }
+    m->k.revision = state_revision(m->twin);
+    m->k.compact = state_compact_revision(m->twin);
+    return text_of(res);
 }
+
+static struct caller random_caller(struct model *m)
+{
+    return chance(m, 40) ? m->user : (struct caller){.user = CALLER_NODE};
+}
+
+static struct command command_for(struct model *m, const void *message)
+{
+    struct command c = command_of(message);
+    c.tag = c.tag == TAG_LEASE_RENEW && chance(m, 50) ? TAG_LEASE_EXPIRE : c.tag;
+    if (m->scope == WITH_USERS) {
+        struct blob *payload = command_payload_new(c.payload, random_caller(m));
+        c.tag |= TAG_WITH_CALLER;
+        c.payload = arena_copy(&test.arena, blob_bytes(payload));
+        blob_unref(payload);
+    }
+    return c;
+}
+
+static void on_pause(void *ctx);
 
 /* As text_of. An answer that is encoded in pieces has the bytes of one that is not. */
 static const char *text_checked(struct model *m, struct state_result *res)
 {
-    if (res->err == OK) {
+    if (res->err == OK && res->response->descriptor != &api__lease_grant_response__descriptor) {
         struct pb_packer packer;
         struct buf out;
         buf_init(&out, SIZE_MAX);
@@ -264,8 +345,13 @@ static void check_result(struct model *m, struct state_result *res, const char *
 static void step_write(struct model *m)
 {
     const void *message = random_write(m);
-    struct command c = command_of(message);
-    struct client *client = chance(m, 30) ? &m->clients[pick(m, CLIENTS)] : NULL;
+    struct command c = command_for(m, message);
+    bool session = m->scope != WITH_USERS && chance(m, 30); /* a session belongs to one user */
+    struct client *client = session ? &m->clients[pick(m, CLIENTS)] : NULL;
+    m->before.range = random_range(m);
+    m->before.want = expected(m, m->before.range);
+    m->before.revision = m->k.revision;
+    m->before.keys = state_keys(m->twin);
     const char *want = expected(m, message);
     uint64_t hash = state_hash(test.s);
     if (client != NULL) {
@@ -273,12 +359,16 @@ static void step_write(struct model *m)
         c.session = client->last.session;
         c.sequence = client->last.sequence + 1;
     }
+    const char *twin_says = twin_apply(m, &c);
+    want = twin_says != NULL ? twin_says : want;
+    test.on_pause = on_pause;
     if (client == NULL && chance(m, 20)) {
         apply_quiet(&c);
     } else {
         check_result(m, append(&c, true), want);
     }
-    twin_apply(m, &c);
+    test.on_pause = NULL;
+    assert_true(state_hash(m->twin) == state_hash(test.s));
     assert_int_equal(state_revision(test.s), m->k.revision);
     m->commands++;
     if (strncmp(want, "ERR_", 4) == 0) {
@@ -304,7 +394,8 @@ static void step_retry(struct model *m)
     }
     uint64_t hash = state_hash(test.s);
     const char *got = text_of(apply(&c->last));
-    twin_apply(m, &c->last);
+    (void) twin_apply(m, &c->last);
+    assert_true(state_hash(m->twin) == hash);
     assert_true(state_hash(test.s) == hash);
     if (strcmp(got, "ERR_SESSION_EXPIRED") != 0 || m->k.compact == c->compact) {
         assert_string_equal(got, c->want);
@@ -315,6 +406,10 @@ static void step_retry(struct model *m)
 static void step_read(struct model *m)
 {
     const void *message = chance(m, 30) ? (void *) random_txn(m, 1, true) : random_range(m);
+    const void *of_leases[] = {API_TTL(1 + pick(m, LEASES), .keys = true),
+                               API_NEW(LeaseLeasesRequest, lease_leases_request)};
+    message = m->scope != KEYS_ONLY && chance(m, 20) ? of_leases[pick(m, 2)] : message;
+    test.reader = random_caller(m);
     const char *want = expected(m, message);
     check_result(m, look(message), want);
 }
@@ -350,6 +445,13 @@ static void step_late(struct model *m)
     late_drop(late);
 }
 
+static void flush_end(struct model *m)
+{
+    write_flush(m->flush);
+    state_flush_done(test.s, m->flush);
+    m->flush = NULL;
+}
+
 static void step_flush(struct model *m)
 {
     if (m->flush == NULL) {
@@ -357,9 +459,24 @@ static void step_flush(struct model *m)
         return;
     }
     assert_null(state_flush_begin(test.s));
-    write_flush(m->flush);
-    state_flush_done(test.s, m->flush);
-    m->flush = NULL;
+    flush_end(m);
+}
+
+/* What a node does between two steps of a command. An expiry shows a revision for each lease. */
+static void on_pause(void *ctx)
+{
+    struct model *m = ctx;
+    m->pauses++;
+    if (state_revision(test.s) == m->before.revision) {
+        assert_int_equal(state_keys(test.s), m->before.keys);
+        check_result(m, look(m->before.range), m->before.want);
+    } else {
+        assert_int_not_equal(m->scope, KEYS_ONLY);
+    }
+    if (m->flush != NULL && chance(m, 50)) {
+        flush_end(m);
+    }
+    step_late(m);
 }
 
 static void step_crash(struct model *m)
@@ -379,7 +496,28 @@ static void step_crash(struct model *m)
     assert_int_equal(state_keys(test.s), state_keys(m->twin));
 }
 
-static void model_init(struct model *m, uint64_t seed, size_t cache)
+/* The user may read and write most of the keys. */
+static void users_add(struct model *m)
+{
+    struct bytes hash;
+    const void *const setting[] = {
+        USER_ADD("root", .hashedpassword = "h"),
+        USER_GRANT("root", "root"),
+        USER_ADD("alice", .hashedpassword = "h"),
+        ROLE_ADD("most"),
+        ROLE_GRANT("most", READWRITE, "a/", API_TO_LAST),
+        USER_GRANT("alice", "most"),
+        AUTH_ENABLE,
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(setting); i++) {
+        const struct command c = command_of(setting[i]);
+        apply_quiet(&c);
+        (void) twin_apply(m, &c);
+    }
+    m->user = auth_login(test.s, bytes_str("alice"), &hash);
+}
+
+static void model_init(struct model *m, uint64_t seed, size_t cache, enum scope scope)
 {
     memset(m, 0, sizeof *m);
     rng_init(&m->rng, seed);
@@ -394,6 +532,11 @@ static void model_init(struct model *m, uint64_t seed, size_t cache)
     for (uint32_t i = 0; i < CLIENTS; i++) {
         m->clients[i].last.session = (UINT64_C(1) << 63) + 1000 * i;
     }
+    test.on_pause_ctx = m;
+    if (scope == WITH_USERS) {
+        users_add(m);
+    }
+    m->scope = scope;
 }
 
 static void model_release(struct model *m)
@@ -422,15 +565,15 @@ static void check_rows(struct model *m)
         visible +=
             c->main >= m->k.compact || kv_model_at(&m->k, c->key, m->k.compact, m->k.count) == c;
     }
-    assert_int_equal(records(), visible);
+    assert_true(m->scope != KEYS_ONLY || records() == visible);
     assert_true(m->k.compact < 0 || state_released(test.s, m->k.compact));
     assert_int_equal(state_durable(test.s), state_applied(test.s));
 }
 
-static void run(uint64_t seed, size_t cache, uint32_t steps)
+static void run(uint64_t seed, size_t cache, uint32_t steps, enum scope scope)
 {
     struct model m;
-    model_init(&m, seed, cache);
+    model_init(&m, seed, cache, scope);
     for (uint32_t i = 0; i < steps; i++) {
         uint32_t what = pick(&m, 1000);
         if (what < 500) {
@@ -458,7 +601,8 @@ static void run(uint64_t seed, size_t cache, uint32_t steps)
     assert_true(m.commands > steps / 5);
     assert_true(m.failed > 0);
     assert_true(m.refused > 0);
-    assert_true(m.retries > 0);
+    assert_true(m.retries > 0 || scope == WITH_USERS);
+    assert_true(m.pauses > 0 || test.options.step == 0);
     if (cache < 1000) {
         assert_true(test.fetched > 10);
         assert_true(test.again > 0);
@@ -470,20 +614,27 @@ static void run(uint64_t seed, size_t cache, uint32_t steps)
 TEST(test_mvcc_model_with_no_cache)
 {
     for (uint64_t seed = 0; seed < 25; seed++) {
-        run(seed, 0, 1500);
+        run(seed, 0, 1500, KEYS_ONLY);
     }
 }
 
 TEST(test_mvcc_model_with_small_cache)
 {
     for (uint64_t seed = 100; seed < 125; seed++) {
-        run(seed, 700, 1500);
+        run(seed, 700, 1500, KEYS_ONLY);
     }
 }
 
 TEST(test_mvcc_model_with_large_cache)
 {
     for (uint64_t seed = 200; seed < 210; seed++) {
-        run(seed, 1 << 20, 1500);
+        run(seed, 1 << 20, 1500, KEYS_ONLY);
+    }
+}
+
+TEST(test_mvcc_model_steps_change_nothing_for_leases_and_users)
+{
+    for (uint64_t seed = 301; seed < 325; seed++) {
+        run(seed, seed % 3 * 700, 1500, seed < 313 ? WITH_LEASES : WITH_USERS);
     }
 }

@@ -5,6 +5,7 @@
  * with a model, and test_replica_pause.c shows what a node does meanwhile.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/hash/hash.h"
 #include "kv/state/auth/auth.h"
@@ -110,6 +111,24 @@ TEST(test_task_transaction_hides_the_changes_before_its_delete_too)
     deleted_unseen(command_of(API_TXN(
         API_THEN(API_OP(API_PUT("a", "1")), API_OP((void *) inner), API_OP(API_PUT("z", "2"))))));
     assert_int_equal(state_keys(test.s), 2);
+}
+
+TEST(test_task_put_keeps_a_value_that_leaves_memory_during_a_delete)
+{
+    struct state_result *result = NULL;
+    fill();
+    (void) put("z", "kept");
+    struct state_flush *f = state_flush_begin(test.s);
+    const struct command command =
+        command_of(API_TXN(API_THEN(API_OP(API_DELETE("k/", ALL_KEYS)),
+                                    API_OP(API_PUT("z", "", .ignore_value = true)))));
+    assert_int_equal(step(&command, &result), ERR_BUSY);
+    write_flush(f);
+    state_flush_done(test.s, f); /* there is no cache */
+    while (step(&command, &result) == ERR_BUSY) {
+    }
+    state_result_free(result);
+    assert_non_null(strstr(found(API_RANGE("z")), "[z=kept c=602 m=603 "));
 }
 
 TEST(test_task_revocation_takes_steps)

@@ -166,6 +166,28 @@ static void want(struct mvcc *m, struct revision revision)
     m->wanted[m->wanted_count++] = revision;
 }
 
+static void provided_add(struct mvcc *m, struct revision revision, struct blob *row)
+{
+    uint32_t i = provided_position(m, revision);
+    if (provided_at(m, i, revision)) {
+        return;
+    }
+    ARRAY_GROW(m->provided, m->provided_count, m->provided_capacity);
+    memmove(m->provided + i + 1, m->provided + i, (m->provided_count - i) * sizeof m->provided[0]);
+    m->provided_count++;
+    m->provided[i].revision = revision;
+    m->provided[i].row = blob_ref(row);
+}
+
+void mvcc_record_keep(struct mvcc *m, struct revision revision)
+{
+    struct blob *row = records_get_new(&m->records, revision);
+    if (row != NULL) {
+        provided_add(m, revision, row);
+        blob_unref(row);
+    }
+}
+
 int mvcc_record(struct mvcc *m, struct revision revision, struct row_record *ret_record)
 {
     struct bytes row = records_get(&m->records, revision);
@@ -233,15 +255,7 @@ int state_provide(struct state *s, struct revision revision, struct blob *row)
         }
         records_cache(&m->records, revision, row);
     }
-    uint32_t i = provided_position(m, revision);
-    if (provided_at(m, i, revision)) {
-        return OK;
-    }
-    ARRAY_GROW(m->provided, m->provided_count, m->provided_capacity);
-    memmove(m->provided + i + 1, m->provided + i, (m->provided_count - i) * sizeof m->provided[0]);
-    m->provided_count++;
-    m->provided[i].revision = revision;
-    m->provided[i].row = blob_ref(row);
+    provided_add(m, revision, row);
     return OK;
 }
 

@@ -129,6 +129,8 @@ struct mvcc {
 /* The record at a revision that is live: from memory, or provided, or wanted from now on.
  * Errors: ERR_AGAIN, ERR_CORRUPT. */
 MUST_USE int mvcc_record(struct mvcc *m, struct revision revision, struct row_record *ret_record);
+/* If the row is in memory, it counts as provided, and so stays while the command pauses. */
+void mvcc_record_keep(struct mvcc *m, struct revision revision);
 /* Forgets what was wanted and provided for a command or a read, which has run. */
 void mvcc_provided_clear(struct mvcc *m);
 /* Sorts what is wanted and removes doubles. */

@@ -42,7 +42,6 @@ int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool 
 {
     const Api__PutRequest *r = (const Api__PutRequest *) message;
     struct index_item item;
-    (void) in_txn;
     if (r->lease != 0 && lease_find(s->leases, r->lease) == NULL) {
         return ERR_LEASE_NOT_FOUND;
     }
@@ -52,6 +51,9 @@ int mvcc_plan_put(struct state *s, const struct ProtobufCMessage *message, bool 
         }
         if (r->ignore_value) {
             struct row_record record;
+            if (in_txn) { /* a delete before the put may pause, and the cache changes meanwhile */
+                mvcc_record_keep(s->mvcc, item.mod);
+            }
             int err = mvcc_record(s->mvcc, item.mod, &record);
             if (err != OK && err != ERR_AGAIN) {
                 return err;
