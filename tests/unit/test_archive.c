@@ -3,11 +3,14 @@
  */
 #include "tests/support/test.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/rng.h"
+#include "kv/cli/archive/base_keeper.h"
 #include "kv/state/lease/lease.h"
 #include "kv/state/state.h"
 #include "lab/support/api_make.h"
@@ -383,6 +386,22 @@ TEST(test_archive_missing_file_leaves_the_ranges_on_both_sides)
     assert_revision(5);
 }
 
+TEST(test_archive_missing_first_segment_is_a_problem)
+{
+    const struct node_path paths[] = {add_segment(), add_segment()};
+    add_base();
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) { /* in the end, only the bases are left */
+        struct survey s;
+        assert_int_equal(unlink(paths[i].text), 0);
+        assert_ok(survey_run(&s, a.dir, (struct archive_target) {0}, true, &error));
+        assert_int_equal(s.problems_count, 1);
+        assert_non_null(strstr(s.problems[0], paths[0].text));
+        survey_release(&s);
+        assert_refused((struct archive_target) {.revision = 2}, paths[0].text, 1);
+        assert_revision(3);
+    }
+}
+
 TEST(test_archive_torn_tail_is_cut_off_and_written_again)
 {
     (void) add_segment();
@@ -482,6 +501,64 @@ TEST(test_archive_pruning_keeps_every_moment_since_the_limit)
     }
     assert_int_equal(node_dir_count(a.dir, "0"), 2);
     assert_refused((struct archive_target) {.revision = 12}, "starts later", 13);
+}
+
+static int leased_fd;
+static int prune_result;
+
+/* The survey is opening the leased file, and waits until this handler has closed it. */
+static void prune_now(int number)
+{
+    (void) number;
+    prune_result = archive_prune(a.dir, a.writer.base, NULL);
+    (void) close(leased_fd);
+}
+
+TEST(test_archive_files_that_are_pruned_during_a_survey_are_no_problem)
+{
+    const struct sigaction action = {.sa_handler = prune_now, .sa_flags = SA_RESTART};
+    assert_int_equal(sigaction(SIGIO, &action, NULL), 0);
+    for (size_t during = 0; during < 3; during++) {
+        struct node_path paths[3] = {base_path(a.dir, a.writer.base)};
+        struct survey s;
+        paths[1] = add_segment();
+        add_base();
+        (void) add_segment();
+        (void) add_segment();
+        add_base();
+        paths[2] = base_path(a.dir, a.writer.base);
+        (void) add_segment();
+        prune_result = ERR_AGAIN;
+        leased_fd = open(paths[during].text, O_RDONLY | O_CLOEXEC);
+        if (fcntl(leased_fd, F_SETLEASE, F_WRLCK) != 0) {
+            skip();
+        }
+        assert_ok(survey_run(&s, a.dir, (struct archive_target) {0}, true, &error));
+        assert_ok(prune_result);
+        assert_int_equal(s.problems_count, 0);
+        assert_int_equal(s.files.bases_count, 1);
+        assert_int_equal(s.ranges_count, 1);
+        assert_int_equal(s.ranges[0].from.revision, revision - 1);
+        assert_int_equal(s.ranges[0].to.revision, revision);
+        survey_release(&s);
+    }
+}
+
+TEST(test_archive_keeper_gives_up_a_saved_base_when_the_disk_fails)
+{
+    const struct log_follower follower = {0};
+    struct base_keeper k = {.follower = &follower,
+                            .writer = &a.writer,
+                            .stage = KEEPER_SAVED,
+                            .file = node_dir_path(a.dir, ARCHIVE_TEMPORARY "base"),
+                            .saved_ms = 1};
+    assert_int_equal(link(base_path(a.dir, a.writer.base).text, k.file.text), 0);
+    base_keeper_tick(&k);
+    assert_int_equal(k.stage, KEEPER_SAVED);
+    a.writer.resumed = false;
+    base_keeper_tick(&k);
+    assert_int_equal(k.stage, KEEPER_IDLE); /* only then does it prune */
+    assert_int_equal(node_dir_count(a.dir, ARCHIVE_TEMPORARY), 0);
 }
 
 TEST(test_archive_first_revision_applies_to_an_empty_base)

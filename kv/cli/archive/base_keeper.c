@@ -204,9 +204,11 @@ void base_keeper_tick(struct base_keeper *k)
     const struct log_follower *f = k->follower;
     const uint64_t now_ms = cli_now_ms();
     const bool writable = k->writer->resumed && k->writer->placed;
-    /* An answer after the download shows that no repair came between. */
-    if (k->stage == KEEPER_SAVED && writable && f->current_ms >= k->saved_ms) {
-        add_base(k);
+    if (k->stage == KEEPER_SAVED && !k->writer->resumed) {
+        /* The log may need the file's space, or a pruning, before it can reach the base. */
+        save_failed(k, "the log cannot be written");
+    } else if (k->stage == KEEPER_SAVED && writable && f->current_ms >= k->saved_ms) {
+        add_base(k); /* an answer after the download shows that no repair came between */
     } else if (k->stage == KEEPER_IDLE && writable && f->following && now_ms >= k->save_at_ms &&
                base_is_due(k)) {
         save(k);

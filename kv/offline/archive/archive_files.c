@@ -22,7 +22,7 @@ static bool number_at(const char *name, uint64_t *ret_number)
            *ret_number < ROW_COUNTER_END;
 }
 
-static void add_name(struct archive_files *f, const char *name)
+static void add_name(struct archive_files *f, const char *name, bool with_bases)
 {
     struct base_name base;
     if (!number_at(name, &base.index)) {
@@ -32,7 +32,7 @@ static void add_name(struct archive_files *f, const char *name)
     if (base.index > 0 && (strcmp(rest, ".log") == 0 || strcmp(rest, ".open") == 0)) {
         ARRAY_GROW(f->segments, f->segments_count, f->segments_capacity);
         f->segments[f->segments_count++] = base.index;
-    } else if (rest[0] == '-' && number_at(rest + 1, &base.time_us) &&
+    } else if (with_bases && rest[0] == '-' && number_at(rest + 1, &base.time_us) &&
                strcmp(rest + 1 + DIGITS, ".snap") == 0) {
         ARRAY_GROW(f->bases, f->bases_count, f->bases_capacity);
         f->bases[f->bases_count++] = base;
@@ -62,7 +62,7 @@ static void sort(struct archive_files *f)
     if (f->segments_count > 0) {
         qsort(f->segments, f->segments_count, sizeof *f->segments, compare_numbers);
     }
-    /* A copy may have a segment both finished and unfinished. */
+    /* Each pass adds a segment, and a copy may have it both finished and unfinished. */
     uint32_t count = 0;
     for (uint32_t i = 0; i < f->segments_count; i++) {
         if (count == 0 || f->segments[count - 1] != f->segments[i]) {
@@ -76,13 +76,17 @@ int archive_files_list(const char *dir, struct archive_files *ret_files, struct 
 {
     struct archive_files f = {0};
     DIR *d = opendir(dir);
-    while (d != NULL) {
+    /* One pass may miss both names of a segment that the archiver renames, so there are two. */
+    for (uint32_t pass = 0; d != NULL && pass < 2;) {
         errno = 0;
         const struct dirent *entry = readdir(d);
-        if (entry == NULL) {
+        if (entry != NULL) {
+            add_name(&f, entry->d_name, pass == 0);
+        } else if (errno != 0) {
             break;
+        } else if (++pass == 1) {
+            rewinddir(d);
         }
-        add_name(&f, entry->d_name);
     }
     int err = d != NULL && errno == 0
                   ? OK

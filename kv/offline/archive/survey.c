@@ -3,15 +3,22 @@
  */
 #include "kv/offline/archive/survey.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
 
 #include "base/mem.h"
 
+enum { RESTARTS_MAX = 100 };
+
 struct walk {
     struct survey *s;
+    const struct survey *before; /* the walk that this one replaces; empty at first */
     const char *dir;
     bool verify;
+    bool may_restart;
     uint32_t next_base; /* the first one that the walk has not reached */
     int64_t base;       /* the newest one from which the walk can be restored, or -1 */
     uint64_t next;      /* the entry that must follow, or 0 at the start and after damage */
@@ -42,6 +49,24 @@ static int note_unreadable(struct walk *w, int err, struct error *error)
     return OK;
 }
 
+/* Whether a running archiver has pruned this file since the directory was listed. */
+static bool was_pruned(const struct walk *w, struct node_path path)
+{
+    struct stat st;
+    return w->may_restart && lstat(path.text, &st) != 0 && errno == ENOENT;
+}
+
+/* Verifying all bases may take longer than the time between two prunings, so it is done once. */
+static bool was_sound(const struct survey *before, struct base_name name)
+{
+    for (uint32_t i = 0; i < before->files.bases_count; i++) {
+        if (memcmp(&before->bases[i].name, &name, sizeof name) == 0) {
+            return before->bases[i].revision != 0;
+        }
+    }
+    return false;
+}
+
 static int two_histories(const struct walk *w, const char *path, struct error *error)
 {
     return FAIL_ADVISE(error, ERR_MISMATCH,
@@ -60,9 +85,10 @@ static int check_bases(struct walk *w, struct error *error)
         const struct node_path path = base_path(w->dir, s->files.bases[i]);
         struct snapshot_file file;
         s->bases[i].name = s->files.bases[i];
-        err = base_open(path.text, w->verify, &file, &w->problem);
+        const bool verify = w->verify && !was_sound(w->before, s->bases[i].name);
+        err = base_open(path.text, verify, &file, &w->problem);
         if (err != OK) {
-            err = note_unreadable(w, err, error);
+            err = was_pruned(w, path) ? ERR_AGAIN : note_unreadable(w, err, error);
             continue;
         }
         if (file.etcd != NULL || file.index != s->bases[i].name.index) {
@@ -209,9 +235,18 @@ static int walk_segments(struct walk *w, struct error *error)
 {
     struct survey *s = w->s;
     bool history_whole = false;
+    if (s->files.bases_count > 0 &&
+        (s->files.segments_count == 0 || s->files.segments[0] > s->bases[0].name.index)) {
+        w->next = s->bases[0].name.index + 1;
+    }
     for (uint32_t i = 0; i < s->files.segments_count; i++) {
+        const uint64_t first = s->files.segments[i];
         struct segment_reader r;
-        int err = segment_reader_open(w->dir, s->files.segments[i], &r, &w->problem);
+        int err = segment_reader_open(w->dir, first, &r, &w->problem);
+        if (err != OK && was_pruned(w, segment_path(w->dir, first, false)) &&
+            was_pruned(w, segment_path(w->dir, first, true))) {
+            return ERR_AGAIN;
+        }
         if (err == OK) {
             if ((s->history.cluster != 0 && s->history.cluster != r.head.history.cluster) ||
                 (history_whole && s->history.repair != r.head.history.repair)) {
@@ -247,11 +282,11 @@ static int walk_segments(struct walk *w, struct error *error)
     return OK;
 }
 
-int survey_run(struct survey *s, const char *dir, struct archive_target target, bool verify,
-               struct error *error)
+/* Errors: those of survey_run, and ERR_AGAIN (without a line) if a listed file was pruned. */
+static int walk_archive(struct walk *w, struct error *error)
 {
-    struct walk w = {.s = s, .dir = dir, .verify = verify, .base = -1};
-    *s = (struct survey) {.target = target, .timed_base = -1};
+    struct survey *s = w->s;
+    const char *dir = w->dir;
     int err = archive_files_list(dir, &s->files, error);
     if (err == OK && s->files.bases_count == 0 && s->files.segments_count == 0) {
         if (node_dir_has(dir, "member/snap/db")) {
@@ -263,8 +298,29 @@ int survey_run(struct survey *s, const char *dir, struct archive_target target, 
         return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("%s holds no archive", dir),
                            ADVICE("'synod archive run' creates one"));
     }
-    err = err != OK ? err : check_bases(&w, error);
-    return err != OK ? err : walk_segments(&w, error);
+    err = err != OK ? err : check_bases(w, error);
+    return err != OK ? err : walk_segments(w, error);
+}
+
+/* Pruning deletes the oldest files, so a new walk reads no segment for a second time. */
+int survey_run(struct survey *s, const char *dir, struct archive_target target, bool verify,
+               struct error *error)
+{
+    int err = ERR_AGAIN;
+    *s = (struct survey) {0};
+    for (uint32_t restarts = 0; err == ERR_AGAIN; restarts++) {
+        struct survey before = *s;
+        struct walk w = {.s = s,
+                         .before = &before,
+                         .dir = dir,
+                         .verify = verify,
+                         .may_restart = restarts < RESTARTS_MAX,
+                         .base = -1};
+        *s = (struct survey) {.target = target, .timed_base = -1};
+        err = walk_archive(&w, error);
+        survey_release(&before);
+    }
+    return err;
 }
 
 void survey_release(struct survey *s)

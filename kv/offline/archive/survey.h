@@ -66,8 +66,9 @@ struct survey {
 };
 
 /* Reads the heads of all files and blocks; with `verify`, every byte. Damage is a problem, not an
- * error. Errors: ERR_NOT_FOUND (it is no archive), ERR_MISMATCH (it has two histories),
- * ERR_VERSION, ERR_IO. Release the survey after an error, too. */
+ * error, and an archiver may prune meanwhile. Errors: ERR_NOT_FOUND (it is no archive),
+ * ERR_MISMATCH (it has two histories), ERR_VERSION, ERR_IO. Release the survey after an error, too.
+ */
 MUST_USE int survey_run(struct survey *s, const char *dir, struct archive_target target,
                         bool verify, struct error *error);
 void survey_release(struct survey *s);
